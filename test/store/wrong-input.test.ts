@@ -71,7 +71,7 @@ test("a committed split with a reused id is skipped, also at a restart", () => {
   const children = [{ key: Key("m"), region: left!.id, peers: left!.peers.map(({ id }) => id) }];
   const data = encodeEntry({ type: "split", ...epochOf(replica.region), children }, cluster.wire);
   const turn = openTurn(node.state!, cluster.now, node.tables, false);
-  propose(turn, replica, [{ data, children: [] }]);
+  propose(turn, replica, [{ data, callers: [] }]);
   const { state, effects } = closeTurn(turn);
   node.state = state;
   cluster.perform(node, effects);

@@ -90,7 +90,7 @@ export function takeInMemory(
  */
 export const mayVoidMemoryLocks = (turn: LocksTurn, replica: Replica): boolean =>
   heldBy(turn, replica) !== undefined &&
-  replica.pending.some(({ subsets }) => subsets.every(({ method }) => method === "SplitRegion"));
+  replica.pending.some(({ callers }) => callers.every(({ method }) => method === "SplitRegion"));
 
 /**
  * Proposes the locks, so that the target of a transfer has them. They also stay in memory in case
@@ -101,7 +101,7 @@ export function proposeMemoryLocks(turn: LocksTurn, replica: Replica): Replica |
   if (operations.length === 0) return replica;
   const { version } = epochOf(replica.region);
   const data = encodeEntry({ type: "write", version, operations }, turn.wire);
-  const next = propose(turn, replica, [{ data, subsets: [] }]);
+  const next = propose(turn, replica, [{ data, callers: [] }]);
   const isDropped = next?.raft.log.last === replica.raft.log.last && !isTransferring(replica.raft);
   return isDropped ? undefined : next;
 }

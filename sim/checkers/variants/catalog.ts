@@ -78,8 +78,8 @@ function* sections(state: PlacementState, before: PlacementState): Generator<[st
 const textOf = (catalog: PlacementState["catalog"]): string =>
   JSON.stringify({ ...catalog, regions: [...all(catalog.regions)] }, (_, section: unknown) => {
     if (typeof section === "bigint") return String(section);
-    if (typeof section !== "object" || section === null || "length" in part) return section;
-    if ("root" in part) return [...tree.entries(section as tree.Tree<unknown>)];
+    if (typeof section !== "object" || section === null || "length" in section) return section;
+    if ("root" in section) return [...tree.entries(section as tree.Tree<unknown>)];
     const entries = section instanceof Map ? [...section] : Object.entries(section);
     return entries.filter(([, item]) => item !== undefined).sort(([a], [b]) => (a < b ? -1 : 1));
   });
