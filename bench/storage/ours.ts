@@ -73,7 +73,7 @@ class Ours implements StorageEngine {
     this.tables = new TableCache(this.disk, (options.memoryBytes * 5) / 16);
     this.jobs = new JobRunner({
       disk: this.disk,
-      code: runJob,
+      code: (job, reader) => runJob(job, reader),
       worker: new URL("../../runtime/jobs/store-worker.js", import.meta.url),
       ended: (ended) => this.input(ended),
       failed: (error) => {

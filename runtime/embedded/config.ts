@@ -29,8 +29,6 @@ export function memberConfig(inMemory: boolean): PlacementConfig {
     seed: randomInt(2 ** 32),
     clusterIdSeed: randomBytes(8).readBigUInt64BE(),
     raft: { ...DEFAULT_CONFIG.raft, heartbeatMs: HEARTBEAT_MS },
-    // The application's heap is not part of this limit.
-    "storage.block-cache.capacity": Math.floor((memoryBytes * 3) / 8),
     // A start reads the whole log.
     storage: { ...DEFAULT_CONFIG.storage, segmentBytes: 64 << 10 },
     maxReplicas: 1,
@@ -45,6 +43,8 @@ export function storeConfig(
 ): StoreConfig {
   const settings = storeSettings({
     "memory-usage-limit": memoryBytes,
+    // The application's heap is not part of this limit.
+    "storage.block-cache.capacity": Math.floor((memoryBytes * 3) / 8),
     // A start reads the whole log, and applies what was not flushed.
     "rocksdb.defaultcf.write-buffer-size": Math.min(4 << 20, Math.floor(memoryBytes / 16)),
     "raft-engine.purge-threshold": 4 << 20,
