@@ -234,7 +234,7 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/region/lock-tombstones.ts",
+        file: "engine/region/apply.ts",
         find: "record && forget(record, command.untilUs)",
         replace: "record && { ...record, slots: forget(record, command.untilUs).slots }",
       },
@@ -248,7 +248,7 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/region/apply.ts",
+        file: "engine/region/lock-tombstones.ts",
         find: 'return read.type === "value" ? read.value : undefined;',
         replace: 'return read.type === "value" ? read.value : operations.map(() => false);',
       },

@@ -5,18 +5,18 @@ import { tableNumbered } from "./version.ts";
 type Tables = Pick<Stack, "layers" | "version">;
 
 export class Pin {
-  readonly #tables: Tables;
+  readonly tables: Tables;
 
   constructor({ layers, version }: Tables) {
-    this.#tables = { layers, version };
+    this.tables = { layers, version };
   }
 
   isOf({ layers, version }: Tables): boolean {
-    return layers === this.#tables.layers && version === this.#tables.version;
+    return layers === this.tables.layers && version === this.#tables.version;
   }
 
   has(number: number): boolean {
-    const { layers, version } = this.#tables;
+    const { layers, version } = this.tables;
     return (
       tableNumbered(version, number) !== undefined ||
       layers.some(

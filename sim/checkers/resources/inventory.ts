@@ -6,6 +6,7 @@ import type { PlacementState } from "../../../engine/placement/state.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import { manifestFile } from "../../../engine/storage/files.ts";
+import { allTables } from "../../../engine/storage/lsm/version.ts";
 import type { StorageState } from "../../../engine/storage/state.ts";
 import { tableFile } from "../../../engine/storage/table/file.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
@@ -50,7 +51,11 @@ function* storeItems(world: World, machine: StoreMachine, state: StoreState): It
   for (const { ticket } of [...disk.unsynced, ...disk.fileWrites]) yield `disk write ${ticket}`;
   for (const { ticket, purpose } of idMap.values(state.pd.calls.byTicket))
     yield `PD call ${ticket} (${purpose.type})`;
-  for (const pin of storage.tree.pinned) yield `a pin on tables ${[...pin.numbers].join(", ")}`;
+  for (const { tables: pinned } of storage.tree.pinned) {
+    const ingested = pinned.layers.flatMap((one) => (one.type === "ingested" ? one.tables : []));
+    const all = [...ingested, ...Array.from(allTables(pinned.version), ({ table }) => table)];
+    yield `a pin on tables ${all.map(({ number }) => number).join(", ")}`;
+  }
   if (leftOutOf(world).size === 0) yield* unsettledRegions(world, machine, state);
   if (scheduler.waitQueues.size > 0) yield "lock waiters";
   if (deadlock.detector.graph.size > 0) yield "edges in its wait-for graph";
