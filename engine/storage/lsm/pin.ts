@@ -12,7 +12,7 @@ export class Pin {
   }
 
   isOf({ layers, version }: Tables): boolean {
-    return layers === this.tables.layers && version === this.#tables.version;
+    return layers === this.tables.layers && version === this.tables.version;
   }
 
   has(number: number): boolean {
