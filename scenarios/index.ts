@@ -177,7 +177,7 @@ const FEATURES = [
 ];
 
 /**
- * What `rutile sim` runs when it is given no scenario. A time limit adds those of `yields.ts`.
+ * What `rutile sim` runs when it is given no scenario. A time limit adds all others.
  * Short runs come first, so that a gross fault is reported early.
  */
 export const DEFAULT_BATCH: readonly Scenario[] = [

@@ -20,6 +20,8 @@ import { formatReference, isScenarioFile, type Overrides } from "../scenarios/re
 import { addOverrides, loadScenarios } from "./selection.ts";
 
 const ALL = "all";
+/** Unless all are asked for, this part of the time goes to scenarios that have had no run. */
+const RESERVE = 1 / 6;
 const LIST = '"npm run sim -- list" shows them';
 
 interface Flags extends Overrides {
@@ -53,7 +55,7 @@ function declare(program: Command, names: readonly string[]): Command {
   addOverrides(program)
     .argument(
       "[scenario]",
-      `a built-in scenario, a .mjs or .json file, or "${ALL}" (if none: the default batch, and with a time limit all that have caught bugs)`,
+      `a built-in scenario, a .mjs or .json file, or "${ALL}" (if none: the default batch, and with a time limit the others too)`,
       (text) => {
         if (text === ALL || names.includes(text) || isScenarioFile(text)) return text;
         throw new InvalidArgumentError(
@@ -106,14 +108,13 @@ function declare(program: Command, names: readonly string[]): Command {
 export function addRuns(program: Command, { scenarios, host, end }: Simulator): void {
   const names = scenarios.map(({ name }) => name);
   const defaults = DEFAULT_BATCH.map(({ name }) => name).filter((name) => names.includes(name));
-  const withYield = [...new Set([...defaults, ...names.filter((name) => name in YIELDS)])];
   const run = async (name: string | undefined, flags: Flags, command: Command): Promise<number> => {
     const refuse: Refuse = (problem) => command.error(`error: ${problem}`);
     const given = (those: readonly string[]): string | undefined =>
       those.find((flag) => command.getOptionValueSource(flag) === "cli");
     if (name === undefined && given([...MANY, ...CAMPAIGN]) === undefined)
       return refuse(`missing scenario; ${LIST}. With --seeds or --minutes, none is needed`);
-    const unnamed = given(TIME) === undefined ? defaults : withYield;
+    const unnamed = given(TIME) === undefined ? defaults : [...new Set([...defaults, ...names])];
     const sources = name === undefined ? unnamed : name === ALL ? names : [name];
     const chosen = sources.map((source) => formatReference(source, flags));
     const loaded = await loadScenarios(chosen, scenarios, command);
@@ -123,7 +124,8 @@ export function addRuns(program: Command, { scenarios, host, end }: Simulator): 
       const first = firstSeedOf(host.campaigns.build());
       const yields = Object.fromEntries(chosen.map((one, i) => [one, YIELDS[sources[i]!] ?? 0]));
       const early = chosen.filter((_, i) => defaults.includes(sources[i]!));
-      const campaign = { ...campaignOf(chosen, flags, first, refuse), yields, early };
+      const reserve = name === ALL ? 1 : RESERVE;
+      const campaign = { ...campaignOf(chosen, flags, first, refuse), yields, early, reserve };
       return runCampaign(campaign, hostFor(host, loaded));
     }
     if (name === undefined || name === ALL || given(MANY) !== undefined) {
@@ -171,7 +173,7 @@ function campaignOf(
   flags: Flags,
   first: number,
   refuse: Refuse,
-): Omit<Campaign, "yields" | "early"> {
+): Omit<Campaign, "yields" | "early" | "reserve"> {
   const { hours = 0, minutes = 0, seconds = 0, dir: directory, jobs: at } = flags;
   const range = flags.seeds ?? { first, last: NO_LAST };
   const total = hours + minutes + seconds;

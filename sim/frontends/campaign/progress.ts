@@ -69,6 +69,8 @@ export interface Campaign {
   readonly yields: Yields;
   /** The scenarios that run once whatever their yield, before the others. */
   readonly early: readonly string[];
+  /** The part of the time, up to 1, that goes to the first runs of the other scenarios. */
+  readonly reserve: number;
   /** Where it keeps what it has done. */
   readonly directory: string;
   /** What all its sessions may take together; Infinity where only the seeds end it. */

@@ -72,7 +72,7 @@ class Session {
   constructor(command: Campaign, book: Book, files: CampaignFiles, host: Host) {
     this.#command = command;
     this.#book = book;
-    this.#turns = new Turns(command.plan, command.yields, command.early);
+    this.#turns = new Turns(command.plan, command.yields, command.early, command.reserve);
     this.#files = files;
     this.#host = host;
     this.#spentBefore = book.ledger.spentSeconds;

@@ -1,7 +1,8 @@
 /**
  * Whose turn it is. Each scenario has one share of the time, and one more for each bug in its
- * yield. Next is the one that will have had the least time for its shares after one more run, so a
- * short campaign leaves out those with a low yield.
+ * yield. Next is the one that will have had the least time for its shares after one more run. A
+ * short campaign would never reach those with a low yield, so a part of the time is reserved for
+ * first runs. The first seed decides with which scenario these begin.
  */
 import type { Ledger } from "./ledger.ts";
 import { type Plan, seedAt } from "./plan.ts";
@@ -26,12 +27,21 @@ interface Line {
   place: number;
 }
 
+function meanSecondsOf(ledger: Ledger, scenario: string): number {
+  const { runs, wallSeconds } = ledger.scenarios.get(scenario)!;
+  return runs === 0 ? FIRST_SECONDS : wallSeconds / runs;
+}
+
 /** Mutable. */
 export class Turns {
   readonly #plan: Plan;
   readonly #lines = new Map<string, Line>();
+  readonly #reserve: number;
+  /** The scenarios whose first run was paid from the reserve. */
+  readonly #reserved: string[] = [];
 
-  constructor(plan: Plan, yields: Yields, early: readonly string[]) {
+  constructor(plan: Plan, yields: Yields, early: readonly string[], reserve: number) {
+    this.#reserve = reserve;
     this.#plan = plan;
     for (const name of plan.scenarios) {
       const [shares, isEarly] = [1 + (yields[name] ?? 0), early.includes(name)];
@@ -42,19 +52,34 @@ export class Turns {
   /** The next run that has not been done and is not under way; undefined where there is none. */
   next(ledger: Ledger): Turn | undefined {
     let best: (Turn & { readonly line: Line; readonly due: number }) | undefined;
+    const untried = this.#untried(ledger);
     for (const [scenario, line] of this.#lines) {
-      const { runs, wallSeconds, done } = ledger.scenarios.get(scenario)!;
+      const { wallSeconds, done } = ledger.scenarios.get(scenario)!;
       let seed = seedAt(this.#plan, line.place);
       while (seed !== undefined && done.has(seed)) seed = seedAt(this.#plan, (line.place += 1));
-      const meanSeconds = runs === 0 ? FIRST_SECONDS : wallSeconds / runs;
-      const isFirst = line.isEarly && line.place === 0;
+      const meanSeconds = meanSecondsOf(ledger, scenario);
+      const isFirst = (line.isEarly && line.place === 0) || scenario === untried;
       const due = isFirst ? 0 : (wallSeconds + (line.underWay + 1) * meanSeconds) / line.shares;
       if (seed !== undefined && due < (best?.due ?? Infinity)) best = { scenario, seed, line, due };
     }
     if (best === undefined) return undefined;
+    if (best.scenario === untried) this.#reserved.push(best.scenario);
     best.line.place += 1;
     best.line.underWay += 1;
     return { scenario: best.scenario, seed: best.seed };
+  }
+
+  /** The next scenario without a run, if the early ones have begun and the reserve has time. */
+  #untried(ledger: Ledger): string | undefined {
+    const { scenarios, first, shard } = this.#plan;
+    const start = (first + shard.index) % scenarios.length;
+    const left = [...scenarios.slice(start), ...scenarios.slice(0, start)].filter(
+      (name) => ledger.scenarios.get(name)!.runs + this.#lines.get(name)!.underWay === 0,
+    );
+    if (left.some((name) => this.#lines.get(name)!.isEarly)) return undefined;
+    const spent = this.#reserved.reduce((sum, name) => sum + meanSecondsOf(ledger, name), 0);
+    const total = ledger.total(({ wallSeconds }) => wallSeconds);
+    return this.#reserve === 1 || spent < this.#reserve * total ? left[0] : undefined;
   }
 
   /** A run that was given out has ended, and is in the ledger. */

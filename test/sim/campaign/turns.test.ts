@@ -5,7 +5,6 @@ import { YIELDS } from "../../../scenarios/yields.ts";
 import { Ledger } from "../../../sim/frontends/campaign/ledger.ts";
 import { NO_LAST, type Plan } from "../../../sim/frontends/campaign/plan.ts";
 import { Turns } from "../../../sim/frontends/campaign/turns.ts";
-import type { Scenario } from "../../../sim/runs/scenario.ts";
 import { suite } from "../../harness.ts";
 import { machine, onMachine } from "./machine.ts";
 
@@ -21,9 +20,15 @@ const planOf = (scenarios: readonly string[]): Plan => ({
 });
 
 /** Deals out time to scenarios with such runs and yields; gives the seconds that each has had. */
-function deal(lasts: readonly number[], yields: readonly number[], seconds: number): number[] {
-  const plan = planOf(lasts.map((_, i) => String(i)));
-  const turns = new Turns(plan, Object.fromEntries(yields.entries()), []);
+function deal(
+  lasts: readonly number[],
+  yields: readonly number[],
+  seconds: number,
+  reserve = 0,
+  first = 1,
+): number[] {
+  const plan = { ...planOf(lasts.map((_, i) => String(i))), first };
+  const turns = new Turns(plan, Object.fromEntries(yields.entries()), [], reserve);
   const ledger = new Ledger(plan.scenarios);
   while (ledger.total(({ wallSeconds }) => wallSeconds) < seconds) {
     const turn = turns.next(ledger);
@@ -50,7 +55,21 @@ test("each scenario has time by its yield, however long its runs are", () => {
   );
 });
 
-test("a short campaign leaves out the scenarios with a low yield", () => {
+test("the reserve gives first runs to scenarios without a yield, beginning by the seed", () => {
+  const dealt = (reserve: number, first: number): number[] =>
+    deal([1, 1, 1, 1, 1], [99, 0, 0, 0, 0], 12, reserve, first);
+  assert.equal(dealt(1 / 6, 1), [10, 1, 1, 0, 0]);
+  assert.equal(dealt(1 / 6, 3), [10, 0, 0, 1, 1]);
+  assert.equal(dealt(1, 1), [8, 1, 1, 1, 1]);
+});
+
+test("a campaign of all scenarios runs each before it repeats one", async () => {
+  const { ran } = await onMachine(machine(), "all --seconds 1000 --jobs 2");
+  const first = [...new Set(ran)].slice(0, SCENARIOS.length).map((run) => run.split("/")[0]);
+  assert.is(new Set(first).size, SCENARIOS.length);
+});
+
+test("without a reserve, a short campaign leaves out the scenarios with a low yield", () => {
   assert.equal(deal([3, 3, 3], [0, 9, 4], 18), [0, 12, 6]);
 });
 
@@ -68,8 +87,7 @@ test("a time limit alone runs the default batch once, and then scenarios by thei
     [],
   );
   assert.ok(runsOf(ranked[0]!) > 3 * runsOf(ranked.at(-1)!));
-  const isLeftOut = (one: Scenario) => !(one.name in YIELDS) && !DEFAULT_BATCH.includes(one);
-  assert.is(runsOf(SCENARIOS.find(isLeftOut)!.name), 0);
+  assert.ok(SCENARIOS.every(({ name }) => runsOf(name) > 0));
 });
 
 test.run();
