@@ -7,6 +7,7 @@ import { basename, dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { buildName } from "../dist/simhost/campaign/build.js";
+import { markCheckers } from "./mark-checkers.mjs";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
 const dist = join(root, "dist");
@@ -213,6 +214,7 @@ await build({
   // Such as a function of a codec that rutile/embedded does not load.
   logOverride: { "import-is-undefined": "error" },
 });
+markCheckers(FOLDER);
 for (const name of Object.keys(INCLUDED)) {
   const folder = join(root, "node_modules", name);
   const license = readdirSync(folder).find((file) => file.startsWith("LICENSE"));

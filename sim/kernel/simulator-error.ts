@@ -20,6 +20,19 @@ export function failSimulator({ checks }: World, cause: unknown): void {
   if (checks.violation === undefined) checks.error ??= new SimulatorError(cause);
 }
 
+/**
+ * The bundle has no paths of modules. `tools/bundle.mjs` replaces this text by the lines that
+ * checkers have there, each as `FILE:FIRST-LAST`.
+ */
+const BUNDLED_CHECKERS = "the lines of checkers in the bundle";
+
 /** Clients and disks call some checkers directly, so only the stack tells whose exception it is. */
-export const isFromChecker = ({ stack = "" }: Error): boolean =>
-  /^ +at (?!async ).*\bsim[\\/]checkers[\\/]/m.test(stack);
+export function isFromChecker({ stack = "" }: Error): boolean {
+  const ranges = [...BUNDLED_CHECKERS.matchAll(/(\S+):(\d+)-(\d+)/g)];
+  return (stack.match(/^ +at (?!async ).*/gm) ?? []).some((frame) => {
+    const [, file, line] = /([^\\/]+):(\d+):\d+\)?$/.exec(frame) ?? [];
+    const isWithin = ([, name, first, last]: readonly string[]): boolean =>
+      name === file && Number(line) >= Number(first) && Number(line) <= Number(last);
+    return /\bsim[\\/]checkers[\\/]/.test(frame) || ranges.some(isWithin);
+  });
+}

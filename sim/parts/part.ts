@@ -11,7 +11,7 @@ import { narrate } from "../base/trace/trace.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { violated } from "../checkers/verdict.ts";
 import { runUntil } from "../kernel/loop.ts";
-import { SimulatorError } from "../kernel/simulator-error.ts";
+import { isFromChecker, SimulatorError } from "../kernel/simulator-error.ts";
 import type { World } from "../kernel/world.ts";
 import { nextOperation } from "../workloads/operations.ts";
 
@@ -76,6 +76,7 @@ export async function runPart(
     await run.finish?.();
   } catch (error) {
     if (error instanceof SimulatorError || !(error instanceof Error)) throw error;
+    if (isFromChecker(error) && checks.violation === undefined) throw new SimulatorError(error);
     const what = error instanceof AssertionError ? "an assertion failed" : "the engine threw";
     violated(world, "assertions", `${what}: ${error.message}`, { nodes: [] }, error.stack);
   }
