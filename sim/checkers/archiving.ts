@@ -21,6 +21,7 @@ import { emit, on } from "../kernel/run-state.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { publishedOf } from "./published/state.ts";
 import {
+  type ArchivedGap,
   archiveOf,
   COMMIT_ARCHIVED,
   IMPORT_ARCHIVED,
@@ -86,7 +87,7 @@ function archiveWrite(applier: Applier, entry: WriteEntry, isCertain: boolean): 
   const { world } = applier;
   const addGap = ({ start, end }: KeyRange): void => {
     const isRecorded = entry.hasGaps === true;
-    archiveOf(world).gaps.push({ start, end, atUs: world.timeUs, isCertain, isRecorded });
+    archiveOf(world).gaps.push({ start, end, ...timesOf(world), isCertain, isRecorded });
   };
   archiveHeldLocks(world, entry, isCertain);
   const deleted: KeyRange[] = [];
@@ -175,7 +176,7 @@ function archiveTables(applier: Applier, { start, end }: KeyRange): void {
     isCertain = archiveRecord(applier, key, value) || isCertain;
   }
   noteDamage(applier, { start, end });
-  archive.gaps.push({ start, end, atUs: world.timeUs, isCertain, isRecorded: true });
+  archive.gaps.push({ start, end, ...timesOf(world), isCertain, isRecorded: true });
 }
 
 /** True for an imported version. */
@@ -209,6 +210,11 @@ function archiveRecord(
     );
   return startTs === commitTs;
 }
+
+const timesOf = (world: World): Pick<ArchivedGap, "atUs" | "addedAt"> => ({
+  atUs: world.timeUs,
+  addedAt: publishedOf(world).issuedTs,
+});
 
 function storeView({ machine }: Applier): KvView {
   machine.watched.takeDamage();

@@ -90,7 +90,8 @@ export function checkCopy(
 ): void {
   const { check, client, what, range, timestamp: ts, until, values } = copy;
   const archive = archiveOf(world);
-  const wrong = [...archive.within(range).map(({ key }) => key), ...values.keys()].find((key) => {
+  const keys = [...archive.within(range).map(({ key }) => key), ...values.keys()];
+  const differing = keys.filter((key) => {
     const accepts = (change: Change | undefined): boolean =>
       isSame(values.get(key), valueAt(change, ts));
     const counts = (startTs: bigint): boolean =>
@@ -100,8 +101,9 @@ export function checkCopy(
       !archive.prewrites(key, counts).some(accepts)
     );
   });
-  if (wrong === undefined) return passed(world, check);
-  if (archive.isUnknown(wrong) || unavailableOf(world).lost.length > 0)
+  if (differing.length === 0) return passed(world, check);
+  const wrong = differing.find((key) => !archive.isUnknown(key));
+  if (wrong === undefined || unavailableOf(world).lost.length > 0)
     return skipped(world, check, "the archive is incomplete");
   const text = `${what} at ${ts} has ${describeValue(values.get(wrong))} for ${describeKey(world, wrong, ts)}`;
   violated(world, check, text, { nodes: [client] });

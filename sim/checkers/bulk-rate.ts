@@ -1,31 +1,58 @@
-/** While a store's bulk work is limited, the acknowledgements of snapshots release no more. */
-import { STORE_STEPPED } from "../kernel/events.ts";
+/** While a store's bulk work is limited, its snapshots keep to the rate, across ticks too. */
+import { readClock } from "../clock/clock.ts";
+import { STORE_STEPPED, type StoreTransition } from "../kernel/events.ts";
 import { on, perRun } from "../kernel/run-state.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
-import { checkName, passed, violated } from "./verdict.ts";
+import { replicaIn, verify } from "./published/step.ts";
+import { checkName } from "./verdict.ts";
 
 const CHECK = checkName("bulk rate");
 const BURST_MS = 100;
+/** Sums of fractions depend on their order. */
+const ROUNDING_BYTES = 1;
 
-/** The bytes that each store has sent ahead of its rate, as of a time of its clock. */
-const aheadOf = perRun(() => new Map<StoreMachine, { bytes: number; atMs: number }>());
+/** The most bytes that a store had left after its last piece, and its rates since then. */
+interface Allowance {
+  readonly bytes: number;
+  readonly atMs: number;
+  readonly least: number;
+  readonly most: number;
+}
+
+const UNUSED: Allowance = { bytes: Infinity, atMs: 0, least: Infinity, most: 0 };
+const allowancesOf = perRun(() => new Map<StoreMachine, Allowance>());
 
 export function watchBulkRate(world: World): void {
-  on(world, STORE_STEPPED, (_, { machine, before, after, inputs, effects }) => {
-    const { bytesPerSecond, untilMs, bucket } = before.bulk;
-    const atMs = after.bulk.bucket.filledAt;
-    // A tick changes the rate, and repeats pieces at any rate.
-    if (inputs.some(({ type }) => type === "tick")) return void aheadOf(world).delete(machine);
-    const sent = effects.flatMap((one) =>
-      one.type === "send" && one.message.type === "snapshot_chunk" ? (one.range?.length ?? []) : [],
-    );
-    if (sent.length === 0 || after.bulk.bucket === bucket || atMs >= untilMs) return;
-    const old = aheadOf(world).get(machine) ?? { bytes: 0, atMs };
-    const left = Math.max(0, old.bytes - ((atMs - old.atMs) * bytesPerSecond) / 1000);
-    const bytes = sent.reduce((sum, length) => sum + length, left);
-    aheadOf(world).set(machine, { bytes, atMs });
-    if (bytes - sent.at(-1)! <= (BURST_MS * bytesPerSecond) / 1000) return passed(world, CHECK);
-    const text = `${machine.name} sends ${bytes} bytes of snapshots ahead of ${bytesPerSecond} a second`;
-    violated(world, CHECK, text, { nodes: [machine.name] });
-  });
+  on(world, STORE_STEPPED, checkBulkRate);
+}
+
+export function checkBulkRate(world: World, step: StoreTransition): void {
+  const { machine, before, after, inputs, effects } = step;
+  const allowances = allowancesOf(world);
+  const nowMs = readClock(machine.clock, world.timeUs).monotonicMs;
+  if (nowMs >= before.bulk.untilMs) return void allowances.delete(machine);
+  const ticks = inputs.filter(({ type }) => type === "tick").length;
+  // The rate between two ticks of one step is unknown.
+  if (ticks > 1) return void allowances.delete(machine);
+  const rates = [before.bulk.bytesPerSecond, after.bulk.bytesPerSecond];
+  let { bytes, atMs, least, most } = allowances.get(machine) ?? UNUSED;
+  [least, most] = [Math.min(least, ...rates), Math.max(most, ...rates)];
+  for (const effect of effects) {
+    if (effect.type !== "send" || effect.message.type !== "snapshot_chunk") continue;
+    if (effect.range === undefined) continue;
+    // A store owes at most a second of its rate.
+    const earned = Math.max(bytes, -least) + ((nowMs - atMs) * most) / 1000;
+    bytes = Math.min(earned, (BURST_MS * most) / 1000);
+    const { region, to } = effect.message;
+    const sending = replicaIn(before, region)?.outgoing.find((one) => one.to === to)?.sending;
+    const silentMs = nowMs - (sending?.sentAt ?? nowMs);
+    // A piece that a timeout repeats does not wait, but later ones pay for it.
+    if (ticks === 0 || silentMs <= before.config.region.chunkRetryMs) {
+      const problem = `sends snapshots ${Math.round(-bytes)} bytes ahead of ${most} a second`;
+      verify({ world, machine }, CHECK, bytes < -ROUNDING_BYTES ? problem : undefined);
+    }
+    [bytes, atMs] = [bytes - effect.range.length, nowMs];
+    [least, most] = [Math.min(...rates), Math.max(...rates)];
+  }
+  allowances.set(machine, { bytes, atMs, least, most });
 }

@@ -86,7 +86,8 @@ export class Delivery {
       if (!inRange(encoded, start, end) || this.#delivered.delete(`${commitTs}/${key}`)) continue;
       if (removedAt !== NEVER || gaps.some((gap) => inRange(encoded, gap.start, gap.end))) continue;
       const text = `has resolved ${ts} without the commit of "${escaped(key)}" at ${commitTs}`;
-      return this.#unlessUnknown(key, [3, text]);
+      const problem = this.#unlessUnknown(key, [3, text]);
+      if (problem !== undefined) return problem;
     }
     return undefined;
   }

@@ -26,6 +26,11 @@ export const INTERNAL_CHECKS = [
   "commit protocol",
   "watch steps",
   "log backup steps",
+  "released locks",
+  "retries",
+  "table bounds",
+  "replica bounds",
+  "synced max_ts",
 ] as const;
 
 export type InternalCheck = (typeof INTERNAL_CHECKS)[number];

@@ -161,7 +161,10 @@ function checkAnswer(world: World, { store, issuedTs }: Reader, answer: Answer):
     if (archive.allows(key, window, accepts) || locked.some((lock) => lock.key === key)) continue;
     if (archive.prewrites(key, (startTs) => committedLocks.includes(startTs)).some(accepts))
       continue;
-    if (archive.isUnknown(key)) return skipped(world, READS, "the archive is incomplete");
+    if (archive.isUnknown(key)) {
+      skipped(world, READS, "the archive is incomplete");
+      continue;
+    }
     const text = `${store} answers a ${method} at ${ts} with ${describeValue(pair?.value)} for ${describeKey(world, key, ts)}`;
     return violated(world, READS, text, { nodes: [store], group: context?.regionId ?? 0 });
   }

@@ -21,6 +21,9 @@ import { watchTables } from "./tables.ts";
 import { watchReplicaData } from "./replicas.ts";
 import { watchRecords } from "./record-audit.ts";
 import { watchPublishedValues } from "./published/observe.ts";
+import { watchTableBounds } from "./bounds/tables.ts";
+import { watchReplicaBounds } from "./bounds/replicas.ts";
+import { watchMaxTsSyncs } from "./bounds/max-ts.ts";
 import { watchOperators } from "./scheduling.ts";
 import { watchFormats } from "./feature-level.ts";
 import { watchRequestPath } from "./request-path.ts";
@@ -56,6 +59,9 @@ export const CHECKERS: readonly ((world: World) => void)[] = [
   watchRecords,
   watchCopies,
   watchPublishedValues,
+  watchTableBounds,
+  watchReplicaBounds,
+  watchMaxTsSyncs,
   watchOperators,
   watchRemovedVoters,
   watchFormats,

@@ -45,6 +45,7 @@ export interface KeyHistory {
 /** An ingestion or a range deletion, of encoded keys. */
 export interface ArchivedGap extends KeyRange {
   readonly atUs: number;
+  readonly addedAt: OracleTime;
   /** False if it may have changed no version. */
   readonly isCertain: boolean;
   /** False below feature level 3, where regions keep no list of gaps. */

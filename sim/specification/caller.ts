@@ -5,7 +5,7 @@ import type { Signal } from "../../engine/client/ports.ts";
 import type { TxnClient } from "../../engine/client/txn-client.ts";
 import type { Drawn } from "./arguments.ts";
 import { type Arbitrary, oneof, record } from "./fast-check.ts";
-import type { History, Span } from "./history.ts";
+import type { Causes, History, Span } from "./history.ts";
 
 /** What the specification needs of the place where it runs, and what is true there. */
 export interface Host {
@@ -13,7 +13,8 @@ export interface Host {
   nowMs(): number;
   sleep(ms: number, signal: Signal | undefined): Promise<void>;
   controller(): { readonly signal: Signal; abort(): void };
-  fail(problem: string): void;
+  /** `thrown` is the exception that the problem is about. */
+  fail(problem: string, thrown?: unknown): void;
   /** For how long the caller's process may not have run since then. */
   delayMs(sinceMs: number): number;
   /** The documented bound of a call that began then, if a quorum has been well for that long. */
@@ -24,6 +25,12 @@ export interface Host {
   hasOldNodes(feature?: Feature): boolean;
   /** Whether no fault, split or GC can take a lock from its holder. */
   readonly isUndisturbed: boolean;
+  /** What happens to the caller from now on. Without it, a disturbed host may have any cause. */
+  causes?(): Causes;
+  /** How many timestamps and results of stores the caller's process has received. */
+  replies?(): number;
+  /** Counts a conflict, or another run of a transaction, whose cause was judged. */
+  count?(what: "conflicts" | "retries"): void;
 }
 
 /** What the manual says of a method. */
@@ -36,6 +43,8 @@ export interface Rule {
   readonly defaultMs?: number;
   /** How many times `timeoutMs` it may take, from its last `Lap` on. Default: 1. */
   readonly parts?: number;
+  /** Beyond the first, it has at most so many parts for each of the host's `replies`. */
+  readonly partsPerReply?: number;
   /** Whether a lost reply ends it at once, as `undetermined`. */
   readonly isSentOnce?: boolean;
   /** Whether its region may have forgotten a lost attempt, which ends it in the same way. */
@@ -57,6 +66,8 @@ export type Lap = (parts: number, graceMs?: number, pauseMs?: number) => void;
 
 /** The parts that a caller cannot see, such as pages of empty regions, are fewer than this. */
 export const UNSEEN_PARTS = 32;
+/** Of a call in pages. Each needs a reply, which a rounded timer may allow just after its time. */
+export const PAGED: Rule = { parts: UNSEEN_PARTS, partsPerReply: 2 };
 
 const DEFAULT_TIMEOUT_MS = 20_000;
 /** Timers are rounded, and some clocks count whole milliseconds. */
@@ -166,15 +177,19 @@ export class Caller {
       if (ms > limitMs + slackMs + PRECISION_MS + host.delayMs(sinceMs))
         host.fail(`${what} takes ${Math.round(ms)} ms, and may take ${limitMs}`);
     };
-    let lapMs = startMs;
+    let [lapMs, replies] = [startMs, host.replies?.() ?? 0];
     const lap: Lap = (parts, graceMs, pauseMs = 0) => {
+      if (rule.partsPerReply !== undefined && host.replies !== undefined) {
+        parts = Math.min(parts, 1 + rule.partsPerReply * (host.replies() - replies));
+        replies = host.replies();
+      }
       limit(lapMs, parts * allowedMs + pauseMs, graceMs);
       lapMs = host.nowMs();
     };
     try {
       return await run({ ...drawn, signal: controller?.signal }, lap);
     } catch (error) {
-      if (!isClientError(error)) host.fail(`${what} throws ${String(error)}`);
+      if (!isClientError(error)) host.fail(`${what} throws ${String(error)}`, error);
       else if (!this.#judged.has(error)) {
         this.#judged.add(error);
         const ms = host.nowMs() - startMs;

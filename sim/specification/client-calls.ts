@@ -134,7 +134,8 @@ export async function deleteRange(
   let result: RangeDeletion["result"] = "failed";
   try {
     const needs = options.isolation === "serializable" && "change_scans";
-    const rule = writeRule(caller, needs, UNSEEN_PARTS);
+    // After a reply, a lock, a rollback, a turn and the next beginning may each use up their time.
+    const rule = { ...writeRule(caller, needs, UNSEEN_PARTS), partsPerReply: 6 };
     result = await caller.call(what, options, rule, (given) => caller.client.deleteRange(given));
   } catch (error) {
     expectRival(caller, what, claim, error);

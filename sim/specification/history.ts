@@ -59,13 +59,23 @@ export interface Read {
   readonly own?: ReadonlyMap<string, Write> | undefined;
 }
 
+/** What has happened to a caller since a moment, on the keys that `has` selects. */
+export interface Causes {
+  /** A lock of it has expired, a request for one was lost, or its region has changed. */
+  mayHaveLostLock(has: Selection): boolean;
+  /** A store has reported a lock to it, or a version was committed or may have expired. */
+  hasMetWrite(has: Selection): boolean;
+}
+
 /** The keys on which a call may conflict with others, in any of its attempts. Mutable. */
 export interface Claim {
   /** Those that it writes or locks. */
   readonly keys: Set<string>;
   /** Its serializable reads, or the range that it deletes. */
   readonly ranges: Selection[];
-  readonly startMs: number;
+  /** When its current attempt began, and what has happened since, if the host knows that. */
+  startMs: number;
+  causes?: Causes | undefined;
   endMs: number;
   /** The longest life of its values: an expiry is a change too. */
   lifeMs: number;

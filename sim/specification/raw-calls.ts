@@ -20,6 +20,7 @@ import {
   type Generator,
   reasonOf,
   textOf,
+  PAGED,
   UNSEEN_PARTS,
 } from "./caller.ts";
 import { array, boolean, constantFrom } from "./fast-check.ts";
@@ -112,7 +113,7 @@ async function read(
 ): Promise<void> {
   const what = describe(`raw.${method}`, asked, drawn);
   const judge = finding(caller, keys, what, drawn);
-  const rule = { parts: method === "scan" ? asked.length + UNSEEN_PARTS : 1 };
+  const rule = method === "scan" ? { ...PAGED, parts: asked.length + UNSEEN_PARTS } : {};
   const pairs = await caller.call(what, allowed(keys, drawn), rule, (given) =>
     run(keys.host.client, given),
   );

@@ -19,7 +19,7 @@ import {
   selectionOf,
 } from "./arguments.ts";
 import type { Caller, Generator, Rule } from "./caller.ts";
-import { describe, generator, textOf, UNSEEN_PARTS } from "./caller.ts";
+import { describe, generator, PAGED, textOf, UNSEEN_PARTS } from "./caller.ts";
 import { type Arbitrary, array } from "./fast-check.ts";
 import {
   type Attempt,
@@ -135,7 +135,7 @@ export async function scan(
   const seen: Pair[] = [];
   let isPartial = true;
   try {
-    await caller.call(what, options, { ...rule, parts: UNSEEN_PARTS }, async (given, lap) => {
+    await caller.call(what, options, { ...rule, ...PAGED }, async (given, lap) => {
       for await (const pair of view.reader.scan(given)) {
         lap(UNSEEN_PARTS);
         caller.expect(keysOnly !== true || pair.value.length === 0, what, "returns a value");

@@ -1,41 +1,66 @@
-/** A call may fail with `conflict` or `deadlock` only if another one has contended for its keys. */
+/**
+ * A call may fail with `conflict` or `deadlock`, or run again, only if another one has contended
+ * for its keys meanwhile, or if something has happened that can take its locks.
+ */
 import { type Caller, isClientError, ROUND_TRIPS_MS, textOf } from "./caller.ts";
 import type { Claim } from "./history.ts";
 
-/** During faults, anybody may take a lock from a holder that seems dead. */
-const LOST_LOCK = /was rolled back|^PessimisticLock(RolledBack|NotFound)/;
+const LOST_LOCK = /was rolled back|^PessimisticLock(RolledBack|NotFound(?!.*NonLockKeyConflict))/;
 
-export function newClaim({ history, host }: Caller): Claim {
-  const times = { startMs: host.nowMs(), endMs: Infinity, lifeMs: 0 };
-  history.claims.push({ keys: new Set(), ranges: [], ...times, isRepeated: false });
-  return history.claims.at(-1)!;
+/** The beginning of a claim, or of its next attempt. */
+export const claimedNow = ({ host }: Caller): Pick<Claim, "startMs" | "causes"> => ({
+  startMs: host.nowMs(),
+  causes: host.causes?.(),
+});
+
+export function newClaim(caller: Caller): Claim {
+  const times = { ...claimedNow(caller), endMs: Infinity, lifeMs: 0 };
+  caller.history.claims.push({ keys: new Set(), ranges: [], ...times, isRepeated: false });
+  return caller.history.claims.at(-1)!;
 }
 
 const has = ({ keys, ranges }: Claim, key: string): boolean =>
   keys.has(key) || ranges.some((range) => range(key));
 
-/** Without a key, any key of `claim` will do. During faults, locks outlast their calls. */
-export function hasRival({ history, host }: Caller, claim: Claim, key?: string): boolean {
+const mayHaveLostLock = ({ history }: Caller, claim: Claim): boolean =>
+  history.hasFlashback || (claim.causes?.mayHaveLostLock((key) => has(claim, key)) ?? true);
+
+/** Without a key, any key of `claim` will do. */
+function hasRival({ history, host }: Caller, claim: Claim, key?: string): boolean {
   if (key !== undefined && !has(claim, key)) return false;
-  if (claim.isRepeated || history.hasFlashback) return true;
-  const sinceMs = host.isUndisturbed ? claim.startMs - ROUND_TRIPS_MS : -Infinity;
+  if (history.hasFlashback) return true;
   const isShared = (one: string): boolean => (key ?? one) === one && has(claim, one);
   const isRival = (other: Claim): boolean =>
-    key === undefined
+    other !== claim &&
+    (key === undefined
       ? [...other.keys].some(isShared) ||
         [...claim.keys].some((one) => has(other, one)) ||
         claim.ranges.length * other.ranges.length > 0
-      : has(other, key);
-  const isRecent = (other: Claim): boolean => other.endMs + other.lifeMs >= sinceMs;
-  const rival = history.claims.findLast((one) => one !== claim && isRecent(one) && isRival(one));
-  return rival !== undefined || [...history.foreign].some(isShared);
+      : has(other, key));
+  const isRecent = (other: Claim): boolean =>
+    other.endMs + other.lifeMs >= claim.startMs - ROUND_TRIPS_MS;
+  if (history.claims.findLast((one) => isRecent(one) && isRival(one))) return true;
+  if ([...history.foreign].some(isShared)) return true;
+  // An earlier attempt may have left a lock, and during faults any earlier call may.
+  const mayBeLeft = claim.isRepeated || (!host.isUndisturbed && history.claims.some(isRival));
+  return mayBeLeft && (claim.causes?.hasMetWrite(isShared) ?? true);
 }
+
+/** For a failure that names no key. */
+export const hasCause = (caller: Caller, claim: Claim): boolean =>
+  hasRival(caller, claim) ||
+  ((claim.isRepeated || !caller.host.isUndisturbed) && mayHaveLostLock(caller, claim));
 
 export function expectRival(caller: Caller, what: string, claim: Claim, error: unknown): void {
   if (!isClientError(error) || !["conflict", "deadlock"].includes(error.reason)) return;
   const isLost = LOST_LOCK.test(error.message);
-  if (isLost && !caller.host.isUndisturbed) return;
-  const key = isLost || error.key === undefined ? undefined : textOf(error.key);
-  const problem = `has no rival, but fails with ${error.reason}: ${error.message}`;
-  caller.expect(hasRival(caller, claim, key), what, problem);
+  const failure = `fails with ${error.reason}: ${error.message}`;
+  const isExplained =
+    isLost || error.key === undefined
+      ? hasCause(caller, claim)
+      : hasRival(caller, claim, textOf(error.key));
+  if (isLost)
+    caller.expect(mayHaveLostLock(caller, claim), what, `cannot have lost a lock, but ${failure}`);
+  caller.expect(isExplained, what, `has no rival, but ${failure}`);
+  caller.host.count?.("conflicts");
 }

@@ -22,6 +22,7 @@ import {
   type Generator,
   isClientError,
   reasonOf,
+  ROUND_TRIPS_MS,
   type Step,
   textOf,
   UNSEEN_PARTS,
@@ -38,7 +39,7 @@ import {
 } from "./history.ts";
 import { outcomeOf } from "./outcomes.ts";
 import { READS, type View } from "./reads.ts";
-import { expectRival, hasRival, newClaim } from "./rivals.ts";
+import { claimedNow, expectRival, hasCause, newClaim } from "./rivals.ts";
 
 export interface Open extends View {
   readonly reader: Transaction;
@@ -301,7 +302,7 @@ export async function transaction(
 ): Promise<Attempt> {
   const what = describe(method, drawn);
   const errors: (FailureReason | false)[] = [];
-  let [span, runs] = [caller.open(), 0];
+  let [span, runs, next] = [caller.open(), 0, claimedNow(caller)];
   let last = undefined as Attempt | undefined;
   let hasReturned = false;
   const since = caller.history.latest;
@@ -310,22 +311,25 @@ export async function transaction(
   const commitParts = drawn.timeoutMs === undefined ? 2 : 1;
   try {
     await caller.call(what, drawn, { errors, graceMs: COMMIT_GRACE_MS }, async (given, lap) => {
-      // Before a later attempt come a commit or a rollback, a pause, a turn and locks.
-      const lapBeginning = (): void =>
-        runs === 0
-          ? lap(1)
-          : lap(UNSEEN_PARTS, hasReturned ? COMMIT_GRACE_MS : ROLLBACK_MS, MAX_PAUSE_MS);
+      // Before a later attempt come a commit or a rollback, a pause, a turn, two timestamps, and
+      // a lock for each earlier conflict. A rollback takes time only if there are locks.
+      const lapBeginning = (): void => {
+        if (runs === 0) return lap(1);
+        const rollbackMs = drawn.pessimistic === true || runs > 1 ? ROLLBACK_MS : ROUND_TRIPS_MS;
+        // By default, only the calls before it in the queue limit the wait for a turn.
+        const parts = drawn.timeoutMs === undefined ? UNSEEN_PARTS : 4 + runs;
+        lap(parts, hasReturned ? COMMIT_GRACE_MS : rollbackMs, MAX_PAUSE_MS);
+      };
       const run = async (t: Transaction): Promise<number> => {
         lapBeginning();
         if (last !== undefined) {
-          const hasCause = !hasReturned || !caller.host.isUndisturbed || hasRival(caller, claim);
-          caller.expect(
-            hasCause || caller.host.safePoint() > since,
-            what,
-            "has no rival, but runs again",
-          );
+          const isDue = hasReturned
+            ? hasCause(caller, claim) || caller.host.safePoint() > since
+            : errors.some(Boolean);
+          caller.expect(isDue, what, "has no rival, but runs again");
+          caller.host.count?.("retries");
           ended(caller, last, "run again");
-          [claim.endMs, claim.isRepeated] = [Infinity, true];
+          Object.assign(claim, next, { endMs: Infinity, isRepeated: true });
         }
         const open = opened(caller, what, t, given, span, claim, given.signal);
         [last, runs, hasReturned] = [open.attempt, runs + 1, false];
@@ -337,7 +341,7 @@ export async function transaction(
           errors.splice(0, Infinity, RETRIED.includes(reason) && reason);
           throw error;
         } finally {
-          span = caller.open();
+          [span, next] = [caller.open(), claimedNow(caller)];
           lap(Infinity);
         }
         errors.splice(0, Infinity, ...commitErrors(caller, last));

@@ -2,6 +2,7 @@
 import { keyFromBytes } from "../../engine/base/bytes.ts";
 import { allows } from "../../engine/base/features.ts";
 import { Ending } from "../../engine/client/signals.ts";
+import { causeLog } from "../checkers/client/causes.ts";
 import { watchExpiredGarbage } from "../checkers/expired-garbage.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { transactionSafePoint } from "../checkers/safe-points.ts";
@@ -18,6 +19,7 @@ import { EPOCH_MS } from "../clock/clock.ts";
 import { failoverMs, hasTrueClocks, pausedMs } from "../cluster/fault-log.ts";
 import { unavailableOf } from "../cluster/unavailable.ts";
 import { perRun } from "../kernel/run-state.ts";
+import { failSimulator, isFromChecker } from "../kernel/simulator-error.ts";
 import type { World } from "../kernel/world.ts";
 import { Caller, type Host, reasonOf } from "../specification/caller.ts";
 import { History } from "../specification/history.ts";
@@ -55,7 +57,7 @@ export function historyBelow(world: World, root: string): History {
 }
 
 export function callerOf(
-  { world, name, workload, faults, faultRules = [] }: ClientContext,
+  { world, node, name, workload, faults, faultRules = [] }: ClientContext,
   { cluster, txn }: Library,
   history: History,
 ): Caller {
@@ -63,6 +65,7 @@ export function callerOf(
   // A flashback closes whole regions, which may hold the keys of any caller.
   if (flashbackUsers !== undefined && flashbackUsers > 0) history.hasFlashback = true;
   let level = 0;
+  const log = causeLog(world);
   const host: Host = {
     nowMs: () => EPOCH_MS + world.timeUs / 1000,
     sleep: (ms, signal) => cluster.ports.clock.sleep(ms, signal),
@@ -70,10 +73,16 @@ export function callerOf(
       const signal = new Ending();
       return { signal, abort: () => signal.abort() };
     },
-    fail: (problem) => violated(world, SPECIFIED, `${name}: ${problem}`, { nodes: [name] }),
+    fail(problem, thrown) {
+      if (thrown instanceof Error && isFromChecker(thrown)) failSimulator(world, thrown);
+      else violated(world, SPECIFIED, `${name}: ${problem}`, { nodes: [name] });
+    },
     delayMs: (sinceMs) => pausedMs(world, name, (sinceMs - EPOCH_MS) * 1000),
     boundMs: () => (hasBounds ? failoverMs(world) : undefined),
     safePoint: () => transactionSafePoint(world, undefined),
+    causes: () => log.fromNow(node),
+    replies: () => log.replies(node),
+    count: (what) => passed(world, checkName(`causes of ${what}`)),
     hasOldNodes(feature = "expiry") {
       for (const { state } of world.members) level = Math.max(level, state?.catalog.level ?? 0);
       return !allows(level, feature);

@@ -12,8 +12,10 @@ import type { World } from "../kernel/world.ts";
 import { pick, pickWeighted, type Random } from "../base/random.ts";
 import { clientState } from "../cluster/client-state.ts";
 import { endpointsOf } from "../kernel/endpoints.ts";
+import { failSimulator, isFromChecker } from "../kernel/simulator-error.ts";
 import { withCommitChecks } from "../checkers/client/commit-protocol.ts";
 import { withEndChecks } from "../checkers/client/ended-transactions.ts";
+import { withReleaseChecks } from "../checkers/client/released-locks.ts";
 
 /** One way of running a transaction. */
 export interface Mode {
@@ -122,9 +124,28 @@ export interface Library {
   readonly txn: TxnClient;
 }
 
+/** The library would pass a checker's exception on as its own, or log it as a failed clean-up. */
+function reportingCheckers(world: World, ports: Ports): Ports {
+  const report = (error: unknown): void => {
+    if (error instanceof Error && isFromChecker(error)) failSimulator(world, error);
+  };
+  const tikv: Ports["transport"]["tikv"] = (address, call, options) => {
+    try {
+      const answering = ports.transport.tikv(address, call, options);
+      answering.catch(report);
+      return answering;
+    } catch (error) {
+      report(error);
+      throw error;
+    }
+  };
+  return { ...ports, transport: { ...ports.transport, tikv } };
+}
+
 export function libraryOf(world: World, ports: Ports, keyspace?: string): Library {
+  const checked = withReleaseChecks(world, withEndChecks(world, withCommitChecks(world, ports)));
   const cluster = new Cluster(
-    withEndChecks(world, withCommitChecks(world, ports)),
+    reportingCheckers(world, checked),
     endpointsOf(world),
     "transactional",
     keyspace,

@@ -24,6 +24,7 @@ import { PUSH_DOWN_BUGS } from "./push-down.ts";
 import { WHOLE_TABLE_BUGS } from "./whole-tables.ts";
 import { RECOVERY_BUGS } from "./recovery.ts";
 import { RESOURCE_BUGS } from "./resources.ts";
+import { BOUND_BUGS } from "./bounds.ts";
 import { BOOKKEEPING_BUGS } from "./bookkeeping.ts";
 import { OPERATION_BUGS } from "./operations.ts";
 import { REQUEST_PATH_BUGS } from "./request-path.ts";
@@ -271,6 +272,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
   ...READ_BUGS,
   ...REQUEST_PATH_BUGS,
   ...BOOKKEEPING_BUGS,
+  ...BOUND_BUGS,
   ...OPERATION_BUGS,
   ...RELEASED_BUGS,
 ];

@@ -1,3 +1,4 @@
+import { spawnSync } from "node:child_process";
 import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { assert as ensure } from "../../engine/base/assert.ts";
@@ -61,6 +62,30 @@ test("an exception of the engine or the client library is still a violation", as
     /^assertions: store 1: an assertion failed/,
   );
   assert.match(await reportOf((world) => startClient(world, fail)), /^assertions: client threw/);
+});
+
+test("the bundle, which has no paths of modules, tells the two apart too", () => {
+  const moduleOf = (code: string): string => `data:text/javascript,${encodeURIComponent(code)}`;
+  const outputIfThrows = (name: string): string => {
+    const hook = moduleOf(`export async function load(url, context, next) {
+      const loaded = await next(url, context);
+      if (!url.includes("/bundle/")) return loaded;
+      const source = String(loaded.source).replace(/^function ${name}[(].*{$/m, "$& null.broken;");
+      return { ...loaded, source };
+    }`);
+    const bundled = new URL("../../runtime/bundle/sim.js", import.meta.url);
+    const program = `(await import("node:module")).register(${JSON.stringify(hook)});
+      await (await import(${JSON.stringify(bundled)})).sim(["bank"]);`;
+    const { stdout, stderr } = spawnSync(process.execPath, ["--input-type=module", "-e", program]);
+    return `${String(stdout)}${String(stderr)}`;
+  };
+  assert.match(outputIfThrows("rawKeysOf"), /a bug in the simulator: .*broken/);
+  assert.match(outputIfThrows("tickWakeQueue"), /the engine threw: .*broken/);
+});
+
+test("an exception of a checker in a part rejects the run", async () => {
+  const part = (): never => noteCall(new Map(), "client", undefined as never) as never;
+  assert.match(await runSeed({ ...calm, part }, "1", drain).then(() => "", String), SIMULATOR);
 });
 
 test("an exception of an encoder that a checker runs is a violation", async () => {

@@ -128,9 +128,28 @@ test("a read of an unknown range is counted as not judged", () => {
   const result = judged((world) => {
     archiveOf(world).unknown.push(EVERYWHERE);
     for (const pairs of ["a=9", ""]) scan(world, 20n, pairs);
-    assert.match(skipsText(skipsOf(world)), /^read results: the archive is incomplete +2$/m);
+    assert.match(skipsText(skipsOf(world)), /^read results: the archive is incomplete +5$/m);
   });
   assert.is(result, "none");
+});
+
+test("a key of an unknown range does not excuse the keys after it", () => {
+  const copy = { check: "backups", client: "client1", what: "it", range: EVERYWHERE } as const;
+  const comparisons = [
+    (world: World) => scan(world, 20n, ""),
+    (world: World) => recordCopy(world, { ...copy, timestamp: 20n, until: 20n, values: new Map() }),
+    (world: World) => {
+      const feed = new Delivery(world, "client1", "the feed", EVERYWHERE, 0n);
+      feed.report(feed.advance(20n));
+    },
+  ];
+  for (const compare of comparisons) {
+    const result = judged((world) => {
+      archiveOf(world).unknown.push({ ...EVERYWHERE, end: encodeKey(Key("b")) });
+      compare(world);
+    });
+    assert.match(result, '"b"');
+  }
 });
 
 test("no later entry commits at or below a safe timestamp", () => {

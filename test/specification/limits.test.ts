@@ -20,7 +20,12 @@ const failing = (reason: FailureReason, key?: string, message = "no"): Promise<n
     new ClientError(reason, message, key === undefined ? undefined : keyToBytes(Key(key))),
   );
 
-async function verdictOf(client: object, steps: Step[], isUndisturbed = true): Promise<string> {
+async function verdictOf(
+  client: object,
+  steps: Step[],
+  isUndisturbed = true,
+  known: Partial<Host> = {},
+): Promise<string> {
   const problems: string[] = [];
   const host: Host = {
     nowMs: () => nowMs,
@@ -32,6 +37,7 @@ async function verdictOf(client: object, steps: Step[], isUndisturbed = true): P
     safePoint: () => 0n,
     hasOldNodes: () => false,
     isUndisturbed,
+    ...known,
   };
   const caller = new Caller("client", client as TxnClient, host, new History());
   for (const step of steps) await step(caller, undefined).catch(ignore);
@@ -85,7 +91,7 @@ test("a transaction has its time for the beginning and the commit, and any for i
   assert.match(await verdict(0, 1300), "takes 1300 ms");
 });
 
-test("a conflict needs a recent write of its key; during faults, any earlier one", async () => {
+test("a conflict needs a recent write of its key; during unknown faults, any earlier one", async () => {
   const verdict = (rival: string, pauseMs: number, isUndisturbed: boolean, message?: string) => {
     const client = { put: () => pass(1), delete: () => failing("conflict", "k", message) };
     const steps: Step[] = [
@@ -130,6 +136,68 @@ test("without faults, a transaction runs again only with a rival", async () => {
   const step: Step = (caller) => transaction(caller, "transaction", {}, [body]);
   assert.match(await verdictOf(client, [step]), "has no rival, but runs again");
   assert.is(await verdictOf(client, [step], false), "accepted");
+});
+
+const knowing = (isLost: boolean, hasMet: boolean): Partial<Host> => ({
+  causes: () => ({ mayHaveLostLock: () => isLost, hasMetWrite: () => hasMet }),
+});
+
+test("a host that knows the causes excuses a conflict only by one during the call", async () => {
+  const verdict = (pauseMs: number, known: Partial<Host>, message?: string): Promise<string> => {
+    const client = { put: () => pass(1), delete: () => failing("conflict", "k", message) };
+    const steps: Step[] = [
+      (caller) => writeAlone(caller, "k", 1, {}),
+      () => pass(pauseMs),
+      (caller) => writeAlone(caller, "k", undefined, {}),
+    ];
+    return verdictOf(client, steps, false, known);
+  };
+  assert.is(await verdict(1000, knowing(false, true)), "accepted");
+  assert.match(await verdict(1000, knowing(true, false)), "has no rival");
+  const lost = "lock not found: the transaction was rolled back";
+  assert.is(await verdict(1000, knowing(true, false), lost), "accepted");
+  assert.match(await verdict(0, knowing(false, true), lost), "cannot have lost a lock");
+});
+
+test("each further run of a transaction needs a cause of its own, and begins in time", async () => {
+  const verdict = (runs: number, pauseMs: number, known: Partial<Host>): Promise<string> => {
+    const client = {
+      put: () => pass(1),
+      async transaction(body: Body): Promise<unknown> {
+        for (let run = 1; run < runs; run++) await body(T).then(() => pass(pauseMs));
+        return body(T);
+      },
+    };
+    const body: Step<Open>[] = [
+      (by, open) => write(by, open, "put", { key: "k" }),
+      () => pass(500),
+    ];
+    const steps: Step[] = [
+      (caller) => writeAlone(caller, "k", 1, {}),
+      (caller) => transaction(caller, "transaction", { timeoutMs }, body),
+    ];
+    return verdictOf(client, steps, false, known);
+  };
+  assert.is(await verdict(2, 10_500, knowing(false, false)), "accepted");
+  assert.match(await verdict(2, 10_600, knowing(false, false)), "may take 5500");
+  assert.match(await verdict(3, 0, knowing(false, false)), "has no rival, but runs again");
+  assert.is(await verdict(3, 0, knowing(true, false)), "accepted");
+});
+
+test("a call gets time for more parts only by replies", async () => {
+  const verdict = (received: number): Promise<string> => {
+    let replies = 0;
+    const client = {
+      async *scan() {
+        replies += received;
+        yield* await pass(3000).then(() => []);
+      },
+    };
+    const step: Step = (caller) => scan(caller, viewOf(caller), { timeoutMs });
+    return verdictOf(client, [step], false, { replies: () => replies });
+  };
+  assert.is(await verdict(1), "accepted");
+  assert.match(await verdict(0), "may take 1000");
 });
 
 test.run();

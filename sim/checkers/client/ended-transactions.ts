@@ -1,6 +1,7 @@
 /**
  * In a run without faults, a transaction that has ended holds nobody up: soon after its end nobody
  * asks for its status any more, and no store has one of its locks when the run is over.
+ * `released-locks.ts` judges the locks during faults.
  */
 import * as idMap from "../../../engine/base/id-map.ts";
 import { EMPTY_KEY } from "../../../engine/base/bytes.ts";

@@ -93,7 +93,7 @@ export function observeStore(
   }
   if (after.disk.failure !== undefined) return checkAllAnswered(step);
   if (!after.disk.opened || !isAuditDue(step, after.config.region.raft.heartbeatMs)) return;
-  checkDeadlines(step, overdueOnStore(step));
+  checkDeadlines(step, overdueOnStore);
   checkAccounting(step);
 }
 
@@ -175,7 +175,7 @@ export function observePlacement(
     !after.stopped &&
     isAuditDue(step, after.raft.config.heartbeatMs)
   ) {
-    checkDeadlines(step, overdueOnPlacement(step));
+    checkDeadlines(step, overdueOnPlacement);
     checkPlacementAccounting(step);
   }
 }

@@ -20,7 +20,7 @@ import {
   replicaIn,
   isQuorum,
 } from "../published/step.ts";
-import { graceBound } from "./grace.ts";
+import { type Grace, graceBound, longestGrace } from "./grace.ts";
 
 const AUDIT_MS = 500;
 /** How long a leader keeps the tables of a snapshot that no follower uses. */
@@ -33,25 +33,28 @@ export const isAuditDue = ({ record, nowMs, inputs }: Step, heartbeatMs: number)
   nowMs - record.auditedMs >= Math.max(AUDIT_MS, 2 * heartbeatMs) &&
   inputs.some(({ type }) => type === "tick");
 
-/** An item names its deadline, so one whose grace has changed between the audits is a new one. */
-export function checkDeadlines(step: Step, items: Iterable<string>): void {
+/**
+ * An item names its deadline, so one whose grace has changed between the audits is a new one. A
+ * grace that keeps changing would hide a stall, so the items are listed for the longest grace too.
+ */
+export function checkDeadlines<S extends Step>(
+  step: S,
+  list: (step: S, graceOf: Grace) => Overdue,
+): void {
   const { record, nowMs } = step;
-  const overdue = new Set(items);
+  const overdue = new Set(list(step, graceBound));
+  if (overdue.size > 0) for (const item of list(step, longestGrace)) overdue.add(item);
   const stuck = [...overdue].find((item) => record.overdue.has(item));
   verify(step, "deadlines", stuck && `at ${Math.floor(nowMs)} ms of its clock still has ${stuck}`);
   record.overdue = overdue;
   record.auditedMs = nowMs;
 }
 
-export function* overdueOnPlacement(step: PlacementStep): Overdue {
+export function* overdueOnPlacement(step: PlacementStep, graceOf: Grace): Overdue {
   const { after, nowMs } = step;
   const { leader, config } = after.raft;
   const awaited = leader === 0 ? undefined : memberOf(leader);
-  yield* overdueInRaft(
-    after.raft,
-    nowMs,
-    graceBound(step, after.delays, config.electionMs, awaited),
-  );
+  yield* overdueInRaft(after.raft, nowMs, graceOf(step, after.delays, config.electionMs, awaited));
   for (const { call, sinceMs } of itemsOf(after.leadership?.held ?? queueOf<never>())) {
     if (nowMs > sinceMs + after.config.holdMs) yield `a ${call.method} held since ${sinceMs}`;
   }
@@ -60,7 +63,7 @@ export function* overdueOnPlacement(step: PlacementStep): Overdue {
   }
 }
 
-export function* overdueOnStore(step: StoreStep): Overdue {
+export function* overdueOnStore(step: StoreStep, graceOf: Grace = graceBound): Overdue {
   const { after, nowMs } = step;
   const { config, pd, flow, readPool, replicas } = after;
   // The first region is not ticked until PD has confirmed it.
@@ -73,7 +76,7 @@ export function* overdueOnStore(step: StoreStep): Overdue {
     // Its timers wait for its turn. The liveness checks require that the turn comes.
     if (idMap.get(replicas.activity.queued, id)?.reason === "election") continue;
     const isAwake = !idMap.has(replicas.activity.hibernating, id);
-    for (const item of overdueInReplica(step, replica, isAwake))
+    for (const item of overdueInReplica(step, replica, isAwake, graceOf))
       yield `${item} in region ${replica.region.id}`;
   }
   for (const { since } of itemsOf(flow.queue)) {
@@ -124,7 +127,12 @@ function* overdueInRaft(raft: RaftState, nowMs: number, grace: number): Overdue 
   }
 }
 
-function* overdueInReplica(step: StoreStep, replica: Replica, isAwake: boolean): Overdue {
+function* overdueInReplica(
+  step: StoreStep,
+  replica: Replica,
+  isAwake: boolean,
+  graceOf: Grace,
+): Overdue {
   const { after, nowMs } = step;
   const { raft, applied, reads, outgoing, incoming, generation } = replica;
   const { readTimeoutMs, snapshotGiveUpMs, chunkRetryMs } = after.config.region;
@@ -132,7 +140,7 @@ function* overdueInReplica(step: StoreStep, replica: Replica, isAwake: boolean):
     raft.role === "follower" &&
     contactOf(after.replicas.activity, replica, raft.leader)?.given !== undefined;
   const leaderStore = storeOf(replica, raft.leader);
-  const grace = graceBound(step, after.delays, raft.config.electionMs, leaderStore);
+  const grace = graceOf(step, after.delays, raft.config.electionMs, leaderStore);
   const writes = idMap.get(after.replicas.activity.replicating, replica.region.id);
   const checkMs = (writes?.since ?? -Infinity) + raft.config.heartbeatMs + grace;
   const awaitsWrites = nowMs <= checkMs;

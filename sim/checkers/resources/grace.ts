@@ -36,3 +36,7 @@ export function graceBound(
   const most = nowMs < record.ticks.overloadedUntilMs ? MOST_IF_OVERLOADED : MOST;
   return Math.min(2 * peakMs, most * electionMs);
 }
+
+export type Grace = typeof graceBound;
+
+export const longestGrace: Grace = (_step, _delays, electionMs) => MOST_IF_OVERLOADED * electionMs;

@@ -28,6 +28,8 @@ const PROGRESS = checkName("progress of a quorum");
 /** Longer than any promise on the slowest clock. */
 const PAUSE_US = 2_500_000;
 const PROGRESS_US = 40_000_000;
+/** How long a region may hold an election slot. */
+const SLOT_US = 20_000_000;
 const FIRST_TICKET = 1e9;
 
 /** A step whose result is thrown away. */
@@ -152,9 +154,7 @@ export function probeProgress(
   const copy = stores.copy(kept);
   if (losesPower) for (const node of copy.nodes) copy.crash(node, "power", 0);
   const left = new Set(keys);
-  // A region without requests waits for an election slot, which each other one may hold for 20 s.
-  const isPaced = kept.some(({ machine }) => machine.config.maxElections! < keys.length);
-  const limitUs = PROGRESS_US + (isPaced ? keys.length * 20e6 : 0);
+  let limitUs = PROGRESS_US;
   while (left.size > 0 && copy.timeUs < stores.timeUs + limitUs) {
     for (const register of left) {
       const node = register.leaderIn(copy);
@@ -163,11 +163,19 @@ export function probeProgress(
       copy.request(node, ...register.read(copy, node, MAX_TIMESTAMP, {}, write));
     }
     copy.tick(copy.timeUs + TICK_US);
+    if (limitUs < PROGRESS_US + keys.length * SLOT_US && copy.nodes.some(awaitsSlot))
+      limitUs += TICK_US;
   }
   const quorum = kept.map(({ machine }) => machine.name).join(", ");
   const problem = `would not serve ${[...left][0]?.key} within ${limitUs / 1e6} s with ${quorum}`;
   copy.verify(kept[0]!, PROGRESS, left.size === 0, problem + (losesPower ? ", restarted" : ""));
 }
+
+/** Whether a replica waits for an election slot, and none is free. That time does not count. */
+export const awaitsSlot = ({ machine: { state } }: Node): boolean =>
+  state !== undefined &&
+  state.replicas.activity.queued.size > 0 &&
+  state.leases.slots.size >= (state.config.maxElections ?? Infinity);
 
 /** True if `nodes` hold a quorum of every configuration that some replica may still go by. */
 function isQuorumOfAll(stores: Stores, nodes: readonly Node[]): boolean {

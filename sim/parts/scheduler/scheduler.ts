@@ -31,6 +31,27 @@ export const ZONES: readonly string[] = ["a", "b", "c"];
 /** Longer than any pause of a scheduler. */
 const QUIET_US = 15_000_000;
 const WITHIN_US = 600_000_000;
+/** The longest extension of that time, for each region. */
+const EXTENSION_US = 6_000_000;
+
+/**
+ * Returns whether balancing is late after `us`, given the sizes of the stores. Store limits pace
+ * the moves, so the time is extended while a store gets smaller than ever, up to a bound.
+ */
+export function balanceDeadline(
+  regions: number,
+): (us: number, sizes: ReadonlyMap<number, number>) => boolean {
+  const smallest = new Map<number, number>();
+  let deadlineUs = WITHIN_US;
+  return (us, sizes) => {
+    for (const [id, size] of sizes) {
+      if (size >= (smallest.get(id) ?? Infinity)) continue;
+      smallest.set(id, size);
+      deadlineUs = Math.max(deadlineUs, us + 4 * QUIET_US);
+    }
+    return us > Math.min(deadlineUs, WITHIN_US + regions * EXTENSION_US);
+  };
+}
 
 export function schedulerPart(world: World, events: SchedulerEvents): PartRun {
   const { config, actions, heal, samples } = events;
@@ -66,8 +87,7 @@ export function schedulerPart(world: World, events: SchedulerEvents): PartRun {
     return [kind, `${act(random, stores, member)} (${stores.regions.size} regions)`];
   };
   const finish = async (): Promise<void> => {
-    let deadlineUs = world.timeUs + WITHIN_US;
-    const smallest = new Map<number, number>();
+    const [startUs, isLate] = [world.timeUs, balanceDeadline(stores.regions.size)];
     await runUntil(world, world.timeUs + 5_000_000);
     if (world.checks.violation === undefined) heal(first, stores, member);
     while (world.checks.violation === undefined) {
@@ -75,15 +95,10 @@ export function schedulerPart(world: World, events: SchedulerEvents): PartRun {
       await runUntil(world, world.timeUs + QUIET_US);
       const problem = restProblem(member, stores, sinceMs);
       if (problem === undefined) return passed(world, "balance");
-      // Store limits pace the moves. The time is extended while a store gets smaller than ever.
-      for (const { id } of stores.all) {
-        const { size } = loadOf(member.state.leadership!.registry, id);
-        if (size >= (smallest.get(id) ?? Infinity)) continue;
-        smallest.set(id, size);
-        deadlineUs = Math.max(deadlineUs, world.timeUs + 4 * QUIET_US);
-      }
-      if (world.timeUs > deadlineUs)
-        violated(world, "balance", `after ${WITHIN_US / 1e6} s, ${problem}`, {});
+      const { registry } = member.state.leadership!;
+      const sizes = new Map(stores.all.map(({ id }) => [id, loadOf(registry, id).size]));
+      const us = world.timeUs - startUs;
+      if (isLate(us, sizes)) violated(world, "balance", `after ${us / 1e6} s, ${problem}`, {});
     }
   };
   return { steps: 40, meanGapUs: 1_000_000, step, finish };

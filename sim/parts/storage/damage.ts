@@ -2,7 +2,6 @@
 import { readU32 } from "../../../engine/base/big-endian.ts";
 import { concatBytes, Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
 import { isEncodedKey, isEncodedKeyAt } from "../../../engine/base/memcomparable.ts";
-import { timestampOfVersion } from "../../../engine/mvcc/keys.ts";
 import { decodeLock, encodeLock } from "../../../engine/mvcc/record/lock.ts";
 import { decodeWrite, encodeWrite, isPlainPut } from "../../../engine/mvcc/record/write.ts";
 import type { DiskReader } from "../../../engine/storage/disk.ts";
@@ -15,6 +14,7 @@ import type { Entry, TableMeta } from "../../../engine/storage/table/types.ts";
 import { verifyTable } from "../../../engine/storage/table/verify.ts";
 import { runStoreJob } from "../../../engine/store/disk/jobs.ts";
 import { below } from "../../base/random.ts";
+import { summaryProblem } from "../../checkers/bounds/tables.ts";
 import { show } from "../../checkers/protocol/match.ts";
 import { readerOf } from "../../disk/reader.ts";
 import { framedFiles } from "../../faults/log-rot.ts";
@@ -130,15 +130,7 @@ export function damageJob({ model, disk }: Host, job: Job): void {
   model.check("refused damage", (run() ?? right) === right, () => `a ${job.type} uses a bad read`);
 }
 
-/** GC, sweeps and incremental backups skip a table by its summary, which must cover its records. */
 export function checkSummary({ model, disk }: Host, table: TableMeta): void {
-  if (table.cf !== "write" || table.summary === undefined) return;
-  const { oldestTs, newestTs, garbageTs, expiresAtMs } = table.summary;
-  for (const [key, entry] of readAll(disk, table, "next", [])!) {
-    const [record, ts] = [decodeWrite(keyToBytes(Key(String(entry)))), timestampOfVersion(key)!];
-    if (!record.ok) continue;
-    const expires = (expiresAtMs || Infinity) <= (record.write.expiresAtMs || Infinity);
-    const isIn = ts >= (record.write.type === "put" ? oldestTs : garbageTs) && ts <= newestTs;
-    model.check("tables", expires && isIn, () => `${show(table)} does not cover ${show(key)}`);
-  }
+  const problem = summaryProblem(disk, table);
+  model.check("tables", problem === undefined, () => `the store ${problem}`);
 }
