@@ -48,7 +48,7 @@ const MIN_BULK_MIB = 16;
 /** Unless buffers count as heap, V8 starts a full collection when they have grown by 64 MiB. */
 const AMPLE_GARBAGE_BYTES = 96 * MIB;
 /** If they do, more garbage than this saves little time, unless the heap is large. */
-const AMPLE_COUNTED_BYTES = 384 * MIB;
+const AMPLE_COUNTED_BYTES = 192 * MIB;
 /** With less, full collections would follow each other without a pause. */
 const LEAST_GARBAGE_BYTES = 32 * MIB;
 /** In percent. */
