@@ -11,29 +11,29 @@ const bug = (id: string, name: string, scenario: string, edit: Edit): PlantedBug
 });
 
 export const BOUND_BUGS: readonly PlantedBug[] = [
-  bug("I01", "a table's summary ignores overwritten versions", "churn-transactions", {
+  bug("I41", "a table's summary ignores overwritten versions", "churn-transactions", {
     file: "engine/mvcc/summary.ts",
     find: "if (this.hasVersion) this.noteGarbage();",
     replace: "if (this.hasVersion && length < 0) this.noteGarbage();",
   }),
-  bug("I02", "a split forgets up to when deletes were collected", "churn-transactions", {
+  bug("I42", "a split forgets up to when deletes were collected", "churn-transactions", {
     file: "engine/region/split.ts",
     find: "collectedTs: parent.collectedTs,",
     replace: "collectedTs: parent.collectedTs && 1n,",
   }),
-  bug("I03", "a new leader's max_ts counts as synced before PD answers", "bank", {
+  bug("I43", "a new leader's max_ts counts as synced before PD answers", "bank", {
     file: "engine/store/timestamps/max-ts.ts",
     find: "if (isSynced(turn, replica)) return;",
     replace: `const point = { term: current, mergedAt: replica.mergedAt };
   turn.timestamps.synced = idMap.set(turn.timestamps.synced, region, point);
   if (isSynced(turn, replica)) return;`,
   }),
-  bug("I04", "secondary keys stay locked if their region has changed", "bank", {
+  bug("I44", "secondary keys stay locked if their region has changed", "bank", {
     file: "engine/client/commit.ts",
     find: 'return sent.type === "moved" ? items : [];',
     replace: 'return sent.type === "moved" ? items.slice(0, 0) : [];',
   }),
-  bug("I05", "all keys are prewritten again if one region has changed", "bank", {
+  bug("I45", "all keys are prewritten again if one region has changed", "bank", {
     file: "engine/client/commit.ts",
     find: "batches.filter((_, i) => done[i] !== true).flatMap",
     replace: "batches.flatMap",
