@@ -112,12 +112,12 @@ const transactional = (
     await t.lockKeys([keyToBytes(key)], options).finally(() => t.rollback());
   },
   write: (pairs, overwrite) =>
-    commitEntries(client, options, entriesOf(pairs, 1), async (t, part) =>
-      overwrite ? part : absent(part, await t.batchGet(keysOf(part), options)),
+    commitEntries(client, options, entriesOf(pairs, 1), async (t, batch) =>
+      overwrite ? batch : absent(batch, await t.batchGet(keysOf(batch), options)),
     ),
   async remove(pairs) {
-    await commitEntries(client, options, entriesOf(pairs, 1), async (t, part) =>
-      (await t.batchGet(keysOf(part), options)).map(({ key }) => ({
+    await commitEntries(client, options, entriesOf(pairs, 1), async (t, batch) =>
+      (await t.batchGet(keysOf(batch), options)).map(({ key }) => ({
         key: keyFromBytes(key),
         value: undefined,
         expiresAt: 0,

@@ -33,15 +33,15 @@ export type Download = DownloadRequest & { readonly sst: SSTMeta };
 
 export class Downloads {
   readonly #ports: BrPorts;
-  readonly #partBytes: number;
+  readonly #chunkBytes: number;
   readonly #limiter: RateLimiter;
   /** By uuid, oldest first. */
   readonly #known = new Map<Key, { readonly download: Download; readonly untilMs: number }>();
   #limit = { bytesPerSecond: 0n, untilMs: 0 };
 
-  constructor(ports: BrPorts, partBytes: number) {
+  constructor(ports: BrPorts, chunkBytes: number) {
     this.#ports = ports;
-    this.#partBytes = partBytes;
+    this.#chunkBytes = chunkBytes;
     this.#limiter = new RateLimiter(ports.clock);
   }
 
@@ -86,7 +86,7 @@ export class Downloads {
       // As in TiKV, a file without an initialization vector is not encrypted.
       cipher: sst.cipherIv.length === 0 ? undefined : cipherOf(download.cipherInfo),
       iv: sst.cipherIv,
-      partBytes: this.#partBytes,
+      chunkBytes: this.#chunkBytes,
       throttle: (bytes) => {
         const { bytesPerSecond, untilMs } = this.#limit;
         return this.#limiter.consume(bytes, clock.nowMs() < untilMs ? bytesPerSecond : 0n, signal);

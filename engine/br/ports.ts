@@ -80,7 +80,7 @@ export interface BrConfig {
   /** Bytes of one scan or one message to the store. */
   readonly pageBytes: number;
   /** Bytes of a file that a restore reads at once. */
-  readonly partBytes: number;
+  readonly chunkBytes: number;
   /** A backup up to this size is verified as a whole before a file of it is ingested. */
   readonly verifyBytes: number;
 }
@@ -90,6 +90,6 @@ export const DEFAULT_BR: BrConfig = {
   importThreads: 2,
   fileBytes: 32 << 20,
   pageBytes: 256 << 10,
-  partBytes: 8 << 20,
+  chunkBytes: 8 << 20,
   verifyBytes: 16 * 2 ** 30,
 };

@@ -48,9 +48,9 @@ export class RestoreService {
   constructor(ports: BrPorts, config: BrConfig, memory: Slots) {
     this.#ports = ports;
     this.#config = config;
-    // An ingestion holds a part of a `write` file and one of a `default` file.
-    this.#inTurn = inTurns(config.importThreads, memory, 2 * FILE_COPIES * config.partBytes);
-    this.downloads = new Downloads(ports, config.partBytes);
+    // An ingestion holds a chunk of a `write` file and one of a `default` file.
+    this.#inTurn = inTurns(config.importThreads, memory, 2 * FILE_COPIES * config.chunkBytes);
+    this.downloads = new Downloads(ports, config.chunkBytes);
     this.#preflight = new Preflight(ports, this.downloads, config.verifyBytes);
   }
 

@@ -1,4 +1,4 @@
-/** A file of a backup, of which one decrypted part at a time is in memory. */
+/** A file of a backup, of which one decrypted chunk at a time is in memory. */
 import { EMPTY_BYTES } from "../base/bytes.ts";
 import type { CipherInfo } from "../protocol/gen/brpb.ts";
 import { DATA_LOSS, INVALID_ARGUMENT, NOT_FOUND } from "../protocol/status.ts";
@@ -7,7 +7,7 @@ import { BrError, type Crypto, type ExternalStorage } from "./ports.ts";
 import type { SstSource } from "./sst/reader.ts";
 
 const MAX_FILE_BYTES = 1 << 30;
-/** The index lies at the end. It usually fits into this share of a part. */
+/** The index lies at the end. It usually fits into this share of a chunk. */
 const TAIL_SHARE = 1 / 8;
 
 export interface FileOptions {
@@ -19,7 +19,7 @@ export interface FileOptions {
   readonly cipher: CipherInfo | undefined;
   readonly iv: Uint8Array;
   /** Of one read, unless a block is larger. */
-  readonly partBytes: number;
+  readonly chunkBytes: number;
   /** Waits until so many more bytes are within the rate limit. */
   readonly throttle: (bytes: number) => Promise<void>;
 }
@@ -27,8 +27,8 @@ export interface FileOptions {
 export class StoredFile implements SstSource {
   readonly size: number;
   readonly #options: FileOptions;
-  #part = EMPTY_BYTES;
-  #partOffset = 0;
+  #chunk = EMPTY_BYTES;
+  #chunkOffset = 0;
 
   private constructor(options: FileOptions, size: number) {
     this.#options = options;
@@ -37,10 +37,11 @@ export class StoredFile implements SstSource {
 
   /** Checks the size. One read gets all of a small file, or the end of a large one. */
   static async open(options: FileOptions): Promise<StoredFile> {
-    const { storage, name, expectedBytes, partBytes } = options;
-    const offset = expectedBytes > partBytes ? aligned(expectedBytes - partBytes * TAIL_SHARE) : 0;
-    const bytes = (await storage.read(name, partBytes + 1, offset)) ?? missing(name);
-    const hasEnd = bytes.length <= partBytes && (offset === 0 || bytes.length > 0);
+    const { storage, name, expectedBytes, chunkBytes } = options;
+    const offset =
+      expectedBytes > chunkBytes ? aligned(expectedBytes - chunkBytes * TAIL_SHARE) : 0;
+    const bytes = (await storage.read(name, chunkBytes + 1, offset)) ?? missing(name);
+    const hasEnd = bytes.length <= chunkBytes && (offset === 0 || bytes.length > 0);
     const size = hasEnd ? offset + bytes.length : ((await storage.size(name)) ?? missing(name));
     if (size > MAX_FILE_BYTES) {
       throw new BrError(INVALID_ARGUMENT, `${name} is not supported: it is larger than 1 GiB`);
@@ -55,26 +56,26 @@ export class StoredFile implements SstSource {
   }
 
   async read(offset: number, length: number): Promise<Uint8Array> {
-    if (offset < this.#partOffset || offset + length > this.#partOffset + this.#part.length) {
-      const { storage, name, partBytes } = this.#options;
+    if (offset < this.#chunkOffset || offset + length > this.#chunkOffset + this.#chunk.length) {
+      const { storage, name, chunkBytes } = this.#options;
       const start = aligned(offset);
-      const wanted = Math.min(Math.max(offset + length, start + partBytes), this.size) - start;
+      const wanted = Math.min(Math.max(offset + length, start + chunkBytes), this.size) - start;
       const bytes = (await storage.read(name, wanted, start)) ?? missing(name);
       if (bytes.length < wanted) {
         throw new BrError(DATA_LOSS, `${name} is damaged: it has become shorter`);
       }
       await this.#keep(start, bytes);
     }
-    const at = offset - this.#partOffset;
-    return this.#part.subarray(at, at + length);
+    const at = offset - this.#chunkOffset;
+    return this.#chunk.subarray(at, at + length);
   }
 
   async #keep(offset: number, stored: Uint8Array): Promise<void> {
     const { crypto, cipher, iv, throttle } = this.#options;
     await throttle(stored.length);
-    this.#part =
+    this.#chunk =
       cipher === undefined ? stored : await crypto.aesCtr(cipher, counterAt(iv, offset), stored);
-    this.#partOffset = offset;
+    this.#chunkOffset = offset;
   }
 }
 

@@ -6,14 +6,14 @@
 import { MessageTooLarge } from "./reply-size.ts";
 import { mayPass, type RetryOptions } from "./retries.ts";
 
-/** Runs one transaction for `part` with `options`, and returns a count. */
-export type CommitPart<T> = (part: readonly T[], options: RetryOptions) => Promise<number>;
+/** Runs one transaction for `batch` with `options`, and returns a count. */
+export type CommitBatch<T> = (batch: readonly T[], options: RetryOptions) => Promise<number>;
 
 /** Commits `items` in their order, in one transaction if it can. Returns the sum of the counts. */
-export async function commitInParts<T>(
+export async function commitInBatches<T>(
   items: readonly T[],
   options: RetryOptions,
-  commit: CommitPart<T>,
+  commit: CommitBatch<T>,
 ): Promise<number> {
   if (items.length === 0) return 0;
   if (items.length === 1) return commit(items, options);
@@ -30,9 +30,9 @@ export async function commitInParts<T>(
 export async function commitInHalves<T>(
   items: readonly T[],
   options: RetryOptions,
-  commit: CommitPart<T>,
+  commit: CommitBatch<T>,
 ): Promise<number> {
   const half = Math.ceil(items.length / 2);
-  const first = await commitInParts(items.slice(0, half), options, commit);
-  return first + (await commitInParts(items.slice(half), options, commit));
+  const first = await commitInBatches(items.slice(0, half), options, commit);
+  return first + (await commitInBatches(items.slice(half), options, commit));
 }

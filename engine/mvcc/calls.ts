@@ -3,8 +3,8 @@
  * Keys and ranges are encoded. "The store" is the caller.
  *
  * For a write, the store checks that `footprintOf` lies in the region, protects `maxTsOf` as a
- * read, latches the keys of `partOf`, calls `evaluateWrite` on a view no older than the latches,
- * and replicates the operations. Then it responds, or continues with the next part. For a read, it
+ * read, latches the keys of `chunkOf`, calls `evaluateWrite` on a view no older than the latches,
+ * and replicates the operations. Then it responds, or continues with the next chunk. For a read, it
  * protects `maxTsOf`, checks the memory locks (`conflictOf`), and calls `answerRead`.
  *
  * Invariants:
@@ -24,7 +24,7 @@
  * 8. A put's value is in its lock or write record, or in `default` at its start ts. A value in
  *    `default` is written and removed in one batch with its record.
  * 9. GC changes no read at or above the safe point.
- * 10. A part that is refused, is blocked by a lock, or meets a damaged record writes nothing.
+ * 10. A chunk that is refused, is blocked by a lock, or meets a damaged record writes nothing.
  *     Damage is reported as a value and never fails an assertion.
  */
 import { fail, unreachable } from "../base/assert.ts";
@@ -38,24 +38,24 @@ import type { Answer } from "./answer.ts";
 import { checkSecondaries, keysOfCheckSecondaries } from "./command/check-secondaries.ts";
 import { checkStatus, keysOfCheckStatus } from "./command/check-status.ts";
 import { commit, keysOfCommit } from "./command/commit.ts";
-import { deleteRange, partOfDeleteRange } from "./command/delete-range.ts";
+import { deleteRange, chunkOfDeleteRange } from "./command/delete-range.ts";
 import {
   flashback,
-  partOfFlashback,
-  partOfPrepareFlashback,
+  chunkOfFlashback,
+  chunkOfPrepareFlashback,
   prepareFlashback,
 } from "./command/flashback.ts";
 import { flush, keysOfFlush } from "./command/flush.ts";
 import { batchGet, bufferBatchGet, get } from "./command/get.ts";
 import { heartbeat, keysOfHeartbeat } from "./command/heartbeat.ts";
 import { mvccByKey, mvccByStartTs } from "./command/inspect.ts";
-import { type Part, wholePart } from "./command/part.ts";
+import { type Chunk, wholeChunk } from "./command/chunk.ts";
 import {
   keysOfPessimisticLock,
   pessimisticLock,
   readsWhatItLocks,
 } from "./command/pessimistic-lock.ts";
-import { partOfPessimisticRollback, pessimisticRollback } from "./command/pessimistic-rollback.ts";
+import { chunkOfPessimisticRollback, pessimisticRollback } from "./command/pessimistic-rollback.ts";
 import { keysOfPrewrite, needsMaxTs, prewrite } from "./command/prewrite.ts";
 import {
   isMvccRead,
@@ -64,7 +64,7 @@ import {
   type MvccWriteMethod,
   REFUSE,
 } from "./command/refuse.ts";
-import { txnStatusesOf, partOfResolveLock, resolveLock } from "./command/resolve-lock.ts";
+import { txnStatusesOf, chunkOfResolveLock, resolveLock } from "./command/resolve-lock.ts";
 import { batchRollback, cleanup, keysOfCleanup, keysOfRollback } from "./command/rollback.ts";
 import { rangeOfScan, scanData, scanLock } from "./command/scan.ts";
 import type { Evaluation } from "./evaluation.ts";
@@ -242,47 +242,47 @@ export const needsSyncedMaxTs = (call: MvccWrite): boolean =>
   call.method === "KvPrewrite" && needsMaxTs(call.request);
 
 /**
- * The next part of a write within the region's `bounds`. `from` is empty for the first part, and
+ * The next chunk of a write within the region's `bounds`. `from` is empty for the first chunk, and
  * otherwise the `next` of the previous one. Only a range deletion uses the GC `safePoint`.
  */
-export function partOf(
+export function chunkOf(
   view: KvView,
   call: MvccWrite,
   bounds: KeyRange,
   from: Key,
   safePoint?: Timestamp,
-): Part {
+): Chunk {
   const rest = { start: from > bounds.start ? from : bounds.start, end: bounds.end };
-  if (call.method === "KvResolveLock") return partOfResolveLock(view, call.request, rest);
+  if (call.method === "KvResolveLock") return chunkOfResolveLock(view, call.request, rest);
   if (call.method === "KVPessimisticRollback") {
-    return partOfPessimisticRollback(view, call.request, rest);
+    return chunkOfPessimisticRollback(view, call.request, rest);
   }
   if (call.method === "KvPrepareFlashbackToVersion") {
-    return partOfPrepareFlashback(view, call.request, rest);
+    return chunkOfPrepareFlashback(view, call.request, rest);
   }
-  if (call.method === "KvFlashbackToVersion") return partOfFlashback(view, call.request, rest);
+  if (call.method === "KvFlashbackToVersion") return chunkOfFlashback(view, call.request, rest);
   if (call.method === "KvDeleteRange")
-    return partOfDeleteRange(view, call.request, rest, safePoint);
+    return chunkOfDeleteRange(view, call.request, rest, safePoint);
   const footprint = footprintOf(call);
-  return wholePart(footprint.type === "keys" ? footprint.keys : []);
+  return wholeChunk(footprint.type === "keys" ? footprint.keys : []);
 }
 
-/** Evaluates a part of a write, whose keys are latched, on `view`. */
+/** Evaluates a chunk of a write, whose keys are latched, on `view`. */
 export function evaluateWrite(
   view: KvView,
   call: MvccWrite,
-  part: Part,
+  chunk: Chunk,
   { bounds, maxTs, isAwaited }: EvaluationContext,
 ): Evaluation<TikvReply> {
   const { method } = call;
   switch (method) {
     case "KvPrewrite":
-      return reply(prewrite(view, call.request, maxTs, part.keys), (response) => ({
+      return reply(prewrite(view, call.request, maxTs, chunk.keys), (response) => ({
         method,
         response,
       }));
     case "KvCommit":
-      return reply(commit(view, call.request, part.keys), (response) => ({ method, response }));
+      return reply(commit(view, call.request, chunk.keys), (response) => ({ method, response }));
     case "KvBatchRollback":
       return reply(batchRollback(view, call.request), (response) => ({ method, response }));
     case "KvCleanup":
@@ -293,7 +293,7 @@ export function evaluateWrite(
         response,
       }));
     case "KVPessimisticRollback": {
-      const evaluation = pessimisticRollback(view, call.request, part.keys);
+      const evaluation = pessimisticRollback(view, call.request, chunk.keys);
       return reply(evaluation, (response) => ({ method, response }));
     }
     case "KvTxnHeartBeat":
@@ -303,21 +303,21 @@ export function evaluateWrite(
     case "KvCheckSecondaryLocks":
       return reply(checkSecondaries(view, call.request), (response) => ({ method, response }));
     case "KvResolveLock": {
-      const evaluation = resolveLock(view, call.request, part.keys);
+      const evaluation = resolveLock(view, call.request, chunk.keys);
       return reply(evaluation, (response) => ({ method, response }));
     }
     case "KvDeleteRange":
-      return reply(deleteRange(call.request, bounds, part), (response) => ({ method, response }));
+      return reply(deleteRange(call.request, bounds, chunk), (response) => ({ method, response }));
     case "KvPrepareFlashbackToVersion": {
-      const evaluation = prepareFlashback(view, call.request, part, bounds);
+      const evaluation = prepareFlashback(view, call.request, chunk, bounds);
       return reply(evaluation, (response) => ({ method, response }));
     }
     case "KvFlashbackToVersion": {
-      const evaluation = flashback(view, call.request, part, bounds);
+      const evaluation = flashback(view, call.request, chunk, bounds);
       return reply(evaluation, (response) => ({ method, response }));
     }
     case "KvImport": {
-      const evaluation = importVersions(view, call.request, part.keys);
+      const evaluation = importVersions(view, call.request, chunk.keys);
       return reply(evaluation, (response) => ({ method, response }));
     }
     case "KvFlush":
@@ -369,5 +369,5 @@ const readReply = <Response>(
 export const refuseCall = (method: MvccReadMethod | MvccWriteMethod, refusal: Refusal): TikvReply =>
   ({ method, response: REFUSE[method](keyErrorOf(refusal)) }) as TikvReply;
 
-export { isMvccRead, isMvccWrite, wholePart };
-export type { Part, MvccReadMethod, MvccWriteMethod };
+export { isMvccRead, isMvccWrite, wholeChunk };
+export type { Chunk, MvccReadMethod, MvccWriteMethod };

@@ -17,7 +17,7 @@ import type { Lock } from "./record/lock.ts";
 export interface Evaluation<Response> {
   readonly operations: readonly KvOperation[];
   readonly response: Response;
-  /** The response is an error, which also ends a command that has more parts. */
+  /** The response is an error, which also ends a command that has more chunks. */
   readonly isRefused?: true;
   /** Locks that the operations remove. The store wakes their waiters. */
   readonly released: readonly ReleasedLock[];

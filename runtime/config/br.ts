@@ -53,7 +53,7 @@ export function brSettings(file: BrFile & MemoryFile): BrSettings {
     backupThreads: file["backup.num-threads"] ?? DEFAULT_BR.backupThreads,
     importThreads: file["import.num-threads"] ?? DEFAULT_BR.importThreads,
     fileBytes: file["backup.sst-max-size"] ?? Math.min(DEFAULT_BR.fileBytes, bulk / 4),
-    partBytes: Math.min(DEFAULT_BR.partBytes, bulk / 16),
+    chunkBytes: Math.min(DEFAULT_BR.chunkBytes, bulk / 16),
     verifyBytes: file["import.verify-backup-size"] ?? DEFAULT_BR.verifyBytes,
     allowed: (file["backup.allowed-storage"] ?? []).flatMap((entry) => parseAllowed(entry) ?? []),
   };

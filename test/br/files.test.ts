@@ -1,4 +1,4 @@
-/** The files of a backup: the properties that TiKV reads, and a restore's reads of their parts. */
+/** The files of a backup: the properties that TiKV reads, and a restore's reads of their chunks. */
 import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -23,7 +23,7 @@ import { rocksdb, temporaryDirectory } from "./rocksdb.ts";
 
 const test = suite("br/files");
 
-const PART_BYTES = 100_000;
+const CHUNK_BYTES = 100_000;
 const { signal } = new AbortController();
 const stored = new Map<string, Uint8Array>();
 let reads: number[] = [];
@@ -99,12 +99,12 @@ test("the range index has a point after 4 MiB or 40,960 keys", () => {
 const CIPHER = { cipherType: EncryptionMethod.AES256_CTR, cipherKey: randomBytes(32) };
 
 for (const cipherInfo of [undefined, CIPHER]) {
-  test(`a large ${cipherInfo ? "encrypted" : "plain"} file is read in parts, each verified`, async () => {
+  test(`a large ${cipherInfo ? "encrypted" : "plain"} file is read in chunks, each verified`, async () => {
     const values = Array.from({ length: 200 }, () => randomBytes(5001));
     const set = new FileSet();
     values.forEach((value, i) => set.addRaw(KvPair.make({ key: Key(`${100 + i}`), value }), false));
     const { name, size, cipherIv } = (await save(set, cipherInfo))[0]!;
-    const downloads = new Downloads(ports, PART_BYTES);
+    const downloads = new Downloads(ports, CHUNK_BYTES);
     const download = (length: number): Download => ({
       ...DownloadRequest.make({ name, cipherInfo }),
       sst: SSTMeta.make({ length, cipherIv }),
@@ -119,7 +119,7 @@ for (const cipherInfo of [undefined, CIPHER]) {
       assert.ok((await valuesFrom("", length)).equals(Buffer.concat(values)));
     }
     await downloads.verify(download(size), signal);
-    assert.ok(Math.max(...reads) <= PART_BYTES + 1);
+    assert.ok(Math.max(...reads) <= CHUNK_BYTES + 1);
     reads = [];
     assert.ok((await valuesFrom("z299", size)).equals(values[199]!));
     assert.is(reads.length, 3, "the end, the first block and the last one");

@@ -7,10 +7,10 @@ import {
   footprintOf,
   maxTsOf,
   needsSyncedMaxTs,
-  partOf,
+  chunkOf,
   refuseCall,
 } from "../../engine/mvcc/calls.ts";
-import { LOCKS_AT_ONCE } from "../../engine/mvcc/command/part.ts";
+import { LOCKS_AT_ONCE } from "../../engine/mvcc/command/chunk.ts";
 import { decodeKey, encodeKey } from "../../engine/mvcc/keys.ts";
 import { conflictOf, snapshotOf } from "../../engine/mvcc/read/snapshot.ts";
 import { suite } from "../harness.ts";
@@ -99,7 +99,7 @@ test("only async commit and 1PC need a synced max_ts", () => {
   assert.not(needsSyncedMaxTs(write("commit @1..2 a")));
 });
 
-test("a request without keys finds its locks in parts, which are latched separately", () => {
+test("a request without keys finds its locks in chunks, which are latched separately", () => {
   const store = new Store();
   const count = 2 * LOCKS_AT_ONCE + 10;
   const names = Array.from({ length: count }, (_, i) => `k${String(i).padStart(4, "0")}`);
@@ -108,20 +108,20 @@ test("a request without keys finds its locks in parts, which are latched separat
   const request = write("resolve @5..9");
   const sizes: number[] = [];
   for (let from: Key | undefined = NO_KEY; from !== undefined;) {
-    const part = partOf(store.view(), request, store.bounds, from);
-    sizes.push(part.keys.length);
-    from = part.next;
+    const chunk = chunkOf(store.view(), request, store.bounds, from);
+    sizes.push(chunk.keys.length);
+    from = chunk.next;
   }
   assert.equal(sizes, [LOCKS_AT_ONCE, LOCKS_AT_ONCE, 10]);
   store.takeChanges();
   assert.is(store.say("resolve @5..9"), "ok");
   assert.is(store.takeChanges().length, 2 * count);
   assert.is(store.say("locks @max"), "locks=[{primaryLock=x, lockVersion=6, key=x}]");
-  const named = partOf(store.view(), write("resolve @6..9 x"), store.bounds, NO_KEY);
+  const named = chunkOf(store.view(), write("resolve @6..9 x"), store.bounds, NO_KEY);
   assert.equal(named, { keys: [encodeKey("x" as Key)], next: undefined, damage: undefined });
 });
 
-test("parts stay within the region", () => {
+test("chunks stay within the region", () => {
   const store = new Store();
   for (const key of ["a", "b", "c"]) store.say(`lock @5 ${key} primary=a`);
   store.bounds = { start: encodeKey("b" as Key), end: encodeKey("c" as Key) };

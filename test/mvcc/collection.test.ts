@@ -3,7 +3,7 @@ import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";
-import { deleteRange, partOfDeleteRange } from "../../engine/mvcc/command/delete-range.ts";
+import { deleteRange, chunkOfDeleteRange } from "../../engine/mvcc/command/delete-range.ts";
 import { DeleteRangeRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { garbageFilter } from "../../engine/mvcc/garbage-filter.ts";
 import { keyOfVersion, encodeKey, timestampOfVersion, versionKey } from "../../engine/mvcc/keys.ts";
@@ -206,8 +206,8 @@ test("a transaction that is rolled back at the safe point stays so, until the ne
     (store) => sweepAll(store, 20, 1),
     (store) => {
       const request = DeleteRangeRequest.make({ startKey: "a" as Key, endKey: "b" as Key });
-      const part = partOfDeleteRange(store.view(), request, EVERYTHING, ts(20));
-      store.apply(deleteRange(request, EVERYTHING, part).operations);
+      const chunk = chunkOfDeleteRange(store.view(), request, EVERYTHING, ts(20));
+      store.apply(deleteRange(request, EVERYTHING, chunk).operations);
     },
   ];
   for (const remove of removals) {

@@ -1,6 +1,6 @@
 /**
  * A model store of one region. For each line it raises `max_ts`, then evaluates and applies the
- * call part by part.
+ * call chunk by chunk.
  */
 import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
@@ -12,7 +12,7 @@ import {
   answerRead,
   evaluateWrite,
   maxTsOf,
-  partOf,
+  chunkOf,
 } from "../../engine/mvcc/calls.ts";
 import type { Evaluation } from "../../engine/mvcc/evaluation.ts";
 import { collectGarbage } from "../../engine/mvcc/gc.ts";
@@ -60,12 +60,12 @@ export class Store {
     let from: Key = EMPTY_KEY;
     for (;;) {
       const view = this.view();
-      const part = partOf(view, call, this.bounds, from);
+      const chunk = chunkOf(view, call, this.bounds, from);
       const { bounds, maxTs } = this;
-      this.last = evaluateWrite(view, call, part, { bounds, maxTs });
+      this.last = evaluateWrite(view, call, chunk, { bounds, maxTs });
       this.apply(this.last.operations);
-      if (part.next === undefined) return this.last.response;
-      from = part.next;
+      if (chunk.next === undefined) return this.last.response;
+      from = chunk.next;
     }
   }
 

@@ -23,7 +23,7 @@ export const PERMISSION_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/mvcc/command/part.ts",
+        file: "engine/mvcc/command/chunk.ts",
         find: "const allowed = limits.map(rangeOf);",
         replace: "const allowed = limits.slice(0, 0).map(rangeOf);",
       },

@@ -25,8 +25,8 @@ class Stores extends RunningCluster {
     return this.nodes.find((node) => node !== this.leaderAt("").node)!;
   }
 
-  /** Returns the error of one part of a raw upload. */
-  part(keys: readonly Key[], offset: number, last: boolean): string {
+  /** Returns the error of one chunk of a raw upload. */
+  chunk(keys: readonly Key[], offset: number, last: boolean): string {
     const pairs = keys.map((key) => kv.KvPair.make({ key, value: bytes("uploaded") }));
     const upload = { uuid: "0123456789abcdef", offset, last };
     const request = kv.RawBatchPutRequest.make({ context: this.context(), pairs, upload });
@@ -48,14 +48,14 @@ function pairsOf({ state, tables }: Node): readonly string[] {
   return pairs;
 }
 
-test("the parts of an upload appear with the last one, and must follow each other", () => {
+test("the chunks of an upload appear with the last one, and must follow each other", () => {
   const stores = new Stores(3);
   const [first, second] = [numberedKeys(20).slice(0, 10), numberedKeys(20).slice(10)];
-  assert.match(stores.part(second, 10, true), "does not continue at pair 10");
-  assert.match(stores.part(second, 0, false) + stores.part(first, 10, true), "out of order");
-  assert.is(stores.part(first, 0, false), "");
+  assert.match(stores.chunk(second, 10, true), "does not continue at pair 10");
+  assert.match(stores.chunk(second, 0, false) + stores.chunk(first, 10, true), "out of order");
+  assert.is(stores.chunk(first, 0, false), "");
   assert.equal(pairsOf(stores.leaderAt("").node), []);
-  assert.is(stores.part(second, 10, true), "");
+  assert.is(stores.chunk(second, 10, true), "");
   stores.run(500);
   assert.equal(
     stores.nodes.map((node) => pairsOf(node).length),
@@ -73,7 +73,7 @@ function withLaggingFollower(): [Stores, Node] {
   stores.run(500);
   stores.crash(follower);
   stores.run(1500);
-  assert.is(stores.part(numberedKeys(1000), 0, true), "");
+  assert.is(stores.chunk(numberedKeys(1000), 0, true), "");
   stores.put(["k0001"], "newer");
   stores.delete(["k0002", "z"]);
   return [stores, follower];
@@ -134,8 +134,8 @@ test("compactions end their tables at region borders", () => {
   stores.split(borders);
   for (let round = 0; round < 6; round++) {
     const keys = numberedKeys(1000).filter((_, i) => i % 6 === round);
-    for (const part of [0, 1, 2]) {
-      const own = keys.filter((key) => borders.filter((border) => border <= key).length === part);
+    for (const chunk of [0, 1, 2]) {
+      const own = keys.filter((key) => borders.filter((border) => border <= key).length === chunk);
       stores.put(own, "v".repeat(4));
     }
   }

@@ -3,7 +3,7 @@
  * locks and grants, and watches and the log of a backup see them.
  */
 import { keyToBytes } from "../../base/bytes.ts";
-import { commitInParts } from "../bulk-writes.ts";
+import { commitInBatches } from "../bulk-writes.ts";
 import type { RetryOptions } from "../retries.ts";
 import { Transaction } from "../transaction.ts";
 import type { TxnClient } from "../txn-client.ts";
@@ -19,7 +19,7 @@ export const commitEntries = <T extends Entry>(
   entries: readonly T[],
   select?: (transaction: Transaction, batch: readonly T[]) => Promise<readonly Entry[]>,
 ): Promise<number> =>
-  commitInParts(entries, options, async (batch, retry) => {
+  commitInBatches(entries, options, async (batch, retry) => {
     const { transaction, count } = await client.transaction(async (t) => {
       const selected = select === undefined ? batch : await select(t, batch);
       for (const { key, value, expiresAt } of selected) {

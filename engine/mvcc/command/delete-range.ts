@@ -19,46 +19,46 @@ import { keyOfVersion, rangeOf, timestampOfVersion } from "../keys.ts";
 import { UNKNOWN_CHANGE } from "../record/last-change.ts";
 import { decodeLock, encodeLock } from "../record/lock.ts";
 import { decodeWrite, encodeWrite, isChange, rollbackWrite } from "../record/write.ts";
-import { LOCKS_AT_ONCE, type Part, wholePart } from "./part.ts";
+import { LOCKS_AT_ONCE, type Chunk, wholeChunk } from "./chunk.ts";
 
-/** A part ends at the first key after so many bytes of kept write records. */
-const PART_BYTES = 128 << 10;
+/** A chunk ends at the first key after so many bytes of kept write records. */
+const CHUNK_BYTES = 128 << 10;
 /** Or after so many that are not kept, so that a call with a deadline makes progress. */
-const PART_DROPPED = 1 << 16;
+const CHUNK_DROPPED = 1 << 16;
 
 const NO_VALUE = { shortValue: undefined, lastChange: UNKNOWN_CHANGE, expiresAtMs: 0 } as const;
 
 type Put = Extract<KvOperation, { readonly type: "put" }>;
 
 /**
- * The next part within `rest`. `earlier` is an incomplete one, which this continues. Damaged
+ * The next chunk within `rest`. `earlier` is an incomplete one, which this continues. Damaged
  * records are deleted.
  */
-export function partOfDeleteRange(
+export function chunkOfDeleteRange(
   view: KvView,
   request: DeleteRangeRequest,
   rest: KeyRange,
   safePoint: Timestamp = ZERO_TIMESTAMP,
-  earlier?: Part,
-): Part {
+  earlier?: Chunk,
+): Chunk {
   const range = within(rangeOf(request), rest);
-  if (request.notifyOnly || isEmptyRange(range)) return wholePart([]);
-  const part = earlier ?? partWithLocks(view, range);
-  const { start, stoppedAt, ...found } = part.deletion!;
-  if (stoppedAt === undefined) return part;
+  if (request.notifyOnly || isEmptyRange(range)) return wholeChunk([]);
+  const chunk = earlier ?? chunkWithLocks(view, range);
+  const { start, stoppedAt, ...found } = chunk.deletion!;
+  if (stoppedAt === undefined) return chunk;
   const kept = [...found.kept];
   let { bytes, dropped } = found;
-  const cursor = view.cursor("write", { lower: start, upper: part.next ?? range.end });
+  const cursor = view.cursor("write", { lower: start, upper: chunk.next ?? range.end });
   for (cursor.seek(stoppedAt); cursor.valid; cursor.next()) {
     const record = keptWrite(cursor.key, cursor.value, safePoint);
-    if (record === undefined && ++dropped < PART_DROPPED) continue;
+    if (record === undefined && ++dropped < CHUNK_DROPPED) continue;
     const next = keyOfVersion(cursor.key);
     // All versions of a key go together, or an older value would be read again.
-    const isFull = bytes >= PART_BYTES && next !== keyOfVersion(kept.at(-1)!.key);
-    if (isFull || (dropped >= PART_DROPPED && next > start)) {
+    const isFull = bytes >= CHUNK_BYTES && next !== keyOfVersion(kept.at(-1)!.key);
+    if (isFull || (dropped >= CHUNK_DROPPED && next > start)) {
       const before = kept.filter(({ key }) => key < next);
       return {
-        ...part,
+        ...chunk,
         next,
         deletion: { start, kept: before, bytes, dropped, stoppedAt: undefined },
       };
@@ -67,23 +67,23 @@ export function partOfDeleteRange(
     kept.push({ type: "put", cf: "write", key: cursor.key, value: record });
     bytes += cursor.key.length + record.length;
   }
-  return { ...part, deletion: { start, kept, bytes, dropped, stoppedAt: cursor.stoppedAt } };
+  return { ...chunk, deletion: { start, kept, bytes, dropped, stoppedAt: cursor.stoppedAt } };
 }
 
-/** A part whose write records are not scanned yet. */
-function partWithLocks(view: KvView, { start, end }: KeyRange): Part {
+/** A chunk whose write records are not scanned yet. */
+function chunkWithLocks(view: KvView, { start, end }: KeyRange): Chunk {
   const kept: Put[] = [];
   const cursor = view.cursor("lock", { lower: start, upper: end });
   let [locks, bytes] = [0, 0];
   for (cursor.seek(start); cursor.valid; cursor.next()) {
-    if (++locks > LOCKS_AT_ONCE || bytes >= PART_BYTES) break;
+    if (++locks > LOCKS_AT_ONCE || bytes >= CHUNK_BYTES) break;
     const value = keptLock(cursor.value);
     if (value !== undefined) kept.push({ type: "put", cf: "lock", key: cursor.key, value });
     bytes += value === undefined ? 0 : cursor.key.length + value.length;
   }
   const next = cursor.valid ? cursor.key : undefined;
   return {
-    ...wholePart([]),
+    ...wholeChunk([]),
     next,
     deletion: { start, kept, bytes: 0, dropped: 0, stoppedAt: start },
   };
@@ -101,7 +101,7 @@ function keptLock(record: Uint8Array): Uint8Array | undefined {
   return encodeLock({ ...lock, ...NO_VALUE, type: "lock" });
 }
 
-/** A record does not say whether its key was a primary or part of an async commit. */
+/** A record does not say whether its key was a primary or chunk of an async commit. */
 function keptWrite(stored: Key, record: Uint8Array, safePoint: Timestamp): Uint8Array | undefined {
   const commitTs = timestampOfVersion(stored);
   if (commitTs === undefined || commitTs < safePoint) return undefined;
@@ -120,7 +120,7 @@ function keptWrite(stored: Key, record: Uint8Array, safePoint: Timestamp): Uint8
 export function deleteRange(
   request: DeleteRangeRequest,
   bounds: KeyRange,
-  { deletion, next }: Part,
+  { deletion, next }: Chunk,
 ): Evaluation<DeleteRangeResponse> {
   const rest = { start: deletion?.start ?? bounds.start, end: next ?? bounds.end };
   const range = within(rangeOf(request), rest);

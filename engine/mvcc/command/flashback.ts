@@ -3,7 +3,7 @@
  * have changed since. It takes two calls, while the region refuses other requests:
  *
  *   prepare     rolls back all locks, and locks the first key of the range as the primary
- *   flashback   rewrites each changed key's old value, in parts; then commits the first key
+ *   flashback   rewrites each changed key's old value, in chunks; then commits the first key
  *
  * Existing versions are kept, and a value keeps its expiry. Both calls can be retried, also after
  * partial progress.
@@ -33,11 +33,11 @@ import { UNKNOWN_CHANGE } from "../record/last-change.ts";
 import { holdersOf, type Lock, lockFor } from "../record/lock.ts";
 import { type Write, isChange } from "../record/write.ts";
 import type { Refusal } from "../refusal.ts";
-import { LOCKS_AT_ONCE, type Part, lockedPart } from "./part.ts";
+import { LOCKS_AT_ONCE, type Chunk, lockedChunk } from "./chunk.ts";
 import { REFUSE } from "./refuse.ts";
 import { checkCommitTs, checkTimestamps } from "./request.ts";
 
-/** A part ends when the values that it rewrites reach this size. */
+/** A chunk ends when the values that it rewrites reach this size. */
 const BYTES_AT_ONCE = 1 << 18;
 
 export type FlashbackRequest = PrepareFlashbackToVersionRequest | FlashbackToVersionRequest;
@@ -60,18 +60,18 @@ export function stageOfFlashback(
 }
 
 /** The next batch of other transactions' locks within `range`. */
-export const partOfPrepareFlashback = (
+export const chunkOfPrepareFlashback = (
   view: KvView,
   request: PrepareFlashbackToVersionRequest,
   range: KeyRange,
-): Part =>
-  lockedPart(view, within(rangeOf(request), range), ({ startTs }) => startTs !== request.startTs);
+): Chunk =>
+  lockedChunk(view, within(rangeOf(request), range), ({ startTs }) => startTs !== request.startTs);
 
-/** Rolls back the locks on the encoded `keys` of a part; the last part locks the first key. */
+/** Rolls back the locks on the encoded `keys` of a chunk; the last chunk locks the first key. */
 export const prepareFlashback = (
   view: KvView,
   request: PrepareFlashbackToVersionRequest,
-  { keys, next }: Part,
+  { keys, next }: Chunk,
   bounds: KeyRange,
 ): Evaluation<PrepareFlashbackToVersionResponse> =>
   evaluate(view, REFUSE.KvPrepareFlashbackToVersion, (work) => {
@@ -141,11 +141,11 @@ function lockFirst(
 }
 
 /** The next batch of keys in `range` that changed after the version and are not yet rewritten. */
-export function partOfFlashback(
+export function chunkOfFlashback(
   view: KvView,
   request: FlashbackToVersionRequest,
   range: KeyRange,
-): Part {
+): Chunk {
   const reader = new MvccReader(view);
   const startTs = Timestamp(request.startTs);
   const whole = within(rangeOf(request), range);
@@ -163,11 +163,11 @@ export function partOfFlashback(
   return { keys, next: undefined, damage: reader.damage };
 }
 
-/** Rewrites the encoded `keys` of a part. The last part commits the first key of the range. */
+/** Rewrites the encoded `keys` of a chunk. The last chunk commits the first key of the range. */
 export const flashback = (
   view: KvView,
   request: FlashbackToVersionRequest,
-  { keys, next }: Part,
+  { keys, next }: Chunk,
   bounds: KeyRange,
 ): Evaluation<FlashbackToVersionResponse> =>
   evaluate(view, REFUSE.KvFlashbackToVersion, (work) => {

@@ -14,19 +14,19 @@ import { type Evaluation, evaluate } from "../evaluation.ts";
 import { encodeKey } from "../keys.ts";
 import { done, refused } from "../outcome.ts";
 import type { Lock } from "../record/lock.ts";
-import { type Part, lockedPart, wholePart } from "./part.ts";
+import { type Chunk, lockedChunk, wholeChunk } from "./chunk.ts";
 import { checkTimestamps } from "./request.ts";
 import { REFUSE } from "./refuse.ts";
 
 /** The request's keys, or the next batch of its locks within `range` if it lists none. */
-export const partOfPessimisticRollback = (
+export const chunkOfPessimisticRollback = (
   view: KvView,
   request: PessimisticRollbackRequest,
   range: KeyRange,
-): Part =>
+): Chunk =>
   request.keys.length > 0
-    ? wholePart(request.keys.map(encodeKey))
-    : lockedPart(view, range, (lock) => matchesRequest(request, lock), request.ranges);
+    ? wholeChunk(request.keys.map(encodeKey))
+    : lockedChunk(view, range, (lock) => matchesRequest(request, lock), request.ranges);
 
 /** A lock with a greater for-update ts was taken after the request was sent, and must stay. */
 const matchesRequest = (request: PessimisticRollbackRequest, lock: Lock): boolean =>
@@ -34,7 +34,7 @@ const matchesRequest = (request: PessimisticRollbackRequest, lock: Lock): boolea
   lock.startTs === request.startVersion &&
   lock.forUpdateTs <= request.forUpdateTs;
 
-/** Releases the locks on the encoded `keys` of a part. */
+/** Releases the locks on the encoded `keys` of a chunk. */
 export const pessimisticRollback = (
   view: KvView,
   request: PessimisticRollbackRequest,

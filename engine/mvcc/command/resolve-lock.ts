@@ -12,20 +12,20 @@ import { commitKey } from "../key/commit.ts";
 import { rollbackKey } from "../key/rollback.ts";
 import { encodeKey } from "../keys.ts";
 import { type Outcome, done, refused } from "../outcome.ts";
-import { type Part, lockedPart, wholePart } from "./part.ts";
+import { type Chunk, lockedChunk, wholeChunk } from "./chunk.ts";
 import { checkCommitTs, checkTimestamps } from "./request.ts";
 import { REFUSE } from "./refuse.ts";
 import { holdersOf } from "../record/lock.ts";
 
 /** The request's keys, or the next batch of its locks within `range` if it lists none. */
-export function partOfResolveLock(
+export function chunkOfResolveLock(
   view: KvView,
   request: ResolveLockRequest,
   range: KeyRange,
-): Part {
-  if (request.keys.length > 0) return wholePart(request.keys.map(encodeKey));
+): Chunk {
+  if (request.keys.length > 0) return wholeChunk(request.keys.map(encodeKey));
   const statuses = txnStatusesOf(request);
-  return lockedPart(view, range, (lock) => statuses.has(lock.startTs), request.ranges);
+  return lockedChunk(view, range, (lock) => statuses.has(lock.startTs), request.ranges);
 }
 
 /** The commit ts of each transaction, by start ts; 0 if it was rolled back. */
@@ -35,7 +35,7 @@ export function txnStatusesOf(request: ResolveLockRequest): ReadonlyMap<bigint, 
   return new Map(txnInfos.map(({ txn, status }) => [txn, status]));
 }
 
-/** Resolves the locks on the encoded `keys` of a part. */
+/** Resolves the locks on the encoded `keys` of a chunk. */
 export const resolveLock = (
   view: KvView,
   request: ResolveLockRequest,

@@ -11,7 +11,7 @@ import { setRunning, type SchedulerTurn } from "./turn.ts";
 import { type Running, runningOf } from "./state.ts";
 import { EMPTY_KEY } from "../../base/bytes.ts";
 import type { Ticket } from "../../base/ids.ts";
-import { type Part, partOf } from "../../mvcc/calls.ts";
+import { type Chunk, chunkOf } from "../../mvcc/calls.ts";
 import { chargeWork, suspendWrite } from "../reads/work.ts";
 
 /**
@@ -52,18 +52,18 @@ export function readForWrite<T extends object>(
   return undefined;
 }
 
-/** Finds the keys of the next part. A search that runs out of budget gives a part with fewer. */
-export function findPart(
+/** Finds the keys of the next chunk. A search that runs out of budget gives a chunk with fewer. */
+export function findChunk(
   turn: SchedulerTurn,
   running: Running,
   replica: Replica,
-): Part | undefined {
+): Chunk | undefined {
   const { call, from = EMPTY_KEY } = running;
   const bounds = { start: replica.region.startKey, end: replica.region.endKey };
   const family = call.method === "KvFlashbackToVersion" ? "write" : "lock";
   return readForWrite(turn, running, replica, family, (view, budget) => {
-    const part = partOf(view, call, bounds, from);
-    return { ...part, next: part.next ?? budget.stoppedAt };
+    const chunk = chunkOf(view, call, bounds, from);
+    return { ...chunk, next: chunk.next ?? budget.stoppedAt };
   });
 }
 

@@ -9,8 +9,8 @@ import type { Ticket } from "../../base/ids.ts";
 import { safePointOf } from "../../base/keyspace.ts";
 import { isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
-import { partOfDeleteRange } from "../../mvcc/command/delete-range.ts";
-import type { Part } from "../../mvcc/command/part.ts";
+import { chunkOfDeleteRange } from "../../mvcc/command/delete-range.ts";
+import type { Chunk } from "../../mvcc/command/chunk.ts";
 import { rangeOf } from "../../mvcc/keys.ts";
 import type { DeleteRangeRequest } from "../../protocol/gen/kvrpcpb.ts";
 import { epochOf } from "../../region/descriptor.ts";
@@ -26,15 +26,15 @@ import type { Running } from "./state.ts";
 import { type SchedulerTurn, setRunning } from "./turn.ts";
 
 /**
- * The next part of a `KvDeleteRange`; undefined while it waits or scans. It closes its range to new
- * writes and waits for those in the log, so that its scan sees every record that it deletes.
+ * The next chunk of a `KvDeleteRange`; undefined while it waits or scans. It closes its range to
+ * new writes and waits for those in the log, so that its scan sees every record that it deletes.
  */
-export function findDeletedPart(
+export function findDeletedChunk(
   turn: SchedulerTurn,
   running: Running,
   request: DeleteRangeRequest,
   replica: Replica,
-): Part | undefined {
+): Chunk | undefined {
   const { scheduler, gc } = turn;
   const { region, raft } = replica;
   const { ticket, from = region.startKey } = running;
@@ -45,20 +45,24 @@ export function findDeletedPart(
     if (awaitWrites(turn, ticket, range)) return undefined;
   }
   // Another leader may have written since an earlier slice of the scan.
-  const earlier = running.skipped?.term === raft.term ? running.part : undefined;
-  const resumed = { ...running, part: earlier };
+  const earlier = running.skipped?.term === raft.term ? running.chunk : undefined;
+  const resumed = { ...running, chunk: earlier };
   const safePoint = safePointOf(range.start, gc.safePoint, gc.keyspaces);
   const rest = restToDelete(scheduler.deleted, ledRegionOf(replica), range);
-  const part = readForWrite(
+  const chunk = readForWrite(
     turn,
     resumed,
     replica,
     "write",
-    (view) => partOfDeleteRange(view, request, rest, safePoint, earlier),
+    (view) => chunkOfDeleteRange(view, request, rest, safePoint, earlier),
     (stack) => unsettledSources(stack, range, safePoint),
   );
-  if (part?.deletion?.stoppedAt === undefined) return part;
-  setRunning(turn, { ...running, part, skipped: { term: raft.term, applied: 0, runs: undefined } });
+  if (chunk?.deletion?.stoppedAt === undefined) return chunk;
+  setRunning(turn, {
+    ...running,
+    chunk,
+    skipped: { term: raft.term, applied: 0, runs: undefined },
+  });
   suspendWrite(turn, ticket);
   return undefined;
 }
@@ -77,14 +81,14 @@ const ledRegionOf = (replica: Replica): LedRegion => ({
   version: epochOf(replica.region).version,
 });
 
-/** Call when a part of a write is proposed. */
-export function noteDeletedPart(
+/** Call when a chunk of a write is proposed. */
+export function noteDeletedChunk(
   { scheduler }: SchedulerTurn,
   replica: Replica,
-  part: Part | undefined,
+  chunk: Chunk | undefined,
 ): void {
-  if (part?.deletion === undefined || part.next === undefined) return;
-  const range = { start: part.deletion.start, end: part.next };
+  if (chunk?.deletion === undefined || chunk.next === undefined) return;
+  const range = { start: chunk.deletion.start, end: chunk.next };
   scheduler.deleted = withDeleted(scheduler.deleted, ledRegionOf(replica), range);
 }
 

@@ -11,7 +11,7 @@ import { allows } from "../../base/features.ts";
 import type { StoreId, Ticket } from "../../base/ids.ts";
 import * as tree from "../../base/tree.ts";
 import { deleteRange } from "../../mvcc/command/delete-range.ts";
-import { wholePart } from "../../mvcc/command/part.ts";
+import { wholeChunk } from "../../mvcc/command/chunk.ts";
 import { rangeOf } from "../../mvcc/keys.ts";
 import {
   DeleteRangeRequest,
@@ -118,7 +118,7 @@ function begin(
   let left = 0;
   for (const replica of led) {
     const bounds = { start: replica.region.startKey, end: replica.region.endKey };
-    const { operations } = deleteRange(request, bounds, wholePart([]));
+    const { operations } = deleteRange(request, bounds, wholeChunk([]));
     if (operations.length === 0) continue;
     addToBatch(turn, replica, operations, { ticket, method: "KvDeleteRange", commands: 0 });
     noteDeletion(turn, ticket, operations);
@@ -133,7 +133,7 @@ export function onDestroyed(turn: SchedulerTurn, { ticket, error }: ApplyResult)
   const under = tree.get(turn.scheduler.destroying, idKey(ticket));
   if (under === undefined) return;
   const left = under.left - 1;
-  assert(left >= 0, "each region settles its part once");
+  assert(left >= 0, "each region settles its range once");
   if (left === 0) endDeletion(turn, ticket);
   update(turn, { ...under, left, problem: under.problem || (error?.message ?? "") });
 }

@@ -3,7 +3,7 @@ import type { RegionId, StoreId, Ticket, Term } from "../../base/ids.ts";
 import * as idMap from "../../base/id-map.ts";
 import * as tree from "../../base/tree.ts";
 import type { Tree } from "../../base/tree.ts";
-import type { MvccWrite, Part } from "../../mvcc/calls.ts";
+import type { MvccWrite, Chunk } from "../../mvcc/calls.ts";
 import type { MemoryLock, ReleasedLock } from "../../mvcc/evaluation.ts";
 import type { TikvReply } from "../../protocol/services.ts";
 import type { KvOperation } from "../../storage/types.ts";
@@ -54,7 +54,7 @@ export interface Running {
   readonly region: RegionId;
   readonly call: MvccWrite;
   /** The current batch of keys; undefined until it has been found. */
-  readonly part: Part | undefined;
+  readonly chunk: Chunk | undefined;
   /** Of the evaluation that is being replicated, or that waits for a lock. */
   readonly response: TikvReply | undefined;
   readonly memoryLocks: readonly MemoryLock[];
@@ -69,7 +69,7 @@ export interface Running {
   readonly waitsUntil: number | undefined;
   /** Monotonic time after which it is no longer evaluated. */
   readonly deadlineAt: number;
-  /** Where the search for its next part continues. */
+  /** Where the search for its next chunk continues. */
   readonly from: Key | undefined;
   /** Progress of an interrupted evaluation; see `readForWrite`. */
   readonly skipped:
@@ -77,14 +77,14 @@ export interface Running {
     | undefined;
 }
 
-type Progress = "part" | "response" | "memoryLocks" | "released" | "operations" | "skipped";
+type Progress = "chunk" | "response" | "memoryLocks" | "released" | "operations" | "skipped";
 
 /** One literal for the changes that every write goes through: a spread costs ten times more. */
 export const withProgress = (running: Running, progress: Pick<Running, Progress>): Running => ({
   ticket: running.ticket,
   region: running.region,
   call: running.call,
-  part: progress.part,
+  chunk: progress.chunk,
   response: progress.response,
   memoryLocks: progress.memoryLocks,
   released: progress.released,

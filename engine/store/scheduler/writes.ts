@@ -11,9 +11,9 @@ import {
   footprintOf,
   type MvccWrite,
   needsSyncedMaxTs,
-  type Part,
+  type Chunk,
   refuseCall,
-  wholePart,
+  wholeChunk,
   maxTsOf,
 } from "../../mvcc/calls.ts";
 import type { Evaluation } from "../../mvcc/evaluation.ts";
@@ -36,7 +36,7 @@ import { answerError } from "../admission/errors.ts";
 import { isSynced, showLocks, forgetLocks } from "../timestamps/max-ts.ts";
 import { addToBatch } from "./batch.ts";
 import { afterWrite, withoutRegion } from "./deleted-ranges.ts";
-import { awaitDeletion, findDeletedPart, noteDeletedPart } from "./deleting.ts";
+import { awaitDeletion, findDeletedChunk, noteDeletedChunk } from "./deleting.ts";
 import { expireDestructions, onDestroyed } from "./destroying.ts";
 import {
   admitFlashback,
@@ -62,7 +62,7 @@ import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { setRunning, type SchedulerTurn } from "./turn.ts";
 import { type Running, runningOf, withProgress } from "./state.ts";
 import { hasExclusiveWaiter, park, wakeWaiters } from "./lock-manager.ts";
-import { findPart, readForWrite } from "./budget.ts";
+import { findChunk, readForWrite } from "./budget.ts";
 import { confirm, end, endDeletion, endWith, free } from "./running.ts";
 import { submitBatches, submitStaged } from "./proposals.ts";
 import { acquireLatches, hasLatches } from "../locks/latches.ts";
@@ -94,7 +94,7 @@ export function onMvccWrite(
     region: regionId(replica),
     call,
     // A command without keys scans for them once the data is up to date.
-    part: footprint.type === "keys" ? wholePart(footprint.keys) : undefined,
+    chunk: footprint.type === "keys" ? wholeChunk(footprint.keys) : undefined,
     response: undefined,
     memoryLocks: [],
     released: [],
@@ -108,14 +108,14 @@ export function onMvccWrite(
   };
   assert(runningOf(turn.scheduler, ticket) === undefined, "a ticket names one write");
   setRunning(turn, running);
-  if (running.part === undefined) confirm(turn, running);
-  else if (acquireLatches(turn, ticket, running.part.keys)) confirm(turn, running);
+  if (running.chunk === undefined) confirm(turn, running);
+  else if (acquireLatches(turn, ticket, running.chunk.keys)) confirm(turn, running);
 }
 
-/** Acquires the latches of `part`. The command continues when it holds them all. */
-function latch(turn: SchedulerTurn, running: Running, part: Part): void {
-  setRunning(turn, { ...running, part, skipped: undefined });
-  if (acquireLatches(turn, running.ticket, part.keys)) confirm(turn, running);
+/** Acquires the latches of `chunk`. The command continues when it holds them all. */
+function latch(turn: SchedulerTurn, running: Running, chunk: Chunk): void {
+  setRunning(turn, { ...running, chunk, skipped: undefined });
+  if (acquireLatches(turn, running.ticket, chunk.keys)) confirm(turn, running);
 }
 
 /** Evaluates, proposes and completes writes until none can proceed. */
@@ -143,7 +143,7 @@ function onOracleAnswer(turn: SchedulerTurn, ticket: Ticket, isVerified: boolean
   const running = runningOf(turn.scheduler, ticket);
   if (running === undefined) return;
   if (!isVerified) endWith(turn, running, unverifiedTimestamp(running.region));
-  else if (running.part === undefined || hasLatches(turn, ticket)) confirm(turn, running);
+  else if (running.chunk === undefined || hasLatches(turn, ticket)) confirm(turn, running);
   else retry(turn, running);
 }
 
@@ -178,19 +178,19 @@ function evaluateCall(turn: SchedulerTurn, ticket: Ticket): void {
   } else if (isUnverified(turn, bulkTimestampOf(call))) {
     verify(turn, running, bulkTimestampOf(call));
   } else if (call.method === "KvDeleteRange") {
-    const part = findDeletedPart(turn, running, call.request, replica);
-    if (part !== undefined)
-      evaluatePart(turn, { ...running, part, skipped: undefined }, part, replica);
-  } else if (running.part === undefined) {
+    const chunk = findDeletedChunk(turn, running, call.request, replica);
+    if (chunk !== undefined)
+      evaluateChunk(turn, { ...running, chunk, skipped: undefined }, chunk, replica);
+  } else if (running.chunk === undefined) {
     if (isFlashback(call) && running.from === undefined)
       beginFlashback(turn, running, replica, call);
-    else nextPart(turn, running, replica);
+    else nextChunk(turn, running, replica);
   } else if (needsSyncedMaxTs(call) && !isSynced(turn, replica)) {
     endWith(turn, running, maxTimestampNotSynced());
-  } else if (!awaitDeletion(turn, ticket, running.part.keys)) {
-    const rejection = rejectionByIngestion(turn, running.part.keys);
+  } else if (!awaitDeletion(turn, ticket, running.chunk.keys)) {
+    const rejection = rejectionByIngestion(turn, running.chunk.keys);
     if (rejection !== undefined) endWith(turn, running, rejection);
-    else evaluatePart(turn, running, running.part, replica);
+    else evaluateChunk(turn, running, running.chunk, replica);
   }
 }
 
@@ -207,7 +207,7 @@ function beginFlashback(
   if (admission === undefined) return;
   switch (admission.type) {
     case "passes":
-      nextPart(turn, { ...running, from: EMPTY_KEY }, replica);
+      nextChunk(turn, { ...running, from: EMPTY_KEY }, replica);
       return;
     case "close_first":
       passGate(turn, running, replica, call, "close");
@@ -249,17 +249,22 @@ function onGatePassed(turn: SchedulerTurn, running: Running, call: FlashbackCall
   }
 }
 
-function evaluatePart(turn: SchedulerTurn, running: Running, part: Part, replica: Replica): void {
+function evaluateChunk(
+  turn: SchedulerTurn,
+  running: Running,
+  chunk: Chunk,
+  replica: Replica,
+): void {
   const bounds = { start: replica.region.startKey, end: replica.region.endKey };
   const { maxTs } = turn.timestamps.concurrency;
   const isAwaited = (key: Key): boolean => hasExclusiveWaiter(turn, key);
   // A prewrite scans only to save lookups, and may give that up.
   const family = isFlashback(running.call) ? undefined : "write";
   const evaluation = readForWrite(turn, running, replica, family, (view) =>
-    evaluateWrite(view, running.call, part, { bounds, maxTs, isAwaited }),
+    evaluateWrite(view, running.call, chunk, { bounds, maxTs, isAwaited }),
   );
   if (evaluation === undefined) return;
-  turn.scheduler.deleted = afterWrite(turn.scheduler.deleted, running.region, part.keys);
+  turn.scheduler.deleted = afterWrite(turn.scheduler.deleted, running.region, chunk.keys);
   const { memoryLocks } = evaluation;
   const resolutionTs = resolutionTimestampOf(running.call, evaluation);
   // A prewrite has locks at this point only if it has waited for the oracle.
@@ -267,7 +272,7 @@ function evaluatePart(turn: SchedulerTurn, running: Running, part: Part, replica
   forgetLocks(turn, running.memoryLocks);
   if (isUnverified(turn, resolutionTs)) {
     verify(turn, running, resolutionTs);
-  } else if (!hasWaited && followsRecentRead(turn, memoryLocks, part.keys)) {
+  } else if (!hasWaited && followsRecentRead(turn, memoryLocks, chunk.keys)) {
     // The locks stop further reads, so one response covers all that the commit must lie above.
     showLocks(turn, memoryLocks);
     setRunning(turn, { ...running, memoryLocks });
@@ -278,12 +283,12 @@ function evaluatePart(turn: SchedulerTurn, running: Running, part: Part, replica
     end(turn, running, evaluation.response);
   } else if (evaluation.operations.length === 0) {
     // A retry of a completed command succeeds even below the safe point.
-    onPartDone(turn, running, evaluation.response, replica);
+    onChunkDone(turn, running, evaluation.response, replica);
   } else {
     const refusal = tooOld(turn, running.region, running.call);
     if (refusal !== undefined) end(turn, running, refusal);
     else if (takeInMemory(turn, replica, running.call, evaluation.operations)) {
-      onPartDone(turn, running, evaluation.response, replica);
+      onChunkDone(turn, running, evaluation.response, replica);
     } else replicate(turn, running, evaluation, replica);
   }
 }
@@ -307,10 +312,10 @@ function replicate(
     return;
   }
   showLocks(turn, memoryLocks);
-  const { ticket, call, part, skipped } = running;
-  const progress = { part, response, memoryLocks, released, operations, skipped };
+  const { ticket, call, chunk, skipped } = running;
+  const progress = { chunk, response, memoryLocks, released, operations, skipped };
   setRunning(turn, withProgress(running, progress));
-  noteDeletedPart(turn, replica, part);
+  noteDeletedChunk(turn, replica, chunk);
   addToBatch(turn, replica, operations, { ticket, method: call.method, commands: 0 });
 }
 
@@ -336,17 +341,17 @@ function onApplyResult(turn: SchedulerTurn, { ticket, error }: ApplyResult): voi
   wakeWaiters(turn, running.released, (woken) => retry(turn, woken));
   const replica = turn.replicas.get(running.region);
   assert(running.response !== undefined, "a replicated write has its response");
-  onPartDone(turn, running, running.response, replica);
+  onChunkDone(turn, running, running.response, replica);
 }
 
-/** Continues with the next part, or answers after the last. */
-function onPartDone(
+/** Continues with the next chunk, or answers after the last. */
+function onChunkDone(
   turn: SchedulerTurn,
   running: Running,
   response: TikvReply,
   replica: Replica | undefined,
 ): void {
-  const next = running.part?.next;
+  const next = running.chunk?.next;
   const { call } = running;
   if (next === undefined) {
     if (replica !== undefined && isFlashedBack(call, response)) {
@@ -358,7 +363,7 @@ function onPartDone(
     free(turn, running);
     const rest: Running = {
       ...running,
-      part: undefined,
+      chunk: undefined,
       memoryLocks: [],
       released: [],
       operations: [],
@@ -369,18 +374,18 @@ function onPartDone(
   }
 }
 
-function nextPart(turn: SchedulerTurn, running: Running, replica: Replica): void {
-  const part = findPart(turn, running, replica);
-  if (part === undefined) return;
-  const { damage } = part;
-  if (damage === undefined) latch(turn, running, part);
+function nextChunk(turn: SchedulerTurn, running: Running, replica: Replica): void {
+  const chunk = findChunk(turn, running, replica);
+  if (chunk === undefined) return;
+  const { damage } = chunk;
+  if (damage === undefined) latch(turn, running, chunk);
   else end(turn, running, refuseCall(running.call.method, { type: "damaged", damage }));
 }
 
 /** A call that waited for a lock tries again. */
 export function retry(turn: SchedulerTurn, running: Running): void {
-  assert(running.part !== undefined, "a request that waited for a lock has its keys");
-  latch(turn, { ...running, response: undefined }, running.part);
+  assert(running.chunk !== undefined, "a request that waited for a lock has its keys");
+  latch(turn, { ...running, response: undefined }, running.chunk);
 }
 
 /** Completes the commands that have an apply result, and fails the others with `error`. */

@@ -65,7 +65,8 @@ function jsonOf(value: unknown, changed: (how: string) => void): string {
     if (typeof field !== "object") return field;
     if (field === null) {
       if (tagOf(this[key]) === "Date") changed("an invalid Date as null");
-    } else if (ArrayBuffer.isView(field) && "length" in field) changed("a typed array as an object");
+    } else if (ArrayBuffer.isView(field) && "length" in field)
+      changed("a typed array as an object");
     else if (!BOXED.has(tagOf(field))) refuseOpaque(field);
     return field;
   }

@@ -1,7 +1,7 @@
 /** Serves requests with the engine's code, moves tables between nodes, and lets the model judge. */
 import { Term } from "../../../engine/base/ids.ts";
 import { Timestamp } from "../../../engine/base/timestamp.ts";
-import { evaluateWrite, type MvccWrite, partOf } from "../../../engine/mvcc/calls.ts";
+import { evaluateWrite, type MvccWrite, chunkOf } from "../../../engine/mvcc/calls.ts";
 import { type ImportRequest, IsolationLevel, Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { Region as Descriptor } from "../../../engine/protocol/gen/metapb.ts";
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
@@ -46,11 +46,11 @@ export function write(node: Node, region: Region, call: TikvCall, isCopy: boolea
       reply = made.ok ? writeReply(raw.method, "", results) : made.reply;
       commit(operations);
     } else {
-      const part = partOf(view, call as MvccWrite, bounds, from, Timestamp(region.safePoint));
-      const evaluated = evaluateWrite(view, call as MvccWrite, part, { bounds, maxTs });
+      const chunk = chunkOf(view, call as MvccWrite, bounds, from, Timestamp(region.safePoint));
+      const evaluated = evaluateWrite(view, call as MvccWrite, chunk, { bounds, maxTs });
       if (evaluated.operations.length > 0) commit(evaluated.operations);
-      if (part.next === undefined || evaluated.isRefused) reply = evaluated.response;
-      else from = part.next;
+      if (chunk.next === undefined || evaluated.isRefused) reply = evaluated.response;
+      else from = chunk.next;
     }
   }
   model.judge(node.name, region, call, reply.response);

@@ -38,7 +38,7 @@ const KINDS = [
   [3, "restore"],
 ] as const;
 const MAX_CHAIN = 5;
-const PART_BYTES = 1024;
+const CHUNK_BYTES = 1024;
 const CIPHER = { cipherType: EncryptionMethod.AES128_CTR, cipherKey: new Uint8Array(16) };
 
 /** A full backup and the incremental ones after it. */
@@ -86,10 +86,10 @@ class BrOperator extends Operator {
     const random = seededDraws(world.decisions, `client/${name}/br`);
     const sizes = { fileBytes: pick(random, [300, 3000]), pageBytes: pick(random, [200, 4000]) };
     const config = below(random, 4) === 0 ? DEFAULT_BR : { ...DEFAULT_BR, ...sizes };
-    const parts =
+    const chunks =
       config !== DEFAULT_BR &&
       below(seededDraws(world.decisions, `client/${name}/br parts`), 2) === 0;
-    const drawn = parts ? { ...config, partBytes: PART_BYTES } : config;
+    const drawn = chunks ? { ...config, chunkBytes: CHUNK_BYTES } : config;
     this.services = new StoreServices(world, node, ports, drawn);
     this.#restorer = new Restorer(this.cluster, this.services);
     this.#workload = workload;

@@ -1,6 +1,6 @@
 /**
- * A part is the piece of a write that is latched and evaluated at once. A request that lists its
- * keys is one part. A request without keys applies to all locks of its transactions in the region,
+ * A chunk is the piece of a write that is latched and evaluated at once. A request that lists its
+ * keys is one chunk. A request without keys applies to all locks of its transactions in the region,
  * which are scanned and processed in batches.
  */
 import type { Key } from "../../base/bytes.ts";
@@ -18,10 +18,10 @@ import type { Lock } from "../record/lock.ts";
 /** About 32 KiB of operations. */
 export const LOCKS_AT_ONCE = 256;
 
-export interface Part {
-  /** The encoded keys to latch before the part is evaluated. */
+export interface Chunk {
+  /** The encoded keys to latch before the chunk is evaluated. */
   readonly keys: readonly Key[];
-  /** The encoded key where the next part starts; undefined in the last part. */
+  /** The encoded key where the next chunk starts; undefined in the last chunk. */
   readonly next: Key | undefined;
   /** A damaged record that the scan met. The request must fail. */
   readonly damage: RecordDamage | undefined;
@@ -29,7 +29,7 @@ export interface Part {
   readonly deletion?: Deletion;
 }
 
-/** A part of a range deletion reaches from `start` to the part's `next`. */
+/** A chunk of a range deletion reaches from `start` to the chunk's `next`. */
 export interface Deletion {
   readonly start: Key;
   /** The records to write again, and their size. */
@@ -37,7 +37,9 @@ export interface Deletion {
   readonly bytes: number;
   /** How many write records the scan has passed without keeping them. */
   readonly dropped: number;
-  /** Where the scan for them continues, if a budget has stopped it. The part is incomplete then. */
+  /**
+   * Where the scan for them continues, if a budget has stopped it. The chunk is incomplete then.
+   */
   readonly stoppedAt: Key | undefined;
 }
 
@@ -45,12 +47,12 @@ export interface Deletion {
  * The next batch of `wanted` locks in `range`. If `limits` (ranges of user keys) is not empty,
  * locks outside it are skipped.
  */
-export function lockedPart(
+export function lockedChunk(
   view: KvView,
   range: KeyRange,
   wanted: (lock: Lock) => boolean,
   limits: readonly RequestRange[] = [],
-): Part {
+): Chunk {
   const allowed = limits.map(rangeOf);
   const reader = new MvccReader(view);
   const keys: Key[] = [];
@@ -72,8 +74,8 @@ export function lockedPart(
   return { keys, next, damage: reader.damage };
 }
 
-/** The only part of a request that lists its keys. */
-export const wholePart = (keys: readonly Key[]): Part => ({
+/** The only chunk of a request that lists its keys. */
+export const wholeChunk = (keys: readonly Key[]): Chunk => ({
   keys,
   next: undefined,
   damage: undefined,
