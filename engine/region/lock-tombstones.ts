@@ -61,7 +61,11 @@ export function uniteLockTombstones(
   const work = SEARCHED_ENTRIES * keys.length * ENTRY_WORK;
   const read = tryRead(turn, "optional", 0, (tables) => {
     const view = stackView(stack, tables, new ReadBudget(work, "lock"));
-    return unlockedAround(view, { lower, upper }, keys[keys.length >> 1]!);
+    return unlockedAround(
+      view,
+      { lower, upper },
+      keys.toSorted((a, b) => (a < b ? -1 : 1)),
+    );
   });
   if (read.type !== "value") return;
   const { start, end } = read.value;
@@ -70,8 +74,12 @@ export function uniteLockTombstones(
     turn.data.perform({ type: "delete_range", cf: "lock", start, end });
 }
 
-/** The range around `key` that has no lock, as far as the budget of `view` shows it. */
-function unlockedAround(view: KvView, bounds: Bounds, key: Key): KeyRange {
+/**
+ * The range around the middle of the ascending `keys` that has no lock, as far as the budget of
+ * `view` shows it. On a side without any lock it ends with the keys, which keeps its table narrow.
+ */
+function unlockedAround(view: KvView, bounds: Bounds, keys: readonly Key[]): KeyRange {
+  const key = keys[keys.length >> 1]!;
   const down = view.cursor("lock", bounds);
   down.seekBefore(key);
   const below = down.valid ? down.key : down.stoppedAt;
@@ -79,7 +87,7 @@ function unlockedAround(view: KvView, bounds: Bounds, key: Key): KeyRange {
   up.seek(key);
   const above = up.valid ? up.key : up.stoppedAt;
   return {
-    start: below === undefined ? bounds.lower : keyAfter(below),
-    end: above ?? bounds.upper,
+    start: below === undefined ? keys[0]! : keyAfter(below),
+    end: above ?? keyAfter(keys.at(-1)!),
   };
 }

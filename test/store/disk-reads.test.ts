@@ -129,7 +129,7 @@ test("a waiting read keeps its snapshot's files through a compaction", () => {
   const before = tablesOf(node);
   node.heldReads = [];
   const ticket = cluster.ask(node, rawGet(context, KEYS[900]!));
-  for (let i = 0; i < 8; i++) cluster.put(KEYS, `new ${i}`);
+  for (let i = 0; i < 8; i++) cluster.put(KEYS, `${VALUE} ${i}`);
   cluster.run(500);
   assert.not(before.some((file) => tablesOf(node).includes(file)));
   cluster.releaseReads(node);
