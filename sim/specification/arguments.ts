@@ -5,7 +5,7 @@
 import { type Arbitrary, constant, constantFrom, oneof, Random, record } from "./fast-check.ts";
 import { type Moment, MOMENTS, type Selection } from "./history.ts";
 
-/** All keys of the specification begin with it, and have two more parts. */
+/** All keys of the specification begin with it, and have two more elements. */
 export const ROOT = "spec/";
 
 /** Few, so that calls meet. One is the immediate successor of another. */

@@ -42,9 +42,9 @@ export interface Rule {
   /** The default of `timeoutMs`; 20,000 if undefined. */
   readonly defaultMs?: number;
   /** How many times `timeoutMs` it may take, from its last `Lap` on. Default: 1. */
-  readonly parts?: number;
-  /** Beyond the first, it has at most so many parts for each of the host's `replies`. */
-  readonly partsPerReply?: number;
+  readonly stages?: number;
+  /** Beyond the first, it has at most so many stages for each of the host's `replies`. */
+  readonly stagesPerReply?: number;
   /** Whether a lost reply ends it at once, as `undetermined`. */
   readonly isSentOnce?: boolean;
   /** Whether its region may have forgotten a lost attempt, which ends it in the same way. */
@@ -58,16 +58,16 @@ export interface Rule {
 }
 
 /**
- * For a call whose `timeoutMs` applies to each of its parts: at most so many have ended since it
+ * For a call whose `timeoutMs` applies to each of its stages: at most so many have ended since it
  * began or since the last lap. `graceMs` is as in a `Rule`, and `pauseMs` applies without faults
  * too.
  */
-export type Lap = (parts: number, graceMs?: number, pauseMs?: number) => void;
+export type Lap = (stages: number, graceMs?: number, pauseMs?: number) => void;
 
-/** The parts that a caller cannot see, such as pages of empty regions, are fewer than this. */
-export const UNSEEN_PARTS = 32;
+/** The stages that a caller cannot see, such as pages of empty regions, are fewer than this. */
+export const UNSEEN_STAGES = 32;
 /** Of a call in pages. Each needs a reply, which a rounded timer may allow just after its time. */
-export const PAGED: Rule = { parts: UNSEEN_PARTS, partsPerReply: 2 };
+export const PAGED: Rule = { stages: UNSEEN_STAGES, stagesPerReply: 2 };
 
 const DEFAULT_TIMEOUT_MS = 20_000;
 /** Timers are rounded, and some clocks count whole milliseconds. */
@@ -178,12 +178,12 @@ export class Caller {
         host.fail(`${what} takes ${Math.round(ms)} ms, and may take ${limitMs}`);
     };
     let [lapMs, replies] = [startMs, host.replies?.() ?? 0];
-    const lap: Lap = (parts, graceMs, pauseMs = 0) => {
-      if (rule.partsPerReply !== undefined && host.replies !== undefined) {
-        parts = Math.min(parts, 1 + rule.partsPerReply * (host.replies() - replies));
+    const lap: Lap = (stages, graceMs, pauseMs = 0) => {
+      if (rule.stagesPerReply !== undefined && host.replies !== undefined) {
+        stages = Math.min(stages, 1 + rule.stagesPerReply * (host.replies() - replies));
         replies = host.replies();
       }
-      limit(lapMs, parts * allowedMs + pauseMs, graceMs);
+      limit(lapMs, stages * allowedMs + pauseMs, graceMs);
       lapMs = host.nowMs();
     };
     try {
@@ -216,7 +216,7 @@ export class Caller {
       }
       throw error;
     } finally {
-      lap(rule.parts ?? 1, rule.graceMs);
+      lap(rule.stages ?? 1, rule.graceMs);
       if (abortMs !== undefined) limit(startMs, Math.max(0, abortMs), rule.graceMs);
     }
   }

@@ -30,7 +30,7 @@ import {
   ignore,
   reasonOf,
   type Rule,
-  UNSEEN_PARTS,
+  UNSEEN_STAGES,
 } from "./caller.ts";
 import { array, boolean, constant, constantFrom } from "./fast-check.ts";
 import type { Attempt, Moment, RangeDeletion } from "./history.ts";
@@ -55,9 +55,9 @@ const BEGIN = { ...CALL, ...COMMIT, ...ISOLATION, ...REPLICAS };
 const RETRY = { ...BEGIN, attempts: oneIn(2, 1, 2, 5), awaitOutcome: constant(undefined) };
 
 /** Of a call that runs transactions of its own. */
-const writeRule = ({ host }: Caller, needs: Feature | false, parts: number): Rule => ({
+const writeRule = ({ host }: Caller, needs: Feature | false, stages: number): Rule => ({
   errors: ["conflict", "deadlock", "undetermined", needs && host.hasOldNodes(needs) && "refused"],
-  parts,
+  stages,
   graceMs: COMMIT_GRACE_MS,
 });
 
@@ -135,7 +135,7 @@ export async function deleteRange(
   try {
     const needs = options.isolation === "serializable" && "change_scans";
     // After a reply, a lock, a rollback, a turn and the next beginning may each use up their time.
-    const rule = { ...writeRule(caller, needs, UNSEEN_PARTS), partsPerReply: 6 };
+    const rule = { ...writeRule(caller, needs, UNSEEN_STAGES), stagesPerReply: 6 };
     result = await caller.call(what, options, rule, (given) => caller.client.deleteRange(given));
   } catch (error) {
     expectRival(caller, what, claim, error);
@@ -187,7 +187,7 @@ async function end(
     ended(caller, attempt, ending);
     if (ending === "dispose") await t[Symbol.asyncDispose]();
     else
-      await caller.call(what, { signal: options.signal }, { parts: Infinity }, (given) =>
+      await caller.call(what, { signal: options.signal }, { stages: Infinity }, (given) =>
         t.rollback(given),
       );
   } else {

@@ -21,7 +21,7 @@ import {
   reasonOf,
   textOf,
   PAGED,
-  UNSEEN_PARTS,
+  UNSEEN_STAGES,
 } from "./caller.ts";
 import { array, boolean, constantFrom } from "./fast-check.ts";
 import type { Span } from "./history.ts";
@@ -113,7 +113,7 @@ async function read(
 ): Promise<void> {
   const what = describe(`raw.${method}`, asked, drawn);
   const judge = finding(caller, keys, what, drawn);
-  const rule = method === "scan" ? { ...PAGED, parts: asked.length + UNSEEN_PARTS } : {};
+  const rule = method === "scan" ? { ...PAGED, stages: asked.length + UNSEEN_STAGES } : {};
   const pairs = await caller.call(what, allowed(keys, drawn), rule, (given) =>
     run(keys.host.client, given),
   );

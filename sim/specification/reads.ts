@@ -19,7 +19,7 @@ import {
   selectionOf,
 } from "./arguments.ts";
 import type { Caller, Generator, Rule } from "./caller.ts";
-import { describe, generator, PAGED, textOf, UNSEEN_PARTS } from "./caller.ts";
+import { describe, generator, PAGED, textOf, UNSEEN_STAGES } from "./caller.ts";
 import { type Arbitrary, array } from "./fast-check.ts";
 import {
   type Attempt,
@@ -137,7 +137,7 @@ export async function scan(
   try {
     await caller.call(what, options, { ...rule, ...PAGED }, async (given, lap) => {
       for await (const pair of view.reader.scan(given)) {
-        lap(UNSEEN_PARTS);
+        lap(UNSEEN_STAGES);
         caller.expect(keysOnly !== true || pair.value.length === 0, what, "returns a value");
         if (seen.push(keysOnly ? { key: textOf(pair.key) } : pairOf(pair)) === most) break;
       }

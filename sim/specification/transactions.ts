@@ -25,7 +25,7 @@ import {
   ROUND_TRIPS_MS,
   type Step,
   textOf,
-  UNSEEN_PARTS,
+  UNSEEN_STAGES,
 } from "./caller.ts";
 import { type Arbitrary, array, constantFrom } from "./fast-check.ts";
 import {
@@ -308,7 +308,7 @@ export async function transaction(
   const since = caller.history.latest;
   const claim = newClaim(caller);
   /** By default, a commit has twice the time. */
-  const commitParts = drawn.timeoutMs === undefined ? 2 : 1;
+  const commitStages = drawn.timeoutMs === undefined ? 2 : 1;
   try {
     await caller.call(what, drawn, { errors, graceMs: COMMIT_GRACE_MS }, async (given, lap) => {
       // Before a later attempt come a commit or a rollback, a pause, a turn, two timestamps, and
@@ -317,8 +317,8 @@ export async function transaction(
         if (runs === 0) return lap(1);
         const rollbackMs = drawn.pessimistic === true || runs > 1 ? ROLLBACK_MS : ROUND_TRIPS_MS;
         // By default, only the calls before it in the queue limit the wait for a turn.
-        const parts = drawn.timeoutMs === undefined ? UNSEEN_PARTS : 4 + runs;
-        lap(parts, hasReturned ? COMMIT_GRACE_MS : rollbackMs, MAX_PAUSE_MS);
+        const stages = drawn.timeoutMs === undefined ? UNSEEN_STAGES : 4 + runs;
+        lap(stages, hasReturned ? COMMIT_GRACE_MS : rollbackMs, MAX_PAUSE_MS);
       };
       const run = async (t: Transaction): Promise<number> => {
         lapBeginning();
@@ -354,11 +354,11 @@ export async function transaction(
           method === "transaction"
             ? { result: await caller.client.transaction(run, given), commitTs: undefined }
             : await caller.client.transactionWithCommitTs(run, given);
-        lap(commitParts, COMMIT_GRACE_MS);
+        lap(commitStages, COMMIT_GRACE_MS);
         caller.expect(result === runs, what, `returns the result of run ${result} of ${runs}`);
         if (method !== "transaction") committedAt(caller, last!, commitTs);
       } catch (error) {
-        if (hasReturned && OF_COMMIT.includes(reasonOf(error))) lap(commitParts, COMMIT_GRACE_MS);
+        if (hasReturned && OF_COMMIT.includes(reasonOf(error))) lap(commitStages, COMMIT_GRACE_MS);
         else lapBeginning();
         throw error;
       }

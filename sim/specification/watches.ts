@@ -1,7 +1,7 @@
 /** A watch, which must deliver a write that its caller makes after the call. */
 import type { TxnClient } from "../../engine/client/txn-client.ts";
 import { type Drawn, type OptionsOf, selectionOf } from "./arguments.ts";
-import { type Caller, describe, ignore, textOf, UNSEEN_PARTS } from "./caller.ts";
+import { type Caller, describe, ignore, textOf, UNSEEN_STAGES } from "./caller.ts";
 import type { Change, Instant, Pair, Watch } from "./history.ts";
 import { writeOne } from "./transactions.ts";
 
@@ -31,9 +31,9 @@ export async function watch(
   let position: Instant | undefined = from === undefined ? undefined : { ts: from };
   let snapshot: Pair[] | undefined = drawn.snapshot === true ? [] : undefined;
   // Only `progress` shows whether it advances.
-  const parts = drawn.progress === true ? UNSEEN_PARTS : Infinity;
+  const stages = drawn.progress === true ? UNSEEN_STAGES : Infinity;
   const errors = [isEmpty && "misuse"] as const;
-  const rule = { errors, defaultMs: Infinity, parts, graceMs: GRACE_MS, readTs: from };
+  const rule = { errors, defaultMs: Infinity, stages, graceMs: GRACE_MS, readTs: from };
   try {
     await caller.call(what, drawn, { ...rule, outer: stop.signal }, async (given, lap) => {
       given.signal?.addEventListener("abort", () => stop.abort());
@@ -46,7 +46,7 @@ export async function watch(
       if (goal === undefined) stop.abort();
       lap(Infinity);
       for await (const event of stream) {
-        lap(parts, GRACE_MS);
+        lap(stages, GRACE_MS);
         const { commitTs, partial } = event;
         const changes = event.changes.map(({ key, value, previous, expiresAtMs = 0 }): Change => ({
           key: textOf(key),

@@ -9,7 +9,7 @@ import { pickNamed } from "../base/decisions/choices.ts";
 import type { Client } from "../kernel/world.ts";
 import { between, pick, type Random, sample } from "../base/random.ts";
 import { CALL, oneIn, optionsOf, sample as generate } from "../specification/arguments.ts";
-import { describe, UNSEEN_PARTS } from "../specification/caller.ts";
+import { describe, UNSEEN_STAGES } from "../specification/caller.ts";
 import { constant } from "../specification/fast-check.ts";
 import { History } from "../specification/history.ts";
 import { callerOf } from "./callers.ts";
@@ -108,7 +108,7 @@ function pluginClient(context: ClientContext): Client {
       const atMostOnce = kind !== "list" || drawn.atMostOnce === true;
       const options = { ...drawn, data: [kind, ...keys].join(" "), atMostOnce };
       const errors = [kind === "throw" && "refused"] as const;
-      const rule = { errors, parts: UNSEEN_PARTS, isSentOnce: atMostOnce };
+      const rule = { errors, stages: UNSEEN_STAGES, isSentOnce: atMostOnce };
       let [covered, text] = [RANGE.start, ""];
       await caller.call(describe("raw.coprocessor", options), options, rule, async (given) => {
         for await (const { start, end, data } of raw.coprocessor("counters", given)) {

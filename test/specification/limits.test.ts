@@ -48,7 +48,7 @@ const T = { startTs: 1n, get: () => pass(0), put: () => pass(0) };
 type Body = (t: typeof T) => Promise<unknown>;
 const timeoutMs = 1000;
 
-test("each call with parts has its time for each of them", async () => {
+test("each call with stages has its time for each of them", async () => {
   const slowly = (ms: number): object => ({
     put: () => pass(ms),
     deleteRange: () => pass(ms).then(() => 0),
@@ -184,7 +184,7 @@ test("each further run of a transaction needs a cause of its own, and begins in 
   assert.is(await verdict(3, 0, knowing(true, false)), "accepted");
 });
 
-test("a call gets time for more parts only by replies", async () => {
+test("a call gets time for more stages only by replies", async () => {
   const verdict = (received: number): Promise<string> => {
     let replies = 0;
     const client = {

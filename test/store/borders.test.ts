@@ -6,7 +6,7 @@ import type { SizeEstimate } from "../../engine/storage/lsm/size-estimates.ts";
 import { chooseSplitKeys } from "../../engine/store/split/split-keys.ts";
 import { suite } from "../harness.ts";
 
-const test = suite("borders of parts");
+const test = suite("split keys");
 
 const REGION = Region.make({ id: 1, startKey: "b" as Key, endKey: "y" as Key });
 const estimate = (start: string, end: string, bytes: number): SizeEstimate => ({

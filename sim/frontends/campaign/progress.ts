@@ -69,7 +69,7 @@ export interface Campaign {
   readonly yields: Yields;
   /** The scenarios that run once whatever their yield, before the others. */
   readonly early: readonly string[];
-  /** The part of the time, up to 1, that goes to the first runs of the other scenarios. */
+  /** The fraction of the time, up to 1, that goes to the first runs of the other scenarios. */
   readonly reserve: number;
   /** Where it keeps what it has done. */
   readonly directory: string;

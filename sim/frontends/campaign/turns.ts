@@ -1,8 +1,8 @@
 /**
  * Whose turn it is. Each scenario has one share of the time, and one more for each bug in its
  * yield. Next is the one that will have had the least time for its shares after one more run. A
- * short campaign would never reach those with a low yield, so a part of the time is reserved for
- * first runs. The first seed decides with which scenario these begin.
+ * short campaign would never reach those with a low yield, so a fraction of the time is reserved
+ * for first runs. The first seed decides with which scenario these begin.
  */
 import type { Ledger } from "./ledger.ts";
 import { type Plan, seedAt } from "./plan.ts";
