@@ -1,5 +1,11 @@
 /** A region of one key as a value. The engine answers its requests, and collects its garbage. */
-import { EMPTY_KEY, type Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
+import {
+  EMPTY_BYTES,
+  EMPTY_KEY,
+  type Key,
+  keyFromBytes,
+  keyToBytes,
+} from "../../../engine/base/bytes.ts";
 import { NO_KEYSPACE_SAFE_POINTS } from "../../../engine/base/keyspace.ts";
 import { Timestamp } from "../../../engine/base/timestamp.ts";
 import { encodeKey } from "../../../engine/mvcc/keys.ts";
@@ -125,7 +131,7 @@ function* commitsOf(store: Store, key: Key): Iterable<Commit> {
   for (let version = versions.newest(); version !== undefined; version = versions.older()) {
     const { write, commitTs } = version;
     if (write.type === "rollback") continue;
-    const value = write.type === "put" ? textOf(reader.value(key, write)) : "";
+    const value = write.type === "put" ? textOf(reader.value(key, write) ?? EMPTY_BYTES) : "";
     yield {
       startTs: Number(write.startTs),
       commitTs: Number(commitTs),
