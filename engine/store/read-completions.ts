@@ -10,7 +10,7 @@ import { resumeWokenReads } from "./reads/pool.ts";
 import { continueScans } from "./resolved-ts/rounds.ts";
 import { continueSampling } from "./space/obsolete-data.ts";
 import { deleteExpired } from "./space/ttl.ts";
-import { refreshSize } from "./split/checker.ts";
+import { resumeMeasuring } from "./split/checker.ts";
 import type { StoreTurn } from "./turn.ts";
 
 export function resumeWaiters(turn: StoreTurn): void {
@@ -26,7 +26,8 @@ export function resumeWaiters(turn: StoreTurn): void {
       case "region_size":
       case "split_keys": {
         const replica = turn.replicas.get(id as RegionId);
-        if (replica !== undefined) (kind === "apply" ? resumeApply : refreshSize)(turn, replica);
+        if (replica !== undefined)
+          (kind === "apply" ? resumeApply : resumeMeasuring)(turn, replica);
         break;
       }
       case "lock_scan":

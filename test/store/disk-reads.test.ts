@@ -1,6 +1,7 @@
 import * as assert from "uvu/assert";
 import { fail } from "../../engine/base/assert.ts";
 import type { Key } from "../../engine/base/bytes.ts";
+import * as idMap from "../../engine/base/id-map.ts";
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import { tryRead } from "../../engine/region/try-read.ts";
@@ -122,6 +123,29 @@ test("a compare-and-swap waits for its block, and later entries wait behind it",
     assert.ok((cluster.replies.get(ticket)!.response as kv.RawCASResponse).succeed);
   assert.is(valueOf(cluster.send(rawGet(context, key))), "b");
   assert.is(reads.blockingReads, 0);
+});
+
+test("a region without writes is measured again when its indexes have arrived", () => {
+  const { cluster, node, reads } = slow(0);
+  cluster.split([KEYS[1001]!]);
+  const { regionId } = cluster.context();
+  const edit = (): number | undefined => idMap.get(node.state!.sizes.known, regionId)?.edit;
+  const before = edit();
+  cluster.put(
+    KEYS.slice(0, 300).map((key) => `z${key}`),
+    VALUE,
+  );
+  // At production's interval, a round no longer finds the bytes that the last one has read.
+  const { config } = node.state!;
+  node.state = {
+    ...node.state!,
+    config: { ...config, split: { ...config.split, checkMs: 10_000 } },
+  };
+  cluster.run(22_000);
+  assert.is.not(edit(), before);
+  const { readBytes } = reads.io.sampling;
+  cluster.run(22_000);
+  assert.is(reads.io.sampling.readBytes, readBytes);
 });
 
 test("a waiting read keeps its snapshot's files through a compaction", () => {

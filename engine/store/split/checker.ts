@@ -81,6 +81,12 @@ export function refreshSize(turn: SplitTurn, replica: Replica): void {
   if (turn.storeConfig.split.checkMs > 0 && isToMeasure(turn, replica)) measure(turn, replica);
 }
 
+/** The table indexes for which a measurement or a recheck has waited have arrived. */
+export function resumeMeasuring(turn: SplitTurn, replica: Replica): void {
+  if (isToMeasure(turn, replica)) refreshSize(turn, replica);
+  else recheck(turn, replica);
+}
+
 /**
  * Forgets the sizes of regions that this store no longer leads, and the changes it has measured.
  */
