@@ -9,6 +9,7 @@ import { calm } from "./calm.ts";
 import { changeFeed, feedRestarts } from "./change-feed.ts";
 import { churn, churnTransactions } from "./churn.ts";
 import { clockTrouble } from "./clock-trouble.ts";
+import { COST_SCENARIOS } from "./cost.ts";
 import { crashStorm } from "./crash-storm.ts";
 import { deposedLeaders } from "./deposed-leaders.ts";
 import { dividedOracle } from "./divided-oracle.ts";
@@ -163,6 +164,9 @@ export const SCENARIOS: readonly Scenario[] = [
   swarmKeyspaces,
   ...PART_SCENARIOS,
 ];
+
+/** With those that run only by name. */
+export const NAMED_SCENARIOS: readonly Scenario[] = [...SCENARIOS, ...COST_SCENARIOS];
 
 /** The scenarios that run the most engine code that the swarms and parts leave out. */
 const FEATURES = [

@@ -126,7 +126,7 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
   const world: World = {
     seed,
     knobs,
-    timing: drawTiming(decisions, scenario.settings === "usual"),
+    timing: scenario.timing ?? drawTiming(decisions, scenario.settings === "usual"),
     decisions,
     queue: emptyQueue(),
     due: { time: 0, sequence: 0, event: { type: "action", name: "none", run: () => undefined } },
@@ -170,8 +170,7 @@ function installModules(world: World, scenario: Scenario, options: Options): voi
   );
   // The request path would change the timing of a user's program.
   if (scenario.driver === undefined) drawRequestPath(world, scenario.requestPath ?? 0);
-  for (const watch of CHECKERS) watch(world);
-  countCoverage(world);
+  for (const watch of scenario.checkers ?? [...CHECKERS, countCoverage]) watch(world);
   installFaults(world);
   const { novelty, timeline, eventLog, onCall } = options;
   if (novelty) countStates(world);

@@ -23,7 +23,7 @@ import type {
 import { CountingReader, countWrites, type IoCount, noIo } from "../../engine/storage/io-counts.ts";
 import { Content, pick, type Random } from "./content.ts";
 import { Directory } from "./directory.ts";
-import { type DiskModel, durationUs, HEALTHY_DISK, readingUs } from "./model.ts";
+import { appendedBytes, type DiskModel, durationUs, HEALTHY_DISK, readingUs } from "./model.ts";
 import { filled, readerOf } from "./reader.ts";
 import { type Track, Tracks } from "./tracks.ts";
 
@@ -56,6 +56,8 @@ export class SimulatedDisk implements DiskReader {
   /** The time of reads since the last `takeReadingUs`. */
   #readingUs = 0;
   #reads = 0;
+  /** When the queue of `sharedBytesPerSecond` will be empty. */
+  #queuedUntilUs = 0;
   #syncsToFail = 0;
   #stray: Stray | undefined;
   /** Files that the run has damaged, also those that are gone. */
@@ -100,9 +102,22 @@ export class SimulatedDisk implements DiskReader {
    * Starts the next work of a track: the microseconds until `finish` is due, or undefined where
    * none can be started.
    */
-  start(random: Random, track: Track = "log"): number | undefined {
+  start(random: Random, track: Track = "log", nowUs: number = 0): number | undefined {
     const work = this.#tracks.start(track);
-    return work === undefined ? undefined : durationUs(this.#model, work.operations, random);
+    if (work === undefined) return undefined;
+    const { operations } = work;
+    return (
+      durationUs(this.#model, operations, random) +
+      this.transferUs(nowUs, appendedBytes(operations))
+    );
+  }
+
+  /** Queues `bytes` for the shared bandwidth. Returns the time until they have passed. */
+  transferUs(nowUs: number, bytes: number): number {
+    const rate = this.#model.sharedBytesPerSecond;
+    if (rate === undefined) return 0;
+    this.#queuedUntilUs = Math.max(this.#queuedUntilUs, nowUs) + Math.ceil((bytes * 1e6) / rate);
+    return this.#queuedUntilUs - nowUs;
   }
 
   /** Performs the started work of a track and answers it. */
@@ -291,6 +306,7 @@ export class SimulatedDisk implements DiskReader {
     disk.staleCaching = this.staleCaching;
     disk.#used = this.#used;
     disk.#readingUs = this.#readingUs;
+    disk.#queuedUntilUs = this.#queuedUntilUs;
     disk.#syncsToFail = this.#syncsToFail;
     disk.#stray = this.#stray;
     disk.#harmed = new Set(this.#harmed);

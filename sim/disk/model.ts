@@ -13,6 +13,11 @@ export interface DiskModel {
   /** Mean time of a read, whatever its length, in microseconds. */
   readonly readUs: number;
   readonly bytesPerSecond: number;
+  /**
+   * If set, all writes and the reads that miss the page cache also pass one queue at this rate.
+   * Otherwise each has the whole of `bytesPerSecond`.
+   */
+  readonly sharedBytesPerSecond?: number;
   /** Multiplies every latency: 1 is a healthy disk. */
   readonly slowdown: number;
   /** Sum of the sizes of all files at which appends fail with `no_space`. */
@@ -74,6 +79,14 @@ export function durationUs(
     if (model.sticking > 0 && random() < model.sticking) stuck += model.stuckUs;
   }
   return Math.max(1, Math.round(total * model.slowdown + stuck));
+}
+
+export function appendedBytes(operations: readonly DiskOperation[]): number {
+  let bytes = 0;
+  for (const operation of operations) {
+    if (operation.type === "append") bytes += operation.bytes.length;
+  }
+  return bytes;
 }
 
 /** Virtual microseconds that a read of `length` bytes takes: a fraction for most. */

@@ -159,6 +159,8 @@ export interface StoreMachine extends Process {
   watched: TableCache;
   /** Of the running process. Absent before the first start. */
   meter?: IoMeter;
+  /** Set if it skips idle ticks in every seed. */
+  skipsTicks?: true;
   /** Absent until a client has read between the steps of this process. */
   reader?: LocalReader | undefined;
   /** Absent in a run whose reads are not timed. */

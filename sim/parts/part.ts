@@ -26,7 +26,7 @@ export interface PartRun {
    * Takes a step and checks the result. It draws only from `random`, and must cope with any of the
    * earlier steps being left out. What it throws is a failure of the engine.
    */
-  step(random: Random): Step | Promise<Step>;
+  step(random: Random, number: number): Step | Promise<Step>;
   /** The last checks, unless the run has failed. */
   finish?(): void | Promise<void>;
 }
@@ -65,7 +65,7 @@ export async function runPart(
       await runUntil(world, world.timeUs + operation.waitUs);
       if (checks.violation !== undefined) return taken;
       world.events += 1;
-      const [kind, text] = await run.step(operation.random);
+      const [kind, text] = await run.step(operation.random, number);
       countOutcome(world, CLIENT, kind, "ok");
       mixText(trace.hash, text);
       trace.recording?.labels.push(`${kind} ${text}`);

@@ -132,7 +132,7 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     hosts,
     members: sized("members", shape.members),
     replicas: Math.min(hosts || stores, sized("replicas", shape.replicas)),
-    byReference,
+    byReference: given.byReference ?? byReference,
     ...drawLevels(decisions, scenario),
     founders: pick(seededDraws(decisions, "knob/founders"), scenario.cluster.founders ?? [0]),
     productionTimers: given.productionTimers === true,

@@ -8,7 +8,7 @@ import type { World } from "../kernel/world.ts";
 import type { Plugins } from "../kernel/machines/plugins.ts";
 import type { Workload } from "../workloads/spec.ts";
 import type { Part } from "../parts/part.ts";
-import type { Knobs } from "../kernel/knobs.ts";
+import type { Knobs, Timing } from "../kernel/knobs.ts";
 import type { Fault } from "../faults/fault-event.ts";
 
 export interface Scenario {
@@ -91,6 +91,12 @@ export interface Scenario {
   readonly digest?: string;
   /** Runs in place of a cluster, its clients and its faults. */
   readonly part?: Part;
+  /** Replaces the timing that a seed draws. */
+  readonly timing?: Timing;
+  /** Replaces the usual checkers and the coverage points, which would be too slow on its data. */
+  readonly checkers?: readonly ((world: World) => void)[];
+  /** A run is so long that `all` leaves the scenario out. */
+  readonly runsOnlyByName?: boolean;
   /** Creates the driver of a user's workload, once per run. */
   readonly driver?: () => WorkloadDriver;
 }

@@ -106,7 +106,7 @@ function declare(program: Command, names: readonly string[]): Command {
 }
 
 export function addRuns(program: Command, { scenarios, host, end }: Simulator): void {
-  const names = scenarios.map(({ name }) => name);
+  const names = scenarios.filter((one) => one.runsOnlyByName !== true).map(({ name }) => name);
   const defaults = DEFAULT_BATCH.map(({ name }) => name).filter((name) => names.includes(name));
   const run = async (name: string | undefined, flags: Flags, command: Command): Promise<number> => {
     const refuse: Refuse = (problem) => command.error(`error: ${problem}`);
@@ -136,7 +136,8 @@ export function addRuns(program: Command, { scenarios, host, end }: Simulator): 
     }
     return runOne(oneOf(formatReference(name, flags), flags), loaded, host);
   };
-  declare(program, names).action(async (name: string | undefined, flags: Flags, command: Command) =>
+  const known = scenarios.map(({ name }) => name);
+  declare(program, known).action(async (name: string | undefined, flags: Flags, command: Command) =>
     end(await run(name, flags, command)),
   );
 }

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { performance } from "node:perf_hooks";
 import { setImmediate as turnOfTheLoop } from "node:timers/promises";
 import type { Command } from "commander";
-import { SCENARIOS } from "../../scenarios/index.ts";
+import { NAMED_SCENARIOS } from "../../scenarios/index.ts";
 import { type Host, type Job, runJob } from "../../sim/frontends/cli.ts";
 import { serveWeb, writeWeb } from "../pages/live.ts";
 import { writePicture } from "../pages/picture.ts";
@@ -54,12 +54,16 @@ const HOST: Host = {
 /** Runs `rutile sim` with the arguments behind `sim`; sets the exit status of the process. */
 export async function sim(argv: readonly string[]): Promise<void> {
   compileQuickly();
-  process.exitCode = await main(argv, SCENARIOS, HOST);
+  process.exitCode = await main(argv, NAMED_SCENARIOS, HOST);
 }
 
 /** Adds `sim` with all its commands and options, for the completion. */
 export function describeSim(program: Command): void {
-  addCommands(program.command("sim"), { scenarios: SCENARIOS, host: HOST, end: () => undefined });
+  addCommands(program.command("sim"), {
+    scenarios: NAMED_SCENARIOS,
+    host: HOST,
+    end: () => undefined,
+  });
 }
 
 /** The worker's main loop: runs jobs until the parent disconnects. */
@@ -68,7 +72,7 @@ function work(): void {
   if (process.argv[3] === PATIENT) process.on("SIGINT", () => undefined);
   process.on("disconnect", () => process.exit());
   process.on("message", (job: Job) => {
-    void loadScenario(job.scenario, SCENARIOS).then(async (scenario) => {
+    void loadScenario(job.scenario, NAMED_SCENARIOS).then(async (scenario) => {
       const summary = await runJob(job, [scenario], hostFor(HOST, [scenario]));
       const probe = process.execArgv.includes(COVERAGE_FLAG)
         ? await import("../coverage/probe.ts")

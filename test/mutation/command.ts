@@ -1,6 +1,6 @@
 /** Lets the command `rutile sim --seconds N` choose the runs of a hunt, on a clock of CPU time. */
 import { setImmediate as drain } from "node:timers/promises";
-import { SCENARIOS } from "../../scenarios/index.ts";
+import { NAMED_SCENARIOS } from "../../scenarios/index.ts";
 import { type CampaignFiles, type Host, lostJob } from "../../sim/frontends/cli.ts";
 import { main } from "../../simhost/cli/commands.ts";
 import { NO_CAMPAIGNS } from "../sim/campaign/machine.ts";
@@ -34,9 +34,11 @@ const NO_FILES: CampaignFiles = {
 
 export async function runCommand(budget: Budget, hunter: Hunter): Promise<void> {
   const { seconds, firstSeed, scenarios: names, jobs } = budget;
-  const unknown = names.find((name) => !SCENARIOS.some((one) => one.name === name));
+  const unknown = names.find((name) => !NAMED_SCENARIOS.some((one) => one.name === name));
   if (unknown !== undefined) throw new Error(`there is no scenario ${unknown}`);
-  const known = SCENARIOS.filter(({ name }) => names.length === 0 || names.includes(name));
+  const named = NAMED_SCENARIOS.filter(({ name }) => names.includes(name));
+  const known =
+    names.length === 0 ? NAMED_SCENARIOS : named.map((one) => ({ ...one, runsOnlyByName: false }));
   const argv = ["--seconds", `${seconds}`, "--seeds", `${firstSeed}..`, "--jobs", `${jobs}`];
   let problem = "";
   const status = await new Promise((resolve, reject) => {

@@ -49,7 +49,7 @@ async function serve({ sources, count }: Setup): Promise<void> {
   Reflect.set(globalThis, PROBES, probes);
   Reflect.set(globalThis, SWITCH, (index: string) => probes.isOn(Number(index)));
   register("./loader.js", import.meta.url, { data: sources });
-  const { SCENARIOS } = await import("../../scenarios/index.ts");
+  const { NAMED_SCENARIOS } = await import("../../scenarios/index.ts");
   const { byName } = await import("../../sim/runs/scenario.ts");
   const { runSeed } = await import("../../sim/run.ts");
 
@@ -80,7 +80,7 @@ async function serve({ sources, count }: Setup): Promise<void> {
       if (isChecked && spentSeconds() > groupSeconds) throw new Error("the run is given up");
       return drain();
     };
-    let failure = await runSeed(byName(SCENARIOS, scenario), seed, drainOrEnd).then(
+    let failure = await runSeed(byName(NAMED_SCENARIOS, scenario), seed, drainOrEnd).then(
       ({ violation: found }) =>
         found && { check: found.check, text: found.text, isOfSimulator: false },
       (error: unknown) => ({ check: "simulator", text: String(error), isOfSimulator: true }),

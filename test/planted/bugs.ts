@@ -30,6 +30,7 @@ import { OPERATION_BUGS } from "./operations.ts";
 import { REQUEST_PATH_BUGS } from "./request-path.ts";
 import { READ_BUGS } from "./reads.ts";
 import { PROTOCOL_BUGS } from "./protocol.ts";
+import { COST_BUGS } from "./cost.ts";
 import { FEED_BUGS } from "./feed.ts";
 import { RELEASED_BUGS } from "./released.ts";
 
@@ -275,4 +276,5 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
   ...BOUND_BUGS,
   ...OPERATION_BUGS,
   ...RELEASED_BUGS,
+  ...COST_BUGS,
 ];

@@ -6,7 +6,7 @@
 import { join } from "node:path";
 import { setImmediate as drain } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
-import { SCENARIOS } from "../../scenarios/index.ts";
+import { NAMED_SCENARIOS } from "../../scenarios/index.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
 import { byName, type Scenario } from "../../sim/runs/scenario.ts";
 import { wholeRun } from "../../sim/base/decisions/schedule.ts";
@@ -48,7 +48,7 @@ const OPTIONS = { ...DEFAULT_OPTIONS, schedule: wholeRun(true) };
 
 async function hunt(task: Hunt): Promise<Hunted> {
   const { first } = task;
-  const scenarios = task.scenarios.map((name) => byName(SCENARIOS, name));
+  const scenarios = task.scenarios.map((name) => byName(NAMED_SCENARIOS, name));
   const begun = process.cpuUsage();
   const falseAlarms: Failure[] = [];
   let seeds = 0;
@@ -77,8 +77,13 @@ async function hunt(task: Hunt): Promise<Hunted> {
 async function passesAt(root: string, { scenario, seed }: Failure): Promise<boolean> {
   const load = (file: string) => import(pathToFileURL(join(root, "dist", file)).href);
   const simulator = (await load("sim/run.js")) as typeof import("../../sim/run.ts");
-  const all = (await load("scenarios/index.js")) as { SCENARIOS: readonly Scenario[] };
-  const result = await simulator.runSeed(byName(all.SCENARIOS, scenario), seed, drain, OPTIONS);
+  const all = (await load("scenarios/index.js")) as { NAMED_SCENARIOS: readonly Scenario[] };
+  const result = await simulator.runSeed(
+    byName(all.NAMED_SCENARIOS, scenario),
+    seed,
+    drain,
+    OPTIONS,
+  );
   return result.violation === undefined;
 }
 

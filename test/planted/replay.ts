@@ -1,6 +1,6 @@
 /** Runs in the engine that has the bug: plays a schedule, or shrinks the failure of one. */
 import { setImmediate as drain } from "node:timers/promises";
-import { SCENARIOS } from "../../scenarios/index.ts";
+import { NAMED_SCENARIOS } from "../../scenarios/index.ts";
 import { lostJob, summaryOf } from "../../sim/frontends/batch/summary.ts";
 import type { Workers } from "../../sim/frontends/batch/workers.ts";
 import { DEFAULT_OPTIONS, type Options } from "../../sim/build.ts";
@@ -36,7 +36,7 @@ function run(file: ScheduleFile, options: Partial<Options> = {}): Promise<RunRes
   const { scenario, seed, schedule, check } = file;
   const ignoredChecks = check === "" ? [] : INTERNAL_CHECKS.filter((one) => one !== check);
   const all = { ...DEFAULT_OPTIONS, schedule, ignoredChecks, ...options };
-  return runSeed(byName(SCENARIOS, scenario), seed, drain, all);
+  return runSeed(byName(NAMED_SCENARIOS, scenario), seed, drain, all);
 }
 
 async function shrunk(file: ScheduleFile, budget: number): Promise<Schedule> {
@@ -56,7 +56,7 @@ async function shrunk(file: ScheduleFile, budget: number): Promise<Schedule> {
   };
   const subject = { ...file, signature: signatureOf(violation), budget };
   const trials = new Trials(workers, subject, () => undefined);
-  if (violation.timeUs < byName(SCENARIOS, file.scenario).safetyMs * 1000)
+  if (violation.timeUs < byName(NAMED_SCENARIOS, file.scenario).safetyMs * 1000)
     trials.untilUs = violation.timeUs + PATIENCE_US;
   const explicit = explicitSchedule(decisionLog, violation.timeUs, file.schedule);
   if ((await trials.firstFailing([explicit])) !== 0) return file.schedule;

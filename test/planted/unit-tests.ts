@@ -19,6 +19,7 @@ export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: stri
   ["B34", ["backup/chain-files", "decodes exactly the entries that differ"]],
   ["B35", ["backup/store-files", "files of raw data hold what a scan of its rows finds"]],
   ["B32", ["backup/file-uploads", "if a store may not read them, or finds others"]],
+  ["E07", ["store/disk-reads", "a region without writes is measured again"]],
   ["K03", ["sim/keyspace-gc", "a client's GC in a keyspace passes no lock"]],
   ["J01", ["placement/client-gc", "the collector pauses for three life times"]],
   ["J02", ["store/gc-grace", "a safe point is enforced only after"]],

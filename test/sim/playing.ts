@@ -1,6 +1,6 @@
 /** Plays schedules that were kept in files. */
 import { setImmediate as drain } from "node:timers/promises";
-import { SCENARIOS } from "../../scenarios/index.ts";
+import { NAMED_SCENARIOS } from "../../scenarios/index.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
 import { decodeSchedule, type ScheduleFile } from "../../sim/runs/schedule-file.ts";
 import { runSeed } from "../../sim/run.ts";
@@ -27,6 +27,6 @@ export async function play(
   untilUs: number = Infinity,
 ): Promise<Violation | undefined> {
   const options = { ...DEFAULT_OPTIONS, schedule, untilUs };
-  const { violation } = await runSeed(byName(SCENARIOS, scenario), seed, drain, options);
+  const { violation } = await runSeed(byName(NAMED_SCENARIOS, scenario), seed, drain, options);
   return violation;
 }

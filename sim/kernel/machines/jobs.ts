@@ -11,6 +11,7 @@ import { CountingReader, countWrites } from "../../../engine/storage/io-counts.t
 import { causeOfJob } from "../../../engine/store/io-meter.ts";
 import { runStoreJob } from "../../../engine/store/disk/jobs.ts";
 import type { Job, JobOutcome } from "../../../engine/storage/lsm/types.ts";
+import { appendedBytes } from "../../disk/model.ts";
 import { onBeginning, onEnding } from "../../disk/randomness.ts";
 import { readerOf } from "../../disk/reader.ts";
 import type { StoreMachine, World, Slices } from "../world.ts";
@@ -27,7 +28,10 @@ export function beginJob(world: World, machine: StoreMachine, ticket: Ticket, jo
   const disk = new CountingReader(machine.disk.untimed(), io);
   const reader = readerOf(disk, (file, offset, length) => {
     reads.count += 1;
-    return disk.read(file, offset, length);
+    const read = disk.read(file, offset, length);
+    // The slice queues behind its reads.
+    if (read.ok) machine.disk.transferUs(world.timeUs, read.bytes.length);
+    return read;
   });
   const code = runStoreJob(job, reader);
   const slices = isTimed(world) ? code : computedAtOnce(code);
@@ -56,13 +60,17 @@ function nextSlice(world: World, machine: StoreMachine, ticket: Ticket): void {
   const slice = next.value;
   countWrites(job.io, slice);
   machine.disk.submitSlice(ticket, slice);
-  const durationUs = machine.disk.start(onBeginning(machine.diskRandomness, ticket), ticket);
+  const durationUs = machine.disk.start(
+    onBeginning(machine.diskRandomness, ticket),
+    ticket,
+    world.timeUs,
+  );
   assert(durationUs !== undefined, "the slices of a job are written one at a time");
   const readingUs = job.reads.count * world.timing.readUs;
   job.reads.count = 0;
   const { incarnation, cpuSlowdown } = machine;
-  const computingUs = Math.floor((bytesOf(slice) / MERGED_BYTES_PER_US) * (cpuSlowdown - 1));
-  const paceUs = job.bytesPerSecond === 0 ? 0 : (bytesOf(slice) * 1e6) / job.bytesPerSecond;
+  const computingUs = Math.floor((appendedBytes(slice) / MERGED_BYTES_PER_US) * (cpuSlowdown - 1));
+  const paceUs = job.bytesPerSecond === 0 ? 0 : (appendedBytes(slice) * 1e6) / job.bytesPerSecond;
   const time = world.timeUs + Math.max(readingUs + computingUs + durationUs, Math.floor(paceUs));
   schedule(world.queue, time, { type: "disk", machine, incarnation, track: ticket });
 }
@@ -89,12 +97,4 @@ function end(world: World, machine: StoreMachine, ticket: Ticket, outcome: JobOu
       ? { type: "job_done", ticket, result: outcome.result }
       : { type: "job_failed", ticket, failure: outcome.failure },
   );
-}
-
-function bytesOf(operations: readonly DiskOperation[]): number {
-  let bytes = 0;
-  for (const operation of operations) {
-    if (operation.type === "append") bytes += operation.bytes.length;
-  }
-  return bytes;
 }

@@ -55,7 +55,7 @@ export function start(world: World, machine: Machine): void {
 /** The timer of production, which skips idle ticks. Early ticks would break its count. */
 function tickTimer(world: World, machine: StoreMachine): TickTimer | undefined {
   const drawn = chance(seededDraws(world.decisions, "knob/skipsTicks"), 500_000);
-  const skips = settle<boolean>(world.decisions, "skipsTicks", drawn, false);
+  const skips = machine.skipsTicks ?? settle<boolean>(world.decisions, "skipsTicks", drawn, false);
   if (!skips || liveSites(world).has("early_tick")) return undefined;
   return new TickTimer({
     timers: {

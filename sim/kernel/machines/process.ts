@@ -70,7 +70,11 @@ export function answer(world: World, machine: Machine, ticket: Ticket, outcome: 
 }
 
 function startWrite(world: World, machine: Machine, track: Lane): void {
-  const durationUs = machine.disk.start(onBeginning(machine.diskRandomness, track), track);
+  const durationUs = machine.disk.start(
+    onBeginning(machine.diskRandomness, track),
+    track,
+    world.timeUs,
+  );
   if (durationUs === undefined) return;
   const { incarnation } = machine;
   const stallUs = track === "log" ? takeStallUs(machine) : 0;

@@ -30,8 +30,8 @@ export function openTables(world: World, machine: StoreMachine): void {
   const reader = readerOf(disk, (file, offset, length) => {
     const read = files.read(file, offset, length);
     const nowUs = world.timeUs + reads.blockedUs;
-    const [meanUs, hungUs] = latencyUs(world, machine, read.ok ? read.bytes.length : 0, nowUs);
-    lastUs = meanUs + hungUs;
+    const [meanUs, queuedUs] = latencyUs(world, machine, read.ok ? read.bytes.length : 0, nowUs);
+    lastUs = meanUs + queuedUs;
     reads.blockedUs += lastUs;
     if (machine.tables.reads.latency.isSlow) reads.needless.push(file);
     return read;
@@ -53,10 +53,10 @@ export function beginRead(world: World, machine: StoreMachine, effect: ReadEffec
   const { random } = machine.timedReads!;
   const { sticking, stuckUs } = disk.model;
   const bytes = Math.min(length, disk.size(file) ?? 0);
-  const [meanUs, hungUs] = latencyUs(world, machine, bytes, world.timeUs);
+  const [meanUs, queuedUs] = latencyUs(world, machine, bytes, world.timeUs);
   // One read in fifty is slow enough for a flush or a compaction to pass it.
   const factor = below(random, 50) === 0 ? 100 * random() : 0.5 + random();
-  const waitedUs = Math.ceil(meanUs * factor + hungUs + (random() < sticking ? stuckUs : 0));
+  const waitedUs = Math.ceil(meanUs * factor + queuedUs + (random() < sticking ? stuckUs : 0));
   const run = (): void => {
     if (machine.incarnation !== incarnation) return;
     const result: DiskRead = disk.untimed().read(file, offset, length);
@@ -68,11 +68,13 @@ export function beginRead(world: World, machine: StoreMachine, effect: ReadEffec
 
 function latencyUs(
   { timing }: World,
-  { disk: { model }, timedReads }: StoreMachine,
+  { disk, timedReads }: StoreMachine,
   bytes: number,
   nowUs: number,
-): readonly [meanUs: number, hungUs: number] {
+): readonly [meanUs: number, queuedUs: number] {
+  const { model } = disk;
   const cachedUs = readingUs(model, bytes);
   if (below(timedReads!.random, 100) < timing.pageCachePercent) return [cachedUs, 0];
-  return [cachedUs + timing.readUs * model.slowdown, Math.max(0, model.readsHangUntilUs - nowUs)];
+  const queuedUs = Math.max(disk.transferUs(nowUs, bytes), model.readsHangUntilUs - nowUs);
+  return [cachedUs + timing.readUs * model.slowdown, queuedUs];
 }

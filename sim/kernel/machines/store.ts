@@ -215,6 +215,8 @@ function send(world: World, machine: StoreMachine, effect: SendEffect): void {
     effect.range === undefined
       ? effect.message
       : engine.sentMessage(effect, new CountingReader(machine.disk.untimed(), io));
+  // The read of a piece delays others. The piece itself waits for the disk of its receiver.
+  if (effect.range !== undefined) machine.disk.transferUs(world.timeUs, effect.range.length);
   const target = world.stores.find((store) => store.id === to);
   // Id 0 marks a store that has no id yet.
   if (target === undefined || to === 0) return;

@@ -1,0 +1,25 @@
+/** The budgets of I/O, messages and requests (docs/design/039-cost.md). */
+import { watchFailures } from "../sim/checkers/failures.ts";
+import { watchIoCounts } from "../sim/checkers/io-counts.ts";
+import { watchReadWork } from "../sim/checkers/read-work.ts";
+import { costPart } from "../sim/parts/cost/cost.ts";
+import type { Scenario } from "../sim/runs/scenario.ts";
+import { partScenario } from "./parts.ts";
+
+const costScenario = (name: string, gigabytes: number): Scenario => ({
+  ...partScenario(
+    name,
+    `loads, reads, GC, a move and backups of a scaled ${gigabytes} GB, each within its budget; runs only by name`,
+    (world) => costPart(world, gigabytes),
+  ),
+  cluster: { stores: [4], members: [1], replicas: [3] },
+  knobs: { productionTimers: true, byReference: false },
+  timing: { cpuFactor: 1, readUs: 100, pageCachePercent: 0 },
+  checkers: [watchFailures, watchReadWork, watchIoCounts],
+  runsOnlyByName: true,
+});
+
+export const COST_SCENARIOS: readonly Scenario[] = [
+  costScenario("cost", 1),
+  costScenario("cost-tenfold", 10),
+];

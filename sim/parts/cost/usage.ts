@@ -1,0 +1,112 @@
+/** What a cluster has used: the stores' own counts by cause, and what only the simulator sees. */
+import { responseBytes } from "../../../engine/protocol/sizes.ts";
+import { CAUSES, MEASURES, sumOfIo } from "../../../engine/storage/io-counts.ts";
+import type { Cause, IoCounts, Measure } from "../../../engine/storage/io-counts.ts";
+import { isOutputOf } from "../../../engine/storage/lsm/jobs/job.ts";
+import type { Job } from "../../../engine/storage/lsm/types.ts";
+import { causeOfJob } from "../../../engine/store/index.ts";
+import { CALL_ENDED, SERVER_OPENED, STORE_STEPPED } from "../../kernel/events.ts";
+import type { StoreTransition } from "../../kernel/events.ts";
+import { on } from "../../kernel/run-state.ts";
+import type { World } from "../../kernel/world.ts";
+
+export type Item =
+  | `${Cause}.${Measure | "jobs" | "tables"}`
+  | `client.${"requests" | "sentBytes" | "timestamps" | "pdCalls" | "gets" | "slowestGetMs"}`
+  /** `readWork` is in the units of `ReadBudget`. `entries` are those that leaders append. */
+  | `store.${"ticks" | "yields" | "readWork" | "entries" | "elections" | "splits"}`
+  | `pd.${"writtenBytes" | "syncs"}`
+  /** The storage of backups. */
+  | `volume.${"readBytes" | "writtenBytes"}`
+  /** The size of the files at the end of a phase. */
+  | `space.${"tables" | "other"}`
+  | "seconds";
+
+/** Of all stores together. An item that is absent is 0. */
+export type Amounts = Partial<Record<Item, number>>;
+
+export const itemsOf = (amounts: Amounts): readonly (readonly [Item, number])[] =>
+  Object.entries(amounts) as [Item, number][];
+
+export function sum(...all: readonly Amounts[]): Amounts {
+  const total: Amounts = {};
+  for (const [item, amount] of all.flatMap(itemsOf)) total[item] = (total[item] ?? 0) + amount;
+  return total;
+}
+
+export const times = (factor: number, amounts: Amounts): Amounts =>
+  Object.fromEntries(itemsOf(amounts).map(([item, amount]) => [item, factor * amount]));
+
+export class Usage {
+  readonly #world: World;
+  readonly #seen: Amounts = {};
+  /** Also of the processes that have ended. */
+  readonly #counts: IoCounts[] = [];
+  readonly #jobs = new Map<string, Job>();
+  readonly #regions = new Set<number>();
+
+  constructor(world: World) {
+    this.#world = world;
+    on(world, SERVER_OPENED, (_, machine) => {
+      if (machine.kind === "store") this.#counts.push(machine.meter!.counts);
+    });
+    on(world, STORE_STEPPED, (_, step) => this.#countStep(step));
+    on(world, CALL_ENDED, (_, { from, to, request: { method, request } }) => {
+      if (from < world.servers.length) return;
+      if (to.kind === "placement")
+        return this.add(method === "Tso" ? "client.timestamps" : "client.pdCalls", 1);
+      this.add("client.requests", 1);
+      this.add("client.sentBytes", responseBytes({ request }));
+    });
+  }
+
+  get regions(): number {
+    return this.#regions.size;
+  }
+
+  add(item: Item, amount: number): void {
+    this.#seen[item] = (this.#seen[item] ?? 0) + amount;
+  }
+
+  io(): IoCounts {
+    return sumOfIo(this.#counts);
+  }
+
+  /** Since the start of the run. */
+  total(): Amounts {
+    const { timeUs, members } = this.#world;
+    const { writtenBytes, syncs } = members[0]!.disk.served;
+    const total: Amounts = { seconds: timeUs / 1e6 };
+    const io = this.io();
+    for (const cause of CAUSES)
+      for (const measure of MEASURES) total[`${cause}.${measure}`] = io[cause][measure];
+    return { ...total, ...this.#seen, "pd.writtenBytes": writtenBytes, "pd.syncs": syncs };
+  }
+
+  #countStep({ machine, inputs, effects, readWork, changes }: StoreTransition): void {
+    if (readWork > 0) this.add("store.readWork", readWork);
+    for (const input of inputs) {
+      if (input.type === "tick") this.add("store.ticks", 1);
+      else if (input.type === "resume") this.add("store.yields", 1);
+      else if (input.type === "job_done") {
+        const name = `${machine.node} ${input.ticket}`;
+        const job = this.#jobs.get(name);
+        this.#jobs.delete(name);
+        for (const { number } of input.result.tables)
+          if (job && isOutputOf(job, number)) this.add(`${causeOfJob(job)}.tables`, 1);
+      }
+    }
+    for (const effect of effects) {
+      if (effect.type !== "job") continue;
+      this.#jobs.set(`${machine.node} ${effect.ticket}`, effect.job);
+      this.add(`${causeOfJob(effect.job)}.jobs`, 1);
+    }
+    for (const [before, { raft, region }] of changes) {
+      if (raft.role !== "leader") continue;
+      if (before?.raft.role !== "leader") this.add("store.elections", 1);
+      if (before !== undefined) this.add("store.entries", raft.log.last - before.raft.log.last);
+      if (!this.#regions.has(region.id)) this.add("store.splits", 1);
+      this.#regions.add(region.id);
+    }
+  }
+}

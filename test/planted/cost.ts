@@ -1,0 +1,59 @@
+/** Planted bugs that change no result, and only waste work. */
+import type { Edit, PlantedBug } from "./bug.ts";
+
+const waste = (id: string, name: string, note: string, ...edits: Edit[]): PlantedBug => ({
+  id,
+  name,
+  source: `design note ${note}`,
+  tier: 1,
+  edits,
+  scenarios: ["cost"],
+});
+
+export const COST_BUGS: readonly PlantedBug[] = [
+  waste("E01", "Bloom filters exclude nothing", "009", {
+    file: "engine/storage/table/filter.ts",
+    find: "return lineHas(filter, lineOf(hash.line, last /",
+    replace: "return size > 0 || lineHas(filter, lineOf(hash.line, last /",
+  }),
+  waste(
+    "E02",
+    "every flush is compacted at once, down to the last level",
+    "009",
+    {
+      file: "engine/storage/lsm/compaction/due-levels.ts",
+      find: "if (score >= 1) due.push({ cf, level: 0,",
+      replace: "if (score > 0) due.push({ cf, level: 0,",
+    },
+    {
+      file: "engine/storage/lsm/compaction/due-levels.ts",
+      find: "last > 0 && score >= 1)",
+      replace: "last > 0)",
+    },
+  ),
+  waste("E03", "compactions keep no table", "038", {
+    file: "engine/storage/lsm/jobs/merge.ts",
+    find: "input.isPartlyHidden || table.rangeTombstones.length > 0",
+    replace: "input.isPartlyHidden || table.rangeTombstones.length >= 0",
+  }),
+  waste("E04", "an incremental backup reads all tables", "033", {
+    file: "engine/store/backup/changed-sources.ts",
+    find: "summary.newestTs > baseTs ||",
+    replace: "summary.newestTs + baseTs > 0n ||",
+  }),
+  waste("E05", "GC skips no table", "038", {
+    file: "engine/store/gc/candidates.ts",
+    find: "    const { summary } = table;\n",
+    replace: "    const summary = table.size > 0 ? undefined : table.summary;\n",
+  }),
+  waste("E06", "scans skip no deleted keys", "032", {
+    file: "engine/mvcc/read/skipping.ts",
+    find: "    return at;",
+    replace: "    return position;",
+  }),
+  waste("E07", "the recheck of a region's size never ends on a slow disk", "032", {
+    file: "engine/store/split/checker.ts",
+    find: "  else recheck(turn, replica);\n",
+    replace: "",
+  }),
+];

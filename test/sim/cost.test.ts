@@ -1,0 +1,39 @@
+import { setImmediate as drain } from "node:timers/promises";
+import * as assert from "uvu/assert";
+import { Ticket } from "../../engine/base/ids.ts";
+import { COST_SCENARIOS } from "../../scenarios/cost.ts";
+import { SimulatedDisk } from "../../sim/disk/disk.ts";
+import { HEALTHY_DISK } from "../../sim/disk/model.ts";
+import { PHASE_NAMES } from "../../sim/parts/cost/cost.ts";
+import { runSeed } from "../../sim/run.ts";
+import { byName } from "../../sim/runs/scenario.ts";
+import { suite } from "../harness.ts";
+
+const test = suite("sim/cost");
+
+test("every phase stays within its budget", async () => {
+  const { violation, operations, checks } = await runSeed(
+    byName(COST_SCENARIOS, "cost"),
+    "1",
+    drain,
+  );
+  assert.is(violation, undefined, violation?.text);
+  assert.equal([...operations.keys()], PHASE_NAMES);
+  assert.ok(checks.has("cost") && checks.has("counted I/O"));
+});
+
+test("with a shared bandwidth, the log and reads wait for the slice of a job", () => {
+  const waitsUs = (disk: SimulatedDisk): readonly number[] => {
+    const append = (length: number) =>
+      [{ type: "append", file: "a", bytes: new Uint8Array(length) }] as const;
+    disk.submitSlice(Ticket(1), append(100_000));
+    disk.submit({ type: "write", lane: "log", ticket: Ticket(2), operations: append(1000) });
+    disk.start(() => 0, Ticket(1), 0);
+    return [disk.start(() => 0, "log", 0)!, disk.transferUs(0, 1000), disk.transferUs(1e6, 1000)];
+  };
+  assert.equal(waitsUs(new SimulatedDisk()), [4, 0, 0]);
+  const shared = new SimulatedDisk({ ...HEALTHY_DISK, sharedBytesPerSecond: 1e6 });
+  assert.equal(waitsUs(shared), [101_004, 102_000, 1000]);
+});
+
+test.run();
