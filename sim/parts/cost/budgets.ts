@@ -112,7 +112,7 @@ const incrementalBackup = (facts: Facts): Amounts =>
 
 /** The collector scans each region for locks. Stores learn of it at a poll, and wait two more. */
 const safePoint = ({ regions }: Facts): Amounts =>
-  sum(unit.requests(regions), {
+  sum(unit.requests(regions), unit.redirects(regions), {
     "client.timestamps": 1,
     "client.pdCalls": 4 + regions,
     "pd.syncs": 2,
@@ -292,6 +292,9 @@ const otherFileBytes = (facts: Facts): number =>
 export function budgetOf(name: PhaseName, facts: Facts): Amounts {
   const written = usedOf(facts, "flush.tables", "compaction.tables", "purge.tables");
   const writes = PHASES[name].isReadOnly !== true;
+  // A check samples 256 tables. One walk may be under way; then come those that find the obsolete
+  // values, their tombstones, and nothing more.
+  const walkSeconds = 4 * 5 * Math.floor(storedBytes(facts) / (TABLE_BYTES / 2) / 256);
   const derived = sum(
     BUDGETS[name]!(facts),
     // An idle store ticks for its keepalives, and for a few slower timers.
@@ -306,7 +309,7 @@ export function budgetOf(name: PhaseName, facts: Facts): Amounts {
     // An earlier phase may have outdated a route: by a split, and by a new leader of each half.
     unit.redirects(3),
     {
-      seconds: writes ? unit.SETTLING_SECONDS : 0,
+      seconds: writes ? unit.SETTLING_SECONDS + walkSeconds : 0,
       // Any write may fill a region, and PD may move a leader at any time.
       "store.splits": Number(writes),
       "store.elections": 1,

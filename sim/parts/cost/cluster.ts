@@ -54,7 +54,8 @@ export class CostCluster {
     let ports: Ports | undefined;
     const node = world.network.size - 1;
     // The usual stream is checked against the archive of versions, which this scenario lacks.
-    const feed: Ports["transport"]["feed"] = (address) => simulatedFeed(world, node, storeAt(world, address), () => this.sleep(0));
+    const feed: Ports["transport"]["feed"] = (address) =>
+      simulatedFeed(world, node, storeAt(world, address), () => this.sleep(0));
     asyncClient(world, node, AUDITOR, (given) => {
       ports = { ...given, transport: { ...given.transport, feed } };
       return Promise.resolve();
@@ -80,6 +81,8 @@ export class CostCluster {
       const { readBytes, writtenBytes } = ioOfAllCauses(this.usage.io());
       quiet = readBytes + writtenBytes === last ? quiet + 1 : 0;
       last = readBytes + writtenBytes;
+      // A sampling walk over many tables may read nothing for several checks.
+      await this.until(() => this.world.stores.every(({ state }) => !state?.space.unsampled));
     }
   }
 
