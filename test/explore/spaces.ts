@@ -81,7 +81,7 @@ export const SMALL: Readonly<Record<string, Space>> = {
 };
 
 export const LARGE: Readonly<Record<string, Space>> = {
-  "four-peers": group({ voters: 3, learners: 1, events: inOrder("change", "timeout") }),
+  "four-peers": group({ voters: 3, learners: 1, events: inOrder("change", "timeout"), losses: 3 }),
   "three-events": group({
     voters: 2,
     learners: 1,
@@ -102,9 +102,9 @@ export const LARGE: Readonly<Record<string, Space>> = {
   "aborted-transfer": group({
     voters: 3,
     hibernates: true,
-    events: inOrder("transfer", "heartbeat", "heartbeat", "heartbeat", "keepalive"),
+    events: inOrder("transfer", "wait", "heartbeat", "heartbeat", "keepalive"),
     delays: 1,
-    losses: 2,
+    losses: 3,
   }),
   "gc-of-pairs": databases([
     { plans: [plan("two_phase", FIRST), plan("async", SECOND)], collects: true },
