@@ -4,6 +4,8 @@ import { countedGrowthPercent, heapGrowthPercent, isFlagGiven } from "../config/
 import { collectBuffers, garbageCollector } from "../jobs/buffer-gc.ts";
 
 const START_UP_MS = 5000;
+const AMPLE_LIMIT_BYTES = 1 << 30;
+const LEAST_SLACK_BYTES = 64 << 20;
 
 /**
  * The request path has about a thousand hot functions. With V8's default budget for inlining, their
@@ -54,11 +56,14 @@ export function limitGarbage(limitBytes: number): void {
     setHeapGrowth(() => heapGrowthPercent(limitBytes, oldBytes()));
     return collectBuffers();
   }
-  // `collectBuffers` would do harm here. In these versions a young collection ends the marking of a
-  // full one at once, and V8 then drops the hidden classes whose constructors it has not reached.
   setHeapGrowth(() =>
     countedGrowthPercent(limitBytes, oldBytes() + getHeapStatistics().external_memory),
   );
+  // In these versions a young collection ends the marking of a full one at once, and V8 then drops
+  // the hidden classes whose constructors it has not reached. So one is forced only if buffers grow
+  // faster than V8 marks, and the limit has no room for that.
+  if (limitBytes < AMPLE_LIMIT_BYTES)
+    return collectBuffers(Math.max(limitBytes / 4, LEAST_SLACK_BYTES));
   // V8 reads the growth at the end of a full collection.
   return garbageCollector()();
 }

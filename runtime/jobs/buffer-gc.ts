@@ -54,8 +54,8 @@ export const nextCheckMs = (lastMs: number, growth: number): number =>
   Math.abs(growth) > SLACK_BYTES / 8 ? BUSY_MS : Math.min(2 * lastMs, IDLE_MS);
 
 /** Collects the calling thread's short-lived buffers from now on. */
-export function collectBuffers(): void {
-  const check = bufferCollector(SLACK_BYTES);
+export function collectBuffers(slackBytes: number = SLACK_BYTES): void {
+  const check = bufferCollector(slackBytes);
   const poll = (lastMs: number): void => {
     const waitMs = nextCheckMs(lastMs, check());
     setTimeout(poll, waitMs, waitMs).unref();
