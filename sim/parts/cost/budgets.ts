@@ -36,7 +36,7 @@ const backupBytes = (facts: Facts): number => loadedBytes(facts, ROW_BYTES + 10,
 const backupFiles = (facts: Facts): number =>
   Math.ceil((loadedRows(facts) * ROW_BYTES) / BACKUP_SIZES.fileBytes) + facts.regions;
 
-/** The tables of one store. Half of the random rows have reached the last level, which compresses. */
+/** The tables of one store. Half of the random rows are compressed in the last level. */
 function storedBytes(facts: Facts): number {
   const { transactions, bursts, callers, updates, enclosedRows } = COUNTS;
   return (

@@ -50,7 +50,11 @@ export function costPart(world: World, gigabytes: number): PartRun {
       await complete(world, name, run(name, { site, random, rows }), withinUs);
       const used = sum(site.usage.total(), times(-1, before), filesOf(world).space);
       done.push(name);
-      const deferredBytes = waiting.reduce((bytes, { disk, table }) => disk.size(tableFile(table.number)) === undefined ? bytes + table.size : bytes, 0);
+      const deferredBytes = waiting.reduce(
+        (bytes, { disk, table }) =>
+          disk.size(tableFile(table.number)) === undefined ? bytes + table.size : bytes,
+        0,
+      );
       const facts = { rows, done, regions: site.usage.regions, tables, deferredBytes, used };
       emit(world, PHASE_ENDED, name, facts);
       return [name, judge(world, name, used, budgetOf(name, facts))];
@@ -97,7 +101,10 @@ function waitingTables({ stores }: World): readonly { disk: DiskReader; table: T
   const [first, end] = [keyOf("random", 0), `${DATA_PREFIX}s`].map((key) => encodeKey(Key(key)));
   return stores.flatMap(({ state, disk }) =>
     [...(state === undefined ? [] : allTables(state.storage.tree.version))]
-      .filter(({ level, table: { smallest } }) => level < LEVELS - 1 && smallest >= first! && smallest < end!)
+      .filter(
+        ({ level, table: { smallest } }) =>
+          level < LEVELS - 1 && smallest >= first! && smallest < end!,
+      )
       .map(({ table }) => ({ disk, table })),
   );
 }

@@ -16,7 +16,7 @@ import { scaled } from "./scale.ts";
 
 /** None of these grows with the data. */
 export const COUNTS = {
-  /** The adjacent rows of one transaction of a load, and its transactions for each progress record. */
+  /** The adjacent rows of a load's transaction, and the transactions per progress record. */
   batchRows: 16,
   progressEvery: 16,
   enclosedRows: 112,

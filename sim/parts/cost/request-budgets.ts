@@ -227,7 +227,7 @@ function rawKeys(facts: Facts): Amounts {
   );
 }
 
-/** A message for each commit and each second. The watch holds GC back, and lasts two seconds. */
+/** A message per commit and per second. The watch holds GC back, and lasts two seconds. */
 function watch(facts: Facts): Amounts {
   const { updates } = COUNTS;
   const [bytes, messages] = [updates * SHORT_ROW_BYTES, updates + 4];
@@ -254,8 +254,8 @@ function queue(facts: Facts): Amounts {
     misses(facts, 8, unit.SLICE_WORK),
     {
       "request.sentBytes": jobs * SHORT_ROW_BYTES,
-      // A job is read once. Its two versions are passed by up to four later scans, until they lie in
-      // a known empty range.
+      // A job is read once. Its two versions are passed by up to four later scans, until they lie
+      // in a known empty range.
       "store.readWork": jobs * (1 + 2 * 4) * (ENTRY_WORK + SHORT_ROW_BYTES),
     },
   );

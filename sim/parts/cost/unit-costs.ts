@@ -17,7 +17,7 @@ export interface Facts {
   readonly regions: number;
   /** Of all stores, at its start. */
   readonly tables: number;
-  /** Of the tables that the random load has left above the last level, and this phase has removed. */
+  /** Of the random load's tables above the last level that this phase has removed. */
   readonly deferredBytes: number;
   /** One item may bound another, as tables bound syncs. No item depends on itself. */
   readonly used: Amounts;
@@ -55,7 +55,7 @@ export const LOOKUP_WORK = 1024;
 export const ENTRY_WORK = 512;
 export const SLICE_WORK: number = 256 << 10;
 
-/** Idleness is noticed after 2 s. Checks for space come every 5 s, and those for splits every 10 s. */
+/** Idleness is noticed after 2 s. Space is checked every 5 s, and sizes every 10 s. */
 export const SETTLING_SECONDS: number = 2 + 5 + 10 + QUIET_SECONDS;
 
 /** Calls of the client. A request has a context and a few keys beside its `bytes`. */
