@@ -67,15 +67,15 @@ step() {
   echo "$passed $failed $skipped $((SECONDS - begun)) $*" >>"$work/counts"
 }
 
-# fresh_seeds FIRST SECONDS RUTILE...: simulates seeds from FIRST on, and prints each run and the
-# command that repeats it. Each run counts as a test.
+# fresh_seeds SCENARIO FIRST COUNT RUTILE...: simulates COUNT seeds from FIRST on, and prints the
+# command that repeats each run. Each run counts as a test.
 fresh_seeds() {
-  local seeds=$1..$(($1 + 999)) seconds=$2 status
-  shift 2
-  "$@" sim --seeds "$seeds" --seconds "$seconds" --dir "$work/campaign" >"$work/campaign.log"
+  local scenario=$1 seeds=$2..$(($2 + $3 - 1)) campaign=$work/campaign-$1 status
+  shift 3
+  "$@" sim "$scenario" --seeds "$seeds" --jobs 2 --dir "$campaign" >"$campaign.log"
   status=$?
-  [[ $status -eq 0 ]] || cat "$work/campaign.log"
-  echo "# all fresh seeds: npm run sim -- --seeds $seeds --seconds $seconds --dir DIRECTORY"
+  [[ $status -eq 0 ]] || cat "$campaign.log"
+  echo "# all of these: npm run sim -- $scenario --seeds $seeds --dir DIRECTORY"
   node -e '
     const lines = require("node:fs").readFileSync(0, "utf8").trim().split("\n");
     const runs = lines.map((line) => JSON.parse(line)).filter(({ type }) => type === "run");
@@ -84,7 +84,7 @@ fresh_seeds() {
     const failed = runs.filter(({ failure }) => failure).length;
     console.log(`${runs.length - failed} passed, ${failed} failed`);
     process.exitCode = runs.length === 0 ? 1 : 0;
-  ' <"$work/campaign/runs.jsonl" && return $status
+  ' <"$campaign/runs.jsonl" && return $status
 }
 
 # Prints the skips, the failures and the counts of all steps, and fails if a test has failed.
