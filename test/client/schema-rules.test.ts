@@ -320,13 +320,15 @@ test("a part that moves to another field or option must pass the rules there", (
     fc.constantFrom(...MOVES),
     fc.constantFrom(100, 1 / 4),
     fc.integer({ min: 1, max: 200 }),
-    (of, move, factor, x) => {
+    fc.boolean(),
+    (of, move, factor, x, isNullable) => {
       const scale = (n: number): number => n * factor;
       const upTo = (max: number): unknown =>
         of === v
           ? v.pipe(v.number(), v.maxValue(max), v.transform(scale))
           : of.number().max(max).transform(scale);
-      const put = (): void => putMoved(...move(of, upTo(200), upTo(100), x));
+      const to = isNullable ? of.union([of.null(), upTo(100)]) : upTo(100);
+      const put = (): void => putMoved(...move(of, upTo(200), to, x));
       if (x <= 100) put();
       else assert.throws(put, /a rule of the schema fails/);
     },
@@ -340,6 +342,37 @@ test("a part needs no input to move to a field with the same schema, or without 
     for (const to of [shared, shared.optional(), of.string().transform(lengthsOf)])
       for (const move of MOVES) putMoved(...move(of, shared, to, "a,b"));
   }
+});
+
+test("a moved value needs no input for the rules that it has passed", () => {
+  for (const of of [z, z3] as any[]) {
+    const shared = of
+      .string()
+      .min(1)
+      .transform((text: string) => `#${text.length}`);
+    const only = (wanted: string): unknown => shared.refine((text: string) => text === wanted);
+    for (const move of MOVES) {
+      putMoved(...move(of, of.union([of.null(), shared]), shared, "abc"));
+      putMoved(...move(of, shared, shared.refine(Boolean), "abc"));
+      assert.throws(() => putMoved(...move(of, shared, only("#2"), "abc")), /putOutput/);
+    }
+  }
+});
+
+test("the checks of a union's option do not grow with its transformed fields", () => {
+  function checksFor(length: number): number {
+    let checks = 0;
+    const tag = v.custom(() => ++checks > 0);
+    const cents = v.pipe(
+      v.number(),
+      v.transform((euros) => euros * 100),
+    );
+    const schema = v.union([v.string(), v.object({ tag, prices: v.array(cents) })]);
+    const prices = Array.from({ length }, (_, i) => i + 1);
+    putMoved(schema, { tag: "a", prices }, (read) => ({ ...read, tag: "b" }));
+    return checks;
+  }
+  assert.is(checksFor(200), checksFor(100));
 });
 
 test("a read runs a transform once", () => {

@@ -9,27 +9,57 @@ import { checksOnlyType, type SchemaNode, type Step, stepsOf } from "./schema-st
 
 const isTransform = ({ type }: Step): boolean => type === "transform";
 
-/** The schemas with a transform that may have made the field at `path` of `output`. */
-export function transformsAt(schema: SchemaNode, output: unknown, path: Path): readonly object[] {
-  function visit(node: SchemaNode, field: unknown, depth: number): object[] {
-    if (node === undefined) return [];
-    if (depth === path.length) return stepsOf(node).some(isTransform) ? [node] : [];
-    const name = path[depth]!;
-    return stepsOf(node).flatMap((step) => {
-      if (step.type === "children")
-        return visit(step.child(name), fieldAt(field, [name]), depth + 1);
-      if (!("options" in step)) return [];
-      return step.options
-        .filter((option) => step.type === "intersection" || hasTagsOf(option, field))
-        .flatMap((option) => visit(option, field, depth));
-    });
+/**
+ * Returns a function that lists the schemas with a transform that may have made the field at a path
+ * of `output`. The options of a union are examined once for each object, however many paths it has.
+ */
+export function transformsIn(
+  schema: SchemaNode,
+  output: unknown,
+): (path: Path) => readonly object[] {
+  const known = new Map<Step, Map<unknown, readonly SchemaNode[]>>();
+  function optionsOf(step: Step, field: unknown): readonly SchemaNode[] {
+    if (!("options" in step)) return [];
+    if (step.type === "intersection") return step.options;
+    if (!known.has(step)) known.set(step, new Map());
+    const byField = known.get(step)!;
+    if (!byField.has(field))
+      byField.set(
+        field,
+        step.options.filter((option) => hasTagsOf(option, field)),
+      );
+    return byField.get(field)!;
   }
-  try {
-    return visit(schema, output, 0);
-  } catch {
-    // `enclosing-rules.ts` treats a structure that cannot be read as hidden.
-    return [];
-  }
+  const schemasOfChild = (node: SchemaNode, field: unknown, name: Path[number]): SchemaNode[] =>
+    stepsOf(node).flatMap((step): SchemaNode[] =>
+      step.type === "children"
+        ? [step.child(name)].filter((child) => child !== undefined)
+        : optionsOf(step, field).flatMap((option) => schemasOfChild(option, field, name)),
+    );
+  return (path) => {
+    let nodes: readonly SchemaNode[] = [schema];
+    let field = output;
+    try {
+      for (const name of path) {
+        nodes = [...new Set(nodes.flatMap((node) => schemasOfChild(node, field, name)))];
+        field = fieldAt(field, [name]);
+      }
+      return nodes.flatMap((node) => transformsOf(node, field));
+    } catch {
+      // `enclosing-rules.ts` treats a structure that cannot be read as hidden.
+      return [];
+    }
+  };
+}
+
+/** `node` if it transforms. A union stands for its only option that can have made `field`. */
+function transformsOf(node: SchemaNode, field: unknown): readonly object[] {
+  const steps = stepsOf(node);
+  if (steps.some(isTransform)) return [node];
+  const [first] = steps;
+  if (first?.type !== "union") return [];
+  const options = first.options.filter((option) => !isSimple(option) || accepts(option, field));
+  return options.length === 1 ? transformsOf(options[0], field) : [];
 }
 
 /**
@@ -55,12 +85,23 @@ const isSimple = (node: SchemaNode): boolean =>
 export const addsNoStep = (node: SchemaNode, origin: SchemaNode): boolean =>
   stepsOf(node).every((step) => stepsOf(origin).includes(step));
 
-/** Whether `field` is a valid output of `node`. Rules before its transform need an input. */
-export function isOutputOf(node: SchemaNode, field: unknown, inputs: readonly unknown[]): boolean {
+/**
+ * Whether `field` is a valid output of `node`. Rules before its transform need an input, unless
+ * they belong to one of the `origins`, with which the field was read.
+ */
+export function isOutputOf(
+  node: SchemaNode,
+  field: unknown,
+  inputs: readonly unknown[],
+  origins: readonly object[],
+): boolean {
   const steps = stepsOf(node);
   const last = steps.findLastIndex(isTransform);
+  const hasPassed = origins.some((origin) =>
+    steps.slice(0, last + 1).every((step, at) => stepsOf(origin)[at] === step),
+  );
   const holds = (step: Step, at: number): boolean => {
-    if (at <= last) return isTransform(step) || checksOnlyType(step);
+    if (at <= last) return hasPassed || isTransform(step) || checksOnlyType(step);
     if (step.type === "opaque") return accepts(step.schema, copyOf(field));
     return step.type === "rule" && step.run(copyOf(field)).issues === undefined;
   };

@@ -13,7 +13,7 @@ import { keyText } from "../../../engine/client/bytes.ts";
 import { isPackable, pack } from "./built-ins.ts";
 import type { CodecCall } from "./codec-call.ts";
 import { rulesHold, uncheckableAround } from "./enclosing-rules.ts";
-import { addsNoStep, isOutputOf, transformsAt } from "./moved-fields.ts";
+import { addsNoStep, isOutputOf, transformsIn } from "./moved-fields.ts";
 import {
   childrenOf,
   differences,
@@ -120,11 +120,12 @@ export class PlainPut {
     const enclosing = around.size === 0 ? [] : [around];
     if (around.size > 0) this.#rememberInputs(stored, value, call);
     const origins = new Map<object, Set<string>>();
+    const transformsAt = transformsIn(this.#schema, value);
     let all = "";
     for (const path of paths) {
       const digest = digestOf(fieldAt(value, path));
       add(digests, placeOf(path), digest);
-      for (const node of transformsAt(this.#schema, value, path)) add(origins, node, digest);
+      for (const node of transformsAt(path)) add(origins, node, digest);
       all += digest;
       const parent = path.length === 0 ? undefined : fieldAt(value, path.slice(0, -1));
       if (typeof parent !== "object" || parent === null) continue;
@@ -251,13 +252,16 @@ function outputOf(
   let possible: readonly unknown[] | undefined;
   const candidates = (): readonly unknown[] =>
     (possible ??= possibleInputs(values, paths, (path) => inputs.get(idOf(output, path))));
+  const transformsAt = transformsIn(schema, output);
+  const originsByDigest = new Map<string, Set<object>>();
+  for (const [origin, digests] of origins.flatMap((one) => [...one]))
+    for (const digest of digests) add(originsByDigest, digest, origin);
   function fitsItsField(path: Path): boolean {
-    const [nodes, field] = [transformsAt(schema, output, path), fieldAt(output, path)];
-    const digest = digestOf(field);
-    for (const [origin, digests] of origins.flatMap((read) => [...read]))
-      if (digests.has(digest) && nodes.some((node) => addsNoStep(node, origin))) return true;
+    const [nodes, field] = [transformsAt(path), fieldAt(output, path)];
+    const from = [...(originsByDigest.get(digestOf(field)) ?? [])];
+    if (from.some((origin) => nodes.some((node) => addsNoStep(node, origin)))) return true;
     const inputsAt = (): unknown[] => candidates().map((one) => fieldAt(one, path));
-    return nodes.every((node) => isOutputOf(node, field, inputsAt()));
+    return nodes.every((node) => isOutputOf(node, field, inputsAt(), from));
   }
   const isValid = rulesHold(schema, {
     ...values,
@@ -273,8 +277,8 @@ function outputOf(
 const idOf = (output: unknown, path: Path): string =>
   shortened(placeOf(path) + digestOf(fieldAt(output, path)));
 
-function add<Place>(digests: Map<Place, Set<string>>, place: Place, digest: string): void {
-  digests.set(place, (digests.get(place) ?? new Set<string>()).add(digest));
+function add<Key, Value>(sets: Map<Key, Set<Value>>, key: Key, value: Value): void {
+  sets.set(key, (sets.get(key) ?? new Set<Value>()).add(value));
 }
 
 /** An item may have moved within its array. */
