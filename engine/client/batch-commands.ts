@@ -39,7 +39,7 @@ function writtenBytes(call: TikvCall): number {
     case "RawPut":
       return call.request.key.length + call.request.value.length;
     case "RawBatchPut":
-      return payloadBytes(call.request.pairs);
+      return payloadBytes(call.request.pairs) + (call.request.file?.content.length ?? 0);
     case "KvPrewrite":
     case "KvFlush":
       return payloadBytes(call.request.mutations);

@@ -4,7 +4,12 @@ import type { Key } from "../../engine/base/bytes.ts";
 import { afterStreamFailure, commandOf } from "../../engine/client/batch-commands.ts";
 import { failureReason } from "../../engine/client/call-errors.ts";
 import { isMvccWrite } from "../../engine/mvcc/calls.ts";
-import { RawCASRequest, RawPutRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
+import {
+  RawBatchPutRequest,
+  RawCASRequest,
+  RawPutRequest,
+  UploadedFile,
+} from "../../engine/protocol/gen/kvrpcpb.ts";
 import { TIKV_SERVICE, type TikvCall } from "../../engine/protocol/services.ts";
 import * as status from "../../engine/protocol/status.ts";
 import { suite } from "../harness.ts";
@@ -23,6 +28,12 @@ test("calls that are large, not repeatable or not batchable are sent alone", () 
   assert.is(put(100_000), undefined);
   const request = RawCASRequest.make({ key: "key" as Key });
   assert.is(commandOf({ method: "RawCompareAndSwap", request }), undefined);
+});
+
+test("a large data file of a raw restore is sent alone", () => {
+  const file = UploadedFile.make({ content: new Uint8Array(100_000) });
+  const request = RawBatchPutRequest.make({ file });
+  assert.ok(commandOf({ method: "RawBatchPut", request }) === undefined);
 });
 
 test("a read goes alone after another command may have broken its stream", () => {
