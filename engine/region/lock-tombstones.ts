@@ -14,9 +14,11 @@ import { tryRead } from "./try-read.ts";
 import type { Turn } from "./turn.ts";
 
 /** The tombstones of one entry that are worth a range tombstone. */
-const MANY_TOMBSTONES = 64;
+export const MANY_TOMBSTONES = 64;
 /** The search for the nearest lock passes at most so many entries for each of those tombstones. */
 const SEARCHED_ENTRIES = 4;
+
+const manyTombstones = (turn: Turn): number => turn.regionConfig.manyTombstones ?? MANY_TOMBSTONES;
 
 const deletesLock = (operation: KvOperation): operation is KvOperation & { type: "delete" } =>
   operation.type === "delete" && operation.cf === "lock";
@@ -30,10 +32,10 @@ export function findOlderLocks(
   operations: readonly KvOperation[],
 ): readonly boolean[] | undefined {
   const { data } = turn;
+  const many = manyTombstones(turn);
   const isLarge =
     data.lockEntries >= (turn.regionConfig.manyEntries ?? MANY_ENTRIES) ||
-    (operations.length >= MANY_TOMBSTONES &&
-      operations.filter(deletesLock).length >= MANY_TOMBSTONES);
+    (operations.length >= many && operations.filter(deletesLock).length >= many);
   if (turn.replaying || !isLarge || !operations.some(deletesLock)) return undefined;
   const read = tryRead(turn, "optional", 0, (view) =>
     operations.map((one) => !deletesLock(one) || data.mayBeOlder(view, "lock", one.key)),
@@ -52,11 +54,12 @@ export function uniteLockTombstones(
   operations: readonly KvOperation[],
   older: readonly boolean[],
 ): void {
-  if (operations.length < MANY_TOMBSTONES) return;
+  const many = manyTombstones(turn);
+  if (operations.length < many) return;
   const keys: Key[] = [];
   for (const [i, one] of operations.entries())
     if (older[i]! && deletesLock(one)) keys.push(one.key);
-  if (keys.length < MANY_TOMBSTONES) return;
+  if (keys.length < many) return;
   const stack = turn.data.current();
   const work = SEARCHED_ENTRIES * keys.length * ENTRY_WORK;
   const read = tryRead(turn, "optional", 0, (tables) => {
@@ -70,8 +73,7 @@ export function uniteLockTombstones(
   if (read.type !== "value") return;
   const { start, end } = read.value;
   const covered = keys.filter((key) => inRange(key, start, end));
-  if (covered.length >= MANY_TOMBSTONES)
-    turn.data.perform({ type: "delete_range", cf: "lock", start, end });
+  if (covered.length >= many) turn.data.perform({ type: "delete_range", cf: "lock", start, end });
 }
 
 /**

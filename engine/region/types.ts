@@ -170,6 +170,8 @@ export interface RegionConfig {
   readonly maxSnapshots?: number;
   /** Overrides `MANY_ENTRIES` for apply and GC. */
   readonly manyEntries?: number;
+  /** Overrides `MANY_TOMBSTONES` of `lock-tombstones.ts`. */
+  readonly manyTombstones?: number;
   /** Overrides `MAX_STORE_SLOTS` for the records of raw writes. */
   readonly maxStoreSlots?: number;
   /** A read that could not be confirmed for this long is answered `ReadIndexNotReady`. */

@@ -5,6 +5,8 @@
 import { LEASE_PERCENT } from "../raft/promise.ts";
 import { DEFAULT_MAX_SNAPSHOTS } from "../region/snapshot/limit.ts";
 import { DEFAULT_LSM } from "../storage/lsm/config.ts";
+import { MANY_TOMBSTONES } from "../region/lock-tombstones.ts";
+import { FEW_ENTRIES } from "./gc/state.ts";
 import { MANY_ENTRIES } from "../storage/lsm/memtable/memtable.ts";
 import type { SizeLimit, StoreConfig, ReadConfig, LoadConfig, PermissionsConfig } from "./types.ts";
 
@@ -83,7 +85,13 @@ export function defaultStoreSettings(base: BaseSettings = DEFAULT_BASE): StoreSe
     storeHeartbeatMs: 3000,
     regionHeartbeatMs: 3000,
     resolveMs: 20_000,
-    collection: { pollMs: 10_000, graceMs: 15_000, sweepRecords: 512, inCompactions: true },
+    collection: {
+      pollMs: 10_000,
+      graceMs: 15_000,
+      fewEntries: FEW_ENTRIES,
+      sweepRecords: 512,
+      inCompactions: true,
+    },
     split: {
       checkMs: 10_000,
       bytes: splitLimit(SPLIT_BYTES),
@@ -164,6 +172,7 @@ export function defaultStoreSettings(base: BaseSettings = DEFAULT_BASE): StoreSe
       retainedEntries: 10_000,
       maxSnapshots: DEFAULT_MAX_SNAPSHOTS,
       manyEntries: MANY_ENTRIES,
+      manyTombstones: MANY_TOMBSTONES,
     },
     storage: {
       segmentBytes: Math.min(32 * MIB, Math.floor(memoryBytes / 32)),

@@ -112,6 +112,8 @@ export interface CollectionConfig {
   readonly pollMs: number;
   /** A new safe point is enforced at the first poll after this time. Default: at once. */
   readonly graceMs?: number;
+  /** Overrides `FEW_ENTRIES` of `gc/state.ts`. */
+  readonly fewEntries?: number;
   /** Approximate records scanned per tick. */
   readonly sweepRecords: number;
   /** Enables the compaction filter. */

@@ -56,15 +56,27 @@ const PERIODS: SmallValues = {
   "placement.schedule.patrol-region-interval": [1, 200],
 };
 
+/**
+ * Sizes below which the engine takes a simpler path. They hold for a whole run: restarts draw their
+ * settings by position, so another one there would change existing schedules.
+ */
+const THRESHOLDS: SmallValues = {
+  "store.region.manyTombstones": [1, 2],
+  "store.collection.fewEntries": [1, 4],
+  "store.storage.lsm.smallMergeBytes": [1, 1000],
+};
+
 /** Of a seed to have any, and then of each, in millionths. */
 const [SEED_CHANCE, FIELD_CHANCE] = [500_000, 300_000];
 
 export const smallValuesOf = ({ productionTimers }: Knobs): SmallValues =>
   productionTimers ? LIMITS : { ...LIMITS, ...PERIODS };
 
+const overridesOf = (knobs: Knobs): SmallValues => ({ ...smallValuesOf(knobs), ...THRESHOLDS });
+
 export function withSmallLimits(decisions: Decisions, knobs: Knobs): Knobs {
   const hasAny = chance(seededDraws(decisions, "knob/small limits"), SEED_CHANCE);
-  const drawn = Object.entries(smallValuesOf(knobs)).map(([path, values]) => {
+  const drawn = Object.entries(overridesOf(knobs)).map(([path, values]) => {
     const random = seededDraws(decisions, `knob/${path}`);
     const value = hasAny && chance(random, FIELD_CHANCE) ? pick(random, values) : 0;
     return [path, settle(decisions, path, value, 0)] as const;
@@ -77,7 +89,7 @@ export function withOverrides<Config extends object>(
   config: Config,
   knobs: Knobs,
 ): Config {
-  const paths = Object.keys(smallValuesOf(knobs)) as (keyof FieldOverrides)[];
+  const paths = Object.keys(overridesOf(knobs)) as (keyof FieldOverrides)[];
   return paths.reduce((changed, path) => {
     const value = knobs[path] ?? 0;
     return value > 0 && path.startsWith(server)

@@ -255,4 +255,14 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["swarm"],
   },
+  {
+    id: "G21",
+    name: "the range tombstone of deleted locks covers the live lock before them",
+    source: "design note 009",
+    tier: 2,
+    edits: [
+      { file: "engine/region/lock-tombstones.ts", find: "keyAfter(below)", replace: "below" },
+    ],
+    scenarios: ["swarm"],
+  },
 ];

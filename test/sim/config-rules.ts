@@ -66,6 +66,7 @@ const STORAGE: Rules<StorageConfig> = {
     compressFrom: "switch",
     compressesLast: "switch",
     manifestBytes: "size",
+    smallMergeBytes: "size",
   },
 };
 
@@ -84,7 +85,13 @@ const STORE: Rules<StoreConfig> = {
   resolveMs: "time or off",
   memtableBytes: "size",
   cacheBytes: "size or 0",
-  collection: { pollMs: "time", graceMs: "delay", sweepRecords: "size", inCompactions: "switch" },
+  collection: {
+    pollMs: "time",
+    graceMs: "delay",
+    sweepRecords: "size",
+    fewEntries: "size",
+    inCompactions: "switch",
+  },
   space: { checkMs: "time", logBytes: "size", gcSpeedup: "fixed" },
   split: {
     checkMs: "time",
@@ -162,6 +169,7 @@ const STORE: Rules<StoreConfig> = {
     retainedEntries: "size or 0",
     maxSnapshots: "size",
     manyEntries: "size",
+    manyTombstones: "size",
     maxStoreSlots: "fixed",
   },
   storage: STORAGE,

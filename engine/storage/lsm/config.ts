@@ -19,9 +19,16 @@ export interface LsmConfig extends CompressionConfig {
   readonly debtBytes: number;
   /** The size at which the manifest is rewritten, unless too little of it is obsolete. */
   readonly manifestBytes: number;
+  /** Overrides `SMALL_MERGE_BYTES`. */
+  readonly smallMergeBytes?: number;
 }
 
 const MIB = 1 << 20;
+/** A merge of up to this size costs little more than its syncs, so nothing is done to avoid it. */
+const SMALL_MERGE_BYTES = 64 << 10;
+
+export const smallMergeBytes = (config: LsmConfig): number =>
+  config.smallMergeBytes ?? SMALL_MERGE_BYTES;
 
 export const DEFAULT_LSM: LsmConfig = {
   table: {
@@ -41,6 +48,7 @@ export const DEFAULT_LSM: LsmConfig = {
   compressFrom: 7,
   compressesLast: true,
   manifestBytes: MIB,
+  smallMergeBytes: SMALL_MERGE_BYTES,
 };
 
 /** A tree that would have more tables makes larger ones, up to `MAX_TABLE_GROWTH` times. */

@@ -23,7 +23,7 @@ import type { TableMeta } from "../../storage/table/types.ts";
 import { isDiskFull } from "../flow/disk-full.ts";
 import { type BackgroundReader, SAMPLE_COST } from "../space/background-reader.ts";
 import { candidatesIn } from "./candidates.ts";
-import type { Estimate, GcRound, Slice } from "./state.ts";
+import { type Estimate, FEW_ENTRIES, type GcRound, type Slice } from "./state.ts";
 import type { GcTurn } from "./turn.ts";
 
 /** The tables are swept once `MUCH_GARBAGE` of at most `SAMPLES` are garbage. */
@@ -32,8 +32,8 @@ const [MUCH_GARBAGE, SAMPLES] = [8, 128];
 const CLEAN_SAMPLES = 32;
 /** Obsolete entries do not count, because purges remove them. If most are, the region is swept. */
 const MAX_DRAWN = 2 * SAMPLES;
-/** A sweep of so many candidates, or of tables of this size, costs no more than the samples. */
-const [FEW_ENTRIES, FEW_BYTES] = [256, 64 << 10];
+/** Tables are also swept without samples if they have the size of `fewEntries` such entries. */
+const ENTRY_BYTES = 256;
 /** A sample counts as garbage if its key has more old versions or tombstones than these. */
 const [MANY_VERSIONS, MANY_TOMBSTONES] = [64, 1024];
 /** Space reclamation and the probes wait for their samples under the ids 0 and 1. */
@@ -95,22 +95,23 @@ function slicesToSample(
   range: KeyRange,
 ): readonly Slice[] | "pending" | undefined {
   const stack = turn.data.current();
+  const { fewEntries = FEW_ENTRIES } = turn.storeConfig.collection;
   // A table without a summary is swept in any case.
   const candidates = candidatesIn(stack, range, round)
     .stack.version.levels.write.flat()
     .filter(({ summary }) => summary !== undefined);
-  if (sumOf(candidates, ({ entries }) => entries) <= FEW_ENTRIES) return undefined;
+  if (sumOf(candidates, ({ entries }) => entries) <= fewEntries) return undefined;
   const tables = tablesIn(stack.version, range)
     .map(({ table }) => table)
     .filter(({ cf, entries }) => cf !== "lock" && entries > 0);
-  if (dataBytes(tables) <= FEW_BYTES) return undefined;
+  if (dataBytes(tables) <= fewEntries * ENTRY_BYTES) return undefined;
   const read = tryRead(turn, "sampling", ESTIMATE_WAITER, (view) =>
     tables.map((table) => sliceOf(view, table, range)),
   );
   if (read.type !== "value") return read.type === "pending" ? "pending" : undefined;
   const swept = read.value.filter(({ table }) => candidates.includes(table));
   const entries = sumOf(swept, ({ table, share }) => share * table.entries);
-  return entries <= FEW_ENTRIES ? undefined : read.value;
+  return entries <= fewEntries ? undefined : read.value;
 }
 
 function verdictOf({ drawn, live, garbage }: Estimate): Estimate["verdict"] {

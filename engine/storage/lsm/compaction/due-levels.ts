@@ -30,7 +30,7 @@ export function dueLevels(picking: Picking, busy: ReadonlySet<number>): readonly
     const [newest = 0, first = 0] = bytes;
     if (newest > 0) {
       const idle = tablesAt(version, cf, 0).filter(({ number }) => !busy.has(number));
-      const isEager = isStoreIdle && idleLevels(version, cf, config.tableBytes) > 1;
+      const isEager = isStoreIdle && idleLevels(version, cf, config) > 1;
       const count = depthOf(idle) / (isEager ? IDLE_DEPTH : config.levelZeroTables);
       const isUrgent =
         count >= STALLING_DEPTHS && newest + first <= QUICK_MERGE * config.levelBytes;

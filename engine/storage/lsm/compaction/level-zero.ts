@@ -4,7 +4,8 @@
  */
 import type { TableMeta } from "../../table/types.ts";
 import type { ColumnFamily } from "../../types.ts";
-import { deepest, hasTombstones, SMALL_MERGE_BYTES, isBottom, rangeOf } from "./tiering.ts";
+import { deepest, hasTombstones, isBottom, rangeOf } from "./tiering.ts";
+import { smallMergeBytes } from "../config.ts";
 import { meets, overlapping } from "../run.ts";
 import { dataBytes, hullOf, tablesAt, dataSizeOf } from "../version.ts";
 import { type Choice, cutsOf, fits, isBlocked, mayMove, mergeOf, type Picking } from "./choices.ts";
@@ -27,7 +28,7 @@ export function fromSortedLoad(picking: Picking, cf: ColumnFamily): Choice | und
       !hasTombstones(table) &&
       isBottom(version, cf, 0, rangeOf(table)),
   );
-  if (dataBytes(loaded) <= SMALL_MERGE_BYTES) return undefined;
+  if (dataBytes(loaded) <= smallMergeBytes(config)) return undefined;
   // A table that cannot be moved is compressed on its way.
   return moves(picking, loaded) ?? intoLevelOne(picking, cf, loaded.slice(0, 1));
 }
@@ -57,7 +58,7 @@ function aroundLargeSublevel(
   group: readonly TableMeta[],
 ): Choice | undefined {
   const total = dataBytes(group);
-  if (total <= SMALL_MERGE_BYTES) return undefined;
+  if (total <= smallMergeBytes(picking.config)) return undefined;
   const sublevels = sublevelsOf(group);
   const at = sublevels.findIndex(
     (run) => dataBytes(run) >= LARGE_SUBLEVEL * (total - dataBytes(run)),

@@ -153,7 +153,7 @@ function trivialMoves(
 function idleCompaction(picking: Picking): Choice | undefined {
   const { version } = picking;
   for (const cf of COLUMN_FAMILIES) {
-    const levels = idleLevels(version, cf, picking.config.tableBytes);
+    const levels = idleLevels(version, cf, picking.config);
     for (let level = 1; level < levels - 1; level++) {
       for (const table of tablesAt(version, cf, level)) {
         const gathered = gatherWhenIdle(version, cf, level, table, levels);
@@ -179,7 +179,7 @@ function fromLevel(
     const table = run[(begin + i) % run.length]!;
     const gathered = all
       ? gatherAll(version, cf, level, table)
-      : gatherDue(version, cf, level, table, config.levelGrowth);
+      : gatherDue(version, cf, level, table, config);
     const key: Key = gathered.hull.end;
     const choice = mergeOf(picking, cf, gathered, [{ cf, level, key }]);
     if (choice !== undefined) return choice;

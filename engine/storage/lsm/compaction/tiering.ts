@@ -12,6 +12,7 @@
 import type { KeyRange } from "../../../base/range.ts";
 import type { TableMeta } from "../../table/types.ts";
 import type { ColumnFamily } from "../../types.ts";
+import { type LsmConfig, smallMergeBytes } from "../config.ts";
 import { isFree, overlapping, thinned } from "../run.ts";
 import type { Run } from "../run.ts";
 import type { Version } from "../types.ts";
@@ -27,9 +28,6 @@ const IDLE_GROWTH = 8;
 /** The same for the further runs of a due compaction. */
 const MAX_GROWTH = 8;
 const SIZED_TABLES = 256;
-
-/** A merge of up to this size costs little more than its syncs, so nothing is done to avoid it. */
-export const SMALL_MERGE_BYTES: number = 64 << 10;
 
 /** The input of one compaction: overlapping tables of several levels. */
 export interface Gathered {
@@ -84,8 +82,8 @@ export const gatherAll = (
 
 /**
  * The input that moves `table` out of its level. It includes all lower levels if the upper runs
- * have reached 1 / `growth` of the lowest. Otherwise it includes the next run, and further ones
- * that are no larger than the input so far.
+ * have reached 1 / `levelGrowth` of the lowest. Otherwise it includes the next run, and further
+ * ones that are no larger than the input so far.
  *
  * A next run of n times the table's size has been rewritten about n / 2 times to get so large. So
  * further runs may then be n / 2 times the input. That frees a level for the small runs to come.
@@ -95,15 +93,16 @@ export function gatherDue(
   cf: ColumnFamily,
   level: number,
   table: TableMeta,
-  growth: number,
+  config: LsmConfig,
 ): Gathered {
   const whole = gatherAll(version, cf, level, table);
   const sizes = whole.runs.map(approximateBytes);
   const last = sizes.at(-1)!;
   const above = sizes.reduce((sum, size) => sum + size, 0) - last;
-  if (above * growth >= last) return whole;
+  if (above * config.levelGrowth >= last) return whole;
   const [own = 0, next = 0] = sizes;
-  const factor = next <= SMALL_MERGE_BYTES ? 1 : Math.min(Math.max(next / own / 2, 1), MAX_GROWTH);
+  const factor =
+    next <= smallMergeBytes(config) ? 1 : Math.min(Math.max(next / own / 2, 1), MAX_GROWTH);
   return gather(
     version,
     cf,
@@ -117,8 +116,8 @@ export function gatherDue(
  * The number of levels, from level 0 on, that an idle store merges. A merge saves a read one
  * filter or one seek for each run, however large that is, so only small runs are worth it.
  */
-export function idleLevels(version: Version, cf: ColumnFamily, tableBytes: number): number {
-  let room = Math.max(IDLE_TABLES * tableBytes, SMALL_MERGE_BYTES);
+export function idleLevels(version: Version, cf: ColumnFamily, config: LsmConfig): number {
+  let room = Math.max(IDLE_TABLES * config.tableBytes, smallMergeBytes(config));
   let level = 0;
   while (level < LAST && (room -= sumAt(version, cf, level).dataBytes) >= 0) level += 1;
   return level;
