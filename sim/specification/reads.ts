@@ -53,6 +53,10 @@ export const pairOf = ({ key, value, expiresAtMs = 0 }: KeyValue): Pair => ({
   expiresAtMs: expiresAtMs ?? undefined,
 });
 
+/** The reads of such an attempt wait in lock queues, where they can close a cycle. */
+const mayHoldLocks = ({ options, locks, claim }: Attempt): boolean =>
+  options.pessimistic === true ? locks.size > 0 : claim.isRepeated;
+
 /** Returns the rule of a read, and a function that records its result. */
 function begin(
   caller: Caller,
@@ -67,7 +71,11 @@ function begin(
   if (attempt?.options.isolation === "serializable") attempt.claim.ranges.push(has);
   ignoresLocks ??= isolation === "read_committed";
   return [
-    { readTs: at?.ts, outer },
+    {
+      readTs: at?.ts,
+      outer,
+      errors: [attempt !== undefined && mayHoldLocks(attempt) && "deadlock"],
+    },
     (result) => {
       const instant = at ?? { span: caller.close(span) };
       const read: Read = { type: "read", what, at: instant, has, own, ignoresLocks, ...result };
