@@ -40,6 +40,7 @@ export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: stri
   ["B25", ["backup/follow-history", "with marks has a gap only after an undone commit"]],
   ["B26", ["backup/store-files", "replaces the files of another history"]],
   ["B22", ["backup/store-files", "removes a file that a store has written twice"]],
+  ["G21", ["store/background-work", "keeps all other locks"]],
   ["G20", ["store/large-batches", "exactly the locks of open transactions exist"]],
   ["G04", ["store/bulk", "GC reads a table that has two versions of a key"]],
   ["G05", ["store/bulk", "GC reads no table without garbage"]],

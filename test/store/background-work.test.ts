@@ -212,7 +212,14 @@ test("the commit of many flushed locks leaves scans few tombstones, and keeps al
       check();
     },
   );
-  fc.assert(property, { numRuns: 5, examples: [[[], batches, 0]], includeErrorInReport: true });
+  fc.assert(property, {
+    numRuns: 5,
+    examples: [
+      [[], batches, 0],
+      [[199, 450], batches, 2],
+    ],
+    includeErrorInReport: true,
+  });
 });
 
 test.run();
