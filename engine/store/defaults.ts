@@ -6,9 +6,15 @@ import { LEASE_PERCENT } from "../raft/promise.ts";
 import { DEFAULT_MAX_SNAPSHOTS } from "../region/snapshot/limit.ts";
 import { DEFAULT_LSM } from "../storage/lsm/config.ts";
 import { MANY_TOMBSTONES } from "../region/lock-tombstones.ts";
-import { FEW_ENTRIES } from "./gc/state.ts";
 import { MANY_ENTRIES } from "../storage/lsm/memtable/memtable.ts";
-import type { SizeLimit, StoreConfig, ReadConfig, LoadConfig, PermissionsConfig } from "./types.ts";
+import {
+  FEW_ENTRIES,
+  type SizeLimit,
+  type StoreConfig,
+  type ReadConfig,
+  type LoadConfig,
+  type PermissionsConfig,
+} from "./types.ts";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;

@@ -106,13 +106,16 @@ export interface SplitConfig {
   readonly rawBorders?: boolean;
 }
 
+/** A sweep of so many candidates costs no more than an estimate of their garbage. */
+export const FEW_ENTRIES = 256;
+
 /** Settings of MVCC garbage collection. */
 export interface CollectionConfig {
   /** The interval at which safe points are polled. */
   readonly pollMs: number;
   /** A new safe point is enforced at the first poll after this time. Default: at once. */
   readonly graceMs?: number;
-  /** Overrides `FEW_ENTRIES` of `gc/state.ts`. */
+  /** Overrides `FEW_ENTRIES`. */
   readonly fewEntries?: number;
   /** Approximate records scanned per tick. */
   readonly sweepRecords: number;

@@ -263,6 +263,6 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
     edits: [
       { file: "engine/region/lock-tombstones.ts", find: "keyAfter(below)", replace: "below" },
     ],
-    scenarios: ["swarm"],
+    scenarios: ["swarm-transactions"],
   },
 ];

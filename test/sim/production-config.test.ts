@@ -153,6 +153,7 @@ const CONSTANT: Readonly<Record<string, RegExp>> = {
   "the simulator's ticks and deadlines follow it": /\.(tickMs|max-store-down-time)$/,
   "the time for repairs and balancing depends on it":
     /(\.schedulers|-peer-limit|replica-schedule-limit)$/,
+  "users cannot set it, and a seed draws it once": /\.(manyTombstones|fewEntries|smallMergeBytes)$/,
   "its unit, a MiB, is larger than any region": /max-merge-region-size$/,
 };
 

@@ -22,8 +22,9 @@ import { sampleAt, shareBefore } from "../../storage/table/sampling.ts";
 import type { TableMeta } from "../../storage/table/types.ts";
 import { isDiskFull } from "../flow/disk-full.ts";
 import { type BackgroundReader, SAMPLE_COST } from "../space/background-reader.ts";
+import { FEW_ENTRIES } from "../types.ts";
 import { candidatesIn } from "./candidates.ts";
-import { type Estimate, FEW_ENTRIES, type GcRound, type Slice } from "./state.ts";
+import type { Estimate, GcRound, Slice } from "./state.ts";
 import type { GcTurn } from "./turn.ts";
 
 /** The tables are swept once `MUCH_GARBAGE` of at most `SAMPLES` are garbage. */

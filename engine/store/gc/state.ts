@@ -56,9 +56,6 @@ export interface GcRound {
   readonly estimate?: Estimate | undefined;
 }
 
-/** A sweep of so many candidates costs no more than an estimate. */
-export const FEW_ENTRIES = 256;
-
 /** Counts of the samples of a region (`estimate.ts`). The others are obsolete entries. */
 export interface Estimate {
   readonly region: RegionId;
