@@ -26,7 +26,7 @@ test("files of any chunks are written and read at once, and failures name their 
       const chunks = sizes.map((length) => randomBytes(length));
       const whole = Buffer.concat(chunks);
       await storage.write(`a/${i}`, chunks);
-      assert.ok(whole.equals(readFileSync(join(root, `parts/a/${i}`))));
+      assert.ok(whole.equals(readFileSync(join(root, `chunks/a/${i}`))));
       const read = await storage.read(`a/${i}`, most, offset);
       assert.ok(whole.subarray(offset, offset + most).equals(read!));
     });
