@@ -45,7 +45,7 @@ test("a merged and reloaded record never gives a wrong answer, whatever the cloc
         assert.is(fate, region === undefined ? "not_applied" : "applied");
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 300 });
+  fc.assert(property, { numRuns: 300 });
 });
 
 test("a full record forgets its oldest writes, and a later write removes the rest", () => {

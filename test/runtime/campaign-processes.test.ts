@@ -47,6 +47,8 @@ test("shards, one of them killed and begun again, make the undivided campaign", 
     await eventually(
       "a run is in the journal",
       () => read(journal).includes('"type":"run"') || second.exitCode !== null,
+      // Three campaigns share the processor with other tests.
+      300_000,
     );
     const killed = ended(second);
     second.kill("SIGKILL");

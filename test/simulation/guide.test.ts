@@ -33,7 +33,7 @@ test("rings are sold that are not there, and what shows it shows it again", asyn
 });
 
 test("the corrected service sells nothing twice", async () => {
-  await fc.assert(neverOversold(fixed), { seed: 1, numRuns: 20 });
+  await fc.assert(neverOversold(fixed), { numRuns: 20 });
 });
 
 test.run();
