@@ -6,10 +6,11 @@ import type { Transaction } from "../../engine/client/transaction.ts";
 import type { TxnClient } from "../../engine/client/txn-client.ts";
 import { Caller, type Host, ignore, type Rule } from "../../sim/specification/caller.ts";
 import { deleteRange } from "../../sim/specification/client-calls.ts";
-import { History } from "../../sim/specification/history.ts";
+import { type Attempt, History } from "../../sim/specification/history.ts";
 import { outcomeOf } from "../../sim/specification/outcomes.ts";
 import { rawWrite } from "../../sim/specification/raw-calls.ts";
 import { type RawHost, RawKeys } from "../../sim/specification/raw-model.ts";
+import { get } from "../../sim/specification/reads.ts";
 import { transaction } from "../../sim/specification/transactions.ts";
 import { suite } from "../harness.ts";
 
@@ -59,6 +60,30 @@ test("a transaction gives up only after all attempts, and for its body's last re
   assert.match(await verdict(["conflict", "deadlock"], "conflict"), "with conflict");
   assert.match(await verdict(["conflict", "deadlock"], "deadlock", 3), "gives up after 2 runs");
   assert.match(await verdict(["conflict", "exists"], "exists"), "with exists");
+});
+
+test("a read may deadlock only in an attempt that may hold locks", async () => {
+  const verdict = (attempt: Attempt | undefined, reason: FailureReason = "deadlock") => {
+    const reader = { get: () => failing(reason) } as unknown as TxnClient;
+    return verdictOf((caller) =>
+      get(caller, { name: "t", reader, ...(attempt && { attempt }) }, "k"),
+    );
+  };
+  const attempt = (pessimistic: boolean, isRepeated: boolean, ...locked: string[]) =>
+    ({
+      options: { pessimistic },
+      claim: { isRepeated },
+      locks: new Set(locked),
+      requested: [],
+    }) as unknown as Attempt;
+  assert.is(await verdict(attempt(true, false, "a")), "accepted");
+  assert.is(await verdict(attempt(false, true)), "accepted");
+  assert.match(await verdict(undefined), "with deadlock");
+  assert.match(await verdict(attempt(false, false)), "with deadlock");
+  assert.match(await verdict(attempt(false, false, "a")), "with deadlock");
+  assert.match(await verdict(attempt(true, false)), "with deadlock");
+  assert.match(await verdict(attempt(true, true)), "with deadlock");
+  assert.match(await verdict(attempt(true, false, "a"), "conflict"), "with conflict");
 });
 
 test("a deleteRange is refused only if it is serializable, and only below level 3", async () => {
