@@ -7,7 +7,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { format, resolveConfig } from "prettier";
-import { DEFAULT_BATCH } from "../../scenarios/index.ts";
+import { DEFAULT_BATCH, SCENARIOS } from "../../scenarios/index.ts";
 import type { Result } from "../mutation/survey.ts";
 import { BUGS } from "./bugs.ts";
 import { FOUND_BUGS } from "./found.ts";
@@ -53,7 +53,9 @@ const catchers = [
     Array<string>(MUTANT_WEIGHT * count).fill(name),
   ),
 ];
-const table = JSON.stringify(countsOf(catchers), null, 2);
+// A campaign leaves out the scenarios that run only by name.
+const timed = catchers.filter((name) => SCENARIOS.some((one) => one.name === name));
+const table = JSON.stringify(countsOf(timed), null, 2);
 const text = `/**
  * By scenario, the bugs and mutants of the engine that it has caught (design note 016). A campaign
  * divides its time by these. \`test/planted/yields.ts\` counts them.
