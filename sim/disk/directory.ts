@@ -22,6 +22,10 @@ export class Directory {
     return this.#files.get(file);
   }
 
+  isDurable(file: FileName): boolean {
+    return this.#durable.get(file) === this.#files.get(file);
+  }
+
   entries(): IterableIterator<[FileName, Content]> {
     return this.#files.entries();
   }

@@ -293,7 +293,12 @@ export class SimulatedDisk implements DiskReader {
     return this.list().filter((file) => this.#content(file).damaged);
   }
 
-  /** Whether all of a file survives a loss of power. */
+  /** Whether a file's name and content survive a loss of power. */
+  isDurable(file: FileName): boolean {
+    return this.synced(file) && this.#directory.isDurable(file);
+  }
+
+  /** Whether all of a file's content is synced. */
   synced(file: FileName): boolean {
     return this.#directory.get(file)?.dirty === false;
   }

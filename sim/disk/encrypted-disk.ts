@@ -100,6 +100,11 @@ export class EncryptedDisk extends SimulatedDisk {
     return "ok";
   }
 
+  /** Whether its master key opens another directory. */
+  opensKeysOf(other: DiskReader): boolean {
+    return openKeys(other, this.#config, this.#cipher, this.#writes).ok;
+  }
+
   override finish(random: Random, track?: Track): DiskInput {
     const change = this.#rotation(++this.#writes);
     if (change !== undefined && this.#performAll(change.operations) === change.operations.length) {

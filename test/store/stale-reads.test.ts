@@ -12,7 +12,7 @@ import { TsoRequest } from "../../engine/protocol/gen/pdpb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { term } from "../../engine/raft/query.ts";
 import type { StoreMessage } from "../../engine/store/index.ts";
-import { protectedTs } from "../../sim/checkers/published/scheduler.ts";
+import { protectedTs } from "../../sim/checkers/published/step.ts";
 import { suite } from "../harness.ts";
 import { commitCall, contextOf, getCall, prewriteCall, said } from "./calls.ts";
 import { Cluster, type Node } from "./harness.ts";

@@ -1,11 +1,15 @@
 /**
  * GC, sweeps and incremental backups skip a table by its summary. So each table that enters a
- * store's tree is read, and its summary must cover its records.
+ * store's tree is read, and its summary must cover its records. A compaction is judged when it
+ * begins.
  */
 import { EMPTY_KEY, escaped, type Key } from "../../../engine/base/bytes.ts";
 import { decodeKey, keyOfVersion, timestampOfVersion } from "../../../engine/mvcc/keys.ts";
 import { decodeWrite } from "../../../engine/mvcc/record/write.ts";
 import type { DiskReader } from "../../../engine/storage/disk.ts";
+import { rangeOf } from "../../../engine/storage/lsm/compaction/tiering.ts";
+import { rangesMeet } from "../../../engine/storage/lsm/version.ts";
+import type { StorageState } from "../../../engine/storage/state.ts";
 import { TableCache } from "../../../engine/storage/table/cache.ts";
 import { type TableMeta, TOMBSTONE } from "../../../engine/storage/table/types.ts";
 import { STORE_CHANGED } from "../../kernel/events.ts";
@@ -23,7 +27,11 @@ export function watchTableBounds(world: World): void {
   const seen = new WeakSet<object>();
   let left = BUDGET;
   on(world, STORE_CHANGED, (_, machine, { storage }) => {
-    const { version, layers } = storage.tree;
+    const { version, layers, compactions } = storage.tree;
+    if (compactions.length > 0 && !seen.has(compactions)) {
+      seen.add(compactions);
+      verify({ world, machine }, "table bounds", compactionProblem(storage));
+    }
     if (seen.has(version) && seen.has(layers)) return;
     seen.add(version).add(layers);
     for (const table of tablesOf(machine)) {
@@ -59,6 +67,23 @@ export function summaryProblem(disk: DiskReader, table: TableMeta): Problem {
     if (bound)
       return `has table ${table.number}, whose ${bound} does not cover "${escaped(userKey)}" at ${ts}`;
     newer = { key, ts };
+  }
+  return undefined;
+}
+
+/** Compactions share no input, a purge runs alone, and tombstones stay while tables lie below. */
+export function compactionProblem({ tree: { compactions } }: StorageState): Problem {
+  const inputs = compactions.flatMap(({ merge }) => merge.runs.flat());
+  if (new Set(inputs).size < inputs.length) return "compacts a table twice at once";
+  for (const { merge, version } of compactions) {
+    if (merge.purge !== undefined && compactions.length > 1) return "compacts during a purge";
+    if (!merge.bottom) continue;
+    const own = merge.runs.flat();
+    const older = version.levels[merge.cf]
+      .slice(merge.toLevel + 1)
+      .flat()
+      .find((table) => own.some((one) => rangesMeet(rangeOf(one), rangeOf(table))));
+    if (older !== undefined) return `drops tombstones above table ${older.number}`;
   }
   return undefined;
 }

@@ -3,7 +3,7 @@
  * that it has received so far. It only listens, and does not change a trace.
  */
 import type { Key } from "../../../engine/base/bytes.ts";
-import { composeTimestamp } from "../../../engine/base/timestamp.ts";
+import { composeTimestamp, MAX_TIMESTAMP } from "../../../engine/base/timestamp.ts";
 import type { ClientEvent } from "../../../engine/client/events.ts";
 import type { Answer, Direct, Ports } from "../../../engine/client/ports.ts";
 import * as kv from "../../../engine/protocol/gen/kvrpcpb.ts";
@@ -110,6 +110,14 @@ class CommitChecker {
       const isSafe = commitsSent === 0 || request.keys.every((key) => key === primary);
       const problem = "rolls back a secondary key while the primary may be committed";
       this.#expect(isSafe, request.startVersion, problem);
+    } else if (method === "KvCheckTxnStatus" && request.callerStartTs > 0n) {
+      const isIssued =
+        request.currentTs === MAX_TIMESTAMP || this.#timestamps.has(request.currentTs);
+      this.#expect(
+        isIssued,
+        request.lockTs,
+        "judges a lock's expiry by a time that is not from PD",
+      );
     } else if (method === "KvResolveLock") {
       const single = { txn: request.startVersion, status: request.commitVersion };
       for (const one of [single, ...request.txnInfos]) this.#checkResolve(one);

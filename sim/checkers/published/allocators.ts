@@ -7,6 +7,10 @@ import { publishedOf } from "./state.ts";
 
 export function checkAllocatorBounds(step: PlacementStep): void {
   const { before, after } = step;
+  if (after.leadership?.ready === true && before.leadership?.ready !== true) {
+    const isBelow = after.leadership.oracle.allocator.physical < after.catalog.windowEnd;
+    verify(step, "allocator bounds", isBelow ? "starts in an earlier leader's window" : undefined);
+  }
   if (before.catalog === after.catalog) return;
   const isLowered =
     after.catalog.windowEnd < before.catalog.windowEnd ||

@@ -12,8 +12,9 @@ import { decodeKey } from "../../../engine/mvcc/keys.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
+import { expectedFailures } from "../failures.ts";
 import type { OpenRequest, TimestampedRead } from "./state.ts";
-import { replicaIn, type StoreStep, verify, unjudged, CHANGED } from "./step.ts";
+import { protectedTs, replicaIn, type StoreStep, verify, unjudged, CHANGED } from "./step.ts";
 
 export const isTimestamped = (call: TikvCall): call is TimestampedRead =>
   call.method === "KvGet" ||
@@ -42,6 +43,11 @@ export function checkPendingCommits(
   const isLatest = ts === MAX_TIMESTAMP;
   if (isLatest ? leader !== step.after || !hasArrivedIn(step, call) : ts > request.issuedTs) return;
   const { id, startKey, endKey } = replica.region;
+  const hasLockCheck = leader !== step.after && call.method !== "KvScanLock";
+  if (hasLockCheck && !expectedFailures(step.world).hasOldCopy) {
+    const problem = `serves ${call.method} at ${ts}, above its leader's max_ts`;
+    verify(step, "max_ts", protectedTs(leader) < ts ? problem : undefined, id);
+  }
   for (const { ticket, region, memoryLocks, operations } of idMap.values(
     leader.scheduler.running,
   )) {

@@ -13,9 +13,17 @@ import { checkPendingCommits, isTimestamped, timestampOf } from "./pending-commi
 import { checkFloor } from "./read-floors.ts";
 import { checkRegionError } from "./region-errors.ts";
 import { safeTsIn } from "./resolved-ts.ts";
-import { checkMaxTsOfWrite, protectedTs } from "./scheduler.ts";
+import { checkMaxTsOfWrite } from "./scheduler.ts";
 import { type OpenRequest, groupRecord, type TimestampedRead, publishedOf } from "./state.ts";
-import { type StoreStep, verify, replicaIn, unjudged, CHANGED, SEVERAL_INPUTS } from "./step.ts";
+import {
+  type StoreStep,
+  verify,
+  protectedTs,
+  replicaIn,
+  unjudged,
+  CHANGED,
+  SEVERAL_INPUTS,
+} from "./step.ts";
 import { checkTouchedKeys } from "./touched-keys.ts";
 import { checkRead } from "../reads.ts";
 import { checkPageSize } from "../resources/sizes.ts";

@@ -4,7 +4,7 @@
  */
 import * as idMap from "../../../engine/base/id-map.ts";
 import { decodeLock } from "../../../engine/mvcc/record/lock.ts";
-import { epochOf } from "../../../engine/region/descriptor.ts";
+import { containsKey, epochOf, isInitialized } from "../../../engine/region/descriptor.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import type { SafeTimestamp } from "../../../engine/region/types.ts";
 import { view as viewOf } from "../../../engine/store/query.ts";
@@ -30,6 +30,8 @@ export function checkResolvedTs(step: StoreStep, resolved: SafeTimestamp): void 
 /** Checks the safe ts of replicas whose version or resolved timestamps have changed. */
 export function checkOwnSafeTs(step: StoreStep, changes: readonly ReplicaChange[]): void {
   const { world, machine, before, after } = step;
+  for (const [old, replica] of changes)
+    if (old !== undefined && old.mergedAt !== replica.mergedAt) checkMerged(step, old, replica);
   const replicas = changes.flatMap(([old, replica]) =>
     old?.region === replica.region ? [] : replica,
   );
@@ -44,6 +46,30 @@ export function checkOwnSafeTs(step: StoreStep, changes: readonly ReplicaChange[
     const ts = replica.damaged === undefined ? safeTsIn(after, replica) : 0n;
     const safe = { region: region.id, version: epochOf(region).version, index, ts };
     if (ts > 0n) checkSafeTs(world, machine.name, safe as SafeTimestamp);
+  }
+}
+
+/** After a merge, a follower's safe ts is one that a leader has resolved for the new keys too. */
+function checkMerged(step: StoreStep, old: Replica, merged: Replica): void {
+  const { before, after, inputs } = step;
+  const hasNews = inputs.some((one) => one.type === "received" && one.message.type !== "raft");
+  const ts = safeTsIn(after, merged);
+  if (hasNews || ts === 0n || [old, merged].some(({ raft }) => raft.role === "leader")) return;
+  const isResolved = ({ region: { id } }: Replica, aboveVersion: number): boolean =>
+    [
+      ...(idMap.get(before.resolver.resolved, id) ?? []),
+      ...[...before.resolver.shared.values()].map((shared) => ({
+        ts: shared.ts,
+        version: idMap.get(shared.regions, id)?.version ?? 0,
+      })),
+    ].some((one) => one.version > aboveVersion && one.ts >= ts);
+  if (isResolved(old, epochOf(old.region).version)) return;
+  for (const source of idMap.values(before.replicas.byId)) {
+    const { region, raft } = source;
+    if (!isInitialized(region) || raft.role === "leader" || replicaIn(after, region.id)) continue;
+    if (!containsKey(merged.region, region.startKey)) continue;
+    const problem = `has safe ts ${ts} after a merge, which region ${region.id} had not reached`;
+    verify(step, "resolved ts", isResolved(source, 0) ? undefined : problem, merged.region.id);
   }
 }
 

@@ -8,7 +8,7 @@ import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
 import { blocks, timestampOf } from "./pending-commits.ts";
 import { groupRecord, type OpenRequest, publishedOf } from "./state.ts";
-import { type StoreStep, type Problem, verify, replicaIn } from "./step.ts";
+import { protectedTs, type StoreStep, type Problem, verify, replicaIn } from "./step.ts";
 import type { Running } from "../../../engine/store/scheduler/state.ts";
 
 const LOCKS_PER_ENTRY = 256;
@@ -36,10 +36,6 @@ export function checkScheduler(step: StoreStep): void {
   }
   if (before.waitQueues.size > 0) checkWakeUps(step);
 }
-
-/** No read above this is protected from later commits. */
-export const protectedTs = ({ timestamps: { concurrency, reads } }: StoreState): bigint =>
-  reads !== undefined && reads.maxTs > concurrency.maxTs ? reads.maxTs : concurrency.maxTs;
 
 function checkIssued(step: StoreStep, action: string, ts: bigint): void {
   const { issuedTs } = publishedOf(step.world);

@@ -64,6 +64,10 @@ export const unjudged = (
 export const replicaIn = ({ replicas }: StoreState, region: number): Replica | undefined =>
   idMap.get(replicas.byId, region);
 
+/** No read above this is protected from later commits. */
+export const protectedTs = ({ timestamps: { concurrency, reads } }: StoreState): bigint =>
+  reads !== undefined && reads.maxTs > concurrency.maxTs ? reads.maxTs : concurrency.maxTs;
+
 /** The applied index that the manifest holds. */
 export const flushedIndex = ({ storage }: Step["after"], region: number): number =>
   tree.get(storage.tree.applyStates, idKey(region))?.applied ?? 0;

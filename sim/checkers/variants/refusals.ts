@@ -11,6 +11,7 @@ import { Context, GetRequest, type GetResponse } from "../../../engine/protocol/
 import { RegionHeartbeatResponse } from "../../../engine/protocol/gen/pdpb.ts";
 import { termAt } from "../../../engine/raft/log.ts";
 import { epochOf } from "../../../engine/region/descriptor.ts";
+import { isDetached } from "../../../engine/region/detached.ts";
 import { Registry } from "../../../engine/region/registry.ts";
 import type { TableCache } from "../../../engine/storage/table/cache.ts";
 import * as store from "../../../engine/store/index.ts";
@@ -140,6 +141,7 @@ export function tryWrongPieces(trial: Trial, input: Received, replica: store.Rep
       "the acknowledgement of another peer": changed({ from: FAR }),
       "an acknowledgement beyond the last piece": changed({ status: "more", next: FAR }),
     });
+  if (message.type === "snapshot_ack") tryFailedTransfers(trial, input, replica);
   if (message.type !== "snapshot_chunk" || replica.incoming?.complete === true) return;
   expectIgnored(trial, replica, { "a piece beyond the window": changed({ sequence: FAR }) });
   const written = (state: State): number => {
@@ -164,6 +166,30 @@ export function tryWrongPieces(trial: Trial, input: Received, replica: store.Rep
   const hasReserve = config.throttle.reserveBytes > 0 && config.space.checkMs > 0;
   if (sequence === 1 && hasReserve && allows(storage.log.level, "space_reclamation"))
     refuses("a snapshot for a full disk", {}, { disk: { ...disk, freeBytes: 0 } });
+}
+
+/** However a transfer ends, Raft stops waiting for it. Only a complete snapshot is offered. */
+function tryFailedTransfers(trial: Trial, ack: Received, replica: store.Replica): void {
+  const { copy, step, judge } = trial;
+  const isStuck = ({ raft, outgoing }: store.Replica): boolean =>
+    raft.peers.some(
+      ({ peer, state }) => state === "snapshot" && !outgoing.some(({ to }) => to === peer),
+    );
+  if (isStuck(replica) || isDetached(replica)) return;
+  const config = { ...copy.config, region: { ...copy.config.region, snapshotGiveUpMs: -1 } };
+  for (const status of ["more", "writing", "refused"])
+    judge(`the acknowledgement "${status}" and a timeout`, () => {
+      const input = { ...ack, message: { ...ack.message, status } } as Received;
+      const { state, effects } = step(copy, [input]);
+      const sent = effects.flatMap((one) => (one.type === "send" ? one.message : []));
+      if (sent.some((one) => one.type === "raft" && one.message.type === "snapshot"))
+        return "offer an incomplete snapshot";
+      const ticked = step({ ...state, config }, [{ type: "tick" }]).state;
+      const after = replicaIn(ticked, replica.region.id);
+      return after && !isDetached(after) && isStuck(after)
+        ? "wait for a snapshot that nobody sends"
+        : undefined;
+    });
 }
 
 /** The local reader answers only what a step would not refuse, and with the same value. */

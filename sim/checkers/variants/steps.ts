@@ -20,7 +20,8 @@ import { on } from "../../kernel/run-state.ts";
 import type { Machine, World } from "../../kernel/world.ts";
 import { type Problem, replicaIn } from "../published/step.ts";
 import { accountingProblem } from "../resources/accounting.ts";
-import { checkName, passed, violated } from "../verdict.ts";
+import { type CheckName, checkName, passed, violated } from "../verdict.ts";
+import { kindOfPeer, tryRaftInputs } from "./raft.ts";
 import * as refusals from "./refusals.ts";
 import { variantsOf } from "./values.ts";
 
@@ -101,17 +102,22 @@ export function watchStepVariants(world: World): void {
     counts.set(kind, count);
     return count === 1 || random() * count < 0.5;
   };
-  const judge = (machine: Machine, what: string, run: () => Problem): void => {
+  const judge = (
+    machine: Machine,
+    what: string,
+    run: () => Problem,
+    check: CheckName = CHECK,
+  ): void => {
     try {
       const problem = run();
-      if (problem === undefined) return passed(world, CHECK);
-      violated(world, CHECK, `after ${what}, ${machine.name} would ${problem}`, {
+      if (problem === undefined) return passed(world, check);
+      violated(world, check, `after ${what}, ${machine.name} would ${problem}`, {
         nodes: [machine.name],
       });
     } catch (error) {
       const { message, stack } = error as Error;
       const text = `${machine.name} would throw after ${what}: ${message}`;
-      violated(world, CHECK, text, { nodes: [machine.name] }, stack);
+      violated(world, check, text, { nodes: [machine.name] }, stack);
     }
   };
   const attempt = (machine: Machine, what: string, run: () => unknown): void =>
@@ -129,6 +135,16 @@ export function watchStepVariants(world: World): void {
       if (!("call" in input) || !isDue(`PD ${input.call.method}`)) continue;
       const now = readClock(machine.clock, world.timeUs);
       changeFields(machine, input, (changed) => placement.step(before, now, [changed]));
+    }
+  });
+  const peerKinds = new Set<string>();
+  on(world, STORE_STEPPED, (_, { machine, changes }) => {
+    for (const [, { raft }] of changes) {
+      const kind = kindOfPeer(raft);
+      if (peerKinds.has(kind)) continue;
+      peerKinds.add(kind);
+      const { monotonicMs } = readClock(machine.clock, world.timeUs);
+      tryRaftInputs(raft, monotonicMs, (what, run) => judge(machine, what, run, "Raft progress"));
     }
   });
   on(world, STORE_STEPPED, (_, { machine, before, inputs }) => {

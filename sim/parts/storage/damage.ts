@@ -22,7 +22,7 @@ import type { Host } from "./host.ts";
 import type { Model } from "./model.ts";
 
 /** Changes a byte, often near an end. Without a limit `end`, it may cut or extend instead. */
-function damaged(model: Model, bytes: Uint8Array, end: number = bytes.length): Uint8Array {
+export function damaged(model: Model, bytes: Uint8Array, end: number = bytes.length): Uint8Array {
   const [near, anywhere] = [below(model.random, Math.min(end, 60)), below(model.random, end)];
   const at = model.oneOf(near, end - 1 - near, anywhere, anywhere);
   if (end === bytes.length && model.oneIn(4))
@@ -31,7 +31,7 @@ function damaged(model: Model, bytes: Uint8Array, end: number = bytes.length): U
   return bytes.with(at, model.oneOf(...others.filter((byte) => (byte & 0xff) !== bytes[at])));
 }
 
-function withFile(disk: DiskReader, file: string, bytes: Uint8Array): DiskReader {
+export function withFile(disk: DiskReader, file: string, bytes: Uint8Array): DiskReader {
   const read: DiskReader["read"] = (one, at, length) =>
     one === file ? { ok: true, bytes: bytes.slice(at, at + length) } : disk.read(one, at, length);
   return { ...readerOf(disk, read), size: (one) => (one === file ? bytes.length : disk.size(one)) };
@@ -52,7 +52,12 @@ export function damageRecord(model: Model, key: Key, record: Uint8Array): void {
 }
 
 /** Reads all entries in one way. Undefined if that reports damage. */
-function readAll(disk: DiskReader, table: TableMeta, way: string, all: Pair[]): Pair[] | undefined {
+export function readAll(
+  disk: DiskReader,
+  table: TableMeta,
+  way: string,
+  all: Pair[],
+): Pair[] | undefined {
   const [cache, pairs] = [new TableCache(disk, 1 << 20), [] as Pair[]];
   const add = (key: Key, entry?: Entry): number => pairs.push([key, entry && keyFromBytes(entry)]);
   const cursor = cache.cursor(table);

@@ -20,6 +20,7 @@ import type {
   StorageInput,
 } from "../../../engine/storage/types.ts";
 import { between, pick, type Random } from "../../base/random.ts";
+import { compactionProblem } from "../../checkers/bounds/tables.ts";
 import type { Crash, SimulatedDisk } from "../../disk/disk.ts";
 import { EncryptedDisk } from "../../disk/encrypted-disk.ts";
 import { HEALTHY_DISK } from "../../disk/model.ts";
@@ -135,6 +136,8 @@ export abstract class Host {
   }
 
   #run(ticket: Ticket, job: Job): void {
+    const problem = compactionProblem(this.state);
+    this.model.check("tables", problem === undefined, () => `${this.name} ${problem}`);
     const slices = runStoreJob(job, this.disk);
     const next = (result: DiskInput): void => {
       this.jobs.delete(job);

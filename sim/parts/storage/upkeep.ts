@@ -1,6 +1,7 @@
 /** A node's background work, and the checks of its recovery and of its space. */
 import { Key } from "../../../engine/base/bytes.ts";
 import { Timestamp } from "../../../engine/base/timestamp.ts";
+import { chunkOf, evaluateWrite, type MvccWrite } from "../../../engine/mvcc/calls.ts";
 import { sweep, type Swept } from "../../../engine/mvcc/sweep.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { stackView } from "../../../engine/storage/lsm/reading/view.ts";
@@ -11,6 +12,9 @@ import { stackOf } from "../../../engine/storage/state.ts";
 import { candidatesIn } from "../../../engine/store/gc/candidates.ts";
 import { HEALTHY_DISK } from "../../disk/model.ts";
 import { storeCall } from "../../workloads/protocol/store-round.ts";
+import { seededDraws } from "../../base/decisions/decisions.ts";
+import { damageDictionary, failReads, loseFiles, malformFrame } from "./bad-files.ts";
+import { compareCursors, compareFeedScans, readSlowly } from "./readers.ts";
 import { checkSummary, damageFrames, damageRecord, damageTable } from "./damage.ts";
 import type { Region } from "./model.ts";
 import { Node } from "./node.ts";
@@ -52,6 +56,7 @@ export function probe(
   if (isLeader) lead(copy, region);
   if (!copy.catchUp(region)) return;
   verify(copy, region);
+  readInOtherWays(copy, region);
   const tables = [...allTables(copy.state.tree.version)].filter(({ table }) => table.size < 2000);
   for (let i = 0; i < 3 && tables.length > 0; i++) damageTable(copy, model.oneOf(...tables).table);
   damageFrames(copy);
@@ -71,6 +76,39 @@ export function probe(
     if (!call.method.startsWith("Mvcc")) read(copy, { ...region, isDamaged: true }, call);
   const all = { ...region.range, limit: region.keys.length, version: model.now };
   read(copy, { ...region, isDamaged: true }, storeCall("KvScan", all, { isolationLevel: 1 }));
+  evaluateOnDamage(copy, region, sent);
+}
+
+/** Changes nothing, and draws from a stream of its own. */
+function readInOtherWays(copy: Node, region: Region): void {
+  const { model } = copy;
+  const { random, world } = model;
+  model.random = seededDraws(world.decisions, `storage/readers/${world.timeUs}`);
+  const tables = [...allTables(copy.state.tree.version)].filter(({ table }) => table.size < 4000);
+  if (tables.length > 0 && model.oneIn(2)) failReads(copy, model.oneOf(...tables).table);
+  if (!region.isRaw) compareFeedScans(copy, region);
+  model.oneOf(compareCursors, readSlowly)(copy, region);
+  if (model.oneIn(3)) model.oneOf(loseFiles, malformFrame)(copy);
+  damageDictionary(copy);
+  model.random = random;
+}
+
+/** A write that meets a damaged record may be refused, but must not throw. */
+function evaluateOnDamage(copy: Node, region: Region, sent: readonly TikvCall[]): void {
+  const { bounds, range, rows, safePoint } = region;
+  const maxTs = Timestamp(copy.model.now);
+  const view = stackView(stackOf(copy.state), copy.tables);
+  const locks = [...rows.values()].flatMap((row) => row.locks);
+  const calls = [
+    ...sent.slice(-5),
+    storeCall("KvDeleteRange", range),
+    storeCall("KvResolveLock", { startVersion: locks[0]?.startTs ?? maxTs }),
+    storeCall("KvPrepareFlashbackToVersion", { ...range, version: maxTs, startTs: maxTs + 2n }),
+  ] as MvccWrite[];
+  for (const call of calls) {
+    const chunk = chunkOf(view, call, bounds, bounds.start, Timestamp(safePoint));
+    evaluateWrite(view, call, chunk, { bounds, maxTs });
+  }
 }
 
 /** Repeats writes, and reads, with one field changed. `region` is a copy, too. */
