@@ -31,7 +31,7 @@ require() {
 # Runs a program or a function. If it outlasts the timeout, it fails and its processes are ended.
 with_timeout() {
   local script="set -uo pipefail; $(declare -f); \"\$@\""
-  work=$work timeout --verbose --kill-after=30 "${STEP_TIMEOUT:-3600}" bash -c "$script" bash "$@" </dev/null
+  work=$work timeout --verbose --kill-after=30 "${STEP_TIMEOUT:-4800}" bash -c "$script" bash "$@" </dev/null
 }
 
 # Runs one step and appends the numbers of its closing line "N passed, N failed[, N skipped]" to
@@ -67,15 +67,15 @@ step() {
   echo "$passed $failed $skipped $((SECONDS - begun)) $*" >>"$work/counts"
 }
 
-# fresh_seeds SCENARIO FIRST COUNT RUTILE...: simulates COUNT seeds from FIRST on, and prints the
+# fresh_seeds SEED RUTILE...: simulates every scenario with this seed, and prints the
 # command that repeats each run. Each run counts as a test.
 fresh_seeds() {
-  local scenario=$1 seeds=$2..$(($2 + $3 - 1)) campaign=$work/campaign-$1 status
-  shift 3
-  "$@" sim "$scenario" --seeds "$seeds" --jobs 2 --dir "$campaign" >"$campaign.log"
+  local seeds=$1..$1 campaign=$work/campaign status
+  shift
+  "$@" sim all --seeds "$seeds" --jobs 2 --dir "$campaign" >"$campaign.log"
   status=$?
   [[ $status -eq 0 ]] || cat "$campaign.log"
-  echo "# all of these: npm run sim -- $scenario --seeds $seeds --dir DIRECTORY"
+  echo "# all of these: npm run sim -- all --seeds $seeds --dir DIRECTORY"
   node -e '
     const lines = require("node:fs").readFileSync(0, "utf8").trim().split("\n");
     const runs = lines.map((line) => JSON.parse(line)).filter(({ type }) => type === "run");

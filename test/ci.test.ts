@@ -44,13 +44,13 @@ test("fresh seeds are printed with their commands, and a failure or a lack of ru
     bash(
       `export journal=$1
        rutile() { mkdir "\${@: -1}"; echo "$journal" >"\${@: -1}/runs.jsonl"; return ${status}; }
-       step fresh_seeds all 7 3 rutile; conclude`,
+       step fresh_seeds 7 rutile; conclude`,
       [{ type: "campaign" }, ...lines].map((line) => JSON.stringify(line)).join("\n"),
     );
   const run = { type: "run", scenario: "bank", seed: 7 };
   const passed = judge(0, run);
   assert.is(passed.status, 0);
-  assert.match(passed.stdout, /--seeds 7\.\.9 .*\nok npm run sim -- bank --seed 7\n1 passed/);
+  assert.match(passed.stdout, /--seeds 7\.\.7 .*\nok npm run sim -- bank --seed 7\n1 passed/);
   const failed = judge(1, run, { ...run, seed: 8, failure: { check: "leases" } });
   assert.is(failed.status, 1);
   assert.match(failed.stdout, "FAIL npm run sim -- bank --seed 8\n1 passed, 1 failed");

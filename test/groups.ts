@@ -71,7 +71,7 @@ export const GROUPS = Object.keys(PATHS) as readonly Group[];
 export const TIMEOUT_SECONDS: Readonly<Record<Group, number>> = {
   quick: 300,
   slow: 900,
-  seeds: 2700,
+  seeds: 4200,
   cluster: 900,
   browser: 600,
   tidb: 7200,
