@@ -18,6 +18,8 @@ import { endpointsOf } from "../../sim/kernel/endpoints.ts";
 import { awaitSpaceBound } from "../../sim/liveness/leaks.ts";
 import { withoutGarbage } from "../../sim/parts/storage/model.ts";
 import { flashbackRange, flashBackTo } from "../../sim/workloads/flashback.ts";
+import { pdTerm } from "../../sim/workloads/protocol/pd/topology.ts";
+import type { Round } from "../../sim/workloads/protocol/round.ts";
 import { SimulatedCluster } from "../client/simulated.ts";
 import { suite } from "../harness.ts";
 import { bytes, commitCall, prewriteCall } from "../store/calls.ts";
@@ -115,6 +117,18 @@ test("only the version that a missing value is reported with may depend on garba
   assert.ok(agrees(Assertion.Exist, 0n, 5n) && agrees(Assertion.Exist, 5n, 0n));
   assert.not(agrees(Assertion.Exist, 0n, 11n) || agrees(Assertion.Exist, 11n, 0n));
   assert.not(agrees(Assertion.NotExist, 0n, 5n) || agrees(Assertion.NotExist, 5n, 0n));
+});
+
+test("a new PD leader is noticed in a candidate's term, but a follower's crash excuses nothing", () => {
+  const termOf = (...rafts: (readonly [string, number] | undefined)[]): string => {
+    const members = rafts.map((one) => ({
+      state: one && { raft: { role: one[0], term: one[1] } },
+    }));
+    return pdTerm({ world: { members } } as unknown as Round);
+  };
+  const before = termOf(["leader", 3], ["follower", 3], ["candidate", 4]);
+  assert.is.not(termOf(["follower", 4], ["leader", 4], ["follower", 4]), before);
+  assert.is(termOf(["leader", 3], undefined, ["follower", 4]), before);
 });
 
 test.run();

@@ -45,8 +45,12 @@ export async function regionLookupRound(round: PdRound): Promise<void> {
   await round.expectAnswer("GetOperator", { regionId: 1e9 }, pdError(/no operator/));
 }
 
-export const pdTerm = ({ world }: Round): number =>
-  Math.max(...world.members.map(({ state }) => state?.raft.term ?? 0));
+/** The highest term, and that of the newest leader, which is lower while a member campaigns. */
+export function pdTerm({ world }: Round): string {
+  const rafts = world.members.flatMap(({ state }) => state?.raft ?? []);
+  const leaders = rafts.filter(({ role }) => role === "leader");
+  return [rafts, leaders].map((some) => Math.max(0, ...some.map(({ term }) => term))).join("/");
+}
 
 const idOf = (region: Region | undefined): number => region?.id ?? 0;
 
