@@ -3,6 +3,7 @@ import fc from "fast-check";
 import { is, match } from "uvu/assert";
 import { Model } from "../../bench/scale/model.ts";
 import { isReplicated } from "../../engine/placement/admin/region-queries.ts";
+import { repairObstacle } from "../../engine/placement/admin/repairs.ts";
 import { all } from "../../engine/placement/catalog/registry.ts";
 import { bundleEdits, DEFAULT_RULE, type Rule } from "../../engine/placement/policy/rules.ts";
 import type { Settings } from "../../engine/placement/policy/settings.ts";
@@ -24,6 +25,18 @@ function modelOf(zones: readonly string[], settings: Partial<Settings>): Model {
   return model;
 }
 
+/** A rule for each of the zones 0, 1 and so on. */
+function zoneRules(roles: readonly Rule["role"][]) {
+  const rules = roles.map((role, i): Rule => ({
+    ...DEFAULT_RULE,
+    group: "geo",
+    id: String(i),
+    role,
+    constraints: [{ key: "zone", op: "in", values: [String(i)] }],
+  }));
+  return bundleEdits({ id: "geo", index: 1, override: true, rules });
+}
+
 const isDone = ({ member: { context } }: Model): boolean =>
   [...all(context.leadership.registry)].every((info) => isReplicated(context, info));
 
@@ -36,14 +49,7 @@ test("a region is replicated only with its leader and its isolation as the rules
   fc.assert(
     fc.property(roles, (some) => {
       const model = modelOf(["0", "1", "2"], { "halt-scheduling": true });
-      const rules = some.map((one, i): Rule => ({
-        ...DEFAULT_RULE,
-        group: "geo",
-        id: String(i),
-        role: one,
-        constraints: [{ key: "zone", op: "in", values: [String(i)] }],
-      }));
-      const edits = bundleEdits({ id: "geo", index: 1, override: true, rules });
+      const edits = zoneRules(some);
       model.member.change({ type: "edit_rules", edits });
       is(isDone(model), some[0] === (some.includes("leader") ? "leader" : "voter"));
       model.member.change({ type: "set_settings", settings: { "halt-scheduling": false } });
@@ -103,6 +109,18 @@ test("a removal that no store can take names the rejected stores", async () => {
   const model = modelOf(["a", "b", "c", "c"], isolated);
   model.member.order({ type: "set_store_state", store: 2, state: "offline" });
   match((await repairsOf(model.member.context, 2)).obstacle!, "store 4 is not isolated");
+});
+
+test("an evicted store is named if the rules want the leader there, whatever the other voters do", () => {
+  for (const other of ["follower", "voter"] as const) {
+    const model = modelOf(["0", "1", "2"], {});
+    model.member.change({ type: "evict_leader", store: 2, evict: true });
+    const edits = zoneRules([other, "leader", other]);
+    model.member.change({ type: "edit_rules", edits });
+    const { context } = model.member;
+    const [info] = all(context.leadership.registry);
+    match(repairObstacle(context, info!) ?? "none", "store 2 has its leaders evicted");
+  }
 });
 
 test.run();

@@ -1,7 +1,13 @@
 /** Reports a region that needs a repair for which no operator can be made, with the cause. */
 import { isVoter } from "../../catalog/peer.ts";
 import type { RegionInfo } from "../../catalog/registry.ts";
-import { isSatisfiedOnAllNodes, type RegionFit, rivalsOf } from "../cluster/fit.ts";
+import {
+  fitRegion,
+  isSatisfiedOnAllNodes,
+  type RegionFit,
+  rivalsOf,
+  ruleFitOn,
+} from "../cluster/fit.ts";
 import { stays } from "../cluster/health.ts";
 import { type StoreInfo, viewOf } from "../cluster/view.ts";
 import { noteProblem } from "../context.ts";
@@ -67,13 +73,17 @@ export function placementObstacle(
   return undefined;
 }
 
-/** Why the region cannot get another leader. */
+/** Why the region cannot get another leader, of those that its rules allow. */
 export function leaderObstacle(context: FilterContext, info: RegionInfo): string | undefined {
   const view = viewOf(context);
   const followers = info.region.peers
     .filter((peer) => isVoter(peer) && peer.id !== info.leader?.id)
     .flatMap(({ storeId }) => view.stores.get(storeId) ?? []);
-  const causes = rejectionsOf(followers, (store) => leaderRejection(context, store));
+  const roles = followers.map(({ id }) => ruleFitOn(fitRegion(view, info, id), id)?.rule.role);
+  const allowed = followers.filter((_, i) =>
+    roles.includes("leader") ? roles[i] === "leader" : roles[i] !== "follower",
+  );
+  const causes = rejectionsOf(allowed, (store) => leaderRejection(context, store));
   return causes && `no other voter can lead it: ${causes}`;
 }
 
