@@ -55,7 +55,7 @@ class Stores extends RunningCluster {
     const piece = pieceOf(effect);
     if (piece !== undefined) this.sent.push(`${piece.type} ${piece.sequence} to ${piece.to}`);
     if (effect.type === "send" && "status" in effect.message)
-      this.statuses.add(String(effect.message.status));
+      this.statuses.add(effect.message.status);
     if (effect.type === "ask_placement" && effect.call.method === "RegionHeartbeat")
       this.slowSnapshotMs = Math.max(this.slowSnapshotMs, effect.call.request.slowSnapshotMs);
   }

@@ -32,7 +32,10 @@ export async function* divergedRanges(
   const { data, chain, last, ranges, scratch, nextName, retrying } = comparison;
   const [{ run }, timestamp] = [data, last.to];
   // The oracle has gone back, so the cluster has no such snapshot yet.
-  if (ranges.length === 0 || (await retrying(() => data.now())) < timestamp) return yield* ranges;
+  if (ranges.length === 0 || (await retrying(() => data.now())) < timestamp) {
+    yield* ranges;
+    return;
+  }
   const log = { segments: last.number, to: timestamp };
   const point = await chainAt(run, { chain, log, timestamp, range: chain[0], scratch, nextName });
   const { hasStoreBackups: hasNewStores } = await retrying(() => clusterInfo(run, data.cluster));

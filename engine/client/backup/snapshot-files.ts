@@ -29,7 +29,10 @@ export async function* snapshotFiles(
   totals: Totals,
 ): Cursors {
   const { data, prefix, timestamp } = source;
-  if (!source.hasNewStores || needsRows(data)) return yield* scannedFiles(source, range, totals);
+  if (!source.hasNewStores || needsRows(data)) {
+    yield* scannedFiles(source, range, totals);
+    return;
+  }
   const requests = new FileRequests(data, timestamp, prefix);
   for (let next: Promise<Made> | undefined = requests.first(range); next !== undefined;) {
     const { file, storeId, range: asked }: Made = await next;

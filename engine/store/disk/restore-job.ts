@@ -174,7 +174,7 @@ class Version extends EntryBytes {
     super();
     this.#prefixBytes = prefix.length;
     this.#headBytes = prefix.length + Math.floor(prefix.length / GROUP);
-    this.#suffix = raw ? EMPTY_BYTES : keyToBytes(descendingSuffix(commitTs as Timestamp));
+    this.#suffix = raw ? EMPTY_BYTES : keyToBytes(descendingSuffix(commitTs));
     this.#isEncoded = raw?.encodesKeys ?? true;
     this.setKey(this.#isEncoded ? encodeMemcomparable(prefix) : prefix);
   }
