@@ -24,7 +24,7 @@ export function promisedBy(program: string): readonly string[] {
  */
 export function makeFolder(): string {
   const folder = mkdtempSync(join(ROOT, "dist", "example-"));
-  symlinkSync(join(ROOT, "scenarios"), join(folder, "scenarios"));
+  for (const name of ["scenarios", "examples"]) symlinkSync(join(ROOT, name), join(folder, name));
   afterRun(() => rmSync(folder, { recursive: true }));
   return folder;
 }

@@ -7,6 +7,8 @@ import { ROOT, allPages, filesIn, read } from "./pages.ts";
 
 const test = suite("links of the documentation");
 
+const INDEX = "docs/README.md";
+
 interface Link {
   readonly path: string;
   readonly anchor: string | undefined;
@@ -50,8 +52,8 @@ test("every link names a file that exists, and one of its headings", () => {
   assert.equal(broken, []);
 });
 
-test("the README lists every page of the manual", () => {
-  const listed = new Set(linksOf("README.md").map(({ path }) => path));
+test("the index lists every page of the manual", () => {
+  const listed = new Set([INDEX, ...linksOf(INDEX).map(({ path }) => path)]);
   const manual = filesIn("docs", ".md").filter((page) => !page.startsWith("docs/design/"));
   assert.equal(
     manual.filter((page) => !listed.has(page)),

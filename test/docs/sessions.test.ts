@@ -2,7 +2,6 @@
  * The simulator's commands on these pages print what is shown below them. Seeds, times and ids
  * change with the engine, so any number matches any other. A line `…` stands for any lines.
  */
-import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";
@@ -56,11 +55,6 @@ test("only numbers and omitted lines may differ", () => {
 for (const page of PAGES) {
   test(`the commands of ${page} print what it shows; npm run docs rewrites that`, async () => {
     const folder = makeFolder();
-    for (const program of blocksOf(page, "js")) {
-      const name = /^\/\/ (\S+\.mjs)\n/.exec(program)?.[1];
-      assert.ok(name, "a program begins with its file name");
-      writeFileSync(join(folder, name), program);
-    }
     const sessions = blocksOf(page, "console");
     assert.ok(sessions.length > 0);
     for (const session of sessions) {
