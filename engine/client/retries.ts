@@ -270,6 +270,6 @@ async function mayHaveCommitted(transaction: Transaction): Promise<boolean> {
 
 function exhausted(error: ClientError, attempts: number): ClientError {
   if (attempts === 1) return error;
-  const hint = `gave up after ${attempts} attempts: raise the option attempts, or lock contended keys with getForUpdate`;
+  const hint = `gave up after ${attempts} attempts: raise the option attempts, or lock contended keys with getForUpdate in a pessimistic transaction`;
   return new ClientError(error.reason, `${error.message} (${hint})`, error.key);
 }

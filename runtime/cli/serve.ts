@@ -54,7 +54,7 @@ export async function serve(
 ): Promise<void> {
   if (process.platform === "win32") {
     printError(
-      `error: ${name} runs on Linux and macOS. On Windows, run it in WSL 2 or in a container.\n`,
+      `error: ${name} does not run on Windows. Run it in WSL 2 or in a container.\n`,
     );
     return process.exit(FAILED_STATUS);
   }

@@ -121,7 +121,7 @@ test("a node refuses to start on Windows", () => {
     Object.defineProperty(process, "platform", { value: "win32" });
     await serve("the store", {}, [], () => console.log("started"));`);
   assert.is(result.status, 1);
-  assert.match(result.output, /^error: the store runs on Linux and macOS\. .*WSL 2.*\n$/);
+  assert.match(result.output, /^error: the store does not run on Windows\. .*WSL 2.*\n$/);
 });
 
 test.run();

@@ -101,7 +101,7 @@ function keptLock(record: Uint8Array): Uint8Array | undefined {
   return encodeLock({ ...lock, ...NO_VALUE, type: "lock" });
 }
 
-/** A record does not say whether its key was a primary or chunk of an async commit. */
+/** A record does not say whether its key was a primary or belonged to an async commit. */
 function keptWrite(stored: Key, record: Uint8Array, safePoint: Timestamp): Uint8Array | undefined {
   const commitTs = timestampOfVersion(stored);
   if (commitTs === undefined || commitTs < safePoint) return undefined;
