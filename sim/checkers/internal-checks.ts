@@ -28,6 +28,7 @@ export const INTERNAL_CHECKS = [
   "log backup steps",
   "released locks",
   "retries",
+  "job retries",
   "table bounds",
   "replica bounds",
   "synced max_ts",

@@ -24,6 +24,7 @@ import { watchPublishedValues } from "./published/observe.ts";
 import { watchTableBounds } from "./bounds/tables.ts";
 import { watchReplicaBounds } from "./bounds/replicas.ts";
 import { watchMaxTsSyncs } from "./bounds/max-ts.ts";
+import { watchJobRetries } from "./resources/job-retries.ts";
 import { watchOperators } from "./scheduling.ts";
 import { watchFormats } from "./feature-level.ts";
 import { watchRequestPath } from "./request-path.ts";
@@ -62,6 +63,7 @@ export const CHECKERS: readonly ((world: World) => void)[] = [
   watchTableBounds,
   watchReplicaBounds,
   watchMaxTsSyncs,
+  watchJobRetries,
   watchOperators,
   watchRemovedVoters,
   watchFormats,

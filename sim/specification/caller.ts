@@ -7,6 +7,9 @@ import type { Drawn } from "./arguments.ts";
 import { type Arbitrary, oneof, record } from "./fast-check.ts";
 import type { Causes, History, Span } from "./history.ts";
 
+/** The requests to stores whose times a host knows. */
+export type TimedRequest = "KVPessimisticRollback" | "RawCoprocessor";
+
 /** What the specification needs of the place where it runs, and what is true there. */
 export interface Host {
   /** True Unix time. */
@@ -29,6 +32,11 @@ export interface Host {
   causes?(): Causes;
   /** How many timestamps and results of stores the caller's process has received. */
   replies?(): number;
+  /**
+   * For how long since then the client has waited for PD, except for timestamps, or for a store's
+   * `method`. That includes the longest backoff after each request that has failed.
+   */
+  waitedMs?(sinceMs: number, method?: TimedRequest): number;
   /** Counts a conflict, or another run of a transaction, whose cause was judged. */
   count?(what: "conflicts" | "retries"): void;
 }
@@ -37,13 +45,17 @@ export interface Host {
 export interface Rule {
   /** Besides `timeout`, `cancelled` and `expired`, which any call may have for a cause. */
   readonly errors?: readonly (FailureReason | false)[];
+  /** Judges an error further. */
+  readonly onError?: (error: ClientError) => void;
   /** Whether it asks for a lock, which others may roll back if the reply is lost for long. */
   readonly takesLock?: boolean;
   /** The default of `timeoutMs`; 20,000 if undefined. */
   readonly defaultMs?: number;
   /** How many times `timeoutMs` it may take, from its last `Lap` on. Default: 1. */
   readonly stages?: number;
-  /** Beyond the first, it has at most so many stages for each of the host's `replies`. */
+  /** The stages that need no reply. Default: 1. */
+  readonly firstStages?: number;
+  /** Beyond those, it has at most so many stages for each of the host's `replies`. */
   readonly stagesPerReply?: number;
   /** Whether a lost reply ends it at once, as `undetermined`. */
   readonly isSentOnce?: boolean;
@@ -60,7 +72,7 @@ export interface Rule {
 /**
  * For a call whose `timeoutMs` applies to each of its stages: at most so many have ended since it
  * began or since the last lap. `graceMs` is as in a `Rule`, and `pauseMs` applies without faults
- * too.
+ * too. With `Infinity`, the lap is not judged.
  */
 export type Lap = (stages: number, graceMs?: number, pauseMs?: number) => void;
 
@@ -156,6 +168,13 @@ export class Caller {
     if (!holds) this.host.fail(`${what} ${problem}`);
   }
 
+  expectWithin(what: string, sinceMs: number, limitMs: number, slackMs: number = 0): void {
+    const { host } = this;
+    const ms = host.nowMs() - sinceMs;
+    if (ms > limitMs + slackMs + PRECISION_MS + host.delayMs(sinceMs))
+      host.fail(`${what} takes ${Math.round(ms)} ms, and may take ${Math.round(limitMs)}`);
+  }
+
   /** Gives `run` the options with a real signal. Rejects as `run` does. */
   async call<Options extends Drawn<{ timeoutMs: number; signal: Signal }>, T>(
     what: string,
@@ -172,15 +191,14 @@ export class Caller {
     const [startMs, readTs] = [host.nowMs(), rule.readTs ?? this.history.latest];
     const allowedMs = timeoutMs ?? rule.defaultMs ?? DEFAULT_TIMEOUT_MS;
     const limit = (sinceMs: number, limitMs: number, graceMs = 0): void => {
-      const ms = host.nowMs() - sinceMs;
       const slackMs = Math.min(graceMs, host.isUndisturbed ? ROUND_TRIPS_MS : Infinity);
-      if (ms > limitMs + slackMs + PRECISION_MS + host.delayMs(sinceMs))
-        host.fail(`${what} takes ${Math.round(ms)} ms, and may take ${limitMs}`);
+      this.expectWithin(what, sinceMs, limitMs, slackMs);
     };
     let [lapMs, replies] = [startMs, host.replies?.() ?? 0];
     const lap: Lap = (stages, graceMs, pauseMs = 0) => {
       if (rule.stagesPerReply !== undefined && host.replies !== undefined) {
-        stages = Math.min(stages, 1 + rule.stagesPerReply * (host.replies() - replies));
+        const earned = rule.stagesPerReply * (host.replies() - replies);
+        if (stages < Infinity) stages = Math.min(stages, (rule.firstStages ?? 1) + earned);
         replies = host.replies();
       }
       limit(lapMs, stages * allowedMs + pauseMs, graceMs);
@@ -213,6 +231,7 @@ export class Caller {
             : isListed || causes[error.reason] === true;
         const problem = `fails after ${Math.round(ms)} ms with ${error.reason}: ${error.message}`;
         this.expect(isAllowed, what, problem);
+        rule.onError?.(error);
       }
       throw error;
     } finally {

@@ -48,6 +48,7 @@ import {
   opened,
   transaction,
 } from "./transactions.ts";
+import { expectTimelyRollback } from "./waits.ts";
 import { watch } from "./watches.ts";
 
 const BEGIN = { ...CALL, ...COMMIT, ...ISOLATION, ...REPLICAS };
@@ -175,7 +176,7 @@ export function commit(
 
 const ENDINGS = ["commit", "commit", "commit", "commit", "settled", "rollback", "dispose"] as const;
 
-async function end(
+export async function end(
   caller: Caller,
   open: Open,
   ending: (typeof ENDINGS)[number],
@@ -190,6 +191,7 @@ async function end(
       await caller.call(what, { signal: options.signal }, { stages: Infinity }, (given) =>
         t.rollback(given),
       );
+    expectTimelyRollback(caller, name, attempt.span.endMs);
   } else {
     const committing = commit(caller, open, options);
     await recordEnd(

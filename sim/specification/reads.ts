@@ -29,6 +29,7 @@ import {
   type Read,
   type Selection,
 } from "./history.ts";
+import { expectRival } from "./rivals.ts";
 
 export type ReadMethod = "get" | "getWithCommitTs" | "batchGet" | "scan";
 
@@ -75,6 +76,7 @@ function begin(
       readTs: at?.ts,
       outer,
       errors: [attempt !== undefined && mayHoldLocks(attempt) && "deadlock"],
+      onError: (error) => attempt && expectRival(caller, what, attempt.claim, error, has),
     },
     (result) => {
       const instant = at ?? { span: caller.close(span) };

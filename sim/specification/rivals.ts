@@ -3,7 +3,7 @@
  * for its keys meanwhile, or if something has happened that can take its locks.
  */
 import { type Caller, isClientError, ROUND_TRIPS_MS, textOf } from "./caller.ts";
-import type { Claim } from "./history.ts";
+import type { Claim, Selection } from "./history.ts";
 
 const LOST_LOCK = /was rolled back|^PessimisticLock(RolledBack|NotFound(?!.*NonLockKeyConflict))/;
 
@@ -27,9 +27,8 @@ const mayHaveLostLock = ({ history }: Caller, claim: Claim): boolean =>
 
 /** Without a key, any key of `claim` will do. */
 function hasRival({ history, host }: Caller, claim: Claim, key?: string): boolean {
-  if (key !== undefined && !has(claim, key)) return false;
   if (history.hasFlashback) return true;
-  const isShared = (one: string): boolean => (key ?? one) === one && has(claim, one);
+  const isShared = (one: string): boolean => (key === undefined ? has(claim, one) : one === key);
   const isRival = (other: Claim): boolean =>
     other !== claim &&
     (key === undefined
@@ -42,7 +41,8 @@ function hasRival({ history, host }: Caller, claim: Claim, key?: string): boolea
   if (history.claims.findLast((one) => isRecent(one) && isRival(one))) return true;
   if ([...history.foreign].some(isShared)) return true;
   // An earlier attempt may have left a lock, and during faults any earlier call may.
-  const mayBeLeft = claim.isRepeated || (!host.isUndisturbed && history.claims.some(isRival));
+  const mayBeOwn = claim.isRepeated && (key === undefined || has(claim, key));
+  const mayBeLeft = mayBeOwn || (!host.isUndisturbed && history.claims.some(isRival));
   return mayBeLeft && (claim.causes?.hasMetWrite(isShared) ?? true);
 }
 
@@ -51,14 +51,21 @@ export const hasCause = (caller: Caller, claim: Claim): boolean =>
   hasRival(caller, claim) ||
   ((claim.isRepeated || !caller.host.isUndisturbed) && mayHaveLostLock(caller, claim));
 
-export function expectRival(caller: Caller, what: string, claim: Claim, error: unknown): void {
+/** `asked` has the keys that the error may name. A read waits also for keys outside its claim. */
+export function expectRival(
+  caller: Caller,
+  what: string,
+  claim: Claim,
+  error: unknown,
+  asked: Selection = (key) => has(claim, key),
+): void {
   if (!isClientError(error) || !["conflict", "deadlock"].includes(error.reason)) return;
   const isLost = LOST_LOCK.test(error.message);
   const failure = `fails with ${error.reason}: ${error.message}`;
   const isExplained =
     isLost || error.key === undefined
       ? hasCause(caller, claim)
-      : hasRival(caller, claim, textOf(error.key));
+      : asked(textOf(error.key)) && hasRival(caller, claim, textOf(error.key));
   if (isLost)
     caller.expect(mayHaveLostLock(caller, claim), what, `cannot have lost a lock, but ${failure}`);
   caller.expect(isExplained, what, `has no rival, but ${failure}`);

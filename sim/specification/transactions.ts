@@ -40,6 +40,7 @@ import {
 import { outcomeOf } from "./outcomes.ts";
 import { READS, type View } from "./reads.ts";
 import { claimedNow, expectRival, hasCause, newClaim } from "./rivals.ts";
+import { expectTimelyRollback, rollbackMs } from "./waits.ts";
 
 export interface Open extends View {
   readonly reader: Transaction;
@@ -53,7 +54,6 @@ export type RetryOptions = Drawn<OptionsOf<TxnClient["transaction"]>>;
 
 const DEFAULT_ATTEMPTS = 16;
 const MAX_PAUSE_MS = 500;
-const ROLLBACK_MS = 40_000;
 /** Only a commit ends a `transaction` whose body has returned with one of these. */
 const OF_COMMIT: readonly unknown[] = ["conflict", "undetermined", "exists"];
 const RETRIED: readonly unknown[] = ["conflict", "deadlock", "expired"];
@@ -305,6 +305,7 @@ export async function transaction(
   let [span, runs, next] = [caller.open(), 0, claimedNow(caller)];
   let last = undefined as Attempt | undefined;
   let hasReturned = false;
+  let bodyError: unknown;
   const since = caller.history.latest;
   const claim = newClaim(caller);
   /** By default, a commit has twice the time. */
@@ -315,10 +316,11 @@ export async function transaction(
       // a lock for each earlier conflict. A rollback takes time only if there are locks.
       const lapBeginning = (): void => {
         if (runs === 0) return lap(1);
-        const rollbackMs = drawn.pessimistic === true || runs > 1 ? ROLLBACK_MS : ROUND_TRIPS_MS;
+        const hasLocks = drawn.pessimistic === true || runs > 1;
+        const releaseMs = hasLocks ? rollbackMs(caller.host, span.startMs) : ROUND_TRIPS_MS;
         // By default, only the calls before it in the queue limit the wait for a turn.
         const stages = drawn.timeoutMs === undefined ? UNSEEN_STAGES : 4 + runs;
-        lap(stages, hasReturned ? COMMIT_GRACE_MS : rollbackMs, MAX_PAUSE_MS);
+        lap(stages, hasReturned ? COMMIT_GRACE_MS : releaseMs, MAX_PAUSE_MS);
       };
       const run = async (t: Transaction): Promise<number> => {
         lapBeginning();
@@ -339,6 +341,7 @@ export async function transaction(
           // It has been judged. Only a call that runs out of attempts makes a new error of it.
           const reason = reasonOf(error) ?? false;
           errors.splice(0, Infinity, RETRIED.includes(reason) && reason);
+          bodyError = error;
           throw error;
         } finally {
           [span, next] = [caller.open(), claimedNow(caller)];
@@ -360,6 +363,7 @@ export async function transaction(
       } catch (error) {
         if (hasReturned && OF_COMMIT.includes(reasonOf(error))) lap(commitStages, COMMIT_GRACE_MS);
         else lapBeginning();
+        if (error === bodyError) expectTimelyRollback(caller, what, span.startMs);
         throw error;
       }
     });

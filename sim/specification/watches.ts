@@ -1,14 +1,31 @@
 /** A watch, which must deliver a write that its caller makes after the call. */
 import type { TxnClient } from "../../engine/client/txn-client.ts";
 import { type Drawn, type OptionsOf, selectionOf } from "./arguments.ts";
-import { type Caller, describe, ignore, textOf, UNSEEN_STAGES } from "./caller.ts";
+import {
+  type Caller,
+  describe,
+  ignore,
+  PAGED,
+  type Rule,
+  textOf,
+  UNSEEN_STAGES,
+} from "./caller.ts";
 import type { Change, Instant, Pair, Watch } from "./history.ts";
 import { writeOne } from "./transactions.ts";
+import { explainedMs } from "./waits.ts";
 
 export type WatchOptions = Drawn<OptionsOf<TxnClient["watch"]>>;
 
-/** A watch that ends removes its GC barrier first. */
+/** The most time for moving and removing the GC barrier, and for the caller's own write. */
 const GRACE_MS = 8000;
+/** A watch waits for its next position, and then finishes the requests that it has begun. */
+const EVENT_STAGES = 2;
+/** Before the first event, it also asks for a timestamp and for the safe point. */
+const FIRST_STAGES = EVENT_STAGES + 2;
+/** Before a snapshot, it also asks for the feature level and for a first page. */
+const SNAPSHOT_STAGES = FIRST_STAGES + 2;
+/** It pauses after requests that have timed out. */
+const PAUSE_MS = 200;
 
 /**
  * Reads events until that of a write to `key`, or one event if there is no such key. It rests for
@@ -30,12 +47,23 @@ export async function watch(
   const isEmpty = !has(start > prefix ? start : prefix) || (end !== "" && start >= end);
   let position: Instant | undefined = from === undefined ? undefined : { ts: from };
   let snapshot: Pair[] | undefined = drawn.snapshot === true ? [] : undefined;
-  // Only `progress` shows whether it advances.
-  const stages = drawn.progress === true ? UNSEEN_STAGES : Infinity;
-  const errors = [isEmpty && "misuse"] as const;
-  const rule = { errors, defaultMs: Infinity, stages, graceMs: GRACE_MS, readTs: from };
+  let stages = snapshot === undefined ? FIRST_STAGES : UNSEEN_STAGES;
+  let [writeMs, eventAtMs] = [0, span.startMs];
+  const graceSince = (sinceMs: number, ownMs: number): number =>
+    Math.min(GRACE_MS, ownMs + explainedMs(host, sinceMs));
+  const rule: Rule = {
+    ...PAGED,
+    errors: [isEmpty && "misuse"],
+    defaultMs: Infinity,
+    firstStages: SNAPSHOT_STAGES,
+    readTs: from,
+    outer: stop.signal,
+    get graceMs() {
+      return graceSince(span.startMs, writeMs);
+    },
+  };
   try {
-    await caller.call(what, drawn, { ...rule, outer: stop.signal }, async (given, lap) => {
+    await caller.call(what, drawn, rule, async (given, lap) => {
       given.signal?.addEventListener("abort", () => stop.abort());
       if (given.signal?.aborted === true) stop.abort();
       const stream = client.watch({ ...given, from, signal: stop.signal });
@@ -45,33 +73,51 @@ export async function watch(
           : await writeOne(caller, key, { signal: drawn.signal }).catch(ignore);
       if (goal === undefined) stop.abort();
       lap(Infinity);
-      for await (const event of stream) {
-        lap(stages, GRACE_MS);
-        const { commitTs, partial } = event;
-        const changes = event.changes.map(({ key, value, previous, expiresAtMs = 0 }): Change => ({
-          key: textOf(key),
-          value: value && textOf(value),
-          previous: previous && textOf(previous),
-          expiresAtMs,
-        }));
-        if (snapshot === undefined) {
-          caller.expect(changes.length > 0 || drawn.progress === true, what, "has an empty event");
-          events.push({ commitTs, changes });
-        } else {
-          snapshot.push(...changes);
-          if (partial === true) continue;
-          caller.expect(commitTs === (from ?? commitTs), what, `has a snapshot at ${commitTs}`);
-          if (from === undefined) caller.stamp(what, commitTs, span);
-          position = { ts: commitTs };
-          history.add({ type: "read", what, at: position, has, seen: snapshot });
-          snapshot = undefined;
+      [writeMs, eventAtMs] = [host.nowMs() - span.startMs, host.nowMs()];
+      const lapEvent = (): void => {
+        // After the snapshot, only `progress` shows whether it advances.
+        const isVisible = drawn.progress === true || snapshot !== undefined;
+        lap(isVisible ? stages : Infinity, graceSince(eventAtMs, 0), PAUSE_MS + restMs);
+        eventAtMs = host.nowMs();
+      };
+      try {
+        for await (const event of stream) {
+          lapEvent();
+          const { commitTs, partial } = event;
+          if (partial !== true) stages = EVENT_STAGES;
+          const changes = event.changes.map(
+            ({ key, value, previous, expiresAtMs = 0 }): Change => ({
+              key: textOf(key),
+              value: value && textOf(value),
+              previous: previous && textOf(previous),
+              expiresAtMs,
+            }),
+          );
+          if (snapshot === undefined) {
+            caller.expect(
+              changes.length > 0 || drawn.progress === true,
+              what,
+              "has an empty event",
+            );
+            events.push({ commitTs, changes });
+          } else {
+            snapshot.push(...changes);
+            if (partial === true) continue;
+            caller.expect(commitTs === (from ?? commitTs), what, `has a snapshot at ${commitTs}`);
+            if (from === undefined) caller.stamp(what, commitTs, span);
+            position = { ts: commitTs };
+            history.add({ type: "read", what, at: position, has, seen: snapshot });
+            snapshot = undefined;
+          }
+          if (goal !== undefined && commitTs >= goal) {
+            const isDelivered = events.at(-1)?.changes.some((change) => change.key === key);
+            const isWanted = key !== undefined && events.length > 0;
+            return caller.expect(!isWanted || isDelivered === true, what, `skips ${goal}`);
+          }
+          if (restMs > 0) await host.sleep(restMs, stop.signal);
         }
-        if (goal !== undefined && commitTs >= goal) {
-          const isDelivered = events.at(-1)?.changes.some((change) => change.key === key);
-          const isWanted = key !== undefined && events.length > 0;
-          return caller.expect(!isWanted || isDelivered === true, what, `skips ${goal}`);
-        }
-        if (restMs > 0) await host.sleep(restMs, stop.signal);
+      } finally {
+        lapEvent();
       }
       host.fail(`${what} ends by itself`);
     });

@@ -58,7 +58,7 @@ export function historyBelow(world: World, root: string): History {
 
 export function callerOf(
   { world, node, name, workload, faults, faultRules = [] }: ClientContext,
-  { cluster, txn }: Library,
+  { cluster, txn, requests }: Library,
   history: History,
 ): Caller {
   const { hasBounds = false, flashbackUsers } = workload as BoundParams & Counts<"flashbackUsers">;
@@ -82,6 +82,7 @@ export function callerOf(
     safePoint: () => transactionSafePoint(world, undefined),
     causes: () => log.fromNow(node),
     replies: () => log.replies(node),
+    waitedMs: (sinceMs, method) => requests.waitedMs((sinceMs - EPOCH_MS) * 1000, method),
     count: (what) => passed(world, checkName(`causes of ${what}`)),
     hasOldNodes(feature = "expiry") {
       for (const { state } of world.members) level = Math.max(level, state?.catalog.level ?? 0);

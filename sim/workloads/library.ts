@@ -16,6 +16,7 @@ import { failSimulator, isFromChecker } from "../kernel/simulator-error.ts";
 import { withCommitChecks } from "../checkers/client/commit-protocol.ts";
 import { withEndChecks } from "../checkers/client/ended-transactions.ts";
 import { withReleaseChecks } from "../checkers/client/released-locks.ts";
+import { RequestLog } from "../checkers/client/request-log.ts";
 
 /** One way of running a transaction. */
 export interface Mode {
@@ -122,6 +123,7 @@ export function boundedCommits(ports: Ports, boundMs: number | undefined): Ports
 export interface Library {
   readonly cluster: Cluster;
   readonly txn: TxnClient;
+  readonly requests: RequestLog;
 }
 
 /** The library would pass a checker's exception on as its own, or log it as a failed clean-up. */
@@ -144,13 +146,14 @@ function reportingCheckers(world: World, ports: Ports): Ports {
 
 export function libraryOf(world: World, ports: Ports, keyspace?: string): Library {
   const checked = withReleaseChecks(world, withEndChecks(world, withCommitChecks(world, ports)));
+  const requests = new RequestLog(world);
   const cluster = new Cluster(
-    reportingCheckers(world, checked),
+    reportingCheckers(world, requests.observe(checked)),
     endpointsOf(world),
     "transactional",
     keyspace,
   );
-  return { cluster, txn: new TxnClient(cluster) };
+  return { cluster, txn: new TxnClient(cluster), requests };
 }
 
 /**

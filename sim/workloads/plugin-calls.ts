@@ -9,9 +9,9 @@ import { pickNamed } from "../base/decisions/choices.ts";
 import type { Client } from "../kernel/world.ts";
 import { between, pick, type Random, sample } from "../base/random.ts";
 import { CALL, oneIn, optionsOf, sample as generate } from "../specification/arguments.ts";
-import { describe, UNSEEN_STAGES } from "../specification/caller.ts";
 import { constant } from "../specification/fast-check.ts";
 import { History } from "../specification/history.ts";
+import { callPlugin } from "../specification/plugins.ts";
 import { callerOf } from "./callers.ts";
 import { asyncClient } from "./async-client.ts";
 import { attempt, expect, rawClusterOf, splitAt } from "./calls.ts";
@@ -89,9 +89,10 @@ function pluginClient(context: ClientContext): Client {
   const { world, node, name, thinkUs } = context;
   for (const store of world.stores) installPlugins(store, new Map([["counters", COUNTERS_PLUGIN]]));
   return asyncClient(world, node, name, async (ports, operate) => {
-    const cluster = rawClusterOf(world, ports);
+    const library = libraryOf(world, ports);
+    const cluster = rawClusterOf(world, library.requests.observe(ports));
     const raw = new RawClient(cluster);
-    const caller = callerOf(context, libraryOf(world, ports), new History());
+    const caller = callerOf(context, library, new History());
     const counters = new Map<string, number>();
     let generation = 0;
 
@@ -107,10 +108,8 @@ function pluginClient(context: ClientContext): Client {
       const drawn = generate(OPTIONS, () => random.int32());
       const atMostOnce = kind !== "list" || drawn.atMostOnce === true;
       const options = { ...drawn, data: [kind, ...keys].join(" "), atMostOnce };
-      const errors = [kind === "throw" && "refused"] as const;
-      const rule = { errors, stages: UNSEEN_STAGES, isSentOnce: atMostOnce };
       let [covered, text] = [RANGE.start, ""];
-      await caller.call(describe("raw.coprocessor", options), options, rule, async (given) => {
+      await callPlugin(caller, options, kind === "throw", async (given) => {
         for await (const { start, end, data } of raw.coprocessor("counters", given)) {
           compare("a result starts at", keyFromBytes(start), covered);
           covered = keyFromBytes(end);

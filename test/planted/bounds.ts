@@ -38,4 +38,9 @@ export const BOUND_BUGS: readonly PlantedBug[] = [
     find: "batches.filter((_, i) => done[i] !== true).flatMap",
     replace: "batches.flatMap",
   }),
+  bug("I46", "a flush that found no space is repeated at every tick", "full-disks", {
+    file: "engine/store/storage-events.ts",
+    find: "turn.now.monotonicMs + RETRY_MS;",
+    replace: "turn.now.monotonicMs - RETRY_MS;",
+  }),
 ];

@@ -72,6 +72,7 @@ export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: stri
   ["I43", ["sim/bounds", "the timestamps before its election"]],
   ["I44", ["sim/bounds", "a commit across splits"]],
   ["I45", ["sim/bounds", "a commit across splits"]],
+  ["I46", ["sim/retries", "a store repeats a failed flush"]],
   ["T07", ["mvcc/golden", "overlaps: responses and writes"]],
   ["T10", ["mvcc/golden", "status: responses and writes"]],
   ["T14", ["mvcc/golden", "async-commit: responses and writes"]],

@@ -72,7 +72,7 @@ test("a read may deadlock only in an attempt that may hold locks", async () => {
   const attempt = (pessimistic: boolean, isRepeated: boolean, ...locked: string[]) =>
     ({
       options: { pessimistic },
-      claim: { isRepeated },
+      claim: { isRepeated, keys: new Set(locked), ranges: [] },
       locks: new Set(locked),
       requested: [],
     }) as unknown as Attempt;

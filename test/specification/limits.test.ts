@@ -4,8 +4,9 @@ import { Key, keyToBytes } from "../../engine/base/bytes.ts";
 import { ClientError, type FailureReason } from "../../engine/client/errors.ts";
 import type { TxnClient } from "../../engine/client/txn-client.ts";
 import { Caller, type Host, ignore, type Step } from "../../sim/specification/caller.ts";
-import { deleteRange, writeAlone } from "../../sim/specification/client-calls.ts";
+import { begin, deleteRange, end, writeAlone } from "../../sim/specification/client-calls.ts";
 import { History } from "../../sim/specification/history.ts";
+import { callPlugin } from "../../sim/specification/plugins.ts";
 import { get, scan, viewOf } from "../../sim/specification/reads.ts";
 import { type Open, transaction, write } from "../../sim/specification/transactions.ts";
 import { watch } from "../../sim/specification/watches.ts";
@@ -67,7 +68,8 @@ test("each call with stages has its time for each of them", async () => {
     [60_000, (caller) => writeAlone(caller, "k", 1, {})],
     [32_000, (caller) => deleteRange(caller, { prefix: "k", timeoutMs })],
     [32_000, (caller) => scan(caller, viewOf(caller), { timeoutMs })],
-    [32_000, (caller) => watch(caller, { timeoutMs, progress: true }, undefined, 0)],
+    [4200, (caller) => watch(caller, { timeoutMs, progress: true }, undefined, 0)],
+    [32_200, (caller) => watch(caller, { timeoutMs, snapshot: true }, undefined, 0)],
   ];
   for (const [ms, step] of calls) {
     assert.is(await verdictOf(slowly(ms), [step]), "accepted");
@@ -198,6 +200,93 @@ test("a call gets time for more stages only by replies", async () => {
   };
   assert.is(await verdict(1), "accepted");
   assert.match(await verdict(0), "may take 1000");
+});
+
+test("a read's deadlock needs a rival on a key that it reads", async () => {
+  const verdict = (rival: string, named: string, pauseMs = 0): Promise<string> => {
+    const t = { ...T, get: () => failing("deadlock", named) };
+    const client = { put: () => pass(1), transaction: (body: Body) => body(t) };
+    const body: Step<Open>[] = [
+      (caller, open) => write(caller, open, "put", { key: "locked" }),
+      (caller, open) => get(caller, open, "read"),
+    ];
+    return verdictOf(client, [
+      (caller) => writeAlone(caller, rival, 1, {}),
+      () => pass(pauseMs),
+      (caller) => transaction(caller, "transaction", { pessimistic: true, attempts: 1 }, body),
+    ]);
+  };
+  assert.is(await verdict("read", "read"), "accepted");
+  assert.match(await verdict("read", "read", 1000), "has no rival");
+  assert.match(await verdict("locked", "read"), "has no rival");
+  assert.match(await verdict("locked", "locked"), "has no rival");
+});
+
+const waiting = (ms: number, on?: string): Partial<Host> => ({
+  waitedMs: (_, method) => (method === on ? ms : 0),
+});
+
+test("a rollback takes only as long as its requests, and never more than 40 s", async () => {
+  const slowly = (ms: number): object => {
+    const rollback = (): Promise<void> => pass(ms);
+    const t = { ...T, put: () => failing("misuse"), rollback, [Symbol.asyncDispose]: rollback };
+    return {
+      begin: () => Promise.resolve(t),
+      transaction: (body: Body) => body(T).finally(rollback),
+    };
+  };
+  const body: Step<Open> = (by) =>
+    by.call("a step", {}, { errors: ["exists"] }, () => failing("exists"));
+  const steps: Step[] = [
+    async (caller) => end(caller, await begin(caller, {}), "rollback", {}),
+    async (caller) => end(caller, await begin(caller, {}), "dispose", {}),
+    (caller) => transaction(caller, "transaction", { pessimistic: true }, [body]),
+  ];
+  for (const step of steps) {
+    const verdict = (ms: number, waitedMs: number): Promise<string> =>
+      verdictOf(slowly(ms), [step], false, waiting(waitedMs, "KVPessimisticRollback"));
+    assert.is(await verdict(5000, 5000), "accepted");
+    assert.match(await verdict(5000, 10), /rollback .* may take 210$/);
+    assert.match(await verdict(41_000, 41_000), "may take 40200");
+  }
+});
+
+test("a plugin call takes only as long as its requests, and gets stages by results", async () => {
+  const verdict = (ms: number, waitedMs: number, results: number): Promise<string> => {
+    let replies = 0;
+    const step: Step = (caller) =>
+      callPlugin(caller, { timeoutMs, concurrency: 1 }, false, () => {
+        replies = results;
+        return pass(ms);
+      });
+    const known = { ...waiting(waitedMs, "RawCoprocessor"), replies: () => replies };
+    return verdictOf({}, [step], false, known);
+  };
+  assert.is(await verdict(4000, 4000, 1), "accepted");
+  assert.match(await verdict(4000, 4000, 0), "may take 2000");
+  assert.match(await verdict(900, 10, 1), "may take 210");
+});
+
+test("a watch outlasts its timeout or signal only while it waits for PD", async () => {
+  const verdict = (ms: number, waitedMs: number, signal?: number): Promise<string> => {
+    const client = {
+      async transactionWithCommitTs(body: Body): Promise<unknown> {
+        return { result: await body(T), commitTs: 9n };
+      },
+      async *watch() {
+        yield { commitTs: 2n, changes: [] };
+        await pass(ms).then(() => failing("timeout"));
+      },
+    };
+    const step: Step = (caller) => watch(caller, { timeoutMs, signal, progress: true }, "k", 0);
+    return verdictOf(client, [step], false, waiting(waitedMs));
+  };
+  assert.is(await verdict(2400, 0), "accepted");
+  assert.match(await verdict(2500, 0), "may take 2200");
+  assert.is(await verdict(5000, 3000), "accepted");
+  assert.match(await verdict(11_000, 11_000), "may take 2200");
+  assert.is(await verdict(1000, 1000, -1), "accepted");
+  assert.match(await verdict(1000, 0, -1), "may take 0");
 });
 
 test.run();

@@ -12,6 +12,7 @@ import {
   type Open,
   write,
 } from "../../specification/transactions.ts";
+import { expectTimelyRollback } from "../../specification/waits.ts";
 import { failureOf, type Mode, PATIENCE } from "../library.ts";
 import type { SharedKeys } from "./pools.ts";
 
@@ -51,6 +52,7 @@ export class Writer {
     this.count(outcome);
     this.count(outcome, how);
     await reader.rollback();
+    expectTimelyRollback(caller, open.name, attempt.span.endMs);
   }
 
   count(outcome: "ok" | "refused" | "unknown", kind: string = this.kind): void {
