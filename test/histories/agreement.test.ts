@@ -53,19 +53,17 @@ test("a history that fails by its values also fails by its timestamps", () => {
 });
 
 test("each bug of a store is found by both checkers in most histories of 600 steps", () => {
+  // About one history in twenty hides its bug, so fewer samples would fail with some seeds.
+  const samples = fc.sample(fc.array(fc.nat(), { minLength: 600, maxLength: 600 }), 30);
   for (const bug of BUGS) {
     const found = { byData: 0, byTimestamps: 0 };
-    for (let seed = 0; seed < 10; seed++) {
+    for (const steps of samples) {
       const shape = { lists: true, clients: 5, keys: 3, allLock: false, bug };
-      const [steps] = fc.sample(fc.array(fc.nat(), { minLength: 600, maxLength: 600 }), {
-        numRuns: 1,
-        seed,
-      });
-      const history = modelHistory(shape, steps ?? []);
+      const history = modelHistory(shape, steps);
       if (checkIsolation(history, STRONG).length > 0) found.byData += 1;
       if (checkSnapshots(history).length > 0) found.byTimestamps += 1;
     }
-    assert.ok(found.byData >= 7, `${bug}: found by data in ${found.byData} of 10`);
+    assert.ok(found.byData >= 21, `${bug}: found by data in ${found.byData} of 30`);
     assert.ok(found.byTimestamps >= found.byData, `${bug}: ${JSON.stringify(found)}`);
   }
 });

@@ -109,7 +109,7 @@ test("faults strike only processes that the program has started", async () => {
 });
 
 test("small clusters have as many replicas as stores", async () => {
-  const [world] = fc.sample(arbitraryScenario({ maxStores: 2 }), { seed: 1, numRuns: 1 });
+  const [world] = fc.sample(arbitraryScenario({ maxStores: 2, maxFaults: 0 }), 1);
   assert.is(world?.stores, 2);
   for (const options of [world, { ...CALM, stores: 1 }]) {
     const { value } = await simulate(count, options);
@@ -152,7 +152,7 @@ test("a failing world shrinks to one without faults where they are not to blame"
     fc.asyncProperty(arbitraryScenario(), async (world) => {
       await simulate(() => Promise.reject(new Error("always")), world);
     }),
-    { seed: 1, numRuns: 5 },
+    { numRuns: 5 },
   );
   const [world] = result.counterexample ?? [];
   assert.equal(world?.faults, []);
