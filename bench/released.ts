@@ -1,8 +1,8 @@
 /** Releases and other commits of Rutile, built, for upgrade tests and comparisons. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, readdirSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync } from "node:fs";
 import { renameSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { basename, dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { buildSync } from "esbuild";
 
@@ -22,6 +22,14 @@ const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const CLI = "dist/runtime/cli.js";
 /** What the binary may load. */
 const FOLDERS = ["engine", "runtime", "admin", "cli", "sim", "scenarios", "simhost"];
+/** The first module of each process and thread of a node, below `runtime/`. */
+const NODE_ENTRIES = [
+  "cli.js",
+  "cli/store-thread.js",
+  "cli/supervised-store.js",
+  "files/reader-child.js",
+  "jobs/store-worker.js",
+];
 
 export const CURRENT_CLI: string = join(ROOT, CLI);
 
@@ -59,6 +67,7 @@ export function builtCli(commit: string): string | undefined {
   try {
     execFileSync("tar", ["-xf", "-"], { cwd, input: archive.stdout });
     transpile(cwd, join(cwd, "package"));
+    bundleNodes(join(cwd, "package/dist"));
     if (!existsSync(built)) renameSync(join(cwd, "package"), built);
   } finally {
     rmSync(cwd, { recursive: true });
@@ -87,4 +96,41 @@ function transpile(checkout: string, target: string): void {
     }
   }
   renameSync(join(checkout, "package.json"), join(target, "package.json"));
+}
+
+/**
+ * Makes nodes start from a bundle, in less than half the time. The libraries and the simulator still
+ * run from their modules.
+ */
+function bundleNodes(dist: string): void {
+  const outdir = join(dist, "runtime/bundle");
+  const entryPoints = NODE_ENTRIES.map((name) => join(dist, "runtime", name)).filter(existsSync);
+  // esbuild has no synchronous plugins, so the modules are edited while it reads them.
+  const originals = new Map<string, string>();
+  for (const name of readdirSync(dist, { recursive: true, encoding: "utf8" })) {
+    if (!name.endsWith(".js")) continue;
+    const path = join(dist, name);
+    const text = readFileSync(path, "utf8");
+    const located = text
+      .replace(/import\(("\S+\/sim\.js")\)/, "import(new URL($1, import.meta.url))")
+      .replaceAll("import.meta.url", () => `new URL("../../${name}", import.meta.url).href`);
+    if (located === text) continue;
+    originals.set(path, text);
+    writeFileSync(path, located);
+  }
+  buildSync({
+    entryPoints,
+    entryNames: "[name]",
+    outdir,
+    bundle: true,
+    splitting: true,
+    packages: "external",
+    format: "esm",
+    platform: "node",
+  });
+  for (const [path, text] of originals) writeFileSync(path, text);
+  for (const path of entryPoints) {
+    const bundled = relative(dirname(path), join(outdir, basename(path)));
+    writeFileSync(path, `#!/usr/bin/env node\nexport * from "./${bundled}";\n`);
+  }
 }

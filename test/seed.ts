@@ -6,4 +6,5 @@ if (!/^-?\d{1,15}$/.test(text)) throw new Error(`FC_SEED must be an integer, not
 
 export const SEED: number = Number(text);
 
-fc.configureGlobal({ seed: SEED });
+// Where only the verdict matters, as with a planted bug, `FC_NO_SHRINK` saves the shrinking.
+fc.configureGlobal({ seed: SEED, endOnFailure: process.env["FC_NO_SHRINK"] !== undefined });

@@ -24,7 +24,7 @@ const read = (...path: readonly string[]): string => readFileSync(join(...path),
 function sim(status: number, ...argv: readonly string[]): string {
   const run = spawnSync(process.execPath, [join(root, "dist/runtime/cli.js"), "sim", ...argv], {
     cwd: project,
-    env: {},
+    env: { NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"] },
     input: "violation\n",
     encoding: "utf8",
     timeout: 300_000,

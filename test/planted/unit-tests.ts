@@ -3,6 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
+import { testFlags } from "../flags.ts";
 import type { PlantedBug } from "./bug.ts";
 import { editedCode } from "./plant.ts";
 
@@ -95,10 +96,11 @@ export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: stri
 export async function runUnitTest(root: string, bug: PlantedBug): Promise<string | undefined> {
   const [file, title] = UNIT_TESTS.get(bug.id)!;
   const hook = join(root, "dist/test/planted/edits-hook.js");
-  const child = spawn(process.execPath, ["--import", hook, "dist/test/main.js", `${file}.test`], {
+  const args = [...testFlags(), "--import", hook, "dist/test/main.js", `${file}.test`];
+  const child = spawn(process.execPath, args, {
     cwd: root,
     // Not every seed of a property test shows its bug.
-    env: { ...process.env, FC_SEED: "1", NO_COLOR: "1", TEST_TITLE: title },
+    env: { ...process.env, FC_SEED: "1", FC_NO_SHRINK: "1", NO_COLOR: "1", TEST_TITLE: title },
     stdio: ["pipe", "pipe", "ignore"],
   });
   child.stdin.end(JSON.stringify([...(await editedCode(root, bug))]));
