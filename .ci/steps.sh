@@ -2,6 +2,37 @@
 
 allowed_skips=$(dirname "$(realpath "${BASH_SOURCE[0]}")")/allowed-skips
 installers=()
+# The variables with the paths of the programs that .ci/run does not install.
+mapfile -t optional < <(cut -d ' ' -f 1 "$allowed_skips")
+
+# Makes the given paths of these programs absolute, from the directory $1. Fails if a path is not a
+# program, or if the tests would not use it on this checkout.
+accept_paths() {
+  local variable path status=0
+  for variable in "${optional[@]}"; do
+    path=${!variable:-}
+    [[ -n $path ]] || { unset "$variable" && continue; }
+    [[ $path == /* ]] || path=$1/$path
+    [[ -f $path && -x $path ]] || { echo "# $variable: $path is not an executable file" && status=1; }
+    export "$variable=$path"
+  done
+  for variable in BR TICDC SYSBENCH GO_TPC; do
+    if [[ -v $variable && ! -v TIDB_SERVER ]]; then
+      echo "# the tests of $variable also need TIDB_SERVER" && status=1
+    fi
+  done
+  for variable in TIDB_PORT UNISTORE_PORT; do
+    [[ ! -v $variable ]] || { echo "# unset $variable: this run starts its own servers" && status=1; }
+  done
+  return $status
+}
+
+# Names those of these programs that have no path.
+name_omitted() {
+  local variable omitted=()
+  for variable in "${optional[@]}"; do [[ -n ${!variable:-} ]] || omitted+=("$variable"); done
+  [[ ${#omitted[@]} -eq 0 ]] || echo "# not tested, because no path is given: ${omitted[*]}"
+}
 
 # Starts an installation in the background.
 start_install() {
@@ -34,14 +65,22 @@ with_timeout() {
   work=$work timeout --verbose --kill-after=30 "${STEP_TIMEOUT:-4800}" bash -c "$script" bash "$@" </dev/null
 }
 
-# Runs one step and appends the numbers of its closing line "N passed, N failed[, N skipped]" to
-# $work/counts, its lines "skipped TEST: REASON" to $work/skips, and its first errors to
-# $work/failures. A skip counts as a failure unless its reason is a line of allowed-skips.
+# Whether a skip may have this reason: it is a line of allowed-skips, and its variable is not set.
+is_allowed() {
+  local variable=${1%% *}
+  grep -qxF -- "$1" "$allowed_skips" && [[ -z ${!variable:-} ]]
+}
+
+# Runs one step and appends its times and the numbers of its closing line "N passed, N failed[, N
+# skipped]" to $work/counts, its lines "skipped TEST: REASON" to $work/skips, and its first errors
+# to $work/failures. A skip counts as a failure unless its reason is allowed. The CPU time omits
+# processes that outlive their parents.
 step() {
-  local log line passed=0 failed=1 skipped=0 allowed=0 begun=$SECONDS
+  local log line user system passed=0 failed=1 skipped=0 allowed=0 begun=$SECONDS TIMEFORMAT='%0U %0S'
   log=$(mktemp -p "$work")
-  with_timeout "$@" 2>&1 | tee "$log"
+  { time with_timeout "$@" 2>&1; } 2>"$log.time" | tee "$log"
   local status=${PIPESTATUS[0]}
+  read -r user system < <(tail -n 1 "$log.time")
   line=$(grep -aE '^[0-9]+ passed, [0-9]+ failed' "$log" | tail -n 1)
   if [[ $line =~ ^([0-9]+)\ passed,\ ([0-9]+)\ failed(,\ ([0-9]+)\ skipped)? ]]; then
     passed=${BASH_REMATCH[1]} failed=${BASH_REMATCH[2]} skipped=${BASH_REMATCH[4]:-0}
@@ -53,7 +92,7 @@ step() {
       cut -c 1-200 >>"$work/failures"
   fi
   while read -r line; do
-    if grep -qxF -- "${line##*: }" "$allowed_skips"; then
+    if is_allowed "${line##*: }"; then
       allowed=$((allowed + 1))
       echo "# $line" >>"$work/skips"
     else
@@ -64,7 +103,7 @@ step() {
     echo "# $* skipped $((skipped - allowed)) more than .ci/allowed-skips allows" >>"$work/failures"
     failed=$((failed + skipped - allowed)) skipped=$allowed
   fi
-  echo "$passed $failed $skipped $((SECONDS - begun)) $*" >>"$work/counts"
+  echo "$passed $failed $skipped $begun $((SECONDS - begun)) $((user + system)) $*" >>"$work/counts"
 }
 
 # fresh_seeds SEED RUTILE...: simulates every scenario with this seed, and prints the
@@ -89,13 +128,14 @@ fresh_seeds() {
 
 # Prints the skips, the failures and the counts of all steps, and fails if a test has failed.
 conclude() {
-  local p f s seconds command passed=0 failed=0 skipped=0
+  local p f s begun seconds cpu command passed=0 failed=0 skipped=0
   touch "$work/skips" "$work/failures"
   cat "$work/skips" "$work/failures"
-  while read -r p f s seconds command; do
-    echo "# $command: $p passed, $f failed, $s skipped in $seconds s"
+  while read -r p f s begun seconds cpu command; do
+    echo "# $command: $p passed, $f failed, $s skipped in $seconds s and $cpu CPU-s, from second $begun"
     passed=$((passed + p)) failed=$((failed + f)) skipped=$((skipped + s))
   done <"$work/counts"
+  name_omitted
   echo "$passed passed, $failed failed, $skipped skipped"
   [[ $failed -eq 0 ]]
 }

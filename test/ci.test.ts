@@ -1,16 +1,24 @@
-/** How `.ci/run` judges its installations, the skips of its steps, and its fresh seeds. */
+/** How `.ci/run` judges its paths, its installations, the skips of its steps, and fresh seeds. */
 import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
+import { GROUPS, TIMEOUT_SECONDS } from "./groups.ts";
 import { suite } from "./harness.ts";
 
 const test = suite("ci");
 
 const STEPS = fileURLToPath(new URL("../../.ci/steps.sh", import.meta.url));
+const RUN = fileURLToPath(new URL("../../.ci/run", import.meta.url));
+/** Without the paths that a release check has been given. */
+const env = { PATH: process.env["PATH"] };
 const SETUP = `set -uo pipefail; work=$(mktemp -d); trap 'rm -r "$work"' EXIT; source "$0"`;
 
 function bash(script: string, ...args: string[]): { status: number | null; stdout: string } {
-  return spawnSync("bash", ["-c", `${SETUP}; ${script}`, STEPS, ...args], { encoding: "utf8" });
+  return spawnSync("bash", ["-c", `${SETUP}; ${script}`, STEPS, ...args], {
+    encoding: "utf8",
+    env,
+  });
 }
 
 /** The status and the last line of a run whose only step prints `lines`. */
@@ -75,6 +83,58 @@ test("a missing program is named", () => {
   assert.is(status, 1);
   assert.match(stdout, /^# \S+etcd is not installed\n$/);
   assert.is(bash("require bash").status, 0);
+});
+
+test("a step reports its wall time and its CPU time", () => {
+  const { stdout } = bash("step echo 1 passed, 0 failed; conclude");
+  assert.match(stdout, /0 skipped in \d+ s and \d+ CPU-s, from second \d+\n/);
+});
+
+test("a test file times out before its step does", () => {
+  const timeoutIn = (text: string): string | undefined => /STEP_TIMEOUT:-(\d+)/.exec(text)?.[1];
+  const lines = readFileSync(RUN, "utf8").split("\n");
+  for (const group of GROUPS) {
+    const command = group === "quick" ? "step npm test" : `main.js --${group}`;
+    const line = lines.find((one) => one.includes(command));
+    assert.ok(line, group);
+    const seconds = Number(timeoutIn(line) ?? timeoutIn(readFileSync(STEPS, "utf8")));
+    assert.ok(TIMEOUT_SECONDS[group] < seconds, group);
+  }
+});
+
+test("a release check refuses wrong paths and arguments before it installs anything", () => {
+  // The copy lacks the rest of the script, so it starts nothing even if it refuses nothing.
+  const refusalOf = (variables: string, args = ""): string => {
+    const { status, stdout } = bash(
+      `cd "$work"; cp -r "\${0%/*}" .ci; sed '/^needs=/,$d' "$1" >.ci/run; touch plain
+       ${variables} bash .ci/run ${args}`,
+      RUN,
+    );
+    assert.is(status, 2, stdout);
+    return stdout;
+  };
+  assert.match(
+    refusalOf("TIDB_SERVER=missing PD_CTL=plain JUICEFS=.ci"),
+    /^# TIDB_SERVER: \/\S+missing is not an executable file\n# PD_CTL: .*\n# JUICEFS: .*\n$/,
+  );
+  assert.is(refusalOf("BR=$BASH"), "# the tests of BR also need TIDB_SERVER\n");
+  assert.match(refusalOf("TIDB_PORT=4000"), "# unset TIDB_PORT");
+  assert.match(refusalOf("", "--br"), "takes variables, not arguments");
+});
+
+test("steps get absolute paths, and the programs without a path are named", () => {
+  const { status, stdout } = bash(
+    `export TIDB_SERVER=$BASH BR=br PD_CTL=; ln -s "$BASH" "$work/br"
+     check() { [[ $BR == "$work/br" && ! -v PD_CTL ]] && echo "1 passed, 0 failed"; }
+     accept_paths "$work" && step check && conclude`,
+  );
+  assert.is(status, 0, stdout);
+  assert.match(stdout, "no path is given: TICDC SYSBENCH GO_TPC PD_CTL JUICEFS\n1 passed");
+});
+
+test("a test may not be skipped for a program whose path is given", () => {
+  const script = `TIDB_SERVER=$BASH; step printf '%s\\n' "$@"; conclude`;
+  assert.is(bash(script, TIDB, "0 passed, 0 failed, 1 skipped").status, 1);
 });
 
 test.run();
