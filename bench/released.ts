@@ -99,8 +99,8 @@ function transpile(checkout: string, target: string): void {
 }
 
 /**
- * Makes nodes start from a bundle, in less than half the time. The libraries and the simulator still
- * run from their modules.
+ * Makes nodes start from a bundle, in less than half the time. The libraries and the simulator
+ * still run from their modules.
  */
 function bundleNodes(dist: string): void {
   const outdir = join(dist, "runtime/bundle");
