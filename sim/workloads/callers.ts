@@ -26,7 +26,7 @@ import { History } from "../specification/history.ts";
 import { judge } from "../specification/judge.ts";
 import { judgeFailure } from "./backup/host.ts";
 import type { BoundParams, ClientContext, Counts } from "./definition.ts";
-import type { Library } from "./library.ts";
+import type { ObservedLibrary } from "./library.ts";
 
 export const SPECIFIED: CheckName = checkName("specification");
 
@@ -58,7 +58,7 @@ export function historyBelow(world: World, root: string): History {
 
 export function callerOf(
   { world, node, name, workload, faults, faultRules = [] }: ClientContext,
-  { cluster, txn, requests }: Library,
+  { cluster, txn, requests }: ObservedLibrary,
   history: History,
 ): Caller {
   const { hasBounds = false, flashbackUsers } = workload as BoundParams & Counts<"flashbackUsers">;

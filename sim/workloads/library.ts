@@ -123,6 +123,9 @@ export function boundedCommits(ports: Ports, boundMs: number | undefined): Ports
 export interface Library {
   readonly cluster: Cluster;
   readonly txn: TxnClient;
+}
+
+export interface ObservedLibrary extends Library {
   readonly requests: RequestLog;
 }
 
@@ -144,7 +147,7 @@ function reportingCheckers(world: World, ports: Ports): Ports {
   return { ...ports, transport: { ...ports.transport, tikv } };
 }
 
-export function libraryOf(world: World, ports: Ports, keyspace?: string): Library {
+export function libraryOf(world: World, ports: Ports, keyspace?: string): ObservedLibrary {
   const checked = withReleaseChecks(world, withEndChecks(world, withCommitChecks(world, ports)));
   const requests = new RequestLog(world);
   const cluster = new Cluster(
