@@ -175,7 +175,7 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
   };
   const { result, timestamp, inexact, leftOut, restored, problems, access } = await withTarget(
     flags,
-    options,
+    { ...options, rereadsFiles: true },
     async (run, pd) => {
       const chain = await openChain(directory, bases, run.digest);
       const check = async (file: ClusterFile | undefined): Promise<void> => {

@@ -10,6 +10,7 @@ import { BACKUP_SOURCE } from "../../engine/protocol/request-source.ts";
 import type { Connection } from "../cli/connection.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
 import { chance, GrpcTransport, MonotonicClock } from "../../runtime/client/transport.ts";
+import { cachedDigest } from "../../runtime/backup/digest-cache.ts";
 import { sha256 } from "../../runtime/backup/directory.ts";
 import { ProgressPrinter } from "./progress.ts";
 
@@ -19,6 +20,8 @@ export interface HostOptions {
   readonly quiet: boolean;
   /** Aborted shortly after the run is stopped, to end the retries of requests to S3. */
   readonly transfers?: AbortController;
+  /** Set if the run reads its files more than once. */
+  readonly rereadsFiles?: boolean;
   /** Replaces the connections to a cluster. */
   readonly embedded?: Cluster;
 }
@@ -28,9 +31,10 @@ const FINISH_TRANSFERS_MS = 3000;
 
 export async function withRun<T>(
   { endpoints, options, timeoutMs }: Connection,
-  { concurrency, gcTtlSeconds, quiet, transfers = new AbortController(), embedded }: HostOptions,
+  host: HostOptions,
   work: (run: Run) => Promise<T>,
 ): Promise<T> {
+  const { concurrency, gcTtlSeconds, quiet, transfers = new AbortController(), embedded } = host;
   const [stop, closed] = [new Ending(), new Ending()];
   const [transport, clock] = [new GrpcTransport(options.tls), new MonotonicClock()];
   const requestSource = BACKUP_SOURCE;
@@ -51,7 +55,7 @@ export async function withRun<T>(
   try {
     return await work({
       connect: (mode, keyspace) => embedded ?? new Cluster(ports, finder, mode, keyspace),
-      digest: sha256,
+      digest: host.rereadsFiles === true ? cachedDigest(sha256) : sha256,
       stop,
       timeoutMs,
       concurrency,
