@@ -40,6 +40,8 @@ export interface Wire {
   readonly decodeWith: <T>(bytes: Uint8Array, read: (value: unknown) => T) => Decoded<T>;
   /** For the frames and files that hold the bytes. */
   readonly crc32: Crc32;
+  /** See `DiskReader.logBuffer`. */
+  readonly logBuffer: ((size: number) => Uint8Array) | undefined;
 }
 
 /**
@@ -52,6 +54,7 @@ export const MAX_PEER_ITEMS: number = 1 << 21;
 export function createWire(
   maxItems: number = Number.POSITIVE_INFINITY,
   crcOf: Crc32 = crc32,
+  logBuffer?: Wire["logBuffer"],
 ): Wire {
   const encoder = new Encoder({ extensionCodec: WIRE_DATA, useBigInt64: true });
   const decoder = new Decoder({
@@ -77,6 +80,7 @@ export function createWire(
     decode: (bytes) => decodeWith(bytes, (value) => value),
     decodeWith,
     crc32: crcOf,
+    logBuffer,
   };
 }
 

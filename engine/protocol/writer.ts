@@ -15,7 +15,18 @@ import { utf8Size, writeUtf8 } from "./utf8.ts";
 export interface Writer {
   buffer: Uint8Array;
   size: number;
+  /** If set, large byte strings are listed here and not copied. Only `writtenParts` has them. */
+  gaps: Gap[] | undefined;
 }
+
+/** Room that was left for `bytes`. It begins `size` bytes before the end of the buffer. */
+interface Gap {
+  readonly size: number;
+  readonly bytes: Uint8Array;
+}
+
+/** A shorter byte string costs less to copy than to send by itself. */
+const LEAST_GAP_BYTES = 32 << 10;
 
 /**
  * Small buffers live in the engine's heap (25 ns); a larger one costs an allocation outside of it
@@ -26,7 +37,7 @@ const GROWTH = 8;
 const TWO_32 = 4_294_967_296;
 
 export function createWriter(capacity: number = FIRST_CAPACITY): Writer {
-  return { buffer: new Uint8Array(capacity), size: 0 };
+  return { buffer: new Uint8Array(capacity), size: 0, gaps: undefined };
 }
 
 /** What was written, fresh. */
@@ -37,6 +48,33 @@ export function writtenBytes(w: Writer): Uint8Array {
 /** What was written, as a view of the writer's buffer. */
 export function writtenView(w: Writer): Uint8Array {
   return w.buffer.subarray(w.buffer.length - w.size);
+}
+
+/**
+ * What was written: the byte strings of the gaps, and copies of what lies between them. Undefined
+ * without gaps, when `writtenView` is complete. The writer leaves no further gaps.
+ */
+export function writtenParts(w: Writer): Uint8Array[] | undefined {
+  const { buffer, gaps } = w;
+  w.gaps = undefined;
+  if (gaps === undefined || gaps.length === 0) return undefined;
+  const parts: Uint8Array[] = [];
+  let at = buffer.length - w.size;
+  for (const { size, bytes } of gaps.reverse()) {
+    parts.push(buffer.slice(at, buffer.length - size), bytes);
+    at = buffer.length - size + bytes.length;
+  }
+  if (at < buffer.length) parts.push(buffer.slice(at));
+  return parts;
+}
+
+/** Bytes without a length. A small part of a buffer is always copied, so that it can be freed. */
+export function plainBytes(w: Writer, bytes: Uint8Array): void {
+  const { length } = bytes;
+  const at = reserve(w, length);
+  if (length >= LEAST_GAP_BYTES && w.gaps !== undefined && 2 * length >= bytes.buffer.byteLength)
+    w.gaps.push({ size: w.size, bytes });
+  else w.buffer.set(bytes, at);
 }
 
 /** Makes room for `count` bytes in front; returns the offset of the first. */
@@ -136,8 +174,7 @@ export function doubleField(w: Writer, tag: number, value: number): void {
 }
 
 export function bytesField(w: Writer, tag: number, value: Uint8Array): void {
-  const at = reserve(w, value.length);
-  w.buffer.set(value, at);
+  plainBytes(w, value);
   uint32(w, value.length);
   uint32(w, tag);
 }

@@ -14,7 +14,7 @@ import { EMPTY_KEY, type Key, writeKey } from "../base/bytes.ts";
 import type { LogIndex, PeerId, RegionId, Term } from "../base/ids.ts";
 import type { Decoded } from "../base/wire.ts";
 import * as read from "../protocol/reader.ts";
-import { reserve, safe64, type Writer, writtenView } from "../protocol/writer.ts";
+import { plainBytes, reserve, safe64, type Writer, writtenView } from "../protocol/writer.ts";
 import type { AppendRequest, AppendResponse, Entry } from "../raft/types.ts";
 import type { RaftEnvelope, StoreMessage } from "./types.ts";
 
@@ -67,8 +67,7 @@ export function encodeAppendBatch(envelopes: readonly AppendEnvelope[], w: Write
 function writeEntries(w: Writer, m: AppendRequest): void {
   for (let i = m.entries.length - 1; i >= 0; i--) {
     const { term, type, data } = m.entries[i]!;
-    const at = reserve(w, data.length);
-    w.buffer.set(data, at);
+    plainBytes(w, data);
     safe64(w, data.length);
     safe64(w, type === "normal" ? 0 : 1);
     safe64(w, term);

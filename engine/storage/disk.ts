@@ -116,6 +116,11 @@ export interface DiskReader {
   /** Set by a host that has faster code for them than the engine. */
   readonly crc32?: Crc32 | undefined;
   readonly xxh32?: Xxh32 | undefined;
+  /**
+   * Set by a host that keeps nothing of a finished write. Returns `size` bytes for the log's next
+   * batch, and may reuse those of the last, because one write of the log is in flight at most.
+   */
+  readonly logBuffer?: ((size: number) => Uint8Array) | undefined;
   /** All files, in ascending order of name. */
   list(): readonly FileName[];
   /** Size in bytes, or undefined where there is no such file. */

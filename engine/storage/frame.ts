@@ -163,9 +163,11 @@ export function encodeFrame(
   offset: number,
   payload: Uint8Array,
   crcOf: Crc32 = crc32,
+  bufferOf?: (size: number) => Uint8Array,
 ): Uint8Array {
   assert(payload.length <= 0xffff_ffff, "a frame's payload is smaller than 4 GiB");
-  const bytes = new Uint8Array(FRAME_BYTES + payload.length);
+  const size = FRAME_BYTES + payload.length;
+  const bytes = bufferOf?.(size) ?? new Uint8Array(size);
   writeU32(crcOf(payload, 0, payload.length, seed), bytes, 4);
   writeSafeU64(sequence, bytes, 8);
   writeSafeU64(offset, bytes, 16);

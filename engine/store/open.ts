@@ -74,7 +74,7 @@ export type OpenStore =
  * Opens the store in the directory that `tables` reads. Perform the effects before anything else.
  */
 export function open(tables: TableCache, config: StoreConfig, now: Now): OpenStore {
-  const wire = createWire(Number.POSITIVE_INFINITY, tables.disk.crc32);
+  const wire = createWire(Number.POSITIVE_INFINITY, tables.disk.crc32, tables.disk.logBuffer);
   const opened = openStorage(tables.disk, config.storage, wire);
   if (!opened.ok) return opened;
   const { recovered } = opened;

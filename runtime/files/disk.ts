@@ -8,6 +8,7 @@ import { dirname, resolve } from "node:path";
 import type { Crc32 } from "../../engine/base/checksum.ts";
 import type { Xxh32 } from "../../engine/base/xxhash.ts";
 import { nodeCrc32 } from "./crc32.ts";
+import { reusedBuffer } from "./reused-buffer.ts";
 import { nodeXxh32 } from "./xxh32.ts";
 import { assert } from "../../engine/base/assert.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
@@ -96,6 +97,7 @@ export function openDisk(
 export class FileDisk implements DiskReader {
   readonly crc32: Crc32 = nodeCrc32;
   readonly xxh32: Xxh32 = nodeXxh32;
+  readonly logBuffer: (size: number) => Uint8Array = reusedBuffer();
   /** For messages: the path may lead elsewhere by now. */
   readonly directory: string;
   /** Valid until the disk is closed. */

@@ -231,7 +231,7 @@ class ClientCall<Request, Response> implements ClientStream<Request> {
   readonly #reader = new MessageReader(MAX_MESSAGE_BYTES);
   #stream: ClientHttp2Stream | undefined;
   readonly #frames: FrameWriter;
-  #outgoing: Buffer[] = [];
+  readonly #outgoing: Uint8Array[] = [];
   #flushing = false;
   #halfClosed = false;
   #ended = false;
@@ -277,7 +277,8 @@ class ClientCall<Request, Response> implements ClientStream<Request> {
 
   send(message: Request): void {
     if (this.#ended || this.#halfClosed) return;
-    this.#outgoing.push(this.#frames.frame(this.#method.request, message));
+    const framed = this.#frames.viewOrParts(this.#method.request, message);
+    this.#outgoing.push(...(Array.isArray(framed) ? framed : [Buffer.from(framed)]));
     this.#flushSoon();
   }
 
@@ -320,15 +321,13 @@ class ClientCall<Request, Response> implements ClientStream<Request> {
     this.#flushing = false;
     const stream = this.#stream;
     if (this.#ended || stream === undefined || stream.destroyed) return;
-    const outgoing = this.#outgoing;
-    if (outgoing.length > 0) {
-      const bytes = outgoing.length === 1 ? outgoing[0]! : Buffer.concat(outgoing);
-      this.#outgoing = [];
-      if (this.#halfClosed) stream.end(bytes);
-      else stream.write(bytes);
-    } else if (this.#halfClosed) {
-      stream.end();
-    }
+    const outgoing = this.#outgoing.splice(0);
+    // The stream sends what it has gathered in one write, at `uncork` or `end`.
+    if (outgoing.length > 1) stream.cork();
+    const last = this.#halfClosed ? outgoing.pop() : undefined;
+    for (const bytes of outgoing) stream.write(bytes);
+    if (this.#halfClosed) stream.end(last);
+    else stream.uncork();
   }
 
   #onHeaders(headers: IncomingHttpHeaders & IncomingHttpStatusHeader): void {

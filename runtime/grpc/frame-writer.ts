@@ -2,7 +2,13 @@
  * Encodes outgoing messages with their headers into one reused buffer, to avoid allocations.
  */
 import { writeU32 } from "../../engine/base/big-endian.ts";
-import { createWriter, reserve, type Writer, writtenView } from "../../engine/protocol/writer.ts";
+import {
+  createWriter,
+  reserve,
+  type Writer,
+  writtenParts,
+  writtenView,
+} from "../../engine/protocol/writer.ts";
 import { FRAME_HEADER_BYTES } from "./frame.ts";
 import type { Codec } from "./method.ts";
 
@@ -35,16 +41,27 @@ export class FrameWriter {
 
   /** The framed message, as a view that is valid until the next message. */
   view<T>(codec: Codec<T>, message: T): Uint8Array {
-    if (this.#writer.buffer.length > KEPT_BYTES) this.#writer = createWriter(FIRST_BYTES);
-    this.#writer.size = 0;
-    return framed(this.#writer, codec, message);
+    return framed(this.#emptyWriter(undefined), codec, message);
+  }
+
+  /**
+   * As `view`, unless the message has large byte strings. These are not copied: the result is then
+   * a list of parts, which stay valid.
+   */
+  viewOrParts<T>(codec: Codec<T>, message: T): Uint8Array | Uint8Array[] {
+    const view = framed(this.#emptyWriter([]), codec, message);
+    return writtenParts(this.#writer) ?? view;
   }
 
   /** The framed message, in a new buffer. */
   frame<T>(codec: Codec<T>, message: T): Buffer {
-    const view = this.view(codec, message);
-    const bytes = Buffer.allocUnsafe(view.length);
-    bytes.set(view);
-    return bytes;
+    return Buffer.from(this.view(codec, message));
+  }
+
+  #emptyWriter(gaps: Writer["gaps"]): Writer {
+    if (this.#writer.buffer.length > KEPT_BYTES) this.#writer = createWriter(FIRST_BYTES);
+    this.#writer.size = 0;
+    this.#writer.gaps = gaps;
+    return this.#writer;
   }
 }

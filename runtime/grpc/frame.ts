@@ -24,92 +24,78 @@ export type Next =
 const PARTIAL: Next = { type: "partial" };
 const EMPTY: Next = { type: "empty" };
 
-/**
- * Cuts a stream of chunks into messages. A message within one chunk is a view of it, else a copy.
- */
+const NO_BYTES = new Uint8Array(0);
+/** The buffer of an incomplete message has at most so many times the bytes that have arrived. */
+const GROWTH = 32;
+
+/** Cuts a stream of chunks into messages, which may be kept. */
 export class MessageReader {
   readonly #maxBytes: number;
-  /** Bytes not yet read; the first from `#at` on. */
-  #chunks: Uint8Array[] = [];
+  readonly #borrows: boolean;
+  /** Unread from `#at` on. */
+  #chunk: Uint8Array = NO_BYTES;
   #at = 0;
-  #size = 0;
+  /** The next message, as far as it has arrived. */
+  #headerBytes = 0;
+  #isCompressed = false;
+  #length = 0;
+  #body: Uint8Array = NO_BYTES;
+  #filled = 0;
 
-  constructor(maxBytes: number) {
+  /** Unless it only `borrows` its chunks, a message within one chunk is a view of that. */
+  constructor(maxBytes: number, borrows: boolean = false) {
     this.#maxBytes = maxBytes;
+    this.#borrows = borrows;
   }
 
-  /** Bytes of incomplete messages. */
+  /** Bytes of the incomplete message. */
   get size(): number {
-    return this.#size;
+    return this.#headerBytes + this.#filled;
   }
 
-  /** Keeps `chunk`. */
+  /** `next` must have used up the previous chunk, and so returned "empty" or "partial". */
   push(chunk: Uint8Array): void {
-    if (chunk.length === 0) return;
-    this.#chunks.push(chunk);
-    this.#size += chunk.length;
+    this.#chunk = chunk;
+    this.#at = 0;
   }
 
   next(): Next {
-    if (this.#size === 0) return EMPTY;
-    if (this.#size < FRAME_HEADER_BYTES) return PARTIAL;
-    const type = this.#headOf(0) === 0 ? "message" : "compressed";
-    const length =
-      this.#headOf(1) * 0x1000000 +
-      (this.#headOf(2) << 16) +
-      (this.#headOf(3) << 8) +
-      this.#headOf(4);
+    const chunk = this.#chunk;
+    for (; this.#headerBytes < FRAME_HEADER_BYTES; this.#headerBytes++) {
+      if (this.#at === chunk.length) return this.#endChunk();
+      const byte = chunk[this.#at++]!;
+      if (this.#headerBytes === 0) this.#isCompressed = byte !== 0;
+      else this.#length = 256 * this.#length + byte;
+    }
+    const length = this.#length;
     if (length > this.#maxBytes) return { type: "too_large", size: length };
-    if (this.#size < FRAME_HEADER_BYTES + length) return PARTIAL;
-    this.#skip(FRAME_HEADER_BYTES);
-    return { type, bytes: this.#take(length) };
+    let bytes = chunk.subarray(this.#at, this.#at + length - this.#filled);
+    this.#at += bytes.length;
+    if (this.#borrows || bytes.length < length) {
+      this.#append(bytes);
+      if (this.#filled < length) return this.#endChunk();
+      bytes = this.#body;
+    }
+    this.#body = NO_BYTES;
+    this.#headerBytes = this.#length = this.#filled = 0;
+    return { type: this.#isCompressed ? "compressed" : "message", bytes };
   }
 
-  /** The unread byte at `offset`, which must exist. */
-  #headOf(offset: number): number {
-    let at = this.#at + offset;
-    for (const chunk of this.#chunks) {
-      if (at < chunk.length) return chunk[at] ?? 0;
-      at -= chunk.length;
-    }
-    return 0;
+  #endChunk(): Next {
+    this.push(NO_BYTES);
+    return this.#headerBytes === 0 ? EMPTY : PARTIAL;
   }
 
-  #skip(count: number): void {
-    this.#size -= count;
-    let left = count;
-    while (left > 0) {
-      const first = this.#chunks[0];
-      if (first === undefined) return;
-      const here = first.length - this.#at;
-      if (left < here) {
-        this.#at += left;
-        return;
-      }
-      left -= here;
-      this.#chunks.shift();
-      this.#at = 0;
+  #append(bytes: Uint8Array): void {
+    const needed = this.#filled + bytes.length;
+    if (needed > this.#body.length) {
+      let size = this.#length;
+      while (size > GROWTH * needed) size = Math.ceil(size / GROWTH);
+      const body = Buffer.allocUnsafeSlow(size);
+      if (this.#filled > 0) body.set(this.#body.subarray(0, this.#filled));
+      this.#body = body;
     }
-  }
-
-  #take(length: number): Uint8Array {
-    const first = this.#chunks[0];
-    if (length === 0 || first === undefined) return new Uint8Array(0);
-    if (first.length - this.#at >= length) {
-      const bytes = first.subarray(this.#at, this.#at + length);
-      this.#skip(length);
-      return bytes;
-    }
-    const bytes = new Uint8Array(length);
-    let filled = 0;
-    while (filled < length) {
-      const chunk = this.#chunks[0];
-      if (chunk === undefined) break;
-      const piece = chunk.subarray(this.#at, this.#at + length - filled);
-      bytes.set(piece, filled);
-      filled += piece.length;
-      this.#skip(piece.length);
-    }
-    return bytes;
+    this.#body.set(bytes, this.#filled);
+    this.#filled = needed;
   }
 }

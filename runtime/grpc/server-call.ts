@@ -67,7 +67,7 @@ export class ServerCall implements StreamListener, rpc.RpcCall {
     this.startedAt = performance.now();
     this.#route = route;
     this.#stream = stream;
-    this.#reader = new MessageReader(route.maxMessageBytes);
+    this.#reader = new MessageReader(route.maxMessageBytes, true);
   }
 
   get ended(): boolean {
@@ -122,8 +122,11 @@ export class ServerCall implements StreamListener, rpc.RpcCall {
     this.#flush();
     this.#respond();
     const { frames, method } = this.#route;
-    if (isLargeMessage(bytes)) this.#stream.write(largeFrame(method.response, message, bytes));
-    else this.#stream.writeCopy(frames.view(method.response, message));
+    const framed = isLargeMessage(bytes)
+      ? [largeFrame(method.response, message, bytes)]
+      : frames.viewOrParts(method.response, message);
+    if (Array.isArray(framed)) for (const part of framed) this.#stream.write(part);
+    else this.#stream.writeCopy(framed);
   }
 
   /** Calls back once, when flow control has admitted all that was sent. */

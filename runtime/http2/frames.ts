@@ -109,7 +109,7 @@ export class FrameReader {
   #chunk: Buffer = Buffer.alloc(0);
   #at = 0;
 
-  /** Keeps `chunk`. All frames of the chunk before must have been read. */
+  /** Borrows `chunk` until `next` needs more. All earlier frames must have been read. */
   push(chunk: Buffer): void {
     this.#chunk = chunk;
     this.#at = 0;

@@ -41,7 +41,7 @@ export class HeaderBlocks {
     this.#decoder = new HeaderDecoder(TABLE_BYTES, maxBytes);
   }
 
-  /** The header block that `frame` completes, if any. */
+  /** The header block that `frame` completes, if any. Borrows its payload. */
   take(frame: Frame): HeaderBlock | undefined {
     if (frame.type === frames.CONTINUATION) return this.#continue(frame);
     if (this.#pieces !== undefined) {
@@ -65,7 +65,7 @@ export class HeaderBlocks {
     const { stream } = frame;
     const ended = (frame.flags & frames.END_STREAM) !== 0;
     if ((frame.flags & frames.END_HEADERS) !== 0) return this.#decode(stream, ended, block);
-    this.#pieces = { stream, ended, chunks: [block], bytes: block.length };
+    this.#pieces = { stream, ended, chunks: [Buffer.from(block)], bytes: block.length };
     return undefined;
   }
 
@@ -74,7 +74,7 @@ export class HeaderBlocks {
     if (pieces === undefined || pieces.stream !== frame.stream) {
       throw new ConnectionError(frames.PROTOCOL_ERROR, "CONTINUATION without HEADERS");
     }
-    pieces.chunks.push(frame.payload);
+    pieces.chunks.push(Buffer.from(frame.payload));
     // Empty frames count too, or there could be any number of them.
     pieces.bytes += frame.payload.length + frames.FRAME_HEADER_BYTES;
     if (pieces.bytes > this.#maxBytes) {

@@ -16,6 +16,7 @@ import { ServerStream } from "./stream.ts";
 import type { Backlog, Connection } from "./stream.ts";
 import * as validation from "./validation.ts";
 import { protocolError } from "./validation.ts";
+import { readBorrowed } from "../network/socket-reads.ts";
 import { type Client, clientOf } from "../network/tls.ts";
 
 export interface SessionOptions {
@@ -82,7 +83,7 @@ export class ServerSession implements Connection {
     this.#options = options;
     this.outbox = new Outbox(socket, options.budget, () => this.resume());
     this.#blocks = new HeaderBlocks(options.maxHeaderBytes);
-    socket.on("data", (chunk: Buffer) => this.#receive(chunk));
+    readBorrowed(socket, (chunk) => this.#receive(chunk));
     socket.on("error", () => socket.destroy());
     socket.on("end", () => socket.destroy());
     socket.once("close", () => this.#lost(undefined));

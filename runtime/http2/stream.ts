@@ -9,7 +9,7 @@ import type { Client } from "../network/tls.ts";
 
 /** Receives the client's events on a stream. */
 export interface StreamListener {
-  /** Keeps `chunk`. */
+  /** Borrows `chunk`. */
   receive(chunk: Buffer): void;
   /** The client sends no more. */
   receiveEnd(): void;

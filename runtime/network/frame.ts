@@ -3,64 +3,60 @@
 const LENGTH_BYTES = 4;
 /** A frame longer than this counts as corrupt. Snapshot chunks are far smaller. */
 export const MAX_FRAME_BYTES: number = 64 << 20;
-/** The size of the slabs from which Node cuts small buffers. */
-const SMALL_BUFFER_BYTES = 8 << 10;
+/**
+ * The frames of a chunk up to this size share one buffer. A log entry is a view of its frame, and
+ * would keep a larger one in memory.
+ */
+const SHARED_BYTES = 8 << 10;
 
 export class FrameSplitter {
   readonly #maxBytes: number;
-  /** The incomplete frame from earlier chunks. */
-  #rest: Buffer[] = [];
-  #size = 0;
-  /** Bytes of the frame that has begun, with its length; 0 before the length is known. */
-  #wanted = 0;
+  /** The length of the next frame, as far as its bytes have arrived, and their count. */
+  #length = 0;
+  #lengthBytes = 0;
+  /** The frame that has begun, and how much of it has arrived. */
+  #frame: Buffer | undefined;
+  #filled = 0;
 
   constructor(maxBytes: number) {
     this.#maxBytes = maxBytes;
   }
 
   /**
-   * Hands each whole frame to `take`, as a view of `chunk` or of a fresh buffer. Returns an error
+   * Borrows `chunk`, and hands each whole frame to `take`, which may keep it. Returns an error
    * message if the stream is corrupt: a frame is too long, or `take` returned false.
    */
   push(chunk: Buffer, take: (message: Uint8Array) => boolean): string | undefined {
-    let data = chunk;
-    if (this.#size > 0) {
-      this.#rest.push(chunk);
-      this.#size += chunk.length;
-      // The chunks of a large frame are joined once, when the last has arrived.
-      if (this.#size < this.#wanted) return undefined;
-      data = Buffer.concat(this.#rest, this.#size);
-    }
-    this.#rest = [];
-    this.#size = 0;
-    this.#wanted = 0;
-    let at = 0;
-    while (data.length - at >= LENGTH_BYTES) {
-      const length = data.readUInt32BE(at);
-      if (length > this.#maxBytes) return `a frame of ${length} bytes is too long`;
-      const end = at + LENGTH_BYTES + length;
-      if (end > data.length) {
-        this.#wanted = LENGTH_BYTES + length;
-        break;
+    let shared: Buffer | undefined;
+    for (let at = 0; at < chunk.length;) {
+      for (; this.#lengthBytes < LENGTH_BYTES; this.#lengthBytes++) {
+        if (at === chunk.length) return undefined;
+        this.#length = 256 * this.#length + chunk[at++]!;
       }
-      if (!take(data.subarray(at + LENGTH_BYTES, end))) return "a message is malformed";
+      const length = this.#length;
+      if (length > this.#maxBytes) return `a frame of ${length} bytes is too long`;
+      const end = Math.min(chunk.length, at + length - this.#filled);
+      let frame: Buffer;
+      if (end - at === length && chunk.length <= SHARED_BYTES) {
+        frame = (shared ??= copyOf(chunk)).subarray(at, end);
+      } else {
+        frame = this.#frame ??= Buffer.allocUnsafeSlow(length);
+        frame.set(chunk.subarray(at, end), this.#filled);
+        this.#filled += end - at;
+        if (this.#filled < length) return undefined;
+      }
       at = end;
-    }
-    if (at < data.length) {
-      this.#rest = [data.subarray(at)];
-      this.#size = data.length - at;
+      this.#frame = undefined;
+      this.#length = this.#lengthBytes = this.#filled = 0;
+      if (!take(frame)) return "a message is malformed";
     }
     return undefined;
   }
 }
 
-/**
- * `frame`, or a copy if it is a small part of a large buffer. A log entry is a view of its frame,
- * and would otherwise keep the snapshot chunk that arrived with it in memory.
- */
-export function withoutLargeBuffer(frame: Uint8Array): Uint8Array {
-  if (frame.buffer.byteLength <= Math.max(SMALL_BUFFER_BYTES, 4 * frame.length)) return frame;
-  const copy = Buffer.allocUnsafeSlow(frame.length);
-  copy.set(frame);
+/** Not from Node's pool, whose slabs a log entry would keep in memory. */
+function copyOf(chunk: Buffer): Buffer {
+  const copy = Buffer.allocUnsafeSlow(chunk.length);
+  copy.set(chunk);
   return copy;
 }

@@ -20,33 +20,28 @@
  * which may take as long as the partition has lasted.
  */
 import type { Socket } from "node:net";
+import { EMPTY_BYTES } from "../../engine/base/bytes.ts";
 import { ByteQueue } from "../byte-queue.ts";
 import { inMicrotask } from "../microtask.ts";
 import { formatAddress } from "../network/address.ts";
 import type { Address } from "../network/address.ts";
-import { FrameSplitter, MAX_FRAME_BYTES, withoutLargeBuffer } from "../network/frame.ts";
 import { afterLookup, lookup } from "../network/lookup.ts";
 import { connectTo } from "../network/tls.ts";
 import type { NodeTls } from "../network/tls.ts";
-import type { Logger } from "../log.ts";
-import { allows, BASE_LEVEL, BASE_LEVELS, type PeerLevels } from "../../engine/base/features.ts";
+import { allows, BASE_LEVEL } from "../../engine/base/features.ts";
 import { every } from "../periodic.ts";
-import { checkLevel, decodeLevels, encodeLevels, encodeKeepalive } from "./levels.ts";
-import { checkPreamble, encodePreamble, levelsOf, PREAMBLE_BYTES, type Self } from "./preamble.ts";
-import { isReceiptRequest, RECEIPT, RECEIPT_REQUEST } from "./receipts.ts";
+import { encodeLevels, encodeKeepalive } from "./levels.ts";
+import { encodePreamble, levelsOf } from "./preamble.ts";
+import { RECEIPT, RECEIPT_REQUEST } from "./receipts.ts";
+import { receiveFrom, type ReceiverOptions } from "./receiver.ts";
 
-export interface TransportOptions {
-  /** Called for each new connection, because a new store learns its id only after its start. */
-  readonly self: () => Self;
+export interface TransportOptions extends ReceiverOptions {
   /** Resolves a node's address; undefined if it is not known at the moment. */
   readonly resolve: (id: number) => Promise<Address | undefined>;
-  /** `bytes` may be kept. Returns false if they are malformed, which closes the connection. */
-  readonly received: (from: number, bytes: Uint8Array, levels: PeerLevels) => boolean;
   /** The connection to `id` broke or could not be made; its queued messages are lost. */
   readonly unreachable: (id: number) => void;
   /** Undefined without TLS. */
   readonly tls: NodeTls | undefined;
-  readonly logger: Logger;
 }
 
 /** The end of a message that carries a piece of a table. It is not copied. */
@@ -58,9 +53,12 @@ export interface PieceBody {
   readonly settled?: () => void;
 }
 
+/** Bytes, which are copied, or consecutive parts, which are kept and must not change. */
+export type Message = Uint8Array | readonly Uint8Array[];
+
 export interface Transport {
-  /** Copies a message. It is sent at the end of the current turn, in one write with the others. */
-  send(to: number, bytes: Uint8Array, piece?: PieceBody): void;
+  /** The message is sent at the end of the current turn, in one write with the others. */
+  send(to: number, bytes: Message, piece?: PieceBody): void;
   /** Takes over a connection that another node has made. */
   accept(socket: Socket): void;
   /** Bytes waiting to be sent and messages dropped, over all peers. */
@@ -105,7 +103,8 @@ export function createTransport(options: TransportOptions): Transport {
         peer = new Peer(to, isBulk ? { ...options, unreachable: () => undefined } : options);
         known.set(to, peer);
       }
-      if (isBulk) peer.sendPiece(bytes, piece);
+      if (!(bytes instanceof Uint8Array)) peer.sendParts(bytes);
+      else if (isBulk) peer.sendPiece(bytes, piece);
       else peer.send(bytes);
     },
     accept(socket) {
@@ -172,6 +171,14 @@ class Peer {
 
   send(bytes: Uint8Array): void {
     if (this.#admits(bytes.length)) this.#enqueue(bytes);
+  }
+
+  sendParts(parts: readonly Uint8Array[]): void {
+    const length = parts.reduce((sum, part) => sum + part.length, 0);
+    if (!this.#admits(length)) return;
+    this.#enqueue(EMPTY_BYTES, length);
+    for (const part of parts) this.#queue.keep(part);
+    this.#queued += length;
   }
 
   sendPiece(head: Uint8Array, { bytes, release, settled = () => undefined }: PieceBody): void {
@@ -344,49 +351,4 @@ class Peer {
     this.#retryAt = performance.now() + this.#backoffMs;
     this.#options.unreachable(this.#id);
   }
-}
-
-/** Reads the preamble and then frames from a connection that another node has made. */
-function receiveFrom(
-  socket: Socket,
-  options: TransportOptions,
-  onIdentified: (from: number) => void,
-): void {
-  const splitter = new FrameSplitter(MAX_FRAME_BYTES);
-  let head: Buffer = Buffer.alloc(0);
-  let from = 0;
-  let levels = BASE_LEVELS;
-  let unsupported: string | undefined;
-  const take = (frame: Uint8Array): boolean => {
-    if (isReceiptRequest(frame)) {
-      socket.write(RECEIPT);
-      return true;
-    }
-    const announced = decodeLevels(frame);
-    if (announced === undefined) return options.received(from, withoutLargeBuffer(frame), levels);
-    levels = announced;
-    unsupported = checkLevel(levels.active, levelsOf(options.self()));
-    return unsupported === undefined;
-  };
-  const refuse = (reason: string): void => {
-    const remote = `${socket.remoteAddress ?? "?"}:${socket.remotePort ?? 0}`;
-    options.logger.log("warn", "closed a peer's connection", { peer: from, remote, reason });
-    socket.destroy();
-  };
-  socket.on("error", () => socket.destroy());
-  socket.on("data", (chunk: Buffer) => {
-    let data = chunk;
-    if (from === 0) {
-      head = Buffer.concat([head, chunk]);
-      if (head.length < PREAMBLE_BYTES) return;
-      const checked = checkPreamble(head, options.self());
-      if (typeof checked === "string") return refuse(checked);
-      from = checked;
-      onIdentified(from);
-      socket.write(encodeKeepalive(levelsOf(options.self())));
-      data = head.subarray(PREAMBLE_BYTES);
-    }
-    const failure = splitter.push(data, take);
-    if (failure !== undefined) refuse(unsupported ?? failure);
-  });
 }

@@ -4,7 +4,7 @@
 import { EMPTY_BYTES } from "../../engine/base/bytes.ts";
 import { allows, type FeatureLevel } from "../../engine/base/features.ts";
 import { createWire, type Decoded, MAX_PEER_ITEMS } from "../../engine/base/wire.ts";
-import { createWriter } from "../../engine/protocol/writer.ts";
+import { createWriter, writtenParts } from "../../engine/protocol/writer.ts";
 import {
   type AppendEnvelope,
   encodeAppendBatch,
@@ -18,7 +18,7 @@ import {
   type StoreMessage,
 } from "../../engine/store/index.ts";
 import { inMicrotask } from "../microtask.ts";
-import type { PieceBody } from "./network.ts";
+import type { Message, PieceBody } from "./network.ts";
 
 /** A batch is sent once it has about this many bytes. */
 const BATCH_BYTES = 256 << 10;
@@ -27,7 +27,7 @@ const ITEM_BYTES = 100;
 /** A piece ends with its bytes. In msgpack: the size of none, and the tag for any length. */
 const [EMPTY_BIN_BYTES, BIN_32] = [2, 0xc6];
 
-type Send = (to: number, bytes: Uint8Array, piece?: PieceBody) => void;
+type Send = (to: number, bytes: Message, piece?: PieceBody) => void;
 
 interface Batch {
   readonly envelopes: AppendEnvelope[];
@@ -44,7 +44,7 @@ export class StoreMessages {
   readonly #uncounted = noIo();
   #isFlushDue = false;
 
-  /** `send` must copy the bytes. */
+  /** `send` treats its arguments as `Transport.send` does. */
   constructor(send: Send) {
     this.#send = send;
   }
@@ -104,10 +104,11 @@ export class StoreMessages {
   #flush(to: number): void {
     const batch = this.#batches.get(to);
     if (batch === undefined || batch.envelopes.length === 0) return;
+    this.#writer.gaps = [];
     const bytes = encodeAppendBatch(batch.envelopes, this.#writer);
     batch.io.messages += batch.envelopes.length;
     batch.io.sentBytes += bytes.length;
-    this.#send(to, bytes);
+    this.#send(to, writtenParts(this.#writer) ?? bytes);
     batch.envelopes.length = 0;
     batch.bytes = 0;
   }

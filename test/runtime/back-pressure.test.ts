@@ -124,7 +124,7 @@ test("within the server's budget, a client that reads late gets each reply once"
     await eventually("the budget is reached", () => unsent() >= 2 * MIB);
     read();
     const reader = new MessageReader(2 * MIB);
-    for await (const chunk of stream) reader.push(chunk as Buffer);
+    reader.push(Buffer.concat((await stream.toArray()) as Buffer[]));
     const ids: number[] = [];
     for (let next = reader.next(); next.type === "message"; next = reader.next()) {
       const decoded = BatchCommands.response.decode(next.bytes);

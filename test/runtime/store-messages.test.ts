@@ -1,5 +1,6 @@
 import * as assert from "uvu/assert";
 import { hex } from "../../engine/base/bytes.ts";
+import { joined } from "../../engine/storage/backup-file/format.ts";
 import type { StoreMessage } from "../../engine/store/index.ts";
 import { StoreMessages } from "../../runtime/peers/store-messages.ts";
 import { suite } from "../harness.ts";
@@ -47,7 +48,7 @@ const accept = (region: number) =>
 async function framesOf(level: number, sent: readonly (readonly [number, StoreMessage])[]) {
   const frames: { to: number; bytes: Uint8Array; messages: unknown }[] = [];
   const codec: StoreMessages = new StoreMessages((to, view) => {
-    const bytes = view.slice();
+    const bytes = joined(view).slice();
     const decoded = codec.decode(bytes);
     frames.push({ to, bytes, messages: decoded.ok ? decoded.value : decoded.reason });
   });
@@ -74,6 +75,20 @@ test("the appends and acknowledgements of a step are one message for each store"
     "01" +
       "000a0203040506000000000000f83f016101ff07050701060001ab" +
       "010b0203040506000000000000f83fac02",
+  );
+});
+
+test("large entries arrive whole among small ones", async () => {
+  const sent = [40_000, 3, 50_000, 60_000].map((size, i) =>
+    append(10 + i, new Uint8Array(size).fill(1 + i)),
+  );
+  const frames = await framesOf(
+    4,
+    sent.map((message) => [1, message] as const),
+  );
+  assert.equal(
+    frames.flatMap(({ messages }) => messages),
+    sent,
   );
 });
 

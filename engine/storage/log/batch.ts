@@ -51,7 +51,8 @@ export function nextBatch(state: StorageState): BatchWrite {
   const sequence = log.sequence + 1;
   const records = repeated.length === 0 ? log.pending : [...log.pending, ...repeated];
   const payload = encodeBatch({ oldest, records }, state.wire);
-  const frame = encodeFrame(log.seed, sequence, current.size, payload, state.wire.crc32);
+  const { crc32, logBuffer } = state.wire;
+  const frame = encodeFrame(log.seed, sequence, current.size, payload, crc32, logBuffer);
   const { file, size: at } = current;
   const mayHaveZeros = allows(log.segmentLevel, "log_preallocation");
   operations.push(

@@ -98,7 +98,7 @@ export function nextLogWrite(state: StorageState): LogWrite | undefined {
 
 /**
  * The last write of a clean shutdown: an empty batch, so that recovery treats an invalid batch
- * before it as corruption and not as a torn write. It may be written only after the write in flight
+ * before it as corruption and not as a torn write. It may be made only after the write in flight
  * has succeeded. Pending records are left out, since they were never reported durable.
  */
 export function closingBatch(state: StorageState): readonly DiskOperation[] | undefined {

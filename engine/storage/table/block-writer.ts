@@ -1,6 +1,5 @@
 /** Compresses and seals the blocks of one table, and appends them to its output. */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
-import type { Crc32 } from "../../base/checksum.ts";
 import type { Xxh32 } from "../../base/xxhash.ts";
 import type { BlockBuilder } from "./block.ts";
 import { Lz4Compressor } from "./lz4.ts";
@@ -21,18 +20,14 @@ export class BlockWriter {
   /** The size of the file so far, and the bytes that compression has saved. */
   end = 0;
   saved = 0;
-  /** The CRC-32 of the file so far; 0 without `crc32`. */
-  crc = 0;
   private readonly seed: number;
   private readonly compression: BlockCompression;
   private readonly buffers: BlockBuffers;
-  private readonly crc32: Crc32 | undefined;
 
-  constructor(seed: number, compression: BlockCompression, buffers: BlockBuffers, crc32?: Crc32) {
+  constructor(seed: number, compression: BlockCompression, buffers: BlockBuffers) {
     this.seed = seed;
     this.compression = compression;
     this.buffers = buffers;
-    this.crc32 = crc32;
   }
 
   get isCompressible(): boolean {
@@ -100,9 +95,7 @@ export class BlockWriter {
   }
 
   private advance(size: number): number {
-    const { output } = this.buffers;
-    this.crc = this.crc32?.(output.bytes, output.filled, output.filled + size, this.crc) ?? 0;
-    output.filled += size;
+    this.buffers.output.filled += size;
     this.end += size;
     return size;
   }

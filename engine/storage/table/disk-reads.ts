@@ -226,6 +226,10 @@ export class DiskReads implements DiskReader {
     return this.#disk.xxh32;
   }
 
+  get logBuffer(): DiskReader["logBuffer"] {
+    return this.#disk.logBuffer;
+  }
+
   get isEncrypted(): boolean {
     return this.#disk.isEncrypted === true;
   }

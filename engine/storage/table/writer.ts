@@ -88,6 +88,9 @@ export class TableWriter {
   /** Start key of the current block; undefined before its first entry. */
   private start: Key | undefined;
   private isFinished = false;
+  private readonly crc32: Crc32 | undefined;
+  /** The CRC-32 of the chunks that were taken; 0 without `crc32`. */
+  private crc = 0;
 
   constructor(
     number: number,
@@ -107,7 +110,8 @@ export class TableWriter {
     this.filter = buffers.filter;
     this.summarizer = summarizer;
     const compression = new BlockCompression(options, summarizer !== undefined);
-    this.file = new BlockWriter(tableSeed(number), compression, buffers, resources.crc32);
+    this.file = new BlockWriter(tableSeed(number), compression, buffers);
+    this.crc32 = resources.crc32;
   }
 
   /** Approximate size without compression, if the table were finished now. */
@@ -181,7 +185,9 @@ export class TableWriter {
 
   /** Finished chunks of the file that were not taken yet, to be appended in this order. */
   take(): readonly Uint8Array[] {
-    return this.buffers.output.take();
+    const chunks = this.buffers.output.take();
+    for (const chunk of chunks) this.crc = this.crc32?.(chunk, 0, chunk.length, this.crc) ?? 0;
+    return chunks;
   }
 
   /** Finishes the table, which must not be empty. */
@@ -214,10 +220,8 @@ export class TableWriter {
     const summary = values && {
       summary: { ...values, dataSize: UncompressedBytes(size + saved), isCompressible },
     };
-    return {
-      chunks: this.take(),
-      meta: { number, size, ...properties, crc32: file.crc, ...summary },
-    };
+    const chunks = this.take();
+    return { chunks, meta: { number, size, ...properties, crc32: this.crc, ...summary } };
   }
 
   private finishPartition(): void {
