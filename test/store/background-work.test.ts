@@ -48,12 +48,12 @@ class Store extends SpaceCluster {
   }
 
   /** The keys of a family, and the number of entries that a scan passes to find them. */
-  scan(cf: ColumnFamily): [Key[], number] {
+  scan(cf: ColumnFamily, lower: Key = Key("")): [Key[], number] {
     const budget = new ReadBudget(Infinity, cf);
     const view = stackView(stackOf(this.node.state!.storage), this.node.tables, budget);
-    const cursor = view.cursor(cf, { lower: Key(""), upper: Key("") });
+    const cursor = view.cursor(cf, { lower, upper: Key("") });
     const found: Key[] = [];
-    for (cursor.seek(Key("")); cursor.valid; cursor.next()) found.push(cursor.key);
+    for (cursor.seek(lower); cursor.valid; cursor.next()) found.push(cursor.key);
     return [found, budget.used / ENTRY_WORK];
   }
 
@@ -98,6 +98,21 @@ test("a little garbage waits without a scan of its tables, until the disk is ful
   assert.equal([store.collect(), read.bytes], [0, 0]);
   leaveFree(store.node, RESERVE - KIB);
   assert.is(store.collect(), 40);
+});
+
+test("the deleted jobs of a queue do not wait, however small their share of the region is", () => {
+  const store = withLittleGarbage(keys(4000));
+  for (const [round, count] of [100, 20, 200, 50].entries()) {
+    if (round === 2) store.slowDown(store.node, 0);
+    const jobs = keys(count, `q${round}`);
+    for (const bytes of [10, undefined]) {
+      store.write(jobs, bytes);
+      store.run(4000);
+    }
+    store.collect();
+    assert.is(store.scan("write", Key("q"))[0].length, 0);
+  }
+  assert.ok(store.scan("write")[0].length > 4000, "the other garbage waits");
 });
 
 test("an expired value does not wait", () => {

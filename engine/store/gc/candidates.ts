@@ -4,7 +4,8 @@
  * memtables and tables that have only later versions, and disjoint tables without garbage of their
  * own: if a key of those has garbage, another source has that key too.
  *
- * Where garbage may wait (`estimate.ts`), it leaves out all tables in which nothing has expired.
+ * Where garbage may wait (`estimate.ts`), it leaves out all tables in which nothing has expired,
+ * except those with many deleted keys.
  */
 import { highWord } from "../../base/big-endian.ts";
 import { prefixEnd } from "../../base/bytes.ts";
@@ -35,6 +36,7 @@ export function candidatesIn(
   points: Pick<GcRound, "safePoint" | "keyspaces">,
   manyEntries: number = MANY_ENTRIES,
   mayWait: boolean = false,
+  withDeletes: readonly number[] = [],
 ): Candidates {
   const highest = highestSafePoint(points);
   const levels = stack.version.levels.write.map((run, level) =>
@@ -42,8 +44,8 @@ export function candidatesIn(
       ? run.filter((table) => meets(table, range.start, range.end))
       : overlapping(run, range),
   );
-  const canWait = ({ summary }: TableMeta): boolean =>
-    summary !== undefined && !isExpiredAt(summary, highest);
+  const canWait = ({ number, summary }: TableMeta): boolean =>
+    summary !== undefined && !isExpiredAt(summary, highest) && !withDeletes.includes(number);
   const allWait = mayWait && levels.every((run) => run.every(canWait));
   const clean: TableMeta[] = [];
   const summaries: TableSummary[] = [];

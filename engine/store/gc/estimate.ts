@@ -2,9 +2,12 @@
  * Decides whether the garbage in a region's tables may wait. A summary shows that a table has
  * garbage, but not how much, so entries are sampled in proportion to their size on disk. A sweep of
  * the tables then reads at most about sixteen times what it frees (docs/design/017-space.md).
+ *
+ * Deleted keys may be adjacent, as at the head of a queue, where each scan passes them all. So a
+ * table in which a sample is a deleted key never waits.
  */
 import { EMPTY_KEY, inRange } from "../../base/bytes.ts";
-import { safePointOf } from "../../base/keyspace.ts";
+import { highestSafePoint, safePointOf } from "../../base/keyspace.ts";
 import { next, seeded } from "../../base/prng.ts";
 import type { KeyRange } from "../../base/range.ts";
 import { collectGarbage } from "../../mvcc/gc.ts";
@@ -31,6 +34,8 @@ import type { GcTurn } from "./turn.ts";
 const [MUCH_GARBAGE, SAMPLES] = [8, 128];
 /** So many samples without any garbage end the estimate early. */
 const CLEAN_SAMPLES = 32;
+/** The further samples of small tables. Each table with deleted keys adds one. */
+const SMALL_SAMPLES = 8;
 /** Obsolete entries do not count, because purges remove them. If most are, the region is swept. */
 const MAX_DRAWN = 2 * SAMPLES;
 /** Tables are also swept without samples if they have the size of `fewEntries` such entries. */
@@ -39,6 +44,9 @@ const ENTRY_BYTES = 256;
 const [MANY_VERSIONS, MANY_TOMBSTONES] = [64, 1024];
 /** Space reclamation and the probes wait for their samples under the ids 0 and 1. */
 export const ESTIMATE_WAITER = 2;
+
+/** `deleted` is garbage of a key that has no value at the safe point. */
+type Finding = "live" | "garbage" | "deleted" | undefined;
 
 /** Continues the region's estimate, until the tick's budget is spent or a read waits. */
 export function estimateGarbage(
@@ -59,6 +67,8 @@ export function estimateGarbage(
           live: 0,
           garbage: 0,
           slices: undefined,
+          searched: 0,
+          withDeletes: [],
           verdict: undefined,
         };
   if (isDiskFull(turn)) return { ...estimate, verdict: "sweep" };
@@ -71,22 +81,50 @@ export function estimateGarbage(
     known !== undefined && known.every(isCurrent) ? known : slicesToSample(turn, round, range);
   if (slices === "pending") return estimate;
   if (slices === undefined) return { ...estimate, verdict: "sweep" };
+  const draw = (name: number | string): number =>
+    next(seeded(`${turn.seed}/${round.safePoint}/${region}/${name}`)).value / 2 ** 32;
+  const small = slices.filter((slice) => isSmallWithGarbage(turn, round, slice));
+  const first = Math.floor(draw("first") * small.length);
   estimate = { ...estimate, slices };
-  while (verdictOf(estimate) === undefined && reader.hasBudget) {
-    const draw = next(seeded(`${turn.seed}/${round.safePoint}/${region}/${estimate.drawn}`)).value;
+  for (;;) {
+    const { drawn, searched, withDeletes }: Estimate = estimate;
+    const verdict = verdictOf(estimate);
+    const isSearch: boolean =
+      verdict === "wait" && small.length > 0 && searched - withDeletes.length < SMALL_SAMPLES;
+    if (verdict !== undefined && !isSearch) return { ...estimate, verdict };
+    if (!reader.hasBudget) return estimate;
+    const among = isSearch ? [small[(first + searched) % small.length]!] : slices;
+    const place = placeOf(among, draw(drawn + searched));
     const read = tryRead(turn, "sampling", ESTIMATE_WAITER, (view) =>
-      judgeSample(view, reader, stack, round, range, placeOf(slices, draw / 2 ** 32)),
+      judgeSample(view, reader, stack, round, range, place),
     );
-    if (read.type === "pending") break;
+    if (read.type === "pending") return estimate;
     if (read.type === "corrupt") return { ...estimate, verdict: "sweep" };
-    estimate = {
-      ...estimate,
-      drawn: estimate.drawn + 1,
-      live: estimate.live + Number(read.value === "live"),
-      garbage: estimate.garbage + Number(read.value === "garbage"),
-    };
+    estimate = withSample(estimate, place[0], read.value, isSearch);
   }
-  return { ...estimate, verdict: verdictOf(estimate) };
+}
+
+/** Samples by size seldom meet such a table, so these get further ones in turn. */
+const isSmallWithGarbage = (turn: GcTurn, round: GcRound, { table, share }: Slice): boolean =>
+  table.cf === "write" &&
+  share > 0 &&
+  share * table.size < turn.storage.config.lsm.tableBytes / 2 &&
+  table.summary !== undefined &&
+  table.summary.garbageTs <= highestSafePoint(round);
+
+/** A sample of the search in small tables says nothing about the region's share of garbage. */
+function withSample(old: Estimate, table: TableMeta, found: Finding, isSearch: boolean): Estimate {
+  const isNew =
+    found === "deleted" && table.cf === "write" && !old.withDeletes.includes(table.number);
+  const withDeletes = isNew ? [...old.withDeletes, table.number] : old.withDeletes;
+  if (isSearch) return { ...old, withDeletes, searched: old.searched + 1 };
+  return {
+    ...old,
+    withDeletes,
+    drawn: old.drawn + 1,
+    live: old.live + Number(found === "live"),
+    garbage: old.garbage + Number(found === "garbage" || found === "deleted"),
+  };
 }
 
 /** Undefined if samples would save nothing, or if an index is corrupt. */
@@ -149,7 +187,7 @@ function judgeSample(
   { safePoint, keyspaces }: GcRound,
   { start, end }: KeyRange,
   [table, share]: readonly [TableMeta, number],
-): "live" | "garbage" | undefined {
+): Finding {
   const sample = sampleAt(tables, reader.sampleAhead, table, share);
   reader.charge(SAMPLE_COST + (sample?.bytes ?? 0));
   if (sample === undefined || sample.isTombstone || !inRange(sample.key, start, end))
@@ -157,10 +195,17 @@ function judgeSample(
   const budget = new ReadBudget(MANY_TOMBSTONES * ENTRY_WORK);
   const view = stackView(stack, tables, budget);
   const key = keyOfVersion(sample.key);
-  let isGarbage = false;
+  let [isGarbage, isDeleted] = [false, false];
   if (decodeKey(key) !== undefined) {
     const point = safePointOf(key, safePoint, keyspaces);
-    const { operations, complete } = collectGarbage(view, key, point, MANY_VERSIONS);
+    const { operations, complete, found, dropped } = collectGarbage(
+      view,
+      key,
+      point,
+      MANY_VERSIONS,
+    );
+    // A delete is dropped only after all older versions.
+    isDeleted = complete && dropped === found;
     isGarbage =
       !complete ||
       budget.interrupted ||
@@ -171,5 +216,6 @@ function judgeSample(
   const isPresent = view.get(table.cf, sample.key) !== undefined;
   reader.charge(budget.used);
   if (!isPresent) return undefined;
-  return isGarbage ? "garbage" : "live";
+  if (!isGarbage) return "live";
+  return isDeleted ? "deleted" : "garbage";
 }

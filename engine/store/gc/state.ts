@@ -66,6 +66,10 @@ export interface Estimate {
   readonly garbage: number;
   /** Undefined until the region's borders have been found in its tables. */
   readonly slices: readonly Slice[] | undefined;
+  /** How many samples were drawn from small tables, after those of the region. */
+  readonly searched: number;
+  /** The numbers of the tables in which any sample was a deleted key. */
+  readonly withDeletes: readonly number[];
   /** Undefined while the estimate goes on. */
   readonly verdict: "sweep" | "wait" | undefined;
 }
@@ -81,6 +85,7 @@ export interface PartialScan extends RegionScan {
   readonly region: RegionId;
   readonly from: Key;
   readonly within: WithinKey | undefined;
+  readonly withDeletes: Estimate["withDeletes"];
 }
 
 export interface RegionScan {

@@ -11,6 +11,7 @@ import { isInitialized } from "../../region/descriptor.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
 import { isWaiting } from "../../region/try-read.ts";
 import { tablesIn } from "../../storage/lsm/excise.ts";
+import { tableNumbered } from "../../storage/lsm/version.ts";
 import { admitsDeletes, throttlingOf } from "../flow/control.ts";
 import { isBusyWithClients } from "../load/bulk-rate.ts";
 import { isDiskFull } from "../flow/disk-full.ts";
@@ -91,16 +92,20 @@ function scanRegion(
   if (estimate !== undefined && estimate.verdict === undefined) return postpone();
   const mayWait = resumed?.mayWait ?? estimate?.verdict === "wait";
   const range = { start: resumed?.from ?? startKey, end: endKey };
-  const read = sweepBatch(turn, range, round, limit, resumed?.within, mayWait);
+  const { applied, withDeletes } = resumed ?? estimate!;
+  const read = sweepBatch(turn, range, round, limit, resumed?.within, mayWait, withDeletes);
   if (read.type === "pending") return postpone();
   if (read.type !== "value") return limit;
   const batch = read.value;
-  const { applied } = resumed ?? estimate!;
+  // A compaction has moved deleted keys to another table, where the next round must find them.
+  const hasMissed = withDeletes.some(
+    (number) => tableNumbered(turn.storage.tree.version, number) === undefined,
+  );
   const expiresAtMs = earlierExpiry(batch.expiresAtMs ?? 0, resumed?.expiresAtMs ?? 0);
   if (expiresAtMs !== 0) noteExpiry(turn);
   const scan = {
     applied,
-    hasNewer: batch.newer || resumed?.hasNewer === true,
+    hasNewer: batch.newer || hasMissed || resumed?.hasNewer === true,
     mayWait,
     expiresAtMs,
   };
@@ -113,7 +118,7 @@ function scanRegion(
     safePoint,
     keyspaces,
     done: region - 1,
-    current: { ...scan, region, from: batch.next, within: batch.within },
+    current: { ...scan, region, from: batch.next, within: batch.within, withDeletes },
   };
   turn.gc = { ...turn.gc, round: next };
   return limit;
