@@ -4,6 +4,7 @@ import * as assert from "uvu/assert";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
+import { type Peer, PeerRole } from "../../engine/protocol/gen/metapb.ts";
 import { isPiece, type PieceMessage } from "../../engine/region/transfer.ts";
 import { DEFAULT_STORE } from "../../engine/store/defaults.ts";
 import type { StoreEffect } from "../../engine/store/index.ts";
@@ -35,6 +36,7 @@ class Stores extends RunningCluster {
   readonly sent: string[] = [];
   readonly statuses = new Set<string>();
   slowSnapshotMs = 0;
+  reports = 0;
   delayed: Delayed[] = [];
 
   constructor(level: number = LATEST_LEVEL) {
@@ -56,8 +58,10 @@ class Stores extends RunningCluster {
     if (piece !== undefined) this.sent.push(`${piece.type} ${piece.sequence} to ${piece.to}`);
     if (effect.type === "send" && "status" in effect.message)
       this.statuses.add(effect.message.status);
-    if (effect.type === "ask_placement" && effect.call.method === "RegionHeartbeat")
+    if (effect.type === "ask_placement" && effect.call.method === "RegionHeartbeat") {
+      this.reports += 1;
       this.slowSnapshotMs = Math.max(this.slowSnapshotMs, effect.call.request.slowSnapshotMs);
+    }
   }
 
   delayOf(node: Node, effect: StoreEffect): number {
@@ -130,6 +134,25 @@ test("a snapshot sends each piece once, and PD hears that it goes on", () =>
     const reportedMs = stores.nowMs - begunMs - 2 * stores.leader.config.regionHeartbeatMs;
     if (reportedMs > GIVE_UP_MS) assert.ok(stores.slowSnapshotMs >= reportedMs);
   }));
+
+test("a region reports at the usual interval while its learner gets a long snapshot", () => {
+  const stores = new Stores();
+  const { region } = stores.leaderAt("").replica;
+  const peers = (): readonly Peer[] => stores.leaderAt("").replica.region.peers;
+  stores.upload();
+  const { storeId } = peers().find(({ id }) => id !== stores.leaderAt("").replica.peer.id)!;
+  stores.placement.shunned.set(region.id, storeId);
+  stores.until(() => peers().length === 2);
+  stores.placement.shunned.clear();
+  stores.statuses.clear();
+  stores.linkMs = 4000;
+  stores.until(() => stores.statuses.has("more"));
+  const { nowMs, reports } = stores;
+  stores.until(() => stores.statuses.has("done"));
+  const intervals = (stores.nowMs - nowMs) / stores.leader.config.regionHeartbeatMs;
+  assert.ok(stores.reports - reports <= intervals + 3, `${stores.reports - reports} reports`);
+  stores.until(() => peers().every(({ role }) => role === PeerRole.Voter), 500);
+});
 
 test("an ingestion sends each piece once", () =>
   checkSpeeds((speeds) => {

@@ -171,7 +171,9 @@ function waitingPieces(turn: Turn, replica: Replica, sending: Sending): Moved | 
   const made = replica.generation?.made;
   if (made === undefined || !admitsBulk(turn)) return undefined;
   const last = pieceCount(made.tables, turn.regionConfig.chunkBytes);
-  const moved = fillWindow(sending, last, windowOf(turn, replica));
+  // With no piece in flight, the time for a repetition starts now.
+  const sentAt = sending.next === sending.sequence ? turn.now.monotonicMs : sending.sentAt;
+  const moved = fillWindow({ ...sending, sentAt }, last, windowOf(turn, replica));
   return moved.pieces.length > 0 ? moved : undefined;
 }
 

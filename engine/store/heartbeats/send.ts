@@ -10,7 +10,12 @@ import {
 } from "../../protocol/gen/pdpb.ts";
 import { firstIndex, isLeader, progress, quorumActive, term } from "../../raft/query.ts";
 import { isInitialized, peerById } from "../../region/descriptor.ts";
-import { type Replica, regionId, withReplica } from "../../region/replica.ts";
+import {
+  type OutgoingSnapshot,
+  type Replica,
+  regionId,
+  withReplica,
+} from "../../region/replica.ts";
 import { diskUsage } from "../disk/usage.ts";
 import { header } from "../pd/header.ts";
 import { sizeOf } from "../split/checker.ts";
@@ -69,10 +74,19 @@ export function reportRequested(turn: HeartbeatsTurn, regions: readonly number[]
   heartbeatWithin(turn, POLL_MS);
 }
 
-/** A region with a learner waits for the order to promote it, so it reports more often. */
-function heartbeatIntervalMs({ region }: Replica, usualMs: number): number {
+/** A snapshot that has advanced for so long is not about to end. */
+const LONG_SNAPSHOT_MS = 3000;
+
+const isLong = ({ sending }: OutgoingSnapshot): boolean =>
+  sending !== undefined && sending.cutAt - sending.begunAt > LONG_SNAPSHOT_MS;
+
+/**
+ * A region with a learner waits for the order to promote it, so it reports more often. That order
+ * does not come during a snapshot, whose end is reported at once (`hasCaughtUp`).
+ */
+function heartbeatIntervalMs({ region, outgoing }: Replica, usualMs: number): number {
   const isGrowing = region.peers.some(({ role }) => role === PeerRole.Learner);
-  return isGrowing ? usualMs / 10 : usualMs;
+  return isGrowing && !outgoing.some(isLong) ? usualMs / 10 : usualMs;
 }
 
 function reportStore(turn: HeartbeatsTurn, isBusy: boolean): void {

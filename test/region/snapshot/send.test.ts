@@ -175,6 +175,21 @@ test("tables are made behind a freeze, once for all who wait, and their bytes tr
   assert.equal(sender.inputs, [`${a} true`]);
 });
 
+test("the wait for the rate limit does not count towards the repetition of a piece", () => {
+  const sender = new Sender();
+  const { chunkRetryMs } = sender.turn.regionConfig;
+  const sentAfter = (ms: number): number[] => {
+    sender.tick(ms);
+    return sender.sent().map(({ sequence }) => sequence);
+  };
+  sender.start(sender.peer(0));
+  sender.make(5, 6);
+  const filledAt = sender.turn.now.monotonicMs;
+  sender.turn.bulk = { bytesPerSecond: 1000, untilMs: Infinity, bucket: { bytes: -9, filledAt } };
+  sender.ack(sender.sent()[0], "more", 1);
+  assert.equal([0, chunkRetryMs, chunkRetryMs, 1].map(sentAfter), [[], [1], [], [1]]);
+});
+
 test("a piece without an answer is sent again, and the transfer given up in the end", () => {
   const sender = new Sender();
   sender.start(sender.peer(0));
