@@ -20,6 +20,7 @@ import { withRefusals } from "../refused-calls.ts";
 import { crcDigest, type Volume } from "./directory.ts";
 import { endpointsOf } from "../../kernel/endpoints.ts";
 import { clientState } from "../../cluster/client-state.ts";
+import { withFileMemory } from "./file-memory.ts";
 import { locate, noteDataFile, type Sharing, withStoreReads } from "./store-files.ts";
 
 /**
@@ -134,7 +135,7 @@ class Command {
   }
 }
 
-/** Calls to stores count as steps, may be refused, and may have a store read from `volume`. */
+/** Calls to stores count as steps, may wait or be refused, and may have a store read from `volume`. */
 function portsOf(
   world: World,
   ports: Ports,
@@ -152,7 +153,11 @@ function portsOf(
   };
   // Stores end a log backup of 0.3.0 once values expire, so the tool is upgraded for the last run.
   const release = asRelease(world, ports, command.isFinal ? "current" : oldestRelease(world));
-  const tikv = withStoreReads(world, counting, ports, volume, readers);
+  const tikv = withFileMemory(
+    world,
+    withStoreReads(world, counting, ports, volume, readers),
+    ports,
+  );
   const transport = { ...release.transport, tikv };
   return { ...ports, transport, closed: command.killed, requestSource: BACKUP_SOURCE };
 }
