@@ -291,4 +291,32 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["protocol-raw"],
   },
+  {
+    id: "B40",
+    name: "a store admits data files beyond its memory for them",
+    source: "design note 033",
+    tier: 2,
+    edits: [
+      {
+        file: "engine/br/file-admission.ts",
+        find: "const counted = FILE_COPIES * Math.max(bytes, LEAST_COUNTED_BYTES);",
+        replace: "const counted = FILE_COPIES * Math.min(bytes, LEAST_COUNTED_BYTES);",
+      },
+    ],
+    scenarios: ["backups"],
+  },
+  {
+    id: "B41",
+    name: "a data file does not give all its memory back",
+    source: "design note 033",
+    tier: 2,
+    edits: [
+      {
+        file: "engine/br/limiters.ts",
+        find: "this.#taken -= counted;",
+        replace: "this.#taken -= counted - 1;",
+      },
+    ],
+    scenarios: ["backups"],
+  },
 ];

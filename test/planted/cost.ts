@@ -56,4 +56,19 @@ export const COST_BUGS: readonly PlantedBug[] = [
     find: "  else recheck(turn, replica);\n",
     replace: "",
   }),
+  waste("E08", "the deleted jobs of a queue wait with the other garbage of their region", "017", {
+    file: "engine/store/gc/estimate.ts",
+    find: "isDeleted = complete && dropped === found;",
+    replace: "isDeleted = complete && dropped > found;",
+  }),
+  waste("E09", "a scan that ends in its first slice records no empty range", "032", {
+    file: "engine/store/reads/empty-ranges.ts",
+    find: '"done" && found.length === 0',
+    replace: '"done" && (isNew || found.length === 0)',
+  }),
+  waste("E10", "small runs are merged with the last level when all places are taken", "009", {
+    file: "engine/storage/lsm/compaction/picking.ts",
+    find: "const gathered = all\n",
+    replace: "const gathered = all || level > 0\n",
+  }),
 ];

@@ -4,7 +4,9 @@ import { Ticket } from "../../engine/base/ids.ts";
 import { COST_SCENARIOS } from "../../scenarios/cost.ts";
 import { SimulatedDisk } from "../../sim/disk/disk.ts";
 import { HEALTHY_DISK } from "../../sim/disk/model.ts";
+import { budgetOf } from "../../sim/parts/cost/budgets.ts";
 import { PHASE_NAMES } from "../../sim/parts/cost/cost.ts";
+import { itemsOf } from "../../sim/parts/cost/usage.ts";
 import { runSeed } from "../../sim/run.ts";
 import { byName } from "../../sim/runs/scenario.ts";
 import { suite } from "../harness.ts";
@@ -20,6 +22,23 @@ test("every phase stays within its budget", async () => {
   assert.is(violation, undefined, violation?.text);
   assert.equal([...operations.keys()], PHASE_NAMES);
   assert.ok(checks.has("cost") && checks.has("counted I/O"));
+});
+
+test("a load may move two leaders for each split, and only one of them to even the counts", () => {
+  const isAllowed = (splits: number, byCount: number, hot: number): boolean => {
+    const used = {
+      "store.splits": splits,
+      "store.elections": splits + byCount + hot,
+      "pd.hotTransfers": hot,
+    };
+    const sizes = { rows: 46_512, regions: 44, tables: 2000, deferredBytes: 0 };
+    const budget = budgetOf("random load", { ...sizes, done: ["random load"], used });
+    return itemsOf(used).every(([item, amount]) => amount <= Math.ceil(budget[item]!));
+  };
+  assert.ok(isAllowed(25, 25, 25));
+  assert.not(isAllowed(25, 34, 0));
+  assert.not(isAllowed(25, 0, 34));
+  assert.not(isAllowed(0, 3, 3), "the two schedulers undo each other's moves");
 });
 
 test("with a shared bandwidth, the log and reads wait for the slice of a job", () => {

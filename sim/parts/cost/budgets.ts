@@ -313,6 +313,7 @@ export function budgetOf(name: PhaseName, facts: Facts): Amounts {
       // Any write may fill a region, and PD may move a leader at any time.
       "store.splits": Number(writes),
       "store.elections": 1,
+      "pd.hotTransfers": 1,
       "space.tables": REPLICAS * storedBytes(facts),
       "space.other": REPLICAS * otherFileBytes(facts),
     },

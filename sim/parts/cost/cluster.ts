@@ -14,11 +14,11 @@ import { passed, violated } from "../../checkers/verdict.ts";
 import { clientState } from "../../cluster/client-state.ts";
 import { endpointsOf } from "../../kernel/endpoints.ts";
 import { AUDITOR } from "../../kernel/names.ts";
-import type { World } from "../../kernel/world.ts";
+import type { StoreMachine, World } from "../../kernel/world.ts";
 import { asyncClient, storeAt } from "../../workloads/async-client.ts";
 import { crcDigest, Volume } from "../../workloads/backup/directory.ts";
 import { simulatedFeed } from "../../workloads/feed/stream.ts";
-import { BACKUP_SIZES, DISK, scaledSettings } from "./scale.ts";
+import { BACKUP_SIZES, DISK, scaledSettings, SCHEDULE } from "./scale.ts";
 import { Usage } from "./usage.ts";
 
 export const TIMEOUT_MS = 120_000;
@@ -46,9 +46,7 @@ export class CostCluster {
       store.disk.become(DISK);
     }
     for (const member of world.members) {
-      // The size is in whole MiB, so its scaled value is 0.
-      const schedule = { "max-merge-region-size": 0 };
-      member.config = { ...member.config, ...DEFAULT_CONFIG, schedule };
+      member.config = { ...member.config, ...DEFAULT_CONFIG, schedule: SCHEDULE };
     }
     clientState(world).silenceMs = TIMEOUT_MS;
     let ports: Ports | undefined;
@@ -75,14 +73,13 @@ export class CostCluster {
     while (!holds()) await this.sleep(0.25);
   }
 
-  /** Waits until no store has used its disk for `QUIET_SECONDS`. */
+  /** Waits until no store has used its disk for `QUIET_SECONDS`, and all tables are sampled. */
   async settle(): Promise<void> {
-    for (let quiet = 0, last = -1; quiet < QUIET_SECONDS; await this.sleep(1)) {
+    for (let quiet = 0, last = -1; ; await this.sleep(1)) {
       const { readBytes, writtenBytes } = ioOfAllCauses(this.usage.io());
       quiet = readBytes + writtenBytes === last ? quiet + 1 : 0;
       last = readBytes + writtenBytes;
-      // A sampling walk over many tables may read nothing for several checks.
-      await this.until(() => this.world.stores.every(({ state }) => !state?.space.unsampled));
+      if (quiet >= QUIET_SECONDS && this.world.stores.every(hasSampledAll)) return this.sleep(1);
     }
   }
 
@@ -122,6 +119,13 @@ export class CostCluster {
       resolve: (other) => this.directory(other),
     };
   }
+}
+
+/** A walk over many tables may read nothing for several checks, and then find some to purge. */
+function hasSampledAll({ state }: StoreMachine): boolean {
+  if (state === undefined) return true;
+  const { sampled, unsampled, pass } = state.space;
+  return sampled === state.storage.tree.version && (unsampled ?? pass) === undefined;
 }
 
 /** Runs `work` for each number below `count`, with so many callers. */

@@ -30,11 +30,17 @@ export const COUNTS = {
   callers: 32,
   bursts: 8,
   jobs: 2048,
+  polls: 64,
+  /** Six runs, which is one more than the places above the last level. */
+  flushes: 24,
+  /** So many puts of `STATE_BYTES` fill a memtable. */
+  overwrites: 16,
   idleSeconds: 60,
   downSeconds: 5,
 } as const;
 
 export const LOAD_BYTES_PER_SECOND: number = scaled(20e6);
+export const STATE_BYTES: number = 32 << 10;
 export const UPDATE_SECONDS = 4;
 export const GETS_PER_SECOND = 4;
 
@@ -77,7 +83,9 @@ export type PhaseName =
   | "queue gc"
   | "restart"
   | "move"
-  | "restore";
+  | "restore"
+  | "polls"
+  | "many flushes";
 
 const PATIENT = { timeoutMs: TIMEOUT_MS };
 const SHORT_VALUE = valueOf("sorted", 1);
@@ -152,6 +160,8 @@ export const PHASES: Readonly<Record<PhaseName, Phase>> = {
   restart: { run: restartStore },
   move: { needs: "sorted load", run: (context) => besideGets(context, replaceStore(context.site)) },
   restore: { needs: "full backup", run: restore },
+  polls: { run: polls },
+  "many flushes": { needs: "sorted load", run: manyFlushes },
 };
 
 const numbers = (length: number): number[] => Array.from({ length }, (_, i) => i);
@@ -322,6 +332,33 @@ function queue({ site }: Context): Promise<void> {
       site.expect(found.join() === keys.join(), "the queue has the jobs of its last batch");
       for (const key of found) await t.delete(key);
     });
+  });
+}
+
+/** A consumer polls a drained queue, whose deleted jobs take less than one slice of a scan. */
+async function polls({ site }: Context): Promise<void> {
+  const keys = numbers(COUNTS.polls).map((i) => keyOf("wanted", i));
+  for (const isAdded of [true, false]) {
+    await site.txn.transaction(async (t) => {
+      for (const key of keys) await (isAdded ? t.put(key, SHORT_VALUE) : t.delete(key));
+    });
+  }
+  await repeat(COUNTS.polls, 1, async () => {
+    for await (const _ of site.txn.scan({ prefix: `${DATA_PREFIX}wanted/`, limit: 1 }))
+      site.expect(false, "a drained queue is empty");
+  });
+}
+
+/** One raw key fills the memtables. Each flush also has a row from each half of the sorted table. */
+function manyFlushes({ site, rows }: Context): Promise<void> {
+  const state = new Uint8Array(STATE_BYTES);
+  return repeat(COUNTS.flushes, 1, async (i) => {
+    for (const part of [i, i + COUNTS.flushes]) {
+      // An odd row has a short value.
+      const row = spread(part, 2 * COUNTS.flushes, rows) | 1;
+      await site.txn.put(keyOf("sorted", row), valueOf("sorted", row));
+    }
+    await repeat(COUNTS.overwrites, 1, () => site.raw.put("raw/state", state));
   });
 }
 

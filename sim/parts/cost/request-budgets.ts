@@ -1,5 +1,11 @@
 /** The budgets of the phases in which a client reads and writes. */
-import { COUNTS, LOAD_BYTES_PER_SECOND, type PhaseName, UPDATE_SECONDS } from "./phases.ts";
+import {
+  COUNTS,
+  LOAD_BYTES_PER_SECOND,
+  type PhaseName,
+  STATE_BYTES,
+  UPDATE_SECONDS,
+} from "./phases.ts";
 import { KEY_BYTES, LONG_BYTES, LONG_EVERY, ROW_BYTES, SHORT_BYTES } from "./rows.ts";
 import { BLOCK_BYTES } from "./scale.ts";
 import * as unit from "./unit-costs.ts";
@@ -275,6 +281,45 @@ function fewUpdates(facts: Facts): Amounts {
   );
 }
 
+/** The first poll passes both versions of each job. The others seek past them. */
+function polls(facts: Facts): Amounts {
+  const count = COUNTS.polls;
+  const bytes = count * (SHORT_ROW_BYTES + RECORD_BYTES);
+  return sum(
+    commits(2, 2 * count, bytes),
+    // The move and the restore have outdated the route and the leader for the first commit.
+    unit.redirects(2, count * SHORT_ROW_BYTES),
+    smallWrites(facts, 2 * count, bytes),
+    reads(count, 0, count * 4 * LOOKUP_WORK + 2 * count * (ENTRY_WORK + SHORT_ROW_BYTES)),
+  );
+}
+
+function manyFlushes(facts: Facts): Amounts {
+  const { flushes, overwrites } = COUNTS;
+  const [rows, puts] = [2 * flushes, flushes * overwrites];
+  const [rowBytes, stateBytes] = [rows * SHORT_ROW_BYTES, STATE_BYTES + RECORD_BYTES];
+  return sum(
+    commits(rows, rows, rowBytes),
+    unit.requests(puts, puts * stateBytes),
+    unit.entries(puts, puts * stateBytes),
+    unit.commitNotices(rows + flushes),
+    // A flush has only the last value of the raw key.
+    unit.flushes(rows, rowBytes + (flushes + 1) * stateBytes, flushes + 1),
+    // Four flushes become a run, and so do their four values one. The runs are far below a third of
+    // the sorted table, so they are merged only with each other: a row at most five times.
+    unit.rewrites(
+      "compaction",
+      REPLICAS * flushes,
+      (1 + 2 / 4) * usedOf(facts, "flush.writtenBytes") + REPLICAS * 5 * rowBytes,
+    ),
+    // A purge may drop a value first, for which it also reads the next one.
+    unit.rewrites("purge", REPLICAS * flushes, 2 * REPLICAS * flushes * stateBytes),
+    misses({ ...facts, tables: usedOf(facts, "flush.tables") }, rows, 2 * LOOKUP_WORK),
+    unit.samples((REPLICAS * facts.rows * STORED_ROW_BYTES) / TABLE_BYTES),
+    { seconds: ((puts * stateBytes) / BLOCK_BYTES) * READ_SECONDS },
+  );
+}
+
 const { gets, hotRows } = COUNTS;
 
 export const REQUEST_BUDGETS: Budgets = {
@@ -307,4 +352,6 @@ export const REQUEST_BUDGETS: Budgets = {
   "raw keys": rawKeys,
   watch,
   queue,
+  polls,
+  "many flushes": manyFlushes,
 };

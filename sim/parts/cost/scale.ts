@@ -26,6 +26,12 @@ export const DISK: DiskModel = {
   sharedBytesPerSecond: scaled(HEALTHY_DISK.bytesPerSecond),
 };
 
+/**
+ * PD counts sizes in whole MiB, so they cannot be scaled. It sends a store 1 GiB of snapshots at a
+ * time, which are four regions.
+ */
+export const SCHEDULE = { "max-merge-region-size": 0, "max-snapshot-count": 4 } as const;
+
 export const BACKUP_SIZES: Sizes = {
   ...DEFAULT_SIZES,
   fileBytes: scaled(DEFAULT_SIZES.fileBytes, MIN_FILE_BYTES),

@@ -179,15 +179,18 @@ export function regionChanges(facts: Facts): Amounts {
     { "repeat.messages": FOLLOWERS, "repeat.sentBytes": FOLLOWERS * 2 * MESSAGE_BYTES },
     { "placement.messages": 6, "pd.syncs": 1 },
   );
-  // The new region elects a leader, which PD may move once.
+  // The new region elects a leader, which PD may move once to even the counts. A split also
+  // divides the load, so the hot scheduler may move one.
   const split = sum(adminEntries(1), {
     "store.elections": 2,
+    "pd.hotTransfers": 1,
     "pd.syncs": 2,
     "placement.messages": 3,
   });
   return sum(
     times(usedOf(facts, "store.elections"), election),
     times(usedOf(facts, "store.splits"), split),
+    { "store.elections": usedOf(facts, "pd.hotTransfers") },
   );
 }
 

@@ -5,7 +5,12 @@ import type { Cause, IoCounts, Measure } from "../../../engine/storage/io-counts
 import { isOutputOf } from "../../../engine/storage/lsm/jobs/job.ts";
 import type { Job } from "../../../engine/storage/lsm/types.ts";
 import { causeOfJob } from "../../../engine/store/index.ts";
-import { CALL_ENDED, SERVER_OPENED, STORE_STEPPED } from "../../kernel/events.ts";
+import {
+  CALL_ENDED,
+  PLACEMENT_STEPPED,
+  SERVER_OPENED,
+  STORE_STEPPED,
+} from "../../kernel/events.ts";
 import type { StoreTransition } from "../../kernel/events.ts";
 import { on } from "../../kernel/run-state.ts";
 import type { World } from "../../kernel/world.ts";
@@ -15,7 +20,8 @@ export type Item =
   | `client.${"requests" | "sentBytes" | "timestamps" | "pdCalls" | "gets" | "slowestGetMs"}`
   /** `readWork` is in the units of `ReadBudget`. `entries` are those that leaders append. */
   | `store.${"ticks" | "yields" | "readWork" | "entries" | "elections" | "splits"}`
-  | `pd.${"writtenBytes" | "syncs"}`
+  /** `hotTransfers` are the leaders that the hot scheduler has moved. */
+  | `pd.${"writtenBytes" | "syncs" | "hotTransfers"}`
   /** The storage of backups. */
   | `volume.${"readBytes" | "writtenBytes"}`
   /** The size of the files at the end of a phase. */
@@ -51,6 +57,12 @@ export class Usage {
       if (machine.kind === "store") this.#counts.push(machine.meter!.counts);
     });
     on(world, STORE_STEPPED, (_, step) => this.#countStep(step));
+    on(world, PLACEMENT_STEPPED, (_, { effects }) => {
+      for (const effect of effects) {
+        if (effect.type !== "log" || effect.message !== "operator finished") continue;
+        if (effect.fields["operator"] === "transfer-hot-leader") this.add("pd.hotTransfers", 1);
+      }
+    });
     on(world, CALL_ENDED, (_, { from, to, request: { method, request } }) => {
       if (from < world.servers.length) return;
       if (to.kind === "placement")
