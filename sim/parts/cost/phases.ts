@@ -349,7 +349,7 @@ async function polls({ site }: Context): Promise<void> {
   });
 }
 
-/** One raw key fills the memtables. Each flush also has a row from each half of the sorted table. */
+/** One raw key fills the memtables. Each flush has a row from each half of the sorted table. */
 function manyFlushes({ site, rows }: Context): Promise<void> {
   const state = new Uint8Array(STATE_BYTES);
   return repeat(COUNTS.flushes, 1, async (i) => {

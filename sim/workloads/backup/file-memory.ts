@@ -1,6 +1,6 @@
 /**
  * Gives the stores memory for only one or two files of a command. Like the other services for files
- * (`store-files.ts`), the admission runs in the command's transport. Files then wait for each other,
+ * (`store-files.ts`), the admission runs in the command's transport. Files wait for each other,
  * and are refused while the storage hangs.
  */
 import { FileAdmission, fileOf, type HeldFile } from "../../../engine/br/file-admission.ts";

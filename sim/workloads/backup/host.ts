@@ -135,7 +135,7 @@ class Command {
   }
 }
 
-/** Calls to stores count as steps, may wait or be refused, and may have a store read from `volume`. */
+/** Calls count as steps, may wait or be refused, and may have a store read from `volume`. */
 function portsOf(
   world: World,
   ports: Ports,
