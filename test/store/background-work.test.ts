@@ -10,6 +10,7 @@ import { stackView } from "../../engine/storage/lsm/reading/view.ts";
 import { ENTRY_WORK, ReadBudget } from "../../engine/storage/read-budget.ts";
 import { stackOf } from "../../engine/storage/state.ts";
 import type { ColumnFamily } from "../../engine/storage/types.ts";
+import type { GcState } from "../../engine/store/gc/state.ts";
 import { suite } from "../harness.ts";
 import type { Node } from "./harness.ts";
 import { fileBytes, keys, KIB, leaveFree, meter, RESERVE, SpaceCluster } from "./space-kit.ts";
@@ -100,6 +101,22 @@ test("a little garbage waits without a scan of its tables, until the disk is ful
   assert.is(store.collect(), 40);
 });
 
+test("a region of large values is swept, which reads less than its samples would", () => {
+  const store = new Store();
+  const all = keys(300);
+  for (let from = 0; from < all.length; from += 20) store.write(all.slice(from, from + 20), 8000);
+  store.write([all[0]!, all[299]!], 10);
+  store.run(12_000);
+  const read = meter(store.node);
+  const point = (store.version += 2n);
+  store.placement.safePoints = { transaction: point, gc: point };
+  const gc = (): GcState => store.node.state!.gc;
+  // Later, the flush of the sweep's deletes starts the samples for purges.
+  while (gc().safePoint !== point || gc().round !== undefined) store.run(50);
+  assert.ok(read.bytes < 16 * 8000, `${read.bytes} bytes read`);
+  assert.is(gc().removed, 4);
+});
+
 test("the deleted jobs of a queue do not wait, however small their share of the region is", () => {
   const store = withLittleGarbage(keys(4000));
   for (const [round, count] of [100, 20, 200, 50].entries()) {
@@ -132,9 +149,8 @@ test("garbage that waits keeps the bound on space, with any sizes of values and 
     bytes: fc.constantFrom(undefined, 150, 400),
   });
   const all = keys(1000);
-  const large = all.filter((_, i) => i % 100 === 0);
   const property = fc.property(
-    fc.constantFrom(150, 60_000),
+    fc.constantFrom(150, 4000, 60_000),
     fc.array(change, { minLength: 1, maxLength: 3 }),
     fc.boolean(),
     (largeBytes, changes, isSlow) => {
@@ -147,6 +163,7 @@ test("garbage that waits keeps the bound on space, with any sizes of values and 
         store.collect();
       };
       if (isSlow) store.slowDown(store.node, 0);
+      const large = all.filter((_, i) => i % (largeBytes === 4000 ? 10 : 100) === 0);
       write(large, largeBytes);
       for (const { every, bytes } of changes)
         write(
@@ -163,7 +180,10 @@ test("garbage that waits keeps the bound on space, with any sizes of values and 
   fc.assert(property, {
     numRuns: 3,
     endOnFailure: true,
-    examples: [[60_000, [...fewLarge], true]],
+    examples: [
+      [60_000, [...fewLarge], true],
+      [4000, [{ every: 5, bytes: undefined }], true],
+    ],
     includeErrorInReport: true,
   });
 });

@@ -18,7 +18,7 @@ import { tablesIn } from "../../storage/lsm/excise.ts";
 import { stackView } from "../../storage/lsm/reading/view.ts";
 import { endsBefore } from "../../storage/lsm/run.ts";
 import type { Stack } from "../../storage/lsm/types.ts";
-import { dataBytes, tableNumbered } from "../../storage/lsm/version.ts";
+import { dataBytes, dataSizeOf, tableNumbered } from "../../storage/lsm/version.ts";
 import { ENTRY_WORK, ReadBudget } from "../../storage/read-budget.ts";
 import type { ReadView } from "../../storage/table/cache.ts";
 import { sampleAt, shareBefore } from "../../storage/table/sampling.ts";
@@ -40,6 +40,8 @@ const SMALL_SAMPLES = 8;
 const MAX_DRAWN = 2 * SAMPLES;
 /** Tables are also swept without samples if they have the size of `fewEntries` such entries. */
 const ENTRY_BYTES = 256;
+/** A sample of a larger entry reads more than a usual block. */
+const LARGE_VALUE_BYTES = 4 << 10;
 /** A sample counts as garbage if its key has more old versions or tombstones than these. */
 const [MANY_VERSIONS, MANY_TOMBSTONES] = [64, 1024];
 /** Space reclamation and the probes wait for their samples under the ids 0 and 1. */
@@ -150,8 +152,21 @@ function slicesToSample(
   if (read.type !== "value") return read.type === "pending" ? "pending" : undefined;
   const swept = read.value.filter(({ table }) => candidates.includes(table));
   const entries = sumOf(swept, ({ table, share }) => share * table.entries);
-  return entries <= fewEntries ? undefined : read.value;
+  const bytes = sumOf(swept, ({ table, share }) => share * dataSizeOf(table));
+  const isCheap = entries <= fewEntries || bytes <= CLEAN_SAMPLES * largeValueBytes(read.value);
+  return isCheap ? undefined : read.value;
 }
+
+/** What a sample reads of large values, on average. A sweep reads only their write records. */
+function largeValueBytes(slices: readonly Slice[]): number {
+  const weighted = sumOf(slices, (slice) => {
+    const entryBytes = dataSizeOf(slice.table) / slice.table.entries;
+    return entryBytes > LARGE_VALUE_BYTES ? entryBytes * bytesOf(slice) : 0;
+  });
+  return weighted === 0 ? 0 : weighted / sumOf(slices, bytesOf);
+}
+
+const bytesOf = ({ table, share }: Slice): number => share * table.size;
 
 function verdictOf({ drawn, live, garbage }: Estimate): Estimate["verdict"] {
   if (garbage >= MUCH_GARBAGE) return "sweep";
@@ -171,7 +186,6 @@ function sliceOf(view: ReadView, table: TableMeta, { start, end }: KeyRange): Sl
 
 /** The table that follows this share of the slices' bytes, and the share of its own before that. */
 function placeOf(slices: readonly Slice[], share: number): readonly [TableMeta, number] {
-  const bytesOf = (slice: Slice): number => slice.share * slice.table.size;
   let offset = share * sumOf(slices, bytesOf);
   let at = 0;
   while (offset >= bytesOf(slices[at]!)) offset -= bytesOf(slices[at++]!);
