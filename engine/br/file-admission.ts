@@ -17,6 +17,10 @@ const BACKOFF_MS = 100;
 /** Encryption, an upload and a reply each need a copy of the file. */
 export const FILE_COPIES = 2;
 
+/** The memory that a file of this size takes. */
+export const countedBytes = (bytes: number): number =>
+  FILE_COPIES * Math.max(bytes, LEAST_COUNTED_BYTES);
+
 const BUSY =
   "backups and restores fill their share of memory-usage-limit: raise it, or lower --concurrency";
 
@@ -53,7 +57,7 @@ export class FileAdmission {
     this.#refused.delete(id);
     const late = new Ending();
     void this.#clock.sleep(ADMIT_WITHIN_MS, late).then(() => late.abort());
-    const counted = FILE_COPIES * Math.max(bytes, LEAST_COUNTED_BYTES);
+    const counted = countedBytes(bytes);
     const release = await this.#memory.take(counted, eitherOf(late, cancelled), position);
     late.abort();
     if (release !== undefined) return release;

@@ -7,7 +7,11 @@ import { BrError, checkSignal } from "./ports.ts";
 export const MAX_WAITING = 1024;
 
 /** Gives back what was taken. It must be called once. */
-export type Release = () => void;
+export interface Release {
+  (): void;
+  /** Gives back all but `count` earlier. */
+  readonly keep: (count: number) => void;
+}
 
 interface Waiter {
   readonly count: number;
@@ -78,12 +82,15 @@ export class Slots {
 
   #grant(count: number): Release {
     // A caller's size may be too large for exact sums.
-    const counted = Math.min(count, this.count);
+    let counted = Math.min(count, this.count);
     this.#taken += counted;
-    return () => {
-      this.#taken -= counted;
+    const keep = (kept: number): void => {
+      const freed = Math.max(0, counted - kept);
+      counted -= freed;
+      this.#taken -= freed;
       this.#admitWaiting();
     };
+    return Object.assign(() => keep(0), { keep });
   }
 
   #admitWaiting(): void {

@@ -2,6 +2,7 @@
 import { createHash } from "node:crypto";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { DataFileSaver, type DataFilePorts, WRITE_WITHIN_MS } from "../../engine/br/data-files.ts";
+import { countedBytes } from "../../engine/br/file-admission.ts";
 import { BrError } from "../../engine/br/ports.ts";
 import { StorageBackend } from "../../engine/protocol/gen/brpb.ts";
 import type {
@@ -11,12 +12,18 @@ import type {
 } from "../../engine/protocol/gen/kvrpcpb.ts";
 import * as status from "../../engine/protocol/status.ts";
 import type { Waiter } from "../../engine/service/ports.ts";
-import { type Content, joined, partsOf } from "../../engine/storage/backup-file/format.ts";
+import {
+  type Content,
+  joined,
+  lengthOf,
+  partsOf,
+} from "../../engine/storage/backup-file/format.ts";
 import { BackupKey } from "../backup/encryption.ts";
 import { MonotonicClock } from "../client/transport.ts";
 import { type AllowedStorage, brSettings } from "../config/br.ts";
 import type { TikvFile } from "../config/tikv-schema.ts";
 import { describeError, type Logger } from "../log.ts";
+import type { AdmittedScans } from "./file-requests.ts";
 import { openStorage } from "./storage.ts";
 
 /** So much is hashed in one turn of the event loop. */
@@ -51,6 +58,7 @@ async function sha256(content: Content): Promise<Uint8Array> {
 export function savingDataFiles(
   ports: DataFilePorts,
   maxBytes: number,
+  scans: AdmittedScans,
   logger: Logger,
 ): (method: string, request: unknown, waiter: Waiter) => Waiter {
   const saver = new DataFileSaver(ports, maxBytes);
@@ -69,6 +77,7 @@ export function savingDataFiles(
       answered(reply) {
         const response = reply as Pick<ScanResponse, "file">;
         if (response.file === undefined) return waiter.answered(response);
+        scans.get(request as object)?.keep(countedBytes(lengthOf(response.file.parts)));
         saver
           .save(asked, response.file)
           .then((file) => waiter.answered({ ...response, file }), fail);

@@ -2,7 +2,7 @@
 import type { Ticket } from "../../engine/base/ids.ts";
 import type { DataFilePorts } from "../../engine/br/data-files.ts";
 import { FileAdmission, fileOf, type HeldFile } from "../../engine/br/file-admission.ts";
-import type { Slots } from "../../engine/br/limiters.ts";
+import type { Release, Slots } from "../../engine/br/limiters.ts";
 import { DataFileLoader } from "../../engine/br/stored-files.ts";
 import type { Signal } from "../../engine/client/ports.ts";
 import { whenAborted } from "../../engine/client/signals.ts";
@@ -17,11 +17,15 @@ const STAGING_CHECK_MS = 50;
 export const isBeingStaged = ({ imports }: StoreState, ticket: Ticket): boolean =>
   imports.jobs.some((job) => job.type === "write" && job.caller?.ticket === ticket);
 
+/** The memory of admitted scans, by their requests. Each has room for its largest possible file. */
+export type AdmittedScans = WeakMap<object, Release>;
+
 /** For `Requests.prepare`. A request has its part of `memory` for as long as it holds its file. */
 export function preparingFiles(
   ports: DataFilePorts,
   memory: Slots,
   isStaging: (ticket: Ticket) => boolean,
+  scans: AdmittedScans,
 ): Requests["prepare"] {
   const admission = new FileAdmission(memory, ports.clock);
   const loader = new DataFileLoader(ports, memory.count);
@@ -36,6 +40,7 @@ export function preparingFiles(
       const admitted = await admission.admit(file, ended);
       if (typeof admitted !== "function") return regionErrorReply(call.method, admitted);
       if (call.method !== "KvImport") {
+        scans.set(call.request, admitted);
         void whenAborted(ended).then(admitted);
         return call;
       }

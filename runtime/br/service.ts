@@ -24,7 +24,7 @@ import { methodName } from "../service/handler.ts";
 import type { Requests } from "../service/requests.ts";
 import { CRYPTO, DECOMPRESSORS } from "./algorithms.ts";
 import { dataFilePorts, savingDataFiles } from "./data-files.ts";
-import { isBeingStaged, preparingFiles } from "./file-requests.ts";
+import { type AdmittedScans, isBeingStaged, preparingFiles } from "./file-requests.ts";
 import { openStorage } from "./storage.ts";
 
 /** Above the tickets of clients' streams. */
@@ -69,10 +69,10 @@ export class BrService implements Handler {
     this.#backups = new BackupService(ports, settings, memory);
     this.#restores = new RestoreService(ports, settings, memory);
     const filePorts = dataFilePorts(file);
-    requests.intercept = savingDataFiles(filePorts, memory.count, logger);
-    requests.prepare = preparingFiles(filePorts, memory, (ticket) =>
-      isBeingStaged(driver.state, ticket),
-    );
+    const scans: AdmittedScans = new WeakMap();
+    const isStaging = (ticket: Ticket): boolean => isBeingStaged(driver.state, ticket);
+    requests.intercept = savingDataFiles(filePorts, memory.count, scans, logger);
+    requests.prepare = preparingFiles(filePorts, memory, isStaging, scans);
   }
 
   /** Ignores the effects of other streams than its own. */

@@ -12,7 +12,8 @@ import type { Signal } from "../../engine/client/ports.ts";
 import { Ending } from "../../engine/client/signals.ts";
 import * as rpc from "../../engine/protocol/gen/kvrpcpb.ts";
 import { DIGEST_BYTES } from "../../engine/storage/backup-file/format.ts";
-import { preparingFiles } from "../../runtime/br/file-requests.ts";
+import { savingDataFiles } from "../../runtime/br/data-files.ts";
+import { type AdmittedScans, preparingFiles } from "../../runtime/br/file-requests.ts";
 import { RestoreTurns } from "../../runtime/jobs/restore-turns.ts";
 import { Requests } from "../../runtime/service/requests.ts";
 import { suite } from "../harness.ts";
@@ -21,6 +22,7 @@ const test = suite("br/file-memory");
 const MIB = 1 << 20;
 const DIGEST = new Uint8Array(DIGEST_BYTES);
 const location = rpc.BackupLocation.make({ planDigest: DIGEST });
+const logger = { log: () => undefined, close: () => undefined };
 
 class VirtualClock {
   nowMs = 0;
@@ -97,7 +99,8 @@ test("files stay within their share, every call ends once, and all memory return
       cancelled: (ticket) => void held.delete(ticket),
     });
     const storage = { read: () => clock.sleep(300).then(() => DIGEST), write: () => settled() };
-    requests.prepare = preparingFiles(portsOf(clock, storage), memory, (one) => held.has(one));
+    const isStaging = (ticket: Ticket): boolean => held.has(ticket);
+    requests.prepare = preparingFiles(portsOf(clock, storage), memory, isStaging, new WeakMap());
     const end = (): void => void (outcomes += 1);
     const done = calls.map(async (call, index) => {
       const { method, mib, startMs, cancelMs } = call;
@@ -146,6 +149,37 @@ test("a refusal names the remedy, and a repeated request keeps its position", as
   await Promise.all([clock.run(), ...done]);
   assert.match([...reasons].join(), /memory-usage-limit.*--concurrency/);
   assert.ok(longestMs <= callers * fileMs + ADMIT_WITHIN_MS, `a file waited for ${longestMs} ms`);
+});
+
+test("a file that is being written counts with its own size", async () => {
+  for (const [fileBytes, expected] of [
+    [1000, 5],
+    [4 * MIB, 2],
+  ] as const) {
+    const [clock, memory] = [new VirtualClock(), new Slots(16 * MIB)];
+    let [writes, most, written] = [0, 0, 0];
+    const write = async (): Promise<void> => {
+      most = Math.max(most, (writes += 1));
+      await clock.sleep(100);
+      [writes, written] = [writes - 1, written + 1];
+    };
+    const ports = portsOf(clock, { read: () => Promise.resolve(DIGEST), write });
+    const made = { file: rpc.DataFile.make({ parts: [new Uint8Array(fileBytes)] }) };
+    const requests: Requests = new Requests({
+      request: (ticket) => requests.answer(ticket, made),
+      cancelled: () => undefined,
+    });
+    const scans: AdmittedScans = new WeakMap();
+    requests.intercept = savingDataFiles(ports, memory.count, scans, logger);
+    requests.prepare = preparingFiles(ports, memory, () => false, scans);
+    const calls = Array.from({ length: 12 }, (_, i) => {
+      const asked = { location, name: dataFileName(i), maxBytes: 4 * MIB };
+      return requests.outcome("KvScan", { file: rpc.DataFileRequest.make(asked) });
+    });
+    await Promise.all([clock.run(), ...calls]);
+    assert.equal([most, written], [expected, 12]);
+    assert.type(memory.take(memory.count, new Ending()), "function");
+  }
 });
 
 test("writes that outlast their calls are bounded in bytes", async () => {

@@ -299,8 +299,8 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/br/file-admission.ts",
-        find: "const counted = FILE_COPIES * Math.max(bytes, LEAST_COUNTED_BYTES);",
-        replace: "const counted = FILE_COPIES * Math.min(bytes, LEAST_COUNTED_BYTES);",
+        find: "FILE_COPIES * Math.max(bytes, LEAST_COUNTED_BYTES);",
+        replace: "FILE_COPIES * Math.min(bytes, LEAST_COUNTED_BYTES);",
       },
     ],
     scenarios: ["backups"],
@@ -313,8 +313,8 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/br/limiters.ts",
-        find: "this.#taken -= counted;",
-        replace: "this.#taken -= counted - 1;",
+        find: "this.#taken -= freed;",
+        replace: "this.#taken -= freed - 1;",
       },
     ],
     scenarios: ["backups"],
