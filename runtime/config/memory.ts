@@ -71,9 +71,12 @@ export function currentHeap(): Heap {
 
 /**
  * Without a limit, the `stores` of a node may have three quarters of the machine, as TiKV may, if
- * that leaves room for their overhead. Keys and log entries live on V8's heap, and the process dies
- * at the heap's limit. So if a flag fixes that, the default limit is at most the heap, plus the
- * cache and memtables whose size the file sets.
+ * that leaves room for their overhead, or if the cache or memtables that the file sets need it: a
+ * store whose cache fills its limit refuses all writes.
+ *
+ * Keys and log entries live on V8's heap, and the process dies at the heap's limit. So if a flag
+ * fixes that, the default limit is at most the heap, plus the cache and memtables whose size the
+ * file sets.
  */
 export function memoryShares(
   file: MemoryFile,
@@ -83,9 +86,13 @@ export function memoryShares(
 ): MemoryShares {
   const heapBytes = heap.isLimitFixed ? heap.limitBytes : Infinity;
   const memtable = file["rocksdb.defaultcf.write-buffer-size"];
+  const needed = Math.max(
+    ((file["storage.block-cache.capacity"] ?? 0) * 8) / 3,
+    16 * stores * (memtable ?? 0),
+  );
   const allowed =
     file["memory-usage-limit"] ??
-    clamp(machine - stores * OVERHEAD_BYTES, machine / 4, (machine * 3) / 4);
+    clamp(Math.max(machine - stores * OVERHEAD_BYTES, needed), machine / 4, (machine * 3) / 4);
   const cache =
     file["storage.block-cache.capacity"] ??
     clamp((allowed - IN_FLIGHT_BYTES) / 2, allowed / 8, (allowed * 3) / 8);

@@ -42,6 +42,29 @@ test("the default limit leaves room for the overhead of every store", () => {
   fc.assert(fits, { includeErrorInReport: true });
 });
 
+test("the default limit holds any cache and memtables that fit 3/4 of the machine", () => {
+  const anyStores = fc.integer({ min: 1, max: 16 });
+  const anySize = (max: number) => fc.option(anyMib(1, max), { nil: undefined });
+  const sizes = [anyMib(128, 1024), anyStores, anySize(400), anySize(64)] as const;
+  const holds = fc.property(...sizes, (each, stores, cacheMib, memtableMib) => {
+    const most = (each * 3) / 4;
+    fc.pre((cacheMib ?? (most * 3) / 8) + 5 * (memtableMib ?? most / 16) <= most);
+    const memtable = memtableMib && { "rocksdb.defaultcf.write-buffer-size": memtableMib * MIB };
+    const cache = (count: number) =>
+      cacheMib && { "storage.block-cache.capacity": count * cacheMib * MIB };
+    const node = { ...(memtable || {}), ...(cache(stores) || {}) };
+    const { limit } = memoryShares(node, USUAL, stores * each * MIB, stores);
+    const store = memoryShares(
+      { ...node, ...(cache(1) || {}), "memory-usage-limit": limit / stores },
+      USUAL,
+    );
+    assert.ok(store.cache + 5 * store.memtable <= store.limit);
+  });
+  fc.assert(holds, { numRuns: 1000, includeErrorInReport: true });
+  const small = { "storage.block-cache.capacity": 64 * MIB };
+  assert.is(memoryShares(small, USUAL, 512 * MIB).limit, 320 * MIB);
+});
+
 test("the shares, the young generation and the garbage fit the limit", () => {
   const fits = fc.property(fc.oneof(anyMib(256, 1024), anyMib(256, 65_536)), (mib) => {
     const { limit, cache, memtable, bulk } = memoryShares(
