@@ -263,6 +263,16 @@ test("of two voters on one node, the follower is replaced", () => {
   assert.equal(nextStep({ ...FOUR, leader }, views, 3), { type: "remove", peer: voter(10, 1) });
 });
 
+test("a learner is not promoted on the node of a surplus voter, unless that one must leave", () => {
+  const at = (zone: string, node: string): StoreShape => ({ location: [zone], node });
+  const views = [at("a", "m"), at("a", "n"), at("a", "o"), at("b", "p"), at("b", "p")];
+  const peer = learner(14, 5);
+  const info = { ...region(...FOUR.region.peers, peer), pendingPeers: [voter(13, 4)] };
+  assert.equal(nextStep(info, views, 3), { type: "remove", peer });
+  const leaving = views.with(3, { ...views[3], health: "offline" });
+  assert.equal(nextStep(info, leaving, 3), { type: "promote", peer });
+});
+
 /** `info` after its leader has done as told. */
 function carriedOut(info: RegionInfo, step: CheckerStep, id: number): RegionInfo {
   const { peers } = info.region;

@@ -19,6 +19,17 @@ export function keepsQuorum(info: RegionInfo, removed: Peer): boolean {
   return remaining.filter((peer) => isLive(info, peer)).length * 2 > remaining.length;
 }
 
+/** Whether the store of `peer` suits the region's only rule, even if that has enough peers. */
+export const mayStay = (
+  context: CheckerContext,
+  info: RegionInfo,
+  fit: RegionFit,
+  peer: Peer,
+): boolean =>
+  fit.rules[0]!.pool.locations.has(peer.storeId) &&
+  stays(viewOf(context).stores.get(peer.storeId)?.health) &&
+  !(fit.orphans.includes(peer) && isBlocked(context, info, peer));
+
 /**
  * The next step for a region whose only rule has too many voters. Those that cannot stay leave
  * first, the leader last among them and after a transfer. Otherwise the choice falls on a follower
@@ -33,12 +44,7 @@ export function surplusVoterStep(
   const { pool } = fit.rules[0]!;
   const leader = info.region.peers.filter(({ id }) => id === info.leader?.id);
   const followers = info.region.peers.filter((peer) => !leader.includes(peer));
-  const usable = [...leader, ...followers].filter(
-    (peer) =>
-      pool.locations.has(peer.storeId) &&
-      stays(stores.get(peer.storeId)?.health) &&
-      !(fit.orphans.includes(peer) && isBlocked(context, info, peer)),
-  );
+  const usable = [...leader, ...followers].filter((peer) => mayStay(context, info, fit, peer));
   const secondOnNode = surplusOf(nodes, usable);
   const staying = usable.filter((peer) => !secondOnNode.includes(peer));
   const mustLeave = (peer: Peer): boolean => !staying.includes(peer);

@@ -7,7 +7,7 @@ import type { Peer } from "../../../protocol/gen/metapb.ts";
 import { isLearner, isVoter } from "../../catalog/peer.ts";
 import type { RegionInfo } from "../../catalog/registry.ts";
 import { blockedLearnerToRemove } from "./full-stores.ts";
-import { keepsQuorum, surplusVoterStep } from "./removals.ts";
+import { keepsQuorum, mayStay, surplusVoterStep } from "./removals.ts";
 import type { CheckerContext } from "./state.ts";
 import { minBy } from "../choice.ts";
 import { hasWrongRole, isSatisfied, type RegionFit, rivalsOf, ruleFitOn } from "../cluster/fit.ts";
@@ -127,7 +127,7 @@ const finishMove: Check = (context, info, fit) => {
     const cause = step?.type === "remove" ? "remove-orphan-peer" : "fix-leader-role";
     return repairPlan(view, cause, step && [step]);
   }
-  if (!isWanted(view, info, fit, learner)) return removal(context, learner);
+  if (!isWanted(context, info, fit, learner)) return removal(context, learner);
   return isPending(info, learner) ? undefined : promotion(context, learner);
 };
 
@@ -135,13 +135,20 @@ const finishMove: Check = (context, info, fit) => {
  * Whether the only rule lacks a voter that the learner can become, or the learner is better
  * isolated than a follower. Each such replacement raises the total isolation, so they end.
  */
-function isWanted(view: ClusterView, info: RegionInfo, fit: RegionFit, learner: Peer): boolean {
+function isWanted(
+  context: CheckerContext,
+  info: RegionInfo,
+  fit: RegionFit,
+  learner: Peer,
+): boolean {
+  const view = viewOf(context);
   const { rule, pool, peers } = fit.rules[0]!;
   const [placed, voters] = [peers.filter(isVoter), info.region.peers.filter(isVoter)];
   const store = learner.storeId;
   if (view.stores.get(store)?.health !== "up" || isDown(info, learner)) return false;
   if (!pool.locations.has(store)) return false;
-  if (learner.id !== info.leader?.id && sharesNodeWith(view.nodes, store, placed)) return false;
+  const rivals = voters.filter((voter) => mayStay(context, info, fit, voter));
+  if (learner.id !== info.leader?.id && sharesNodeWith(view.nodes, store, rivals)) return false;
   const isLessIsolated = (voter: Peer): boolean => {
     const others = voters.filter((other) => other !== voter);
     return isolationOf(pool, voter.storeId, others) < isolationOf(pool, store, others);
