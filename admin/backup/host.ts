@@ -1,4 +1,5 @@
 /** Runs a backup or restore with real connections, signals and exit statuses. */
+import { setMaxListeners } from "node:events";
 import { constants } from "node:os";
 import { isCancellation } from "../../engine/client/backup/phase.ts";
 import { BackupError, DEFAULT_SIZES, type Run } from "../../engine/client/backup/ports.ts";
@@ -35,6 +36,8 @@ export async function withRun<T>(
   work: (run: Run) => Promise<T>,
 ): Promise<T> {
   const { concurrency, gcTtlSeconds, quiet, transfers = new AbortController(), embedded } = host;
+  // Each request to S3 listens to it, and `concurrency` bounds those.
+  setMaxListeners(Infinity, transfers.signal);
   const [stop, closed] = [new Ending(), new Ending()];
   const [transport, clock] = [new GrpcTransport(options.tls), new MonotonicClock()];
   const requestSource = BACKUP_SOURCE;

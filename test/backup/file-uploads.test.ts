@@ -12,6 +12,7 @@ import { FileUploads, type RestoreWays } from "../../engine/client/backup/file-u
 import type { Run } from "../../engine/client/backup/ports.ts";
 import { restoreBackup, type RestoreRequest } from "../../engine/client/backup/restore.ts";
 import { KeyRange, UploadedFile } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { regionErrorReply, serverIsBusy } from "../../engine/region/errors.ts";
 import { BackupDirectory } from "../../runtime/backup/directory.ts";
 import { BackupKey } from "../../runtime/backup/encryption.ts";
 import { afterRun, suite } from "../harness.ts";
@@ -61,6 +62,13 @@ test("only the files that an incremental backup changes are merged", async () =>
   assert.equal((await site.read("3/", "shop")).map((pair) => pair[0]).join(""), "defg");
 });
 
+test("a file without a key in the restored range is no failure", async () => {
+  const full = await writeBackup(site.volume.directory("gap"), ENTRIES);
+  const ways = await restore([full], "gap/", { range: { start: Key("c1"), end: Key("c2") } });
+  assert.equal([ways.sent, ways.refused, ways.keys], [1, 0, 0]);
+  assert.equal(await site.read("gap/", "shop"), []);
+});
+
 test("the last file of an upload waits for as long as a busy store may need", async () => {
   const full = await writeBackup(site.volume.directory("large"), ENTRIES.slice(0, 2));
   const waits: number[] = [];
@@ -108,6 +116,24 @@ test("files pass through the command if a store may not read them, or finds othe
     assert.equal([ways.read, ways.sent, ways.refused], [0, 4, 0]);
     assert.match(ways.problem!, problem);
   }
+});
+
+test("a busy store is asked to check the next file too", async () => {
+  const backup = await writeBackup(at("allowed/busy"), ENTRIES);
+  await site.run(async (run) => {
+    const data = new ClusterData(run, { ...backup, keyspace: "shop" });
+    Object.assign(run, { locate });
+    const uploads = (await FileUploads.open(data, [backup], Key("busy/")))!;
+    const { transport } = data.cluster.ports;
+    const tikv = transport.tikv.bind(transport);
+    transport.tikv = () => {
+      transport.tikv = tikv;
+      const reply = regionErrorReply("KvImport", serverIsBusy("its memory is full", 100));
+      return Promise.resolve({ ok: true, reply });
+    };
+    assert.is(await uploads.isIntact(backup, backup.files[0]!), false);
+    assert.is(await uploads.isIntact(backup, backup.files[1]!), true);
+  });
 });
 
 test("a file that a store checks must match the manifest before anything is written", async () => {

@@ -41,7 +41,7 @@ export interface RestoreWays {
   /** Files that the stores have read, and files that have passed through the command. */
   read: number;
   sent: number;
-  /** Why the first of those was sent. */
+  /** Why the first of those was sent that a store could have read. */
   problem: string | undefined;
   /** Files that the command has made by merging changes. */
   merged: number;
@@ -78,6 +78,8 @@ export class FileUploads {
   /** The stores that check files, in turn. */
   #checkers: readonly Store[];
   #checks = 0;
+  /** Why stores do not read the files. */
+  #problem: string | undefined;
 
   /** Undefined if the stores take no files of this backup. */
   static async open(
@@ -101,7 +103,7 @@ export class FileUploads {
     this.#prefix = prefix;
     this.#checkers = stores;
     const location = data.isRaw ? undefined : data.run.locate?.(this.#full.directory);
-    if (typeof location === "string") this.ways.problem = location;
+    if (typeof location === "string") this.#problem = location;
     else this.#location = location;
   }
 
@@ -118,6 +120,7 @@ export class FileUploads {
     const answer = await cluster.ports.transport.tikv(store.address, call, options);
     const reply = answer.ok && answer.reply.method === "KvImport" ? answer.reply : undefined;
     if (reply?.response.restored !== undefined) return true;
+    if (reply?.response.regionError?.serverIsBusy !== undefined) return false;
     this.#checkers = this.#checkers.filter((other) => other !== store);
     if (reply?.response.unread) this.#noteUnable(store.id, reply.response.unread);
     return false;
@@ -129,7 +132,7 @@ export class FileUploads {
 
   #noteUnable(storeId: number, problem: string): void {
     this.#unable.add(storeId);
-    this.ways.problem ??= `store ${storeId}: ${problem}`;
+    this.#problem ??= `store ${storeId}: ${problem}`;
   }
 
   /** Cuts `range` at the full backup's file borders into uploads. */
@@ -241,6 +244,7 @@ export class FileUploads {
               ? current
               : await openFile(this.#full, current.info, run.digest);
           taken[current.type === "built" && current.isMerged ? "merged" : "sent"] += 1;
+          if (current.type === "unchanged") this.ways.problem ??= this.#problem;
           sent = await send({ content });
         }
         if (sent.type === "moved") return "the region has changed";

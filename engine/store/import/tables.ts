@@ -13,6 +13,7 @@ import { keyAfter } from "../../base/bytes.ts";
 import type { PeerId, RegionId, Ticket } from "../../base/ids.ts";
 import type { KeyRange } from "../../base/range.ts";
 import { afterVersions, decodeKey, encodeKey, keyOfVersion } from "../../mvcc/keys.ts";
+import { IngestResponse } from "../../protocol/gen/import_sstpb.ts";
 import { ImportRequest } from "../../protocol/gen/kvrpcpb.ts";
 import { configuration, lastIndex, term } from "../../raft/query.ts";
 import { quorumValue } from "../../raft/quorum.ts";
@@ -31,7 +32,7 @@ import { throttlingOf } from "../flow/control.ts";
 import { fullStoreInQuorum } from "../flow/disk-full.ts";
 import { closeRange, openRange } from "../scheduler/ingesting.ts";
 import { searchConflicts } from "./conflicts.ts";
-import { ownTicket, setJob, submitBatch } from "./jobs.ts";
+import { discard, finish, ownTicket, setJob, submitBatch } from "./jobs.ts";
 import { beginSending } from "./send.ts";
 import type { Checking, IngestJob, Sending, Upload } from "./state.ts";
 import { isLimitedToLog } from "./old-levels.ts";
@@ -100,6 +101,7 @@ export function onBuilt(
   const found = turn.imports.jobs.find(({ awaits }) => awaits === id);
   const job = found?.type === "ingest" ? { ...found, awaits: undefined } : undefined;
   const replica = job && leaderFor(turn, job);
+  if (replica && restored && tables.length === 0) return finishEmpty(turn, job, restored);
   const built = replica && restored ? withRestored(job, replica, tables, restored) : job;
   if (built === undefined || replica === undefined || tables.length === 0) {
     turn.tree.discard(tables.map(({ number }) => number));
@@ -109,6 +111,13 @@ export function onBuilt(
   const staged = { region: regionId(replica), term: term(replica.raft), id, tables };
   stepDisk(turn, { type: "stage", staged });
   beginSending(turn, { ...built, activeAt: turn.now.monotonicMs }, staged, replica);
+}
+
+/** Ends a restore whose data files have no key in its range. */
+function finishEmpty(turn: ImportTurn, job: IngestJob, restored: RestoredCounts): void {
+  discard(turn, job.uploads);
+  setJob(turn, { ...job, caller: { ...job.caller!, restored } });
+  finish(turn, job.stream, { method: "Ingest", response: IngestResponse.make() });
 }
 
 /** Takes the keys of data files from their tables. Undefined unless they lie in the region. */
