@@ -43,7 +43,7 @@ export class DataFileSaver {
     if (location === undefined || file.hasUnknownChanges) return file;
     const unwritten = (problem: string): DataFile => DataFile.make({ ...file, problem });
     if (this.#writingBytes >= this.#maxBytes) return unwritten("too many files are being written");
-    const bytes = Math.max(lengthOf(file.parts), LEAST_COUNTED_BYTES);
+    const bytes = Math.max(lengthOf(file.buffers), LEAST_COUNTED_BYTES);
     const ended = new Ending();
     const late = this.#ports.clock
       .sleep(WRITE_WITHIN_MS, ended)
@@ -76,10 +76,10 @@ export class DataFileSaver {
       throw new BrError(FAILED_PRECONDITION, text);
     }
     const range = { start: keyFromBytes(first), end: keyFromBytes(file.limit) };
-    const body = [fileHeader(backupId, range), ...file.parts];
+    const body = [fileHeader(backupId, range), ...file.buffers];
     const digest = await sha256(body);
     await storage.write(name, [...body, digest]);
     const fileBytes = lengthOf(body) + digest.length;
-    return DataFile.make({ ...file, parts: [], sha256: hex(digest), fileBytes });
+    return DataFile.make({ ...file, buffers: [], sha256: hex(digest), fileBytes });
   }
 }

@@ -1,6 +1,6 @@
 /**
  * Admits the requests that hold a data file of a backup in a store's memory. They wait in order for
- * their part of the memory of backups and restores, and get `ServerIsBusy` if that takes too long.
+ * their share of the memory of backups and restores, and get `ServerIsBusy` if that takes too long.
  * A request that is repeated keeps its position, so that every file has its turn.
  */
 import { crc32 } from "../base/checksum.ts";

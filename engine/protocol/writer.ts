@@ -15,7 +15,7 @@ import { utf8Size, writeUtf8 } from "./utf8.ts";
 export interface Writer {
   buffer: Uint8Array;
   size: number;
-  /** If set, large byte strings are listed here and not copied. Only `writtenParts` has them. */
+  /** If set, large byte strings are listed here and not copied. Only `writtenBuffers` has them. */
   gaps: Gap[] | undefined;
 }
 
@@ -54,18 +54,18 @@ export function writtenView(w: Writer): Uint8Array {
  * What was written: the byte strings of the gaps, and copies of what lies between them. Undefined
  * without gaps, when `writtenView` is complete. The writer leaves no further gaps.
  */
-export function writtenParts(w: Writer): Uint8Array[] | undefined {
+export function writtenBuffers(w: Writer): Uint8Array[] | undefined {
   const { buffer, gaps } = w;
   w.gaps = undefined;
   if (gaps === undefined || gaps.length === 0) return undefined;
-  const parts: Uint8Array[] = [];
+  const buffers: Uint8Array[] = [];
   let at = buffer.length - w.size;
   for (const { size, bytes } of gaps.reverse()) {
-    parts.push(buffer.slice(at, buffer.length - size), bytes);
+    buffers.push(buffer.slice(at, buffer.length - size), bytes);
     at = buffer.length - size + bytes.length;
   }
-  if (at < buffer.length) parts.push(buffer.slice(at));
-  return parts;
+  if (at < buffer.length) buffers.push(buffer.slice(at));
+  return buffers;
 }
 
 /** Bytes without a length. A small part of a buffer is always copied, so that it can be freed. */

@@ -28,7 +28,9 @@ export interface Window {
   readonly sequence: number;
   /** The first piece that has not been sent. */
   readonly next: number;
-  /** When `sequence` got its value, and when it was last repeated or got its value. See `postponed`. */
+  /**
+   * When `sequence` got its value, and when it was last repeated or got its value. See `postponed`.
+   */
   readonly cutAt: number;
   readonly sentAt: number;
 }

@@ -73,11 +73,14 @@ export const DEFAULT_BASE: BaseSettings = {
   electionMs: 1000,
 };
 
-/** A region is split when it is half as large again as a part, as in TiKV. */
-export const splitLimit = (part: number): SizeLimit => ({ part, max: Math.floor(part * 1.5) });
+/** A region is split when it is half as large again as the target, as in TiKV. */
+export const splitLimit = (target: number): SizeLimit => ({
+  target,
+  max: Math.floor(target * 1.5),
+});
 
-/** The default number of keys in a part of this size. */
-export const splitKeys = (partBytes: number): number => Math.ceil((partBytes / MIB) * 10_000);
+/** The default number of keys in a region of this size. */
+export const splitKeys = (targetBytes: number): number => Math.ceil((targetBytes / MIB) * 10_000);
 
 const SPLIT_BYTES = 256 * MIB;
 

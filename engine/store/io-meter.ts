@@ -78,7 +78,7 @@ export class IoMeter {
     const bytes = response.value ?? response.data;
     if (bytes !== undefined) return countMessage(counts.request, bytes.length);
     const { file } = response;
-    if (file !== undefined) return countMessage(counts.backup, lengthOf(file.parts));
+    if (file !== undefined) return countMessage(counts.backup, lengthOf(file.buffers));
     const pairs = response.pairs ?? response.kvs;
     countMessage(counts.request, pairs === undefined ? 0 : payloadBytes(pairs));
   }

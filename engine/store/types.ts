@@ -88,10 +88,10 @@ export interface StoreDiskFailure {
   readonly file: FileName;
 }
 
-/** A region that reaches `max` is divided into parts of about `part`. */
+/** A region that reaches `max` is divided into regions of about `target`. */
 export interface SizeLimit {
   readonly max: number;
-  readonly part: number;
+  readonly target: number;
 }
 
 /** Settings of the split checker. */
@@ -262,7 +262,7 @@ export interface LoadConfig {
   readonly splitQps: number;
   readonly splitBytesPerSecond: number;
   readonly detectMs: number;
-  /** The most that the two sides of a split may differ, as a part of all sampled reads. */
+  /** The most that the two sides of a split may differ, as a fraction of all sampled reads. */
   readonly splitBalance: number;
   /** A log write that takes longer counts towards the slow score. */
   readonly inspectMs: number;

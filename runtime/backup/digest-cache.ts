@@ -5,7 +5,7 @@
  * two files of a gigabyte have the same one with a probability below 2^-100.
  */
 import { createCipheriv, randomBytes } from "node:crypto";
-import { type Digest, lengthOf, partsOf } from "../../engine/storage/backup-file/format.ts";
+import { type Digest, lengthOf, buffersOf } from "../../engine/storage/backup-file/format.ts";
 
 /** Fewer bytes are not worth an entry. */
 const LEAST_BYTES = 64 << 10;
@@ -19,7 +19,7 @@ export function cachedDigest(digest: Digest, maxEntries: number = MAX_ENTRIES): 
   return (content) => {
     if (lengthOf(content) < LEAST_BYTES) return digest(content);
     const mac = createCipheriv("aes-128-gcm", key, nonce);
-    for (const part of partsOf(content)) mac.setAAD(part);
+    for (const buffer of buffersOf(content)) mac.setAAD(buffer);
     mac.final();
     const tag = mac.getAuthTag().toString("latin1");
     const known = byTag.get(tag);

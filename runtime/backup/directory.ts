@@ -11,7 +11,7 @@ import {
   type Directory,
   refuse,
 } from "../../engine/client/backup/ports.ts";
-import { type Content, joined, partsOf } from "../../engine/storage/backup-file/format.ts";
+import { type Content, joined, buffersOf } from "../../engine/storage/backup-file/format.ts";
 import { lockDirectory } from "../files/lock.ts";
 import { createDirectory, type FileCalls, LocalStorage } from "../objects/local.ts";
 import { type ObjectStorage, StorageError } from "../objects/storage.ts";
@@ -27,8 +27,8 @@ const IGNORED = /^(lock\.[0-9a-z]+\.\d+\.\d+(\.\w+)?|lost\+found)$/;
 const REPLACED = "cluster.json";
 
 export const sha256: Digest = (content) =>
-  partsOf(content)
-    .reduce((hash, part) => hash.update(part), createHash("sha256"))
+  buffersOf(content)
+    .reduce((hash, buffer) => hash.update(buffer), createHash("sha256"))
     .digest();
 
 export class BackupDirectory implements Directory {

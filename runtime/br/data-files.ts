@@ -16,7 +16,7 @@ import {
   type Content,
   joined,
   lengthOf,
-  partsOf,
+  buffersOf,
 } from "../../engine/storage/backup-file/format.ts";
 import { BackupKey } from "../backup/encryption.ts";
 import { MonotonicClock } from "../client/transport.ts";
@@ -42,9 +42,9 @@ export function dataFilePorts(settings: TikvFile): DataFilePorts {
 async function sha256(content: Content): Promise<Uint8Array> {
   const hash = createHash("sha256");
   let hashed = 0;
-  for (const part of partsOf(content)) {
-    for (let at = 0; at < part.length; at += SLICE_BYTES) {
-      const slice = part.subarray(at, at + SLICE_BYTES);
+  for (const buffer of buffersOf(content)) {
+    for (let at = 0; at < buffer.length; at += SLICE_BYTES) {
+      const slice = buffer.subarray(at, at + SLICE_BYTES);
       hash.update(slice);
       if ((hashed += slice.length) < SLICE_BYTES) continue;
       hashed = 0;
@@ -77,7 +77,7 @@ export function savingDataFiles(
       answered(reply) {
         const response = reply as Pick<ScanResponse, "file">;
         if (response.file === undefined) return waiter.answered(response);
-        scans.get(request as object)?.keep(countedBytes(lengthOf(response.file.parts)));
+        scans.get(request as object)?.keep(countedBytes(lengthOf(response.file.buffers)));
         saver
           .save(asked, response.file)
           .then((file) => waiter.answered({ ...response, file }), fail);

@@ -20,7 +20,7 @@ export const isBeingStaged = ({ imports }: StoreState, ticket: Ticket): boolean 
 /** The memory of admitted scans, by their requests. Each has room for its largest possible file. */
 export type AdmittedScans = WeakMap<object, Release>;
 
-/** For `Requests.prepare`. A request has its part of `memory` for as long as it holds its file. */
+/** For `Requests.prepare`. A request has its share of `memory` for as long as it holds its file. */
 export function preparingFiles(
   ports: DataFilePorts,
   memory: Slots,

@@ -196,9 +196,9 @@ function regionValues(file: TikvFile, config: StoreConfig): KeyValues {
     "raftstore.hibernate-regions": config.hibernation !== undefined,
     "raftstore.max-peer-down-duration": region.downAfterMs,
     "raftstore.split-region-check-tick-interval": split.checkMs,
-    "coprocessor.region-split-size": split.bytes.part,
+    "coprocessor.region-split-size": split.bytes.target,
     "coprocessor.region-max-size": split.bytes.max,
-    "coprocessor.region-split-keys": split.keys.part,
+    "coprocessor.region-split-keys": split.keys.target,
     "coprocessor.region-max-keys": split.keys.max,
     "coprocessor.batch-split-limit": split.atOnce,
   };

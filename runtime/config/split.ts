@@ -18,13 +18,13 @@ type SplitFile = Values<typeof SPLIT_SCHEMA>;
 /** An error message, or undefined. */
 export function splitProblem(file: SplitFile): string | undefined {
   const { bytes, keys, atOnce } = splitSettings(file);
-  if (bytes.part === 0) return "coprocessor.region-split-size must not be 0";
-  if (keys.part === 0) return "coprocessor.region-split-keys must not be 0";
+  if (bytes.target === 0) return "coprocessor.region-split-size must not be 0";
+  if (keys.target === 0) return "coprocessor.region-split-keys must not be 0";
   if (atOnce === 0) return "coprocessor.batch-split-limit must not be 0";
-  if (bytes.max < bytes.part) {
+  if (bytes.max < bytes.target) {
     return "coprocessor.region-max-size must be at least coprocessor.region-split-size";
   }
-  if (keys.max < keys.part) {
+  if (keys.max < keys.target) {
     return "coprocessor.region-max-keys must be at least coprocessor.region-split-keys";
   }
   return undefined;
@@ -33,18 +33,18 @@ export function splitProblem(file: SplitFile): string | undefined {
 /** Unset keys are derived from the split size, as in TiKV. */
 export function splitSettings(file: SplitFile): SplitConfig {
   const { split } = DEFAULT_STORE;
-  const partBytes = file["coprocessor.region-split-size"] ?? split.bytes.part;
-  const partKeys = file["coprocessor.region-split-keys"] ?? splitKeys(partBytes);
+  const targetBytes = file["coprocessor.region-split-size"] ?? split.bytes.target;
+  const targetKeys = file["coprocessor.region-split-keys"] ?? splitKeys(targetBytes);
   return {
     ...split,
     checkMs: file["raftstore.split-region-check-tick-interval"] ?? split.checkMs,
     bytes: {
-      part: partBytes,
-      max: file["coprocessor.region-max-size"] ?? splitLimit(partBytes).max,
+      target: targetBytes,
+      max: file["coprocessor.region-max-size"] ?? splitLimit(targetBytes).max,
     },
     keys: {
-      part: partKeys,
-      max: file["coprocessor.region-max-keys"] ?? splitLimit(partKeys).max,
+      target: targetKeys,
+      max: file["coprocessor.region-max-keys"] ?? splitLimit(targetKeys).max,
     },
     atOnce: file["coprocessor.batch-split-limit"] ?? split.atOnce,
     ...(file["coprocessor.raw-borders"] === true ? { rawBorders: true } : {}),

@@ -277,7 +277,7 @@ class ClientCall<Request, Response> implements ClientStream<Request> {
 
   send(message: Request): void {
     if (this.#ended || this.#halfClosed) return;
-    const framed = this.#frames.viewOrParts(this.#method.request, message);
+    const framed = this.#frames.viewOrBuffers(this.#method.request, message);
     this.#outgoing.push(...(Array.isArray(framed) ? framed : [Buffer.from(framed)]));
     this.#flushSoon();
   }

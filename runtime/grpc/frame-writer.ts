@@ -6,7 +6,7 @@ import {
   createWriter,
   reserve,
   type Writer,
-  writtenParts,
+  writtenBuffers,
   writtenView,
 } from "../../engine/protocol/writer.ts";
 import { FRAME_HEADER_BYTES } from "./frame.ts";
@@ -46,11 +46,11 @@ export class FrameWriter {
 
   /**
    * As `view`, unless the message has large byte strings. These are not copied: the result is then
-   * a list of parts, which stay valid.
+   * a list of buffers, which stay valid.
    */
-  viewOrParts<T>(codec: Codec<T>, message: T): Uint8Array | Uint8Array[] {
+  viewOrBuffers<T>(codec: Codec<T>, message: T): Uint8Array | Uint8Array[] {
     const view = framed(this.#emptyWriter([]), codec, message);
-    return writtenParts(this.#writer) ?? view;
+    return writtenBuffers(this.#writer) ?? view;
   }
 
   /** The framed message, in a new buffer. */

@@ -124,8 +124,8 @@ export class ServerCall implements StreamListener, rpc.RpcCall {
     const { frames, method } = this.#route;
     const framed = isLargeMessage(bytes)
       ? [largeFrame(method.response, message, bytes)]
-      : frames.viewOrParts(method.response, message);
-    if (Array.isArray(framed)) for (const part of framed) this.#stream.write(part);
+      : frames.viewOrBuffers(method.response, message);
+    if (Array.isArray(framed)) for (const buffer of framed) this.#stream.write(buffer);
     else this.#stream.writeCopy(framed);
   }
 

@@ -6,7 +6,7 @@ import {
   type Content,
   joined,
   lengthOf,
-  partsOf,
+  buffersOf,
 } from "../../engine/storage/backup-file/format.ts";
 import {
   attempt,
@@ -36,7 +36,7 @@ export interface OpenFile {
     length: number,
     position: number,
   ): Promise<{ readonly bytesRead: number }>;
-  writev(parts: Uint8Array[]): Promise<{ readonly bytesWritten: number }>;
+  writev(buffers: Uint8Array[]): Promise<{ readonly bytesWritten: number }>;
   sync(): Promise<void>;
   close(): Promise<void>;
 }
@@ -70,7 +70,7 @@ export class LocalStorage implements ObjectStorage {
   ): Promise<Uint8Array | undefined> {
     const path = join(this.location, name);
     return attempt("read", this, name, () =>
-      unlessAbsent(readPart(this.#files, path, maxBytes, offset, into)),
+      unlessAbsent(readRange(this.#files, path, maxBytes, offset, into)),
     );
   }
 
@@ -105,7 +105,7 @@ export class LocalStorage implements ObjectStorage {
       await unlessAbsent(files.unlink(temporary));
       const file = await files.open(temporary, "wx");
       try {
-        let { bytesWritten: at } = await file.writev([...partsOf(content)]);
+        let { bytesWritten: at } = await file.writev([...buffersOf(content)]);
         // After a short write, the next one tells the cause.
         const bytes = at < lengthOf(content) ? joined(content) : EMPTY_BYTES;
         while (at < bytes.length) at += (await file.writev([bytes.subarray(at)])).bytesWritten;
@@ -156,7 +156,7 @@ const unlessAbsent = <T>(work: Promise<T>): Promise<T | undefined> =>
     throw error;
   });
 
-async function readPart(
+async function readRange(
   files: FileCalls,
   path: string,
   maxBytes: number,

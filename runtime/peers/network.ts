@@ -53,7 +53,7 @@ export interface PieceBody {
   readonly settled?: () => void;
 }
 
-/** Bytes, which are copied, or consecutive parts, which are kept and must not change. */
+/** Bytes, which are copied, or consecutive buffers, which are kept and must not change. */
 export type Message = Uint8Array | readonly Uint8Array[];
 
 export interface Transport {
@@ -103,7 +103,7 @@ export function createTransport(options: TransportOptions): Transport {
         peer = new Peer(to, isBulk ? { ...options, unreachable: () => undefined } : options);
         known.set(to, peer);
       }
-      if (!(bytes instanceof Uint8Array)) peer.sendParts(bytes);
+      if (!(bytes instanceof Uint8Array)) peer.sendBuffers(bytes);
       else if (isBulk) peer.sendPiece(bytes, piece);
       else peer.send(bytes);
     },
@@ -173,11 +173,11 @@ class Peer {
     if (this.#admits(bytes.length)) this.#enqueue(bytes);
   }
 
-  sendParts(parts: readonly Uint8Array[]): void {
-    const length = parts.reduce((sum, part) => sum + part.length, 0);
+  sendBuffers(buffers: readonly Uint8Array[]): void {
+    const length = buffers.reduce((sum, buffer) => sum + buffer.length, 0);
     if (!this.#admits(length)) return;
     this.#enqueue(EMPTY_BYTES, length);
-    for (const part of parts) this.#queue.keep(part);
+    for (const buffer of buffers) this.#queue.keep(buffer);
     this.#queued += length;
   }
 

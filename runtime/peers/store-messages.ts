@@ -4,7 +4,7 @@
 import { EMPTY_BYTES } from "../../engine/base/bytes.ts";
 import { allows, type FeatureLevel } from "../../engine/base/features.ts";
 import { createWire, type Decoded, MAX_PEER_ITEMS } from "../../engine/base/wire.ts";
-import { createWriter, writtenParts } from "../../engine/protocol/writer.ts";
+import { createWriter, writtenBuffers } from "../../engine/protocol/writer.ts";
 import {
   type AppendEnvelope,
   encodeAppendBatch,
@@ -108,7 +108,7 @@ export class StoreMessages {
     const bytes = encodeAppendBatch(batch.envelopes, this.#writer);
     batch.io.messages += batch.envelopes.length;
     batch.io.sentBytes += bytes.length;
-    this.#send(to, writtenParts(this.#writer) ?? bytes);
+    this.#send(to, writtenBuffers(this.#writer) ?? bytes);
     batch.envelopes.length = 0;
     batch.bytes = 0;
   }

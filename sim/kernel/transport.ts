@@ -70,7 +70,7 @@ export function beginCall(
 /** Sends a call by itself. */
 export function sendRequest(world: World, call: Call): void {
   const type = messageType(world.network.lanes, "call", call.request.method);
-  transmitPart(world, call.from, call.to.node, type, { type: "request", call });
+  transmitOnCall(world, call.from, call.to.node, type, { type: "request", call });
 }
 
 /** Sends the server's response to the caller. */
@@ -79,17 +79,17 @@ export function sendAnswer(world: World, call: Call, outcome: Outcome): void {
   if (call.owner.type === "callback" && call.owner.isLocal === true)
     return call.owner.answered(outcome);
   const type = messageType(world.network.lanes, "answer", call.request.method);
-  transmitPart(world, call.to.node, call.from, type, { type: "answer", call, outcome });
+  transmitOnCall(world, call.to.node, call.from, type, { type: "answer", call, outcome });
 }
 
 /** The caller gave up: tells the server, as a closed stream does. */
 export function sendCancel(world: World, call: Call): void {
   const type = messageType(world.network.lanes, "message", "cancel");
-  transmitPart(world, call.from, call.to.node, type, { type: "cancel", call });
+  transmitOnCall(world, call.from, call.to.node, type, { type: "cancel", call });
 }
 
 /** Transmits a request, response or cancellation. Only a hold can duplicate a request. */
-function transmitPart(
+function transmitOnCall(
   world: World,
   from: number,
   to: number,

@@ -20,7 +20,7 @@ import { formatReference, isScenarioFile, type Overrides } from "../scenarios/re
 import { addOverrides, loadScenarios } from "./selection.ts";
 
 const ALL = "all";
-/** Unless all are asked for, this part of the time goes to scenarios that have had no run. */
+/** Unless all are asked for, this fraction of the time goes to scenarios that have had no run. */
 const RESERVE = 1 / 6;
 const LIST = '"npm run sim -- list" shows them';
 

@@ -164,7 +164,7 @@ test("a file that is being written counts with its own size", async () => {
       [writes, written] = [writes - 1, written + 1];
     };
     const ports = portsOf(clock, { read: () => Promise.resolve(DIGEST), write });
-    const made = { file: rpc.DataFile.make({ parts: [new Uint8Array(fileBytes)] }) };
+    const made = { file: rpc.DataFile.make({ buffers: [new Uint8Array(fileBytes)] }) };
     const requests: Requests = new Requests({
       request: (ticket) => requests.answer(ticket, made),
       cancelled: () => undefined,
@@ -189,7 +189,7 @@ test("writes that outlast their calls are bounded in bytes", async () => {
   const ports = portsOf(clock, { read: () => Promise.resolve(DIGEST), write });
   const saver = new DataFileSaver(ports, 4 * MIB);
   const request = rpc.DataFileRequest.make({ location, name: dataFileName(1) });
-  const file = rpc.DataFile.make({ parts: [new Uint8Array(2 * MIB)] });
+  const file = rpc.DataFile.make({ buffers: [new Uint8Array(2 * MIB)] });
   for (const expected of [/not answered/, /not answered/, /too many files/]) {
     const [{ problem }] = await Promise.all([saver.save(request, file), clock.run()]);
     assert.match(problem, expected);

@@ -44,7 +44,7 @@ test("no border separates the versions of a key", () => {
 
 /** Splits at the raw key "m" on request, and by size among 150 raw keys with this prefix. */
 function filled(prefix: string): MergeCluster {
-  const split = { ...testConfig(1).split, bytes: { max: 6000, part: 4000 }, rawBorders: false };
+  const split = { ...testConfig(1).split, bytes: { max: 6000, target: 4000 }, rawBorders: false };
   const { storage } = testConfig(1);
   const lsm = { ...storage.lsm, table: { ...storage.lsm.table, blockBytes: 256 } };
   const cluster = new MergeCluster({ split, storage: { ...storage, lsm } });

@@ -109,14 +109,14 @@ test("regions are split at TiKV's sizes, which follow from the size of a part", 
   };
   assert.equal(splitOf(""), {
     checkMs: 10_000,
-    bytes: { part: 256 << 20, max: 384 << 20 },
-    keys: { part: 2_560_000, max: 3_840_000 },
+    bytes: { target: 256 << 20, max: 384 << 20 },
+    keys: { target: 2_560_000, max: 3_840_000 },
     atOnce: 10,
   });
   assert.equal(splitOf('[coprocessor]\nregion-split-size = "20MiB"\nregion-max-keys = 700000'), {
     checkMs: 10_000,
-    bytes: { part: 20 << 20, max: 30 << 20 },
-    keys: { part: 200_000, max: 700_000 },
+    bytes: { target: 20 << 20, max: 30 << 20 },
+    keys: { target: 200_000, max: 700_000 },
     atOnce: 10,
   });
   const refused = [

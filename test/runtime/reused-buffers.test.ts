@@ -85,20 +85,20 @@ test("a header block outlasts its frames", () => {
   assert.is(block?.decoded.ok && block.decoded.headers["name"], "value");
 });
 
-test("a message in parts has the same bytes, and no copy of its large fields", () => {
+test("a message in buffers has the same bytes, and no copy of its large fields", () => {
   const writer = new FrameWriter();
   fc.assert(
-    fc.property(bodies, fc.nat(1), (parts, puts) => {
-      const file = DataFile.make({ parts, puts });
-      const framed = writer.viewOrParts(DataFile, file);
+    fc.property(bodies, fc.nat(1), (buffers, puts) => {
+      const file = DataFile.make({ buffers, puts });
+      const framed = writer.viewOrBuffers(DataFile, file);
       const kept = Array.isArray(framed) ? framed : [framed.slice()];
-      writer.view(DataFile, DataFile.make({ parts: [SOURCE] }));
+      writer.view(DataFile, DataFile.make({ buffers: [SOURCE] }));
       assert.ok(Buffer.concat(kept).equals(writer.view(DataFile, file)));
-      for (const part of parts) assert.is(kept.includes(part), part.length >= 32 << 10);
+      for (const part of buffers) assert.is(kept.includes(part), part.length >= 32 << 10);
     }),
   );
-  const slice = DataFile.make({ parts: [SOURCE.subarray(0, MAX_BYTES)] });
-  assert.not(Array.isArray(writer.viewOrParts(DataFile, slice)));
+  const slice = DataFile.make({ buffers: [SOURCE.subarray(0, MAX_BYTES)] });
+  assert.not(Array.isArray(writer.viewOrBuffers(DataFile, slice)));
 });
 
 test("a frame of the log has nothing of the one before it", () => {

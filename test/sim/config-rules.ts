@@ -95,8 +95,8 @@ const STORE: Rules<StoreConfig> = {
   space: { checkMs: "time", logBytes: "size", gcSpeedup: "fixed" },
   split: {
     checkMs: "time",
-    bytes: { max: "size", part: "size" },
-    keys: { max: "size", part: "size" },
+    bytes: { max: "size", target: "size" },
+    keys: { max: "size", target: "size" },
     atOnce: "size",
     rawBorders: "switch",
   },

@@ -99,7 +99,7 @@ class Store extends SpaceCluster {
       if (made.hasUnknownChanges) return undefined;
       this.filesMade += 1;
       const end = keyFromBytes(made.limit);
-      const bytes = joinedFile("id", { start: first, end }, made.parts);
+      const bytes = joinedFile("id", { start: first, end }, made.buffers);
       const { puts, deletes, expiring, dataBytes } = made;
       assert.equal(new DataFileCursor(bytes).inspect(), { puts, deletes, expiring, dataBytes });
       for (const row = new DataFileCursor(bytes); row.next();) {
@@ -257,7 +257,7 @@ test("on a slow disk the file of raw keys has the same entries", () => {
       file,
     });
     const { response } = store.call(store.node, { method: "RawScan", request });
-    const bytes = joinedFile("id", EVERYWHERE, (response as kv.RawScanResponse).file!.parts);
+    const bytes = joinedFile("id", EVERYWHERE, (response as kv.RawScanResponse).file!.buffers);
     const rows: string[] = [];
     for (const row = new DataFileCursor(bytes); row.next();)
       rows.push(`${row.key} ${row.valueEnd - row.valueStart}`);

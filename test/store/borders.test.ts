@@ -26,7 +26,7 @@ const borders = (estimates: readonly SizeEstimate[], most: number = 10): string 
     REGION,
     estimates.map(({ start }) => start),
   );
-  return chooseSplitKeys(starts, estimates, ({ bytes }) => bytes, { max: 6, part: 4 }, most).join(
+  return chooseSplitKeys(starts, estimates, ({ bytes }) => bytes, { max: 6, target: 4 }, most).join(
     "",
   );
 };

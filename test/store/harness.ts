@@ -56,8 +56,8 @@ export const testConfig = (n: number): StoreConfig => ({
   space: { checkMs: 0, logBytes: 32_768, gcSpeedup: 1 },
   split: {
     checkMs: 1000,
-    bytes: { max: 3 << 27, part: 1 << 28 },
-    keys: { max: 3_840_000, part: 2_560_000 },
+    bytes: { max: 3 << 27, target: 1 << 28 },
+    keys: { max: 3_840_000, target: 2_560_000 },
     atOnce: 10,
     rawBorders: true,
   },

@@ -52,7 +52,7 @@ function tablesOf(borders: readonly Key[], visited: Set<TableMeta>): readonly Pl
 
 test("no tick, flush, compaction, sweep, sampling pass or heartbeat visits all tables", () => {
   const { region, space, split } = testConfig(1);
-  const never = { max: 2 ** 50, part: 2 ** 49 };
+  const never = { max: 2 ** 50, target: 2 ** 49 };
   const change = {
     region: { ...region, raw: { ttlEnabled: true } },
     space: { ...space, checkMs: 1000 },

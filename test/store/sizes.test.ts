@@ -15,12 +15,12 @@ import { Cluster, testConfig } from "./harness.ts";
 
 const test = suite("splits by size");
 
-const PART = 4000;
+const TARGET = 4000;
 const MAX = 6000;
 const SPLIT: StoreConfig["split"] = {
   checkMs: 500,
-  bytes: { max: MAX, part: PART },
-  keys: { max: 1e9, part: 1e9 },
+  bytes: { max: MAX, target: TARGET },
+  keys: { max: 1e9, target: 1e9 },
   atOnce: 3,
 };
 
@@ -117,7 +117,7 @@ test("a region that cannot be divided is not split repeatedly", () => {
 });
 
 test("a region with too many keys is split, however small they are", () => {
-  const { cluster } = watched({ bytes: { max: 1e9, part: 1e9 }, keys: { max: 60, part: 40 } });
+  const { cluster } = watched({ bytes: { max: 1e9, target: 1e9 }, keys: { max: 60, target: 40 } });
   for (let i = 0; i < 90; i++) put(cluster, name(i), "");
   cluster.run(3000);
   assert.is(regionsOf(cluster).length, 2);

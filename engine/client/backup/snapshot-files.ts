@@ -48,7 +48,7 @@ export async function* snapshotFiles(
     totals.keys += file.puts;
     totals.bytes += file.dataBytes + file.puts * prefix.length;
     const onMalformed = (): never => refuse(`store ${storeId} has sent a malformed data file`);
-    yield new RangeCursor(joinedFile("", own, file.parts), own, onMalformed);
+    yield new RangeCursor(joinedFile("", own, file.buffers), own, onMalformed);
   }
 }
 

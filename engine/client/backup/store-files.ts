@@ -147,7 +147,7 @@ export class StoreFiles {
       }
       // The store may yet finish a write that has taken too long.
       name = this.nextName();
-      const body = [fileHeader(plan.id, range), ...file.parts];
+      const body = [fileHeader(plan.id, range), ...file.buffers];
       const digest = this.#run.digest(body);
       [sha256, size] = [hex(digest), lengthOf(body) + digest.length];
       await plan.directory.write(name, [...body, digest]);

@@ -20,17 +20,17 @@ export const EXPIRING_PUT = 2;
 export const DIGEST_BYTES = 32;
 export const MAX_FILE_BYTES: number = 1 << 30;
 
-/** Bytes, or parts that follow each other. Joining those of a file would cost a copy. */
+/** Bytes, or buffers that follow each other. Joining those of a file would cost a copy. */
 export type Content = Uint8Array | readonly Uint8Array[];
 
-export const partsOf = (content: Content): readonly Uint8Array[] =>
+export const buffersOf = (content: Content): readonly Uint8Array[] =>
   content instanceof Uint8Array ? [content] : content;
 
 export const joined = (content: Content): Uint8Array =>
   content instanceof Uint8Array ? content : concatBytes(content);
 
 export const lengthOf = (content: Content): number =>
-  partsOf(content).reduce((sum, { length }) => sum + length, 0);
+  buffersOf(content).reduce((sum, { length }) => sum + length, 0);
 
 /** SHA-256 in the runtime. */
 export type Digest = (content: Content) => Uint8Array;

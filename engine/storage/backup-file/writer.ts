@@ -27,7 +27,7 @@ export class DataFileWriter {
   bytes = 0;
   readonly #isCompressed: boolean;
   readonly #counter = new EntryCounter();
-  readonly #parts: Uint8Array[] = [];
+  readonly #buffers: Uint8Array[] = [];
   #chunk: Uint8Array = EMPTY_BYTES;
   #at = 0;
   #compressor: Lz4Compressor | undefined;
@@ -94,14 +94,14 @@ export class DataFileWriter {
     id: string,
     range: KeyRange,
   ): { readonly counts: EntryCounts; readonly bytes: Uint8Array } {
-    const { parts, counts } = this.finishParts();
-    return { bytes: joinedFile(id, range, parts, this.#isCompressed), counts };
+    const { buffers, counts } = this.finishBuffers();
+    return { bytes: joinedFile(id, range, buffers, this.#isCompressed), counts };
   }
 
-  /** What lies between the header and the digest. The parts of several writers may be joined. */
-  finishParts(): { readonly counts: EntryCounts; readonly parts: readonly Uint8Array[] } {
+  /** What lies between the header and the digest. The buffers of several writers may be joined. */
+  finishBuffers(): { readonly counts: EntryCounts; readonly buffers: readonly Uint8Array[] } {
     this.#endChunk();
-    return { parts: this.#parts, counts: this.#counter.counts(this.#isCompressed) };
+    return { buffers: this.#buffers, counts: this.#counter.counts(this.#isCompressed) };
   }
 
   /** Makes room for an entry, and returns the offset of its key. */
@@ -149,9 +149,9 @@ export class DataFileWriter {
     if (this.#isCompressed) {
       const head = new Uint8Array(2 * MAX_VARINT_BYTES);
       const end = writeVarint(block?.length ?? 0, head, writeVarint(entries.length, head, 0));
-      this.#parts.push(head.subarray(0, end));
+      this.#buffers.push(head.subarray(0, end));
     }
-    this.#parts.push(block ?? entries);
+    this.#buffers.push(block ?? entries);
     if (block === undefined) this.#chunk = EMPTY_BYTES;
     this.#at = 0;
   }
@@ -176,10 +176,10 @@ export class DataFileWriter {
 export const joinedFile = (
   id: string,
   range: KeyRange,
-  parts: readonly Uint8Array[],
+  buffers: readonly Uint8Array[],
   isCompressed: boolean = true,
 ): Uint8Array =>
-  concatBytes([fileHeader(id, range, isCompressed), ...parts, new Uint8Array(DIGEST_BYTES)]);
+  concatBytes([fileHeader(id, range, isCompressed), ...buffers, new Uint8Array(DIGEST_BYTES)]);
 
 export function fileHeader(
   id: string,

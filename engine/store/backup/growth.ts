@@ -48,11 +48,11 @@ export function withEntries(
   writer: DataFileWriter,
   limit: Uint8Array,
 ): { readonly file: DataFile; readonly growth: Growth; readonly bytes: number } {
-  const { parts, counts } = writer.finishParts();
-  const bytes = lengthOf(parts);
+  const { buffers, counts } = writer.finishBuffers();
+  const bytes = lengthOf(buffers);
   const seen = growth.seen > 0 ? growth.seen - 1 : bytes > writer.bytes ? STORED_SLICES : 0;
   const file = DataFile.make({
-    parts: [...made.parts, ...parts],
+    buffers: [...made.buffers, ...buffers],
     limit,
     puts: made.puts + counts.puts,
     deletes: made.deletes + counts.deletes,

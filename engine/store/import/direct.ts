@@ -4,7 +4,7 @@ import type { Ticket } from "../../base/ids.ts";
 import { refuseCall } from "../../mvcc/calls.ts";
 import { expiryProblem } from "../../mvcc/expiry.ts";
 import { SSTMeta } from "../../protocol/gen/import_sstpb.ts";
-import { type ImportRequest, Op, type UploadPart } from "../../protocol/gen/kvrpcpb.ts";
+import { type ImportRequest, Op, type UploadChunk } from "../../protocol/gen/kvrpcpb.ts";
 import { readIndexNotReady } from "../../region/errors.ts";
 import { reply } from "../../region/turn.ts";
 import { MAX_TIMESTAMP } from "../../base/timestamp.ts";
@@ -57,7 +57,7 @@ export function onImportCall(turn: ImportTurn, ticket: Ticket, request: ImportRe
 export function continueUpload(
   turn: ImportTurn,
   caller: Caller,
-  { uuid: text, offset }: UploadPart,
+  { uuid: text, offset }: UploadChunk,
   pairs: number,
   isFile: boolean = false,
 ): WriteJob | undefined {

@@ -157,21 +157,21 @@ export function splitAt(turn: SplitTurn, replica: Replica, boundaries: readonly 
 /** The placement driver orders a split at `keys`, or in half by size if there are none. */
 export function onSplitOrder(turn: SplitTurn, replica: Replica, keys: readonly Key[]): void {
   if (keys.length > 0) splitAt(turn, replica, keys);
-  else splitIntoParts(turn, replica, Number.POSITIVE_INFINITY, 1);
+  else splitBySize(turn, replica, Number.POSITIVE_INFINITY, 1);
 }
 
-/** Splits off up to `atOnce` parts of `partBytes`, or of half the region if that is less. */
-export function splitIntoParts(
+/** Splits off up to `atOnce` regions of `targetBytes`, or of half the region if that is less. */
+export function splitBySize(
   turn: SplitTurn,
   replica: Replica,
-  partBytes: number,
+  targetBytes: number,
   atOnce: number,
 ): void {
   const size = sizeOf(turn, replica);
   if (size === undefined || size.bytes === 0 || replica.damaged !== undefined) return;
   if (replica.region.isInFlashback || isSplitting(turn, replica)) return;
-  const part = Math.min(size.bytes * 0.45, partBytes);
-  const split = { ...turn.storeConfig.split, bytes: { part, max: part + 1 }, atOnce };
+  const target = Math.min(size.bytes * 0.45, targetBytes);
+  const split = { ...turn.storeConfig.split, bytes: { target, max: target + 1 }, atOnce };
   const boundaries = findSplitKeys(turn, replica, size, "bytes", split);
   // PD repeats its order, and a client its scan.
   if (isWaiting(turn, "split_keys", regionId(replica))) return;
@@ -195,8 +195,8 @@ type Excess = "bytes" | "keys";
 const excessOf = (split: SplitConfig, size: RegionSize): Excess | undefined =>
   size.bytes >= split.bytes.max ? "bytes" : size.keys >= split.keys.max ? "keys" : undefined;
 
-/** A part is looked at in so many size estimates, but a whole region in `MAX_ESTIMATES` at most. */
-const ESTIMATES_PER_PART = 16;
+/** Each new region gets so many size estimates, but the old one gets `MAX_ESTIMATES` at most. */
+const ESTIMATES_PER_REGION = 16;
 const MAX_ESTIMATES = 128;
 
 function findSplitKeys(
@@ -207,8 +207,8 @@ function findSplitKeys(
   split: SplitConfig = turn.storeConfig.split,
 ): readonly Key[] {
   const limit = split[excess];
-  const parts = Math.min(size[excess] / limit.part, MAX_ESTIMATES / ESTIMATES_PER_PART);
-  const grain = size.bytes / parts / ESTIMATES_PER_PART;
+  const regions = Math.min(size[excess] / limit.target, MAX_ESTIMATES / ESTIMATES_PER_REGION);
+  const grain = size.bytes / regions / ESTIMATES_PER_REGION;
   const estimates = estimatesIn(turn, replica, "split_keys", grain);
   if (estimates === undefined) return [];
   const candidates = candidatesOf(stackOf(turn.storage), replica.region, estimates);

@@ -3,7 +3,7 @@
  * take a region's pairs in pages, but they repeat the scan on the smaller regions.
  */
 import type { RegionId } from "../../base/ids.ts";
-import { refreshSize, splitIntoParts } from "./checker.ts";
+import { refreshSize, splitBySize } from "./checker.ts";
 import type { SplitTurn } from "./turn.ts";
 
 export function splitForScans(turn: SplitTurn, regions: ReadonlyMap<RegionId, number>): void {
@@ -11,7 +11,7 @@ export function splitForScans(turn: SplitTurn, regions: ReadonlyMap<RegionId, nu
     const replica = turn.replicas.get(region);
     if (replica === undefined) continue;
     refreshSize(turn, replica);
-    // Sizes are estimates, and the parts may grow before the scan reaches them.
-    splitIntoParts(turn, replica, limitBytes / 2, turn.storeConfig.split.atOnce);
+    // Sizes are estimates, and the new regions may grow before the scan reaches them.
+    splitBySize(turn, replica, limitBytes / 2, turn.storeConfig.split.atOnce);
   }
 }

@@ -43,15 +43,15 @@ export function candidatesOf(
 }
 
 /**
- * Selects up to `most` of the ascending `candidates`, at least `part` apart and with `max - part`
- * after the last. An estimate that spans a boundary counts for the right side, so that every split
- * removes at least the size that was counted.
+ * Selects up to `most` of the ascending `candidates`, at least `target` apart and with `max -
+ * target` after the last. An estimate that spans a boundary counts for the right side, so that
+ * every split removes at least the size that was counted.
  */
 export function chooseSplitKeys(
   candidates: readonly Key[],
   estimates: readonly SizeEstimate[],
   measure: Measure,
-  { max, part }: SizeLimit,
+  { max, target }: SizeLimit,
   most: number,
 ): readonly Key[] {
   const byEnd = [...estimates].sort((a, b) => compareEnds(a.end, b.end));
@@ -66,7 +66,7 @@ export function chooseSplitKeys(
       before += measure(estimate);
       behind -= measure(estimate);
     }
-    if (before < part || behind < max - part) continue;
+    if (before < target || behind < max - target) continue;
     boundaries.push(key);
     if (boundaries.length === most) break;
     before = 0;

@@ -77,7 +77,7 @@ export async function differenceOf(
   if (again.trace === "") return `the repeated run did not finish: ${again.text}`;
   const traces = `traces ${first.trace}, ${again.trace}, ${again.secondTrace}`;
   if (number > MOST_EXPLAINED) return traces;
-  return `${traces}\n${await whereTheyPart(job, [first, again], start)}`;
+  return `${traces}\n${await firstDifference(job, [first, again], start)}`;
 }
 
 /** Formats a difference for the terminal. */
@@ -92,7 +92,7 @@ export function tellDifference(name: RunName, difference: string): string {
  * Finds the first event that differs. To reproduce state that leaks between runs, it records in
  * fresh processes, the last time after the runs that came before.
  */
-async function whereTheyPart(
+async function firstDifference(
   job: Job,
   runs: readonly Ran[],
   start: () => Workers,

@@ -56,8 +56,8 @@ export function scaledSettings(dataBytes: number): StoreSettings {
     ingestBytes: scaled(settings.ingestBytes!),
     split: {
       ...split,
-      bytes: splitLimit(scaled(split.bytes.part)),
-      keys: splitLimit(scaled(split.keys.part, 1)),
+      bytes: splitLimit(scaled(split.bytes.target)),
+      keys: splitLimit(scaled(split.keys.target, 1)),
     },
     load: { ...load, bulkBytesPerSecond: scaled(load.bulkBytesPerSecond) },
     throttle: {

@@ -12,7 +12,7 @@ import { issueTimestamp } from "./placement.ts";
 import { contextOf, Register } from "./registers.ts";
 import { type Node, replicasOf, type Stores, TICK_US } from "./stores.ts";
 
-/** `ends` has the last character of each key. `offset` is that of the second part. */
+/** `ends` has the last character of each key. `offset` is that of the second chunk. */
 const SOUND = { uuid: "0123456789abcdef", ends: "012345", length: 0, bytes: 304, offset: 3 };
 const FLAWS = [
   [ZERO_TIMESTAMP, MAX_TIMESTAMP].map((commitVersion) => ({ commitVersion, isRaw: false })),
@@ -44,8 +44,8 @@ export function upload(stores: Stores, prefix: Key, fault: (node: Node) => void)
   if (kind === "calm" && below(random, 3) === 0) write();
   stores.settle();
   const isAcknowledged = [keys.slice(0, 3), keys.slice(3)].every((some, at) => {
-    const part = kv.UploadPart.make({ uuid, offset: at * plan.offset, last: at === 1 });
-    const fields = { context: contextOf(replica), upload: part, commitVersion };
+    const chunk = kv.UploadChunk.make({ uuid, offset: at * plan.offset, last: at === 1 });
+    const fields = { context: contextOf(replica), upload: chunk, commitVersion };
     const pairs = some.map((key) => kv.KvPair.make({ key, value }));
     const mutations = some.map((key) => kv.Mutation.make({ op, key, value }));
     const call: TikvCall = isRaw

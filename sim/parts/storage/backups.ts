@@ -54,9 +54,9 @@ export function backUp(node: Node, region: Region): void {
       task: { ...taskOf(node, region, call), ...marked },
     } as TaskStep;
     while (step.type !== "done") step = runDataFile(turn as never, node.tables, step.task)!;
-    const { limit, parts, puts, deletes } = (step.reply.response as ScanResponse).file!;
+    const { limit, buffers, puts, deletes } = (step.reply.response as ScanResponse).file!;
     end = keyFromBytes(limit);
-    const [bytes, entries] = [joinedFile("id", { start, end }, parts), [] as unknown[]];
+    const [bytes, entries] = [joinedFile("id", { start, end }, buffers), [] as unknown[]];
     for (const at = new DataFileCursor(bytes); at.next();)
       entries.push([at.key, at.isPut, at.bytes.slice(at.valueStart, at.valueEnd), at.expiresAt]);
     const changes = keys.filter((key) => key >= start && key < end).flatMap(changeOf);

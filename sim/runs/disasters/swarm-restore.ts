@@ -68,7 +68,7 @@ function* restoreOnce(world: World, random: Random): Script {
     yield* newestCatalog(world);
     yield* allocateIds(world, between(random, 200, 2000));
     const lost = yield* newestCatalog(world);
-    if (unrecoverablePart(lost) !== unrecoverablePart(copied)) continue;
+    if (unrecoverableState(lost) !== unrecoverableState(copied)) continue;
     advanceClocks(world, copied, lost);
     restoreMembers(world, copies, random);
     return yield* allocateIds(world, 5000);
@@ -87,7 +87,7 @@ function* newestCatalog(world: World): Generator<string, Catalog> {
 }
 
 /** What only the operator could repeat after a restore, in a form that can be compared. */
-function unrecoverablePart(catalog: Catalog): string {
+function unrecoverableState(catalog: Catalog): string {
   const stores = catalog.stores.map((store) => ({ ...store, directoryMark: 0, startTimestamp: 0 }));
   return JSON.stringify(
     { ...catalog, nextId: 0, windowEnd: 0, regions: 0, stores },

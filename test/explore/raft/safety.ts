@@ -1,4 +1,6 @@
-/** Raft's safety properties, and that of leases. They use none of the engine's quorum arithmetic. */
+/**
+ * Raft's safety properties, and that of leases. They use none of the engine's quorum arithmetic.
+ */
 import { LogIndex, type PeerId } from "../../../engine/base/ids.ts";
 import { leaseValid } from "../../../engine/raft/lease.ts";
 import { entryAt, termAt } from "../../../engine/raft/log.ts";
