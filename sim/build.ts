@@ -214,6 +214,7 @@ const processOf = (world: World, node: number, name: string, scenario: Scenario)
   tickMs: world.knobs.tickMs,
   incarnation: 0,
   starts: 0,
+  startedUs: 0,
   turnDue: false,
   busyUntilUs: 0,
   outputAtUs: 0,

@@ -3,8 +3,9 @@
  * archive has at its timestamp. It may have taken a value from a lock, so it is compared
  * again at the end, when the outcome of that transaction is known.
  */
-import { equalBytes, escaped, type Key } from "../../engine/base/bytes.ts";
+import { equalBytes, escaped, inRange, type Key } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
+import { encodeKey } from "../../engine/mvcc/keys.ts";
 import { clientKeyspace } from "../cluster/keyspaces.ts";
 import { unavailableOf } from "../cluster/unavailable.ts";
 import { type PerRun, perRun } from "../kernel/run-state.ts";
@@ -91,20 +92,29 @@ export function checkCopy(
   const { check, client, what, range, timestamp: ts, until, values } = copy;
   const archive = archiveOf(world);
   const keys = [...archive.within(range).map(({ key }) => key), ...values.keys()];
-  const differing = keys.filter((key) => {
-    const accepts = (change: Change | undefined): boolean =>
-      isSame(values.get(key), valueAt(change, ts));
-    const counts = (startTs: bigint): boolean =>
-      !archive.versionsOf(key).some((one) => one.startTs === startTs) && isCommitted(startTs);
-    return (
-      !archive.allows(key, { ts, from: ts, until }, accepts) &&
-      !archive.prewrites(key, counts).some(accepts)
-    );
-  });
+  const accepts = (key: Key, change: Change | undefined): boolean =>
+    isSame(values.get(key), valueAt(change, ts));
+  const isOfLock = (key: Key, counts: (startTs: bigint) => boolean): boolean =>
+    archive
+      .prewrites(
+        key,
+        (startTs) =>
+          !archive.versionsOf(key).some((one) => one.startTs === startTs) && counts(startTs),
+      )
+      .some((change) => accepts(key, change));
+  const differing = keys.filter(
+    (key) =>
+      !archive.allows(key, { ts, from: ts, until }, (change) => accepts(key, change)) &&
+      !isOfLock(key, isCommitted),
+  );
   if (differing.length === 0) return passed(world, check);
-  const wrong = differing.find((key) => !archive.isUnknown(key));
-  if (wrong === undefined || unavailableOf(world).lost.length > 0)
-    return skipped(world, check, "the archive is incomplete");
+  const { lost } = unavailableOf(world);
+  // A lost region may have had the primary of any lock.
+  const mayBeLost = (key: Key): boolean =>
+    lost.some(({ start, end }) => inRange(encodeKey(key), start, end)) ||
+    (lost.length > 0 && isOfLock(key, () => true));
+  const wrong = differing.find((key) => !archive.isUnknown(key) && !mayBeLost(key));
+  if (wrong === undefined) return skipped(world, check, "the archive is incomplete");
   const text = `${what} at ${ts} has ${describeValue(values.get(wrong))} for ${describeKey(world, wrong, ts)}`;
   violated(world, check, text, { nodes: [client] });
 }

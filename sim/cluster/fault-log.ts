@@ -23,6 +23,13 @@ const FAILOVER_MS: Readonly<Record<string, number>> = {
   sticking_disk: 15_000,
 };
 
+/** When the cluster has recovered from all faults so far. Infinite if one of them has no bound. */
+export const recoveredUs = (world: World): number =>
+  faultLog(world).reduce(
+    (us, { event, toUs }) => Math.max(us, toUs + 1000 * (FAILOVER_MS[event.type] ?? Infinity)),
+    -Infinity,
+  );
+
 /** The nodes of which each could be called the only one that the fault strikes. */
 function targetsOf(event: StoredFaultEvent): readonly unknown[] {
   const { machine, links = [] } = event as { machine?: string; links?: readonly string[][] };

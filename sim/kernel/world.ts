@@ -132,6 +132,7 @@ export interface Process {
   /** Counts starts and stops. Events of an earlier incarnation are ignored. */
   incarnation: number;
   starts: number;
+  startedUs: number;
   /** Whether a `turn` is scheduled, and until when the last one keeps the processor busy. */
   turnDue: boolean;
   busyUntilUs: number;

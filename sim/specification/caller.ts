@@ -28,6 +28,8 @@ export interface Host {
   hasOldNodes(feature?: Feature): boolean;
   /** Whether no fault, split or GC can take a lock from its holder. */
   readonly isUndisturbed: boolean;
+  /** Whether no fault, split or GC can have delayed a call that began then. */
+  isQuietSince?(sinceMs: number): boolean;
   /** What happens to the caller from now on. Without it, a disturbed host may have any cause. */
   causes?(): Causes;
   /** How many timestamps and results of stores the caller's process has received. */
@@ -191,7 +193,8 @@ export class Caller {
     const [startMs, readTs] = [host.nowMs(), rule.readTs ?? this.history.latest];
     const allowedMs = timeoutMs ?? rule.defaultMs ?? DEFAULT_TIMEOUT_MS;
     const limit = (sinceMs: number, limitMs: number, graceMs = 0): void => {
-      const slackMs = Math.min(graceMs, host.isUndisturbed ? ROUND_TRIPS_MS : Infinity);
+      const isQuiet = host.isUndisturbed || host.isQuietSince?.(startMs) === true;
+      const slackMs = Math.min(graceMs, isQuiet ? ROUND_TRIPS_MS : Infinity);
       this.expectWithin(what, sinceMs, limitMs, slackMs);
     };
     let [lapMs, replies] = [startMs, host.replies?.() ?? 0];

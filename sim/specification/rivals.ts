@@ -22,12 +22,11 @@ export function newClaim(caller: Caller): Claim {
 const has = ({ keys, ranges }: Claim, key: string): boolean =>
   keys.has(key) || ranges.some((range) => range(key));
 
-const mayHaveLostLock = ({ history }: Caller, claim: Claim): boolean =>
-  history.hasFlashback || (claim.causes?.mayHaveLostLock((key) => has(claim, key)) ?? true);
+const mayHaveLostLock = (claim: Claim): boolean =>
+  claim.causes?.mayHaveLostLock((key) => has(claim, key)) ?? true;
 
 /** Without a key, any key of `claim` will do. */
 function hasRival({ history, host }: Caller, claim: Claim, key?: string): boolean {
-  if (history.hasFlashback) return true;
   const isShared = (one: string): boolean => (key === undefined ? has(claim, one) : one === key);
   const isRival = (other: Claim): boolean =>
     other !== claim &&
@@ -43,13 +42,15 @@ function hasRival({ history, host }: Caller, claim: Claim, key?: string): boolea
   // An earlier attempt may have left a lock, and during faults any earlier call may.
   const mayBeOwn = claim.isRepeated && (key === undefined || has(claim, key));
   const mayBeLeft = mayBeOwn || (!host.isUndisturbed && history.claims.some(isRival));
-  return mayBeLeft && (claim.causes?.hasMetWrite(isShared) ?? true);
+  // A flashback writes without a claim, and refuses clean-ups.
+  return (mayBeLeft || history.hasFlashback) && (claim.causes?.hasMetWrite(isShared) ?? true);
 }
 
 /** For a failure that names no key. */
 export const hasCause = (caller: Caller, claim: Claim): boolean =>
   hasRival(caller, claim) ||
-  ((claim.isRepeated || !caller.host.isUndisturbed) && mayHaveLostLock(caller, claim));
+  ((claim.isRepeated || !caller.host.isUndisturbed || caller.history.hasFlashback) &&
+    mayHaveLostLock(claim));
 
 /** `asked` has the keys that the error may name. A read waits also for keys outside its claim. */
 export function expectRival(
@@ -67,7 +68,7 @@ export function expectRival(
       ? hasCause(caller, claim)
       : asked(textOf(error.key)) && hasRival(caller, claim, textOf(error.key));
   if (isLost)
-    caller.expect(mayHaveLostLock(caller, claim), what, `cannot have lost a lock, but ${failure}`);
+    caller.expect(mayHaveLostLock(claim), what, `cannot have lost a lock, but ${failure}`);
   caller.expect(isExplained, what, `has no rival, but ${failure}`);
   caller.host.count?.("conflicts");
 }

@@ -3,6 +3,7 @@ import { keyFromBytes } from "../../engine/base/bytes.ts";
 import { allows } from "../../engine/base/features.ts";
 import { Ending } from "../../engine/client/signals.ts";
 import { causeLog } from "../checkers/client/causes.ts";
+import { isQuietSince } from "../checkers/client/ended-transactions.ts";
 import { watchExpiredGarbage } from "../checkers/expired-garbage.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { transactionSafePoint } from "../checkers/safe-points.ts";
@@ -89,6 +90,8 @@ export function callerOf(
       return !allows(level, feature);
     },
     // The liveness phase may stop servers.
+    isQuietSince: (sinceMs) =>
+      hasBounds && world.phase === "safety" && isQuietSince(world, (sinceMs - EPOCH_MS) * 1000),
     get isUndisturbed() {
       return hasBounds && faults.length + faultRules.length === 0 && world.phase === "safety";
     },

@@ -7,6 +7,7 @@ import { Backoff } from "../../engine/client/backoff.ts";
 import { REPEATABLE } from "../../engine/client/cluster.ts";
 import { collect } from "../../engine/client/collector.ts";
 import type { Ports } from "../../engine/client/ports.ts";
+import { encodeKey } from "../../engine/mvcc/keys.ts";
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import { FeedGap, type Region } from "../../engine/protocol/gen/metapb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
@@ -16,6 +17,7 @@ import { causeLog } from "../../sim/checkers/client/causes.ts";
 import { unloggedFaults } from "../../sim/checkers/client/ended-transactions.ts";
 import { tablesOf } from "../../sim/checkers/named-tables.ts";
 import { archiveOf, NEVER } from "../../sim/checkers/version-archive.ts";
+import { faultLog } from "../../sim/cluster/fault-log.ts";
 import { replicasOf } from "../../sim/cluster/replicas.ts";
 import type { World } from "../../sim/kernel/world.ts";
 import { libraryOf, withCalls } from "../../sim/workloads/library.ts";
@@ -143,6 +145,30 @@ test("a rollback that leaves a lock is rejected, also after a fault", async () =
   assert.match(await running.then(() => "accepted", String), /released locks: .* lock on "b"/);
 });
 
+test("ended transactions are judged again once the cluster has recovered from a fault", async () => {
+  const verdict = (type: string, afterMs: number): Promise<string> => {
+    const simulated = new SimulatedCluster("resumed", 1, {}, ["released locks"]);
+    const { world } = simulated;
+    const forgetting = (call: TikvCall): TikvCall =>
+      call.method === "KVPessimisticRollback"
+        ? { ...call, request: { ...call.request, keys: call.request.keys.slice(0, 1) } }
+        : call;
+    faultLog(world).push({ event: { type }, fromUs: 0, toUs: 1 });
+    const running = simulated.run(async (txn, ports) => {
+      await ports.clock.sleep(afterMs, undefined);
+      const t = await simulated.clientOf(withCalls(ports, forgetting)).begin({ pessimistic: true });
+      await t.lockKeys(["a", "b"]);
+      await t.rollback();
+      await ports.clock.sleep(2500, undefined);
+      await txn.put("b", "1", { pessimistic: true });
+    });
+    return running.then(() => "accepted", String);
+  };
+  assert.is(await verdict("crash", 5000), "accepted");
+  assert.match(await verdict("crash", 11_000), "a client still waits for it");
+  assert.is(await verdict("clock_step", 11_000), "accepted");
+});
+
 test("only what happens to a call's own keys meanwhile is a cause", async () => {
   const simulated = disturbed();
   const { world } = simulated;
@@ -157,6 +183,12 @@ test("only what happens to a call's own keys meanwhile is a cause", async () => 
     const t = await txn.begin({ pessimistic: true });
     await t.put("a", "2");
     assert.equal(found("a"), [false, false]);
+    const { unknown } = archiveOf(world);
+    unknown.push({ ...EVERYWHERE, start: encodeKey(Key("b")) });
+    assert.equal(found("a"), [false, false]);
+    unknown.push(EVERYWHERE);
+    assert.equal(found("a"), [true, false]);
+    unknown.length = 0;
     await split(world, ports, "m");
     assert.equal(found("a"), [true, false]);
     await t.commit();

@@ -22,6 +22,7 @@ import {
   NEVER,
 } from "../../sim/checkers/version-archive.ts";
 import { skipsOf } from "../../sim/checkers/verdict.ts";
+import { unavailableOf } from "../../sim/cluster/unavailable.ts";
 import { skipsText } from "../../sim/frontends/batch/coverage.ts";
 import { emit } from "../../sim/kernel/run-state.ts";
 import type { World } from "../../sim/kernel/world.ts";
@@ -150,6 +151,17 @@ test("a key of an unknown range does not excuse the keys after it", () => {
     });
     assert.match(result, '"b"');
   }
+});
+
+test("a lost region excuses only its own keys in a copy", () => {
+  const copy = { check: "backups", client: "client1", what: "it", range: EVERYWHERE } as const;
+  const result = (pairs: string): string =>
+    judged((world) => {
+      unavailableOf(world).lost = [{ ...EVERYWHERE, end: encodeKey(Key("b")) }];
+      recordCopy(world, { ...copy, timestamp: 20n, until: 20n, values: new Map(entriesOf(pairs)) });
+    });
+  assert.is(result("b=2"), "none");
+  assert.match(result("b=9"), '"b"');
 });
 
 test("no later entry commits at or below a safe timestamp", () => {

@@ -93,6 +93,31 @@ test("a transaction has its time for the beginning and the commit, and any for i
   assert.match(await verdict(0, 1300), "takes 1300 ms");
 });
 
+test("a commit may outlast its timeout only with a fault near the call", async () => {
+  const client = { transaction: (body: Body) => body(T).finally(() => pass(3000)) };
+  const steps: Step[] = [(caller) => transaction(caller, "transaction", { timeoutMs }, [])];
+  const verdict = (isQuiet: boolean) =>
+    verdictOf(client, steps, false, { isQuietSince: () => isQuiet });
+  assert.is(await verdict(false), "accepted");
+  assert.match(await verdict(true), "takes 3000 ms");
+});
+
+test("a flashback excuses a conflict only if the call has met a write or lost a lock", async () => {
+  const verdict = (hasMet: boolean, message?: string) => {
+    const client = { delete: () => failing("conflict", "k", message) };
+    const step: Step = (caller) => {
+      caller.history.hasFlashback = true;
+      return writeAlone(caller, "k", undefined, {});
+    };
+    const causes = () => ({ hasMetWrite: () => hasMet, mayHaveLostLock: () => hasMet });
+    return verdictOf(client, [step], true, { causes });
+  };
+  const lost = "lock not found: the transaction was rolled back";
+  assert.equal([await verdict(true), await verdict(true, lost)], ["accepted", "accepted"]);
+  assert.match(await verdict(false), "has no rival");
+  assert.match(await verdict(false, lost), "cannot have lost a lock");
+});
+
 test("a conflict needs a recent write of its key; during unknown faults, any earlier one", async () => {
   const verdict = (rival: string, pauseMs: number, isUndisturbed: boolean, message?: string) => {
     const client = { put: () => pass(1), delete: () => failing("conflict", "k", message) };

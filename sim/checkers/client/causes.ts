@@ -59,6 +59,8 @@ export class CauseLog {
   readonly #clients = new Map<number, ClientRecord>();
   /** The encoded ranges whose leader or region has changed, in order. */
   readonly #moves: KeyRange[] = [];
+  /** The same for those whose flashback has begun or ended. */
+  readonly #flashbacks: KeyRange[] = [];
 
   constructor(world: World) {
     this.#world = world;
@@ -66,8 +68,11 @@ export class CauseLog {
     on(world, CALL_ENDED, (_, call, outcome) => this.#onOutcome(call, outcome));
     on(world, REPLICA_CHANGED, (_, _machine, before, replica) => {
       const { region } = replica;
-      if (isInitialized(region) && hasMoved(before, replica))
-        this.#moves.push({ start: region.startKey, end: region.endKey });
+      if (!isInitialized(region)) return;
+      const range = { start: region.startKey, end: region.endKey };
+      if (hasMoved(before, replica)) this.#moves.push(range);
+      if (region.isInFlashback !== (before?.region.isInFlashback ?? false))
+        this.#flashbacks.push(range);
     });
   }
 
@@ -81,15 +86,18 @@ export class CauseLog {
     const [client, archive] = [this.#clientAt(node), archiveOf(world)];
     const [{ timeUs }, { issuedTs }] = [world, publishedOf(world)];
     const [holders, moves, gaps] = [client.holders.length, this.#moves.length, archive.gaps.length];
+    const flashbacks = this.#flashbacks.length;
     const mayLose = ({ keys, isExposed, isPessimistic }: Holder): boolean =>
       isExposed ||
       // Only a pessimistic lock is granted before it is replicated.
-      [...archive.gaps.slice(gaps), ...(isPessimistic ? this.#moves.slice(moves) : [])].some(
-        ({ start, end }) => [...keys].some((key) => inRange(encodeKey(key), start, end)),
-      );
+      [
+        ...archive.unknown,
+        ...archive.gaps.slice(gaps),
+        ...this.#flashbacks.slice(flashbacks),
+        ...(isPessimistic ? this.#moves.slice(moves) : []),
+      ].some(({ start, end }) => [...keys].some((key) => inRange(encodeKey(key), start, end)));
     return {
       mayHaveLostLock: (has) =>
-        archive.unknown.length > 0 ||
         transactionSafePoint(world, undefined) > issuedTs ||
         client.holders.slice(holders).some((one) => [...one.keys].some(has) && mayLose(one)),
       hasMetWrite: (has) =>

@@ -163,7 +163,10 @@ function judge(world: World, { startTs, keys, repeated, excuse, ...one }: Transa
   }
   if (one.ports.closed?.aborted === true || one.cleanUps.some(({ state }) => state === "failed"))
     excuse ??= "the clean-up has failed";
-  if (archiveOf(world).unknown.length > 0 || expectedFailures(world).hasOldCopy)
+  if (
+    [...keys].some((key) => archiveOf(world).isUnknown(key)) ||
+    expectedFailures(world).hasOldCopy
+  )
     excuse ??= "committed entries may be lost";
   for (const key of keys) {
     const encoded = encodeKey(key);

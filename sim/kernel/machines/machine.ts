@@ -35,6 +35,7 @@ export function start(world: World, machine: Machine): void {
   machine.status = "up";
   machine.incarnation += 1;
   machine.starts += 1;
+  machine.startedUs = world.timeUs;
   machine.turnDue = false;
   machine.busyUntilUs = world.timeUs;
   guarded(world, machine, () => {
