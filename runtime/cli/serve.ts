@@ -53,9 +53,7 @@ export async function serve(
   start: (logger: Logger, failed: Failed) => Promise<Started>,
 ): Promise<void> {
   if (process.platform === "win32") {
-    printError(
-      `error: ${name} does not run on Windows. Run it in WSL 2 or in a container.\n`,
-    );
+    printError(`error: ${name} does not run on Windows. Run it in WSL 2 or in a container.\n`);
     return process.exit(FAILED_STATUS);
   }
   const logger = openLogOrEnd(settings);

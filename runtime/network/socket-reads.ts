@@ -38,5 +38,7 @@ function shareBuffer(socket: Socket, take: (chunk: Buffer) => void): void {
   const buffer = (shared ??= Buffer.allocUnsafeSlow(READ_BYTES));
   handle.useUserBuffer(buffer);
   Reflect.set(socket, bufferField, buffer);
-  Reflect.set(socket, callbackField, (length: number) => void take(buffer.subarray(0, length)));
+  Reflect.set(socket, callbackField, (length: number) => {
+    take(buffer.subarray(0, length));
+  });
 }

@@ -52,10 +52,10 @@ test("the default limit holds any cache and memtables that fit 3/4 of the machin
     const memtable = memtableMib && { "rocksdb.defaultcf.write-buffer-size": memtableMib * MIB };
     const cache = (count: number) =>
       cacheMib && { "storage.block-cache.capacity": count * cacheMib * MIB };
-    const node = { ...(memtable || {}), ...(cache(stores) || {}) };
+    const node = { ...memtable, ...cache(stores) };
     const { limit } = memoryShares(node, USUAL, stores * each * MIB, stores);
     const store = memoryShares(
-      { ...node, ...(cache(1) || {}), "memory-usage-limit": limit / stores },
+      { ...node, ...cache(1), "memory-usage-limit": limit / stores },
       USUAL,
     );
     assert.ok(store.cache + 5 * store.memtable <= store.limit);
