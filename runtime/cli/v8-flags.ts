@@ -17,16 +17,20 @@ export function limitInlining(): void {
   setFlagsFromString("--max-inlined-bytecode-size-cumulative=200");
 }
 
+/** By Node's major version. Node 20 lacks Maglev, the tier that follows baseline code. */
+const EARLY_FLAGS: Readonly<Record<string, readonly string[]>> = {
+  20: ["--interrupt-budget=20000", "--ticks-before-optimization=1"],
+  24: ["--invocation-count-for-maglev=40"],
+};
+
 /**
- * Node 20 has no tier between baseline code and the optimising compiler, and under a light load
- * most of the request path stays baseline code for minutes. The delay leaves out start-up code.
+ * Under a light load, much of the request path would stay baseline code for minutes. The delay
+ * leaves out start-up code.
  */
 export function optimiseEarly(): void {
-  if (!process.version.startsWith("v20.") || isFlagGiven(/interrupt-budget|ticks-before/)) return;
-  setTimeout(() => {
-    setFlagsFromString("--interrupt-budget=20000");
-    setFlagsFromString("--ticks-before-optimization=1");
-  }, START_UP_MS).unref();
+  const flags = EARLY_FLAGS[process.versions.node.split(".")[0]!];
+  if (flags === undefined || isFlagGiven(/interrupt-budget|ticks-before|invocation-count/)) return;
+  setTimeout(() => flags.forEach((flag) => setFlagsFromString(flag)), START_UP_MS).unref();
 }
 
 /**
