@@ -24,6 +24,26 @@ let lookups: Done[] = [];
 const answer = (n: number, address = "127.0.0.1"): void =>
   lookups[n]!(null, [{ address, family: 4 }]);
 
+/**
+ * A socket of an earlier test may close late and clear its timer. Node's mock would then remove
+ * whichever timer has that one's old position in its queue.
+ */
+function mockTimers(): void {
+  mock.timers.enable({ apis: ["setTimeout"] });
+  const { setTimeout: set, clearTimeout: clear } = globalThis;
+  const own = new Set<NodeJS.Timeout>();
+  Object.assign(globalThis, {
+    setTimeout(...args: Parameters<typeof set>) {
+      const timer = set(...args);
+      own.add(timer);
+      return timer;
+    },
+    clearTimeout(timer: NodeJS.Timeout) {
+      if (own.has(timer)) clear(timer);
+    },
+  });
+}
+
 const withResolver = (body: () => Promise<void>) => async (): Promise<void> => {
   lookups = [];
   const original = dns.lookup;
@@ -32,7 +52,7 @@ const withResolver = (body: () => Promise<void>) => async (): Promise<void> => {
     if (isIP(host) === 0) lookups.push(rest.at(-1) as Done);
     else Reflect.apply(original, dns, [host, ...rest]);
   });
-  mock.timers.enable({ apis: ["setTimeout"] });
+  mockTimers();
   try {
     await body();
   } finally {
