@@ -18,7 +18,7 @@ import { INTERNAL_CHECKS, type InternalCheck } from "../../sim/checkers/internal
 import { observePlacement, observeStore } from "../../sim/checkers/published/observe.ts";
 import { checkStoreMessage } from "../../sim/checkers/published/regions.ts";
 import type { StoreStep } from "../../sim/checkers/published/step.ts";
-import { checkPdCall } from "../../sim/checkers/resources/store-work.ts";
+import { checkPdCall, checkSnapshotWork } from "../../sim/checkers/resources/store-work.ts";
 import { awaitRelease } from "../../sim/liveness/leaks.ts";
 import { MEDIAN } from "../../sim/base/random.ts";
 import { suite } from "../harness.ts";
@@ -261,6 +261,33 @@ test("redundant work accepts the PD call of a leader that steps down in the same
   };
   assert.is(checkOfTick(healthy), undefined);
   assert.is(checkOfTick({ ...healthy, replicas: after.replicas }), "redundant work");
+});
+
+test("redundant work rejects an early repetition of a piece, but not a piece that had waited", () => {
+  const record = publishedOf(world).processes.get(machine)!;
+  const { chunkRetryMs } = healthy.config.region;
+  const sending = (next: number, sentAt: number) =>
+    ({
+      ...replica,
+      outgoing: [{ to: 9, sending: { attempt: 1, sequence: 4, next, cutAt: 0, sentAt } }],
+    }) as unknown as Replica;
+  const checkOfTick = (from: number, to: number, nowMs: number) => {
+    world.checks.violation = undefined;
+    const inputs = [{ type: "tick" } as const];
+    const states = { before: healthy, after: healthy };
+    const step = { world, machine, record, nowMs, ...states, inputs, effects: [] };
+    checkSnapshotWork(step, sending(from, 0), sending(to, nowMs));
+    return violatedCheck();
+  };
+  assert.is(checkOfTick(4, 5, chunkRetryMs), undefined);
+  assert.is(checkOfTick(5, 5, chunkRetryMs + 1), undefined);
+  for (const [from, to] of [
+    [5, 5],
+    [8, 5],
+    [5, 6],
+    [4, 4],
+  ] as const)
+    assert.is(checkOfTick(from, to, chunkRetryMs), "redundant work");
 });
 
 test("allocator bounds rejects a lower id bound", () => {

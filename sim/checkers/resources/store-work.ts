@@ -96,7 +96,9 @@ function senderProblem(
       // The check "queued pieces" judges a transfer that has a piece in transit.
       const isPostponed =
         input?.type === "tick" && input.inTransit?.some((piece) => piece.to === to) === true;
-      if (!isPostponed && nowMs - old.sentAt <= config.region.chunkRetryMs)
+      // A piece that has waited for the rate limit, with none in flight, is sent for the first time.
+      const isFirst = old.next === old.sequence && sending.next > old.next;
+      if (!isPostponed && !isFirst && nowMs - old.sentAt <= config.region.chunkRetryMs)
         return `sends a snapshot chunk to peer ${to} again before its timeout`;
     }
   }
