@@ -58,6 +58,9 @@ export function startCollector(host: CollectorHost): Collector {
   };
 }
 
+const DAMAGED_LOCK =
+  "if a raw client has written this key in the column family lock, delete it; otherwise run rutile ctl verify";
+
 /** A round that a lock or a barrier holds back is repeated at each check. It is logged once. */
 export function roundLogger(logger: Logger): GcWorker["report"] {
   const logged = new Map<string, string>();
@@ -77,7 +80,8 @@ export function roundLogger(logger: Logger): GcWorker["report"] {
 function report(logger: Logger, result: Round | ClientError, { keyspace, limit }: GcScope): void {
   const scope = keyspace === undefined ? {} : { keyspace };
   if (result instanceof ClientError) {
-    logger.log("warn", "a GC round failed", { ...scope, because: result.message });
+    const remedy = result.message.includes("damaged record") ? { remedy: DAMAGED_LOCK } : {};
+    logger.log("warn", "a GC round failed", { ...scope, because: result.message, ...remedy });
     return;
   }
   const { points, target, oldest, cleared } = result;

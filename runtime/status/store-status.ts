@@ -72,13 +72,22 @@ function configOf(
   query: URLSearchParams,
   { headers }: HttpRequest,
 ): object {
-  const { config } = driver.state;
-  const values = { ...effectiveValues(settings, config), ...NO_LOG_BACKUP };
+  const values = { ...effectiveValues(settings, driver.state.config), ...NO_LOG_BACKUP };
   if (query.get("internal") === "false") return nested(values);
+  const config = withReleasedNames(driver.state.config);
   // TiDB sends this header, and warns of every item that differs between stores.
   const { address: _, statusAddress: __, seed: ___, ...shared } = config;
   const internal = headers["pd-allow-follower-handle"] === undefined ? config : shared;
   return { ...nested(values), ...nested(values, internal) };
+}
+
+/** The route has been released with `part` as the name of a split's target. */
+function withReleasedNames(config: StoreState["config"]): Record<string, unknown> {
+  const [bytes, keys] = [config.split.bytes, config.split.keys].map(({ target, max }) => ({
+    part: target,
+    max,
+  }));
+  return { ...config, split: { ...config.split, bytes, keys } };
 }
 
 /** One page has one set of labels, so that a sum counts each call once. */

@@ -50,6 +50,17 @@ test("a directory that is removed during a write is reported as missing, not as 
     assert.match(await messageOf(followed.follow(removeAtNextWrite)), "manifest.json is missing");
   }));
 
+test("a later run moves the barrier that the first run has set", () =>
+  withFollowed(async (followed) => {
+    const { cluster, backoff } = followed;
+    let written = 0n;
+    await followed.follow(async () => (written = await followed.write(1, "first")));
+    await followed.follow();
+    const now = await cluster.placement.timestamp(backoff);
+    const reached = await cluster.placement.advanceTransactions(backoff, now);
+    assert.ok(written < reached && reached < now, `GC reaches ${reached}`);
+  }));
+
 test("a command that fails at every start gives up its barrier, and later goes on with a gap", () =>
   withFollowed(async (followed) => {
     const { volume } = followed;

@@ -181,6 +181,17 @@ function oldBytes(codec: typeof codecs.json, schema: StandardSchema, input: unkn
 }
 
 for (const [name, library] of Object.entries(LIBRARIES)) {
+  test(`${name}: a default is not transformed when it is put back, but a new input is`, () => {
+    const cents = library.transform(library.base("number"), (euros) => euros * 100);
+    const fee = library.withDefault(cents, () => 5);
+    const codec = codecs.json<any>(library.object({ fee }));
+    const putAndGet = (value: object) => codec.decode(codec.encode(value));
+    const read = putAndGet({});
+    assert.equal(putAndGet(read), read);
+    assert.equal(putAndGet({ ...read }), read);
+    assert.equal(putAndGet({ fee: 7 }), { fee: 700 });
+  });
+
   test(`${name}: outputs are stored, read, written back, and completed by a new schema`, () => {
     const property = fc.property(anyCase, fc.boolean(), ({ fields, input }, isJson) => {
       const codec = isJson ? codecs.json : codecs.msgpack;

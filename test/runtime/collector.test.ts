@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";
+import { ClientError } from "../../engine/client/errors.ts";
 import { Context, MvccGetByKeyRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import {
   GetMembersRequest,
@@ -54,6 +55,16 @@ test("rounds that one lock holds back are logged once for each scope", () => {
   assert.is(linesAfter(10n, 60n, 0), 3);
   assert.is(linesAfter(10n, 70n, 1), 6);
   assert.is(linesAfter(20n, 80n, 0), 9);
+});
+
+test("a round that meets a damaged record names the remedy", () => {
+  const lines: string[] = [];
+  const log = (...line: unknown[]) => void lines.push(JSON.stringify(line));
+  const report = roundLogger({ log, close: () => undefined });
+  report(new ClientError("refused", "damaged record: corrupt at offset 0 of lock 61"), {});
+  report(new ClientError("timeout", "no answer"), {});
+  assert.match(lines[0]!, "column family lock");
+  assert.not.match(lines[1]!, "remedy");
 });
 
 async function checkCollection(isEnabled: boolean): Promise<void> {

@@ -73,7 +73,7 @@ interface OpenGap extends Gap {
 export async function followBackup(run: Run, request: FollowRequest): Promise<void> {
   const { state, plan, data, now } = await planBackup(run, { ...request, resume: true });
   if (data.isRaw) refuse("--follow does not apply to raw data, which has no versions");
-  const hold = new LogHold(data, plan, now);
+  let hold = new LogHold(data, plan, now);
   if (!(await clusterInfo(run, data.cluster)).hasChangeFeed) {
     refuse("--follow needs feature level 3: upgrade all nodes");
   }
@@ -81,8 +81,10 @@ export async function followBackup(run: Run, request: FollowRequest): Promise<vo
   if (state !== "complete") {
     const feed = { start: plan.start, end: plan.end, from: now, previous: false, signal: run.stop };
     await awaitChangeFeed(data.cluster, { ...feed, bufferBytes: run.sizes.feedBytes });
-    const onCopied = (): Promise<void> => {
-      hold.advance(plan.timestamp);
+    const onCopied = (copied: Stored): Promise<void> => {
+      // A new backup is planned again, and later runs name the barrier after its stored id.
+      hold = new LogHold(data, copied, now);
+      hold.advance(copied.timestamp);
       return hold.during(() => Promise.resolve());
     };
     [backup] = await takeBackup(run, { ...request, resume: true, onCopied });

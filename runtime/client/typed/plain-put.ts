@@ -105,10 +105,9 @@ export class PlainPut {
     return write;
   }
 
-  remember(
-    { stored, output: value, transformed: paths, derived, times, mayBeReproduced }: Read,
-    call: CodecCall | undefined,
-  ): void {
+  remember(read: Read, call: CodecCall | undefined): void {
+    const { stored, output: value, times, mayBeReproduced } = read;
+    const { transformed: paths, derived } = withDefaultsTransformed(this.#schema, read);
     if (paths.length === 0 || (mayBeReproduced && reproduces(this.#schema, value))) return;
     this.#hasRemembered = true;
     const digests: Digests = new Map();
@@ -142,8 +141,8 @@ export class PlainPut {
     const id = shortened(all);
     const { byKey } = this.#memoryOf(call);
     for (const key of this.#keysOf(call)) {
-      const others = (byKey.get(key) ?? []).filter((read) => read.id !== id);
-      const earlier = byKey.get(key)?.find((read) => read.id === id)?.enclosing ?? [];
+      const others = (byKey.get(key) ?? []).filter((one) => one.id !== id);
+      const earlier = byKey.get(key)?.find((one) => one.id === id)?.enclosing ?? [];
       const recent = [...enclosing, ...earlier.filter((one) => !isSame(one, around))];
       const latest = {
         digests,
@@ -218,6 +217,28 @@ export class PlainPut {
       enclosing: [...enclosing],
     };
   }
+}
+
+/**
+ * A field that had no input is stored as derived. If only its own schema transforms it, its value
+ * is a default, which the next write would not compute again but transform.
+ */
+function withDefaultsTransformed(schema: StandardSchema, read: Read): Read {
+  const { output, transformed, derived } = read;
+  if (derived.length === 0) return read;
+  const transformsAt = transformsIn(schema, output);
+  const isDefault = (path: Path): boolean =>
+    fieldAt(output, path) !== undefined &&
+    isPackable(fieldAt(output, path)) &&
+    transformsAt(path).length > 0 &&
+    path.every((_, length) => transformsAt(path.slice(0, length)).length === 0);
+  const defaults = new Set(derived.filter(isDefault));
+  const known = new PathSet(transformed);
+  return {
+    ...read,
+    transformed: [...transformed, ...[...defaults].filter((at) => known.indexOf(at) === undefined)],
+    derived: derived.filter((path) => !defaults.has(path)),
+  };
 }
 
 /** The schema's output, except that the fields which a read has returned stay as they are. */
