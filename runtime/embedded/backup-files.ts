@@ -2,6 +2,11 @@
 import { fileThreads } from "../objects/file-threads.ts";
 import type { FileCalls } from "../objects/local.ts";
 
-/** Undefined under Node's permission model, which may forbid threads and does not cover them. */
+/**
+ * Undefined under Node's permission model, which may forbid threads and does not cover them, and
+ * in a host without shared memory.
+ */
 export const BACKUP_FILES: FileCalls | undefined =
-  Reflect.get(process, "permission") === undefined ? fileThreads() : undefined;
+  Reflect.get(process, "permission") === undefined && "SharedArrayBuffer" in globalThis
+    ? fileThreads()
+    : undefined;

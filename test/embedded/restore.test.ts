@@ -37,6 +37,21 @@ test("a restore keeps values and their expiry, and refuses a directory with data
   });
 });
 
+test("a backup and a restore work without SharedArrayBuffer", () => {
+  const program = `
+    delete globalThis.SharedArrayBuffer;
+    const [url, path] = process.argv.slice(1);
+    const { open, restore } = await import(url);
+    const database = await open(":memory:");
+    await database.client.put("k", "v");
+    await database.backup(path + "/backup").finally(() => database.close());
+    console.log((await restore(path + "/backup", path + "/data")).keys);`;
+  const url = new URL("../../runtime/bundle/embedded.js", import.meta.url).href;
+  const args = ["--input-type=module", "-e", program, url, scratch()];
+  const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: "utf8" });
+  assert.is(stdout, "1\n", stderr);
+});
+
 test("an unfinished restore does not open, and can be repeated once it has ended", async () => {
   const { path } = await backedUp();
   const target = scratch();
