@@ -39,6 +39,8 @@ test("a restore keeps values and their expiry, and refuses a directory with data
 
 test("a backup and a restore work without SharedArrayBuffer", () => {
   const program = `
+    // Node 24 needs it to load this module.
+    await import("node:fs");
     delete globalThis.SharedArrayBuffer;
     const [url, path] = process.argv.slice(1);
     const { open, restore } = await import(url);
