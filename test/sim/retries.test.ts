@@ -5,7 +5,9 @@ import { emptyTree } from "../../engine/storage/lsm/state.ts";
 import { tableNumber } from "../../engine/storage/table/file.ts";
 import { unloggedFaults } from "../../sim/checkers/client/ended-transactions.ts";
 import { RequestLog } from "../../sim/checkers/client/request-log.ts";
-import { JobLog, type JobStep } from "../../sim/checkers/resources/job-retries.ts";
+import { JobLog, type JobStep, watchJobRetries } from "../../sim/checkers/resources/job-retries.ts";
+import { STORE_STEPPED } from "../../sim/kernel/events.ts";
+import { emit } from "../../sim/kernel/run-state.ts";
 import { SimulatedCluster } from "../client/simulated.ts";
 import { suite } from "../harness.ts";
 
@@ -70,6 +72,23 @@ test("a damaged table is compacted again only if something may cover the damage"
   assert.is(verdict(compaction(1, 2), DAMAGE, compaction(2)), "accepted");
   assert.is(verdict(compaction(1), QUARANTINE, DAMAGE, compaction(1)), "accepted");
   assert.match(verdict(QUARANTINE, compaction(1), DAMAGE, compaction(1)), "nothing has covered");
+});
+
+test("a running job is repeated only after a restart", () => {
+  const { world } = new SimulatedCluster("retries", 1, {});
+  const machine = world.stores[0]!;
+  // This world has no listeners of other checks.
+  const own = { ...world, moduleStates: new Map() };
+  watchJobRetries(own);
+  const [before, after] = [TREE, emptyTree()].map((tree) => ({ storage: { tree } }));
+  const begin = () => {
+    emit(own, STORE_STEPPED, { machine, before, after, inputs: [], ...compaction(1) } as never);
+    return own.checks.violation?.text;
+  };
+  assert.is(begin(), undefined);
+  machine.incarnation += 1;
+  assert.is(begin(), undefined);
+  assert.match(begin()!, "while the last job runs");
 });
 
 test("a store repeats a failed flush until its disk has space", async () => {

@@ -6,9 +6,8 @@ import type { Ticket } from "../../../engine/base/ids.ts";
 import type { TreeState } from "../../../engine/storage/lsm/state.ts";
 import type { Job, JobFailure, JobResult } from "../../../engine/storage/lsm/types.ts";
 import type { StoreEffect, StoreInput } from "../../../engine/store/types.ts";
-import { ensure } from "../../base/collections.ts";
 import { readClock } from "../../clock/clock.ts";
-import { SERVER_OPENED, STORE_STEPPED } from "../../kernel/events.ts";
+import { STORE_STEPPED } from "../../kernel/events.ts";
 import { on } from "../../kernel/run-state.ts";
 import type { Machine, World } from "../../kernel/world.ts";
 import { expectedFailures } from "../failures.ts";
@@ -135,19 +134,21 @@ export class JobLog {
 }
 
 export function watchJobRetries(world: World): void {
-  const logs = new Map<Machine, JobLog>();
+  const logs = new Map<Machine, { readonly incarnation: number; readonly log: JobLog }>();
   const newLog = (machine: Machine): JobLog =>
     new JobLog(
       // A directory that was put back may contain earlier damage.
       (file) => machine.disk.harmed.has(file) || expectedFailures(world).hasOldCopy,
       (problem) => verify({ world, machine }, "job retries", problem),
     );
-  on(world, SERVER_OPENED, (_, machine) => void logs.delete(machine));
   on(world, STORE_STEPPED, (_, step) => {
     const [before, after] = [step.before.storage.tree, step.after.storage.tree];
     if (before === after) return;
     const { machine, inputs, effects } = step;
     const nowMs = readClock(machine.clock, world.timeUs).monotonicMs;
-    ensure(logs, machine, () => newLog(machine)).observe({ nowMs, before, after, inputs, effects });
+    const { incarnation } = machine;
+    if (logs.get(machine)?.incarnation !== incarnation)
+      logs.set(machine, { incarnation, log: newLog(machine) });
+    logs.get(machine)!.log.observe({ nowMs, before, after, inputs, effects });
   });
 }
