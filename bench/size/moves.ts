@@ -1,6 +1,7 @@
 /** What an operator does to the cluster under load. Each move returns the times that it took. */
 import { execFile } from "node:child_process";
 import { mkdirSync, rmSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
@@ -139,6 +140,7 @@ export async function takeBackup(
   const took = secondsSince(startMs);
   const { keys } = JSON.parse(stdout) as { keys: number };
   if (keys !== rows) throw new Error(`the backup has ${keys} of ${rows} keys`);
-  rmSync(target, { recursive: true });
+  // The clients share this thread, and the removal of many GB takes seconds.
+  await rm(target, { recursive: true });
   return `${keys} keys in ${took}`;
 }
