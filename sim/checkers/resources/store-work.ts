@@ -96,7 +96,7 @@ function senderProblem(
       // The check "queued pieces" judges a transfer that has a piece in transit.
       const isPostponed =
         input?.type === "tick" && input.inTransit?.some((piece) => piece.to === to) === true;
-      // A piece that has waited for the rate limit, with none in flight, is sent for the first time.
+      // With none in flight, a piece has only waited for the rate limit.
       const isFirst = old.next === old.sequence && sending.next > old.next;
       if (!isPostponed && !isFirst && nowMs - old.sentAt <= config.region.chunkRetryMs)
         return `sends a snapshot chunk to peer ${to} again before its timeout`;
