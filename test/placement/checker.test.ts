@@ -294,6 +294,19 @@ function carriedOut(info: RegionInfo, step: CheckerStep, id: number): RegionInfo
   }
 }
 
+test("a voter on a full store is replaced although the rule cannot get all its voters", () => {
+  const full: StoreShape = { node: "m", isFull: true, health: "disconnected" };
+  const views = [{ node: "n" }, { node: "n" }, full, { node: "m" }];
+  let info: RegionInfo = { ...THREE, pendingPeers: [voter(12, 3)] };
+  const steps: string[] = [];
+  for (let step; steps.length < 9 && (step = nextStep(info, views, 3));) {
+    steps.push(step.type);
+    info = carriedOut(info, step, 13);
+  }
+  assert.equal(steps, ["add_learner", "promote", "remove"]);
+  assert.ok(info.region.peers.some(({ storeId }) => storeId === 4));
+});
+
 test("repairs end for any stores, and satisfy the rule if enough stores are up", () => {
   const anyHealth = fc.constantFrom<StoreHealth>(
     "up",

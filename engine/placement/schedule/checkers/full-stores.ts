@@ -22,15 +22,16 @@ export function isBlocked(context: CheckerContext, info: RegionInfo, peer: Peer)
 export function fitWithoutBlockedVoters(context: CheckerContext, info: RegionInfo): RegionFit {
   const [view, { region }] = [viewOf(context), info];
   const blocked = region.peers.filter((peer) => isVoter(peer) && isBlocked(context, info, peer));
-  if (blocked.length === 0) return fitRegion(view, info);
+  const whole = fitRegion(view, info);
+  if (blocked.length === 0) return whole;
   const others = region.peers.filter((peer) => !blocked.includes(peer));
   const { rules, orphans } = fitRegion(view, { ...info, region: { ...region, peers: others } });
-  const canReplace = rules.every(({ rule, peers }) => {
-    if (rule.role === "learner" || peers.length === rule.count) return true;
+  const canReplace = rules.every(({ rule, peers }, index) => {
+    if (rule.role === "learner" || peers.length >= whole.rules[index]!.peers.length) return true;
     const target = selectStore(context, info, rule, peers, rivalsOf(rules, rule));
     return target !== undefined && !isFull(context, target);
   });
-  return canReplace ? { rules, orphans: [...orphans, ...blocked] } : fitRegion(view, info);
+  return canReplace ? { rules, orphans: [...orphans, ...blocked] } : whole;
 }
 
 /**
