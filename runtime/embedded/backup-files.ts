@@ -7,6 +7,6 @@ import type { FileCalls } from "../objects/local.ts";
  * in a host without shared memory.
  */
 export const BACKUP_FILES: FileCalls | undefined =
-  Reflect.get(process, "permission") === undefined && "SharedArrayBuffer" in globalThis
+  Reflect.get(process, "permission") === undefined && typeof SharedArrayBuffer === "function"
     ? fileThreads()
     : undefined;

@@ -38,10 +38,15 @@ test("a restore keeps values and their expiry, and refuses a directory with data
 });
 
 test("a backup and a restore work without SharedArrayBuffer", () => {
+  backUpAfter("delete globalThis.SharedArrayBuffer");
+  backUpAfter("globalThis.SharedArrayBuffer = undefined");
+});
+
+function backUpAfter(statement: string): void {
   const program = `
     // Node 24 needs it to load this module.
     await import("node:fs");
-    delete globalThis.SharedArrayBuffer;
+    ${statement};
     const [url, path] = process.argv.slice(1);
     const { open, restore } = await import(url);
     const database = await open(":memory:");
@@ -52,7 +57,7 @@ test("a backup and a restore work without SharedArrayBuffer", () => {
   const args = ["--input-type=module", "-e", program, url, scratch()];
   const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: "utf8" });
   assert.is(stdout, "1\n", stderr);
-});
+}
 
 test("an unfinished restore does not open, and can be repeated once it has ended", async () => {
   const { path } = await backedUp();
