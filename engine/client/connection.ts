@@ -9,5 +9,6 @@ export function setConnection(target: object, connection: object): void {
   Object.defineProperty(target, CONNECTION, { value: connection, configurable: true });
 }
 
+/** Does not get the property, because a program's proxy may take each one for a method. */
 export const connectionOf = (target: object): object | undefined =>
-  Reflect.get(target, CONNECTION) as object | undefined;
+  Object.getOwnPropertyDescriptor(target, CONNECTION)?.value as object | undefined;

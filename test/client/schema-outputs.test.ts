@@ -184,12 +184,20 @@ for (const [name, library] of Object.entries(LIBRARIES)) {
   test(`${name}: a default is not transformed when it is put back, but a new input is`, () => {
     const cents = library.transform(library.base("number"), (euros) => euros * 100);
     const fee = library.withDefault(cents, () => 5);
-    const codec = codecs.json<any>(library.object({ fee }));
-    const putAndGet = (value: object) => codec.decode(codec.encode(value));
-    const read = putAndGet({});
-    assert.equal(putAndGet(read), read);
-    assert.equal(putAndGet({ ...read }), read);
-    assert.equal(putAndGet({ fee: 7 }), { fee: 700 });
+    const plain = library.object({ fee });
+    const enclosed = library.transform(plain, (value) => ({ ...value, kind: "fee" }));
+    const validate = (value: unknown) => plain["~standard"].validate(value);
+    const hidden = { "~standard": { version: 1, vendor: "other", validate } };
+    for (const schema of [plain, enclosed, hidden]) {
+      const codec = codecs.json<any>(schema);
+      const putAndGet = (value: object) => codec.decode(codec.encode(value));
+      const read = putAndGet({});
+      // Zod takes this default for an output.
+      assert.is(read.fee, name === "zod" ? 5 : 500);
+      assert.equal(putAndGet(read), read);
+      assert.equal(putAndGet({ ...read }), read);
+      assert.is(putAndGet({ fee: 7 }).fee, 700);
+    }
   });
 
   test(`${name}: outputs are stored, read, written back, and completed by a new schema`, () => {

@@ -187,6 +187,27 @@ test("a plain put knows the reads of its own client only, also through a wrapped
     }
   }));
 
+test("a plain put knows a read if either goes through a wrapper of the client", () =>
+  cluster.run(async (client) => {
+    const value = z.object({ price: z.number().transform((euros) => euros * 100) });
+    const items = subspace("wrappers", { key, value });
+    const methods = client as any;
+    const bound = (name: string | symbol) => methods[name].bind(client);
+    const ways: any[] = [
+      client,
+      { get: bound("get"), put: bound("put") },
+      new Proxy({}, { get: (_, name) => bound(name) }),
+    ];
+    let id = 0;
+    for (const reader of ways) {
+      for (const writer of ways) {
+        await items.putInput(client, [++id], { price: 3 });
+        await items.put(writer, [id], { ...(await items.get(reader, [id]))! });
+        assert.equal(await items.get(client, [id]), { price: 300 }, `case ${id}`);
+      }
+    }
+  }));
+
 test("through a wrapped codec, a client's copy of a read is recognized under another key", () =>
   cluster.run(async (client, ports) => {
     const codec = codecs.json(z.object({ price: z.number().transform((euros) => euros * 100) }));

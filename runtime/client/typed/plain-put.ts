@@ -12,6 +12,7 @@ import { keyFromBytes } from "../../../engine/base/bytes.ts";
 import { keyText } from "../../../engine/client/bytes.ts";
 import { isPackable, pack } from "./built-ins.ts";
 import type { CodecCall } from "./codec-call.ts";
+import { withDefaultsTransformed } from "./defaults.ts";
 import { rulesHold, uncheckableAround } from "./enclosing-rules.ts";
 import { addsNoStep, isOutputOf, transformsIn } from "./moved-fields.ts";
 import {
@@ -66,10 +67,15 @@ interface Memory {
   readonly inputs: KnownInputs;
 }
 
+const newMemory = (): Memory => ({ byKey: new Map(), inputs: new KnownInputs() });
+
 export class PlainPut {
   readonly #schema: StandardSchema;
   readonly #codec: object;
   readonly #byClient = new WeakMap<object, Memory>();
+  /** For calls whose client is unknown, such as those through a program's wrapper. */
+  readonly #ofUnknownClient = newMemory();
+  readonly #ofAllClients = newMemory();
   readonly #byParent = new WeakMap<object, Omit<Returned, "id">>();
   #hasRemembered = false;
   #hasWarned = false;
@@ -88,7 +94,7 @@ export class PlainPut {
         ? writeOf(this.#schema, input)
         : {
             input,
-            output: outputOf(this.#schema, input, known, this.#memoryOf(call).inputs),
+            output: outputOf(this.#schema, input, known, this.#memoriesToRead(call)),
             hasInput: true,
             isReproduced: false,
             kept,
@@ -138,24 +144,9 @@ export class PlainPut {
       add(known.digests, placeOf(path.slice(-1)), digest);
       this.#byParent.set(parent, known);
     }
-    const id = shortened(all);
-    const { byKey } = this.#memoryOf(call);
-    for (const key of this.#keysOf(call)) {
-      const others = (byKey.get(key) ?? []).filter((one) => one.id !== id);
-      const earlier = byKey.get(key)?.find((one) => one.id === id)?.enclosing ?? [];
-      const recent = [...enclosing, ...earlier.filter((one) => !isSame(one, around))];
-      const latest = {
-        digests,
-        origins,
-        derived,
-        times,
-        enclosing: recent.slice(0, MAX_READS),
-        id,
-      };
-      byKey.delete(key);
-      byKey.set(key, [latest, ...others].slice(0, MAX_READS));
-      if (byKey.size > MAX_KEYS) byKey.delete(byKey.keys().next().value!);
-    }
+    const returned = { digests, origins, derived, times, enclosing, id: shortened(all) };
+    for (const memory of this.#memoriesToWrite(call))
+      for (const key of this.#keysOf(call)) addRead(memory, key, returned);
   }
 
   /** Only of the fields whose enclosing rules may need their input. */
@@ -163,15 +154,26 @@ export class PlainPut {
     const replaced = replacedAmong(differences(input, output), input, output);
     const around = new PathSet(uncheckableAround(this.#schema, replaced));
     for (const path of replaced.filter((one) => around.indexOf(one) !== undefined))
-      this.#memoryOf(call).inputs.add(idOf(output, path), fieldAt(input, path));
+      for (const { inputs } of this.#memoriesToWrite(call))
+        inputs.add(idOf(output, path), fieldAt(input, path));
   }
 
-  /** Calls that have no client share the memory of the codec. */
   #memoryOf(call: CodecCall | undefined): Memory {
-    const owner = call?.connection ?? this;
-    if (!this.#byClient.has(owner))
-      this.#byClient.set(owner, { byKey: new Map(), inputs: new KnownInputs() });
+    const owner = call?.connection;
+    if (owner === undefined) return this.#ofUnknownClient;
+    if (!this.#byClient.has(owner)) this.#byClient.set(owner, newMemory());
     return this.#byClient.get(owner)!;
+  }
+
+  #memoriesToWrite(call: CodecCall | undefined): readonly Memory[] {
+    return [this.#memoryOf(call), this.#ofAllClients];
+  }
+
+  /** An unknown client may be any client. */
+  #memoriesToRead(call: CodecCall | undefined): readonly Memory[] {
+    return call?.connection === undefined
+      ? [this.#ofAllClients]
+      : [this.#memoryOf(call), this.#ofUnknownClient];
   }
 
   /** In release 0.6.0, all keys of a wrapped codec counted as one. */
@@ -185,8 +187,9 @@ export class PlainPut {
   #recognize(input: unknown, call: CodecCall | undefined): Recognized {
     if (!this.#hasRemembered)
       return { paths: [], origins: [], derived: [], times: [], enclosing: [] };
-    const { byKey } = this.#memoryOf(call);
-    const reads = this.#keysOf(call).flatMap((key) => byKey.get(key) ?? []);
+    const reads = this.#memoriesToRead(call).flatMap(({ byKey }) =>
+      this.#keysOf(call).flatMap((key) => byKey.get(key) ?? []),
+    );
     const paths: Path[] = [];
     const derived = new Set<readonly Path[]>();
     const times = new Set<readonly Path[]>();
@@ -219,26 +222,14 @@ export class PlainPut {
   }
 }
 
-/**
- * A field that had no input is stored as derived. If only its own schema transforms it, its value
- * is a default, which the next write would not compute again but transform.
- */
-function withDefaultsTransformed(schema: StandardSchema, read: Read): Read {
-  const { output, transformed, derived } = read;
-  if (derived.length === 0) return read;
-  const transformsAt = transformsIn(schema, output);
-  const isDefault = (path: Path): boolean =>
-    fieldAt(output, path) !== undefined &&
-    isPackable(fieldAt(output, path)) &&
-    transformsAt(path).length > 0 &&
-    path.every((_, length) => transformsAt(path.slice(0, length)).length === 0);
-  const defaults = new Set(derived.filter(isDefault));
-  const known = new PathSet(transformed);
-  return {
-    ...read,
-    transformed: [...transformed, ...[...defaults].filter((at) => known.indexOf(at) === undefined)],
-    derived: derived.filter((path) => !defaults.has(path)),
-  };
+function addRead({ byKey }: Memory, key: string, read: Returned): void {
+  const others = (byKey.get(key) ?? []).filter(({ id }) => id !== read.id);
+  const earlier = byKey.get(key)?.find(({ id }) => id === read.id)?.enclosing ?? [];
+  const recent = [...read.enclosing, ...earlier.filter((one) => !isSame(one, read.enclosing[0]))];
+  const latest = earlier.length === 0 ? read : { ...read, enclosing: recent.slice(0, MAX_READS) };
+  byKey.delete(key);
+  byKey.set(key, [latest, ...others].slice(0, MAX_READS));
+  if (byKey.size > MAX_KEYS) byKey.delete(byKey.keys().next().value!);
 }
 
 /** The schema's output, except that the fields which a read has returned stay as they are. */
@@ -246,7 +237,7 @@ function outputOf(
   schema: StandardSchema,
   input: unknown,
   { paths, origins, derived, times, enclosing }: Recognized,
-  inputs: KnownInputs,
+  memories: readonly Memory[],
 ): unknown {
   if (paths[0]!.length === 0) return input;
   const problem = `${pathText(paths[0]!)} has been read, and is already transformed`;
@@ -270,9 +261,11 @@ function outputOf(
     return known.some((digests) => digests.has(digest));
   }
   const values = { input: trial.input, result, output };
+  const knownInput = (path: Path): unknown =>
+    memories.map(({ inputs }) => inputs.get(idOf(output, path))).find((one) => one !== undefined);
   let possible: readonly unknown[] | undefined;
   const candidates = (): readonly unknown[] =>
-    (possible ??= possibleInputs(values, paths, (path) => inputs.get(idOf(output, path))));
+    (possible ??= possibleInputs(values, paths, knownInput));
   const transformsAt = transformsIn(schema, output);
   const originsByDigest = new Map<string, Set<object>>();
   for (const [origin, digests] of origins.flatMap((one) => [...one]))
