@@ -208,6 +208,32 @@ test("a plain put knows a read if either goes through a wrapper of the client", 
     }
   }));
 
+test("a field that is computed from a default is computed again from a new input", () => {
+  const fee = z
+    .number()
+    .default(5)
+    .transform((euros) => euros * 100);
+  const schema = z.object({ fee, n: z.int() }).transform((o) => ({ ...o, total: o.fee * o.n }));
+  const codec = codecs.json<any>(schema);
+  const putAndGet = (value: object) => codec.decode(codec.encode(value));
+  const read = putAndGet({ n: 2 });
+  assert.equal(putAndGet({ ...read, fee: 7 }), { fee: 700, n: 2, total: 1400 });
+  assert.throws(() => codec.encode(read), /fee has been read, and is already transformed/);
+});
+
+test("putOutput does not store a field with a default as derived, which 0.6.0 refuses to put", () =>
+  cluster.run(async (client) => {
+    const fee = z
+      .number()
+      .default(5)
+      .transform((euros) => euros * 100);
+    const output = z.object({ fee: z.int() });
+    const fees = subspace("fees", { key, value: z.object({ fee }), output });
+    await fees.putInput(client, [1], { fee: 7 });
+    await fees.putOutput(client, [2], { fee: 700 });
+    assert.equal(await client.get(fees.pack([2])), await client.get(fees.pack([1])));
+  }));
+
 test("through a wrapped codec, a client's copy of a read is recognized under another key", () =>
   cluster.run(async (client, ports) => {
     const codec = codecs.json(z.object({ price: z.number().transform((euros) => euros * 100) }));

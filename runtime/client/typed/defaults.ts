@@ -3,8 +3,8 @@
  * transforms, a plain `put` would not compute it again but transform it a second time.
  */
 import { isPackable } from "./built-ins.ts";
-import { fieldAt, isSame, type Path, PathSet, withFields } from "./fields.ts";
-import { transformsIn } from "./moved-fields.ts";
+import { fieldAt, isSame, type Path, PathSet, shapeOf, withFields } from "./fields.ts";
+import { ownTransformsIn } from "./moved-fields.ts";
 import { revalidate } from "./revalidation.ts";
 import type { StandardSchema } from "./schema.ts";
 import type { Read } from "./stored-output.ts";
@@ -13,14 +13,10 @@ import type { Read } from "./stored-output.ts";
 export function withDefaultsTransformed(schema: StandardSchema, read: Read): Read {
   const { output, transformed, derived } = read;
   if (derived.length === 0) return read;
-  const transformsAt = transformsIn(schema, output);
   const present = derived.filter(
     (path) => fieldAt(output, path) !== undefined && isPackable(fieldAt(output, path)),
   );
-  const hasOnlyOwnTransform = (path: Path): boolean =>
-    transformsAt(path).length > 0 &&
-    path.every((_, length) => transformsAt(path.slice(0, length)).length === 0);
-  const defaults = new Set(present.filter(hasOnlyOwnTransform));
+  const defaults = new Set(present.filter(ownTransformsIn(schema, output)));
   const others = present.filter((path) => path.length > 0 && !defaults.has(path));
   for (const path of madeOnlyIfOmitted(schema, read, others)) defaults.add(path);
   const known = new PathSet(transformed);
@@ -32,7 +28,7 @@ export function withDefaultsTransformed(schema: StandardSchema, read: Read): Rea
 }
 
 /**
- * The fields that the schema changes if it is given them, and reproduces if they are left out. A
+ * The fields that the schema reproduces if they are left out, and changes if it is given them. A
  * field that it computes from other fields gets the same value in both cases.
  */
 function madeOnlyIfOmitted(
@@ -41,16 +37,17 @@ function madeOnlyIfOmitted(
   paths: readonly Path[],
 ): readonly Path[] {
   if (paths.length === 0) return paths;
-  const reproducedFrom = (input: unknown): ReadonlySet<Path> => {
-    const result = revalidate(schema, input, transformed);
-    const isKept = (at: Path): boolean =>
+  function reproducedWith(given: (path: Path) => boolean): (path: Path) => boolean {
+    const omitted = paths.filter((path) => !given(path)).map((path) => [path, undefined] as const);
+    const result = revalidate(schema, withFields(output, omitted), transformed);
+    return (at) =>
       result.type === "valid" && isSame(fieldAt(result.value, at), fieldAt(output, at));
-    return new Set(paths.filter(isKept));
-  };
-  const ifGiven = reproducedFrom(output);
-  const changed = paths.filter((path) => !ifGiven.has(path));
-  if (changed.length === 0) return changed;
-  const omitted = changed.map((path) => [path, undefined] as const);
-  const ifOmitted = reproducedFrom(withFields(output, omitted));
-  return changed.filter((path) => ifOmitted.has(path));
+  }
+  const candidates = paths.filter(reproducedWith(() => false));
+  // One validation answers for all items of an array.
+  return [...new Set(candidates.map(shapeOf))].flatMap((shape) => {
+    const hasShape = (path: Path): boolean => shapeOf(path) === shape;
+    const isReproduced = reproducedWith(hasShape);
+    return candidates.filter((path) => hasShape(path) && !isReproduced(path));
+  });
 }

@@ -126,4 +126,8 @@ export class PathSet {
   }
 }
 
+/** Equal for paths that differ only in the indexes of arrays. */
+export const shapeOf = (path: Path): string =>
+  JSON.stringify(path.map((name) => (typeof name === "number" ? 0 : name)));
+
 export const pathText = (path: Path): string => (path.length === 0 ? "the value" : path.join("."));

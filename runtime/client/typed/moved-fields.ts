@@ -52,6 +52,14 @@ export function transformsIn(
   };
 }
 
+/** Returns a test of whether a field has a transform, and no schema that encloses it has one. */
+export function ownTransformsIn(schema: SchemaNode, output: unknown): (path: Path) => boolean {
+  const transformsAt = transformsIn(schema, output);
+  return (path) =>
+    transformsAt(path).length > 0 &&
+    path.every((_, length) => transformsAt(path.slice(0, length)).length === 0);
+}
+
 /** `node` if it transforms. A union stands for its only option that can have made `field`. */
 function transformsOf(node: SchemaNode, field: unknown): readonly object[] {
   const steps = stepsOf(node);

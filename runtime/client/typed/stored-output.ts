@@ -5,7 +5,8 @@
  */
 import { isPackable, pack, unpack } from "./built-ins.ts";
 import { decodeStored, encodeEnvelope, type FinalFields, type Format } from "./envelope.ts";
-import { differences, isSame, fieldAt, type Path, PathSet, withFields } from "./fields.ts";
+import { differences, isSame, fieldAt, type Path, PathSet, shapeOf, withFields } from "./fields.ts";
+import { ownTransformsIn } from "./moved-fields.ts";
 import { revalidate, withFinal } from "./revalidation.ts";
 import {
   errorOf,
@@ -162,13 +163,16 @@ export function storeOutput(
 
 /**
  * Without the input, every final field is first taken for derived. It stays so only if the schema
- * makes it when it is left out. One item answers for all items of an array.
+ * makes it when it is left out, other than as a default. One item answers for all items of an
+ * array.
  */
 function withTransformed(schema: StandardSchema, value: unknown, found: FinalFields): FinalFields {
   const final = [...found.derived, ...found.times];
   const answers = new Map<string, boolean>();
+  const hasOwnTransform = ownTransformsIn(schema, value);
   function isComputed(path: Path): boolean {
-    const place = JSON.stringify(path.map((name) => (typeof name === "number" ? 0 : name)));
+    if (hasOwnTransform(path)) return false;
+    const place = shapeOf(path);
     if (!answers.has(place)) {
       const others = final.filter((other) => other !== path);
       const result = revalidate(schema, withFields(value, [[path, undefined]]), others);
