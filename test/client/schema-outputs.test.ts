@@ -200,6 +200,18 @@ for (const [name, library] of Object.entries(LIBRARIES)) {
     }
   });
 
+  test(`${name}: nor is a default that is an object, an array or a new value each time`, () => {
+    const cents = library.transform(library.base("number"), (euros) => euros * 100);
+    const fields = {
+      ship: library.withDefault(library.object({ fee: cents }), () => ({ fee: 5 })),
+      fees: library.withDefault(library.array(cents), () => [5, 6]),
+      tip: library.withDefault(cents, () => ++counter),
+    };
+    const codec = codecs.json<any>(library.transform(library.object(fields), (o) => ({ ...o })));
+    const read = codec.decode(codec.encode({}));
+    assert.equal(codec.decode(codec.encode(read)), read);
+  });
+
   test(`${name}: outputs are stored, read, written back, and completed by a new schema`, () => {
     const property = fc.property(anyCase, fc.boolean(), ({ fields, input }, isJson) => {
       const codec = isJson ? codecs.json : codecs.msgpack;

@@ -221,6 +221,15 @@ test("a field that is computed from a default is computed again from a new input
   assert.throws(() => codec.encode(read), /fee has been read, and is already transformed/);
 });
 
+test("a field that gets a new value in each write is not taken for a default", () => {
+  let writes = 0;
+  const codec = codecs.json<any>(
+    z.object({ n: z.int() }).transform((o) => ({ ...o, id: ++writes })),
+  );
+  const read = codec.decode(codec.encode({ n: 1 }));
+  assert.is.not(codec.decode(codec.encode(read)).id, read.id);
+});
+
 test("putOutput does not store a field with a default as derived, which 0.6.0 refuses to put", () =>
   cluster.run(async (client) => {
     const fee = z

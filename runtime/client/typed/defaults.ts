@@ -9,6 +9,9 @@ import { revalidate } from "./revalidation.ts";
 import type { StandardSchema } from "./schema.ts";
 import type { Read } from "./stored-output.ts";
 
+/** Each group of fields costs a validation. More than this many are tried together. */
+const MAX_GROUPS = 8;
+
 /** Moves such defaults from the derived fields to the transformed ones. */
 export function withDefaultsTransformed(schema: StandardSchema, read: Read): Read {
   const { output, transformed, derived } = read;
@@ -18,7 +21,7 @@ export function withDefaultsTransformed(schema: StandardSchema, read: Read): Rea
   );
   const defaults = new Set(present.filter(ownTransformsIn(schema, output)));
   const others = present.filter((path) => path.length > 0 && !defaults.has(path));
-  for (const path of madeOnlyIfOmitted(schema, read, others)) defaults.add(path);
+  for (const path of takenAsInputs(schema, read, others)) defaults.add(path);
   const known = new PathSet(transformed);
   return {
     ...read,
@@ -28,26 +31,34 @@ export function withDefaultsTransformed(schema: StandardSchema, read: Read): Rea
 }
 
 /**
- * The fields that the schema reproduces if they are left out, and changes if it is given them. A
- * field that it computes from other fields gets the same value in both cases.
+ * The fields whose result changes with the value that the schema is given for them. A field that it
+ * computes from other fields does not, and a random one changes even for the same input.
  */
-function madeOnlyIfOmitted(
+function takenAsInputs(
   schema: StandardSchema,
-  { output, transformed }: Read,
+  { output, transformed, derived }: Read,
   paths: readonly Path[],
 ): readonly Path[] {
   if (paths.length === 0) return paths;
-  function reproducedWith(given: (path: Path) => boolean): (path: Path) => boolean {
-    const omitted = paths.filter((path) => !given(path)).map((path) => [path, undefined] as const);
-    const result = revalidate(schema, withFields(output, omitted), transformed);
-    return (at) =>
-      result.type === "valid" && isSame(fieldAt(result.value, at), fieldAt(output, at));
-  }
-  const candidates = paths.filter(reproducedWith(() => false));
-  // One validation answers for all items of an array.
-  return [...new Set(candidates.map(shapeOf))].flatMap((shape) => {
-    const hasShape = (path: Path): boolean => shapeOf(path) === shape;
-    const isReproduced = reproducedWith(hasShape);
-    return candidates.filter((path) => hasShape(path) && !isReproduced(path));
+  const resultFor = (input: unknown): unknown => {
+    const result = revalidate(schema, input, [...transformed, ...derived]);
+    return result.type === "valid" ? result.value : undefined;
+  };
+  const first = resultFor(output);
+  const differsIn = (result: unknown, path: Path): boolean =>
+    !isSame(fieldAt(result, path), fieldAt(first, path));
+  const changed = first === undefined ? [] : paths.filter((path) => differsIn(output, path));
+  const shapes = [...new Set(changed.map(shapeOf))];
+  const groups =
+    shapes.length > MAX_GROUPS
+      ? [changed]
+      : shapes.map((shape) => changed.filter((path) => shapeOf(path) === shape));
+  const found = groups.flatMap((group) => {
+    const others = group.map((path) => [path, fieldAt(first, path)] as const);
+    const result = resultFor(withFields(output, others));
+    return group.filter((path) => differsIn(result, path));
   });
+  if (found.length === 0) return found;
+  const again = resultFor(output);
+  return found.filter((path) => !differsIn(again, path));
 }
