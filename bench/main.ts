@@ -21,6 +21,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<{ readonly declare: Decl
   stores: () => import("./stores.ts"),
   compare: () => import("./compare.ts"),
   churn: () => import("./churn.ts"),
+  memory: () => import("./memory.ts"),
   bulk: () => import("./bulk.ts"),
   "large-store": () => import("./large-store.ts"),
   feed: () => import("./feed.ts"),
