@@ -100,7 +100,9 @@ export async function collect(
   const target = requested ?? targetOf(clock, { ...points, garbage }, plan);
   if (target === undefined) return undefined;
   const range = keyspace === undefined ? undefined : rangeOf(keyspace);
-  const selects = ({ key }: LockInfo): boolean => {
+  const selects = ({ key, lockVersion }: LockInfo): boolean => {
+    // TiDB's point is the start of its oldest running transaction, which commits above it.
+    if (lockVersion === requested) return false;
     const id = keyspaceOf("transactional", key) ?? NULL_KEYSPACE_ID;
     return keyspace === undefined ? excluded?.has(id) !== true : id === keyspace;
   };

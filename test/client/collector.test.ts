@@ -373,4 +373,17 @@ test("a cluster that does not answer ends the round, and no safe point has moved
   assert.equal([world.points.transaction, world.points.gc], [0n, 0n]);
 });
 
+test("a live lock holds back a client's safe point, unless it started exactly there", async () => {
+  for (const [start, garbage] of [
+    [500, at(500)],
+    [499, at(499) - 1n],
+  ] as const) {
+    const world = new World();
+    world.lock("a", start, "alive");
+    const round = await world.collect(PLAN, undefined, { requested: at(500) });
+    assert.is(round?.points.garbage, garbage);
+    assert.is(world.locks.size, 1);
+  }
+});
+
 test.run();
