@@ -307,6 +307,41 @@ test("a voter on a full store is replaced although the rule cannot get all its v
   assert.ok(info.region.peers.some(({ storeId }) => storeId === 4));
 });
 
+test("repairs end if stores are full or share nodes", () => {
+  const anyStore = fc.record({
+    health: fc.constantFrom<StoreHealth>("up", "up", "up", "disconnected", "down", "offline"),
+    isFull: fc.boolean(),
+    node: fc.constantFrom("", "", "m", "n"),
+  });
+  const [free, full] = [false, true].map((isFull) => ({
+    health: "up" as StoreHealth,
+    isFull,
+    node: "",
+  }));
+  const property = fc.property(
+    fc.array(anyStore, { minLength: 2, maxLength: 6 }),
+    fc.integer({ min: 2, max: 5 }),
+    fc.constantFrom(2, 3, 5),
+    (others, voters, maxReplicas) => {
+      const views = [free!, ...others];
+      const present = views.slice(0, voters);
+      fc.pre(
+        2 * present.filter((one) => !one.isFull && one.health === "up").length > present.length,
+      );
+      let info = region(...present.map((_, i) => voter(10 + i, i + 1)));
+      for (let steps = 0; ; steps++) {
+        assert.ok(steps < 30, "the steps end");
+        const pendingPeers = info.region.peers.filter(({ storeId }) => views[storeId - 1]!.isFull);
+        const step = nextStep({ ...info, pendingPeers }, views, maxReplicas);
+        if (step === undefined) break;
+        info = carriedOut(info, step, 100 + steps);
+      }
+    },
+  );
+  const examples: any = [[[free, free, full, full, free], 5, 5]];
+  fc.assert(property, { examples, numRuns: 1000, includeErrorInReport: true });
+});
+
 test("repairs end for any stores, and satisfy the rule if enough stores are up", () => {
   const anyHealth = fc.constantFrom<StoreHealth>(
     "up",
