@@ -102,11 +102,13 @@ export class Slots {
 export type InTurn = <T>(signal: Signal, task: () => Promise<T>) => Promise<T>;
 
 /**
- * Runs up to `threads` tasks at once, each with `bytes` of `memory`. A cancelled task keeps only
- * its thread, so that a mount that hangs does not stop the other users of `memory` for ever.
+ * Runs up to `threads` tasks at once, each with `bytes` of `memory`. So that storage that hangs
+ * does not stop the other users of `memory`, several tasks hold at most half of it, and a cancelled
+ * task keeps only its thread.
  */
 export function inTurns(threads: number, memory: Slots, bytes: number): InTurn {
   const slots = new Slots(threads);
+  const half = new Slots(memory.count / 2);
   return <T>(signal: Signal, task: () => Promise<T>) =>
     slots.run(signal, async () => {
       const start = async (): Promise<{ readonly outcome: Promise<T> }> => {
@@ -114,7 +116,7 @@ export function inTurns(threads: number, memory: Slots, bytes: number): InTurn {
         await endOrAbort(outcome.then(ignore, ignore), signal);
         return { outcome };
       };
-      return (await memory.run(signal, start, bytes)).outcome;
+      return (await half.run(signal, () => memory.run(signal, start, bytes), bytes)).outcome;
     });
 }
 

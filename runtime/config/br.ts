@@ -45,7 +45,7 @@ export const brProblem = (file: BrFile): string | undefined =>
     ),
   ]);
 
-/** With the default sizes, two ranges of a backup fit the memory for them, or four of a restore. */
+/** With the default sizes, a range of a backup fits BR's memory, or two of a restore. */
 export function brSettings(file: BrFile & MemoryFile): BrSettings {
   const { bulk } = memoryShares(file);
   return {

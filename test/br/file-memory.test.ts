@@ -206,6 +206,16 @@ test("a call of BR that hangs gives its memory back when it is cancelled", async
   assert.type(await next, "function");
 });
 
+test("BR's tasks that hang leave half of the memory to others", async () => {
+  const memory = new Slots(8 * MIB);
+  const inTurn = inTurns(8, memory, 2 * MIB);
+  let started = 0;
+  for (let i = 0; i < 8; i++) void inTurn(new Ending(), () => new Promise(() => started++));
+  await settled();
+  assert.is(started, 2);
+  assert.type(memory.take(4 * MIB, new Ending()), "function");
+});
+
 test("the jobs of a restore have their buffer alone, also after one has failed", async () => {
   const turns = new RestoreTurns();
   const used = new Set<Uint8Array>();
