@@ -307,6 +307,15 @@ test("a voter on a full store is replaced although the rule cannot get all its v
   assert.ok(info.region.peers.some(({ storeId }) => storeId === 4));
 });
 
+test("a voter on a full store gets no replacement in its zone if it would stay beside it", () => {
+  const views = hosted("a", "b", "c", "c").with(2, { location: ["c"], isFull: true });
+  const info = { ...THREE, pendingPeers: [voter(12, 3)] };
+  const planFor = (maxReplicas: number) =>
+    planOf(contextOf(views, maxReplicas, { "isolation-level": "zone" }), info);
+  assert.equal(planFor(3)?.steps[0], { type: "add_learner", store: 4 });
+  assert.is(planFor(5), undefined);
+});
+
 test("repairs end if stores are full or share nodes", () => {
   const anyStore = fc.record({
     health: fc.constantFrom<StoreHealth>("up", "up", "up", "disconnected", "down", "offline"),
