@@ -122,10 +122,13 @@ export class Rounds {
     const time = composeTimestamp(firstMs + 1 + draw(lastMs - firstMs), 0);
     const isImporting = this.#imports.some((one) => one.commitTs <= time && time <= one.endTs);
     const commits = load.lists.shop.history.flatMap(({ commitTs }) => commitTs ?? []);
+    // A gap ends when its keys have been read again, which may be after `last`.
+    const end = await this.#admins.shop.timestamp(PATIENT);
+    await this.#backup.reach(end);
     const problems = await Promise.all([
       this.#backup.restore(time, "", { isImporting }),
       this.#backup.restore(commits[draw(commits.length)]!, "t"),
-      this.#backup.restore(last, ""),
+      this.#backup.restore(end, ""),
     ]);
     return problems.flat();
   }

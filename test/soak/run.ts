@@ -2,8 +2,10 @@
  * The soak, as the first process of its namespaces. Arguments: a directory, the seed and the
  * minutes. It runs whole rounds, at least one, and stops after the first that fails.
  */
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
 import { createTally } from "../clients/tally.ts";
+import { HOSTS } from "../cluster/partitions/cluster.ts";
 import { startSeaweed, weedProgram } from "../cluster/seaweed.ts";
 import { cleanUp } from "../harness.ts";
 import { SoakCluster } from "./cluster.ts";
@@ -31,7 +33,7 @@ const [s3] = await Promise.all([startSeaweed(), cluster.start()]);
 const rounds = new Rounds(cluster, new LogBackup(cluster, s3, recorder), recorder);
 const endMs = performance.now() + Number(minutes) * 60_000;
 for (let round = 1; round === 1 || performance.now() + FAULTS_MS / 2 < endMs; round++) {
-  recorder.note(`round ${round}; ${usage()}`);
+  recorder.note(`round ${round}; ${usage()}; ${diskUsage()}`);
   if (!(await rounds.run(round, Math.min(FAULTS_MS, Number(minutes) * 50_000), tally))) end(false);
   recorder.count("rounds");
 }
@@ -62,4 +64,16 @@ function usage(): string {
   }
   const [seconds, cpu] = [performance.now() / 1000, ticks / CLOCK_TICKS_PER_SECOND];
   return `${seconds.toFixed(0)} s so far, ${cpu.toFixed(0)} s of CPU, ${residentKiB >> 10} MiB resident`;
+}
+
+/** Of the nodes' data directories. A node may delete a file at any time. */
+function diskUsage(): string {
+  const paths = HOSTS.flatMap((host) => {
+    const names = readdirSync(join(directory, host), { recursive: true, encoding: "utf8" });
+    return names.map((name) => join(directory, host, name));
+  });
+  const files = paths.map((path) => statSync(path, { throwIfNoEntry: false }));
+  const sizes = files.flatMap((file) => (file?.isFile() === true ? [file.size] : []));
+  const bytes = sizes.reduce((sum, size) => sum + size, 0);
+  return `the nodes have ${sizes.length} files of ${(bytes / 2 ** 20).toFixed(0)} MiB`;
 }
