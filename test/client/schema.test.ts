@@ -191,8 +191,7 @@ test("a plain put knows a read if either goes through a wrapper of the client", 
   cluster.run(async (client) => {
     const value = z.object({ price: z.number().transform((euros) => euros * 100) });
     const items = subspace("wrappers", { key, value });
-    const methods = client as any;
-    const bound = (name: string | symbol) => methods[name].bind(client);
+    const bound = (name: string | symbol) => Reflect.get(client, name).bind(client);
     const ways: any[] = [
       client,
       { get: bound("get"), put: bound("put") },
