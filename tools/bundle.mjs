@@ -2,7 +2,7 @@
 // threads and processes. Each module is in one chunk, so a class is the same for every entry point.
 // Node needs three times as long to load the modules one by one. They stay in a clone, for the
 // tests and for the simulator's tools, which name and replace single modules.
-import { copyFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, copyFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
@@ -226,6 +226,8 @@ for (const module of REPLACED) {
   const bundled = slashed(relative(dirname(file), join(FOLDER, basename(file))));
   writeFileSync(file, `#!/usr/bin/env node\nexport * from "./${bundled}";\n`);
 }
+// In a clone, npx sets this mode only at its first call, so a new dist would lack it.
+chmodSync(join(root, manifest.bin.rutile), 0o755);
 
 // Below dist, the package's name means the compiled modules. This file is not shipped.
 const exports = Object.fromEntries(
