@@ -28,6 +28,14 @@ let target: Site;
 const rutile = ({ endpoints }: Pick<Site, "endpoints">, line: string, ...more: string[]): Running =>
   startCommand([...line.split(" "), ...more, "--pd", endpoints], root);
 
+/** A command that cannot finish, because it may open `file` only `opens` times. */
+const stalled = ({ endpoints }: Site, line: string, file: string, opens: number): Running =>
+  startCommand([...line.split(" "), "--pd", endpoints], root, {
+    NODE_OPTIONS: `--import ${new URL("stall-open.js", import.meta.url).href}`,
+    STALLED_FILE: file,
+    ALLOWED_OPENS: `${opens}`,
+  });
+
 async function start(name: string, stores: number): Promise<Site> {
   const directory = join(root, name);
   fs.mkdirSync(directory);
@@ -51,6 +59,11 @@ async function digestOf({ client }: Site, timestamp?: bigint): Promise<string> {
 const filesOf = (name: string): string[] =>
   fs.existsSync(join(root, name)) ? fs.readdirSync(join(root, name)) : [];
 
+const lastDataFile = (name: string): string =>
+  filesOf(name)
+    .sort()
+    .findLast((file) => file.endsWith(".data"))!;
+
 test("a backup under load survives Ctrl-C and kill -9, and keeps a second run out", async () => {
   [source, target] = await Promise.all([start("source", 1), start("target", 3)]);
   const { client } = source;
@@ -58,7 +71,7 @@ test("a backup under load survives Ctrl-C and kill -9, and keeps a second run ou
     const value = randomBytes(i === 29 ? 7 << 20 : 1 << 20);
     await client.transaction((t) => t.put(`blob/${i}`, value), PATIENT);
   }
-  await client.transaction((t) => t.put("a", ""), PATIENT);
+  for (const key of ["a", "z"]) await client.transaction((t) => t.put(key, ""), PATIENT);
   const done = new AbortController();
   const load = async (): Promise<void> => {
     for (let i = 0; !done.signal.aborted; i++) {
@@ -78,7 +91,7 @@ test("a backup under load survives Ctrl-C and kill -9, and keeps a second run ou
     first.child.kill("SIGINT");
     first.child.kill("SIGCONT");
     await first.ends(130, "interrupted");
-    const second = rutile(source, "backup full --resume");
+    const second = stalled(source, "backup full --resume", "manifest.json.tmp", 0);
     await until(second, () => filesOf("full").some((name) => name.endsWith(".data")));
     second.child.kill("SIGKILL");
     await second.ends("SIGKILL");
@@ -98,9 +111,7 @@ test("a backup under load survives Ctrl-C and kill -9, and keeps a second run ou
 
 test("a damaged base is refused before anything is written", async () => {
   const empty = await digestOf(target);
-  const last = filesOf("full")
-    .sort()
-    .findLast((name) => name.endsWith(".data"))!;
+  const last = lastDataFile("full");
   const path = join(root, "full", last);
   const bytes = fs.readFileSync(path);
   fs.writeFileSync(path, bytes.with(100, bytes[100]! ^ 1));
@@ -112,10 +123,12 @@ test("a damaged base is refused before anything is written", async () => {
 });
 
 test("a killed restore into a larger cluster resumes, and gives the snapshot", async () => {
-  const first = rutile(target, "restore next");
+  // It opens the file once for its checksum. The blobs before that file fill one upload.
+  const first = stalled(target, "restore next", `full/${lastDataFile("full")}`, 1);
   await until(first, async () => (await (await target.client.snapshot()).get("a")) !== undefined);
   first.child.kill("SIGKILL");
   await first.ends("SIGKILL");
+  assert.is(await (await target.client.snapshot()).get("z"), undefined);
   await rutile(target, "restore next").ends(4, "the target is not empty");
   await rutile(target, "restore next --resume --verify").ends(0, "already present; verified");
   const summary = await rutile(source, "backup next --verify-only --json --quiet").ends(0);
