@@ -1,5 +1,5 @@
 /** The command line as a shell sees it: what is printed where, and the exit status. */
-import { execFile, spawn } from "node:child_process";
+import { execFile, execFileSync, spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -42,6 +42,10 @@ async function withDirectory(body: (directory: string) => Promise<void>): Promis
     rmSync(directory, { recursive: true });
   }
 }
+
+test("the built command is executable, as npx needs it in a clone", () => {
+  assert.match(execFileSync(CLI, ["--help"], { encoding: "utf8" }), "tikv-server");
+});
 
 test("the version and the help go to standard output with status 0", async () => {
   const [version, help, ...commands] = await Promise.all([
