@@ -212,6 +212,22 @@ for (const [name, library] of Object.entries(LIBRARIES)) {
     assert.equal(codec.decode(codec.encode(read)), read);
   });
 
+  test(`${name}: a read validates a value with a computed field twice at most`, () => {
+    const cents = library.transform(library.base("number"), (euros) => euros * 100);
+    const priced = library.object({ price: cents, count: library.base("number") });
+    let validations = 0;
+    const codec = codecs.json<any>(
+      library.transform(priced, (value) => {
+        validations++;
+        return { ...value, total: value.price * value.count };
+      }),
+    );
+    const bytes = codec.encode({ price: 3, count: 2 });
+    validations = 0;
+    assert.equal(codec.decode(bytes), { price: 300, count: 2, total: 600 });
+    assert.ok(validations <= 2, `${validations} validations`);
+  });
+
   test(`${name}: outputs are stored, read, written back, and completed by a new schema`, () => {
     const property = fc.property(anyCase, fc.boolean(), ({ fields, input }, isJson) => {
       const codec = isJson ? codecs.json : codecs.msgpack;

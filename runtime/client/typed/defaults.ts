@@ -36,7 +36,7 @@ export function withDefaultsTransformed(schema: StandardSchema, read: Read): Rea
  */
 function takenAsInputs(
   schema: StandardSchema,
-  { output, transformed, derived }: Read,
+  { output, transformed, derived, revalidated }: Read,
   paths: readonly Path[],
 ): readonly Path[] {
   if (paths.length === 0) return paths;
@@ -44,7 +44,7 @@ function takenAsInputs(
     const result = revalidate(schema, input, [...transformed, ...derived]);
     return result.type === "valid" ? result.value : undefined;
   };
-  const first = resultFor(output);
+  const first = revalidated ?? resultFor(output);
   const differsIn = (result: unknown, path: Path): boolean =>
     !isSame(fieldAt(result, path), fieldAt(first, path));
   const changed = first === undefined ? [] : paths.filter((path) => differsIn(output, path));

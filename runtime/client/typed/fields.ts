@@ -60,15 +60,30 @@ export function withFields(
     const name = field[0][depth]!;
     if (groups.get(name)?.push(field) === undefined) groups.set(name, [field]);
   }
-  const child = (name: string | number): unknown =>
-    withFields(childOf(value, name), groups.get(name) ?? [], depth + 1);
+  const child = (name: string | number): unknown => {
+    const group = groups.get(name);
+    const old = childOf(value, name);
+    return group === undefined ? old : withFields(old, group, depth + 1);
+  };
   if (Array.isArray(value)) return Array.from(value, (_, index) => child(index));
-  const names = [...new Set([...Object.keys(value), ...groups.keys()])];
-  const entries = names.map((name) => [name, child(name)] as const);
-  // `fromEntries` defines `__proto__` as a property, and leaves the prototype alone.
-  return Object.fromEntries(
-    entries.filter(([name, one]) => one !== undefined || !groups.has(name)),
-  );
+  const copy: Record<string | number, unknown> = {};
+  for (const name of new Set([...Object.keys(value), ...groups.keys()])) {
+    const one = child(name);
+    if (one !== undefined || !groups.has(name)) define(copy, name, one);
+  }
+  return copy;
+}
+
+/** An assignment to an inherited name, such as `__proto__`, may not define a property. */
+function define(
+  object: Record<string | number, unknown>,
+  name: Path[number],
+  value: unknown,
+): void {
+  if (name in object) {
+    const attributes = { configurable: true, enumerable: true, writable: true };
+    Object.defineProperty(object, name, { ...attributes, value });
+  } else object[name] = value;
 }
 
 /** The smallest fields in which two values differ. An undefined field equals a missing one. */

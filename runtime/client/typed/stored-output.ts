@@ -46,6 +46,8 @@ export interface Read extends FinalFields {
   readonly output: unknown;
   /** False if the read has shown that the schema changes or rejects `output`. */
   readonly mayBeReproduced: boolean;
+  /** The result of `revalidate` for `output` and its transformed and derived fields, if known. */
+  readonly revalidated: unknown;
 }
 
 export function readOutput(schema: StandardSchema, format: Format, bytes: Uint8Array): Read {
@@ -62,6 +64,7 @@ export function readOutput(schema: StandardSchema, format: Format, bytes: Uint8A
     output,
     times,
     mayBeReproduced: changed.length > 0 || result.isAltered !== true,
+    revalidated: changed.length === 0 && times.length === 0 ? result.revalidated : undefined,
     transformed: [...transformed, ...replacedAmong(changed, value, output)],
     derived: [...derived, ...changed.filter((path) => fieldAt(value, path) === undefined)],
   };
@@ -73,7 +76,7 @@ function reread(
   value: unknown,
   { transformed, derived, times }: FinalFields,
 ):
-  | { readonly value: unknown; readonly isAltered?: boolean }
+  | { readonly value: unknown; readonly isAltered?: boolean; readonly revalidated?: unknown }
   | { readonly issues: readonly Issue[] } {
   const final = [...transformed, ...derived, ...times];
   if (final.length === 0) {
@@ -87,7 +90,8 @@ function reread(
   // A changed schema may have removed a field.
   const left = [...transformed, ...times].filter((at) => fieldAt(result.value, at) !== undefined);
   const isAltered = !isSame(result.input, value) || !isSame(result.value, value);
-  return { value: withFinal(result.value, value, [...left, ...derived]), isAltered };
+  const output = withFinal(result.value, value, [...left, ...derived]);
+  return { value: output, isAltered, revalidated: result.value };
 }
 
 export const replacedAmong = (changed: readonly Path[], input: unknown, output: unknown): Path[] =>
