@@ -90,8 +90,9 @@ export function nextStep(
   info: RegionInfo,
   shapes: readonly StoreShape[],
   maxReplicas: number,
+  schedule: Partial<Settings> = {},
 ): CheckerStep | undefined {
-  const step = planOf(contextOf(shapes, maxReplicas), info)?.steps[0];
+  const step = planOf(contextOf(shapes, maxReplicas, schedule), info)?.steps[0];
   if (step === undefined) return undefined;
   if (step.type === "add_learner") return { type: step.type, store: step.store };
   if (step.type === "promote" || step.type === "remove" || step.type === "transfer_leader")

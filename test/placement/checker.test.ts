@@ -307,16 +307,16 @@ test("a voter on a full store is replaced although the rule cannot get all its v
   assert.ok(info.region.peers.some(({ storeId }) => storeId === 4));
 });
 
-test("a voter on a full store gets no replacement in its zone if it would stay beside it", () => {
+test("a region that lacks replicas gets a voter in the zone of one that cannot catch up", () => {
   const views = hosted("a", "b", "c", "c").with(2, { location: ["c"], isFull: true });
   const info = { ...THREE, pendingPeers: [voter(12, 3)] };
-  const planFor = (maxReplicas: number) =>
-    planOf(contextOf(views, maxReplicas, { "isolation-level": "zone" }), info);
-  assert.equal(planFor(3)?.steps[0], { type: "add_learner", store: 4 });
-  assert.is(planFor(5), undefined);
+  for (const maxReplicas of [3, 5]) {
+    const step = nextStep(info, views, maxReplicas, { "isolation-level": "zone" });
+    assert.equal(step, { type: "add_learner", store: 4 });
+  }
 });
 
-test("repairs end if stores are full or share nodes", () => {
+test("repairs end if stores are full or share nodes or zones", () => {
   const anyStore = fc.record({
     health: fc.constantFrom<StoreHealth>("up", "up", "up", "disconnected", "down", "offline"),
     isFull: fc.boolean(),
@@ -331,8 +331,10 @@ test("repairs end if stores are full or share nodes", () => {
     fc.array(anyStore, { minLength: 2, maxLength: 6 }),
     fc.integer({ min: 2, max: 5 }),
     fc.constantFrom(2, 3, 5),
-    (others, voters, maxReplicas) => {
-      const views = [free!, ...others];
+    fc.option(fc.array(fc.constantFrom(..."abcde"), { minLength: 7, maxLength: 7 }), { freq: 2 }),
+    fc.constantFrom("", "zone"),
+    (others, voters, maxReplicas, zones, level) => {
+      const views = [free!, ...others].map((one, i) => ({ ...one, location: [zones?.[i] ?? ""] }));
       const present = views.slice(0, voters);
       fc.pre(
         2 * present.filter((one) => !one.isFull && one.health === "up").length > present.length,
@@ -341,14 +343,18 @@ test("repairs end if stores are full or share nodes", () => {
       for (let steps = 0; ; steps++) {
         assert.ok(steps < 30, "the steps end");
         const pendingPeers = info.region.peers.filter(({ storeId }) => views[storeId - 1]!.isFull);
-        const step = nextStep({ ...info, pendingPeers }, views, maxReplicas);
+        const schedule = { "isolation-level": level };
+        const step = nextStep({ ...info, pendingPeers }, views, maxReplicas, schedule);
         if (step === undefined) break;
         info = carriedOut(info, step, 100 + steps);
       }
     },
   );
-  const examples: any = [[[free, free, full, full, free], 5, 5]];
-  fc.assert(property, { examples, numRuns: 1000, includeErrorInReport: true });
+  const examples: any = [
+    [[free, free, full, full, free], 5, 5, null, ""],
+    [[free, full, free, full, free], 4, 5, [..."abcdec"], "zone"],
+  ];
+  fc.assert(property, { examples, numRuns: 2000, includeErrorInReport: true });
 });
 
 test("repairs end for any stores, and satisfy the rule if enough stores are up", () => {

@@ -28,8 +28,6 @@ export function fitWithoutBlockedVoters(context: CheckerContext, info: RegionInf
   const { rules, orphans } = fitRegion(view, { ...info, region: { ...region, peers: others } });
   const canReplace = rules.every(({ rule, peers }, index) => {
     if (rule.role === "learner" || peers.length >= whole.rules[index]!.peers.length) return true;
-    // A region with too few peers would keep both a blocked voter and a new one in its location.
-    if (region.peers.length < rule.count && rule.isolationLevel !== "") return false;
     // A replacement that has begun is finished, even if there is no store for the next one.
     if (peers.some((peer) => isLearner(peer) && !isBlocked(context, info, peer))) return true;
     const target = selectStore(context, info, rule, peers, rivalsOf(rules, rule));
