@@ -1,6 +1,6 @@
 /** Runs the rule checker on one region, in a cluster whose stores have a given state. */
 import { Member } from "../../bench/scale/member.ts";
-import { fail } from "../../engine/base/assert.ts";
+import { fail, unreachable } from "../../engine/base/assert.ts";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import * as idMap from "../../engine/base/id-map.ts";
 import { NODE_LABEL } from "../../engine/base/node-labels.ts";
@@ -15,7 +15,7 @@ import { updateActivity } from "../../engine/placement/schedule/operators/state.
 import { initialScheduling, type ScheduleContext } from "../../engine/placement/schedule/state.ts";
 import { type Peer, StoreState } from "../../engine/protocol/gen/metapb.ts";
 import { StoreStats } from "../../engine/protocol/gen/pdpb.ts";
-import { storeOf } from "./region-kit.ts";
+import { learner, storeOf, voter } from "./region-kit.ts";
 
 /** Stores are numbered from 1. By default a store is up, empty and without labels. */
 export interface StoreShape {
@@ -98,4 +98,25 @@ export function nextStep(
   if (step.type === "promote" || step.type === "remove" || step.type === "transfer_leader")
     return { type: step.type, peer: peerOn(info, step.store)! };
   return fail(`a repair under one rule begins with ${step.type}`);
+}
+
+/** The region after the step. A new peer gets `id`. */
+export function carriedOut(info: RegionInfo, step: CheckerStep, id: number): RegionInfo {
+  const { peers } = info.region;
+  const changed = (next: readonly Peer[]): RegionInfo => ({
+    ...info,
+    region: { ...info.region, peers: next },
+  });
+  switch (step.type) {
+    case "add_learner":
+      return changed([...peers, learner(id, step.store)]);
+    case "promote":
+      return changed(peers.map((p) => (p.id === step.peer.id ? voter(p.id, p.storeId) : p)));
+    case "remove":
+      return changed(peers.filter((p) => p.id !== step.peer.id));
+    case "transfer_leader":
+      return { ...info, leader: step.peer };
+    default:
+      return unreachable(step);
+  }
 }

@@ -1,7 +1,6 @@
 /** The repairs of a region under one rule, which take one operator for each step. */
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import { unreachable } from "../../engine/base/assert.ts";
 import type { StoreHealth } from "../../engine/placement/schedule/cluster/health.ts";
 import { isLearner, isVoter } from "../../engine/placement/catalog/peer.ts";
 import type { RegionInfo } from "../../engine/placement/catalog/registry.ts";
@@ -11,7 +10,14 @@ import * as tree from "../../engine/base/tree.ts";
 import { PeerRole } from "../../engine/protocol/gen/metapb.ts";
 import type { Peer } from "../../engine/protocol/gen/metapb.ts";
 import { suite } from "../harness.ts";
-import { type CheckerStep, contextOf, nextStep, planOf, type StoreShape } from "./checker-kit.ts";
+import {
+  carriedOut,
+  type CheckerStep,
+  contextOf,
+  nextStep,
+  planOf,
+  type StoreShape,
+} from "./checker-kit.ts";
 import { key, reportOf, learner, voter } from "./region-kit.ts";
 
 const test = suite("placement/checker");
@@ -273,27 +279,6 @@ test("a learner is not promoted on the node of a surplus voter, unless that one 
   assert.equal(nextStep(info, leaving, 3), { type: "promote", peer });
 });
 
-/** `info` after its leader has done as told. */
-function carriedOut(info: RegionInfo, step: CheckerStep, id: number): RegionInfo {
-  const { peers } = info.region;
-  const changed = (next: readonly Peer[]): RegionInfo => ({
-    ...info,
-    region: { ...info.region, peers: next },
-  });
-  switch (step.type) {
-    case "add_learner":
-      return changed([...peers, learner(id, step.store)]);
-    case "promote":
-      return changed(peers.map((p) => (p.id === step.peer.id ? voter(p.id, p.storeId) : p)));
-    case "remove":
-      return changed(peers.filter((p) => p.id !== step.peer.id));
-    case "transfer_leader":
-      return { ...info, leader: step.peer };
-    default:
-      return unreachable(step);
-  }
-}
-
 test("a voter on a full store is replaced although the rule cannot get all its voters", () => {
   const full: StoreShape = { node: "m", isFull: true, health: "disconnected" };
   const views = [{ node: "n" }, { node: "n" }, full, { node: "m" }];
@@ -331,7 +316,9 @@ test("repairs end if stores are full or share nodes or zones", () => {
     fc.array(anyStore, { minLength: 2, maxLength: 6 }),
     fc.integer({ min: 2, max: 5 }),
     fc.constantFrom(2, 3, 5),
-    fc.option(fc.array(fc.constantFrom(..."abcde"), { minLength: 7, maxLength: 7 }), { freq: 2 }),
+    fc.option(fc.array(fc.constantFrom("a", "b", "c", "d", "e"), { minLength: 7, maxLength: 7 }), {
+      freq: 2,
+    }),
     fc.constantFrom("", "zone"),
     (others, voters, maxReplicas, zones, level) => {
       const views = [free!, ...others].map((one, i) => ({ ...one, location: [zones?.[i] ?? ""] }));
@@ -352,7 +339,7 @@ test("repairs end if stores are full or share nodes or zones", () => {
   );
   const examples: any = [
     [[free, free, full, full, free], 5, 5, null, ""],
-    [[free, full, free, full, free], 4, 5, [..."abcdec"], "zone"],
+    [[free, full, free, full, free], 4, 5, ["a", "b", "c", "d", "e", "c"], "zone"],
   ];
   fc.assert(property, { examples, numRuns: 2000, includeErrorInReport: true });
 });
