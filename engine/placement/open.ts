@@ -124,7 +124,7 @@ export function open(reader: DiskReader, config: PlacementConfig, now: Now): Ope
     applied,
     checkpointing: false,
     checkpoint: applied.index,
-    kept: undefined,
+    kept: applied.index > 0 ? applied : undefined,
     complainedAt: Number.NEGATIVE_INFINITY,
     problems: NO_PROBLEMS,
     rejections: {},

@@ -347,6 +347,20 @@ test("who lags too far behind is brought up by a snapshot, and survives a crash 
   cluster.until(caughtUp);
 });
 
+test("a member that restarts between any two checkpoints still compacts its log", () => {
+  const cluster = bootstrapped(3, 9, { checkpointEntries: 10 });
+  for (let store = 2; store < 120; store++) {
+    cluster.call("PutStore", { store: storeOf(store) });
+    if (store % 4 !== 0) continue;
+    for (const id of MEMBERS) cluster.crash(id);
+    for (const id of MEMBERS) cluster.start(id);
+  }
+  for (const id of MEMBERS) {
+    const { base, last } = cluster.stateOf(id).raft.log;
+    assert.ok(last - base <= 30, `member ${id} keeps ${last - base} entries`);
+  }
+});
+
 test("a call in flight when leadership is lost is refused, and nobody waits for ever", () => {
   const cluster = bootstrapped(3, 10);
   const old = cluster.leader();
