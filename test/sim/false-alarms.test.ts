@@ -11,12 +11,16 @@ import {
   Mutation,
   RawBatchPutRequest,
 } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { seededDraws } from "../../sim/base/decisions/decisions.ts";
 import { matches } from "../../sim/checkers/protocol/match.ts";
 import { checkRecords } from "../../sim/checkers/record-audit.ts";
 import { excessSpace, LOOSE } from "../../sim/checkers/space.ts";
 import { endpointsOf } from "../../sim/kernel/endpoints.ts";
 import { awaitSpaceBound } from "../../sim/liveness/leaks.ts";
 import { withoutGarbage } from "../../sim/parts/storage/model.ts";
+import { Volume } from "../../sim/workloads/backup/directory.ts";
+import { markOf, simulatedRun } from "../../sim/workloads/backup/host.ts";
+import { takeLog } from "../../sim/workloads/backup/keyspace-client.ts";
 import { flashbackRange, flashBackTo } from "../../sim/workloads/flashback.ts";
 import { pdTerm } from "../../sim/workloads/protocol/pd/topology.ts";
 import type { Round } from "../../sim/workloads/protocol/round.ts";
@@ -104,6 +108,35 @@ test("the check of disk space waits until an abandoned upload has expired", asyn
   await awaitSpaceBound(world);
   assert.is(violation(world), "none");
   assert.is(excessSpace(world, store, LOOSE), undefined);
+});
+
+test("the final log backup of a keyspace is not cancelled because it starts slowly", async () => {
+  const simulated = new SimulatedCluster("slow start", 1);
+  const { world } = simulated;
+  await simulated.run(async (txn, ports) => {
+    await txn.transaction((transaction) => transaction.put("k", "v"));
+    const outcomeOf = (isFinal: boolean): Promise<string> => {
+      const volume = new Volume();
+      const newRun = () => {
+        const run = simulatedRun(
+          world,
+          ports,
+          volume,
+          seededDraws(world.decisions, "t"),
+          60,
+          "final",
+        );
+        volume.beforeChange = async () => void (await ports.clock.sleep(2000, undefined));
+        return run;
+      };
+      return takeLog(newRun, undefined, volume.directory("backup"), markOf(world), isFinal).then(
+        (taken) => (taken === undefined ? "no backup" : "a backup"),
+        String,
+      );
+    };
+    assert.match(await outcomeOf(false), "cancelled");
+    assert.is(await outcomeOf(true), "a backup");
+  });
 });
 
 test("only the version that a missing value is reported with may depend on garbage", () => {

@@ -55,7 +55,7 @@ export function keyspaceBackupClient(
       const taking =
         kind === "backup: full"
           ? takeSnapshot(newRun, source, directory)
-          : takeLog(newRun, source, directory, markOf(world));
+          : takeLog(newRun, source, directory, markOf(world), number === "final");
       const [chain, timestamp] = (await taking) ?? [];
       if (chain === undefined || timestamp === undefined) return "refused";
       const [what, contents] = [`a backup of keyspace ${source}`, { ...COMPARED, timestamp }];
@@ -94,16 +94,19 @@ async function takeSnapshot(
   return [await takeBackup(run, request), timestamp];
 }
 
-async function takeLog(
+/** The final run is timed from the start of its log, so that a slow start is not cancelled. */
+export async function takeLog(
   newRun: () => Run,
-  keyspace: string,
+  keyspace: string | undefined,
   directory: Directory,
   mark: bigint,
+  isFinal: boolean,
 ): Promise<Taken> {
   const run = newRun();
   const { clock } = dataOf(run, keyspace).cluster.ports;
   await readNow(run, keyspace);
-  void clock.sleep(FOLLOW_MS, run.stop).then(() => run.stop.abort());
+  const stopLater = (): void => void clock.sleep(FOLLOW_MS, run.stop).then(() => run.stop.abort());
+  if (!isFinal) stopLater();
   let hasBegun = false;
   await followBackup(run, {
     directory,
@@ -112,7 +115,10 @@ async function takeLog(
     verify: false,
     mark,
     flushIntervalMs: 500,
-    onStatus: () => void (hasBegun = true),
+    onStatus() {
+      if (isFinal && !hasBegun) stopLater();
+      hasBegun = true;
+    },
     onGap: () => undefined,
     onRetry: () => undefined,
   }).finally(() => run.stop.abort());
@@ -125,11 +131,11 @@ async function takeLog(
   return point.gaps.length > 0 ? undefined : [point.chain, timestamp];
 }
 
-const dataOf = (run: Run, keyspace: string): ClusterData =>
+const dataOf = (run: Run, keyspace: string | undefined): ClusterData =>
   new ClusterData(run, { ...COMPARED, mode: "transactional", cf: "default", keyspace });
 
 /** A new timestamp. Fails unless the keyspace exists and is served. */
-async function readNow(run: Run, keyspace: string): Promise<Timestamp> {
+async function readNow(run: Run, keyspace: string | undefined): Promise<Timestamp> {
   const data = dataOf(run, keyspace);
   const timestamp = await data.now();
   for await (const _ of data.scan(COMPARED, timestamp)) break;
