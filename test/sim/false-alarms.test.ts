@@ -126,7 +126,7 @@ test("the final log backup of a keyspace is not cancelled because it starts slow
           60,
           "final",
         );
-        volume.beforeChange = async () => void (await ports.clock.sleep(2000, undefined));
+        volume.beforeChange = () => ports.clock.sleep(2000, undefined);
         return run;
       };
       return takeLog(newRun, undefined, volume.directory("backup"), markOf(world), isFinal).then(
