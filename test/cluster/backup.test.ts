@@ -59,10 +59,11 @@ async function digestOf({ client }: Site, timestamp?: bigint): Promise<string> {
 const filesOf = (name: string): string[] =>
   fs.existsSync(join(root, name)) ? fs.readdirSync(join(root, name)) : [];
 
-const lastDataFile = (name: string): string =>
-  filesOf(name)
-    .sort()
-    .findLast((file) => file.endsWith(".data"))!;
+/** The file with the highest keys. The names of a resumed backup's files are not in key order. */
+function lastDataFile(name: string): string {
+  const manifest = fs.readFileSync(join(root, name, "manifest.json"), "utf8");
+  return (JSON.parse(manifest) as { files: { name: string }[] }).files.at(-1)!.name;
+}
 
 test("a backup under load survives Ctrl-C and kill -9, and keeps a second run out", async () => {
   [source, target] = await Promise.all([start("source", 1), start("target", 3)]);
