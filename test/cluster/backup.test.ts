@@ -115,7 +115,8 @@ test("a damaged base is refused before anything is written", async () => {
   const last = lastDataFile("full");
   const path = join(root, "full", last);
   const bytes = fs.readFileSync(path);
-  fs.writeFileSync(path, bytes.with(100, bytes[100]! ^ 1));
+  const middle = bytes.length >> 1;
+  fs.writeFileSync(path, bytes.with(middle, bytes[middle]! ^ 1));
   await rutile(target, "restore next").ends(1, `${last} fails its checksum`);
   fs.truncateSync(path, 50);
   await rutile(target, "backup next --verify-only").ends(1, `${last} has 50 of`);
