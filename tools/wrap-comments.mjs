@@ -5,6 +5,7 @@
 // line indented further (a table, an example).
 import { readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 
 const COLUMNS = 100;
 const FOLDERS = [
@@ -19,7 +20,7 @@ const FOLDERS = [
   "test",
   "bench",
 ];
-const root = new URL("..", import.meta.url).pathname;
+const root = fileURLToPath(new URL("..", import.meta.url));
 
 /** `/** text *\/` on one line, as three. */
 function opened(line) {
