@@ -1,8 +1,9 @@
-# The functions of .ci/run, which test/ci.test.ts checks. $work is a directory for their files.
+# The functions of .ci/run and .ci/release, which test/ci.test.ts checks. $work is a directory for
+# their files.
 
 allowed_skips=$(dirname "$(realpath "${BASH_SOURCE[0]}")")/allowed-skips
 installers=()
-# The variables with the paths of the programs that .ci/run does not install.
+# The variables with the paths of the programs that these scripts do not install.
 mapfile -t optional < <(cut -d ' ' -f 1 "$allowed_skips")
 
 # Makes the given paths of these programs absolute, from the directory $1. Fails if a path is not a
@@ -103,18 +104,19 @@ step() {
     echo "# $* skipped $((skipped - allowed)) more than .ci/allowed-skips allows" >>"$work/failures"
     failed=$((failed + skipped - allowed)) skipped=$allowed
   fi
-  echo "$passed $failed $skipped $begun $((SECONDS - begun)) $((user + system)) $*" >>"$work/counts"
+  echo "$passed $failed $skipped $begun $((SECONDS - begun)) $((user + system)) ${*//$work\//}" >>"$work/counts"
+  [[ $failed -eq 0 ]]
 }
 
-# fresh_seeds SEED RUTILE...: simulates every scenario with this seed, and prints the
+# simulate SCENARIO SEED RUTILE...: runs the scenario, or "all", with this seed, and prints the
 # command that repeats each run. Each run counts as a test.
-fresh_seeds() {
-  local seeds=$1..$1 campaign=$work/campaign status
-  shift
-  "$@" sim all --seeds "$seeds" --jobs 2 --dir "$campaign" >"$campaign.log"
+simulate() {
+  local scenario=$1 seeds=$2..$2 campaign=$work/campaign-$1 status
+  shift 2
+  "$@" sim "$scenario" --seeds "$seeds" --jobs 2 --dir "$campaign" >"$campaign.log"
   status=$?
   [[ $status -eq 0 ]] || cat "$campaign.log"
-  echo "# all of these: npm run sim -- all --seeds $seeds --dir DIRECTORY"
+  echo "# all of these: npm run sim -- $scenario --seeds $seeds --dir DIRECTORY"
   node -e '
     const lines = require("node:fs").readFileSync(0, "utf8").trim().split("\n");
     const runs = lines.map((line) => JSON.parse(line)).filter(({ type }) => type === "run");
@@ -128,14 +130,14 @@ fresh_seeds() {
 
 # Prints the skips, the failures and the counts of all steps, and fails if a test has failed.
 conclude() {
-  local p f s begun seconds cpu command passed=0 failed=0 skipped=0
+  local p f s begun seconds cpu command passed=0 failed=0 skipped=0 all_cpu=0
   touch "$work/skips" "$work/failures"
   cat "$work/skips" "$work/failures"
   while read -r p f s begun seconds cpu command; do
     echo "# $command: $p passed, $f failed, $s skipped in $seconds s and $cpu CPU-s, from second $begun"
-    passed=$((passed + p)) failed=$((failed + f)) skipped=$((skipped + s))
+    passed=$((passed + p)) failed=$((failed + f)) skipped=$((skipped + s)) all_cpu=$((all_cpu + cpu))
   done <"$work/counts"
-  name_omitted
+  echo "# the run took $SECONDS s, and its steps $all_cpu CPU-s"
   echo "$passed passed, $failed failed, $skipped skipped"
   [[ $failed -eq 0 ]]
 }

@@ -1,4 +1,4 @@
-/** How `.ci/run` judges its paths, its installations, the skips of its steps, and fresh seeds. */
+/** How CI and the release check judge their paths, installations, steps and simulations. */
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -9,7 +9,7 @@ import { suite } from "./harness.ts";
 const test = suite("ci");
 
 const STEPS = fileURLToPath(new URL("../../.ci/steps.sh", import.meta.url));
-const RUN = fileURLToPath(new URL("../../.ci/run", import.meta.url));
+const RELEASE = fileURLToPath(new URL("../../.ci/release", import.meta.url));
 /** Without the paths that a release check has been given. */
 const env = { PATH: process.env["PATH"] };
 const SETUP = `set -uo pipefail; work=$(mktemp -d); trap 'rm -r "$work"' EXIT; source "$0"`;
@@ -47,12 +47,12 @@ test("a skip without a reason fails, and so does a step without counts", () => {
   assert.equal(verdictOf(TIDB), [1, "0 passed, 1 failed, 0 skipped"]);
 });
 
-test("fresh seeds are printed with their commands, and a failure or a lack of runs fails", () => {
+test("simulated runs are printed with their commands, and a failure or a lack of runs fails", () => {
   const judge = (status: number, ...lines: object[]): ReturnType<typeof bash> =>
     bash(
       `export journal=$1
        rutile() { mkdir "\${@: -1}"; echo "$journal" >"\${@: -1}/runs.jsonl"; return ${status}; }
-       step fresh_seeds 7 rutile; conclude`,
+       step simulate all 7 rutile; conclude`,
       [{ type: "campaign" }, ...lines].map((line) => JSON.stringify(line)).join("\n"),
     );
   const run = { type: "run", scenario: "bank", seed: 7 };
@@ -92,7 +92,7 @@ test("a step reports its wall time and its CPU time", () => {
 
 test("a test file times out before its step does", () => {
   const timeoutIn = (text: string): string | undefined => /STEP_TIMEOUT:-(\d+)/.exec(text)?.[1];
-  const lines = readFileSync(RUN, "utf8").split("\n");
+  const lines = readFileSync(RELEASE, "utf8").split("\n");
   for (const group of GROUPS) {
     const command = group === "quick" ? "step npm test" : `main.js --${group}`;
     const line = lines.find((one) => one.includes(command));
@@ -106,9 +106,9 @@ test("a release check refuses wrong paths and arguments before it installs anyth
   // The copy lacks the rest of the script, so it starts nothing even if it refuses nothing.
   const refusalOf = (variables: string, args = ""): string => {
     const { status, stdout } = bash(
-      `cd "$work"; cp -r "\${0%/*}" .ci; sed '/^needs=/,$d' "$1" >.ci/run; touch plain
+      `cd "$work"; cp -r "\${0%/*}" .ci; sed '/^name_omitted/,$d' "$1" >.ci/run; touch plain
        ${variables} bash .ci/run ${args}`,
-      RUN,
+      RELEASE,
     );
     assert.is(status, 2, stdout);
     return stdout;
@@ -119,6 +119,7 @@ test("a release check refuses wrong paths and arguments before it installs anyth
   );
   assert.is(refusalOf("BR=$BASH"), "# the tests of BR also need TIDB_SERVER\n");
   assert.match(refusalOf("TIDB_PORT=4000"), "# unset TIDB_PORT");
+  assert.match(refusalOf("SEED=today"), "SEED must be a whole number");
   assert.match(refusalOf("", "--br"), "takes variables, not arguments");
 });
 
@@ -126,15 +127,34 @@ test("steps get absolute paths, and the programs without a path are named", () =
   const { status, stdout } = bash(
     `export TIDB_SERVER=$BASH BR=br PD_CTL=; ln -s "$BASH" "$work/br"
      check() { [[ $BR == "$work/br" && ! -v PD_CTL ]] && echo "1 passed, 0 failed"; }
-     accept_paths "$work" && step check && conclude`,
+     accept_paths "$work" && step check && name_omitted`,
   );
   assert.is(status, 0, stdout);
-  assert.match(stdout, "no path is given: TICDC SYSBENCH GO_TPC PD_CTL JUICEFS\n1 passed");
+  assert.match(stdout, "no path is given: TICDC SYSBENCH GO_TPC PD_CTL JUICEFS\n");
 });
 
 test("a test may not be skipped for a program whose path is given", () => {
   const script = `TIDB_SERVER=$BASH; step printf '%s\\n' "$@"; conclude`;
   assert.is(bash(script, TIDB, "0 passed, 0 failed, 1 skipped").status, 1);
+});
+
+test("both scripts stop at a failed npm test, and print the committed seed", () => {
+  const seed = readFileSync(new URL("../../.ci/seed", import.meta.url), "utf8").trim();
+  const stubs = `install_all() { touch "$work/installation"; }; require() { true; }
+    npm() { echo "4 passed, 1 failed"; return 1; }`;
+  for (const script of ["run", "release"]) {
+    const { status, stdout } = bash(
+      `cd "$work"; cp -r "\${0%/*}" .ci; echo "$1" >>.ci/setup.sh; H2SPEC=true bash .ci/${script}`,
+      stubs,
+    );
+    assert.is(status, 1);
+    assert.match(stdout, `SEED=${seed}, and property tests with FC_SEED=${seed}`);
+    assert.equal(stdout.match(/^# .*(?=: \d+ passed)/gm), ["# npm test"]);
+  }
+});
+
+test("the release check leaves out no test file", () => {
+  assert.not.match(readFileSync(RELEASE, "utf8"), "--ci");
 });
 
 test.run();

@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import * as assert from "uvu/assert";
-import { groupOf, PATHS } from "./groups.ts";
+import { readCpuTimes } from "./cpu-times.ts";
+import { groupOf, isReleaseOnly, PATHS, RELEASE_ONLY, TIMEOUT_SECONDS } from "./groups.ts";
 import { suite } from "./harness.ts";
 
 const test = suite("test groups");
@@ -25,6 +26,23 @@ test("npm test has Hermitage, the storage models, the crash tests and a backup's
 
 test("a file's own entry overrides its folder's, and matches no longer name", () => {
   assert.equal(["web/live", "web/lively", "other"].map(groupOf), ["browser", "slow", "quick"]);
+});
+
+test("CI keeps the quick group, real clusters and the data of old releases", () => {
+  assert.equal(
+    RELEASE_ONLY.filter((path) => isMissing(path) || groupOf(path) === "quick"),
+    [],
+  );
+  for (const name of ["cluster/partitions", "cluster/upgrade", "upgrade/directories"])
+    assert.equal([isMissing(name), isReleaseOnly(name)], [false, false], name);
+});
+
+test("no quick file has a recorded CPU time above a tenth of its timeout", () => {
+  const quick = Object.entries(readCpuTimes()).filter(([name]) => groupOf(name) === "quick");
+  assert.equal(
+    quick.filter(([, seconds]) => seconds > TIMEOUT_SECONDS.quick / 10),
+    [],
+  );
 });
 
 test.run();

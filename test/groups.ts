@@ -55,11 +55,20 @@ export const PATHS: Readonly<Record<Group, readonly string[]>> = {
     "sim/never-run",
     "simulation/",
     "specification/recipes",
+    "stress",
     "upgrade/",
     "web/",
   ],
   // Whole nodes in virtual time, which CI runs at a low priority.
-  seeds: ["coprocessor/scan", "explore/", "placement/", "sim/", "simulation/guide", "store/"],
+  seeds: [
+    "coprocessor/scan",
+    "explore/",
+    "placement/",
+    "planted/canaries",
+    "sim/",
+    "simulation/guide",
+    "store/",
+  ],
   cluster: ["cluster/"],
   browser: ["web/live", "web/picture"],
   tidb: ["tidb/"],
@@ -67,7 +76,41 @@ export const PATHS: Readonly<Record<Group, readonly string[]>> = {
 
 export const GROUPS = Object.keys(PATHS) as readonly Group[];
 
-/** Of one file, in real time. */
+/**
+ * The files that `--ci` leaves to the release check. They take much CPU time or need large
+ * programs, and changes rarely break them.
+ */
+export const RELEASE_ONLY: readonly string[] = [
+  // Deployment, other programs, and upgrades from the releases between the oldest and the newest.
+  "cluster/containers",
+  "cluster/deploy",
+  "cluster/deploy-update",
+  "cluster/h2spec",
+  "cluster/juicefs",
+  "cluster/pd-ctl",
+  "cluster/upgrade-others",
+  "cluster/zones",
+  // Pages.
+  "cluster/dashboard",
+  "live/",
+  "sim/timeline",
+  "web/",
+  // The simulator's commands, campaigns and debugger.
+  "cluster/sim-files",
+  "mutation/",
+  "runtime/campaign-processes",
+  "runtime/sim-workers",
+  "sim/cli",
+  "sim/debug/",
+  "sim/never-run",
+  "sim/recorded",
+  // Long series of whole runs.
+  "sim/coverage",
+  "sim/regressions",
+  "store/failover/bounds",
+];
+
+/** The real time that one file may take. */
 export const TIMEOUT_SECONDS: Readonly<Record<Group, number>> = {
   quick: 300,
   slow: 900,
@@ -79,6 +122,9 @@ export const TIMEOUT_SECONDS: Readonly<Record<Group, number>> = {
 
 export const matches = (path: string, name: string): boolean =>
   path.endsWith("/") ? name.startsWith(path) : name === path;
+
+export const isReleaseOnly = (name: string): boolean =>
+  RELEASE_ONLY.some((path) => matches(path, name));
 
 export function groupOf(name: string): Group {
   let [found, longest]: [Group, number] = ["quick", 0];

@@ -3,8 +3,9 @@
  * ends with the line `N passed, N failed, N skipped`. Any group but `quick` runs only with its
  * flag, such as `--cluster`, or when an argument selects its files. An argument that selects
  * nothing is an error. Without arguments the files run in `TEST_JOBS` processes, by default one per
- * core and at most four. `--record` runs them in one process, and records their CPU times.
- * A run of a whole group appends them to `CPU_TIMES_LOG`; `--record=LOG` then records those.
+ * core and at most four, and only progress, skips and failures are printed. `--ci` leaves out the
+ * files of the release check. `--record` runs the files in one process, and records their CPU
+ * times. A run of a whole group appends them to `CPU_TIMES_LOG`; `--record=LOG` then records those.
  */
 import { existsSync, readdirSync } from "node:fs";
 import { availableParallelism } from "node:os";
@@ -19,9 +20,10 @@ import {
   readCpuTimes,
   writeCpuTimes,
 } from "./cpu-times.ts";
-import { groupOf, GROUPS, TIMEOUT_SECONDS } from "./groups.ts";
+import { groupOf, GROUPS, isReleaseOnly, TIMEOUT_SECONDS } from "./groups.ts";
+import { showProgress } from "./progress.ts";
 import { SEED } from "./seed.ts";
-import { claim, runShards } from "./shards.ts";
+import { claim, FILE_FAILED, FILE_PASSED, runShards } from "./shards.ts";
 import { startTimeouts } from "./timeout.ts";
 
 // Tells uvu, which the harness loads, that a runner will start the suites.
@@ -34,10 +36,13 @@ const SUFFIX = ".test.js";
 const times = readCpuTimes();
 const only = GROUPS.find((group) => process.argv.includes(`--${group}`));
 const records = process.argv.includes("--record");
+const isCi = process.argv.includes("--ci");
 const claims = valueOf("--claims=");
 const wanted = process.argv
   .slice(2)
-  .filter((argument) => ![`--${only}`, "--record", `--claims=${claims}`].includes(argument));
+  .filter(
+    (argument) => ![`--${only}`, "--ci", "--record", `--claims=${claims}`].includes(argument),
+  );
 const timesLog = wanted.length === 0 ? process.env["CPU_TIMES_LOG"] : undefined;
 const names = readdirSync(root, { recursive: true, encoding: "utf8" })
   .filter((file) => file.endsWith(SUFFIX))
@@ -57,6 +62,7 @@ function valueOf(flag: string): string | undefined {
 }
 
 function isSelected(name: string): boolean {
+  if (isCi && isReleaseOnly(name)) return false;
   if (wanted.length === 0) return groupOf(name) === (only ?? "quick");
   const isInGroup = only === undefined || groupOf(name) === only;
   return isInGroup && wanted.some((text) => (name + SUFFIX).includes(text));
@@ -68,7 +74,7 @@ const END_SECONDS = 300;
 const timeoutOf = (name: string): number =>
   Number(process.env["TEST_TIMEOUT"]) || TIMEOUT_SECONDS[groupOf(name)];
 
-/** Of a shard, which may find every file taken. */
+/** Whether this is a shard that has run no file. The others may take them all. */
 let isIdle = claims !== undefined;
 let running = "the tests";
 
@@ -80,7 +86,7 @@ async function runInTurn(): Promise<void> {
     [isIdle, running] = [false, name];
     // uvu would run the suites of the earlier files again.
     Object.assign(globalThis, { UVU_QUEUE: [] });
-    const before = cpuSeconds();
+    const [before, failedBefore] = [cpuSeconds(), counts.failed];
     setTimeoutOf(name, timeoutOf(name));
     await run([{ name: name + SUFFIX, file: join(root, name + SUFFIX) }]);
     // Idle servers would use the processor while the later files run.
@@ -88,6 +94,8 @@ async function runInTurn(): Promise<void> {
     const seconds = Number((cpuSeconds() - before).toFixed(1));
     if (records) writeCpuTimes({ [name]: seconds }, names);
     if (timesLog) logCpuTime(timesLog, name, seconds);
+    if (claims !== undefined)
+      console.log(`\n${counts.failed > failedBefore ? FILE_FAILED : FILE_PASSED}`);
   }
   setTimeoutOf("the process, after its last test,", END_SECONDS);
   await cleanUp();
@@ -119,12 +127,12 @@ process.on("exit", () => {
 
 const jobs = Number(process.env["TEST_JOBS"] ?? Math.min(4, availableParallelism()));
 // The TiDB tests share one cluster.
-if (jobs > 1 && claims === undefined && wanted.length === 0 && only !== "tidb" && !records) {
+if (jobs >= 1 && claims === undefined && wanted.length === 0 && only !== "tidb" && !records) {
   process.on("SIGTERM", () => process.exit(1));
   const totals = await runShards(
     process.argv.slice(1),
     Math.min(selected.length, jobs),
-    console.log,
+    showProgress(selected.length),
   );
   Object.assign(counts, totals, { suites: selected.length });
 } else await runInTurn();

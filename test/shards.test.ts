@@ -4,11 +4,12 @@ import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { logCpuTime, longestFirst, readCpuLog } from "./cpu-times.ts";
 import { suite } from "./harness.ts";
-import { runShards } from "./shards.ts";
+import { FILE_FAILED, FILE_PASSED, runShards } from "./shards.ts";
 
 const test = suite("test shards");
 
-const totalsOf = (script: string) => runShards(["-e", script, "--"], 2, () => undefined);
+const totalsOf = (script: string) =>
+  runShards(["-e", script, "--"], 2, { print() {}, fileEnded() {} });
 
 test("each file is claimed once, and only the last line of a shard is counted", async () => {
   const shards = JSON.stringify(new URL("shards.js", import.meta.url));
@@ -25,6 +26,16 @@ test("a shard fails if it prints no counts or ends with an error status", async 
   assert.is((await totalsOf("0")).failed, 2);
   const script = `console.log("1 passed, 0 failed, 0 skipped"); process.exitCode = 3`;
   assert.is((await totalsOf(script)).failed, 2);
+});
+
+test("only skips, failed files and a file that did not end are printed", async () => {
+  const lines = ["a", "skipped b: c", FILE_PASSED, "d", "e", FILE_FAILED, "f", FILE_PASSED, "g"];
+  const seen: string[] = [];
+  await runShards(["-p", JSON.stringify(lines.join("\n")), "--"], 1, {
+    print: (output) => seen.push(output),
+    fileEnded: () => seen.push("."),
+  });
+  assert.equal(seen, ["skipped b: c", ".", "d\ne", ".", ".", "g", "a shard ended abnormally (0)"]);
 });
 
 test("the files without a figure come first, and then the longest", () => {

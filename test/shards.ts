@@ -4,10 +4,15 @@ import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { text } from "node:stream/consumers";
+import { createInterface } from "node:readline";
+import type { Readable } from "node:stream";
 import { testFlags } from "./flags.ts";
+import type { Progress } from "./progress.ts";
 
 const CLOSING_LINE = /^(\d+) passed, (\d+) failed, (\d+) skipped\n$(?![^])/m;
+/** A shard prints one of these lines after each file. */
+export const FILE_PASSED = "# the file passed";
+export const FILE_FAILED = "# the file failed";
 
 export interface Totals {
   passed: number;
@@ -27,13 +32,27 @@ export function claim(claims: string, name: string): boolean {
 }
 
 /**
- * Runs `node ...args --claims=DIRECTORY` in `jobs` processes, and prints the output of each when it
- * ends.
+ * Prints the output of each file that fails, and only the skips of the others. Resolves to the
+ * output after the last file that ended.
  */
+async function reportFiles(input: Readable, { print, fileEnded }: Progress): Promise<string> {
+  let lines: string[] = [];
+  for await (const line of createInterface({ input })) {
+    if (line === FILE_PASSED || line === FILE_FAILED) {
+      const shown = lines.filter((one) => line === FILE_FAILED || one.startsWith("skipped "));
+      if (shown.length > 0) print(shown.join("\n"));
+      fileEnded();
+      lines = [];
+    } else lines.push(line);
+  }
+  return `${lines.join("\n")}\n`;
+}
+
+/** Runs `node ...args --claims=DIRECTORY` in `jobs` processes. */
 export async function runShards(
   args: readonly string[],
   jobs: number,
-  print: (output: string) => void,
+  progress: Progress,
 ): Promise<Totals> {
   const totals = { passed: 0, failed: 0, skipped: 0 };
   const claims = mkdtempSync(join(tmpdir(), "rutile-shards-"));
@@ -43,15 +62,16 @@ export async function runShards(
     });
     const stop = (): boolean => child.kill();
     process.on("exit", stop);
-    const [output] = await Promise.all([text(child.stdout), once(child, "exit")]);
+    const [output] = await Promise.all([reportFiles(child.stdout, progress), once(child, "exit")]);
     process.off("exit", stop);
     const [line, passed = 0, failed = 0, skipped = 0] = CLOSING_LINE.exec(output) ?? [];
-    print(output.replace(CLOSING_LINE, ""));
+    const rest = output.replace(CLOSING_LINE, "").trim();
+    if (rest !== "") progress.print(rest);
     totals.passed += Number(passed);
     totals.failed += Number(failed);
     totals.skipped += Number(skipped);
     if (Number(failed) === 0 && (line === undefined || child.exitCode !== 0)) {
-      print(`a shard ended abnormally (${child.signalCode ?? child.exitCode})`);
+      progress.print(`a shard ended abnormally (${child.signalCode ?? child.exitCode})`);
       totals.failed += 1;
     }
   };

@@ -1,5 +1,9 @@
-/** Builds the clients without running them, so that `.ci/run` can do it beside other tests. */
+/**
+ * Builds the clients without running them, so that CI can do it beside other tests. An argument
+ * selects clients by part of their name.
+ */
 import { buildJava, findClients } from "./real-client.ts";
 
-await findClients();
-await buildJava("java-cdc");
+const wanted = process.argv[2] ?? "";
+await findClients((name) => name.includes(wanted));
+if (wanted === "") await buildJava("java-cdc");

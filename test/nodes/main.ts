@@ -6,7 +6,7 @@
  * and in only one of the other places.
  */
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -17,8 +17,13 @@ import { underNode } from "./node.ts";
 import { differenceOf, type Place } from "./place.ts";
 import { inThisProcess } from "./this-process.ts";
 
-/** Pinned: what is compared must not change by itself. */
-const VERSIONS: readonly string[] = ["20.20.2", "22.23.3", "24.9.0"];
+/** The newest release of each supported line, pinned so that a check can be repeated. */
+const VERSIONS: readonly string[] = readFileSync(
+  new URL("../../../.ci/node-versions", import.meta.url),
+  "utf8",
+)
+  .trim()
+  .split("\n");
 
 const { divide } = parseArgs({ options: { divide: { type: "boolean" } } }).values;
 const others = VERSIONS.filter((version) => `v${version}` !== process.version);

@@ -4,11 +4,10 @@ import { fileURLToPath } from "node:url";
 import { decode } from "@msgpack/msgpack";
 import * as assert from "uvu/assert";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
-import { afterRun, suite } from "../harness.ts";
+import { suite } from "../harness.ts";
 import { BUGS } from "./bugs.ts";
 import { FOUND_BUGS } from "./found.ts";
-import { enginesOf } from "./engines.ts";
-import { CANARIES, fileOf, keptOf, replayKept } from "./kept.ts";
+import { fileOf, keptOf } from "./kept.ts";
 import { UNIT_TESTS } from "./unit-tests.ts";
 import { problemOf } from "./plant.ts";
 
@@ -43,24 +42,5 @@ test("each bug has a unit test or a schedule, which was recorded at the latest l
     assert.is(kept.schedule.settings?.["featureLevel"], undefined, bug.id);
   }
 });
-
-const bugCalled = (id: string) => BUGS.find((bug) => bug.id === id)!;
-const engines = await enginesOf(
-  root,
-  CANARIES.map(([, id]) => bugCalled(id)),
-);
-afterRun(() => engines.end());
-
-for (const [check, id] of CANARIES) {
-  test(`a bug that violates ${check} is caught by that check`, async () => {
-    const bug = bugCalled(id);
-    assert.is(keptOf(root, bug)?.check, check);
-    assert.is(
-      await engines.withBug(bug, (play) => replayKept(root, bug, play)),
-      undefined,
-      bug.name,
-    );
-  });
-}
 
 test.run();
