@@ -14,6 +14,7 @@ export const RELEASES = {
   "0.4.0": { commit: "97ea8b1e", level: 4, variable: "RUTILE_RELEASED_0_4_0" },
   "0.5.0": { commit: "398b4445", level: 5, variable: "RUTILE_RELEASED_0_5_0" },
   "0.6.0": { commit: "5c99a400", level: 6, variable: "RUTILE_RELEASED_0_6_0" },
+  "0.7.0": { commit: "3dd1d455", level: 7, variable: "RUTILE_RELEASED_0_7_0" },
 } as const;
 
 export type Release = keyof typeof RELEASES;

@@ -109,7 +109,8 @@ export const CATALOG_COMMAND: Shape = either(
 );
 export const CATALOG_CONTEXT: Shape = bytes(({ length }) => length === 4);
 const CATALOG_ENTRY = entryOf(encoded(CATALOG_COMMAND), CATALOG_CONTEXT);
-export const SAFE_POINTS: Shape = tuple(...atoms(3), list(either(flat(3), flat(4))));
+export const BARRIERS: Shape = list(either(flat(3), flat(4)));
+export const SAFE_POINTS: Shape = tuple(...atoms(3), BARRIERS);
 const CATALOG = encoded(tuple(...atoms(6), IDS, IDS, SAFE_POINTS, atom, list(flat(3))));
 export const addressed = (...items: readonly Shape[]): Shape => endingWith(items, atom, atom);
 const PLACEMENT_MESSAGE = either(

@@ -14,6 +14,7 @@ import { LEVEL_3_FORMATS } from "./level-3-formats.ts";
 import { LEVEL_4_FORMATS } from "./level-4-formats.ts";
 import { LEVEL_5_FORMATS } from "./level-5-formats.ts";
 import { LEVEL_6_FORMATS } from "./level-6-formats.ts";
+import { LEVEL_7_FORMATS } from "./level-7-formats.ts";
 import type { LevelFormats, Shape } from "./shapes.ts";
 import { runCodec } from "./failures.ts";
 import { passed, violated } from "./verdict.ts";
@@ -29,6 +30,7 @@ const RELEASED: ReadonlyMap<FeatureLevel, LevelFormats> = new Map([
   [4, LEVEL_4_FORMATS],
   [5, LEVEL_5_FORMATS],
   [6, LEVEL_6_FORMATS],
+  [7, LEVEL_7_FORMATS],
 ]);
 
 export const isOldBuild = ({ knobs }: World, { config }: Machine): boolean =>

@@ -41,18 +41,14 @@ export const REGION_COMMAND_2: Shape = either(
   encoded(tuple(is(5), is(0, 1, 2, 3, 4, 5), ...atoms(3))),
 );
 const REGION_ENTRY = entryOf(REGION_COMMAND_2, REGION_CONTEXT);
-const MERGE_STATE = tuple(is(0, 1, 2), atom);
+export const MERGE_STATE: Shape = tuple(is(0, 1, 2), atom);
 export const REPLICA_META: Shape = either(
   REPLICA,
   encoded(either(tuple(is(0), ...atoms(2), MERGE_STATE), tuple(is(1), ...atoms(5)))),
 );
+export const SNAPSHOT_SAFE_POINTS: Shape = either(atom, tuple(atom, list(flat(2))));
 export const snapshotHeadOf = (table: Shape): Shape =>
-  encoded(
-    endingWith(
-      [atom, METADATA, list(table), either(atom, tuple(atom, list(flat(2))))],
-      MERGE_STATE,
-    ),
-  );
+  encoded(endingWith([atom, METADATA, list(table), SNAPSHOT_SAFE_POINTS], MERGE_STATE));
 export const SNAPSHOT_HEAD: Shape = snapshotHeadOf(TABLE);
 export const STORE_MESSAGE: Shape = either(
   storeMessageOf(REGION_ENTRY, SNAPSHOT_HEAD),
@@ -152,9 +148,10 @@ export function placementFormats(
   command: Shape,
   page: Shape,
   level: Shape,
+  safePoints: Shape = SAFE_POINTS,
 ): Pick<LevelFormats, "placement" | "catalogChunk"> {
   const entry = entryOf(encoded(command), either(CATALOG_CONTEXT, encoded(PEERS)));
-  const head = endingWith([...atoms(6), IDS, IDS, SAFE_POINTS, atom, PEERS], level, list(page));
+  const head = endingWith([...atoms(6), IDS, IDS, safePoints, atom, PEERS], level, list(page));
   const catalogChunk = encoded(either(head, list(page)));
   // A catalog of one chunk, or the number and size of its file.
   const stored = encoded(either(head, flat(2)));

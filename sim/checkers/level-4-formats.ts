@@ -36,10 +36,10 @@ const STORE_MESSAGE_4 = either(
 );
 
 /** The byte 1, then records of appends (kind 0) and of acknowledgements with `kind` numbers. */
-export const appendBatchOf = (lastKind: number): Shape =>
-  bytes((batch, wire) => isAppendBatch(batch, wire, lastKind));
+export const appendBatchOf = (lastKind: number, entry: Shape = REGION_ENTRY_3): Shape =>
+  bytes((batch, wire) => isAppendBatch(batch, wire, lastKind, entry));
 
-function isAppendBatch(batch: Uint8Array, wire: Wire, lastKind: number): boolean {
+function isAppendBatch(batch: Uint8Array, wire: Wire, lastKind: number, entry: Shape): boolean {
   const r = read.createReader(batch);
   const skipNumbers = (count: number): void => {
     for (let i = 0; i < count; i++) read.safeUint64(r);
@@ -59,7 +59,7 @@ function isAppendBatch(batch: Uint8Array, wire: Wire, lastKind: number): boolean
     skipNumbers(3);
     for (let entries = read.safeUint64(r); entries > 0 && r.failure === undefined; entries--) {
       skipNumbers(1);
-      if (!REGION_ENTRY_3([read.safeUint64(r), read.bytes(r)], wire)) return false;
+      if (!entry([read.safeUint64(r), read.bytes(r)], wire)) return false;
     }
   }
   return r.failure === undefined;

@@ -15,20 +15,27 @@ import {
   is,
   type LevelFormats,
   list,
+  type Shape,
   tuple,
 } from "./shapes.ts";
 
 /** A table may end with its summary. */
-const TABLE_6 = either(TABLE, tuple(...atoms(5), list(flat(2)), ...atoms(4), flat(7)));
+export const TABLE_6: Shape = either(
+  TABLE,
+  tuple(...atoms(5), list(flat(2)), ...atoms(4), flat(7)),
+);
 const SNAPSHOT_HEAD = snapshotHeadOf(TABLE_6);
 const WINDOW = [...atoms(3), either(is(null), flat(2))];
 
-const { store, magic } = LEVEL_5_FORMATS;
-const { placement, catalogChunk } = placementFormats(
-  either(COMMAND_5, tuple(is(17), is(6)), tuple(is(38), atom, ...WINDOW)),
-  either(PAGE_5, tuple(is("window"), tuple(...WINDOW))),
-  is(2, 3, 4, 5, 6),
+export const COMMAND_6: Shape = either(
+  COMMAND_5,
+  tuple(is(17), is(6)),
+  tuple(is(38), atom, ...WINDOW),
 );
+export const PAGE_6: Shape = either(PAGE_5, tuple(is("window"), tuple(...WINDOW)));
+
+const { store, magic } = LEVEL_5_FORMATS;
+const { placement, catalogChunk } = placementFormats(COMMAND_6, PAGE_6, is(2, 3, 4, 5, 6));
 
 export const LEVEL_6_FORMATS: LevelFormats = {
   ...LEVEL_5_FORMATS,

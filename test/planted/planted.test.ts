@@ -1,13 +1,11 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { decode } from "@msgpack/msgpack";
 import * as assert from "uvu/assert";
-import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import { suite } from "../harness.ts";
 import { BUGS } from "./bugs.ts";
 import { FOUND_BUGS } from "./found.ts";
-import { fileOf, keptOf } from "./kept.ts";
+import { keptOf } from "./kept.ts";
 import { UNIT_TESTS } from "./unit-tests.ts";
 import { problemOf } from "./plant.ts";
 
@@ -32,13 +30,11 @@ test("every kept schedule has edits that restore its bug", () => {
   assert.equal(withoutEdits, []);
 });
 
-test("each bug has a unit test or a schedule, which was recorded at the latest level", () => {
+test("each bug has a unit test or a schedule, which is not tied to a feature level", () => {
   for (const bug of [...BUGS, ...FOUND_BUGS]) {
     const kept = keptOf(root, bug);
     assert.is(kept === undefined, UNIT_TESTS.has(bug.id), bug.id);
     if (kept === undefined) continue;
-    const saved = decode(readFileSync(fileOf(root, bug))) as { featureLevel?: number };
-    assert.is(saved.featureLevel, LATEST_LEVEL, bug.id);
     assert.is(kept.schedule.settings?.["featureLevel"], undefined, bug.id);
   }
 });

@@ -11,6 +11,7 @@ import { LEVEL_3_FORMATS } from "../../sim/checkers/level-3-formats.ts";
 import { LEVEL_4_FORMATS } from "../../sim/checkers/level-4-formats.ts";
 import { LEVEL_5_FORMATS } from "../../sim/checkers/level-5-formats.ts";
 import { LEVEL_6_FORMATS } from "../../sim/checkers/level-6-formats.ts";
+import { LEVEL_7_FORMATS } from "../../sim/checkers/level-7-formats.ts";
 import { crash, startLater } from "../../sim/kernel/machines/process.ts";
 import { runUntil } from "../../sim/kernel/loop.ts";
 import { suite } from "../harness.ts";
@@ -137,7 +138,25 @@ test("level 6 has the windows and table summaries of release 0.6.0, and nothing 
   assert.not(hasSummaryOf(8));
 });
 
-for (const firstLevel of [1, 2, 3, 4, 5]) {
+test("level 7 has the marks, applied writes and safe points of release 0.7.0, and nothing later", () => {
+  const wire = createWire();
+  const batch = (command: unknown): Uint8Array =>
+    wire.encode([1, [[1, 1, null, [[5, 2, 0, wire.encode(command)]]]]]);
+  for (const [node, added, later] of [
+    ["placement", [17, 7], [17, 8]],
+    ["placement", [22, 5], [24, 5]],
+    ["placement", [27, 1, [23, 5, 6]], [27, 1, [23, 5, 6, 7]]],
+    ["store", [11, 5], [13, 5]],
+    ["store", [12, 1, 2, 3, 4, null], [12, 1, 2, 3, 4, null, 5]],
+    ["store", [5, 1, 1, 1, "", [0, 0, [[1, 2]]]], [5, 1, 1, 1, "", [0, 0, [[1, 2, 3]]]]],
+  ] as const) {
+    assert.not(LEVEL_6_FORMATS[node].log(batch(added), wire));
+    assert.ok(LEVEL_7_FORMATS[node].log(batch(added), wire));
+    assert.not(LEVEL_7_FORMATS[node].log(batch(later), wire));
+  }
+});
+
+for (const firstLevel of [1, 2, 3, 4, 5, 7]) {
   test(`a store that takes the new level beside a node of level ${firstLevel} is caught`, async () => {
     const scenario = { ...THREE, faults: rollingUpgrade.faults };
     const schedule = { ...QUICK.schedule, settings: { firstLevel } };

@@ -15,6 +15,7 @@ export const KINDS: Readonly<Record<Release, readonly Kind[]>> = {
   "0.4.0": ["txn", "ttl", "keyspaces", "encrypted"],
   "0.5.0": ["txn", "ttl", "keyspaces", "encrypted"],
   "0.6.0": ["txn", "ttl", "keyspaces", "encrypted"],
+  "0.7.0": ["txn", "ttl", "keyspaces", "encrypted"],
 };
 
 /**
@@ -24,7 +25,7 @@ export const KINDS: Readonly<Record<Release, readonly Kind[]>> = {
  */
 export const fixtureOf = (
   release: Release,
-  name: Kind | "backups" | "embedded" | "export.jsonl",
+  name: Kind | "backups" | "campaign" | "embedded" | "export.jsonl",
 ): string => fileURLToPath(new URL(`../../../test/upgrade/${release}/${name}`, import.meta.url));
 
 const STORAGE: Readonly<Record<Kind, string>> = {

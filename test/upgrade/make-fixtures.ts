@@ -145,7 +145,7 @@ async function rewrite(txn: TxnClient): Promise<void> {
 }
 
 const isKept = (path: string): boolean =>
-  !/^lock\.|^space_placeholder|\.toml$/.test(basename(path));
+  !/^lock\.|^space_placeholder|\.(toml|log)$/.test(basename(path));
 
 function writeEmbedded(name: "closed" | "killed", scratch: string): void {
   const entry = new URL("embedded/index.js", pathToFileURL(cli));
