@@ -7,6 +7,7 @@ import { getHeapStatistics } from "node:v8";
 import type { ResourceLimits } from "node:worker_threads";
 import { DEFAULT_BASE } from "../../engine/store/defaults.ts";
 import type { Fields } from "../log.ts";
+import { cgroupMemoryBytes } from "./cgroup.ts";
 
 /** In bytes. */
 export interface MemoryShares {
@@ -171,8 +172,8 @@ export function heapShortage(file: MemoryFile, heap: Heap = currentHeap()): Fiel
   };
 }
 
-/** Of the machine or, where that is less, of the container. */
+/** The machine's memory, or the control group's limit if that is less. */
 export function machineBytes(): number {
-  const constrained = process.constrainedMemory();
+  const constrained = cgroupMemoryBytes() ?? process.constrainedMemory();
   return constrained > 0 ? Math.min(constrained, totalmem()) : totalmem();
 }

@@ -8,7 +8,15 @@ const test = suite("embedded: container");
 const LIMIT_MIB = 96;
 const EMBEDDED = new URL("../../runtime/embedded/index.js", import.meta.url);
 const PROGRAM = `
-process.constrainedMemory = () => ${LIMIT_MIB} << 20;
+const { default: fs } = await import("node:fs");
+const files = {
+  "/proc/self/cgroup": "0::/",
+  "/proc/self/mountinfo": "1 0 0:1 / /group rw - cgroup2 cgroup2 rw",
+  "/group/memory.max": "${LIMIT_MIB << 20}",
+};
+const { readFileSync } = fs;
+fs.readFileSync = (path, options) => files[path] ?? readFileSync(path, options);
+(await import("node:module")).syncBuiltinESMExports();
 const { open } = await import("${EMBEDDED.href}");
 const { randomBytes } = await import("node:crypto");
 const database = await open(":memory:", { memoryBytes: 32 << 20 });
