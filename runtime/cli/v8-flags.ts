@@ -46,7 +46,9 @@ export function keepHiddenClasses(): void {
  * Has V8 count buffers as heap, if it can. Otherwise each 64 MiB of log entries and memtables start
  * a full collection, whatever the memory limit. V8 prints an error for a flag that it lacks.
  */
-function countBuffers(): boolean {
+function countBuffers(limitBytes: number): boolean {
+  // Counted buffers have a ceiling of twice the heap, above which V8 collects without a pause.
+  if (limitBytes > getHeapStatistics().heap_size_limit) return false;
   if (!/^v2[456]\./.test(process.version) || isFlagGiven(/no-?external-memory-accounted/))
     return false;
   setFlagsFromString("--external-memory-accounted-in-global-limit");
@@ -56,7 +58,7 @@ function countBuffers(): boolean {
 /** Keeps the garbage of a store's thread within its memory limit. */
 export function limitGarbage(limitBytes: number): void {
   if (isFlagGiven(/heap-growing-percent/)) return collectBuffers();
-  if (!countBuffers()) {
+  if (!countBuffers(limitBytes)) {
     setHeapGrowth(() => heapGrowthPercent(limitBytes, oldBytes()));
     return collectBuffers();
   }
