@@ -19,15 +19,22 @@ export interface FileSystemStats {
   readonly frsize?: number;
 }
 
+/** Elastic file systems report 8 EiB, which is not a safe integer. */
+const MAX_BYTES = 2 ** 52;
 const USUAL_BLOCK_BYTES = 4096;
 const STAT_TIMEOUT_MS = 5000;
 /** The answers of `stat`, one for each data directory that has needed it. */
 const blockSizes = new Map<string, number>();
 
 export function spaceAt(path: string, stats: FileSystemStats = statfsSync(path)): Space {
+  // Some FUSE file systems report no size. Only a failed write shows that they are full.
+  if (stats.blocks === 0) return { capacity: bounded(Infinity), free: bounded(Infinity) };
   const unit = stats.frsize || blockSize(path, stats);
-  return { capacity: StoredBytes(stats.blocks * unit), free: StoredBytes(stats.bavail * unit) };
+  return { capacity: bounded(stats.blocks * unit), free: bounded(stats.bavail * unit) };
 }
+
+const bounded = (bytes: number): StoredBytes =>
+  StoredBytes(Math.min(Math.max(bytes, 0), MAX_BYTES));
 
 function blockSize(path: string, { type, bsize }: FileSystemStats): number {
   if (process.platform !== "linux" || bsize <= USUAL_BLOCK_BYTES) return bsize;
