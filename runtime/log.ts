@@ -6,6 +6,7 @@ import { writeSync } from "node:fs";
 import { AssertionError } from "../engine/base/assert.ts";
 import { LogFile } from "./log-file.ts";
 import type { Rotation } from "./log-file.ts";
+import { printableJson } from "./printable.ts";
 
 export type LogFormat = "text" | "json";
 
@@ -99,9 +100,9 @@ function formatJson(time: Date, level: Level, message: string, fields?: Fields):
     message,
   };
   for (const [key, value] of Object.entries(fields ?? {})) {
-    event[key in event ? `field_${key}` : key] = typeof value === "bigint" ? String(value) : value;
+    event[key in event ? `field_${key}` : key] = value;
   }
-  return `${JSON.stringify(event)}\n`;
+  return `${printableJson(event)}\n`;
 }
 
 export function formatLine(time: Date, level: Level, message: string, fields?: Fields): string {
@@ -126,7 +127,7 @@ function formatTime(time: Date): string {
 
 /** A plain word stays unchanged; any other text is quoted as JSON. */
 function quoted(text: string): string {
-  return /^[^\s"=[\]\\\p{C}]+$/u.test(text) ? text : JSON.stringify(text);
+  return /^[^\s"=[\]\\\p{C}]+$/u.test(text) ? text : printableJson(text);
 }
 
 /** Describes a fatal error, with its stack trace if that helps. */

@@ -15,6 +15,9 @@ const escapeByte = (byte: number): string => ESCAPES[byte]!;
 export const printable = (text: string): string =>
   text.replace(UNPRINTABLE, (character) => Array.from(Buffer.from(character), escapeByte).join(""));
 
+/** The same for text that may have line breaks and tabs. */
+export const printableLines = (text: string): string => text.replace(/[^\n\t]+/g, printable);
+
 /** One line of JSON. A bigint becomes a decimal string, which no parser rounds. */
 export function printableJson(value: unknown): string {
   const text = JSON.stringify(value, (_, item: unknown) =>

@@ -8,6 +8,7 @@ import { type Host, type Job, runJob } from "../../sim/frontends/cli.ts";
 import { serveWeb, writeWeb } from "../pages/live.ts";
 import { writePicture } from "../pages/picture.ts";
 import { CAMPAIGNS } from "../campaign/files.ts";
+import { printableLines } from "../../runtime/printable.ts";
 import { problemOf } from "../../runtime/problem.ts";
 import { readLines } from "./lines.ts";
 import { addCommands, main } from "./commands.ts";
@@ -19,10 +20,11 @@ import { withInvocation } from "./invocation.ts";
 
 const HOST: Host = {
   write(text) {
-    const said = withInvocation(text);
+    // A progress line begins with a carriage return, and may end with one.
+    const said = withInvocation(text).replace(/[^\r](?:.*[^\r])?/s, printableLines);
     process.stdout.write(wantsColour(process.stdout) ? tinted(said) : said);
   },
-  writeError: (text) => void process.stderr.write(withInvocation(text)),
+  writeError: (text) => void process.stderr.write(printableLines(withInvocation(text))),
   isTerminal: process.stdout.isTTY,
   columns: process.stdout.columns || 80,
   elapsedMs: () => performance.now(),
