@@ -5,13 +5,16 @@ import type { LogSettings } from "../config/log.ts";
 import { openLog } from "../log.ts";
 import type { Logger, NodeLogger } from "../log.ts";
 import type { Failed, PageReply, PageRequest, Started } from "../node/node.ts";
+import { waitForFileCalls } from "../objects/file-threads.ts";
 import { RUTILE_VERSION } from "../version.ts";
-import { printable } from "../printable.ts";
+import { printable, printableJson } from "../printable.ts";
 import { keepHiddenClasses, limitInlining, optimiseEarly } from "./v8-flags.ts";
 
 /** The exit status of a node that failed to start, or had a fatal error. */
 export const FAILED_STATUS = 1;
 export const USAGE_STATUS = 2;
+/** How long an exit waits for calls on the files of backups. */
+const EXIT_WAIT_MS = 5000;
 
 /** On a worker thread, `process.stderr` is asynchronous and would lose the text at an exit. */
 function printError(text: string): void {
@@ -38,7 +41,7 @@ const IGNORED = "these settings have no effect in Rutile";
 
 /** Control characters in a key's name are escaped. */
 export const describeIgnored = (keys: readonly string[]): string =>
-  `${IGNORED}: ${JSON.stringify(keys.join(", ")).slice(1, -1)}`;
+  `${IGNORED}: ${printableJson(keys.join(", ")).slice(1, -1)}`;
 
 export interface ServeSettings extends LogSettings {
   /** Set for a store that has a supervisor. */
@@ -58,7 +61,12 @@ export async function serve(
   }
   const logger = openLogOrEnd(settings);
   const end = (status: number): never => {
+    // `process.exit` joins all threads, so it would wait for ever for a mount that hangs.
+    const isHung = !waitForFileCalls(EXIT_WAIT_MS);
+    if (isHung)
+      logger.log("error", `a backup directory does not answer, so ${name} ends with SIGKILL`);
     logger.close();
+    if (isHung) process.kill(process.pid, "SIGKILL");
     return process.exit(status);
   };
   const fail = (reason: string): never => {

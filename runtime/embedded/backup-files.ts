@@ -3,10 +3,12 @@ import { fileThreads } from "../objects/file-threads.ts";
 import type { FileCalls } from "../objects/local.ts";
 
 /**
- * Undefined under Node's permission model, which may forbid threads and does not cover them, and
- * in a host without shared memory.
+ * Node's permission model may forbid threads, and does not cover them. In Deno, a file descriptor
+ * is valid only on the thread that opened it.
  */
-export const BACKUP_FILES: FileCalls | undefined =
-  Reflect.get(process, "permission") === undefined && typeof SharedArrayBuffer === "function"
-    ? fileThreads()
-    : undefined;
+const canUseThreads =
+  Reflect.get(process, "permission") === undefined &&
+  process.versions["deno"] === undefined &&
+  typeof SharedArrayBuffer === "function";
+
+export const BACKUP_FILES: FileCalls | undefined = canUseThreads ? fileThreads() : undefined;

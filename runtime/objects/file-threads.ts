@@ -14,13 +14,18 @@ const BUFFER_BYTES = 1 << 20;
 
 /** It is text, so that it also runs from an application's bundle. */
 const PROGRAM = `
-Promise.all([import("node:fs"), import("node:worker_threads")]).then(([fs, { parentPort }]) =>
+const modules = Promise.all([import("node:fs"), import("node:worker_threads")]);
+modules.then(([fs, { parentPort, workerData }]) =>
   parentPort.on("message", ([name, args]) => {
+    const outcome = {};
     try {
-      parentPort.postMessage({ value: fs[name + "Sync"](...args) });
+      outcome.value = fs[name + "Sync"](...args);
     } catch ({ message, code }) {
-      parentPort.postMessage({ error: { message, code } });
+      outcome.error = { message, code };
     }
+    Atomics.store(workerData, 0, 0);
+    Atomics.notify(workerData, 0);
+    parentPort.postMessage(outcome);
   }));`;
 
 interface Outcome {
@@ -28,9 +33,21 @@ interface Outcome {
   readonly error?: { readonly message: string; readonly code?: string };
 }
 
+/** A flag for each call in progress. Its thread sets it to 0 when the call returns. */
+const callsInProgress = new Set<Int32Array>();
+
+/** Blocks until all calls have returned. The result is false if that takes over `timeoutMs`. */
+export function waitForFileCalls(timeoutMs: number): boolean {
+  const deadline = performance.now() + timeoutMs;
+  return [...callsInProgress].every(
+    (flag) => Atomics.wait(flag, 0, 1, deadline - performance.now()) !== "timed-out",
+  );
+}
+
 /** Performs one call at a time, and keeps the process alive only then. */
 class FileThread {
   readonly buffer: Uint8Array = new Uint8Array(new SharedArrayBuffer(BUFFER_BYTES));
+  readonly #isInCall: Int32Array = new Int32Array(new SharedArrayBuffer(4));
   #worker: Worker | undefined;
   #settle: ((outcome: Outcome) => void) | undefined;
   #idleTimer: NodeJS.Timeout | undefined;
@@ -39,11 +56,14 @@ class FileThread {
     clearTimeout(this.#idleTimer);
     const worker = (this.#worker ??= this.#start());
     worker.ref();
+    Atomics.store(this.#isInCall, 0, 1);
+    callsInProgress.add(this.#isInCall);
     const { value, error } = await new Promise<Outcome>((resolve) => {
       this.#settle = resolve;
       worker.postMessage([name, args]);
     });
     this.#settle = undefined;
+    callsInProgress.delete(this.#isInCall);
     worker.unref();
     this.#idleTimer = setTimeout(() => {
       // An application's fake timers may have failed to clear this one.
@@ -61,6 +81,7 @@ class FileThread {
     const worker = new Worker(PROGRAM, {
       name: "rutile-backup-files",
       eval: true,
+      workerData: this.#isInCall,
       execArgv: [],
       env: {},
       // A file may be opened by one thread and closed by another.

@@ -7,7 +7,7 @@ import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { StorageBackend } from "../../engine/protocol/gen/brpb.ts";
 import { openStorage } from "../../runtime/br/storage.ts";
-import { fileThreads } from "../../runtime/objects/file-threads.ts";
+import { fileThreads, waitForFileCalls } from "../../runtime/objects/file-threads.ts";
 import { LocalStorage } from "../../runtime/objects/local.ts";
 import { afterRun, suite } from "../harness.ts";
 
@@ -60,6 +60,26 @@ test("calls that hang leave Node's pool free", () =>
       assert.is(await promises.readFile(join(root, "log"), "utf8"), "entry");
     },
   ));
+
+test("an exit waits for calls that return, and notices one that hangs", async () => {
+  const stat = files.stat(root);
+  assert.is(waitForFileCalls(60_000), true);
+  await stat;
+  await whileHung(
+    (path, flags) => files.open(path, flags),
+    () => Promise.resolve(assert.is(waitForFileCalls(50), false)),
+  );
+  assert.is(waitForFileCalls(0), true);
+});
+
+test("an embedded database in Deno passes no file descriptor between threads", () => {
+  const module = new URL("../../runtime/embedded/backup-files.js", import.meta.url);
+  const typeAfter = (setup: string) => {
+    const input = `${setup}; import("${module.href}").then((m) => console.log(typeof m.BACKUP_FILES))`;
+    return String(execFileSync(process.execPath, { input })).trim();
+  };
+  assert.equal(["", "process.versions.deno = '2.9.0'"].map(typeAfter), ["object", "undefined"]);
+});
 
 test("a store's backup storage needs no thread of Node's pool", () =>
   whileHung(promises.open, async () => {
