@@ -97,7 +97,7 @@ export async function* scan(
 
 const NO_KEYS = hullOf([]);
 
-function rangeOf(cluster: Cluster, options: RangeOptions): KeyRange {
+export function rangeOf(cluster: Cluster, options: RangeOptions): KeyRange {
   const { start = "", end = "", prefix = "", after } = options;
   const bounds = { start: keyOf(start), end: keyOf(end) };
   if (bounds.end !== EMPTY_KEY && bounds.start > bounds.end) {

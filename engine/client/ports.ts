@@ -21,6 +21,8 @@ export interface Ports {
   /** Receives the client's events, if set. */
   readonly log: ((event: ClientEvent) => void) | undefined;
   readonly observer?: Observer | undefined;
+  /** Receives each new client and transaction, so that a simulation can record their calls. */
+  readonly instrument?: (target: object, transaction?: TransactionFacts) => void;
   /** Sent with each request to a store. */
   readonly requestSource?: string;
   /** Confines a transactional client to a part of the keys. */
@@ -44,6 +46,12 @@ export interface Ports {
   readonly isOnlyClient?: boolean;
   /** Called for each pause before a retry, during which an operation has no call in progress. */
   readonly backsOff?: (pause: Promise<void>) => void;
+}
+
+export interface TransactionFacts {
+  readonly options: { readonly isolation?: string | undefined };
+  /** The start timestamp of a retry's locks, under which it commits while it holds them. */
+  readonly lockTs: Timestamp | undefined;
 }
 
 /** Connects the user's calls to the host's tools. */

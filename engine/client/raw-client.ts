@@ -68,6 +68,7 @@ export class RawClient {
   /** `cluster` must be one of raw keys. */
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
+    cluster.ports.instrument?.(this);
   }
 
   /** The value, or undefined where there is none. */

@@ -91,6 +91,7 @@ export class Transaction {
     this.#signal = signal ?? undefined;
     if (options.lockTtlMs !== undefined) whole("lockTtlMs", options.lockTtlMs, 1);
     this.startTs = snapshot.timestamp;
+    cluster.ports.instrument?.(this, { options, lockTs: retryLocks?.startTs });
     this.#locks = new PessimisticLocks(cluster, resolver);
     if (options.pessimistic === true && this.#isFixed)
       this.#reads = new ReadValidation(snapshot, this.#locks, this.#buffer);

@@ -67,6 +67,7 @@ export class TxnClient {
     this.#watches = watches;
     this.#cluster = cluster;
     setConnection(this, cluster);
+    cluster.ports.instrument?.(this);
     this.#resolver = new LockResolver(cluster);
     this.#retrier = new Retrier(cluster, this.#resolver, (options) =>
       this.#begin(options, options.signal),
