@@ -12,6 +12,14 @@ import { commandLine, statusOf } from "../../runtime/cli/command-line.ts";
 import { whole } from "../../runtime/cli/numbers.ts";
 import { createTally } from "../clients/tally.ts";
 import { ISOLATION_NEEDS, isolatedEnv, UNSHARE } from "../cluster/namespaces/isolate.ts";
+import { MIN_SAMPLES } from "./growth.ts";
+import { soakWithoutRestarts } from "./uptime.ts";
+
+interface Options {
+  readonly minutes: number;
+  readonly seed: string;
+  readonly restarts: boolean;
+}
 
 const RUN = fileURLToPath(new URL("run.js", import.meta.url));
 
@@ -29,12 +37,19 @@ const program = commandLine("npm run soak --")
       "the time",
     ),
   )
+  .option("--no-restarts", "inject no faults, and check that memory and descriptors stay level")
   .action(soak);
 const wrong = await statusOf(program.parseAsync());
 if (wrong > 0) process.exitCode = wrong;
 
-async function soak({ minutes, seed }: { minutes: number; seed: string }): Promise<void> {
+async function soak({ minutes, seed, restarts }: Options): Promise<void> {
   const tally = createTally();
+  if (!restarts) {
+    if (minutes < MIN_SAMPLES)
+      program.error(`error: --no-restarts needs at least ${MIN_SAMPLES} minutes`);
+    await soakWithoutRestarts(minutes, tally);
+    return tally.end();
+  }
   const env = isolatedEnv();
   if (env === undefined) {
     tally.skipped("soak", ISOLATION_NEEDS);
