@@ -1,5 +1,5 @@
 /**
- * Three Rutile stores and a placement driver against three members of etcd and of Dragonboat, under
+ * Three Rutile stores and a placement driver against three members of etcd, under
  * one load generator on one machine. Rounds alternate between the systems, so that all see the
  * machine's good and bad minutes; the figure that counts is operations per second of CPU that all
  * servers took together.
@@ -24,7 +24,7 @@ import { etcdVersion } from "./cluster/etcd.ts";
 import { bordersOf, measure, preload, SHAPES } from "./cluster/loadgen.ts";
 import type { KeySpace, RawLoad, Report } from "./cluster/loadgen.ts";
 import { describeSizes, type SizeFlags, sizesOf } from "./cluster/sizes.ts";
-import { dragonboat, etcd, rutile, type System } from "./cluster/systems.ts";
+import { etcd, rutile, type System } from "./cluster/systems.ts";
 import { ENCRYPTED, printSamples, RUTILE } from "./cluster/table.ts";
 import { buildGo } from "./go.ts";
 import { type Declare, listOption, regionsOption } from "./options.ts";
@@ -48,7 +48,7 @@ const batchingCourse: Course = {
   restarted: ["get", "batched get", "lone get"],
 };
 
-const SYSTEMS = ["etcd", "dragonboat", "rutile"] as const;
+const SYSTEMS = ["etcd", "rutile"] as const;
 
 interface Options extends SizeFlags {
   readonly seconds: number;
@@ -70,7 +70,7 @@ interface Contestant {
 export const declare: Declare = (program) =>
   program
     .command("cluster")
-    .description("three processes against etcd and Dragonboat: puts and gets (needs go, etcd)")
+    .description("three processes against etcd: puts and gets (needs go, etcd)")
     .option("--seconds <n>", "length of a window", time(1), 5)
     .option("--warmup <n>", "seconds of load after each start, while V8 compiles", time(1), 20)
     .option("--rounds <n>", "rounds that count", whole(1), 3)
@@ -96,11 +96,6 @@ async function run(options: Options, command: Command): Promise<void> {
   const sizes = sizesOf(options);
   const contestants = only.includes("etcd") ? await etcdPeers(options.etcd, command) : [];
   const borders = bordersOf(sizes.space.keys, options.regions);
-  const peer = only.includes("dragonboat") ? await buildGo("bench/cluster/dragonboat") : undefined;
-  if (peer !== undefined) {
-    const start = (directory: string): Promise<System> => dragonboat(peer, directory, borders);
-    contestants.push({ name: "dragonboat", course: batchingCourse, start });
-  }
   if (only.includes("rutile")) {
     const start = (directory: string): Promise<System> => rutile(directory, borders, sizes.memory);
     contestants.push({ name: RUTILE, course: batchingCourse, start });

@@ -50,7 +50,7 @@ export interface Report {
 
 /** The system under load: its kind and where the generator reaches it. */
 export interface Target {
-  readonly system: "etcd" | "dragonboat" | "rutile";
+  readonly system: "etcd" | "rutile";
   readonly endpoints: string;
 }
 

@@ -7,7 +7,6 @@ import { writeU32 } from "../../engine/base/big-endian.ts";
 
 export const KEY_BYTES = 24;
 export const VALUE_BYTES = 128;
-export const ENTRY_BYTES: number = KEY_BYTES + VALUE_BYTES;
 
 /** As a database has them: a prefix that all keys of a table share, a position, a suffix. */
 const PREFIX = Uint8Array.from("bench/t1", (letter) => letter.charCodeAt(0));
