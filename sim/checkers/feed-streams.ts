@@ -38,14 +38,36 @@ export const subscriptionsOf = (world: World, client: string): Delivery[] =>
   ensure(byClient(world), client, () => []);
 
 export function checkedStream(world: World, client: string, stream: FeedStream): FeedStream {
-  const subscriptions = new Map<string, Subscription>();
+  const checker = streamChecker(world, client);
   return {
     send(request) {
+      checker.sent(request);
+      return stream.send(request);
+    },
+    async receive() {
+      const answer = await stream.receive();
+      if (answer.ok) checker.received(answer.reply);
+      return answer;
+    },
+    cancel: () => stream.cancel(),
+  };
+}
+
+/** Must be shown each message of one stream. */
+export interface StreamChecker {
+  readonly sent: FeedStream["send"];
+  readonly received: (message: ChangeDataEvent) => void;
+}
+
+export function streamChecker(world: World, client: string): StreamChecker {
+  const subscriptions = new Map<string, Subscription>();
+  return {
+    sent(request) {
       const { requestId, regionId, startKey: start, endKey: end, checkpointTs: from } = request;
       if (request.request?.case === "deregister") {
         for (const [name, one] of subscriptions)
           if (name === `${requestId}/${regionId || one.regionId}`) one.isDeregistered = true;
-        return stream.send(request);
+        return;
       }
       const what = `the subscription of ${client} to region ${regionId} from ${from}`;
       const delivery = new Delivery(world, client, what, { start, end }, from);
@@ -62,15 +84,11 @@ export function checkedStream(world: World, client: string, stream: FeedStream):
         prewrites: new Map(),
       };
       subscriptions.set(`${requestId}/${regionId}`, subscription);
-      return stream.send(request);
     },
-    async receive() {
-      const answer = await stream.receive();
-      const problem = answer.ok ? onMessage(subscriptions, answer.reply) : undefined;
+    received(message) {
+      const problem = onMessage(subscriptions, message);
       if (problem !== undefined) feedViolated(world, client, ...problem);
-      return answer;
     },
-    cancel: () => stream.cancel(),
   };
 }
 
