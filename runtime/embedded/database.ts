@@ -164,7 +164,9 @@ function databaseOf(backend: Backend): OpenDatabase {
     pauses.add(pause);
     void pause.then(() => pauses.delete(pause));
   };
-  const closable = { ...ports, observer, backsOff, closed: ending.signal };
+  // A simulation observes the calls of its processes.
+  const observing = { ...observer, ...ports.observer };
+  const closable = { ...ports, observer: observing, backsOff, closed: ending.signal };
   const cluster = new Cluster(closable, endpoints, "transactional", keyspace);
   const watches = new Watches(cluster);
   const backups = new Set<Promise<unknown>>();

@@ -7,6 +7,7 @@ import { below, between, chance, pickWeighted, type Random, type Span } from "..
 import { drawsOf, isDrawn } from "../base/decisions/decisions.ts";
 import { isTimed } from "../kernel/timing.ts";
 import { startFaultRules, type FaultRule } from "./rules.ts";
+import { isRequestFault } from "./requests.ts";
 import { later } from "../cluster/later.ts";
 import { injectFault, type Fault, definitionOf, type AnyTimedFault } from "./fault-event.ts";
 import { liveSites } from "../kernel/buggify.ts";
@@ -32,6 +33,7 @@ export function startFaults(
   const chosen: string[] = [...new Set(faultEvents.map(({ strike }) => strike.type))];
   const seen = new Map<string, number>();
   for (const { name, atUs, lastsUs, strike: faultEvent } of faultEvents) {
+    if (isRequestFault(faultEvent)) continue;
     // A program's setup may have taken longer than when the fault event was noted.
     const waitUs = Math.max(0, atUs - world.timeUs);
     later(world, waitUs, faultEvent.type, () => injectFault(world, name, faultEvent, lastsUs));

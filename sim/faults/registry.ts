@@ -22,6 +22,7 @@ export { RACK } from "./racks.ts";
 export { REARRANGE_REGION } from "./rearrangements.ts";
 export { RECONFIGURE } from "./reconfigure.ts";
 export { OVERLAP } from "./overlaps.ts";
+export { AT_REQUEST } from "./requests.ts";
 export { RETRY } from "./retries.ts";
 export { DAMAGE } from "./rot.ts";
 export { SLOW_LINK } from "./slow-links.ts";

@@ -65,15 +65,20 @@ export function expedite<E>(
   time: number,
   isSelected: (event: E) => boolean,
 ): void {
+  reschedule(queue, (event, due) => (due > time && isSelected(event) ? time : due));
+}
+
+/** Gives each event a new time. Sequence numbers are kept. */
+export function reschedule<E>(
+  queue: EventQueue<E>,
+  timeOf: (event: E, due: number) => number,
+): void {
   const { times, sequences, events } = queue;
-  const all = events.map((event, i): Due<E> => {
-    const due = times[i] as number;
-    return {
-      time: due > time && isSelected(event) ? time : due,
-      sequence: sequences[i] as number,
-      event,
-    };
-  });
+  const all = events.map((event, i): Due<E> => ({
+    time: timeOf(event, times[i] as number),
+    sequence: sequences[i] as number,
+    event,
+  }));
   // A sorted array is a valid heap.
   all.sort((a, b) => a.time - b.time || a.sequence - b.sequence);
   for (const [i, one] of all.entries())

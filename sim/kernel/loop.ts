@@ -66,7 +66,7 @@ export function nextEventUs({ queue, due, breakpoint }: World): number {
   return nextTime(queue);
 }
 
-const isCancelled = (event: WorldEvent | undefined): boolean =>
+export const isCancelled = (event: WorldEvent | undefined): boolean =>
   event?.type === "deadline"
     ? event.call.over
     : (event?.type === "wake" || event?.type === "tick") && "isCancelled" in event;

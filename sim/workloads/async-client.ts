@@ -51,12 +51,23 @@ export type Operate = (
   body: (random: Random, number: number) => Promise<void>,
 ) => Promise<void>;
 
+/** Sends a request to the server that the client has chosen. */
+export type Send = (request: TikvCall | PdCall, options: CallOptions) => Promise<Outcome>;
+
+/** Decides whether and when a request is sent, and its answer received. */
+export type Intercept = (
+  request: TikvCall | PdCall,
+  options: CallOptions,
+  send: Send,
+) => Promise<Outcome>;
+
 /** Runs `live` from the start on. What it throws is a broken promise of the client. */
 export function asyncClient(
   world: World,
   node: number,
   name: string,
   live: (ports: Ports, operate: Operate) => Promise<void>,
+  intercept?: Intercept,
 ): Client {
   const asleep = new Map<number, (() => void) & { readonly atUs: number }>();
   const calls = new Map<number, (outcome: Outcome) => void>();
@@ -82,16 +93,11 @@ export function asyncClient(
     });
   };
 
-  const call = async <Reply>(
-    to: Machine | undefined,
+  const send = (
+    to: Machine,
     request: TikvCall | PdCall,
     { timeoutMs, signal }: CallOptions,
-    heard?: (outcome: Outcome) => void,
-  ): Promise<Answer<Reply>> => {
-    if (isAborted(signal)) return CANCELLED;
-    if (to === undefined) {
-      return { ok: false, reason: "refused", code: UNAVAILABLE, message: "no such host" };
-    }
+  ): Promise<Outcome> => {
     lastTag += 1;
     const tag = lastTag;
     const silenceMs = (world.phase === "safety" && clientState(world).silenceMs) || SILENCE_MS;
@@ -100,9 +106,23 @@ export function asyncClient(
     beginCall(world, node, to, request, timeoutUs, { type: "client", client, tag });
     const answering = new Promise<Outcome>((resolve) => calls.set(tag, resolve));
     // The call goes on: only nobody waits for it any more.
-    const outcome = await unlessAborted(signal, answering, () =>
-      settle(calls, tag, { type: "lost" }),
-    );
+    return unlessAborted(signal, answering, () => settle(calls, tag, { type: "lost" }));
+  };
+
+  const call = async <Reply>(
+    to: Machine | undefined,
+    request: TikvCall | PdCall,
+    options: CallOptions,
+    heard?: (outcome: Outcome) => void,
+  ): Promise<Answer<Reply>> => {
+    const { signal } = options;
+    if (isAborted(signal)) return CANCELLED;
+    if (to === undefined) {
+      return { ok: false, reason: "refused", code: UNAVAILABLE, message: "no such host" };
+    }
+    const outcome = await (intercept === undefined
+      ? send(to, request, options)
+      : intercept(request, options, (...given) => send(to, ...given)));
     heard?.(outcome);
     return isAborted(signal) ? CANCELLED : answerOf<Reply>(outcome);
   };
@@ -221,14 +241,20 @@ export function asyncAudit(
  * Has code from outside join the network as a client, which faults strike from now on: the next
  * one, or in the place of one that has ended. Its node was kept for it (`Options.guests`).
  */
-export function join(world: World, name: string, place: number = world.clients.length): Ports {
+export function join(
+  world: World,
+  name: string,
+  place: number = world.clients.length,
+  intercept?: Intercept,
+): Ports {
   const node = world.servers.length + place;
   assert(node < world.network.size - 1, "a node is kept for each guest, the last for the auditor");
   let ports: Ports | undefined;
-  const client = asyncClient(world, node, name, (given) => {
+  const live = (given: Ports): Promise<void> => {
     ports = given;
     return Promise.resolve();
-  });
+  };
+  const client = asyncClient(world, node, name, live, intercept);
   world.clients[place] = client;
   client.start();
   assert(ports !== undefined, "a client lives as soon as it is started");

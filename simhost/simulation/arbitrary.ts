@@ -3,13 +3,21 @@
  * need fast-check.
  */
 import fc from "fast-check";
-import { FAULT_NAMES, type FaultName } from "../../sim/frontends/simulation/faults.ts";
+import {
+  CALL_FAULT_NAMES,
+  FAULT_NAMES,
+  type FaultName,
+  isCallFault,
+  isTimedFault,
+} from "../../sim/frontends/simulation/faults.ts";
 import type { CompleteOptions } from "../../sim/frontends/simulation/options.ts";
-import { SimulationError } from "./index.ts";
+import { findCaller } from "./callers.ts";
+import { SimulationError } from "./simulate.ts";
 import { warnUnknownOptions } from "./unknown-options.ts";
+import { reportLast, sources } from "./unreached.ts";
 
 export interface ScenarioConstraints {
-  /** Allowed faults. Default: all. */
+  /** Allowed faults. Default: `FAULT_NAMES` and `CALL_FAULT_NAMES`. */
   readonly faults?: readonly FaultName[] | undefined;
   /** Maximum kinds of fault per run. Default: 3, because many faults mask each other. */
   readonly maxFaults?: number | undefined;
@@ -17,33 +25,95 @@ export interface ScenarioConstraints {
   readonly maxStores?: number | undefined;
 }
 
+type Drawn = "seed" | "faults" | "stores" | "members" | "settings";
+type Scenario = Pick<CompleteOptions, Drawn>;
+
 /**
- * An arbitrary of `simulate`'s options. It shrinks to fewer faults, a smaller cluster and default
+ * An arbitrary of `simulate`'s options. Most have faults at the program's calls, on one store. The
+ * others have faults of a larger cluster. It shrinks to fewer faults, a smaller cluster and default
  * settings. The seed is not shrunk: a smaller seed is not a simpler run.
  */
 export function arbitraryScenario({
-  faults = FAULT_NAMES,
+  faults = [...FAULT_NAMES, ...CALL_FAULT_NAMES],
   maxFaults = 3,
   maxStores = 5,
   ...unknown
 }: ScenarioConstraints = {}): fc.Arbitrary<Pick<CompleteOptions, Drawn>> {
   warnUnknownOptions("arbitraryScenario()", unknown, ["faults", "maxFaults", "maxStores"]);
-  return fc.record({
+  const timed = faults.filter(isTimedFault);
+  const clusters: fc.Arbitrary<Scenario> = fc.record({
     seed: fc.noShrink(fc.nat()),
-    faults: fc.subarray([...faults], { maxLength: Math.min(maxFaults, faults.length) }),
+    faults: fc.subarray(timed, { maxLength: Math.min(maxFaults, timed.length) }),
     stores: fc.integer({ min: Math.min(3, maxStores), max: maxStores }),
     members: fc.constantFrom(1, 3),
     settings: fc.constantFrom("usual", "drawn"),
   });
+  const isAimed = maxFaults > 0 && faults.some(isCallFault);
+  const source = { line: findCaller().line };
+  const register = (scenario: Scenario): Scenario => {
+    if (Array.isArray(scenario.faults)) sources.set(scenario.faults, source);
+    return scenario;
+  };
+  const all = isAimed ? new MixedScenarios(clusters, faults, maxFaults) : clusters;
+  return all.map(register, (scenario) => scenario as Scenario);
 }
 
-type Drawn = "seed" | "faults" | "stores" | "members" | "settings";
+/** One run in so many has a larger cluster, which costs ten times as much. */
+const CLUSTER_ONE_IN = 20;
+/** Wrong clocks are the only timed fault that a program can tell from all faults at its calls. */
+const CLOCKS_ONE_IN = 5;
+
+const SMALLEST = { stores: 1, members: 1, settings: "usual" } as const;
+
+class MixedScenarios extends fc.Arbitrary<Scenario> {
+  readonly #clusters: fc.Arbitrary<Scenario>;
+  readonly #faults: readonly FaultName[];
+  readonly #maxFaults: number;
+
+  constructor(clusters: fc.Arbitrary<Scenario>, faults: readonly FaultName[], maxFaults: number) {
+    super();
+    this.#clusters = clusters;
+    this.#faults = faults;
+    this.#maxFaults = maxFaults;
+  }
+
+  /** Ignores fast-check's bias, which would repeat seeds and prefer runs without faults. */
+  generate(random: fc.Random): fc.Value<Scenario> {
+    const oneIn = (count: number): boolean => random.nextInt(1, count) === 1;
+    if (this.#faults.some(isTimedFault) && oneIn(CLUSTER_ONE_IN))
+      return this.#clusters.generate(random, undefined);
+    const faults: FaultName[] = this.#faults.filter(isCallFault);
+    const clocks = this.#faults.filter((name) => name === "clocks" && oneIn(CLOCKS_ONE_IN));
+    // The greater of two draws.
+    const count = Math.max(random.nextInt(1, this.#maxFaults), random.nextInt(1, this.#maxFaults));
+    while (faults.length > Math.max(0, count - clocks.length))
+      faults.splice(random.nextInt(0, faults.length - 1), 1);
+    const seed = random.nextInt(0, 0x7fffffff);
+    return new fc.Value({ seed, faults: [...faults, ...clocks], ...SMALLEST }, SMALLEST);
+  }
+
+  canShrinkWithoutContext(value: unknown): value is Scenario {
+    return this.#clusters.canShrinkWithoutContext(value);
+  }
+
+  /** A larger cluster first tries the smallest one, on which the inputs shrink much faster. */
+  shrink(scenario: Scenario, context: unknown): fc.Stream<fc.Value<Scenario>> {
+    const faults = scenario.faults as readonly FaultName[];
+    const smallest = (left: readonly FaultName[]): fc.Value<Scenario> =>
+      new fc.Value({ seed: scenario.seed, faults: left, ...SMALLEST }, SMALLEST);
+    if (context !== SMALLEST)
+      return fc.Stream.of(smallest(faults)).join(this.#clusters.shrink(scenario, context));
+    return fc.Stream.of(...faults.map((_, i) => smallest(faults.toSpliced(i, 1))).reverse());
+  }
+}
 
 /**
  * An `asyncReporter` for `fc.assert` that removes single fault events (`SimulationError.shrink`)
- * before reporting. fast-check can only remove whole kinds.
+ * before reporting. fast-check can only remove whole kinds. If the property passes, it prints what
+ * no run has reached.
  */
 export async function shrinkFaults<Ts>(run: fc.RunDetails<Ts>): Promise<void> {
+  reportLast(run.failed);
   if (!run.failed) return;
   const { errorInstance: error } = run;
   const cause = error instanceof SimulationError ? await error.shrink() : error;

@@ -156,7 +156,7 @@ test("a failing world shrinks to one without faults where they are not to blame"
   );
   const [world] = result.counterexample ?? [];
   assert.equal(world?.faults, []);
-  assert.is(world?.stores, 3);
+  assert.is(world?.stores, 1);
   assert.is(world?.settings, "usual");
 });
 

@@ -1,7 +1,15 @@
 /** What may go wrong around a user's code, by names for people. */
 import type { Fault } from "../../faults/fault-event.ts";
 
-export type FaultName =
+/** A kind of fault. */
+export type FaultName = TimedFaultName | CallFaultName;
+
+/** The faults that are aimed at the program's calls. */
+export type CallFaultName =
+  "call-failures" | "call-crashes" | "call-pauses" | "interleavings" | "old-snapshots";
+
+/** The faults that occur at drawn times, whatever the program does. */
+export type TimedFaultName =
   | "partitions"
   | "late-messages"
   | "crashes"
@@ -15,7 +23,7 @@ export type FaultName =
 type WithoutChance<F> = F extends Fault ? Omit<F, "chance"> : never;
 
 /** Each strikes again and again, after so many virtual milliseconds and for as long. */
-const FAULTS: Readonly<Record<FaultName, readonly WithoutChance<Fault>[]>> = {
+const FAULTS: Readonly<Record<TimedFaultName, readonly WithoutChance<Fault>[]>> = {
   /** Nodes, clients among them, are cut off from others, whole or in one direction. */
   partitions: [
     {
@@ -75,8 +83,26 @@ const FAULTS: Readonly<Record<FaultName, readonly WithoutChance<Fault>[]>> = {
   ],
 };
 
-export const FAULT_NAMES: readonly FaultName[] = Object.keys(FAULTS) as FaultName[];
+/** The faults at calls that are tried by default: all but `old-snapshots`. */
+export const CALL_FAULT_NAMES: readonly CallFaultName[] = [
+  "call-failures",
+  "call-crashes",
+  "call-pauses",
+  "interleavings",
+];
 
-/** These, each with this chance of being part of a seed, in millionths. */
+export const ALL_CALL_FAULTS: readonly CallFaultName[] = [...CALL_FAULT_NAMES, "old-snapshots"];
+
+export const isCallFault = (name: FaultName): name is CallFaultName =>
+  ALL_CALL_FAULTS.includes(name as CallFaultName);
+
+export const isTimedFault = (name: FaultName): name is TimedFaultName => !isCallFault(name);
+
+/** The faults that occur at drawn times. `faults: "drawn"` chooses among these. */
+export const FAULT_NAMES: readonly FaultName[] = Object.keys(FAULTS) as TimedFaultName[];
+
+/** The timed ones of these, each with this chance of being part of a seed, in millionths. */
 export const faultsOf = (names: readonly FaultName[], chance: number): readonly Fault[] =>
-  names.flatMap((name) => FAULTS[name].map((fault): Fault => ({ ...fault, chance, steady: true })));
+  names
+    .filter(isTimedFault)
+    .flatMap((name) => FAULTS[name].map((fault): Fault => ({ ...fault, chance, steady: true })));

@@ -3,7 +3,10 @@ import { decodeSchedule, encodeSchedule } from "../../runs/schedule-file.ts";
 import { type Schedule, WHOLE } from "../../base/decisions/schedule.ts";
 import { CERTAIN } from "../../base/random.ts";
 import type { Scenario } from "../../runs/scenario.ts";
-import { FAULT_NAMES, type FaultName, faultsOf } from "./faults.ts";
+import { CHECKERS } from "../../checkers/registry.ts";
+import { watchMessageVariants } from "../../checkers/variants/messages.ts";
+import { watchStepVariants } from "../../checkers/variants/steps.ts";
+import { ALL_CALL_FAULTS, FAULT_NAMES, type FaultName, faultsOf } from "./faults.ts";
 import { isKeyspaceName, KEYSPACE_NAME_RULE } from "../../../engine/base/keyspace.ts";
 import { USER_KNOBS } from "../../runs/knobs.ts";
 import { NO_WORKLOAD } from "../../workloads/spec.ts";
@@ -12,11 +15,11 @@ export interface SimulationOptions {
   /** Determines all random choices. The same seed, code and options give the same run. */
   readonly seed?: number | string | undefined;
   /**
-   * The faults of every run. With `drawn`, the default, each seed chooses some of all faults,
+   * The faults of every run. With `drawn`, the default, each seed chooses some of `FAULT_NAMES`,
    * because many at once mask each other.
    */
   readonly faults?: readonly FaultName[] | "drawn" | undefined;
-  /** The number of stores. Default: 3. */
+  /** The number of stores. With 1, there is one for each of `replicas`. Default: 3. */
   readonly stores?: number | undefined;
   /** Members of the placement driver: 1 or 3. Default: 3. */
   readonly members?: 1 | 3 | undefined;
@@ -40,7 +43,10 @@ export interface SimulationOptions {
   readonly keyspace?: string | readonly string[] | undefined;
   /** Most processes that the code may start beside its first one. Default: 8. */
   readonly processes?: number | undefined;
-  /** Virtual milliseconds that the code may take, sleeps included. Default: 600,000. */
+  /**
+   * Virtual milliseconds that the code may take, sleeps included. The waiting that faults at calls
+   * cause does not count. Default: 600,000.
+   */
   readonly limitMs?: number | undefined;
   /**
    * Faults one by one, as an earlier run has had them, instead of those that the seed draws: from
@@ -72,7 +78,13 @@ export const DEFAULTS: CompleteOptions = {
 export function completed(options: SimulationOptions): CompleteOptions {
   const given = Object.entries(options).filter(([, value]) => value !== undefined);
   const whole = { ...DEFAULTS, ...(Object.fromEntries(given) as Partial<CompleteOptions>) };
-  return { ...whole, replicas: options.replicas ?? Math.min(DEFAULTS.replicas, whole.stores) };
+  const replicas = options.replicas ?? Math.min(DEFAULTS.replicas, whole.stores);
+  // A test may add `replicas` to a generated scenario, which often has one store.
+  return {
+    ...whole,
+    replicas,
+    stores: whole.stores === 1 && replicas > 1 ? replicas : whole.stores,
+  };
 }
 
 /** What is wrong with them, in a line, if anything is. */
@@ -100,9 +112,12 @@ const problemOfKeyspace = (keyspace: SimulationOptions["keyspace"]): string | un
 function problemOfFaults(faults: SimulationOptions["faults"]): string | undefined {
   if (faults === "drawn") return undefined;
   if (!Array.isArray(faults)) return `faults must be "drawn" or a list, not ${String(faults)}`;
-  const unknown = (faults as readonly FaultName[]).find((name) => !FAULT_NAMES.includes(name));
+  const names = [...FAULT_NAMES, ...ALL_CALL_FAULTS];
+  const unknown = (faults as readonly FaultName[]).find((name) => !names.includes(name));
   if (unknown === undefined) return undefined;
-  return `there is no fault ${unknown}; there are ${FAULT_NAMES.join(", ")}`;
+  if (typeof unknown === "object")
+    return `faults must be names, and ${JSON.stringify(unknown)} belongs in defineScenario(); the names are ${names.join(", ")}`;
+  return `there is no fault ${unknown}; there are ${names.join(", ")}`;
 }
 
 /** It may have been copied by hand; files of schedules are judged in the same way. */
@@ -140,6 +155,9 @@ const PERIODS = {
   spaceCheckMs: 10_000,
 } as const;
 
+/** These try the engine on inputs that the run does not have, so they say nothing about it. */
+const FUZZERS = new Set([watchMessageVariants, watchStepVariants]);
+
 /** No client but the user's own. */
 export const scenarioOf = (options: CompleteOptions): Scenario => ({
   name: "simulation",
@@ -159,5 +177,6 @@ export const scenarioOf = (options: CompleteOptions): Scenario => ({
   livenessMs: RECOVERY_MS,
   settings: options.settings,
   extreme: [],
+  checkers: CHECKERS.filter((watch) => !FUZZERS.has(watch)),
   knobs: { ...USER_KNOBS, ...PERIODS },
 });

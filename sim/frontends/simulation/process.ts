@@ -13,8 +13,11 @@ import { readClock } from "../../clock/clock.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
 import { isGone } from "../../cluster/targets.ts";
 import type { Client, Guest, Machine, World } from "../../kernel/world.ts";
-import { join, storeAt } from "../../workloads/async-client.ts";
+import { type Intercept, join, storeAt } from "../../workloads/async-client.ts";
 import { callOf } from "../../workloads/calls.ts";
+import { callFaults } from "./calls/call-faults.ts";
+import { Interceptor } from "./calls/interceptor.ts";
+import { observingCalls, reachedIn } from "./calls/outcomes.ts";
 import { namingStores } from "./store-names.ts";
 import { tellEvent, tellLost } from "./story.ts";
 import { firstKeyspace } from "../../cluster/keyspaces.ts";
@@ -84,10 +87,16 @@ export function processOf(
   observer?: Observer,
 ): ConnectedProcess {
   const { name, place } = seat;
-  const joined = join(world, name, place);
+  const { isEnabled } = callFaults(world);
+  const intercept: Intercept = (...given) => interceptor!.send(...given);
+  const joined = join(world, name, place, isEnabled ? intercept : undefined);
   const client = world.clients[place] as Client;
   client.guest = guest;
-  const ports = { ...portsOf(world, client, joined), observer: namingStores(world, observer) };
+  const interceptor = isEnabled ? new Interceptor(world, client, joined.clock) : undefined;
+  const ports = {
+    ...portsOf(world, client, joined, interceptor),
+    observer: observingCalls(namingStores(world, observer), reachedIn(world), interceptor?.process),
+  };
   const endpoints = endpointsOf(world);
   const cluster = new Cluster(ports, endpoints, "transactional", firstKeyspace(world));
   // Not the library's: one retry more or less must not change what the program draws.
@@ -105,7 +114,10 @@ export function processOf(
     nowMs: () => readClock(guest.clock, world.timeUs).wallMs,
     monotonicMs: () => readClock(guest.clock, world.timeUs).monotonicMs,
     // Never for no time at all: whoever waits for others in a loop must let time pass.
-    sleep: (ms) => ports.clock.sleep(ms === 0 ? 1 : ms, undefined),
+    sleep(ms) {
+      interceptor?.noteSleep(ms);
+      return ports.clock.sleep(ms === 0 ? 1 : ms, undefined);
+    },
     random: () => random(),
     below: (count) => Math.floor(random() * count),
     async split(key) {
@@ -123,7 +135,12 @@ export function processOf(
  * The ports of a process that may crash, and whose story is told. Its code lives on in memory that
  * it shares with the rest of the program, which may wake it: then it gets no further than here.
  */
-function portsOf(world: World, client: Client, ports: Ports): Ports {
+function portsOf(
+  world: World,
+  client: Client,
+  ports: Ports,
+  interceptor: Interceptor | undefined,
+): Ports {
   const { transport, clock, random, log } = ports;
   const { name } = client;
   const alive = <T>(act: () => Promise<T>): Promise<T> =>
@@ -135,7 +152,8 @@ function portsOf(world: World, client: Client, ports: Ports): Ports {
   ): Promise<Answer<Reply>> =>
     alive(async () => {
       const answer = await ask();
-      if (!answer.ok && answer.reason === "lost") {
+      // An outage has its own lines.
+      if (!answer.ok && answer.reason === "lost" && interceptor?.process.isCutOff !== true) {
         tellLost(world, name, to?.name ?? "nobody", request);
       }
       return answer;
@@ -146,7 +164,7 @@ function portsOf(world: World, client: Client, ports: Ports): Ports {
         call(storeAt(world, address), request, () => transport.tikv(address, request, options)),
       pd: (endpoint, request, options) =>
         call(memberAt(world, endpoint), request, () => transport.pd(endpoint, request, options)),
-      feed: transport.feed,
+      feed: interceptor ? (address) => interceptor.watch(transport.feed!(address)) : transport.feed,
     },
     clock: {
       nowMs: () => clock.nowMs(),

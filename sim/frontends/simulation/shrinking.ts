@@ -1,8 +1,9 @@
 /** Cuts what has made a user's program fail down to the few decisions that it takes. */
 import type { Workers } from "../batch/workers.ts";
 import { lostJob } from "../batch/summary.ts";
-import { type Schedule, WHOLE } from "../../base/decisions/schedule.ts";
+import { type PlannedFaultEvent, type Schedule, WHOLE } from "../../base/decisions/schedule.ts";
 import { type DecisionLog, createDecisionLog } from "../../base/decisions/decision-log.ts";
+import { isRequestFault } from "../../faults/requests.ts";
 import { shrink } from "../shrink/shrink.ts";
 import { type Failure, signatureOf } from "../shrink/signature.ts";
 import { Trials } from "../shrink/trials.ts";
@@ -37,8 +38,15 @@ export async function smallest(
     await attempt(by, decisionLog);
     return decisionLog;
   };
-  return shrink({ trials, take, onStep: () => undefined }, schedule);
+  // A request triggers its fault at any time, so no run is spent on rounding that time.
+  const strikes = schedule.strikes.map((one) => (isAimed(one) ? { ...one, atUs: 0 } : one));
+  const best = await shrink({ trials, take, onStep: () => undefined }, { ...schedule, strikes });
+  if (!best.strikes.some(isAimed)) return best;
+  const aimed = (await take(best, () => false)).strikes.filter(isAimed);
+  return { ...best, strikes: [...best.strikes.filter((one) => !isAimed(one)), ...aimed] };
 }
+
+const isAimed = ({ strike }: PlannedFaultEvent): boolean => isRequestFault(strike);
 
 /** Told apart by its words, but for names in quotes and numbers. */
 const failureBy = (text: string): Failure => ({ check: "assertions", text });

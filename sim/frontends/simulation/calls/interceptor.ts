@@ -1,0 +1,183 @@
+/**
+ * Stands between a process's client library and the network, and triggers the fault of each request
+ * at its moment. It only drops and delays messages: every error comes from the library itself.
+ */
+import type { CallOptions, Clock, FeedStream } from "../../../../engine/client/ports.ts";
+import type { Context } from "../../../../engine/protocol/gen/kvrpcpb.ts";
+import type { PdCall, TikvCall } from "../../../../engine/protocol/services.ts";
+import { narrateNow } from "../../../base/trace/trace.ts";
+import { later } from "../../../cluster/later.ts";
+import type { Client, Outcome, World } from "../../../kernel/world.ts";
+import type { Send } from "../../../workloads/async-client.ts";
+import { callOf } from "../../../workloads/calls.ts";
+import { type CallFaults, callFaults } from "./call-faults.ts";
+import type { AimedFault } from "./choices.ts";
+import { ProcessFaults } from "./process-faults.ts";
+import {
+  describeRequest,
+  hasSucceeded,
+  isWrite,
+  type Request,
+  requestOf,
+  type ResponseFields,
+} from "./requests.ts";
+
+type Call = TikvCall | PdCall;
+
+const LOST: Outcome = { type: "lost" };
+const WATCH: Request = { kind: "watch", keys: [], tables: [] };
+const UNLIMITED: CallOptions = { timeoutMs: Infinity, signal: undefined };
+/** A delayed write arrives after the next access to one of its keys, or else after this time. */
+const LATE_US = 1_000_000;
+/** After a region error, the servers may need their timers before a retry can succeed. */
+const RETRY_US = 1_000_000;
+
+export class Interceptor {
+  readonly process: ProcessFaults;
+  readonly #world: World;
+  readonly #client: Client;
+  readonly #clock: Clock;
+  readonly #faults: CallFaults;
+  /** By start timestamp, the transactions that are prewritten and need a commit to take effect. */
+  readonly #prewritten = new Map<bigint, Request>();
+  /** A batch whose region was split, until the library has sent its parts. */
+  #divided: { readonly fault: AimedFault; readonly batch: Request } | undefined;
+
+  constructor(world: World, client: Client, clock: Clock) {
+    this.#world = world;
+    this.#client = client;
+    this.#clock = clock;
+    this.#faults = callFaults(world);
+    this.process = new ProcessFaults(world, client);
+  }
+
+  send(call: Call, options: CallOptions, send: Send): Promise<Outcome> {
+    if (this.process.isCutOff) return this.#lose();
+    const request = this.#requestOf(call);
+    return request === undefined ? send(call, options) : this.#send(call, request, options, send);
+  }
+
+  /** Each message with changes counts as the answer to a request. */
+  watch(stream: FeedStream): FeedStream {
+    return {
+      send: (request) => stream.send(request),
+      cancel: () => stream.cancel(),
+      receive: async () => {
+        const answer = await stream.receive();
+        const fault = answer.ok && answer.reply.events.length > 0 && this.#faultAt(WATCH);
+        if (fault) await this.#atAnswer(fault, WATCH, UNLIMITED);
+        return answer;
+      },
+    };
+  }
+
+  noteSleep(ms: number): void {
+    if (this.process.open.size === 0) this.#faults.polling.noteSleep(this.#client, ms);
+  }
+
+  /** Of a transaction's commit requests, only the one that decides it counts. */
+  #requestOf(call: Call): Request | undefined {
+    if (call.method === "KvPessimisticLock" && call.request.lockTtl > 0)
+      this.process.hasLocked = true;
+    if (call.method !== "KvCommit") return requestOf(call);
+    return this.#prewritten.get(call.request.startVersion);
+  }
+
+  #faultAt(request: Request): AimedFault | undefined {
+    return this.#faults.isOn ? this.#faults.faultAt(this.#client, request) : undefined;
+  }
+
+  async #send(call: Call, request: Request, options: CallOptions, send: Send): Promise<Outcome> {
+    const { process } = this;
+    if (this.#cutsAtPart(request)) return this.#lose();
+    const fault = this.#faultAt(request);
+    if (fault?.strike.moment === "request") {
+      const { action } = fault.strike;
+      if (action === "late") this.#delay(fault, call, request, send);
+      else if (action === "split") await this.#split(fault, call, request, options, send);
+      else await process.apply(fault, request, options);
+      await this.#whenRunning();
+      if (process.isCutOff || options.signal?.aborted === true) return LOST;
+    }
+    const outcome = await send(call, options);
+    this.#noteOutcome(call, request, outcome);
+    if (fault === undefined || fault.strike.moment === "request") return outcome;
+    if (options.signal?.aborted !== true) await this.#atAnswer(fault, request, options);
+    return process.isCutOff ? LOST : outcome;
+  }
+
+  async #atAnswer(fault: AimedFault, request: Request, options: CallOptions): Promise<void> {
+    const apply = (): Promise<void> => this.process.apply(fault, request, options);
+    if (fault.strike.moment === "after")
+      return later(this.#world, 0, "after an answer", () => void apply());
+    await apply();
+    await this.#whenRunning();
+  }
+
+  /** The timers of a paused process wait, and those of a crashed one never fire. */
+  #whenRunning(): Promise<void> {
+    return this.#clock.sleep(0, undefined);
+  }
+
+  /** The connection is reset. Silence would add the library's probes for another leader. */
+  #lose(): Promise<Outcome> {
+    return this.#clock.sleep(1, undefined).then(() => LOST);
+  }
+
+  #delay(fault: AimedFault, call: Call, request: Request, send: Send): void {
+    const deliver = (): void => {
+      if (!this.#faults.isOn || this.process.isCutOff) return;
+      const text = `${this.#client.name}: its delayed ${describeRequest(request)} arrives`;
+      narrateNow(this.#world, "fault", text);
+      void send(call, UNLIMITED).then((outcome) => this.#noteOutcome(call, request, outcome));
+    };
+    const own = new Set(request.keys);
+    const isMet = ({ keys }: Request): boolean => keys.some((key) => own.has(key));
+    if (this.process.announce(fault))
+      this.process.cutOff(fault, () => this.#faults.waits.begin(LATE_US, deliver, isMet));
+  }
+
+  /** Splits the region before the batch's greatest key, so that the library must divide it. */
+  async #split(
+    fault: AimedFault,
+    call: Call,
+    batch: Request,
+    options: CallOptions,
+    send: Send,
+  ): Promise<void> {
+    if (batch.keys.length < 2 || !this.process.announce(fault)) return;
+    const { context } = call.request as { readonly context: Context };
+    const splitKeys = [batch.keys.reduce((a, b) => (a > b ? a : b))];
+    await send(callOf("SplitRegion", context, { splitKeys, isRawKv: true }), options);
+    this.#divided = { fault, batch };
+  }
+
+  /** The part with the batch's first key is sent first. The outage begins at the other one. */
+  #cutsAtPart({ kind, keys }: Request): boolean {
+    if (this.#divided === undefined || kind !== "write" || !this.#faults.isOn) return false;
+    const { fault, batch } = this.#divided;
+    if (batch.keys.indexOf(keys[0]!) <= 0) return false;
+    this.#divided = undefined;
+    this.process.cutOff(fault);
+    return true;
+  }
+
+  #noteOutcome(call: Call, request: Request, outcome: Outcome): void {
+    if (outcome.type !== "reply" || call.method === "Tso") return;
+    const response = outcome.reply.response as ResponseFields;
+    if (response.regionError !== undefined) {
+      this.#faults.busyUntilUs = Math.max(this.#faults.busyUntilUs, this.#world.timeUs + RETRY_US);
+      return;
+    }
+    const hasWritten = isWrite(request) && hasSucceeded(response);
+    const isUndecided = response.minCommitTs === 0n && response.onePcCommitTs === 0n;
+    if (hasWritten && call.method === "KvPrewrite" && isUndecided) {
+      this.#prewritten.set(call.request.startVersion, { ...request, kind: "commit" });
+      return;
+    }
+    if (hasWritten && call.method === "KvCommit")
+      this.#prewritten.delete(call.request.startVersion);
+    if (hasWritten) this.process.lastWritten = request.keys;
+    this.#faults.noteAccess(this.#client, { ...request, hasWritten });
+  }
+}

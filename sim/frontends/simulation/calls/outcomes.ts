@@ -1,0 +1,64 @@
+/** Records what a run has reached: the outcomes of its calls, and the program's own conditions. */
+import { ClientError, type FailureReason } from "../../../../engine/client/errors.ts";
+import type { Observer } from "../../../../engine/client/ports.ts";
+import { type PerRun, perRun } from "../../../kernel/run-state.ts";
+import type { ProcessFaults } from "./process-faults.ts";
+
+/** Mutable. Each map says whether the run has reached what it could have reached. */
+export interface Reached {
+  /** Such as `commit: undetermined`. */
+  readonly outcomes: Map<string, boolean>;
+  readonly conditions: Map<string, boolean>;
+  /** False during `setup` and after `heal`, when no fault can strike a call. */
+  countsCalls: boolean;
+}
+
+export const reachedIn: PerRun<Reached> = perRun(() => ({
+  outcomes: new Map(),
+  conditions: new Map(),
+  countsCalls: false,
+}));
+
+/** The errors that faults and other transactions can cause, where that is more than `timeout`. */
+const ERRORS: Readonly<Record<string, readonly FailureReason[]>> = {
+  commit: ["timeout", "undetermined", "conflict", "expired"],
+  lock: ["timeout", "deadlock"],
+  compareAndSwap: ["undetermined"],
+};
+
+/** Wraps `observer`, so that it tells `reached` and `process` of each call. */
+export const observingCalls = (
+  observer: Observer,
+  reached: Reached,
+  process: ProcessFaults | undefined,
+): Observer => ({
+  ...observer,
+  trace(operation, key, run) {
+    if (!reached.countsCalls) return observer.trace(operation, key, run);
+    const { outcomes } = reached;
+    if (!outcomes.has(`${operation}: ok`))
+      for (const outcome of ["ok", ...(ERRORS[operation] ?? ["timeout"])])
+        outcomes.set(`${operation}: ${outcome}`, false);
+    const call = { operation };
+    process?.open.add(call);
+    const onError = (error: unknown): void => {
+      if (error instanceof ClientError) outcomes.set(`${operation}: ${error.reason}`, true);
+      process?.endCall(call, error);
+    };
+    const onResult = (): void => {
+      outcomes.set(`${operation}: ok`, true);
+      process?.endCall(call, undefined);
+    };
+    // The caller's promise gets no further link, which would change the order of released runs.
+    return observer.trace(operation, key, () => {
+      try {
+        const running = run();
+        running.then(onResult, onError);
+        return running;
+      } catch (error) {
+        onError(error);
+        throw error;
+      }
+    });
+  },
+});

@@ -1,0 +1,123 @@
+/**
+ * Applies faults to one life of a process: it crashes, pauses, is cut off, or waits for a message.
+ */
+import type { Key } from "../../../../engine/base/bytes.ts";
+import type { CallOptions } from "../../../../engine/client/ports.ts";
+import { narrateNow } from "../../../base/trace/trace.ts";
+import { exemptHeartbeats } from "../../../checkers/heartbeats.ts";
+import { isGone } from "../../../cluster/targets.ts";
+import { injectFault } from "../../../faults/fault-event.ts";
+import type { Client, World } from "../../../kernel/world.ts";
+import { type CallFaults, callFaults } from "./call-faults.ts";
+import type { AimedFault } from "./choices.ts";
+import { collectWithin } from "./garbage.ts";
+import { type OpenCall, Outage } from "./outage.ts";
+import { describeRequest, type Request } from "./requests.ts";
+import { type Condition, pauseClient, type Wait } from "./waits.ts";
+
+/** After a crash, the others may have to wait this long for the process's locks and leases. */
+const TAKEOVER_US = 65_000_000;
+/** Pessimistic locks live for 20 s, which is also the timeout of a read that meets them. */
+const LOCKED_US = 20_000_000;
+
+export class ProcessFaults {
+  readonly open: Set<OpenCall> = new Set();
+  /** The keys of the process's last write, which may be a lease. */
+  lastWritten: readonly Key[] = [];
+  hasLocked = false;
+  readonly #world: World;
+  readonly #client: Client;
+  readonly #faults: CallFaults;
+  #outage: Outage | undefined;
+  #pause: Wait | undefined;
+
+  constructor(world: World, client: Client) {
+    this.#world = world;
+    this.#client = client;
+    this.#faults = callFaults(world);
+    // A new life has the node of the last one, and so its links.
+    this.#faults.lives.get(client.name)?.();
+    this.#faults.lives.set(client.name, () => this.#outage?.end());
+  }
+
+  get isCutOff(): boolean {
+    return this.#outage?.isOver === false;
+  }
+
+  endCall(call: OpenCall, error: unknown): void {
+    this.open.delete(call);
+    this.#outage?.noteEnd(call, error);
+  }
+
+  /** Logs the fault. Returns false if it can no longer happen. */
+  announce({ name, strike, lastsUs }: AimedFault): boolean {
+    const [world, client] = [this.#world, this.#client];
+    if (!this.#faults.isOn || this.isCutOff || isGone(world, client)) return false;
+    if (strike.action === "crash" && client.guest?.crash === undefined) return false;
+    this.#faults.polling.noteChange();
+    return injectFault(world, name, strike, lastsUs);
+  }
+
+  cutOff(fault: AimedFault, onEnd?: () => void): void {
+    this.#outage = new Outage(this.#world, this.#client, fault, this.open, onEnd);
+  }
+
+  /** Resolves when the message may go on. Only a hold takes time. */
+  async apply(fault: AimedFault, request: Request, options: CallOptions): Promise<void> {
+    if (!this.announce(fault)) return;
+    const { action } = fault.strike;
+    if (action === "hold") await this.#hold(fault, request, options);
+    else if (action === "crash") this.#crash(fault);
+    else if (action === "pause" || action === "collect") this.#beginPause(fault, request);
+    else this.cutOff(fault);
+  }
+
+  #crash({ lastsUs }: AimedFault): void {
+    this.#client.guest?.crash?.(lastsUs);
+    this.#faults.waits.begin(TAKEOVER_US);
+    if (this.hasLocked) this.#faults.lockedUntilUs = this.#world.timeUs + LOCKED_US;
+  }
+
+  #beginPause(fault: AimedFault, request: Request): void {
+    const [world, client] = [this.#world, this.#client];
+    this.#pause?.end();
+    const resume = pauseClient(world, client, fault.lastsUs);
+    const onEnd = (): void => {
+      resume();
+      this.#noteEnd(`${client.name} resumes`);
+    };
+    this.#pause = this.#faults.waits.begin(fault.lastsUs, onEnd, this.#condition(fault, request));
+    if (fault.strike.action === "collect") collectWithin(world, fault.lastsUs);
+  }
+
+  /** A hold takes at most half of the request's time, so that it only changes the order. */
+  #hold(fault: AimedFault, request: Request, { timeoutMs, signal }: CallOptions): Promise<void> {
+    const lastsUs = Math.min(fault.lastsUs, Math.floor(timeoutMs * 500));
+    return new Promise((resolve) => {
+      const onEnd = (): void => {
+        signal?.removeEventListener("abort", end);
+        this.#noteEnd(`${this.#client.name}: its ${describeRequest(request)} goes on`);
+        resolve();
+      };
+      const { end } = this.#faults.waits.begin(lastsUs, onEnd, this.#condition(fault, request));
+      signal?.addEventListener("abort", end);
+    });
+  }
+
+  #noteEnd(text: string): void {
+    const [world, client] = [this.#world, this.#client];
+    this.#faults.polling.noteChange();
+    if (isGone(world, client)) return;
+    exemptHeartbeats(world, client, world.timeUs);
+    narrateNow(world, "client", text);
+  }
+
+  #condition({ strike: { until } }: AimedFault, request: Request): Condition {
+    const own = new Set([...request.keys, ...this.lastWritten]);
+    return ({ hasWritten, kind, keys, tables }) => {
+      if (!hasWritten) return until === "read" && ["read", "scan", "lock"].includes(kind);
+      if (until === "table") return tables.some((table) => request.tables.includes(table));
+      return until === "write" || (until === "key" && keys.some((key) => own.has(key)));
+    };
+  }
+}

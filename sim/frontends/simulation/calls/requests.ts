@@ -1,0 +1,99 @@
+/** Classifies the requests that a program's calls send. Faults are aimed at these. */
+import type { Key } from "../../../../engine/base/bytes.ts";
+import { type KeyError, Op } from "../../../../engine/protocol/gen/kvrpcpb.ts";
+import type { PdCall, TikvCall } from "../../../../engine/protocol/services.ts";
+import { clientKeyText } from "../../../base/trace/key-text.ts";
+
+export type RequestKind =
+  | "timestamp request"
+  | "read"
+  | "scan"
+  | "lock"
+  | "prewrite"
+  | "commit"
+  | "write"
+  | "status check"
+  | "watch";
+
+export interface Request {
+  readonly kind: RequestKind;
+  readonly keys: readonly Key[];
+  /** The first word of each key. It tells the places in a program apart, whatever their inputs. */
+  readonly tables: readonly string[];
+}
+
+/** Heartbeats, rollbacks and lookups of regions are left out: no result depends on one of them. */
+const KINDS: Partial<Record<(TikvCall | PdCall)["method"], RequestKind>> = {
+  Tso: "timestamp request",
+  KvGet: "read",
+  KvBatchGet: "read",
+  RawGet: "read",
+  RawBatchGet: "read",
+  RawGetKeyTTL: "read",
+  KvScan: "scan",
+  RawScan: "scan",
+  KvPessimisticLock: "lock",
+  KvPrewrite: "prewrite",
+  KvCommit: "commit",
+  KvCheckTxnStatus: "status check",
+  RawPut: "write",
+  RawBatchPut: "write",
+  RawDelete: "write",
+  RawBatchDelete: "write",
+  RawDeleteRange: "write",
+  RawCompareAndSwap: "write",
+  RawCoprocessor: "write",
+};
+
+const MAX_TABLES = 4;
+const NAMED_KEYS = 3;
+
+interface KeyFields {
+  readonly key?: Key;
+  readonly startKey?: Key;
+  readonly primaryKey?: Key;
+  readonly keys?: readonly Key[];
+  readonly mutations?: readonly { readonly key: Key; readonly op: Op }[];
+  readonly pairs?: readonly { readonly key: Key }[];
+}
+
+export function requestOf(call: TikvCall | PdCall): Request | undefined {
+  const kind = KINDS[call.method];
+  if (kind === undefined) return undefined;
+  const { key, startKey, primaryKey, keys, mutations, pairs } = call.request as KeyFields;
+  // The client reads no keys in order to find a leader.
+  if (keys?.length === 0) return undefined;
+  const items = mutations?.filter(({ op }) => op !== Op.Lock) ?? pairs;
+  const single = key ?? startKey ?? primaryKey;
+  const all = keys ?? items?.map((item) => item.key) ?? (single ? [single] : []);
+  const tables = new Set(all.map((one) => /[A-Za-z_]{2,32}/.exec(one)?.[0] ?? ""));
+  return { kind, keys: all, tables: [...tables].sort(byText).slice(0, MAX_TABLES) };
+}
+
+const byText = (a: string, b: string): number => (a < b ? -1 : 1);
+
+export const siteOf = ({ kind, tables }: Request): string => `${kind} ${tables.join(",")}`.trim();
+
+/** A transaction that has only locked keys writes nothing. */
+export const isWrite = ({ kind, keys }: Request): boolean =>
+  kind === "write" || ((kind === "prewrite" || kind === "commit") && keys.length > 0);
+
+export function describeRequest({ kind, keys }: Request): string {
+  if (keys.length === 0) return kind;
+  const named = keys.slice(0, NAMED_KEYS).map(clientKeyText).join(", ");
+  const others = keys.length > NAMED_KEYS ? ` and ${keys.length - NAMED_KEYS} more` : "";
+  return `${kind} ${kind === "scan" ? "from" : "of"} ${named}${others}`;
+}
+
+/** The fields in which the stores' responses say whether a request has had its effect. */
+export interface ResponseFields {
+  readonly regionError?: object | undefined;
+  readonly error?: KeyError | string | undefined;
+  readonly errors?: readonly KeyError[];
+  readonly succeed?: boolean;
+  readonly minCommitTs?: bigint;
+  readonly onePcCommitTs?: bigint;
+}
+
+export const hasSucceeded = ({ regionError, error, errors, succeed }: ResponseFields): boolean =>
+  regionError === undefined && !error && !errors?.length && succeed !== false;

@@ -1,0 +1,163 @@
+/** What a user's code is given, and how the world advances while that code runs. */
+import type { Observer } from "../../../engine/client/ports.ts";
+import { narrateNow } from "../../base/trace/trace.ts";
+import { convergenceGoal } from "../../checkers/convergence.ts";
+import { faultLimits } from "../../cluster/fault-limits.ts";
+import { EVERYBODY } from "../../cluster/left-out.ts";
+import { startFaults } from "../../faults/nemesis.ts";
+import { runUntil } from "../../kernel/loop.ts";
+import type { World } from "../../kernel/world.ts";
+import { converge, heal } from "../../liveness/phase.ts";
+import type { Scenario } from "../../runs/scenario.ts";
+import { callFaults } from "./calls/call-faults.ts";
+import { reachedIn } from "./calls/outcomes.ts";
+import { skipToNextEvent } from "./calls/suspension.ts";
+import { type Held, type History, historyOf } from "./history.ts";
+import { nextWakeUs, skipIdleTime } from "./idle-time.ts";
+import { type CompleteOptions, RECOVERY_MS } from "./options.ts";
+import type { SimulatedProcess } from "./process.ts";
+import { type ProcessOptions, type RunningProcess, Supervisor } from "./supervisor.ts";
+
+/** The interval between checks whether the code has ended. */
+export const STEP_US = 10_000;
+
+/** Timed faults rest when a program has waited so long for a fault at a call. */
+const STALLED_US = 3_000_000;
+
+/** The first process of a user's program, and what it may do to the world around it. */
+export interface Simulation extends SimulatedProcess {
+  readonly process: StartProcess;
+  /**
+   * Ends all faults and waits until the cluster has recovered from them. Then every store is up,
+   * every region has a leader, and replicas differ only by writes in progress. In `setup`, which
+   * has no faults yet, it only waits.
+   */
+  readonly heal: () => Promise<void>;
+  /** Starts a history of the operations on one of your services, so that it can be checked. */
+  readonly history: <V extends Held = string>() => History<V>;
+  /** Adds a line to the log that a failure report shows. */
+  readonly note: (text: string) => void;
+  /**
+   * Names a condition that should hold at least once in some run of the test. `Coverage` reports
+   * those that never did. Without `condition`, it holds when this line is reached.
+   */
+  readonly sometimes: (name: string, condition?: unknown) => void;
+}
+
+/**
+ * Runs `body` as another process of the program, on a node of its own. Use `Promise.all` to run
+ * several at once. Rejects if `body` throws. Resolves to undefined if the process has crashed and
+ * is not restarted.
+ */
+export interface StartProcess {
+  <T>(
+    body: (process: SimulatedProcess) => Promise<T>,
+    options: ProcessOptions & { readonly restart: true },
+  ): RunningProcess<T>;
+  <T>(
+    body: (process: SimulatedProcess) => Promise<T>,
+    options?: ProcessOptions,
+  ): RunningProcess<T | undefined>;
+}
+
+/** The progress of a simulation, shared by the user's code and the event loop. Mutable. */
+export class Course {
+  readonly world: World;
+  readonly #supervisor: Supervisor;
+  #faults: "to come" | "on" | "over" = "to come";
+  #hasTimedFaults = false;
+  /** Resolves the pending calls of `heal`. */
+  #healing: (() => void)[] = [];
+
+  constructor(world: World, options: CompleteOptions, observer: Observer | undefined) {
+    this.world = world;
+    this.#supervisor = new Supervisor(world, options.processes, observer);
+  }
+
+  /** What the code under test is given. */
+  simulation(): Simulation {
+    const { world } = this;
+    return {
+      ...this.#supervisor.first,
+      process: (body, how) => this.#supervisor.start(body, how),
+      heal: () => {
+        this.endCallFaults();
+        return new Promise((resolve) => void this.#healing.push(resolve));
+      },
+      sometimes(name, ...given) {
+        if (
+          typeof name !== "string" ||
+          typeof given[0] === "function" ||
+          given[0] instanceof Promise
+        )
+          throw new TypeError(
+            "sometimes() takes a name and a value that is no function or promise",
+          );
+        const { conditions } = reachedIn(world);
+        conditions.set(name, conditions.get(name) === true || given.length === 0 || !!given[0]);
+      },
+      history: () => historyOf(world),
+      note: (text) => narrateNow(world, "client", text),
+    };
+  }
+
+  startFaults(scenario: Scenario): void {
+    this.#faults = "on";
+    this.#hasTimedFaults = scenario.faults.length > 0;
+    startFaults(this.world, scenario);
+    callFaults(this.world).start();
+    reachedIn(this.world).countsCalls = true;
+  }
+
+  endCallFaults(): void {
+    callFaults(this.world).stop();
+    reachedIn(this.world).countsCalls = false;
+  }
+
+  /** Runs the world for a short time, or skips to its next event. */
+  async step(deadlineUs: number): Promise<void> {
+    const { world } = this;
+    const { waits, polling } = callFaults(world);
+    const isStalled = waits.isWaiting && polling.unchangedUs > STALLED_US;
+    faultLimits(world).quietUntilUs = isStalled ? Infinity : 0;
+    const limitUs = waits.isWaiting ? waits.nextEndUs : deadlineUs;
+    if (!(this.#maySuspend(isStalled) && (await skipToNextEvent(world, limitUs))))
+      await runUntil(world, world.timeUs + STEP_US);
+  }
+
+  /** Faults of servers need them to run, and several members need time to agree on a suspension. */
+  #maySuspend(isStalled: boolean): boolean {
+    const { world } = this;
+    const { isEnabled, busyUntilUs } = callFaults(world);
+    if (!isEnabled || world.timeUs < busyUntilUs) return false;
+    return (
+      isStalled ||
+      world.servers.length === 2 ||
+      (!this.#hasTimedFaults && world.members.length === 1)
+    );
+  }
+
+  /** Between two steps of the world: heals where the code has asked for it, or skips idle time. */
+  async proceed(deadlineUs: number): Promise<void> {
+    const { world } = this;
+    if (callFaults(world).waits.isWaiting) return;
+    if (this.#healing.length === 0) {
+      if (this.#hasTimedFaults || !this.#maySuspend(false)) await skipIdleTime(world, deadlineUs);
+      return;
+    }
+    // Other processes may go on writing.
+    convergenceGoal(world).regionLogs = new Map();
+    if (this.#faults === "on") {
+      this.#faults = "over";
+      await heal(world, RECOVERY_MS, EVERYBODY);
+    } else await converge(world, RECOVERY_MS, "the code began to wait");
+    world.needsDrain = true;
+    for (const healed of this.#healing.splice(0)) healed();
+  }
+
+  /** Whether the code waits for something that no simulated event can provide. */
+  isIdle(): boolean {
+    if (callFaults(this.world).waits.isWaiting) return false;
+    return this.#healing.length === 0 && nextWakeUs(this.world) === Infinity;
+  }
+}

@@ -1,0 +1,80 @@
+/** Runs a program without faults, and then once for each fault at each of its requests. */
+import { SEEDED_KINDS } from "../../sim/base/decisions/explicit-schedule.ts";
+import { type Schedule, WHOLE } from "../../sim/base/decisions/schedule.ts";
+import { everyFault, type Target } from "../../sim/frontends/simulation/calls/choices.ts";
+import { isWrite } from "../../sim/frontends/simulation/calls/requests.ts";
+import {
+  CALL_FAULT_NAMES,
+  type CallFaultName,
+  isCallFault,
+} from "../../sim/frontends/simulation/faults.ts";
+import type { Simulation } from "../../sim/frontends/simulation/simulation.ts";
+import { createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
+import { Coverage } from "./coverage.ts";
+import { simulate, simulateOnce, type SimulationOptions } from "./simulate.ts";
+
+/** As for `simulate`, but the defaults are one store, one member and the usual settings. */
+export interface EachFaultOptions extends Omit<SimulationOptions, "faults" | "schedule"> {
+  /** The kinds of fault to try. Default: `CALL_FAULT_NAMES`. */
+  readonly faults?: readonly CallFaultName[] | undefined;
+  /** The most runs with a fault. Default: 1,000. */
+  readonly maxRuns?: number | undefined;
+}
+
+/** What `simulateEachFault` has covered. */
+export interface EachFaultResult {
+  /** The requests that the program's calls sent in the run without faults, before `heal`. */
+  readonly requests: number;
+  /** The number of runs with a fault. */
+  readonly runs: number;
+  /** The number of faults that `maxRuns` has left out. 0 if every fault was tried. */
+  readonly untried: number;
+  /** The outcomes and conditions that the runs have reached. */
+  readonly coverage: Coverage;
+}
+
+const NO_FAULTS: Schedule = { ...WHOLE, drawn: [...SEEDED_KINDS, "knob"] };
+
+/**
+ * Runs `body` without faults, and then once for each single fault at each request of its calls.
+ * Rejects with the `SimulationError` of the first run that fails. Warns if the default of `maxRuns`
+ * leaves faults out.
+ */
+export async function simulateEachFault(
+  body: (simulation: Simulation) => Promise<unknown>,
+  { maxRuns: bound, ...given }: EachFaultOptions = {},
+): Promise<EachFaultResult> {
+  const maxRuns = bound ?? 1000;
+  const { faults = CALL_FAULT_NAMES, coverage = new Coverage() } = given;
+  if (!(maxRuns >= 0) || Math.floor(maxRuns) !== maxRuns)
+    throw new TypeError(`maxRuns must be a whole number, not ${maxRuns}`);
+  if (!Array.isArray(faults) || faults.length === 0 || !faults.every(isCallFault))
+    throw new TypeError(`faults must list faults at calls, such as ${CALL_FAULT_NAMES.join(", ")}`);
+  if (Reflect.get(given, "schedule") !== undefined)
+    throw new TypeError("simulateEachFault() takes no schedule; pass it to simulate()");
+  const { stores = 1, members = 1, settings = "usual" } = given;
+  const options = { ...given, faults, coverage, stores, members, settings };
+  const targets: Target[] = [];
+  const log = createDecisionLog();
+  await simulateOnce(body, { ...options, schedule: NO_FAULTS }, log, (one) => targets.push(one));
+  const schedule = { ...WHOLE, drawn: SEEDED_KINDS, settings: log.settings };
+  let [runs, untried] = [0, 0];
+  for (const target of targets.sort((a, b) => orderOf(a) - orderOf(b))) {
+    for (const fault of everyFault(target, faults)) {
+      if (runs === maxRuns) untried += 1;
+      else {
+        runs += 1;
+        await simulate(body, { ...options, schedule: { ...schedule, strikes: [fault] } });
+      }
+    }
+  }
+  if (untried > 0 && bound === undefined) {
+    const text = `simulateEachFault() tried ${runs} of ${runs + untried} faults; set maxRuns`;
+    process.emitWarning(text, { code: "RUTILE_UNTRIED_FAULTS" });
+  }
+  return { requests: targets.length, runs, untried, coverage };
+}
+
+/** The first writes of each site come first, and repeated polls last. */
+const orderOf = ({ request, rank, repeats }: Target): number =>
+  rank * (1 + repeats) * (isWrite(request) ? 1 : 4);
