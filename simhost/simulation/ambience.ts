@@ -7,8 +7,8 @@ import { syncBuiltinESMExports } from "node:module";
 import timers from "node:timers";
 import promised from "node:timers/promises";
 
-/** A kind of nondeterminism. */
-export type Matter = "clock" | "timer" | "clearing" | "chance" | "network";
+/** A kind of intercepted call. */
+export type Matter = "clock" | "timer" | "clearing" | "chance" | "network" | "microtask";
 
 export type Callable = (...args: never[]) => unknown;
 
@@ -37,6 +37,7 @@ const CALLS: readonly (readonly [Matter, prefix: string, owner: object, keys: st
   ["chance", "Math.", Math, ["random"]],
   ["chance", "crypto.", crypto, ["randomUUID", "getRandomValues"]],
   ["chance", "crypto.", nodeCrypto, DRAWS],
+  ["microtask", "", globalThis, ["queueMicrotask"]],
   ["network", "", globalThis, ["fetch"]],
 ];
 

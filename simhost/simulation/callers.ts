@@ -1,4 +1,5 @@
 /** Finds the user's call site in a stack trace. */
+import { isAbsolute, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 
 export interface Caller {
@@ -45,6 +46,36 @@ export function findCaller(): Caller {
   const frames = stack.split("\n").flatMap(frameOf);
   const here = frames[0]?.file;
   return callerIn(frames.filter(({ file }) => !isTrap(file, here)));
+}
+
+/** V8 formats `stack` when it is first read, which costs far more than capturing it. */
+export interface CallStack {
+  readonly stack?: string;
+}
+
+/** The frames of the recorder and of a subspace come before those of the user. */
+const CAPTURED_FRAMES = 10;
+const SHOWN_FRAMES = 2;
+
+export function captureStack(): CallStack {
+  const { stackTraceLimit } = Error;
+  Error.stackTraceLimit = CAPTURED_FRAMES;
+  const captured = new Error("a call of a client");
+  Error.stackTraceLimit = stackTraceLimit;
+  return captured;
+}
+
+/** The user's line and its caller, because the line may be in a helper that all code shares. */
+export function sourceOf({ stack = "" }: CallStack): string | undefined {
+  const frames = stack.split("\n").flatMap(frameOf);
+  const own = frames.filter(({ file }) => isUsers(file)).slice(0, SHOWN_FRAMES);
+  const places = own.map(({ name, file, place }) => {
+    const path = relative(process.cwd(), file);
+    const line =
+      (path.startsWith("..") || isAbsolute(path) ? file : path) + place.replace(/:\d+$/, "");
+    return name === "" || name.includes("<") ? line : `${name} (${line})`;
+  });
+  return places.length === 0 ? undefined : places.join(", called from ");
 }
 
 function frameOf(line: string): Frame[] {

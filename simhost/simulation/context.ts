@@ -11,7 +11,9 @@ import {
   CONNECTION,
   type SimulatedProcess,
 } from "../../sim/frontends/simulation/process.ts";
+import { lifeOf } from "../../sim/frontends/simulation/supervisor.ts";
 import type { Asked } from "./ambience.ts";
+import type { CallStack } from "./callers.ts";
 import { databaseKeys } from "./database-keys.ts";
 
 export interface Inside {
@@ -21,10 +23,31 @@ export interface Inside {
   readonly asked: Asked;
   /** Identifies the simulation. */
   readonly simulation: object;
+  /** Fails the run with an error that nothing has caught. False if the run is over. */
+  readonly uncaught: (error: unknown) => boolean;
+  /** Fails the run because of the current call, and returns the error unless the run is over. */
+  readonly refuse: (problem: string) => Error | undefined;
+  /** Where the program has made the client's call that is running. */
+  readonly stack?: CallStack;
 }
 
 /** Holds nothing outside of simulations. */
 export const inside: AsyncLocalStorage<Inside> = new AsyncLocalStorage();
+
+/**
+ * Runs `act` for the calling process, and never settles once that has crashed. Otherwise the code
+ * of a crashed process could go on with the clock or the clients of another one.
+ */
+export async function unlessCrashed<T>(act: () => Promise<T>): Promise<T> {
+  const life = lifeOf(inside.getStore()?.process);
+  const hasCrashed = (): boolean => life?.hasCrashed === true;
+  if (hasCrashed()) await new Promise(() => undefined);
+  try {
+    return await act();
+  } finally {
+    if (hasCrashed()) await new Promise(() => undefined);
+  }
+}
 
 /** For each simulation, the embedded databases in the order in which they were first opened. */
 const databases = new WeakMap<object, (string | undefined)[]>();

@@ -1,21 +1,25 @@
 /**
  * Detects simulated code that uses real clocks, timers, randomness or I/O, and names the call site.
  * The first three throw or are simulated (`ambience.ts`). Real I/O may be started, as loggers do,
- * but not awaited (`outside.ts`).
+ * but not awaited (`outside.ts`). An error that nothing catches fails the run too.
  */
+import { types } from "node:util";
 import { type Asked, type Callable, type Matter, trapAmbience } from "./ambience.ts";
 import { type Caller, findCaller } from "./callers.ts";
-import { inside } from "./context.ts";
+import { type Inside, inside, unlessCrashed } from "./context.ts";
 import { type Steps, Turns } from "./outside.ts";
 import type { SimulatedProcess } from "../../sim/frontends/simulation/process.ts";
 import type { Simulation, Watch } from "../../sim/frontends/simulation/simulation.ts";
+import { lifeOf } from "../../sim/frontends/simulation/supervisor.ts";
+import { errorText, messageOf } from "./report/text.ts";
+import { trapUncaughtErrors } from "./uncaught.ts";
 import { simulated } from "./virtual.ts";
 
 /** Whether real clocks, timers and randomness throw or are simulated. */
 export type Ambient = "refuse" | "simulate";
 
 /** The deterministic alternatives. */
-const HINTS: Readonly<Record<Exclude<Matter, "clearing">, string>> = {
+const HINTS: Readonly<Record<Exclude<Matter, "clearing" | "microtask">, string>> = {
   clock: 'use nowMs() instead, or set the option ambient: "simulate"',
   timer: 'use sleep() instead, or set the option ambient: "simulate"',
   chance: 'use random() instead, or set the option ambient: "simulate"',
@@ -37,7 +41,9 @@ let restore: () => void = () => undefined;
 export class Guard implements Watch {
   readonly #ambient: Ambient;
   readonly #turns = new Turns((call) => this.#catch(whyNot(call)));
-  #caught: NondeterminismError | undefined;
+  #caught: Error | undefined;
+  #note: Simulation["note"] | undefined;
+  readonly #processes: SimulatedProcess[] = [];
 
   constructor(ambient: Ambient) {
     this.#ambient = ambient;
@@ -45,6 +51,7 @@ export class Guard implements Watch {
     const asked: Asked = (name, matter) => inside.getStore()?.asked(name, matter);
     if (guards.size === 0) restore = trapAmbience(asked);
     guards.add(this);
+    trapUncaughtErrors();
   }
 
   end(): void {
@@ -53,8 +60,13 @@ export class Guard implements Watch {
     if (guards.size === 0) restore();
   }
 
-  /** The first call that was caught, also where the code under simulation has swallowed it. */
-  get caught(): NondeterminismError | undefined {
+  /** As in `Inside`. */
+  get simulation(): object {
+    return this.#turns;
+  }
+
+  /** The first uncaught error or refused call, even if the code has swallowed the refusal. */
+  get caught(): Error | undefined {
     return this.#caught;
   }
 
@@ -71,26 +83,55 @@ export class Guard implements Watch {
     if (last?.isBack === false) return whyNot(last.call);
     const waits = "the code waits for something outside the simulation";
     if (last !== undefined) return `${waits}; it began ${last.call.called}${at(last.call)}`;
-    return `${waits}: a promise that never settles, or a module that was not loaded before`;
+    const crashed = this.#processes.findLast((one) => lifeOf(one)?.hasCrashed);
+    const work = crashed ? `; it may be work that ${crashed.name} began before its crash` : "";
+    return `${waits}: a promise that never settles, or a module that was not loaded before${work}`;
   }
 
   /** Wraps `body` so that it and the processes it starts are guarded. */
   watched<T>(body: (simulation: Simulation) => Promise<T>): (given: Simulation) => Promise<T> {
     return (given) => {
+      this.#note = given.note;
+      // The first process supervises all others, whichever of them starts one.
       const process: Simulation["process"] = (next, options) =>
-        given.process((process) => this.within(process, next), options);
-      return this.within({ ...given, process }, body);
+        this.within(given, () => given.process((own) => this.#run(own, next), options));
+      return this.#run({ ...given, process }, body);
     };
+  }
+
+  #run<P extends SimulatedProcess, R>(process: P, body: (process: P) => R): R {
+    this.#processes.push(process);
+    const sleep = (ms: number): Promise<void> => unlessCrashed(() => process.sleep(ms));
+    return this.within({ ...process, sleep }, body);
   }
 
   /** Runs `body`, and everything that it starts, as code of `process`. */
   within<P extends SimulatedProcess, R>(process: P, body: (process: P) => R): R {
-    const asked: Asked = (name, matter) => this.#answer(name, matter, process);
-    return inside.run({ process, asked, simulation: this.#turns }, body, process);
+    const here: Inside = {
+      process,
+      asked: (name, matter) => this.#answer(name, matter, process),
+      simulation: this.#turns,
+      uncaught: (error) => this.#uncaught(error, process),
+      refuse: (problem) =>
+        guards.has(this) ? this.#catch(`the call${at(findCaller())} ${problem}`) : undefined,
+    };
+    return inside.run(here, body, process);
+  }
+
+  #uncaught(error: unknown, process: SimulatedProcess): boolean {
+    if (!guards.has(this)) return false;
+    // A shared promise may wake the code of a crashed process, which in reality would not run.
+    if (lifeOf(process)?.hasCrashed === true || this.#caught !== undefined) return true;
+    this.#note?.(`nothing has caught ${errorText(error)}`);
+    const isError = error instanceof Error || types.isNativeError(error);
+    this.#caught = isError ? error : new Error(messageOf(error), { cause: error });
+    return true;
   }
 
   #answer(name: string, matter: Matter, process: SimulatedProcess): Callable | undefined {
     if (!guards.has(this)) return undefined;
+    // Node.js 20 leaves a microtask's context before it reports the microtask's error.
+    if (matter === "microtask") return (act: () => void) => void Promise.resolve().then(act);
     const own = this.#ambient === "simulate" ? simulated(name, process) : undefined;
     if (own !== undefined || matter === "clearing") return own;
     const call = findCaller();

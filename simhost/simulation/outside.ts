@@ -52,7 +52,8 @@ const hook = createHook({
 const isInner = (resource: object): boolean =>
   types.isPromise(resource) ||
   resource instanceof AsyncResource ||
-  // Ticks are plain objects, of another realm than this one in some test runners.
+  // Node does not export the class of ticks, and in older releases they are plain objects.
+  resource.constructor?.name === "TickObject" ||
   resource.constructor?.name === "Object";
 
 /** The turns of the event loop that one simulation takes; its code has this as `simulation`. */

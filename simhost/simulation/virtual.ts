@@ -121,7 +121,7 @@ class Timer {
   refresh(): this {
     this.#round += 1;
     const round = this.#round;
-    // An exception here is uncaught, as in a real timer.
+    // An exception here is uncaught, and fails the run (`uncaught.ts`).
     void this.#process.sleep(this.#ms).then(() => {
       if (round !== this.#round) return;
       if (this.#repeats) this.refresh();

@@ -18,6 +18,14 @@ import type { Violation } from "../../kernel/violation.ts";
 import { emit } from "../../kernel/run-state.ts";
 import { RUN_CONVERGED } from "../../cluster/phases.ts";
 
+/** The host's checks of a program's calls and commits. */
+export interface Reviewer {
+  /** Called before the first process starts. */
+  start(world: World): void;
+  /** Called after `conclude`. Returns what is wrong with the program, if anything is. */
+  finish(): Promise<string | undefined>;
+}
+
 /** Far longer than locks live, unless a program asks for more. */
 const LOCKS_MS = 3_600_000;
 

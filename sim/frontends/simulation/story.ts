@@ -2,10 +2,12 @@
 import type { Key } from "../../../engine/base/bytes.ts";
 import type { ClientEvent } from "../../../engine/client/events.ts";
 import type { PdCall, TikvCall } from "../../../engine/protocol/services.ts";
+import type { TransactionFacts } from "../../../engine/client/ports.ts";
+import { type EventType, eventType, type PerRun, perRun } from "../../kernel/run-state.ts";
 import type { World } from "../../kernel/world.ts";
 import { clientKeyText } from "../../base/trace/key-text.ts";
 import { namesStores, withStoreNames } from "./store-names.ts";
-import { narrateNow } from "../../base/trace/trace.ts";
+import { type Line, narrateNow } from "../../base/trace/trace.ts";
 import { transactionAuthors } from "../../checkers/authors.ts";
 
 /** Keys that a line names. */
@@ -19,12 +21,31 @@ const KEPT_RELATED = 6;
 const KEPT_UNDETERMINED = 5;
 const INDENT = " ".repeat(12);
 
+interface Item {
+  readonly line: string;
+}
+
+/** A process has a new client or transaction (`Ports.instrument`). */
+export const CLIENT_CREATED: EventType<
+  [process: string, target: object, transaction: TransactionFacts | undefined]
+> = eventType();
+
+/** The line of each commit, by its start timestamp. */
+export const commitLines: PerRun<Map<bigint, Line>> = perRun(() => new Map());
+
 /** The process `name` hears from its client library. */
 export function tellEvent(world: World, name: string, event: ClientEvent): void {
   if (event.message !== "committed" && event.message !== "not committed") return;
-  const keys = listed([...(transactionAuthors(world).get(event.startTs)?.writes.keys() ?? [])]);
+  const writes = [...(transactionAuthors(world).get(event.startTs)?.writes ?? [])];
+  const changed = writes.filter(([, { type }]) => type !== "lock").map(([key]) => key);
+  const locked = writes.filter(([, { type }]) => type === "lock").map(([key]) => key);
+  const locks = locked.length === 0 ? "" : `only a lock on ${listed(locked)}`;
+  const keys = [listed(changed), locks].filter((part) => part !== "").join(", with ");
   const what = `${name}: commit${keys === "" ? "" : ` of ${keys}`}`;
-  const tell = (text: string): void => narrateNow(world, "client", `${what} ${text}`);
+  const tell = (text: string): void => {
+    narrateNow(world, "client", `${what} ${text}`);
+    commitLines(world).set(event.startTs, world.trace.lines.at(-1)!);
+  };
   if (event.message === "committed") return tell(SUCCEEDED);
   const { reason, because } = event;
   const outcome = reason === "undetermined" ? UNDETERMINED : `has failed (${reason})`;
@@ -38,20 +59,31 @@ export function tellEvent(world: World, name: string, event: ClientEvent): void 
  * lines of the processes. It also keeps commits of keys that an unanswered call names, and as many
  * other commits as fit into `room` lines.
  */
-export function withShortSeries(lines: readonly string[], room: number = 0): readonly string[] {
-  if (lines.length <= room || !lines.some((line) => line.includes(": commit"))) return lines;
-  const calmer = shortened(lines, "changes of leader", (line) => /^ *\S+ +leader /.test(line));
-  const rest = shortened(calmer, "unanswered calls to PD", (line) =>
+export function shortenSeries<T extends Item>(
+  items: readonly T[],
+  room: number,
+  isPinned: (item: Item) => boolean = () => false,
+): readonly (T | Item)[] {
+  if (items.length <= room || !items.some(({ line }) => line.includes(": commit"))) return items;
+  const calmer = shortened(items, "changes of leader", ({ line }) => /^ *\S+ +leader /.test(line));
+  const rest = shortened(calmer, "unanswered calls to PD", ({ line }) =>
     line.includes("no answer from pd "),
   );
-  const unanswered = new Set(lines.flatMap((line) => keysIn(line, UNANSWERED_KEYS)));
-  const isRelated = (line: string): boolean =>
+  const unanswered = new Set(items.flatMap(({ line }) => keysIn(line, UNANSWERED_KEYS)));
+  const isRelated = ({ line }: Item): boolean =>
     keysIn(line, COMMITTED_KEYS).some((key) => unanswered.has(key));
-  const keeping = (ends: number): readonly string[] =>
-    shortened(rest, "commits", (line) => line.endsWith(SUCCEEDED), ends, isRelated);
+  const isPlain = (item: Item): boolean => item.line.endsWith(SUCCEEDED) && !isPinned(item);
+  const keeping = (ends: number): readonly Item[] =>
+    shortened(rest, "commits", isPlain, ends, isRelated);
   let ends = KEPT_LINES;
   while (ends < room && keeping(ends + 1).length <= room) ends += 1;
   return keeping(ends);
+}
+
+/** As `shortenSeries`, for bare lines. */
+export function withShortSeries(lines: readonly string[], room: number = 0): readonly string[] {
+  const items = lines.map((line) => ({ line }));
+  return shortenSeries(items, room).map(({ line }) => line);
 }
 
 const UNANSWERED_KEYS = /: no answer from .*? to \w+ of (.*?)(?: and \d+ more)?$/;
@@ -65,25 +97,27 @@ const keysIn = (line: string, pattern: RegExp): readonly string[] =>
  * mishandles one long before a check finds the result.
  */
 export const lastUndetermined = (lines: readonly string[]): readonly string[] =>
-  lines.filter((line) => line.includes(` ${UNDETERMINED}: `)).slice(-KEPT_UNDETERMINED);
+  lines.filter(isUndetermined).slice(-KEPT_UNDETERMINED);
+
+export const isUndetermined = (line: string): boolean => line.includes(` ${UNDETERMINED}: `);
 
 function shortened(
-  lines: readonly string[],
+  lines: readonly Item[],
   what: string,
-  matches: (line: string) => boolean,
+  matches: (item: Item) => boolean,
   ends: number = KEPT_LINES,
-  isRelated: (line: string) => boolean = () => false,
-): readonly string[] {
-  const kept: string[] = [];
+  isRelated: (item: Item) => boolean = () => false,
+): readonly Item[] {
+  const kept: Item[] = [];
   for (let at = 0, end = 1; at < lines.length; at = end++) {
-    while (matches(lines[at]!) && matches(lines[end] ?? "")) end += 1;
+    while (matches(lines[at]!) && end < lines.length && matches(lines[end]!)) end += 1;
     const series = lines.slice(at, end);
     const middle = [...series.keys()].slice(ends, -ends);
     const related = middle.filter((index) => isRelated(series[index]!)).slice(0, KEPT_RELATED);
     let from = Math.min(ends, series.length);
     kept.push(...series.slice(0, from));
     for (const index of [...related, from + middle.length]) {
-      if (index - from > 1) kept.push(`${INDENT}… ${index - from} more ${what}`);
+      if (index - from > 1) kept.push({ line: `${INDENT}… ${index - from} more ${what}` });
       else kept.push(...series.slice(from, index));
       from = index + 1;
       kept.push(...series.slice(index, related.includes(index) ? from : undefined));

@@ -22,6 +22,18 @@ export interface RunningProcess<T> extends Promise<T> {
   readonly kill: () => void;
 }
 
+/** Mutable: a process from one start until its crash. */
+export interface Life {
+  hasCrashed: boolean;
+  readonly atCrash: (() => void)[];
+}
+
+const LIFE = Symbol("life");
+
+/** Undefined for the first process, which never crashes. */
+export const lifeOf = (process: SimulatedProcess | undefined): Life | undefined =>
+  (process as { readonly [LIFE]?: Life } | undefined)?.[LIFE];
+
 type Body<T> = (process: SimulatedProcess) => Promise<T>;
 
 /** How one life of a process has ended. */
@@ -82,18 +94,25 @@ export class Supervisor {
   #live<T>(seat: Seat, life: number, guest: Guest, body: Body<T>): Promise<End<T>> {
     const world = this.#world;
     return new Promise((resolve, reject) => {
-      const process = processOf(world, seat, life, guest, this.#observer);
+      const state: Life = { hasCrashed: false, atCrash: [] };
+      const process = { ...processOf(world, seat, life, guest, this.#observer), [LIFE]: state };
       const client = world.clients[seat.place] as Client;
       guest.crash = (downUs) => {
         guest.crash = undefined;
         world.pausedClients.set(client, Number.POSITIVE_INFINITY);
         world.needsDrain = true;
+        state.hasCrashed = true;
+        for (const act of state.atCrash) act();
         resolve({ type: "crashed", downUs });
+      };
+      const fail = (error: unknown): void => {
+        if (!state.hasCrashed) narrateNow(world, "client", `${seat.name} ends with an error`);
+        reject(error);
       };
       const run = async (): Promise<T> => body(process);
       run()
         .finally(() => (guest.crash = undefined))
-        .then((value) => resolve({ type: "returned", value }), reject);
+        .then((value) => resolve({ type: "returned", value }), fail);
     });
   }
 }

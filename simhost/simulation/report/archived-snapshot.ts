@@ -1,0 +1,70 @@
+/** A snapshot that reads from the simulator's archive of versions, and so sends no message. */
+import type { Key } from "../../../engine/base/bytes.ts";
+import type { Timestamp } from "../../../engine/base/timestamp.ts";
+import { misuse } from "../../../engine/client/arguments.ts";
+import type { Backoff } from "../../../engine/client/backoff.ts";
+import type { Pair } from "../../../engine/client/bytes.ts";
+import type { Cluster } from "../../../engine/client/cluster.ts";
+import type { Page, PageRequest } from "../../../engine/client/paging.ts";
+import { LockResolver } from "../../../engine/client/resolver.ts";
+import { checkedTimestamp, Snapshot } from "../../../engine/client/snapshot.ts";
+import { GetResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import {
+  countUpTo,
+  type KeyHistory,
+  rangeOfKey,
+  valueAt,
+  type VersionArchive,
+} from "../../../sim/checkers/version-archive.ts";
+
+type Found = Pair & { readonly commitTs: bigint };
+
+export class ArchivedSnapshot extends Snapshot {
+  readonly #archive: VersionArchive;
+  readonly #cluster: Cluster;
+
+  /** `cluster` only translates keys and checks options. */
+  constructor(archive: VersionArchive, cluster: Cluster, timestamp: Timestamp) {
+    super(cluster, new LockResolver(cluster), timestamp, {});
+    this.#archive = archive;
+    this.#cluster = cluster;
+  }
+
+  override at(timestamp: bigint): Snapshot {
+    const at = checkedTimestamp(timestamp);
+    if (at > this.timestamp) misuse("the timestamp", `at most ${this.timestamp}`, at);
+    return new ArchivedSnapshot(this.#archive, this.#cluster, at);
+  }
+
+  override getVersion(_: Backoff, key: Key): Promise<GetResponse> {
+    return Promise.resolve(GetResponse.make(this.#find(key)[0] ?? { notFound: true }));
+  }
+
+  override getKeys(_: Backoff, keys: readonly Key[]): Promise<Map<Key, Pair>> {
+    const pairs = keys.flatMap((key) => this.#find(key));
+    return Promise.resolve(new Map(pairs.map((pair) => [pair.key, pair])));
+  }
+
+  override page(_: Backoff, request: PageRequest): Promise<Page> {
+    const found = this.#read(this.#archive.within(this.#cluster.keys.regionRange(request)));
+    const pairs = found.map((one) =>
+      request.keysOnly ? { ...one, value: new Uint8Array() } : one,
+    );
+    return Promise.resolve({ pairs: request.reverse ? pairs.reverse() : pairs, next: undefined });
+  }
+
+  #find(key: Key): readonly Found[] {
+    return this.#read(this.#archive.within(rangeOfKey(this.#cluster.keys.regionKey(key))));
+  }
+
+  #read(histories: readonly KeyHistory[]): readonly Found[] {
+    return histories.flatMap(({ key, versions }) => {
+      let at = countUpTo(versions, this.timestamp) - 1;
+      while (versions[at]?.type === "lock") at -= 1;
+      const value = valueAt(versions[at], this.timestamp)?.slice();
+      if (value === undefined) return [];
+      const { commitTs, expiresAtMs } = versions[at]!;
+      return { key: this.#cluster.keys.withoutPrefix(key), value, commitTs, expiresAtMs };
+    });
+  }
+}

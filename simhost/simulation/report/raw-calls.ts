@@ -1,0 +1,37 @@
+/** Records the calls of a raw client. A write is recorded when it begins, as it may never end. */
+import type { RawClient, Swap } from "../../../engine/client/raw-client.ts";
+import { captureStack } from "../callers.ts";
+import { type Activity, copyOf } from "./activity.ts";
+import { noting, recordReads } from "./reads.ts";
+import type { Recording } from "./recording.ts";
+import { argumentText, valueText } from "./text.ts";
+
+/** The methods that write, with the number of arguments before their options. */
+const WRITES = {
+  put: 2,
+  batchPut: 1,
+  delete: 1,
+  batchDelete: 1,
+  deleteRange: 2,
+  compareAndSwap: 3,
+};
+
+export function recordRawClient(recording: Recording, process: string, client: RawClient): void {
+  const begin = (): Activity => recording.begin("raw call", process, client, captureStack());
+  recordReads(recording, client, begin);
+  for (const [method, count] of Object.entries(WRITES)) {
+    recording.wrap<unknown[], Swap | undefined>(client, method, async (proceed, ...args) => {
+      const activity = begin();
+      const call = `${method}(${args.slice(0, count).map(argumentText).join(", ")})`;
+      let result = " has not succeeded";
+      recording.add(activity, { type: "remark", text: () => call + result });
+      const swap = await noting(recording, activity, method, proceed(...args));
+      result =
+        swap?.swapped === false
+          ? ` did not swap: it found ${valueText(copyOf(swap.previous))}`
+          : "";
+      recording.setState(activity, "ended");
+      return swap;
+    });
+  }
+}

@@ -1,0 +1,114 @@
+/** The activities of one run, and the wrapper through which a method's calls become steps. */
+import type { Cluster } from "../../../engine/client/cluster.ts";
+import { connectionOf } from "../../../engine/client/connection.ts";
+import { publishedOf } from "../../../sim/checkers/published/state.ts";
+import type { World } from "../../../sim/kernel/world.ts";
+import type { CallStack } from "../callers.ts";
+import { inside, unlessCrashed } from "../context.ts";
+import { type Activity, MAX_STEPS, type ReadWindow, type Step } from "./activity.ts";
+import { errorText } from "./text.ts";
+
+/** Beyond this number, the older half is forgotten. */
+const MAX_ACTIVITIES = 20_000;
+
+const EARLIER_CLIENT =
+  "uses a client of an earlier simulation; connect anew in each simulation, and keep no client in a module's variable";
+const CLIENT_IN_INVARIANT = "uses a client, but an invariant must read from its snapshot";
+
+export class Recording {
+  readonly world: World;
+  readonly activities: Activity[] = [];
+  /** The guard's name for this simulation, once its program has ended. */
+  ended: object | undefined;
+  #order = 0;
+  /** An error passes through several calls, and is shown at the innermost. */
+  readonly #shownErrors = new WeakSet<object>();
+
+  constructor(world: World) {
+    this.world = world;
+  }
+
+  begin(kind: Activity["kind"], process: string, target: object, stack?: CallStack): Activity {
+    const activity: Activity = {
+      kind,
+      process,
+      cluster: connectionOf(target) as Cluster | undefined,
+      begunUs: this.world.timeUs,
+      steps: [],
+      omittedSteps: 0,
+      stack,
+      startTimestamps: [],
+      state: "open",
+      last: this.#now(),
+    };
+    if (this.activities.push(activity) > MAX_ACTIVITIES)
+      this.activities.splice(0, MAX_ACTIVITIES / 2);
+    return activity;
+  }
+
+  add(activity: Activity, step: Step): void {
+    activity.last = this.#now();
+    if (activity.steps.length === MAX_STEPS) activity.omittedSteps += 1;
+    else activity.steps.push({ step, timeUs: this.world.timeUs });
+  }
+
+  setState(activity: Activity, state: Activity["state"]): void {
+    activity.state = state;
+    activity.last = this.#now();
+  }
+
+  /** True only the first time that it is asked about an error. */
+  isNewError(error: unknown): boolean {
+    if (typeof error !== "object" || error === null) return true;
+    const isNew = !this.#shownErrors.has(error);
+    this.#shownErrors.add(error);
+    return isNew;
+  }
+
+  addError(activity: Activity, what: string, error: unknown): void {
+    this.add(activity, { type: "remark", text: () => `${what} threw ${errorText(error)}` });
+  }
+
+  /** Call it when a read begins, and its result when the read has ended. */
+  window(readTs: bigint | undefined): () => ReadWindow {
+    if (readTs !== undefined) return () => [readTs, readTs];
+    const published = publishedOf(this.world);
+    const from = published.issuedTs;
+    // An asynchronous commit may take the timestamp after the last one that was issued.
+    return () => [from, published.issuedTs + 1n];
+  }
+
+  /** Replaces an asynchronous method of one object. `around` must call `proceed` at once. */
+  wrap<Args extends unknown[], Result>(
+    target: object,
+    method: string,
+    around: (proceed: (...args: Args) => Promise<Result>, ...args: Args) => Promise<Result>,
+  ): void {
+    replace<Args, Promise<Result>>(target, method, (proceed, ...args) => {
+      const here = inside.getStore();
+      if (this.ended === undefined || here === undefined)
+        return unlessCrashed(() => around(proceed, ...args));
+      const error = here.refuse(
+        here.simulation === this.ended ? CLIENT_IN_INVARIANT : EARLIER_CLIENT,
+      );
+      return error === undefined ? proceed(...args) : Promise.reject(error);
+    });
+  }
+
+  #now(): Activity["last"] {
+    const { timeUs, trace } = this.world;
+    return { timeUs, lines: trace.lines.length, order: (this.#order += 1) };
+  }
+}
+
+/** Gives one object its own version of a method of its class. */
+export function replace<Args extends unknown[], Result>(
+  target: object,
+  method: string,
+  around: (proceed: (...args: Args) => Result, ...args: Args) => Result,
+): void {
+  const methods = Object.getPrototypeOf(target) as Record<string, (...args: Args) => Result>;
+  const proceed = (...args: Args): Result => methods[method]!.apply(target, args);
+  const value = (...args: Args): Result => around(proceed, ...args);
+  Object.defineProperty(target, method, { value, writable: true, configurable: true });
+}

@@ -1,0 +1,147 @@
+/**
+ * Records the transactions, snapshots and watches of a program. It wraps the public methods and not
+ * the messages, which show neither how much of a scan was used nor which attempt a read belongs to.
+ */
+import { type BytesLike, bytesOf, keyOf } from "../../../engine/client/bytes.ts";
+import type { WatchEvent } from "../../../engine/client/feed/watch.ts";
+import type { TransactionFacts } from "../../../engine/client/ports.ts";
+import type { Body } from "../../../engine/client/retries.ts";
+import type { Snapshot } from "../../../engine/client/snapshot.ts";
+import type { Transaction } from "../../../engine/client/transaction.ts";
+import type { PutOptions } from "../../../engine/client/transaction-options.ts";
+import type { TxnClient } from "../../../engine/client/txn-client.ts";
+import { lifeOf } from "../../../sim/frontends/simulation/supervisor.ts";
+import { captureStack } from "../callers.ts";
+import { inside } from "../context.ts";
+import { type Activity, copyOf } from "./activity.ts";
+import { fixed, noting, recordReads } from "./reads.ts";
+import { type Recording, replace } from "./recording.ts";
+
+/** The methods of a client that begin transactions. */
+const BEGINNING = [
+  "begin",
+  "transaction",
+  "transactionWithCommitTs",
+  "put",
+  "delete",
+  "deleteRange",
+];
+
+const activities = new WeakMap<Transaction, Activity>();
+
+export function recordClient(recording: Recording, process: string, client: TxnClient): void {
+  recordReads(recording, client, () => recording.begin("call", process, client, captureStack()));
+  const notingErrors =
+    (body: Body<unknown>): Body<unknown> =>
+    (t) =>
+      noting(recording, activities.get(t)!, "its body", (async () => await body(t))());
+  for (const method of [...BEGINNING, "snapshot", "timestamp"]) {
+    recording.wrap<unknown[], unknown>(client, method, async (proceed, ...args) => {
+      const [stack, here] = [captureStack(), inside.getStore()];
+      if (typeof args[0] === "function") args[0] = notingErrors(args[0] as Body<unknown>);
+      try {
+        // A transaction is created later, and finds the stack in its context.
+        const result = await (here
+          ? inside.run({ ...here, stack }, proceed, ...args)
+          : proceed(...args));
+        if (method === "snapshot")
+          recordSnapshot(recording, process, result as Snapshot).stack = stack;
+        return result;
+      } catch (error) {
+        if (recording.isNewError(error))
+          recording.addError(recording.begin("call", process, client, stack), method, error);
+        throw error;
+      }
+    });
+  }
+  replace<unknown[], object>(client, "watch", (watch, ...args) => {
+    const [stack, events] = [captureStack(), watch(...args)];
+    const begin = (): Activity => recording.begin("watch event", process, client, stack);
+    recording.wrap<[], IteratorResult<WatchEvent>>(events, "next", async (proceed) => {
+      const next = await proceed().catch((error: unknown) => {
+        recording.addError(begin(), "watch", error);
+        throw error;
+      });
+      if (next.done === true || next.value.changes.length === 0) return next;
+      const activity = begin();
+      for (const { key, value } of next.value.changes) {
+        const type = value === undefined ? "delete" : "put";
+        recording.add(activity, { type, key: keyOf(key), value: copyOf(value) });
+      }
+      return next;
+    });
+    return events;
+  });
+}
+
+export function recordSnapshot(
+  recording: Recording,
+  process: string,
+  snapshot: Snapshot,
+): Activity {
+  const activity = recording.begin("snapshot", process, snapshot);
+  activity.readTs = snapshot.timestamp;
+  recordReads(recording, snapshot, () => activity);
+  replace<[bigint], Snapshot>(snapshot, "at", (proceed, timestamp) => {
+    const other = proceed(timestamp);
+    recordSnapshot(recording, process, other).stack = captureStack();
+    return other;
+  });
+  return activity;
+}
+
+export function recordTransaction(
+  recording: Recording,
+  process: string,
+  t: Transaction,
+  { options, lockTs }: TransactionFacts,
+): void {
+  const here = inside.getStore();
+  const activity = recording.begin("transaction", process, t, here?.stack);
+  activities.set(t, activity);
+  activity.isolation = options.isolation ?? "snapshot";
+  if (options.isolation !== "read_committed") activity.readTs = t.startTs;
+  activity.startTimestamps = lockTs === undefined ? [t.startTs] : [lockTs, t.startTs];
+  // The client of another process survives the caller's crash, and would keep the locks alive.
+  if (here !== undefined && here.process.name !== process) {
+    const rollback = t.rollback.bind(t);
+    const life = lifeOf(here.process);
+    if (life?.hasCrashed === true) queueMicrotask(() => void rollback());
+    else life?.atCrash.push(() => void rollback());
+  }
+  recordReads(recording, t, () => activity);
+  recordWrites(recording, t, activity);
+  recording.wrap<unknown[], unknown>(t, "commit", async (proceed, ...args) => {
+    if (activity.state !== "open") return noting(recording, activity, "commit", proceed(...args));
+    recording.setState(activity, "committing");
+    try {
+      return await proceed(...args);
+    } catch (error) {
+      // The log has a line for a failed commit.
+      recording.isNewError(error);
+      throw error;
+    } finally {
+      recording.setState(activity, "ended");
+    }
+  });
+  recording.wrap<unknown[], void>(t, "rollback", (proceed, ...args) => {
+    if (activity.state === "open") recording.setState(activity, "rolled back");
+    return proceed(...args);
+  });
+}
+
+function recordWrites(recording: Recording, t: Transaction, activity: Activity): void {
+  for (const type of ["put", "insert", "delete"] as const) {
+    recording.wrap<[BytesLike, BytesLike, PutOptions?], void>(t, type, async (proceed, ...args) => {
+      const [key, given] = [fixed(args[0]), fixed(args[1])];
+      await noting(recording, activity, type, proceed(...args));
+      const value = type === "delete" ? undefined : copyOf(bytesOf(given));
+      recording.add(activity, { type, key: keyOf(key), value, expireInMs: args[2]?.expireInMs });
+    });
+  }
+  recording.wrap<[readonly BytesLike[]], void>(t, "lockKeys", async (proceed, ...args) => {
+    args[0] = fixed(args[0]);
+    await noting(recording, activity, "lockKeys", proceed(...args));
+    for (const key of args[0]) recording.add(activity, { type: "lock", key: keyOf(key) });
+  });
+}

@@ -1,0 +1,30 @@
+/**
+ * Keeps the uncaught errors of simulated code from Node's handlers, which would end the test's
+ * process without a seed. A listener would not do: the test runner's listeners would run as well.
+ */
+import { runInThisContext } from "node:vm";
+import { inside } from "./context.ts";
+
+type Emit = (event: string | symbol, ...args: unknown[]) => boolean;
+
+/** Jest gives tests a copy of `process`, on which Node emits nothing. */
+const realProcess = runInThisContext("process") as { emit: Emit };
+
+/** Node would warn if one of these promises got a handler later. */
+const reported = new WeakSet<object>();
+let isTrapped = false;
+
+/** The trap stays, because other libraries wrap `process.emit` too and may have kept it. */
+export function trapUncaughtErrors(): void {
+  if (isTrapped) return;
+  isTrapped = true;
+  const { emit } = realProcess;
+  realProcess.emit = function (event, ...args) {
+    if (event === "rejectionHandled" && reported.has(args[0] as object)) return true;
+    const isUncaught = event === "unhandledRejection" || event === "uncaughtException";
+    if (!isUncaught || inside.getStore()?.uncaught(args[0]) !== true)
+      return emit.call(this, event, ...args);
+    if (event === "unhandledRejection") reported.add(args[1] as object);
+    return true;
+  };
+}
