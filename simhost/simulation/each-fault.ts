@@ -11,6 +11,7 @@ import {
 import type { Simulation } from "../../sim/frontends/simulation/simulation.ts";
 import { createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
 import { Coverage } from "./coverage.ts";
+import { isSkip } from "./skips.ts";
 import { simulate, simulateOnce, type SimulationOptions } from "./simulate.ts";
 
 /** As for `simulate`, but the defaults are one store, one member and the usual settings. */
@@ -64,7 +65,11 @@ export async function simulateEachFault(
       if (runs === maxRuns) untried += 1;
       else {
         runs += 1;
-        await simulate(body, { ...options, schedule: { ...schedule, strikes: [fault] } });
+        await simulate(body, { ...options, schedule: { ...schedule, strikes: [fault] } }).catch(
+          (error: unknown) => {
+            if (!isSkip(error)) throw error;
+          },
+        );
       }
     }
   }

@@ -17,13 +17,16 @@ import {
   type SimulationRun,
   storyOf,
 } from "../../sim/frontends/simulation/simulation.ts";
-import { lastUndetermined, withShortSeries } from "../../sim/frontends/simulation/story.ts";
 import { smallest } from "../../sim/frontends/simulation/shrinking.ts";
 import { writePicture } from "../pages/picture.ts";
 import { type Ambient, Guard } from "./guard.ts";
 import type { Target } from "../../sim/frontends/simulation/calls/choices.ts";
 import { addRun, Coverage } from "./coverage.ts";
 import { noteRun } from "./unreached.ts";
+import { problemOfInvariant } from "./report/invariant.ts";
+import { Review } from "./report/review.ts";
+import { isSkip } from "./skips.ts";
+import type { Snapshot } from "../../engine/client/snapshot.ts";
 import { warnUnknownOptions } from "./unknown-options.ts";
 import { displayName } from "../../sim/base/labels.ts";
 import type { CoprocessorPlugin } from "../../engine/plugin/types.ts";
@@ -33,6 +36,11 @@ import { validatePlugin } from "../../runtime/plugins/validate.ts";
 export interface SimulationOptions extends Options {
   /** Runs in the first process before faults start, to load initial data. */
   readonly setup?: ((simulation: Simulation) => Promise<void>) | undefined;
+  /**
+   * Must hold at the end of `setup` and at each later commit. It fails by throwing or returning
+   * false. It is called after the run, so it must depend on nothing but its snapshot.
+   */
+  readonly invariant?: ((snapshot: Snapshot) => unknown) | undefined;
   /**
    * Handling of Node's clocks, timers and random numbers. `refuse` (default) throws an error that
    * names the line. `simulate` maps them to `nowMs`, `sleep` and `random`.
@@ -70,7 +78,7 @@ export class SimulationError extends Error {
     const { setup: _, html: __, plugins: ___, seed = DEFAULTS.seed, ...rest } = options;
     const given = { seed, ...rest, coverage: undefined };
     const again = `To reproduce: ${JSON.stringify(given)}`;
-    const message = [problem, endOf(failed.story), ...decided(given), again].join("\n\n");
+    const message = [problem, failed.text, ...decided(given), again].join("\n\n");
     super(message, cause === undefined ? undefined : { cause });
     this.#options = options;
     this.#failed = failed;
@@ -81,9 +89,9 @@ export class SimulationError extends Error {
     return this.#options;
   }
 
-  /** A line for each fault, change of leader, commit and note; the message has the last ones. */
+  /** The faults, notes and transactions, with their reads and writes. The message has the end. */
   get story(): readonly string[] {
-    return this.#failed.story;
+    return this.#failed.story();
   }
 
   /** The run's fault events. Pass all or some as the option `schedule` to replay them. */
@@ -108,7 +116,8 @@ export class SimulationError extends Error {
 
 /** Details of a failed run. */
 interface Failed {
-  readonly story: readonly string[];
+  readonly text: string;
+  readonly story: () => readonly string[];
   readonly schedule: Schedule;
   readonly shrink: Shrink;
 }
@@ -120,31 +129,6 @@ function decided({ seed, schedule }: Options): readonly string[] {
   if (schedule === undefined) return [];
   const file = { scenario: "simulation", seed: String(seed), check: "", text: "", schedule };
   return [tellSchedule(file).trimEnd()];
-}
-
-/** Log lines included in an error message. */
-const TOLD = 40;
-
-/**
- * The last lines, after earlier undetermined commits. A line that repeats with only another time is
- * shown once, with its count.
- */
-function endOf(whole: readonly string[]): string {
-  const story = withShortSeries(whole, TOLD);
-  const textAt = (index: number): string | undefined => story[index]?.replace(/^ *\S+/, "");
-  const lines: string[] = [];
-  let left = story.length;
-  while (left > 0 && lines.length < TOLD) {
-    const end = left;
-    left -= 1;
-    while (textAt(left - 1) === textAt(left)) left -= 1;
-    lines.unshift(`${story[left]}${end - left > 1 ? ` (${end - left} times)` : ""}`);
-  }
-  if (left === 0) return lines.join("\n");
-  // A line that stands for a series is not in the whole story, but the one after it is.
-  const first = whole.indexOf(story.slice(left).find((line) => whole.includes(line))!);
-  const before = `(${first} lines before these are in the error's \`story\`)`;
-  return [...lastUndetermined(story.slice(0, left)), before, ...lines].join("\n");
 }
 
 /**
@@ -166,18 +150,21 @@ export async function simulateOnce<T>(
   options: SimulationOptions,
   decisionLog: DecisionLog,
   onTarget?: (target: Target) => void,
+  needsReport: boolean = true,
 ): Promise<SimulationResult<T>> {
-  const { setup, html, coverage, ambient = "refuse", plugins = {}, ...given } = options;
+  const { setup, invariant, html, coverage, ambient = "refuse", plugins = {}, ...given } = options;
   warnUnknownOptions("simulate()", given, [
     ...Object.keys(DEFAULTS),
     "setup",
+    "invariant",
     "ambient",
     "html",
     "coverage",
     "plugins",
   ]);
   const whole = completed(given);
-  const problem = problemOf(whole) ?? problemOfAmbient(ambient);
+  const problem =
+    problemOf(whole) ?? problemOfAmbient(ambient) ?? problemOfInvariant(invariant, whole);
   if (problem !== undefined) throw new TypeError(problem);
   if (coverage !== undefined && !(coverage instanceof Coverage))
     throw new TypeError("coverage must be made by new Coverage()");
@@ -185,25 +172,29 @@ export async function simulateOnce<T>(
     Object.entries(plugins).map(([name, one]) => [name, validatePlugin(`plugins.${name}`, one)]),
   );
   const guard = new Guard(ambient);
+  const reviewer = new Review(guard, invariant);
   let run: SimulationRun<T>;
   try {
     const timeline = html === undefined ? undefined : recorderOf();
     const start = setup === undefined ? undefined : guard.watched(setup);
     run = await runSimulation(
       start,
-      guard.watched(body),
+      guard.watched(reviewer.afterSetup(body)),
       whole,
       guard,
-      { decisionLog, timeline, observer, onTarget },
+      { decisionLog, timeline, observer, onTarget, reviewer },
       loaded,
     );
   } finally {
     guard.end();
   }
   const { end, violation, trace, events, virtualMs } = run;
-  const story = storyOf(run.lines);
   const { caught } = guard;
   const problems = caught === undefined ? problemsOf(end, whole.limitMs) : [caught.message];
+  const thrown = caught ?? (end.type === "threw" ? end.error : undefined);
+  if (isSkip(thrown) && violation === undefined) throw thrown;
+  const { failure } = reviewer;
+  if (failure !== undefined) problems.unshift(failure.problem);
   if (violation !== undefined) {
     const { check, text } = violation;
     problems.push(`a bug in Rutile: ${displayName(check)} is violated: ${text}`);
@@ -211,16 +202,16 @@ export async function simulateOnce<T>(
   if (end.type === "returned" && problems.length === 0) {
     if (coverage !== undefined) addRun(coverage, run.reached);
     else if (options.schedule === undefined) noteRun(options.faults, run.reached);
-    return { value: end.value, trace, events, virtualMs, story };
+    return { value: end.value, trace, events, virtualMs, story: storyOf(run.lines) };
   }
   if (options.schedule === undefined) noteRun(options.faults, "failed");
-  const cause = caught ?? (end.type === "threw" ? end.error : undefined);
+  const cause = failure?.cause ?? thrown;
   if (html !== undefined && run.picture !== undefined) {
     const written = writePicture(html, `seed ${whole.seed}`, run.picture);
     if (!written.ok) problems.push(`no picture in ${html}: ${written.problem}`);
   }
   const failed = {
-    story,
+    ...(needsReport ? reviewer.report(run.lines) : { text: "", story: () => [] }),
     schedule: scheduleOf(options.schedule, explicitSchedule(decisionLog, run.endUs)),
     shrink: shrinkOf(body, options),
   };
@@ -242,12 +233,13 @@ function shrinkOf(
   body: (simulation: Simulation) => Promise<unknown>,
   { html, coverage: _, ...options }: SimulationOptions,
 ): Shrink {
-  const failure = async (again: SimulationOptions, decisionLog: DecisionLog) => {
+  const failure = async (again: SimulationOptions, decisionLog: DecisionLog, isLast = false) => {
     try {
-      await simulateOnce(body, again, decisionLog);
+      await simulateOnce(body, again, decisionLog, undefined, isLast);
       return undefined;
     } catch (error) {
       if (error instanceof SimulationError) return error;
+      if (isSkip(error)) return undefined;
       throw error;
     }
   };
@@ -259,7 +251,7 @@ function shrinkOf(
       (await failure({ ...options, schedule }, decisionLog))?.message;
     const schedule = await smallest(attempt, error.message, error.schedule, runs);
     const last = { ...options, schedule, ...(html === undefined ? {} : { html }) };
-    return (await failure(last, createDecisionLog())) ?? error;
+    return (await failure(last, createDecisionLog(), true)) ?? error;
   };
 }
 

@@ -19,7 +19,8 @@ import { callFaults } from "./calls/call-faults.ts";
 import { Interceptor } from "./calls/interceptor.ts";
 import { observingCalls, reachedIn } from "./calls/outcomes.ts";
 import { namingStores } from "./store-names.ts";
-import { tellEvent, tellLost } from "./story.ts";
+import { CLIENT_CREATED, tellEvent, tellLost } from "./story.ts";
+import { emit } from "../../kernel/run-state.ts";
 import { firstKeyspace } from "../../cluster/keyspaces.ts";
 import { endpointsOf, memberAt } from "../../kernel/endpoints.ts";
 
@@ -171,6 +172,7 @@ function portsOf(
       sleep: (ms, signal) => alive(() => clock.sleep(ms, signal)),
     },
     random,
+    instrument: (target, facts) => emit(world, CLIENT_CREATED, name, target, facts),
     log: (event) => {
       if (isGone(world, client)) return;
       log?.(event);

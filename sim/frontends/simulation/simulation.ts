@@ -13,7 +13,7 @@ import { startServers } from "../../run.ts";
 import { formatLine, type Line, traceText } from "../../base/trace/trace.ts";
 import { pollUntil } from "../../kernel/loop.ts";
 import { limitBursts } from "./bursts.ts";
-import { conclude } from "./ending.ts";
+import { conclude, type Reviewer } from "./ending.ts";
 import { callFaults } from "./calls/call-faults.ts";
 import type { Target } from "./calls/choices.ts";
 import { type Reached, reachedIn } from "./calls/outcomes.ts";
@@ -70,6 +70,7 @@ export interface Witnesses {
   readonly onTarget?: ((target: Target) => void) | undefined;
   /** Traces the calls of the code. */
   readonly observer: Observer | undefined;
+  readonly reviewer: Reviewer;
 }
 
 /** How the code has ended. */
@@ -91,7 +92,7 @@ export async function runSimulation<T>(
   body: (simulation: Simulation) => Promise<T>,
   options: CompleteOptions,
   watch: Watch,
-  { decisionLog, timeline, observer, onTarget }: Witnesses,
+  { decisionLog, timeline, observer, onTarget, reviewer }: Witnesses,
   plugins: Plugins = new Map(),
 ): Promise<SimulationRun<T>> {
   const scenario = scenarioOf(options);
@@ -118,6 +119,7 @@ export async function runSimulation<T>(
   await converge(world, RECOVERY_MS, "the cluster was started");
   const listed = options.faults === "drawn" ? [] : options.faults;
   callFaults(world).enable(listed.filter(isCallFault), onTarget);
+  reviewer.start(world);
   const course = new Course(world, options, observer);
   const program = async (): Promise<T> => {
     const simulation = course.simulation();
@@ -139,7 +141,8 @@ export async function runSimulation<T>(
   const atEnd = draw(problemOf(end));
   course.endCallFaults();
   const violation = await conclude(world);
-  const failed = (end.type !== "returned" || watch.isSpoilt()) && violation === undefined;
+  const found = await reviewer.finish();
+  const failed = (end.type !== "returned" || found !== undefined) && violation === undefined;
   return {
     end,
     violation,
@@ -149,7 +152,7 @@ export async function runSimulation<T>(
     lines: failed ? trace.lines.slice(0, length) : trace.lines,
     reached: reachedIn(world),
     endUs,
-    picture: atEnd ?? draw(violation?.text),
+    picture: atEnd ?? draw(violation?.text ?? found),
   };
 }
 
