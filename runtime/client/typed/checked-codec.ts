@@ -4,7 +4,7 @@ import type { Codec } from "./codecs.ts";
 import type { Format } from "./envelope.ts";
 import { storeWithInstances } from "./instances.ts";
 import { copyOf, differences, isSame, type Path, pathText } from "./fields.ts";
-import { PlainPut } from "./plain-put.ts";
+import { PlainPut } from "./guessing/plain-put.ts";
 import {
   errorOf,
   isSchema,

@@ -6,7 +6,7 @@
 import { isPackable, pack, unpack } from "./built-ins.ts";
 import { decodeStored, encodeEnvelope, type FinalFields, type Format } from "./envelope.ts";
 import { differences, isSame, fieldAt, type Path, PathSet, shapeOf, withFields } from "./fields.ts";
-import { ownTransformsIn } from "./moved-fields.ts";
+import { ownTransformsIn } from "./guessing/moved-fields.ts";
 import { revalidate, withFinal } from "./revalidation.ts";
 import {
   errorOf,

@@ -8,10 +8,10 @@
  * That is a guess. Add no rules to it: `putInput` and `putOutput` need none.
  */
 import { createHash } from "node:crypto";
-import { keyFromBytes } from "../../../engine/base/bytes.ts";
-import { keyText } from "../../../engine/client/bytes.ts";
-import { isPackable, pack } from "./built-ins.ts";
-import type { CodecCall } from "./codec-call.ts";
+import { keyFromBytes } from "../../../../engine/base/bytes.ts";
+import { keyText } from "../../../../engine/client/bytes.ts";
+import { isPackable, pack } from "../built-ins.ts";
+import type { CodecCall } from "../codec-call.ts";
 import { withDefaultsTransformed } from "./defaults.ts";
 import { rulesHold, uncheckableAround } from "./enclosing-rules.ts";
 import { addsNoStep, isOutputOf, transformsIn } from "./moved-fields.ts";
@@ -23,11 +23,11 @@ import {
   type Path,
   PathSet,
   pathText,
-} from "./fields.ts";
+} from "../fields.ts";
 import { KnownInputs, possibleInputs } from "./possible-inputs.ts";
-import { revalidate, withFinal } from "./revalidation.ts";
-import { errorOf, reproduces, type StandardSchema } from "./schema.ts";
-import { type Read, replacedAmong, type Write, writeOf } from "./stored-output.ts";
+import { revalidate, withFinal } from "../revalidation.ts";
+import { errorOf, reproduces, type StandardSchema } from "../schema.ts";
+import { type Read, replacedAmong, type Write, writeOf } from "../stored-output.ts";
 
 const REMEDY = "pass the input to putInput(), or a value that was read to putOutput()";
 
