@@ -1,177 +1,17 @@
 /** Generated schemas of Zod, Valibot and ArkType: a read returns what the write's schema made. */
 import { deepStrictEqual } from "node:assert/strict";
-import { createHash } from "node:crypto";
 import { mock } from "node:test";
-import { type } from "arktype";
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import * as v from "valibot";
 import { z } from "zod";
 import { codecs, type StandardSchema, subspace } from "../../runtime/client/index.ts";
 import { suite } from "../harness.ts";
+import { anyCase, LIBRARIES, objectOf, observed, SECRET } from "./schema-shapes.ts";
 import { clientOf, warningsOf } from "./schema-support.ts";
 
 const test = suite("client: outputs of generated schemas");
 
-type Base = "string" | "number" | "date";
-
-/** The same constructs in each library. */
-interface Library {
-  readonly base: (base: Base) => any;
-  readonly transform: (schema: any, convert: (input: any) => unknown) => any;
-  /** Only as a field. */
-  readonly withDefault: (schema: any, make: () => unknown) => any;
-  readonly array: (item: any) => any;
-  /** It removes unknown fields. */
-  readonly object: (fields: Record<string, any>) => any;
-}
-
-const LIBRARIES: Record<string, Library> = {
-  zod: {
-    base: (base) => ({ string: z.string(), number: z.number(), date: z.date() })[base],
-    transform: (schema, convert) => schema.transform(convert),
-    withDefault: (schema, make) => schema.default(make),
-    array: (item) => z.array(item),
-    object: (fields) => z.object(fields),
-  },
-  valibot: {
-    base: (base) => ({ string: v.string(), number: v.number(), date: v.date() })[base],
-    transform: (schema, convert) => v.pipe(schema, v.transform(convert)),
-    withDefault: (schema, make) => v.optional(schema, make),
-    array: (item) => v.array(item),
-    object: (fields) => v.object(fields),
-  },
-  arktype: {
-    base: (base) => type.raw(base === "date" ? "Date" : base),
-    transform: (schema, convert) => schema.pipe((input: unknown) => convert(input)),
-    withDefault: (schema, make) => schema.default(make),
-    array: (item) => item.array(),
-    object: (fields) => type.raw({ "+": "delete", ...fields }),
-  },
-};
-
-/** Inputs that the schema removes or replaces contain this. */
-const SECRET = "SECRET";
 let counter = 0;
-
-interface Shape {
-  readonly name: string;
-  readonly build: (library: Library) => any;
-  readonly input: fc.Arbitrary<unknown>;
-}
-
-const word = fc.stringMatching(/^[a-z]{1,5}$/);
-const secret = word.map((text) => `${SECRET},${text}`);
-const number = fc.integer({ min: -5, max: 500 });
-const date = fc.date({ noInvalidDate: true });
-
-const plain = (base: Base, input: Shape["input"]): Shape => ({
-  name: base,
-  build: (library) => library.base(base),
-  input,
-});
-
-const made = (name: string, base: Base, input: Shape["input"], by: (x: any) => unknown): Shape => ({
-  name,
-  build: (library) => library.transform(library.base(base), by),
-  input,
-});
-
-const drawn = (base: Base, make: () => unknown): Shape => ({
-  name: `default ${base}`,
-  build: (library) => library.withDefault(library.base(base), make),
-  input: fc.constant(undefined),
-});
-
-const LEAVES = [
-  plain("string", word),
-  plain("number", number),
-  plain("date", date),
-  made("hash", "string", secret, (text) => createHash("md5").update(text).digest("hex")),
-  made("split", "string", secret, (text) => text.toLowerCase().split(",")),
-  made("lower", "string", secret, (text) => text.toLowerCase()),
-  made("length", "string", secret, (text) => text.length),
-  made("set", "string", secret, (text) => new Set(text.toLowerCase())),
-  made("map", "string", secret, (text) => new Map([[text.length, new Date(1)]])),
-  made("bytes", "string", secret, (text) => Uint8Array.of(text.length)),
-  made("url", "string", word, (text) => new URL(`https://example.com/${text}`)),
-  made(
-    "parse",
-    "string",
-    word.map((a) => JSON.stringify({ a })),
-    (text) => JSON.parse(text),
-  ),
-  made("salted", "string", secret, () => `salt ${++counter}`),
-  made("cents", "number", number, (euros) => euros * 100),
-  made("bigint", "number", number, (n) => BigInt(n) << 70n),
-  made("infinity", "number", number, (n) => n / 0),
-  made("to date", "number", number, (ms) => new Date(ms)),
-  made("from date", "date", date, (at) => at.getTime()),
-  made("now", "number", number, () => Date.now()),
-];
-
-const DEFAULTS = [
-  drawn("string", () => `id ${++counter}`),
-  drawn("date", () => new Date()),
-  drawn("number", () => Date.now()),
-];
-
-function objectOf(fields: readonly Shape[], more?: (library: Library) => object): Shape {
-  const named = <T>(of: (field: Shape) => T): Record<string, T> =>
-    Object.fromEntries(fields.map((field, i) => [`f${i}`, of(field)]));
-  return {
-    name: `{${fields.map(({ name }) => name).join(", ")}}`,
-    build: (library) =>
-      library.object({ ...named((field) => field.build(library)), ...more?.(library) }),
-    input: fc
-      .record({ ...named((field) => field.input), unknown: secret })
-      .map((all) => Object.fromEntries(Object.entries(all).filter(([, x]) => x !== undefined))),
-  };
-}
-
-const arrayOf = (item: Shape): Shape => ({
-  name: `[${item.name}]`,
-  build: (library) => library.array(item.build(library)),
-  input: fc.array(item.input, { maxLength: 3 }),
-});
-
-const renamed = (inner: Shape): Shape => ({
-  name: `renamed ${inner.name}`,
-  build: (library) => library.transform(inner.build(library), ({ f0 }) => ({ first: f0 })),
-  input: inner.input,
-});
-
-const { fields: anyFields } = fc.letrec<{ shape: Shape; fields: Shape[] }>((tie) => ({
-  shape: fc.oneof(
-    { maxDepth: 2 },
-    { weight: 8, arbitrary: fc.constantFrom(...LEAVES) },
-    tie("shape").map(arrayOf),
-    tie("fields").map((fields) => objectOf(fields)),
-    tie("fields").map((fields) => renamed(objectOf(fields))),
-  ),
-  fields: fc.array(fc.oneof(tie("shape"), tie("shape"), fc.constantFrom(...DEFAULTS)), {
-    minLength: 1,
-    maxLength: 4,
-  }),
-}));
-
-const anyCase = anyFields.chain((fields) =>
-  objectOf(fields).input.map((input) => ({
-    fields,
-    input,
-    [fc.toStringMethod]: () => `${objectOf(fields).name} of ${fc.stringify(input)}`,
-  })),
-);
-
-/** Records the schema's outputs. */
-function observed(schema: StandardSchema, outputs: unknown[]): StandardSchema {
-  const validate = (value: unknown): unknown => {
-    const result = schema["~standard"].validate(value) as { value?: unknown };
-    outputs.push(result.value);
-    return result;
-  };
-  return { "~standard": { version: 1, validate } };
-}
 
 /** What 0.5.0 stored for a schema with a transform, if its reads were right. */
 function oldBytes(codec: typeof codecs.json, schema: StandardSchema, input: unknown) {
@@ -287,10 +127,10 @@ for (const [name, library] of Object.entries(LIBRARIES)) {
   test(`${name}: explicit writes depend on their arguments alone, and classes come back`, async () => {
     const property = fc.asyncProperty(anyCase, fc.boolean(), async ({ fields, input }, isJson) => {
       const outputs: unknown[] = [];
-      const spaceWith = (more: object) => {
+      const spaceWith = (more: object, output: StandardSchema = z.unknown()) => {
         const schema = observed(objectOf(fields, () => more).build(library), outputs);
         const value = (isJson ? codecs.json : codecs.msgpack)(schema);
-        return subspace("any", { key: ["integer"], value, output: z.unknown() });
+        return subspace("any", { key: ["integer"], value, output });
       };
       const cell = { bytes: new Uint8Array(0) };
       const [client, space] = [clientOf(cell), spaceWith({})];
@@ -310,7 +150,9 @@ for (const [name, library] of Object.entries(LIBRARIES)) {
         }
         if (text.includes("renamed")) return;
         const added = library.withDefault(library.base("string"), () => "new");
-        deepStrictEqual(await readLater(spaceWith({ added })), { ...output, added: "new" });
+        // The input schema completes a value that `output` rejects.
+        const demanding = spaceWith({ added }, z.looseObject({ added: z.string() }));
+        deepStrictEqual(await readLater(demanding), { ...output, added: "new" });
       });
       assert.equal(warnings, []);
       if (!/now|renamed/.test(text)) {

@@ -1,6 +1,5 @@
 /** What the tests of schemas share. */
 import { mock } from "node:test";
-import { setConnection } from "../../engine/client/connection.ts";
 import type { TxnClient } from "../../runtime/client/index.ts";
 
 /** A client of one key, for properties that need too many runs for a cluster. */
@@ -8,9 +7,7 @@ export function clientOf(cell: { bytes?: Uint8Array }): TxnClient {
   const get = (): Promise<unknown> => Promise.resolve(cell.bytes?.slice());
   const put = (_key: Uint8Array, bytes: Uint8Array): Promise<unknown> =>
     Promise.resolve((cell.bytes = bytes));
-  const client = { get, put };
-  setConnection(client, {});
-  return client as unknown as TxnClient;
+  return { get, put } as unknown as TxnClient;
 }
 
 /** The warnings of `body`, which are not printed. */

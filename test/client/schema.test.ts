@@ -173,7 +173,7 @@ test("the caller says whether a value is an input or an output", () =>
     }
   }));
 
-test("a plain put knows the reads of its own client only, also through a wrapped codec", () =>
+test("a plain put knows the reads of all clients, also through a wrapped codec", () =>
   cluster.run(async (client, ports) => {
     const codec = codecs.json(z.number().transform((euros) => euros * 100));
     for (const value of [codec, { ...codec, encode: (euros: number) => codec.encode(euros) }]) {
@@ -183,7 +183,7 @@ test("a plain put knows the reads of its own client only, also through a wrapped
       await client.transaction((t) => prices.put(t, [1], 300));
       assert.is(await prices.get(client, [1]), 300);
       await prices.put(cluster.clientOf(ports), [1], 300);
-      assert.is(await prices.get(client, [1]), 30_000);
+      assert.is(await prices.get(client, [1]), 300);
     }
   }));
 
@@ -242,7 +242,7 @@ test("putOutput does not store a field with a default as derived, which 0.6.0 re
     assert.equal(await client.get(fees.pack([2])), await client.get(fees.pack([1])));
   }));
 
-test("through a wrapped codec, a client's copy of a read is recognized under another key", () =>
+test("through a wrapped codec, a copy of a read is recognized under another key", () =>
   cluster.run(async (client, ports) => {
     const codec = codecs.json(z.object({ price: z.number().transform((euros) => euros * 100) }));
     const items = subspace("wrapped", { key, value: { ...codec } });
@@ -252,7 +252,7 @@ test("through a wrapped codec, a client's copy of a read is recognized under ano
     await items.put(cluster.clientOf(ports), [3], { ...read });
     await subspace("wrapped", { key, value: codec }).put(client, [4], { ...read });
     const prices = (await items.batchGet(client, [[2], [3], [4]])).map((item) => item?.price);
-    assert.equal(prices, [300, 30_000, 30_000]);
+    assert.equal(prices, [300, 300, 30_000]);
   }));
 
 test("coerced values are stored as release 0.5.0 reads them, and get no placeholder", () => {
@@ -291,6 +291,11 @@ test("an asynchronous schema is refused", () =>
     const late = subspace("late", { key, value: z.string().refine(() => Promise.resolve(true)) });
     assert.match(await misuseOf(late.put(client, [1], "a")), "synchronously");
   }));
+
+test("an exception in a transform is named as a possible cause", () => {
+  const codec = codecs.json(z.string().transform((text) => new URL(text)));
+  assert.throws(() => codec.encode("no address"), /threw an exception/);
+});
 
 test("a Zod codec of bytes stays a codec", () =>
   cluster.run(async (client) => {

@@ -32,7 +32,28 @@ const CORRECTIONS: readonly Correction[] = [
   {
     releases: ["0.6.0"],
     text: "an update stored a value that breaks a rule of its schema",
-    matches: ({ newer }) => newer.result === REFUSED && isPromised(newer),
+    matches: ({ newer }) =>
+      newer.call.startsWith("update ") && newer.result === REFUSED && isPromised(newer),
+  },
+  {
+    releases: ["0.5.0", "0.7.0"],
+    text: "a renaming was refused, or transformed another field again",
+    matches: ({ newer }) => newer.call.startsWith("rename ") && isPromised(newer),
+  },
+  {
+    releases: ["0.5.0", "0.6.0", "0.7.0"],
+    text: "a read computed a stored field again, or left out a new default",
+    matches: ({ newer }) => newer.call.startsWith("read after a change ") && isPromised(newer),
+  },
+  {
+    releases: ["0.5.0", "0.6.0", "0.7.0"],
+    text: "a transform that changes its argument was refused, or applied twice",
+    matches: ({ newer }) => newer.call.startsWith("transform in place ") && isPromised(newer),
+  },
+  {
+    releases: ["0.6.0", "0.7.0"],
+    text: "an instance was stored, and read as a type that its schema rejects",
+    matches: ({ newer }) => newer.call.startsWith("demand an instance ") && isPromised(newer),
   },
   {
     releases: ["0.6.0"],

@@ -27,6 +27,11 @@ test("a correction needs its release, its direction and the promised result", ()
   is(isCorrected("0.5.0", "put", REFUSED, "right"), true);
   is(isCorrected("0.5.0", "put", REFUSED, "wrong"), false);
   is(isCorrected("0.6.0", "put", "right", REFUSED), false);
+  for (const call of ["rename a", "read after a change of a", "transform in place a"]) {
+    is(isCorrected("0.7.0", call, "wrong", "right"), true);
+    is(isCorrected("0.7.0", call, "right", REFUSED), false);
+  }
+  is(isCorrected("0.7.0", "pass on an instance of a", "wrong", "right"), false);
   const line = "ctl config set max-replicas 1";
   is(isCorrected("0.6.0", line, { status: 4 }, { status: 0 }), true);
   is(isCorrected("0.6.0", line, { status: 0 }, { status: 4 }), false);

@@ -1,151 +1,167 @@
-/** Writes, reads and updates through subspaces with generated schemas. */
-import { inspect } from "node:util";
-import { type Arbitrary, array, constant, constantFrom, integer, oneof, record } from "fast-check";
+/**
+ * Programs with schemas: generated ones, and fixed ones across restarts and changes of a schema.
+ */
 import { z } from "zod";
+import type { StandardSchema, Subspace } from "../../runtime/client/index.ts";
 import type { Program } from "./build.ts";
+import { generatedSchemas, shown } from "./generated-schemas.ts";
 import { failureOf } from "./recording-client.ts";
 import { REFUSED } from "./transcript.ts";
 
-interface Field {
-  readonly name: string;
-  readonly schema: z.ZodType;
-  readonly input: Arbitrary<unknown>;
+type Space = Subspace<readonly [number], any, any>;
+
+/** Each case has one key. */
+interface Tools {
+  /** A new subspace remembers nothing, as after a restart. */
+  readonly space: (schema: StandardSchema, output?: StandardSchema) => Space;
+  readonly get: (from: Space) => Promise<any>;
+  readonly put: (to: Space, value: unknown) => Promise<void>;
+  /** Uses `put` in the releases that have no `putInput`. */
+  readonly putInput: (to: Space, value: unknown) => Promise<void>;
+  /** Later calls use the client of another database. */
+  readonly switchClient: () => void;
 }
 
-const CASES = 200;
-
-class Length {
-  readonly metres: number;
-
-  constructor(metres: number) {
-    this.metres = metres;
-  }
+interface FixedCase {
+  readonly call: string;
+  readonly promised?: string;
+  readonly run: (tools: Tools) => Promise<unknown>;
 }
 
-const field = (name: string, schema: z.ZodType, input: Arbitrary<unknown>): Field => ({
-  name,
-  schema,
-  input,
+type Convert = (text: string) => unknown;
+
+const CONVERSIONS: Readonly<Record<string, Convert>> = {
+  path: (text) => `/images/${text}`,
+  checkbox: (text) => text === "a &b",
+  words: (text) => text.split(" "),
+  escape: (text) => text.replaceAll("&", "&amp;"),
+};
+
+const form = z.object({ name: z.string(), field: z.string() });
+const inField = (convert: Convert) => form.extend({ field: z.string().transform(convert) });
+
+const PLACES: Readonly<Record<string, (convert: Convert) => StandardSchema>> = {
+  "a field": inField,
+  "an object": (convert) => form.transform((one) => ({ ...one, field: convert(one.field) })),
+  preprocess: (convert) => z.preprocess((one) => one, inField(convert)),
+  "a transform of unknown": (convert) =>
+    z.unknown().transform((one) => inField(convert).parse(one)),
+  "another library": (convert) => ({
+    "~standard": { version: 1, validate: inField(convert)["~standard"].validate },
+  }),
+};
+
+const RENAMINGS: readonly FixedCase[] = Object.entries(PLACES).flatMap(([place, schemaOf]) =>
+  Object.entries(CONVERSIONS).flatMap(([name, convert]) =>
+    ["after a restart", "with another client", "with an output schema"].map((how): FixedCase => ({
+      call: `rename ${how}, ${name} in ${place}`,
+      promised: shown({ name: "band", field: convert("a &b") }),
+      async run({ space, get, put, putInput, switchClient }) {
+        const output = how === "with an output schema" ? z.looseObject({}) : undefined;
+        await putInput(space(schemaOf(convert), output), { name: "ring", field: "a &b" });
+        const items = space(schemaOf(convert), output);
+        const item = await get(items);
+        if (how === "with another client") switchClient();
+        await put(items, { ...item, name: "band" });
+        return get(items);
+      },
+    })),
+  ),
+);
+
+/** Writes `input` with the `writer`'s schema and `output`, and reads it with the `reader`'s. */
+const roundTrip =
+  (input: () => unknown, writer: Parameters<Tools["space"]>, reader = writer): FixedCase["run"] =>
+  async ({ space, get, putInput }) => {
+    await putInput(space(...writer), input());
+    return get(space(...reader));
+  };
+
+function invoicesAt(percent: number): Parameters<Tools["space"]> {
+  const output = z.object({ net: z.number(), tax: z.number() });
+  const taxed = z
+    .object({ net: z.number() })
+    .transform(({ net }) => ({ net, tax: (net * percent) / 100 }));
+  return [taxed.pipe(output), output];
+}
+
+function tasksWith(more: z.ZodRawShape): Parameters<Tools["space"]> {
+  const priority = z.enum(["low", "high"]).transform((text) => text.length);
+  return [z.object({ priority, ...more }), z.object({ priority: z.number(), ...more })];
+}
+
+class Money {
+  readonly cents = 250;
+}
+
+const nextDay = z.date().transform((day) => {
+  day.setUTCDate(day.getUTCDate() + 1);
+  return day;
 });
-const anyNumber = integer({ min: 1, max: 28 });
-const anyText = constantFrom("", "a", " B ", "x=1,y");
-const anyDate = anyNumber.map((day) => new Date(Date.UTC(2031, 1, day)));
-const anyDateText = anyDate.map((date) => date.toISOString());
 
-/** Their outputs can be compared with `<=`. */
-const ORDERED: readonly Field[] = [
-  field("number", z.number(), anyNumber),
-  field("coerced number", z.coerce.number(), anyNumber.map(String)),
-  field("date", z.date(), anyDate),
-  field("coerced date", z.coerce.date(), oneof(anyDate, anyDateText)),
-  field(
-    "parsed date",
-    z.string().transform((text) => new Date(text)),
-    anyDateText,
-  ),
-];
-
-const LEAVES: readonly Field[] = [
-  ...ORDERED,
-  field("text", z.string().min(1), anyText),
-  field("trimmed", z.string().trim().toLowerCase(), anyText),
-  field("enum", z.enum(["a", ""]), anyText),
-  field("default", z.number().default(7), oneof(anyNumber, constant(undefined))),
-  field("catch", z.number().catch(0), oneof(anyNumber, anyText)),
-  field("coerced bigint", z.coerce.bigint(), anyNumber.map(String)),
-  field("stringbool", z.stringbool(), constantFrom("yes", "false")),
-  field(
-    "scaled",
-    z.number().transform((n) => n * 1000),
-    anyNumber,
-  ),
-  field(
-    "split",
-    z.string().transform((text) => text.split(",")),
-    anyText,
-  ),
-  field(
-    "class Length",
-    z.number().transform((n) => new Length(n)),
-    anyNumber,
-  ),
-  field(
-    "class URLSearchParams",
-    z.string().transform((text) => new URLSearchParams(text)),
-    anyText,
-  ),
-];
-
-const WRAPPERS: readonly ((inner: Field) => Field)[] = [
-  ({ name, schema, input }) => field(`[${name}]`, z.array(schema), array(input, { maxLength: 2 })),
-  ({ name, schema, input }) =>
-    field(`${name} or null`, schema.nullable(), oneof(input, constant(null))),
-  ({ name, schema, input }) =>
-    field(
-      `{ a: ${name} }`,
-      z.object({ a: schema }),
-      input.map((a) => ({ a, stripped: 1 })),
+const FIXED: readonly FixedCase[] = [
+  ...RENAMINGS,
+  {
+    call: "read after a change of the tax rate",
+    promised: shown({ net: 1000, tax: 190 }),
+    run: roundTrip(() => ({ net: 1000 }), invoicesAt(19), invoicesAt(21)),
+  },
+  {
+    call: "read after a change that adds a default",
+    promised: shown({ priority: 4, note: "" }),
+    run: roundTrip(
+      () => ({ priority: "high" }),
+      tasksWith({}),
+      tasksWith({ note: z.string().default("") }),
     ),
+  },
+  {
+    call: "transform in place a date",
+    promised: shown({ due: new Date("1970-01-02") }),
+    run: roundTrip(() => ({ due: new Date(0) }), [z.object({ due: nextDay })]),
+  },
+  ...[z.object({ name: z.string() }), z.never()].map((output) => ({
+    call: `write a value that does not match the output schema ${output.type}`,
+    run: roundTrip(() => ({ name: "ring", field: "gold" }), [form, output]),
+  })),
+  ...[new Money(), Float32Array.of(1, 2)].flatMap((field) => [
+    {
+      call: `demand an instance of ${field.constructor.name}`,
+      promised: REFUSED,
+      run: roundTrip(
+        () => ({ field }),
+        [z.object({ field: z.instanceof(field.constructor as never) })],
+      ),
+    },
+    {
+      call: `pass on an instance of ${field.constructor.name}`,
+      run: roundTrip(() => ({ field }), [z.object({ field: z.unknown() })]),
+    },
+  ]),
 ];
-
-const anyField: Arbitrary<Field> = record({
-  leaf: constantFrom(...LEAVES),
-  wrappers: array(constantFrom(...WRAPPERS), { maxLength: 2 }),
-}).map(({ leaf, wrappers }) => wrappers.reduce((inner, wrap) => wrap(inner), leaf));
-
-/** Names the classes too. */
-const shown = (value: unknown): string =>
-  inspect(value, { depth: null, sorted: true, breakLength: Infinity, compact: true });
 
 export const schemas: Program = async (build, begin, size) => {
+  await generatedSchemas(build, begin, size);
   const { codecs, subspace } = await build.client();
-  const database = await (await build.embedded()).open(":memory:");
-  const { client } = database;
+  const { open } = await build.embedded();
+  const [first, second] = [await open(":memory:"), await open(":memory:")];
   try {
-    for (let i = 0; i < CASES * size; i++) {
-      const { draw, observed } = begin(String(i));
-      const [item, bound] = [draw(anyField), draw(constantFrom(...ORDERED))];
-      const [codec, hasRule] = [
-        draw(constantFrom("json", "msgpack")),
-        draw(constantFrom(true, false)),
-      ];
-      const fields = z.object({ item: item.schema, low: bound.schema, high: bound.schema });
-      const schema = hasRule
-        ? fields.refine(({ low, high }) => Number(low) <= Number(high))
-        : fields;
-      const name = `${codec} { item: ${item.name}; low ${hasRule ? "<=" : "and"} high: ${bound.name} }`;
-      const space = subspace(`schema ${i}`, { key: ["integer"], value: codecs[codec](schema) });
-      type Row = z.input<typeof schema>;
-
-      /** `input` is what `write` means to store. Returns whether it has succeeded. */
-      const attempt = async (
-        call: string,
-        input: Row,
-        write: () => Promise<unknown>,
-      ): Promise<boolean> => {
-        const failure = await write().then(() => undefined, failureOf);
-        const unreadable = (error: unknown): string => `the read ${failureOf(error)}`;
-        const result = failure ?? (await space.get(client, [0]).then(shown, unreadable));
-        const { success, data } = schema.safeParse(input);
-        observed.push({
-          call: `${call} in ${name}`,
-          result,
-          promised: success ? shown(data) : REFUSED,
-        });
-        return failure === undefined;
-      };
-
-      const row = { item: draw(item.input), low: draw(bound.input), high: draw(bound.input) };
-      if (!(await attempt(`put ${shown(row)}`, row, () => space.put(client, [0], row)))) continue;
-      const changes = [{}, { high: draw(bound.input) }, { item: draw(item.input) }];
-      const change = changes[draw(constantFrom(0, 1, 1, 1, 2))];
-      await attempt(`update ${shown(change)}`, { ...row, ...change }, () =>
-        client.transaction(async (t) =>
-          space.put(t, [0], { ...(await space.get(t, [0]))!, ...change }),
-        ),
-      );
+    for (const codec of ["json", "msgpack"] as const) {
+      for (const { call: title, promised, run } of FIXED) {
+        const call = `${title} (${codec})`;
+        let { client } = first;
+        const result = await run({
+          space: (schema, output) =>
+            subspace(call, { key: ["integer"], value: codecs[codec](schema), output }),
+          get: (from) => from.get(client, [0]),
+          put: (to, value) => to.put(client, [0], value),
+          putInput: (to, value) => to["putInput" in to ? "putInput" : "put"](client, [0], value),
+          switchClient: () => void (client = second.client),
+        }).then(shown, failureOf);
+        begin(call).observed.push({ call, result, promised });
+      }
     }
   } finally {
-    await database.close();
+    await Promise.all([first.close(), second.close()]);
   }
 };

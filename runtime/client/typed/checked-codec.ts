@@ -1,19 +1,27 @@
 /** A codec that validates with a schema, and stores the schema's output. */
 import { type CodecCall, currentCall } from "./codec-call.ts";
 import type { Codec } from "./codecs.ts";
-import type { Format } from "./envelope.ts";
+import { checkInputTypes, checkOutputTypes, hasInstances, lostFields } from "./declared-types.ts";
+import { decodeStored, type Format } from "./envelope.ts";
 import { storeWithInstances } from "./instances.ts";
-import { copyOf, differences, isSame, type Path, pathText } from "./fields.ts";
+import { copyOf, differences, fieldAt, isSame, type Path, pathText } from "./fields.ts";
 import { PlainPut } from "./guessing/plain-put.ts";
 import {
+  readRecorded,
+  type RecordedRead,
+  unrecordedWarning,
+  withRecord,
+} from "./recorded-output.ts";
+import {
   errorOf,
+  passes,
   isSchema,
   reproduces,
   resultOf,
   type StandardSchema,
   validated,
 } from "./schema.ts";
-import { readOutput, writeOf, type Write } from "./stored-output.ts";
+import { type Read, readOutput, writeOf, type Write } from "./stored-output.ts";
 
 /** Paths that a warning names. */
 const MAX_PATHS = 5;
@@ -22,31 +30,119 @@ export function checkedCodec<Input, Output>(
   schema: StandardSchema<Input, Output>,
   format: Format,
 ): Codec<Output, Input> {
-  let hasWarned = false;
-  function checked(value: unknown, call: CodecCall | undefined): Write {
-    if (call?.side === undefined) return plainPut.check(value, call);
-    if (call.side === "input") return writeOf(schema, value);
-    const output = call.isChecked !== true ? ownOutput(schema, value) : value;
-    const isReproduced = call.isChecked !== true || reproduces(schema, output);
+  const codec: Codec<Output, Input> = {
+    encode: (value) => checked.encode(value, currentCall()),
+    decode: (bytes) => checked.decode(bytes, currentCall()) as Output,
+  };
+  const checked: CheckedCodec = new CheckedCodec(schema, format, codec);
+  return codec;
+}
+
+class CheckedCodec {
+  readonly #schema: StandardSchema;
+  readonly #format: Format;
+  /** The object that the application holds. A subspace with another codec wraps this one. */
+  readonly #codec: object;
+  readonly #plainPut: PlainPut;
+  readonly #warned = new Set<string>();
+
+  constructor(schema: StandardSchema, format: Format, codec: object) {
+    this.#schema = schema;
+    this.#format = format;
+    this.#codec = codec;
+    this.#plainPut = new PlainPut(schema, codec);
+  }
+
+  encode(value: unknown, call: CodecCall | undefined): Uint8Array {
+    const write = this.#validate(value, call);
+    const { bytes, inputs } = storeWithInstances(this.#schema, this.#format, write);
+    const output = call?.side === undefined ? undefined : call.output;
+    if (output !== undefined && inputs.length === 0) return this.#record(write, bytes, output);
+    if (hasInstances(write.output))
+      this.#checkTypes(write, this.#read(bytes.slice()).output, output);
+    if (inputs.length > 0) this.#warnOnce("inputs", inputsWarning(inputs));
+    return bytes;
+  }
+
+  decode(bytes: Uint8Array, call: CodecCall | undefined): unknown {
+    const stored = decodeStored(this.#format, bytes);
+    if (stored.notes?.output === undefined || call?.output === undefined) {
+      const read = readOutput(this.#schema, stored);
+      this.#plainPut.remember(read, call);
+      return read.output;
+    }
+    let read: RecordedRead;
+    try {
+      read = readRecorded(call.output, stored);
+    } catch (rejection) {
+      return this.#convert(bytes, call, call.output, rejection);
+    }
+    this.#plainPut.rememberRecorded(read, call);
+    return read.output;
+  }
+
+  #validate(value: unknown, call: CodecCall | undefined): Write {
+    if (call?.side === undefined) return this.#plainPut.check(value, call);
+    if (call.side === "input") return writeOf(this.#schema, value);
+    const output = call.isChecked !== true ? ownOutput(this.#schema, value) : value;
+    const isReproduced = call.isChecked !== true || reproduces(this.#schema, output);
     return { input: output, output, hasInput: false, isReproduced, kept: [] };
   }
-  const codec: Codec<Output, Input> = {
-    encode(value) {
-      const { bytes, inputs } = storeWithInstances(schema, format, checked(value, currentCall()));
-      if (inputs.length > 0 && !hasWarned) {
-        hasWarned = true;
-        warnOfInputs(inputs);
-      }
-      return bytes;
-    },
-    decode(bytes) {
-      const read = readOutput(schema, format, bytes);
-      plainPut.remember(read, currentCall());
-      return read.output as Output;
-    },
-  };
-  const plainPut: PlainPut = new PlainPut(schema, codec);
-  return codec;
+
+  /** Adds the record of an output to `bytes`, or warns that `output` cannot read them. */
+  #record(write: Write, bytes: Uint8Array, output: StandardSchema): Uint8Array {
+    const read = this.#read(bytes.slice());
+    const fields = this.#plainPut.fieldsOf(read);
+    let result = { bytes, read: read.output };
+    let warning: string | undefined;
+    try {
+      result = withRecord(output, this.#format, { ...result, written: write.output, fields });
+    } catch (error) {
+      warning = unrecordedWarning(error);
+    }
+    if (hasInstances(write.output)) this.#checkTypes(write, result.read, output);
+    if (warning !== undefined) this.#warnOnce("unrecorded", warning);
+    return result.bytes;
+  }
+
+  #checkTypes(write: Write, read: unknown, output: StandardSchema | undefined): void {
+    if (output !== undefined) checkOutputTypes(output, write.output, read);
+    // If there is an `output` schema, it declares the types of the fields that a transform makes.
+    const lost = lostFields(write.output, read).filter((path) => {
+      const field = fieldAt(write.output, path);
+      return hasInstances(field) && (output === undefined || field === fieldAt(write.input, path));
+    });
+    checkInputTypes(this.#schema, write, read, lost);
+  }
+
+  /**
+   * Lets the input schema convert a recorded value that `output` rejects. That read skips the final
+   * fields, so one of the two schemas must accept its result.
+   */
+  #convert(
+    bytes: Uint8Array,
+    call: CodecCall,
+    output: StandardSchema,
+    rejection: unknown,
+  ): unknown {
+    let read = this.#read(bytes);
+    // An application's codec that wraps this one may still convert the value itself.
+    const isWrapped = call.codec !== this.#codec;
+    if (passes(output, read.output)) read = { ...read, output: validated(output, read.output) };
+    else if (!isWrapped && !reproduces(this.#schema, read.output)) throw rejection;
+    this.#plainPut.remember(read, call);
+    return read.output;
+  }
+
+  /** Reads with the input schema, whether or not the value has a record. */
+  #read(bytes: Uint8Array): Read {
+    return readOutput(this.#schema, decodeStored(this.#format, bytes));
+  }
+
+  #warnOnce(topic: string, message: string): void {
+    if (!this.#warned.has(topic)) process.emitWarning(message, "RutileWarning");
+    this.#warned.add(topic);
+  }
 }
 
 /**
@@ -74,11 +170,10 @@ export function checkedOutput(outputSchema: unknown, value: unknown): unknown {
   );
 }
 
-function warnOfInputs(paths: readonly Path[]): void {
+function inputsWarning(paths: readonly Path[]): string {
   const named = paths.slice(0, MAX_PATHS).map(pathText).join(", ");
-  process.emitWarning(
+  return (
     `a schema makes an instance of a class, which cannot be stored. The input of ${named}` +
-      `${paths.length > MAX_PATHS ? " and others" : ""} is stored instead, and each read transforms it`,
-    "RutileWarning",
+    `${paths.length > MAX_PATHS ? " and others" : ""} is stored instead, and each read transforms it`
   );
 }

@@ -2,16 +2,17 @@
  * Tells a codec with a schema which call of a subspace it serves. This is no argument of `encode`
  * and `decode`, because it must also pass through an application's codec that wraps them.
  */
+import type { StandardSchema } from "./schema.ts";
 
 /** What the caller has said of a value that it writes. A plain `put` says nothing. */
 export type Side = "input" | "output";
 
 export interface CodecCall {
-  /** Stands for the client. An application's own wrapper of a transaction has none. */
-  readonly connection: object | undefined;
   readonly key: Uint8Array;
   /** The codec of the subspace, which may wrap the one with the schema. */
   readonly codec: object;
+  /** The subspace's schema of stored values, if it has one. */
+  readonly output?: StandardSchema | undefined;
   readonly side?: Side | undefined;
   /** The subspace's schema `output` has accepted the value. */
   readonly isChecked?: boolean;

@@ -2,9 +2,10 @@
 import { misuse } from "../../../engine/client/arguments.ts";
 import { decodeMsgpack, encodeMsgpack } from "./msgpack.ts";
 import { checkedCodec } from "./checked-codec.ts";
-import { decodeStored, type Format } from "./envelope.ts";
+import type { Format } from "./envelope.ts";
 import { tagOf } from "./fields.ts";
 import { isSchema, type StandardSchema } from "./schema.ts";
+import { uncheckedCodec } from "./unchecked-codec.ts";
 
 /** Converts values of one type. An error of either function becomes `misuse` with the key. */
 export interface Codec<Value, Input = Value> {
@@ -125,8 +126,7 @@ function withSchema<Value, Input>(
   format: Format,
   schema: StandardSchema<Input, Value> | undefined,
 ): Codec<Value, Input> {
-  if (schema === undefined)
-    return { encode: format.encode, decode: (bytes) => decodeStored(format, bytes).value as Value };
+  if (schema === undefined) return uncheckedCodec(format);
   if (!isSchema(schema)) misuse("the argument of a codec", "a Standard Schema", schema);
   return checkedCodec(schema, format);
 }

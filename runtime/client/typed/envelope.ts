@@ -1,5 +1,5 @@
 /**
- * The stored form of a schema's output that the schema cannot read back by itself: the array
+ * The stored form of a schema's output that needs notes to be read back: the array
  * `["rutile/output", value, notes]` in the codec's format. Its header is one that the format's
  * encoder never writes, so no value of a user can be taken for it.
  */
@@ -16,8 +16,22 @@ export interface FinalFields {
   readonly times: readonly Path[];
 }
 
+type Lists = Partial<FinalFields & { readonly types: Types }>;
+
 /** Empty lists are left out. */
-export type Notes = Partial<FinalFields & { readonly types: Types }>;
+export interface Notes extends Lists {
+  /**
+   * Records that the subspace's `output` schema alone can read the value. For such a read, the
+   * lists in this note replace those beside it, and `defaults` are added to the value.
+   */
+  readonly output?: Lists & { readonly defaults?: readonly (readonly [Path, unknown])[] };
+}
+
+/** A value without an envelope has no notes. */
+export interface Stored {
+  readonly value: unknown;
+  readonly notes?: Notes;
+}
 
 export interface Format {
   readonly encode: (value: unknown) => Uint8Array;
@@ -29,7 +43,7 @@ export interface Format {
 const TAG = "rutile/output";
 
 export function encodeEnvelope(format: Format, value: unknown, notes: Notes): Uint8Array {
-  const lists = Object.entries(notes).filter(([, list]) => list.length > 0);
+  const lists = Object.entries(notes).filter(([, note]) => !Array.isArray(note) || note.length > 0);
   const array = format.encode([TAG, value, Object.fromEntries(lists)]);
   const bytes = new Uint8Array(format.envelopeHeader.length + array.length - 1);
   bytes.set(format.envelopeHeader);
@@ -37,11 +51,7 @@ export function encodeEnvelope(format: Format, value: unknown, notes: Notes): Ui
   return bytes;
 }
 
-/** A value without an envelope has no notes. */
-export function decodeStored(
-  format: Format,
-  bytes: Uint8Array,
-): { readonly value: unknown; readonly notes?: Notes } {
+export function decodeStored(format: Format, bytes: Uint8Array): Stored {
   const value = format.decode(bytes);
   const hasHeader = format.envelopeHeader.every((byte, at) => bytes[at] === byte);
   if (!hasHeader || !Array.isArray(value) || value[0] !== TAG) return { value };

@@ -5,7 +5,7 @@
  */
 import { pack } from "./built-ins.ts";
 import { fieldAt, type Path, PathSet, withFields } from "./fields.ts";
-import { type Issue, pathOf, resultOf, type StandardSchema } from "./schema.ts";
+import { type Issue, pathOf, resultKeepingInput, type StandardSchema } from "./schema.ts";
 
 /** Tried in order. Most transforms keep the type, or parse a text. */
 const PLACEHOLDERS: readonly ((field: unknown) => unknown)[] = [
@@ -37,6 +37,7 @@ export function revalidate(
   schema: StandardSchema,
   value: unknown,
   final: readonly Path[],
+  validate: typeof resultKeepingInput = resultKeepingInput,
 ): Revalidation {
   const paths = new PathSet(final);
   const tried = final.map(() => 0);
@@ -49,7 +50,7 @@ export function revalidate(
         (at, i) => [at, PLACEHOLDERS[tried[i]!]!(fieldAt(value, at))] as const,
       );
       const input = withFields(value, fields);
-      const { issues, value: output } = resultOf(schema, input);
+      const { issues, value: output } = validate(schema, input);
       if (issues === undefined) return { type: "valid", input, value: output };
       const indexes = Array.from(issues, (issue) => paths.indexOf(pathOf(issue)));
       const others = Array.from(issues).filter((_, i) => indexes[i] === undefined);

@@ -1,6 +1,7 @@
 /** Values that a validation library checks, through the Standard Schema interface. */
 import { isObject } from "../../../engine/client/arguments.ts";
 import { copyOf, isSame, type Path } from "./fields.ts";
+import { undoingChanges } from "./undo.ts";
 
 /** What a subspace needs of a Standard Schema, such as one of Zod, Valibot or ArkType. */
 export interface StandardSchema<Input = unknown, Output = Input> {
@@ -51,18 +52,39 @@ function issueText(issue: Issue): string {
 export const errorOf = (issues: readonly Issue[]): Error =>
   new Error(Array.from(issues).slice(0, MAX_ISSUES).map(issueText).join("; "), { cause: issues });
 
+/** The schema may change `value` in place. */
 export function resultOf(schema: StandardSchema, value: unknown): Result {
   const result = schema["~standard"].validate(value) as Result | PromiseLike<Result>;
   if (!("then" in result)) return result;
   result.then(undefined, () => undefined);
-  throw new Error("the schema must validate synchronously");
+  // Zod also returns a promise after an exception.
+  throw new Error(
+    "a transform or check of the schema threw an exception, or the schema does not validate " +
+      "synchronously: parse the value with the schema itself to see which",
+  );
 }
 
+/** As `resultOf`, but `value` stays as it is. */
+export function resultKeepingInput(schema: StandardSchema, value: unknown): Result {
+  let issues: Result["issues"];
+  const output = undoingChanges(value, () => {
+    const result = resultOf(schema, value);
+    issues = result.issues;
+    return issues === undefined ? result.value : undefined;
+  });
+  return { issues, value: output };
+}
+
+/** Returns the schema's output or throws. `value` stays as it is. */
 export function validated(schema: StandardSchema, value: unknown): unknown {
-  const result = resultOf(schema, value);
+  const result = resultKeepingInput(schema, value);
   if (result.issues !== undefined) throw errorOf(result.issues);
   return result.value;
 }
+
+/** As `accepts`, but `value` stays as it is. */
+export const passes = (schema: StandardSchema, value: unknown): boolean =>
+  undoingChanges(value, () => accepts(schema, value));
 
 export function accepts(schema: StandardSchema, value: unknown): boolean {
   try {

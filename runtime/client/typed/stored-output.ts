@@ -4,8 +4,17 @@
  * others, so that a changed schema can reject or complete old values.
  */
 import { isPackable, pack, unpack } from "./built-ins.ts";
-import { decodeStored, encodeEnvelope, type FinalFields, type Format } from "./envelope.ts";
-import { differences, isSame, fieldAt, type Path, PathSet, shapeOf, withFields } from "./fields.ts";
+import { encodeEnvelope, type FinalFields, type Format, type Stored } from "./envelope.ts";
+import {
+  copyOf,
+  differences,
+  isSame,
+  fieldAt,
+  type Path,
+  PathSet,
+  shapeOf,
+  withFields,
+} from "./fields.ts";
 import { ownTransformsIn } from "./guessing/moved-fields.ts";
 import { revalidate, withFinal } from "./revalidation.ts";
 import {
@@ -50,8 +59,9 @@ export interface Read extends FinalFields {
   readonly revalidated: unknown;
 }
 
-export function readOutput(schema: StandardSchema, format: Format, bytes: Uint8Array): Read {
-  const { value: packed, notes = {} } = decodeStored(format, bytes);
+/** Changes `stored`, which must have just been decoded. */
+export function readOutput(schema: StandardSchema, stored: Stored): Read {
+  const { value: packed, notes = {} } = stored;
   const { types = [], transformed = [], derived = [], times = [] } = notes;
   const value = unpack(packed, types);
   const result = reread(schema, value, { transformed, derived, times });
@@ -119,18 +129,23 @@ export function storeOutput(
         .filter((path) => !isSameTime(fieldAt(input, path), fieldAt(content, path)))
     : timesIn(content, []);
   const clocks = timesSetBy(schema, content, anyTimes, replaced);
-  // As without a schema, an instance that the schema has only passed on loses its class.
+  // An instance that the schema has only passed on may lose its class, unless `declared-types.ts`
+  // refuses that. The read must then return its stored form, and not transform that again.
   const isOfInput = (path: Path): boolean =>
     (hasInput || isReproduced) &&
     fieldAt(output, path) === fieldAt(input, path) &&
     !isPackable(fieldAt(output, path));
-  const lostIn = (value: unknown): Path[] =>
-    differences(output, value).filter((path) => !isOfInput(path));
+  const isExcused = (path: Path, stored: unknown, read: unknown): boolean =>
+    isOfInput(path) &&
+    (!isPackable(fieldAt(read, path)) || isSame(fieldAt(stored, path), fieldAt(read, path)));
+  const lostIn = (stored: unknown, read: unknown): Path[] =>
+    differences(output, read).filter((path) => !isExcused(path, stored, read));
   function withoutEnvelope(value: unknown): Uint8Array | undefined {
     if (clocks !== undefined && clocks.length > 0) return undefined;
     try {
       const bytes = format.encode(value);
-      return lostIn(validated(schema, format.decode(bytes))).length === 0 ? bytes : undefined;
+      const stored = format.decode(bytes);
+      return lostIn(stored, validated(schema, stored)).length === 0 ? bytes : undefined;
     } catch {
       // The format or the schema needs the notes of an envelope.
       return undefined;
@@ -148,8 +163,8 @@ export function storeOutput(
   const covered = new PathSet(transformed);
   const times = clocks ?? anyTimes.filter((path) => covered.indexOf(path) === undefined);
   const wrongWith = (final: FinalFields): readonly Path[] => {
-    const result = tried(() => reread(schema, value, final));
-    return "issues" in result ? Array.from(result.issues, pathOf) : lostIn(result.value);
+    const result = tried(() => reread(schema, copyOf(value), final));
+    return "issues" in result ? Array.from(result.issues, pathOf) : lostIn(value, result.value);
   };
   const derived: Path[] = [];
   for (let round = 1; round <= MAX_ROUNDS + 1; round++) {
@@ -158,11 +173,33 @@ export function storeOutput(
     if (wrong.length === 0) {
       const sorted = hasInput ? found : withTransformed(schema, value, found);
       const final = sorted === found || wrongWith(sorted).length > 0 ? found : sorted;
-      return encodeEnvelope(format, packed, { types, ...final });
+      return encodeEnvelope(format, packed, {
+        types,
+        ...safeInOlderReleases(schema, value, final),
+      });
     }
     for (const path of round < MAX_ROUNDS ? wrong : [[]]) derived.push(path);
   }
   return undefined;
+}
+
+/**
+ * Releases 0.6.0 and 0.7.0 return a final field with the changes that a transform makes to it in
+ * place. If there are any, the whole value becomes final, so that no read runs the schema.
+ */
+function safeInOlderReleases(
+  schema: StandardSchema,
+  value: unknown,
+  found: FinalFields,
+): FinalFields {
+  const { transformed, derived, times } = found;
+  const final = [...transformed, ...derived, ...times];
+  const objects = final.filter((path) => typeof fieldAt(value, path) === "object");
+  if (objects.length === 0 || final.some((path) => path.length === 0)) return found;
+  const copy = copyOf(value);
+  revalidate(schema, copy, final, resultOf);
+  if (objects.every((path) => isSame(fieldAt(copy, path), fieldAt(value, path)))) return found;
+  return { transformed: [...transformed, ...derived], derived: [[]], times };
 }
 
 /**

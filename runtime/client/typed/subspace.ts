@@ -5,7 +5,6 @@
 import { compareBytes, keyFromBytes } from "../../../engine/base/bytes.ts";
 import { isAbsent, isObject, listOf, misuse } from "../../../engine/client/arguments.ts";
 import { keyText, withExpiry } from "../../../engine/client/bytes.ts";
-import { connectionOf } from "../../../engine/client/connection.ts";
 import { refuseIgnored } from "../../../engine/client/delete-options.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import { interruptible } from "../../../engine/client/feed/interruptible.ts";
@@ -30,7 +29,7 @@ import type { Transaction } from "../../../engine/client/transaction.ts";
 import type { PutOptions } from "../../../engine/client/transaction-options.ts";
 import type { RetryOptions, TxnClient } from "../../../engine/client/txn-client.ts";
 import { checkedOutput } from "./checked-codec.ts";
-import { during, type Side } from "./codec-call.ts";
+import { type CodecCall, during, type Side } from "./codec-call.ts";
 import { type Codec, codecs } from "./codecs.ts";
 import { isBytesCodec, isSchema, type StandardSchema } from "./schema.ts";
 import { SUBSPACE_FORMATS } from "./subspace-range.ts";
@@ -47,7 +46,8 @@ import { afterTuple, type KeyOf, type KeyPart, type KeyPartTypes, TupleFormat } 
 /**
  * The keys that begin with `prefix`, followed by elements of the types in `key`, with values of the
  * codec `value`: `subspace("jobs", { key: ["integer"], value: codecs.json<Job>() })`. The schema
- * `output` checks the values of `putOutput` and `insertOutput`.
+ * `output` describes the stored value. It checks `putOutput` and `insertOutput`, and the reads of
+ * what they, `putInput` and `insertInput` have stored.
  */
 export function subspace<const Types extends readonly (keyof KeyPartTypes)[], Value, Input = Value>(
   prefix: string | readonly KeyPart[],
@@ -87,9 +87,6 @@ export function subspace<Value, Input>(
   return new Subspace(new TupleFormat(elements, key), value, types.output);
 }
 
-/** The first argument of a call. */
-type Caller = Transaction | Snapshot | TxnClient;
-
 /** Typed access to the keys of one prefix. Made by `subspace`. */
 export class Subspace<Key, Value, Input = Value> {
   readonly #format: TupleFormat;
@@ -121,7 +118,7 @@ export class Subspace<Key, Value, Input = Value> {
   ): Promise<Value | undefined> {
     const reader = checked(from, "get");
     const packed = this.pack(key);
-    return this.#decodeIfAny(from, packed, await reader.get(packed, options));
+    return this.#decodeIfAny(packed, await reader.get(packed, options));
   }
 
   /** As `get`, with the timestamp of the commit that wrote the value. */
@@ -133,7 +130,7 @@ export class Subspace<Key, Value, Input = Value> {
     const reader = checked(from, "getWithCommitTs");
     const packed = this.pack(key);
     const found = await reader.getWithCommitTs(packed, options);
-    return found && { ...found, value: this.#decode(from, packed, found.value) };
+    return found && { ...found, value: this.#decode(packed, found.value) };
   }
 
   /** Whether the key exists. */
@@ -153,7 +150,7 @@ export class Subspace<Key, Value, Input = Value> {
   ): Promise<Value | undefined> {
     const reader = checked(from, "getForUpdate");
     const packed = this.pack(key);
-    return this.#decodeIfAny(from, packed, await reader.getForUpdate(packed, options));
+    return this.#decodeIfAny(packed, await reader.getForUpdate(packed, options));
   }
 
   /** The values in the order of `keys`, with undefined for those that do not exist. */
@@ -166,7 +163,7 @@ export class Subspace<Key, Value, Input = Value> {
     const packed = listOf("keys", keys).map((key) => this.pack(key));
     const pairs = await reader.batchGet(packed, options);
     const found = new Map(pairs.map(({ key, value }) => [keyFromBytes(key), value]));
-    return packed.map((key) => this.#decodeIfAny(from, key, found.get(keyFromBytes(key))));
+    return packed.map((key) => this.#decodeIfAny(key, found.get(keyFromBytes(key))));
   }
 
   /** The entries of a range, in key order or its reverse. */
@@ -183,16 +180,13 @@ export class Subspace<Key, Value, Input = Value> {
       : this.#format.packPrefix(options.after, "after");
     const after = last === undefined || options.reverse === true ? last : afterTuple(last);
     for await (const { key, value, expiresAtMs } of reader.scan({ ...options, ...range, after })) {
-      yield withExpiry(
-        { key: this.#keyOf(key), value: this.#decode(from, key, value) },
-        expiresAtMs,
-      );
+      yield withExpiry({ key: this.#keyOf(key), value: this.#decode(key, value) }, expiresAtMs);
     }
   }
 
   /**
    * Writes the key in a transaction, or through a client in a transaction of its own. With a schema
-   * that changes or rejects its own output, use `putInput` or `putOutput`.
+   * that changes or rejects its own output, this is deprecated: use `putInput` or `putOutput`.
    */
   async put(
     to: Transaction | TxnClient,
@@ -200,7 +194,7 @@ export class Subspace<Key, Value, Input = Value> {
     value: Input | Value,
     options: RetryOptions & PutOptions = {},
   ): Promise<void> {
-    await checked(to, "put").put(...this.#encode(to, key, value), options);
+    await checked(to, "put").put(...this.#encode(key, value), options);
   }
 
   /** As `put`, for an input of the schema. All its transforms are applied. */
@@ -210,7 +204,7 @@ export class Subspace<Key, Value, Input = Value> {
     value: Input,
     options: RetryOptions & PutOptions = {},
   ): Promise<void> {
-    await checked(to, "put").put(...this.#encode(to, key, value, "input"), options);
+    await checked(to, "put").put(...this.#encode(key, value, "input"), options);
   }
 
   /**
@@ -223,7 +217,7 @@ export class Subspace<Key, Value, Input = Value> {
     value: Value,
     options: RetryOptions & PutOptions = {},
   ): Promise<void> {
-    await checked(to, "put").put(...this.#encode(to, key, value, "output"), options);
+    await checked(to, "put").put(...this.#encode(key, value, "output"), options);
   }
 
   /** An existing key fails with `exists`, at the latest in the commit. */
@@ -233,7 +227,7 @@ export class Subspace<Key, Value, Input = Value> {
     value: Input | Value,
     options: PutOptions = {},
   ): Promise<void> {
-    await checked(to, "insert").insert(...this.#encode(to, key, value), options);
+    await checked(to, "insert").insert(...this.#encode(key, value), options);
   }
 
   /** As `insert`, with the value of `putInput`. */
@@ -243,7 +237,7 @@ export class Subspace<Key, Value, Input = Value> {
     value: Input,
     options: PutOptions = {},
   ): Promise<void> {
-    await checked(to, "insert").insert(...this.#encode(to, key, value, "input"), options);
+    await checked(to, "insert").insert(...this.#encode(key, value, "input"), options);
   }
 
   /** As `insert`, with the value of `putOutput`. */
@@ -253,7 +247,7 @@ export class Subspace<Key, Value, Input = Value> {
     value: Value,
     options: PutOptions = {},
   ): Promise<void> {
-    await checked(to, "insert").insert(...this.#encode(to, key, value, "output"), options);
+    await checked(to, "insert").insert(...this.#encode(key, value, "output"), options);
   }
 
   /** As `put`. A key that does not exist is no error. */
@@ -290,11 +284,10 @@ export class Subspace<Key, Value, Input = Value> {
       ...options,
       ...this.#rangeOf(options, WATCH_RULES),
     });
-    return interruptible(this.#decodeEvents(client, events), () => events.return());
+    return interruptible(this.#decodeEvents(events), () => events.return());
   }
 
   async *#decodeEvents(
-    from: Caller,
     events: AsyncIterable<WatchEvent>,
   ): AsyncGenerator<SubspaceEvent<Key, Value>, void, undefined> {
     for await (const event of events) {
@@ -302,8 +295,8 @@ export class Subspace<Key, Value, Input = Value> {
         withExpiry(
           {
             key: this.#keyOf(key),
-            value: this.#decodeIfAny(from, key, value),
-            previous: this.#decodePrevious(from, key, previous),
+            value: this.#decodeIfAny(key, value),
+            previous: this.#decodePrevious(key, previous),
             deleted: value === undefined,
           },
           expiresAtMs,
@@ -335,41 +328,39 @@ export class Subspace<Key, Value, Input = Value> {
     return key;
   }
 
-  #encode(to: Caller, key: Key, value: Input | Value, side?: Side): [Uint8Array, Uint8Array] {
+  #encode(key: Key, value: Input | Value, side?: Side): [Uint8Array, Uint8Array] {
     const packed = this.pack(key);
     try {
       const isChecked = side === "output" && !isAbsent(this.#output);
       const given = isChecked ? checkedOutput(this.#output, value) : value;
-      const call = {
-        connection: connectionOf(to),
-        key: packed,
-        codec: this.#codec,
-        side,
-        isChecked,
-      };
+      const call = this.#callOf(packed, side, isChecked);
       return [packed, during(call, () => this.#codec.encode(given as Input))];
     } catch (error) {
       throw keyMisuse(packed, "cannot be given this value", error);
     }
   }
 
-  #decode(from: Caller, key: Uint8Array, bytes: Uint8Array): Value {
+  #decode(key: Uint8Array, bytes: Uint8Array): Value {
     try {
-      const call = { connection: connectionOf(from), key, codec: this.#codec };
-      return during(call, () => this.#codec.decode(bytes));
+      return during(this.#callOf(key), () => this.#codec.decode(bytes));
     } catch (error) {
       throw keyMisuse(key, "has a value that the codec cannot decode", error);
     }
   }
 
-  #decodeIfAny(from: Caller, key: Uint8Array, bytes: Uint8Array | undefined): Value | undefined {
-    return bytes === undefined ? undefined : this.#decode(from, key, bytes);
+  #callOf(key: Uint8Array, side?: Side, isChecked: boolean = false): CodecCall {
+    const output = isSchema(this.#output) ? this.#output : undefined;
+    return { key, codec: this.#codec, output, side, isChecked };
+  }
+
+  #decodeIfAny(key: Uint8Array, bytes: Uint8Array | undefined): Value | undefined {
+    return bytes === undefined ? undefined : this.#decode(key, bytes);
   }
 
   /** The change that replaces a value of an old shape is valid, and must be delivered. */
-  #decodePrevious(from: Caller, key: Uint8Array, bytes: Uint8Array | undefined): Value | undefined {
+  #decodePrevious(key: Uint8Array, bytes: Uint8Array | undefined): Value | undefined {
     try {
-      return this.#decodeIfAny(from, key, bytes);
+      return this.#decodeIfAny(key, bytes);
     } catch {
       return undefined;
     }

@@ -1,7 +1,14 @@
 /**
- * A validation with placeholders says nothing about a rule that has seen one, such as a rule across
- * two fields. This applies those rules again, to the value that would be stored. That is exact
- * only if no later step converts the value. Otherwise it takes an input that gives this value.
+ * Checks the rules across fields when a plain `put` keeps a field that is already transformed.
+ *
+ * Take a schema that turns `limit` from euros into cents, and then demands `used <= limit`. A put
+ * of `{ limit: 300, used: 400 }` keeps the 300 that was read. The schema has validated it with a
+ * placeholder for `limit`, so the rule has compared 400 with a wrong number, such as 30,000. This
+ * file walks the steps of the schema, and applies each rule again to the value that will be stored.
+ *
+ * A rule that comes before a conversion expects the original input, which the put does not have.
+ * It holds if some input can be found from which the schema makes exactly the value to store.
+ * Checks inside a transform, or inside a schema of an unknown library, are not applied again.
  */
 import {
   childrenOf,
@@ -15,44 +22,71 @@ import {
 import { accepts, type Result, resultOf } from "../schema.ts";
 import { type SchemaNode, type Step, stepsOf } from "./schema-structure.ts";
 
-export interface Trial {
-  /** The value with placeholders, which the schema has accepted. */
-  readonly input: unknown;
-  /** What the schema has made of `input`. */
-  readonly result: unknown;
-  /** `result` with the real final fields. */
-  readonly output: unknown;
-  readonly final: PathSet;
-  /** The fields that the schema takes from the clock, which differ from run to run. */
+/** A plain `put` that the schema has accepted with placeholders. */
+export interface Update {
+  /** The caller's value, with a placeholder in each kept field. */
+  readonly placeholderInput: unknown;
+  /** What the schema has returned for `placeholderInput`. */
+  readonly placeholderResult: unknown;
+  /** `placeholderResult`, with the caller's values back in the kept fields. */
+  readonly toStore: unknown;
+  /** The transformed fields that a read has returned, and that the put leaves as they are. */
+  readonly kept: PathSet;
+  /** The fields that the schema takes from the clock. Comparisons ignore them. */
   readonly times: PathSet;
-  /** Inputs that may give `output`, or fields of it. */
+  /** Returns inputs from which the schema may make `toStore`, or some of its fields. */
   readonly possibleInputs: () => readonly unknown[];
-  /** Whether a read has returned exactly this field of `output`. Known for `uncheckableAround`. */
+  /** Whether a read has returned exactly this field. It knows only `parentsThatNeedInput`. */
   readonly wasRead: (path: Path) => boolean;
 }
 
-const isTransform = ({ type }: Step): boolean => type === "transform";
-const hasChildren = (step: Step): boolean => step.type === "children" || "options" in step;
+/** Describes the steps that come after the current one, including those of enclosing schemas. */
+interface LaterSteps {
+  readonly includeTransform: boolean;
+  /** If they change the value, the current step expects another form than the stored one. */
+  readonly changeValue: () => boolean;
+}
 
-/** The schemas that these steps apply to one field or item. */
-const nodesAt = (steps: readonly Step[], name: string | number): SchemaNode[] =>
-  steps.flatMap((step) => (step.type === "children" ? (step.child(name) ?? []) : []));
+const NO_LATER_STEPS: LaterSteps = { includeTransform: false, changeValue: () => false };
 
-/** The fields that enclose `final` ones, and whose rules may be hidden or may need their input. */
-export function uncheckableAround(schema: SchemaNode, final: readonly Path[]): readonly Path[] {
+/**
+ * Whether the field at `path` of the value to store passes the rules of its `schema`. Returns false
+ * also if a rule needs an input that cannot be found.
+ */
+export function rulesHold(
+  schema: SchemaNode,
+  update: Update,
+  path: Path = [],
+  outer: LaterSteps = NO_LATER_STEPS,
+): boolean {
+  // If the placeholders have made no difference here, the rules have seen the right value.
+  if (isSame(fieldAt(update.toStore, path), fieldAt(update.placeholderResult, path))) return true;
+  if (falseIfThrows(() => stepsHold(schema, update, path, outer))) return true;
+  if (outer.changeValue()) return false;
+  return update.possibleInputs().some((input) => makesStoredField(schema, input, update, path));
+}
+
+/**
+ * Lists the objects and arrays around the `transformed` fields whose rules may need the original
+ * input, because their schema has a transform, a pipe or an unknown structure.
+ */
+export function parentsThatNeedInput(
+  schema: SchemaNode,
+  transformed: readonly Path[],
+): readonly Path[] {
   const found = new Map<string, Path>();
   function visit(node: SchemaNode, path: Path, depth: number): void {
     if (depth === path.length) return;
     const steps = stepsOf(node);
-    const isHidden = steps.some((step) => step.type === "opaque" || isTransform(step));
-    if (isHidden || steps.filter(hasChildren).length > 1)
+    const isPipe = steps.filter(hasInnerSchemas).length > 1;
+    if (isPipe || steps.some((step) => step.type === "opaque" || isTransform(step)))
       found.set(JSON.stringify(path.slice(0, depth)), path.slice(0, depth));
     for (const step of steps)
       if ("options" in step) for (const option of step.options) visit(option, path, depth);
-    for (const child of nodesAt(steps, path[depth]!)) visit(child, path, depth + 1);
+    for (const child of schemasOfChild(steps, path[depth]!)) visit(child, path, depth + 1);
   }
   try {
-    for (const path of final) visit(schema, path, 0);
+    for (const path of transformed) visit(schema, path, 0);
     return [...found.values()];
   } catch {
     // Another version of a library may have another structure, which must not fail a read.
@@ -60,102 +94,104 @@ export function uncheckableAround(schema: SchemaNode, final: readonly Path[]): r
   }
 }
 
-/** What the later steps of enclosing schemas do to a field. */
-interface Later {
-  readonly hasTransform: boolean;
-  /** They change it, so its rules were not written for the field that would be stored. */
-  readonly converts: () => boolean;
-}
+/** Applies each step of `schema` to the field that will be stored, without looking for an input. */
+function stepsHold(schema: SchemaNode, update: Update, path: Path, outer: LaterSteps): boolean {
+  const field = fieldAt(update.toStore, path);
+  const isKept = update.kept.indexOf(path) !== undefined;
+  // An unchanged field passed all the steps before its conversion when it was first written.
+  const isUnchanged = isKept || update.wasRead(path);
+  if (isUnchanged && outer.includeTransform) return true;
 
-const NOTHING_LATER: Later = { hasTransform: false, converts: () => false };
+  function stepHolds(step: Step, following: readonly Step[]): boolean {
+    if (step.type === "any" || isTransform(step)) return true;
+    if (isUnchanged && following.some(isTransform)) return true;
+    if (isUnchanged && !isKept && following.some(hasInnerSchemas)) return true;
+    if (step.type === "opaque") return !isKept || accepts(step.schema, copyOf(field));
 
-/** False if a rule fails, and also if it cannot be checked. */
-export function rulesHold(
-  node: SchemaNode,
-  trial: Trial,
-  path: Path = [],
-  outer: Later = NOTHING_LATER,
-): boolean {
-  if (isSame(fieldAt(trial.output, path), fieldAt(trial.result, path))) return true;
-  if (passes(() => stepsHold(node, trial, path, outer))) return true;
-  // Any input that gives this field proves it valid.
-  return (
-    !outer.converts() && trial.possibleInputs().some((input) => gives(node, input, trial, path))
-  );
-}
-
-function stepsHold(node: SchemaNode, trial: Trial, path: Path, outer: Later): boolean {
-  const field = fieldAt(trial.output, path);
-  const isFinal = trial.final.indexOf(path) !== undefined;
-  // The steps up to its transform have checked such a field's input when it was first written.
-  const isUnchanged = isFinal || trial.wasRead(path);
-  if (isUnchanged && outer.hasTransform) return true;
-  function holds(step: Step, later: readonly Step[]): boolean {
-    if (isUnchanged && [step, ...later].some(isTransform)) return true;
-    if (isUnchanged && !isFinal && later.some(hasChildren)) return true;
-    const hasTransform = outer.hasTransform || later.some(isTransform);
-    let isConverted: boolean | undefined;
-    const converts = (): boolean =>
-      (isConverted ??= outer.converts() || !later.every((one) => leaves(one, trial, path)));
-    // A transform of an unchecked value may hide a whole schema.
-    if (step.type === "any") return !later.some(isTransform);
-    if (step.type === "opaque") return isFinal ? accepts(step.schema, copyOf(field)) : isUnchanged;
+    let isChanged: boolean | undefined;
+    const later: LaterSteps = {
+      includeTransform: outer.includeTransform || following.some(isTransform),
+      changeValue: () =>
+        (isChanged ??=
+          outer.changeValue() || !following.every((one) => leavesUnchanged(one, update, path))),
+    };
+    if ("run" in step) {
+      const needsInput = !isUnchanged && later.changeValue();
+      return !needsInput && step.run(copyOf(field)).issues === undefined;
+    }
     if (step.type === "children") {
       return childrenOf(field).every(([name]) => {
         const child: SchemaNode = step.child(name);
         if (child === undefined) return true;
-        return rulesHold(child, trial, [...path, name], {
-          hasTransform: hasTransform || nodesAt(later, name).flatMap(stepsOf).some(isTransform),
-          converts,
-        });
+        const includeTransform =
+          later.includeTransform ||
+          schemasOfChild(following, name).flatMap(stepsOf).some(isTransform);
+        return rulesHold(child, update, [...path, name], { ...later, includeTransform });
       });
     }
-    if ("run" in step) {
-      if (!isUnchanged && converts()) return false;
-      if (isTransform(step)) return leaves(step, trial, path);
-      return step.run(copyOf(field)).issues === undefined;
-    }
-    const holdsIn = (option: SchemaNode): boolean =>
-      rulesHold(option, trial, path, { hasTransform, converts });
-    if (step.type === "intersection") return step.options.every(holdsIn);
-    if (isFinal) return step.options.some((option) => rulesHold(option, trial, path));
-    const input = fieldAt(trial.input, path);
-    const chosen: SchemaNode = step.options.find((option) => accepts(option, copyOf(input)));
-    return chosen !== undefined && holdsIn(chosen);
+    if (step.type === "intersection")
+      return step.options.every((option) => rulesHold(option, update, path, later));
+    // A placeholder does not show which option of a union has made a kept field.
+    if (isKept) return step.options.some((option) => rulesHold(option, update, path));
+    const chosen: SchemaNode = optionFor(step.options, fieldAt(update.placeholderInput, path));
+    return chosen !== undefined && rulesHold(chosen, update, path, later);
   }
-  const steps = stepsOf(node);
-  return steps.every((step, at) => holds(step, steps.slice(at + 1)));
+
+  const steps = stepsOf(schema);
+  return steps.every((step, index) => stepHolds(step, steps.slice(index + 1)));
 }
 
-/** Whether a step returns this field of the output unchanged. */
-function leaves(step: Step, trial: Trial, path: Path): boolean {
-  const field = fieldAt(trial.output, path);
-  const keeps = (node: SchemaNode, at: Path): boolean =>
-    node === undefined || gives(node, trial.output, trial, at);
+/** Whether `step`, when it is given the field that will be stored, returns the same field. */
+function leavesUnchanged(step: Step, update: Update, path: Path): boolean {
+  const field = fieldAt(update.toStore, path);
+  const reproducesField = (schema: SchemaNode, at: Path): boolean =>
+    schema === undefined || makesStoredField(schema, update.toStore, update, at);
   if (step.type === "any" || step.type === "rule") return true;
-  if ("run" in step) return passes(() => isOutput(step.run(copyOf(field)), trial, path));
-  if (step.type === "opaque") return keeps(step.schema, path);
+  if ("run" in step)
+    return falseIfThrows(() => isStoredField(step.run(copyOf(field)), update, path));
+  if (step.type === "opaque") return reproducesField(step.schema, path);
   if (step.type === "children")
-    return childrenOf(field).every(([name]) => keeps(step.child(name), [...path, name]));
+    return childrenOf(field).every(([name]) => reproducesField(step.child(name), [...path, name]));
   if (step.type === "intersection")
-    return step.options.flatMap(stepsOf).every((one) => leaves(one, trial, path));
-  const chosen: SchemaNode = step.options.find((option) => accepts(option, copyOf(field)));
-  return chosen !== undefined && keeps(chosen, path);
+    return step.options.flatMap(stepsOf).every((one) => leavesUnchanged(one, update, path));
+  const chosen: SchemaNode = optionFor(step.options, field);
+  return chosen !== undefined && reproducesField(chosen, path);
 }
 
-/** Whether `node` turns this field of `input` into the same field of the output. */
-const gives = (node: SchemaNode, input: unknown, trial: Trial, path: Path): boolean =>
-  passes(() => isOutput(resultOf(node, copyOf(fieldAt(input, path))), trial, path));
+/** Whether `schema` turns the field at `path` of `input` into the field that will be stored. */
+const makesStoredField = (
+  schema: SchemaNode,
+  input: unknown,
+  update: Update,
+  path: Path,
+): boolean =>
+  falseIfThrows(() => isStoredField(resultOf(schema, copyOf(fieldAt(input, path))), update, path));
 
-const isOutput = ({ issues, value }: Result, { output, times }: Trial, path: Path): boolean =>
+const isStoredField = (
+  { issues, value }: Result,
+  { toStore, times }: Update,
+  path: Path,
+): boolean =>
   issues === undefined &&
-  differences(value, fieldAt(output, path), path).every((at) => times.indexOf(at) !== undefined);
+  differences(value, fieldAt(toStore, path), path).every((at) => times.indexOf(at) !== undefined);
 
-function passes(check: () => boolean): boolean {
+const isTransform = ({ type }: Step): boolean => type === "transform";
+
+const hasInnerSchemas = (step: Step): boolean => step.type === "children" || "options" in step;
+
+/** The schemas that these steps apply to one field of an object, or to one item of an array. */
+const schemasOfChild = (steps: readonly Step[], name: string | number): SchemaNode[] =>
+  steps.flatMap((step) => (step.type === "children" ? (step.child(name) ?? []) : []));
+
+/** A union takes the first option that accepts the value. */
+const optionFor = (options: readonly SchemaNode[], value: unknown): SchemaNode =>
+  options.find((option) => accepts(option, copyOf(value)));
+
+/** A rule may reject a value by throwing. */
+function falseIfThrows(check: () => boolean): boolean {
   try {
     return check();
   } catch {
-    // A rule may reject a value by throwing.
     return false;
   }
 }

@@ -10,7 +10,7 @@ const MAX_CHARACTERS = 1000;
 /** Fewer than a double has, which removes the rounding error of the computation. */
 const DIGITS = 14;
 
-/** The most recent inputs that one client has seen, by an id of what the schema made of them. */
+/** The most recent inputs that one process has seen, by an id of what the schema made of them. */
 export class KnownInputs {
   readonly #inputs = new Map<string, unknown>();
 

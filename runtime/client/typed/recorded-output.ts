@@ -1,0 +1,112 @@
+/**
+ * In a subspace with an `output` schema, an explicit write records that it has stored an output,
+ * and a read checks such a value with `output` alone. The record is one more note of the envelope.
+ * The value and the other notes stay as they are without it, so release 0.7.0 and subspaces without
+ * `output` read the same value by ignoring the record.
+ */
+import { isPackable, pack, unpack } from "./built-ins.ts";
+import { lostFields } from "./declared-types.ts";
+import {
+  decodeStored,
+  encodeEnvelope,
+  type FinalFields,
+  type Format,
+  type Stored,
+} from "./envelope.ts";
+import {
+  childrenOf,
+  differences,
+  fieldAt,
+  isSame,
+  type Path,
+  PathSet,
+  pathText,
+  withFields,
+} from "./fields.ts";
+import { errorOf, passes, resultOf, type StandardSchema, validated } from "./schema.ts";
+
+export interface RecordedRead extends FinalFields {
+  readonly stored: unknown;
+  /** What `output` has made of `stored`. */
+  readonly output: unknown;
+}
+
+/** A value that has been encoded without the record. */
+export interface Unrecorded {
+  readonly bytes: Uint8Array;
+  readonly written: unknown;
+  /** What a read of `bytes` returns. */
+  readonly read: unknown;
+  /** What a plain `put` has to remember of a read. Finding that out takes the input schema. */
+  readonly fields?: FinalFields;
+}
+
+/** Throws if `output` rejects the value. Changes `value`, which must have just been decoded. */
+export function readRecorded(output: StandardSchema, { value, notes }: Stored): RecordedRead {
+  const all = { ...notes, ...notes?.output };
+  const { types = [], defaults = [], transformed = [], derived = [], times = [] } = all;
+  const stored = unpack(withFields(value, defaults), types);
+  const result = resultOf(output, stored);
+  if (result.issues !== undefined) throw errorOf(result.issues);
+  return { stored, output: result.value, transformed, derived, times };
+}
+
+/**
+ * Returns the bytes with the record, and what a read of them returns. Throws if `output` alone
+ * would not return the written value, apart from adding its defaults.
+ */
+export function withRecord(
+  output: StandardSchema,
+  format: Format,
+  unrecorded: Unrecorded,
+): Pick<Unrecorded, "bytes" | "read"> {
+  const { written, fields } = unrecorded;
+  const { value, notes = {} } = decodeStored(format, unrecorded.bytes);
+  // Defaults are stored, because one such as a random id would otherwise change at each read.
+  const checked = validated(output, written);
+  const added = differences(written, checked)
+    .filter((path) => fieldAt(written, path) === undefined)
+    .map((path) => [path, fieldAt(checked, path)] as const);
+  const expected = withFields(written, added);
+  // The formats leave out a field that is undefined, but a schema may demand that it is present.
+  const absent = undefinedFieldsIn(expected, []).map((path) => [path, undefined] as const);
+  const demanded =
+    absent.length === 0 || passes(output, withFields(expected, absent)) ? [] : absent;
+  // Plain JSON has null for NaN and the infinities, from which no note can restore them.
+  const types = pack(expected).types.filter(
+    ([at, type]) => type !== "Number" || fieldAt(value, at) !== null,
+  );
+  const lists = {
+    ...fields,
+    defaults: [...added, ...demanded].map(([path, field]) => [path, pack(field).value]),
+    types: [...demanded.map(([path]) => [path, "Undefined"]), ...types],
+  };
+  const record = Object.fromEntries(
+    Object.entries(lists).filter(([name, list]) => !isSame(list, fieldAt(notes, [name]) ?? [])),
+  );
+  const bytes = encodeEnvelope(format, value, { ...notes, output: record });
+  const read = readRecorded(output, decodeStored(format, bytes.slice())).output;
+  // An instance may lose its class only if it also does so without the record.
+  const lostAnyway = new PathSet(lostFields(written, unrecorded.read));
+  for (const path of lostFields(expected, read)) {
+    const field = fieldAt(expected, path);
+    const losesOnlyClass = !isPackable(field) || isSame(field, fieldAt(read, path));
+    if (!losesOnlyClass || lostAnyway.indexOf(path) === undefined)
+      throw new Error(`${pathText(path)} would be changed or removed`);
+  }
+  return { bytes, read };
+}
+
+const undefinedFieldsIn = (value: unknown, path: Path): readonly Path[] =>
+  childrenOf(value).flatMap(([name, child]) =>
+    child === undefined && typeof name === "string"
+      ? [[...path, name]]
+      : undefinedFieldsIn(child, [...path, name]),
+  );
+
+/** The warning for an error of `withRecord`. */
+export const unrecordedWarning = (error: unknown): string =>
+  "the schema `output` does not return a value as it was written " +
+  `(${error instanceof Error ? error.message : String(error)}). Such values are read without ` +
+  "`output`, and their fields may be computed again: let `output` describe the whole stored value, " +
+  "and create any instances from their stored form";
