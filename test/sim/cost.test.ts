@@ -33,7 +33,7 @@ test("a load may move two leaders for each split, and only one of them to even t
     };
     const sizes = { rows: 46_512, regions: 44, tables: 2000, deferredBytes: 0 };
     const budget = budgetOf("random load", { ...sizes, done: ["random load"], used });
-    return itemsOf(used).every(([item, amount]) => amount <= Math.ceil(budget[item]!));
+    return itemsOf(used).every(([item, amount]) => amount <= Math.ceil(budget[item] ?? Infinity));
   };
   assert.ok(isAllowed(25, 25, 25));
   assert.not(isAllowed(25, 34, 0));

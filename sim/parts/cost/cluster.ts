@@ -8,7 +8,6 @@ import { Ending } from "../../../engine/client/signals.ts";
 import { TxnClient } from "../../../engine/client/txn-client.ts";
 import { DEFAULT_CONFIG } from "../../../engine/placement/config.ts";
 import { BACKUP_SOURCE } from "../../../engine/protocol/request-source.ts";
-import { lengthOf } from "../../../engine/storage/backup-file/format.ts";
 import { ioOfAllCauses } from "../../../engine/storage/io-counts.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
 import { clientState } from "../../cluster/client-state.ts";
@@ -23,7 +22,7 @@ import { Usage } from "./usage.ts";
 
 export const TIMEOUT_MS = 120_000;
 /** Longer than the intervals of the checks for splits and for space, and of the polls for GC. */
-export const QUIET_SECONDS = 11;
+const QUIET_SECONDS = 11;
 
 export class CostCluster {
   readonly world: World;
@@ -104,20 +103,7 @@ export class CostCluster {
   }
 
   directory(path: string): Directory {
-    const directory = this.#volume.directory(path);
-    return {
-      ...directory,
-      read: async (name, maxBytes) => {
-        const bytes = await directory.read(name, maxBytes);
-        this.usage.add("volume.readBytes", bytes?.length ?? 0);
-        return bytes;
-      },
-      write: (name, content) => {
-        this.usage.add("volume.writtenBytes", lengthOf(content));
-        return directory.write(name, content);
-      },
-      resolve: (other) => this.directory(other),
-    };
+    return this.#volume.directory(path);
   }
 }
 

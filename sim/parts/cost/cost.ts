@@ -22,7 +22,7 @@ import { type Amounts, itemsOf, sum, times } from "./usage.ts";
 
 const CHECK = checkName("cost");
 const POLL_US = 10_000;
-/** For each gigabyte. It is far above every budget, and only ends work that would never end. */
+/** A phase has this time for each gigabyte. The limit only ends work that would never end. */
 const PHASE_WITHIN_US = 300e6;
 
 export const PHASE_NAMES: readonly PhaseName[] = Object.keys(PHASES) as PhaseName[];
@@ -109,7 +109,7 @@ function waitingTables({ stores }: World): readonly { disk: DiskReader; table: T
   );
 }
 
-/** Of the stores that run. */
+/** Counts the files of the stores that run. */
 function filesOf({ stores }: World): { readonly tables: number; readonly space: Amounts } {
   const space = { "space.tables": 0, "space.other": 0 };
   let tables = 0;
@@ -123,16 +123,17 @@ function filesOf({ stores }: World): { readonly tables: number; readonly space: 
   return { tables, space };
 }
 
-/** Returns each item that was used, with its budget. */
+/** Returns the text for the log: each budget with its use, and then the other counts. */
 function judge(world: World, name: PhaseName, used: Amounts, budget: Amounts): string {
-  const items = itemsOf(used).filter(([, amount]) => amount > 0);
-  const describe = (some: typeof items): string =>
-    some
-      .map(([item, amount]) => `${item} ${Math.ceil(amount)} of ${Math.ceil(budget[item] ?? 0)}`)
-      .join(", ");
-  const excess = items.filter(([item, amount]) => amount > Math.ceil(budget[item] ?? 0));
-  passed(world, CHECK, itemsOf(used).length - excess.length);
-  if (excess.length > 0)
-    violated(world, CHECK, `${name} exceeds its budget: ${describe(excess)}`, { nodes: [] });
-  return `uses ${describe(items)}`;
+  const limits = itemsOf(budget).map(([item, limit]) => [item, Math.ceil(limit)] as const);
+  const describe = (some: typeof limits): string =>
+    some.map(([item, limit]) => `${item} ${used[item] ?? 0} of ${limit}`).join(", ");
+  const exceeded = limits.filter(([item, limit]) => (used[item] ?? 0) > limit);
+  passed(world, CHECK, limits.length - exceeded.length);
+  if (exceeded.length > 0)
+    violated(world, CHECK, `${name} exceeds its budget: ${describe(exceeded)}`, { nodes: [] });
+  const others = itemsOf(used)
+    .filter(([item, amount]) => amount > 0 && !(item in budget))
+    .map(([item, amount]) => `${item} ${Math.ceil(amount)}`);
+  return `uses ${describe(limits)}; without a budget: ${others.join(", ")}`;
 }

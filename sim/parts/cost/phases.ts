@@ -39,15 +39,15 @@ export const COUNTS = {
   downSeconds: 5,
 } as const;
 
-export const LOAD_BYTES_PER_SECOND: number = scaled(20e6);
-export const STATE_BYTES: number = 32 << 10;
-export const UPDATE_SECONDS = 4;
-export const GETS_PER_SECOND = 4;
+const LOAD_BYTES_PER_SECOND: number = scaled(20e6);
+const STATE_BYTES: number = 32 << 10;
+const UPDATE_SECONDS = 4;
+const GETS_PER_SECOND = 4;
 
 export interface Context {
   readonly site: CostCluster;
   readonly random: Random;
-  /** Of each table. */
+  /** The number of rows that each of the two loads writes. */
   readonly rows: number;
 }
 
@@ -229,7 +229,6 @@ async function besideGets({ site, random, rows }: Context, work: Promise<unknown
     while (!state.hasEnded) {
       const { timeUs } = site.world;
       await get(site, below(random, rows));
-      site.usage.add("client.gets", 1);
       state.slowestUs = Math.max(state.slowestUs, site.world.timeUs - timeUs);
       await site.sleep(1 / GETS_PER_SECOND);
     }

@@ -1,9 +1,6 @@
 /** What a cluster has used: the stores' own counts by cause, and what only the simulator sees. */
-import { responseBytes } from "../../../engine/protocol/sizes.ts";
 import { CAUSES, MEASURES, sumOfIo } from "../../../engine/storage/io-counts.ts";
 import type { Cause, IoCounts, Measure } from "../../../engine/storage/io-counts.ts";
-import { isOutputOf } from "../../../engine/storage/lsm/jobs/job.ts";
-import type { Job } from "../../../engine/storage/lsm/types.ts";
 import { causeOfJob } from "../../../engine/store/index.ts";
 import {
   CALL_ENDED,
@@ -16,19 +13,17 @@ import { on } from "../../kernel/run-state.ts";
 import type { World } from "../../kernel/world.ts";
 
 export type Item =
-  | `${Cause}.${Measure | "jobs" | "tables"}`
-  | `client.${"requests" | "sentBytes" | "timestamps" | "pdCalls" | "gets" | "slowestGetMs"}`
+  | `${Cause}.${Measure | "jobs"}`
+  | `client.${"requests" | "timestamps" | "pdCalls" | "slowestGetMs"}`
   /** `readWork` is in the units of `ReadBudget`. `entries` are those that leaders append. */
-  | `store.${"ticks" | "yields" | "readWork" | "entries" | "elections" | "splits"}`
+  | `store.${"readWork" | "entries" | "elections" | "splits"}`
   /** `hotTransfers` are the leaders that the hot scheduler has moved. */
   | `pd.${"writtenBytes" | "syncs" | "hotTransfers"}`
-  /** The storage of backups. */
-  | `volume.${"readBytes" | "writtenBytes"}`
   /** The size of the files at the end of a phase. */
   | `space.${"tables" | "other"}`
   | "seconds";
 
-/** Of all stores together. An item that is absent is 0. */
+/** The amounts are sums over all stores. An item that is absent is 0. */
 export type Amounts = Partial<Record<Item, number>>;
 
 export const itemsOf = (amounts: Amounts): readonly (readonly [Item, number])[] =>
@@ -46,9 +41,8 @@ export const times = (factor: number, amounts: Amounts): Amounts =>
 export class Usage {
   readonly #world: World;
   readonly #seen: Amounts = {};
-  /** Also of the processes that have ended. */
+  /** This includes the counts of processes that have ended. */
   readonly #counts: IoCounts[] = [];
-  readonly #jobs = new Map<string, Job>();
   readonly #regions = new Set<number>();
 
   constructor(world: World) {
@@ -63,12 +57,11 @@ export class Usage {
         if (effect.fields["operator"] === "transfer-hot-leader") this.add("pd.hotTransfers", 1);
       }
     });
-    on(world, CALL_ENDED, (_, { from, to, request: { method, request } }) => {
+    on(world, CALL_ENDED, (_, { from, to, request: { method } }) => {
       if (from < world.servers.length) return;
       if (to.kind === "placement")
         return this.add(method === "Tso" ? "client.timestamps" : "client.pdCalls", 1);
       this.add("client.requests", 1);
-      this.add("client.sentBytes", responseBytes({ request }));
     });
   }
 
@@ -84,7 +77,7 @@ export class Usage {
     return sumOfIo(this.#counts);
   }
 
-  /** Since the start of the run. */
+  /** Returns what was used since the start of the run. */
   total(): Amounts {
     const { timeUs, members } = this.#world;
     const { writtenBytes, syncs } = members[0]!.disk.served;
@@ -95,24 +88,10 @@ export class Usage {
     return { ...total, ...this.#seen, "pd.writtenBytes": writtenBytes, "pd.syncs": syncs };
   }
 
-  #countStep({ machine, inputs, effects, readWork, changes }: StoreTransition): void {
+  #countStep({ effects, readWork, changes }: StoreTransition): void {
     if (readWork > 0) this.add("store.readWork", readWork);
-    for (const input of inputs) {
-      if (input.type === "tick") this.add("store.ticks", 1);
-      else if (input.type === "resume") this.add("store.yields", 1);
-      else if (input.type === "job_done") {
-        const name = `${machine.node} ${input.ticket}`;
-        const job = this.#jobs.get(name);
-        this.#jobs.delete(name);
-        for (const { number } of input.result.tables)
-          if (job && isOutputOf(job, number)) this.add(`${causeOfJob(job)}.tables`, 1);
-      }
-    }
-    for (const effect of effects) {
-      if (effect.type !== "job") continue;
-      this.#jobs.set(`${machine.node} ${effect.ticket}`, effect.job);
-      this.add(`${causeOfJob(effect.job)}.jobs`, 1);
-    }
+    for (const effect of effects)
+      if (effect.type === "job") this.add(`${causeOfJob(effect.job)}.jobs`, 1);
     for (const [before, { raft, region }] of changes) {
       if (raft.role !== "leader") continue;
       if (before?.raft.role !== "leader") this.add("store.elections", 1);
