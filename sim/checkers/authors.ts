@@ -1,6 +1,8 @@
 /**
- * Who wrote what: the writes that transactions asked stores for, and what their clients were told.
- * Taken from the calls and the log of the client library, so every workload of transactions is in.
+ * Records, for each transaction, the writes that its client requested and the outcome that the
+ * client reported. Checkers compare stored records with their author: the transaction of their
+ * start timestamp. The facts come from the client library's calls and events, so they cover every
+ * workload.
  */
 import { inRange, type Key } from "../../engine/base/bytes.ts";
 import type { ClientEvent } from "../../engine/client/events.ts";
@@ -20,69 +22,73 @@ import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
 import { ensure } from "../base/collections.ts";
 import { type PerRun, perRun } from "../kernel/run-state.ts";
 
-/** What a transaction does to a key. */
+/** The mutation that a transaction has requested for one key. */
 export interface Intent {
   readonly type: "put" | "delete" | "lock";
-  /** Of a put. */
+  /** Only a put uses the value. */
   readonly value: Uint8Array;
-  /** Absent or 0 for never. */
+  /** If this is absent or 0, the value never expires. */
   readonly expiresAtMs?: number;
 }
 
-/** A flashback writes what each key of its range was, and rolls back what had locked them since. */
-export interface Rewind {
-  readonly to: bigint;
+/** A flashback gives each key of the range its value at `targetTs`, and rolls back its locks. */
+export interface FlashbackRange {
+  readonly targetTs: bigint;
   readonly start: Key;
   readonly end: Key;
-  /** Known from its second phase on. */
+  /** This is absent until the client starts the flashback's second phase. */
   readonly commitTs?: bigint;
 }
 
-/** Mutable: what is known of one transaction that wanted to write. */
+/** A transaction, flashback or ingestion that has requested writes. It is updated in place. */
 export interface Author {
   readonly startTs: bigint;
   readonly client: string;
-  /** By the user's key. */
+  /** The keys are user keys, without the MVCC encoding. */
   readonly writes: Map<Key, Intent>;
-  /** Those of its keys that a range deletion was asked for afterwards. */
+  /** A later `KvDeleteRange` covered these keys, so their records may be gone. */
   deletedKeys?: Set<Key>;
-  /** Set of a flashback. */
-  rewinds?: Rewind;
+  /** Only a flashback has this field. */
+  flashbackRange?: FlashbackRange;
   /** An ingestion commits at its start timestamp, and is complete only once it is acknowledged. */
   isIngestion?: boolean;
+  /**
+   * The outcome that the client reported. It is `nothing` while the commit is open or undetermined.
+   */
   told:
     | { readonly type: "nothing" }
     | { readonly type: "committed"; readonly commitTs: bigint }
     | { readonly type: "refused"; readonly reason: string };
-  /** When that was, in true time. */
+  /** The simulator's time at which the client reported the outcome. */
   toldUs?: number;
 }
 
-/** By start timestamp. Mutable: one for each run. */
+/** Maps each start timestamp of a run to its transaction. */
 export type Authors = Map<bigint, Author>;
 
 export const transactionAuthors: PerRun<Authors> = perRun(() => new Map());
 
-/** What the client library and plugins have written outside of transactions. */
+/** The keys that the client library and plugins have written through the raw API. */
 export const knownRawKeys: PerRun<Set<Key>> = perRun(() => new Set());
 
-/** Notes what `client` asks a store for. */
+/** Records the transactional writes in a call from `client` to a store. */
 export function noteCall(authors: Authors, client: string, call: TikvCall): void {
   if (call.method === "KvPrewrite") notePrewrite(authors, client, call.request);
-  else if (call.method === "KvDeleteRange") noteDeletion(authors, call.request);
+  else if (call.method === "KvDeleteRange") noteRangeDeletion(authors, call.request);
   else if (call.method === "KvPrepareFlashbackToVersion") {
-    noteRewind(authors, client, call.request);
+    noteFlashback(authors, client, call.request);
   } else if (call.method === "KvFlashbackToVersion") {
     const author = authors.get(call.request.startTs);
-    if (author?.rewinds) author.rewinds = { ...author.rewinds, commitTs: call.request.commitTs };
+    if (author?.flashbackRange)
+      author.flashbackRange = { ...author.flashbackRange, commitTs: call.request.commitTs };
   } else if (call.method === "KvImport") {
     const { commitVersion: startVersion, mutations } = call.request;
     notePrewrite(authors, client, { startVersion, mutations });
-    authorOf(authors, client, startVersion).isIngestion = true;
+    ensureAuthor(authors, client, startVersion).isIngestion = true;
   }
 }
 
-/** Keys that the call writes by the raw API; they share one space with those of transactions. */
+/** Returns the raw keys that a call writes, as stored. They lie among the transactional keys. */
 export function rawKeysOf(call: TikvCall): readonly Key[] {
   const keys = writtenRawKeys(call);
   const isEncoded =
@@ -98,7 +104,7 @@ function writtenRawKeys({ method, request }: TikvCall): readonly Key[] {
   return [...request.pairs, ...uploadedPuts(request)].map(({ key }) => key);
 }
 
-/** What the data file of a call stands for. */
+/** Returns the puts in a call's backup file that fall into its range, under their restored keys. */
 export function uploadedPuts({ file, range }: Pick<ImportRequest, "file" | "range">): Mutation[] {
   if (file === undefined || range === undefined) return [];
   const { startKey, endKey } = range;
@@ -113,24 +119,24 @@ export function uploadedPuts({ file, range }: Pick<ImportRequest, "file" | "rang
   return mutations;
 }
 
-function noteDeletion(authors: Authors, { startKey, endKey }: DeleteRangeRequest): void {
+function noteRangeDeletion(authors: Authors, { startKey, endKey }: DeleteRangeRequest): void {
   for (const author of authors.values()) {
     for (const key of author.writes.keys())
       if (inRange(key, startKey, endKey)) (author.deletedKeys ??= new Set()).add(key);
   }
 }
 
-/** One call for each region; they come in the order of their keys. */
-function noteRewind(
+/** A flashback is prepared with one call for each region, and each call widens its range. */
+function noteFlashback(
   authors: Authors,
   client: string,
-  { startTs, version: to, startKey, endKey }: PrepareFlashbackToVersionRequest,
+  { startTs, version: targetTs, startKey, endKey }: PrepareFlashbackToVersionRequest,
 ): void {
-  const author = authorOf(authors, client, startTs);
-  const { start = startKey, end = endKey } = author.rewinds ?? {};
-  author.rewinds = {
-    ...author.rewinds,
-    to,
+  const author = ensureAuthor(authors, client, startTs);
+  const { start = startKey, end = endKey } = author.flashbackRange ?? {};
+  author.flashbackRange = {
+    ...author.flashbackRange,
+    targetTs,
     start: startKey < start ? startKey : start,
     end: endKey > end ? endKey : end,
   };
@@ -142,28 +148,28 @@ function notePrewrite(
   request: Pick<PrewriteRequest, "startVersion" | "mutations">,
 ): void {
   const { startVersion, mutations } = request;
-  const author = authorOf(authors, client, startVersion);
+  const author = ensureAuthor(authors, client, startVersion);
   for (const { op, key, value, expiresAtMs } of mutations) {
     if (op === Op.CheckNotExists) continue;
-    author.writes.set(key, { type: INTENTS.get(op) ?? "put", value, expiresAtMs });
+    author.writes.set(key, { type: INTENT_TYPES.get(op) ?? "put", value, expiresAtMs });
   }
 }
 
 export function noteIngestion(authors: Authors, client: string, batch: WriteBatch): void {
-  const author = authorOf(authors, client, batch.commitTs);
+  const author = ensureAuthor(authors, client, batch.commitTs);
   author.isIngestion = true;
   for (const { op, key, value } of batch.pairs) {
     author.writes.set(key, { type: op === Pair_OP.Delete ? "delete" : "put", value });
   }
 }
 
-const INTENTS: ReadonlyMap<Op, Intent["type"]> = new Map([
+const INTENT_TYPES: ReadonlyMap<Op, Intent["type"]> = new Map([
   [Op.Del, "delete"],
   [Op.Lock, "lock"],
   [Op.SharedLock, "lock"],
 ]);
 
-/** Notes what the library tells of a commit at `toldUs`. */
+/** Records the outcome of a commit, if the client event reports a definite one. */
 export function noteEvent(
   authors: Authors,
   client: string,
@@ -173,15 +179,15 @@ export function noteEvent(
   if (event.message === "committed") {
     const { startTs, commitTs } = event;
     const told = { type: "committed", commitTs } as const;
-    Object.assign(authorOf(authors, client, startTs), { told, toldUs });
+    Object.assign(ensureAuthor(authors, client, startTs), { told, toldUs });
   } else if (event.message === "not committed" && event.reason !== "undetermined") {
     const { startTs, reason } = event;
     const told = { type: "refused", reason } as const;
-    Object.assign(authorOf(authors, client, startTs), { told, toldUs });
+    Object.assign(ensureAuthor(authors, client, startTs), { told, toldUs });
   }
 }
 
-const authorOf = (authors: Authors, client: string, startTs: bigint): Author =>
+const ensureAuthor = (authors: Authors, client: string, startTs: bigint): Author =>
   ensure(authors, startTs, () => ({
     startTs,
     client,

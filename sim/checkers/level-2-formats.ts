@@ -4,20 +4,20 @@
  * is not gated on a later level fails here. Never extend it.
  */
 import {
-  addressed,
+  withOptionalPeerIds,
   BASE_FORMATS,
-  batchOf,
+  logBatchOf,
   CATALOG_COMMAND,
-  CATALOG_CONTEXT,
-  editOf,
-  EMPTY,
-  entryOf,
+  CATALOG_CONF_CHANGE_CONTEXT,
+  manifestEditOf,
+  EMPTY_BYTES,
+  logEntryOf,
   IDS,
-  METADATA,
+  SNAPSHOT_METADATA,
   raftMessageOf,
   REGION_COMMAND,
-  REGION_CONTEXT,
-  REPLICA,
+  REGION_CONF_CHANGE_CONTEXT,
+  BASE_REPLICA_META,
   SAFE_POINTS,
   storeMessageOf,
   TABLE,
@@ -40,15 +40,15 @@ export const REGION_COMMAND_2: Shape = either(
   REGION_COMMAND,
   encoded(tuple(is(5), is(0, 1, 2, 3, 4, 5), ...atoms(3))),
 );
-const REGION_ENTRY = entryOf(REGION_COMMAND_2, REGION_CONTEXT);
+const REGION_ENTRY = logEntryOf(REGION_COMMAND_2, REGION_CONF_CHANGE_CONTEXT);
 export const MERGE_STATE: Shape = tuple(is(0, 1, 2), atom);
 export const REPLICA_META: Shape = either(
-  REPLICA,
+  BASE_REPLICA_META,
   encoded(either(tuple(is(0), ...atoms(2), MERGE_STATE), tuple(is(1), ...atoms(5)))),
 );
 export const SNAPSHOT_SAFE_POINTS: Shape = either(atom, tuple(atom, list(flat(2))));
 export const snapshotHeadOf = (table: Shape): Shape =>
-  encoded(endingWith([atom, METADATA, list(table), SNAPSHOT_SAFE_POINTS], MERGE_STATE));
+  encoded(endingWith([atom, SNAPSHOT_METADATA, list(table), SNAPSHOT_SAFE_POINTS], MERGE_STATE));
 export const SNAPSHOT_HEAD: Shape = snapshotHeadOf(TABLE);
 export const STORE_MESSAGE: Shape = either(
   storeMessageOf(REGION_ENTRY, SNAPSHOT_HEAD),
@@ -150,23 +150,23 @@ export function placementFormats(
   level: Shape,
   safePoints: Shape = SAFE_POINTS,
 ): Pick<LevelFormats, "placement" | "catalogChunk"> {
-  const entry = entryOf(encoded(command), either(CATALOG_CONTEXT, encoded(PEERS)));
+  const entry = logEntryOf(encoded(command), either(CATALOG_CONF_CHANGE_CONTEXT, encoded(PEERS)));
   const head = endingWith([...atoms(6), IDS, IDS, safePoints, atom, PEERS], level, list(page));
   const catalogChunk = encoded(either(head, list(page)));
   // A catalog of one chunk, or the number and size of its file.
   const stored = encoded(either(head, flat(2)));
   const message = either(
-    addressed(is(0), raftMessageOf(entry)),
-    addressed(is(1), atom, METADATA, encoded(head)),
+    withOptionalPeerIds(is(0), raftMessageOf(entry)),
+    withOptionalPeerIds(is(1), atom, SNAPSHOT_METADATA, encoded(head)),
     endingWith([is(2), atom, atom, PEERS], ADDRESS),
-    addressed(is(3), atom, METADATA, atom, atom, catalogChunk),
-    addressed(is(4), ...atoms(3)),
+    withOptionalPeerIds(is(3), atom, SNAPSHOT_METADATA, atom, atom, catalogChunk),
+    withOptionalPeerIds(is(4), ...atoms(3)),
   );
   return {
     placement: {
       message: encoded(message),
-      log: batchOf(entry, stored, stored),
-      manifest: editOf(stored),
+      log: logBatchOf(entry, stored, stored),
+      manifest: manifestEditOf(stored),
     },
     catalogChunk,
   };
@@ -175,8 +175,8 @@ export function placementFormats(
 export const LEVEL_2_FORMATS: LevelFormats = {
   store: {
     message: encoded(STORE_MESSAGE),
-    log: batchOf(REGION_ENTRY, SNAPSHOT_HEAD, either(EMPTY, REPLICA_META)),
-    manifest: editOf(REPLICA_META),
+    log: logBatchOf(REGION_ENTRY, SNAPSHOT_HEAD, either(EMPTY_BYTES, REPLICA_META)),
+    manifest: manifestEditOf(REPLICA_META),
   },
   ...placementFormats(COMMAND, PAGE, is(2)),
   fileName: /^((log|table|catalog)-\d{16}|manifest-\d{16}(\.tmp)?)$/,

@@ -3,11 +3,11 @@
  * Like those, it is independent of the engine's codecs. Never extend it.
  */
 import {
-  batchOf,
-  editOf,
-  EMPTY,
-  entryOf,
-  REGION_CONTEXT,
+  logBatchOf,
+  manifestEditOf,
+  EMPTY_BYTES,
+  logEntryOf,
+  REGION_CONF_CHANGE_CONTEXT,
   storeMessageOf,
   TABLE,
 } from "./base-formats.ts";
@@ -39,13 +39,13 @@ import {
   tuple,
 } from "./shapes.ts";
 
-export const REGION_ENTRY_3: Shape = entryOf(
+export const REGION_ENTRY_3: Shape = logEntryOf(
   either(
     bytes((data) => data[0] === 8),
     REGION_COMMAND_2,
     encoded(either(tuple(is(6), ...atoms(4)), tuple(is(9), ...atoms(2)))),
   ),
-  REGION_CONTEXT,
+  REGION_CONF_CHANGE_CONTEXT,
 );
 export const STORE_MESSAGE_3: Shape = either(
   storeMessageOf(REGION_ENTRY_3, SNAPSHOT_HEAD),
@@ -76,8 +76,8 @@ const { fileName, magic } = LEVEL_2_FORMATS;
 export const LEVEL_3_FORMATS: LevelFormats = {
   store: {
     message: encoded(STORE_MESSAGE_3),
-    log: batchOf(REGION_ENTRY_3, SNAPSHOT_HEAD, either(EMPTY, REPLICA_META)),
-    manifest: either(editOf(REPLICA_META), editOf(REPLICA_META, STAGED_TABLES)),
+    log: logBatchOf(REGION_ENTRY_3, SNAPSHOT_HEAD, either(EMPTY_BYTES, REPLICA_META)),
+    manifest: either(manifestEditOf(REPLICA_META), manifestEditOf(REPLICA_META, STAGED_TABLES)),
   },
   ...placementFormats(COMMAND_3, PAGE_3, is(2, 3)),
   fileName,

@@ -2,7 +2,7 @@
  * Everything that release 0.5.0 writes and sends: the formats of level 4, and what level 5 adds.
  * Like those, it is independent of the engine's codecs. Never extend it.
  */
-import { addressed, IDS } from "./base-formats.ts";
+import { withOptionalPeerIds, IDS } from "./base-formats.ts";
 import { placementFormats } from "./level-2-formats.ts";
 import { appendBatchOf, COMMAND_4, LEVEL_4_FORMATS, PAGE_4 } from "./level-4-formats.ts";
 import {
@@ -40,7 +40,7 @@ export const LEVEL_5_FORMATS: LevelFormats = {
     ...placement,
     message: either(
       placement.message,
-      encoded(either(addressed(is(0), RESPONSE), tuple(is(5), atom))),
+      encoded(either(withOptionalPeerIds(is(0), RESPONSE), tuple(is(5), atom))),
     ),
   },
   catalogChunk,

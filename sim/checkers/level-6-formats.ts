@@ -2,7 +2,13 @@
  * Everything that release 0.6.0 writes and sends: the formats of level 5, and what level 6 adds.
  * Like those, it is independent of the engine's codecs. Never extend it.
  */
-import { batchOf, editWithTables, EMPTY, storeMessageOf, TABLE } from "./base-formats.ts";
+import {
+  logBatchOf,
+  manifestEditWithTables,
+  EMPTY_BYTES,
+  storeMessageOf,
+  TABLE,
+} from "./base-formats.ts";
 import { placementFormats, REPLICA_META, snapshotHeadOf } from "./level-2-formats.ts";
 import { REGION_ENTRY_3 } from "./level-3-formats.ts";
 import { COMMAND_5, LEVEL_5_FORMATS, PAGE_5 } from "./level-5-formats.ts";
@@ -41,10 +47,10 @@ export const LEVEL_6_FORMATS: LevelFormats = {
   ...LEVEL_5_FORMATS,
   store: {
     message: either(store.message, encoded(storeMessageOf(REGION_ENTRY_3, SNAPSHOT_HEAD))),
-    log: batchOf(REGION_ENTRY_3, SNAPSHOT_HEAD, either(EMPTY, REPLICA_META), TABLE_6),
+    log: logBatchOf(REGION_ENTRY_3, SNAPSHOT_HEAD, either(EMPTY_BYTES, REPLICA_META), TABLE_6),
     manifest: either(
-      editWithTables(TABLE_6, REPLICA_META),
-      editWithTables(TABLE_6, REPLICA_META, list(tuple(...atoms(3), list(TABLE_6)))),
+      manifestEditWithTables(TABLE_6, REPLICA_META),
+      manifestEditWithTables(TABLE_6, REPLICA_META, list(tuple(...atoms(3), list(TABLE_6)))),
     ),
   },
   placement: {

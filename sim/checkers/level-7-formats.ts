@@ -4,12 +4,12 @@
  */
 import {
   BARRIERS,
-  batchOf,
-  editWithTables,
-  EMPTY,
-  entryOf,
-  METADATA,
-  REGION_CONTEXT,
+  logBatchOf,
+  manifestEditWithTables,
+  EMPTY_BYTES,
+  logEntryOf,
+  SNAPSHOT_METADATA,
+  REGION_CONF_CHANGE_CONTEXT,
   storeMessageOf,
 } from "./base-formats.ts";
 import {
@@ -43,9 +43,9 @@ const BACKUP_MARK = tuple(is(12), ...atoms(5));
 const MERGE_WITH_WRITES = tuple(is(5), is(0, 1, 2, 3, 4, 5), ...atoms(3), APPLIED_WRITES);
 const REGION_ENTRY = either(
   REGION_ENTRY_3,
-  entryOf(
+  logEntryOf(
     either(RECORDED_RAW_WRITE, encoded(either(FORGET_WRITES, BACKUP_MARK, MERGE_WITH_WRITES))),
-    REGION_CONTEXT,
+    REGION_CONF_CHANGE_CONTEXT,
   ),
 );
 
@@ -57,7 +57,7 @@ const REPLICA_META_7 = either(
 );
 const SNAPSHOT_HEAD = either(
   snapshotHeadOf(TABLE_6),
-  encoded(tuple(atom, METADATA, list(TABLE_6), SNAPSHOT_SAFE_POINTS, ...MERGE_AND_WRITES)),
+  encoded(tuple(atom, SNAPSHOT_METADATA, list(TABLE_6), SNAPSHOT_SAFE_POINTS, ...MERGE_AND_WRITES)),
 );
 
 /** The receiver of a snapshot or of ingested tables says that it still writes or waits. */
@@ -88,10 +88,10 @@ export const LEVEL_7_FORMATS: LevelFormats = {
       encoded(either(storeMessageOf(REGION_ENTRY, SNAPSHOT_HEAD), BUSY_ACK)),
       store.message,
     ),
-    log: batchOf(REGION_ENTRY, SNAPSHOT_HEAD, either(EMPTY, REPLICA_META_7), TABLE_6),
+    log: logBatchOf(REGION_ENTRY, SNAPSHOT_HEAD, either(EMPTY_BYTES, REPLICA_META_7), TABLE_6),
     manifest: either(
-      editWithTables(TABLE_6, REPLICA_META_7),
-      editWithTables(TABLE_6, REPLICA_META_7, list(tuple(...atoms(3), list(TABLE_6)))),
+      manifestEditWithTables(TABLE_6, REPLICA_META_7),
+      manifestEditWithTables(TABLE_6, REPLICA_META_7, list(tuple(...atoms(3), list(TABLE_6)))),
     ),
   },
   placement: {

@@ -13,7 +13,7 @@ import type { World } from "../kernel/world.ts";
 import {
   type Author,
   type Authors,
-  type Rewind,
+  type FlashbackRange,
   transactionAuthors,
   rawKeysOf,
   knownRawKeys,
@@ -122,7 +122,7 @@ export function judgeRecords(
     rolledBack: new Map(),
     newest: new Map(),
     deleted: deletedBy(authors, safePoint),
-    rewinds: [...authors.values()].filter(({ rewinds }) => rewinds !== undefined),
+    flashbacks: [...authors.values()].filter(({ flashbackRange }) => flashbackRange !== undefined),
   };
   for (const records of keys) {
     const problem = judgeKey(authors, records, txnStatuses);
@@ -150,7 +150,7 @@ function deletedBy(authors: Authors, safePoint: bigint): ReadonlySet<Key> {
 interface TxnStatuses {
   readonly safePoint: bigint;
   readonly deleted: ReadonlySet<Key>;
-  readonly rewinds: readonly Author[];
+  readonly flashbacks: readonly Author[];
   /** Commit timestamp of the newest version of each key. */
   readonly newest: Map<Key, bigint>;
   readonly committed: Map<bigint, Map<Key, bigint>>;
@@ -211,8 +211,8 @@ function judgeVersion(
   );
   if (again !== undefined) return `${startTs} is committed, and at ${again.commitTs} again`;
   const author = authors.get(startTs);
-  if (author?.rewinds !== undefined) {
-    return rewindProblem(versions, i, value, author.rewinds.to, safePoint);
+  if (author?.flashbackRange !== undefined) {
+    return flashbackProblem(versions, i, value, author.flashbackRange.targetTs, safePoint);
   }
   const intent = author?.writes.get(key);
   if (intent === undefined) return `${startTs} is committed, which never wrote here`;
@@ -229,7 +229,7 @@ function judgeVersion(
 }
 
 /** A flashback writes what its key was. */
-function rewindProblem(
+function flashbackProblem(
   versions: readonly Record[],
   i: number,
   value: Uint8Array | undefined,
@@ -323,10 +323,10 @@ const flashbacksOver = (
   key: Key,
   commitTs: bigint,
   statuses: TxnStatuses,
-): readonly Rewind[] =>
-  statuses.rewinds
-    .flatMap((one) => (one.startTs > startTs ? (one.rewinds ?? []) : []))
-    .filter(({ to, start, end }) => to < commitTs && key >= start && key < end);
+): readonly FlashbackRange[] =>
+  statuses.flashbacks
+    .flatMap((one) => (one.startTs > startTs ? (one.flashbackRange ?? []) : []))
+    .filter(({ targetTs, start, end }) => targetTs < commitTs && key >= start && key < end);
 
 /** Whether what the transaction did to `key` at `commitTs` may have been collected. */
 function isGarbage(author: Author, key: Key, commitTs: bigint, txnStatuses: TxnStatuses): boolean {

@@ -105,8 +105,8 @@ test("a range deletion excuses the values of its own keys, and no other key", ()
 });
 
 test("a flashback writes what was there, and what it rolls back need not be whole", () => {
-  const rewinds = { to: 4n, start: "a" as Key, end: "b" as Key };
-  const flashbackUser: Author = { ...author(7n, NOTHING, "", "put"), rewinds };
+  const flashbackRange = { targetTs: 4n, start: "a" as Key, end: "b" as Key };
+  const flashbackUser: Author = { ...author(7n, NOTHING, "", "put"), flashbackRange };
   const b = stored("b", record(6n, 5n), record(3n, 1n));
   const a = stored("a", record(8n, 7n), rollback(5n), record(3n, 1n));
   assert.is(judgeRecords(authorsOf(flashbackUser), [a, b]), undefined);
@@ -124,8 +124,8 @@ test("a flashback writes what was there, and what it rolls back need not be whol
 });
 
 test("a flashback excuses the loss of all records only if the commit preceded it", () => {
-  const rewinds = { to: 4n, start: "c" as Key, end: "e" as Key, commitTs: 9n };
-  const flashback: Author = { ...author(7n, NOTHING, "", "put"), rewinds };
+  const flashbackRange = { targetTs: 4n, start: "c" as Key, end: "e" as Key, commitTs: 9n };
+  const flashback: Author = { ...author(7n, NOTHING, "", "put"), flashbackRange };
   const judge = (commitTs: bigint) =>
     judgeRecords(authorsOf(flashback, author(6n, acknowledged(commitTs), "cd", "put")), whole);
   assert.is(judge(8n), undefined);
