@@ -50,7 +50,7 @@ export async function enginesOf(root: string, bugs: readonly PlantedBug[]): Prom
     }
   }
   const applying = bugs.filter(({ id }) => edited.has(id));
-  const { files, ids } = withSwitches(await originalCode(root, applying), edited);
+  const { files, ids } = withSwitches(await originalCode(root, applying), edited, "one at a time");
   const idle: Engine[] = [];
   const shared = async ({ id }: PlantedBug): Promise<Engine | undefined> => {
     if (!ids.has(id)) return undefined;
