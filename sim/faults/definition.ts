@@ -31,11 +31,11 @@ interface Spec {
   readonly type: string;
 }
 
-export type FieldKind = "text" | "number" | "flag" | "list" | "any";
+export type FieldKind = "text" | "optional text" | "number" | "flag" | "list" | "any";
 
-/** The required fields of an event. A flag that an older schedule lacks is false. */
+/** All fields of an event. A flag that an older schedule lacks is false. */
 type Fields<Event> = {
-  readonly [Name in keyof Event as Name extends "type" ? never : Name]: FieldKind;
+  readonly [Name in keyof Event as Name extends "type" ? never : Name]-?: FieldKind;
 };
 
 interface Common<S extends Spec> {

@@ -59,6 +59,8 @@ function find<D>(index: ReadonlyMap<string, D>, type: string): D {
 
 export const definitionOf = ({ type }: Fault): Definition => find(BY_FAULT, type);
 
+export const EVENT_TYPES: readonly string[] = [...BY_EVENT.keys()];
+
 /** Undefined if this version has no such event. */
 export const eventFields = (type: string): Readonly<Record<string, FieldKind>> | undefined =>
   BY_EVENT.get(type)?.events[type];

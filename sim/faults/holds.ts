@@ -97,6 +97,7 @@ export const HOLD: TimedFault<HoldSpec, HoldFaultEvent> = {
   events: {
     hold: {
       messageType: "text",
+      sender: "optional text",
       millionths: "number",
       delay: "any",
       maxCopies: "number",

@@ -1,6 +1,6 @@
 /**
- * The file format of schedules: one msgpack value with the scenario, the seed and the violation.
- * Later versions replay it by the names of decisions, and omit those that no longer exist.
+ * Reads schedule files. They are text (`schedule-text/`), or one msgpack value if a release up to
+ * 0.7.0 wrote them. A replay goes by the names of decisions, so a file outlives its release.
  */
 import { Decoder, Encoder } from "@msgpack/msgpack";
 import {
@@ -8,31 +8,22 @@ import {
   having,
   isCount,
   isFlag,
-  isNumber,
   isRecord,
   isText,
   listOf,
   optional,
 } from "../base/plain-data.ts";
 import { type FaultEvent, eventFields } from "../faults/fault-event.ts";
-import { drawnNames, type Schedule } from "../base/decisions/schedule.ts";
+import { drawnNames, type Schedule, type ScheduleFile } from "../base/decisions/schedule.ts";
 import { BASE_LEVEL, LATEST_LEVEL } from "../../engine/base/features.ts";
-import type { FieldKind } from "../faults/definition.ts";
+import { type LineNumbers, readScheduleText } from "./schedule-text/read.ts";
+import { FIELD_KINDS, isChoice } from "./schedule-text/values.ts";
 
 export const SCHEDULE_VERSION = 1;
 /** The level of release 0.4.0. */
 const LAST_PINNED_LEVEL = 4;
 
-export interface ScheduleFile {
-  readonly scenario: string;
-  readonly seed: string;
-  /** The check that was violated, and how; empty where none was. */
-  readonly check: string;
-  readonly text: string;
-  /** When it was violated. Only the kept schedules of planted bugs record it. */
-  readonly failedUs?: number;
-  readonly schedule: Schedule;
-}
+export type { ScheduleFile };
 
 export type DecodedSchedule =
   /** `leftOut` counts the fault events of kinds that this version does not know. */
@@ -42,9 +33,12 @@ export type DecodedSchedule =
       readonly leftOut: number;
       /** An earlier release saved it with a search strategy, which is dropped. */
       readonly hadStrategy: boolean;
+      /** A binary file has no lines. */
+      readonly lines?: LineNumbers;
     }
-  | { readonly ok: false; readonly reason: string };
+  | { readonly ok: false; readonly reason: string; readonly line?: number };
 
+/** The binary format takes any plain data, so a round trip validates a schedule given in code. */
 export const encodeSchedule = (file: ScheduleFile): Uint8Array =>
   new Encoder({ ignoreUndefined: true }).encode({
     type: "rutile schedule",
@@ -54,6 +48,13 @@ export const encodeSchedule = (file: ScheduleFile): Uint8Array =>
   });
 
 export function decodeSchedule(bytes: Uint8Array): DecodedSchedule {
+  // The first byte of a small msgpack map cannot start a text.
+  if ((bytes[0] ?? 0) >> 4 === 0x8) return decodeBinary(bytes);
+  const read = readScheduleText(bytes, FIELDS);
+  return read.ok ? { ...read, leftOut: 0, hadStrategy: false } : read;
+}
+
+function decodeBinary(bytes: Uint8Array): DecodedSchedule {
   let value: unknown;
   try {
     value = new Decoder().decode(bytes);
@@ -100,7 +101,6 @@ function withCurrentSettings(schedule: Schedule): Schedule {
   return { ...schedule, settings: isDrawn ? settings : { productionTimers: false, ...settings } };
 }
 
-const isChoice: Check = (value) => isText(value) || isNumber(value) || isFlag(value);
 const areChoices: Check = (value) => isRecord(value) && Object.values(value).every(isChoice);
 /** A network profile is not validated further. */
 const areSettings: Check = (value) =>
@@ -133,14 +133,6 @@ function problemOf(value: Readonly<Record<string, unknown>>): string | undefined
   return FIELDS.find(([name, check]) => !check(schedule[name]))?.[2];
 }
 
-const KINDS: Readonly<Record<FieldKind, Check>> = {
-  text: isText,
-  number: isNumber,
-  flag: isFlag,
-  list: Array.isArray,
-  any: (value) => value !== undefined,
-};
-
 /** Undefined for an unknown or malformed event. Missing flags are false. */
 function knownFaultEvent(faultEvent: Readonly<Record<string, unknown>>): FaultEvent | undefined {
   const known = eventFields(String(faultEvent["type"]));
@@ -149,6 +141,6 @@ function knownFaultEvent(faultEvent: Readonly<Record<string, unknown>>): FaultEv
   const whole: Record<string, unknown> = {};
   for (const [field, kind] of fields) if (kind === "flag") whole[field] = false;
   Object.assign(whole, faultEvent);
-  const isValid = fields.every(([field, kind]) => KINDS[kind](whole[field]));
+  const isValid = fields.every(([field, kind]) => FIELD_KINDS[kind][0](whole[field]));
   return isValid ? (whole as unknown as FaultEvent) : undefined;
 }

@@ -2,7 +2,8 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { wholeRun } from "../../sim/base/decisions/schedule.ts";
-import { encodeSchedule, type ScheduleFile } from "../../sim/runs/schedule-file.ts";
+import { scheduleText } from "../../sim/runs/schedule-text/write.ts";
+import type { ScheduleFile } from "../../sim/runs/schedule-file.ts";
 import { play, scheduleIn } from "../sim/playing.ts";
 import type { PlantedBug } from "./bug.ts";
 import type { Player } from "./engines.ts";
@@ -25,7 +26,7 @@ export const fileOf = (root: string, { id }: PlantedBug): string =>
 
 export function keptOf(root: string, bug: PlantedBug): ScheduleFile | undefined {
   const file = fileOf(root, bug);
-  return existsSync(file) ? scheduleIn(readFileSync(file)) : undefined;
+  return existsSync(file) ? scheduleIn(readFileSync(file), file) : undefined;
 }
 
 /** Why the kept schedule no longer shows the bug; undefined if it does. */
@@ -56,7 +57,8 @@ export const wholeRunOf = ({ scenario, seed, check }: Failure): ScheduleFile => 
 export async function keep(root: string, bug: PlantedBug, file: ScheduleFile): Promise<boolean> {
   if (file.check === "") return false;
   const falseAlarm = await play(file);
-  if (falseAlarm === undefined) writeFileSync(fileOf(root, bug), encodeSchedule(file));
+  if (falseAlarm === undefined)
+    writeFileSync(fileOf(root, bug), scheduleText(file, `Bug ${bug.id}: ${bug.name}`));
   else
     console.error(
       `${bug.id}: ${file.scenario} ${file.seed} fails without the bug: ${falseAlarm.text}`,

@@ -12,7 +12,9 @@ import { CALM } from "../../sim/network/network.ts";
 import { type RunResult, runSeed } from "../../sim/run.ts";
 import type { Scenario } from "../../sim/runs/scenario.ts";
 import { formatLine } from "../../sim/base/trace/trace.ts";
+import { scheduleText } from "../../sim/runs/schedule-text/write.ts";
 import { suite } from "../harness.ts";
+import { normalized, scheduleIn } from "./playing.ts";
 
 const test = suite("sim/schedule");
 
@@ -142,6 +144,8 @@ test("a schedule is read from its file as it was written, strikes of all types a
     );
     const schedule = explicitSchedule(decisionLog);
     for (const { strike: faultEvent } of schedule.strikes) types.add(faultEvent.type);
+    const fromText = scheduleIn(scheduleText({ ...FILE, schedule })).schedule;
+    assert.equal(normalized(fromText), normalized(schedule), name);
     assert.equal(decodeSchedule(encodeSchedule({ ...FILE, schedule })), {
       ok: true,
       file: { ...FILE, schedule },

@@ -6,6 +6,8 @@ import type { Choice } from "../random.ts";
 export interface DecisionLog {
   /** Cluster settings that differ from their defaults. */
   readonly settings: Record<string, Setting>;
+  /** Every setting that the run has read, with the value that it got. */
+  readonly settingsRead: Map<string, Setting>;
   readonly strikes: PlannedFaultEvent[];
   readonly operations: TakenOperation[];
   /** Only of the lanes that are asked for: there are many messages. */
@@ -25,6 +27,7 @@ export const createDecisionLog = (
   wanted: (lane: string) => boolean = () => false,
 ): DecisionLog => ({
   settings: {},
+  settingsRead: new Map(),
   strikes: [],
   operations: [],
   fates: [],

@@ -61,6 +61,7 @@ export function settle<T extends Setting>(
   const said = schedule.settings?.[name];
   const left = names.has(`knob/${name}`) ? drawn : otherwise;
   const value = typeof said === typeof drawn ? (said as T) : left;
+  decisionLog?.settingsRead.set(name, value);
   if (decisionLog !== undefined && value !== otherwise) decisionLog.settings[name] = value;
   return value;
 }

@@ -27,6 +27,17 @@ export interface Schedule {
   readonly byReference?: true | undefined;
 }
 
+export interface ScheduleFile {
+  readonly scenario: string;
+  readonly seed: string;
+  /** The check that was violated, and how; empty where none was. */
+  readonly check: string;
+  readonly text: string;
+  /** When it was violated. Only the kept schedules of planted bugs record it. */
+  readonly failedUs?: number;
+  readonly schedule: Schedule;
+}
+
 export type Setting = Choice | NetworkProfile;
 
 /** Plain data. Its other fields are known to the fault of this type. */

@@ -3,9 +3,9 @@ import type { Host } from "../batch/host.ts";
 import { DEFAULT_OPTIONS } from "../../build.ts";
 import type { CheckName } from "../../checkers/verdict.ts";
 import { explicitSchedule } from "../../base/decisions/explicit-schedule.ts";
-import { encodeSchedule } from "../../runs/schedule-file.ts";
+import { scheduleText } from "../../runs/schedule-text/write.ts";
 import { type Schedule, wholeRun } from "../../base/decisions/schedule.ts";
-import { createDecisionLog } from "../../base/decisions/decision-log.ts";
+import { createDecisionLog, type DecisionLog } from "../../base/decisions/decision-log.ts";
 import { encodeTimeline } from "../../runs/timeline/codec.ts";
 import { develop } from "../../runs/timeline/assemble.ts";
 import { recorderOf } from "../../runs/timeline/recorder.ts";
@@ -35,6 +35,8 @@ export interface Source {
   /** How the schedule failed when it was made, where it comes from a file. */
   readonly recorded?: Failure;
   readonly ignoredChecks?: readonly CheckName[];
+  /** This is called after a replay, with the decisions that were made. */
+  readonly onReplayed?: (log: DecisionLog, result: RunResult) => void;
 }
 
 /** How a run is told. */
@@ -65,7 +67,7 @@ export function runOne(one: One, scenarios: readonly Scenario[], host: Host): Pr
 export async function tellRun(
   one: OutputOptions,
   scenario: Scenario,
-  { schedule, next, recorded, ignoredChecks = [] }: Source,
+  { schedule, next, recorded, ignoredChecks = [], onReplayed }: Source,
   host: Host,
 ): Promise<number> {
   const { seed, twice, verbose } = one;
@@ -103,6 +105,7 @@ export async function tellRun(
     decisionLog === undefined ||
     save(one, explicitSchedule(decisionLog, result.virtualUs, schedule), result, host);
   if (recorded !== undefined && decisionLog !== undefined) {
+    onReplayed?.(decisionLog, result);
     host.write(tellRepeated(recorded, result, schedule, decisionLog));
   }
   host.write(verdictLine(result, wallSeconds));
@@ -130,7 +133,7 @@ function save(
 ): boolean {
   const { scenario, seed, violation } = run;
   const { check = "", text = "" } = violation ?? {};
-  const problem = host.writeFile(path, encodeSchedule({ scenario, seed, check, text, schedule }));
+  const problem = host.writeFile(path, scheduleText({ scenario, seed, check, text, schedule }));
   if (problem === undefined) host.write(`\nschedule: ${path}\n`);
   else host.writeError(`sim: cannot write ${path}: ${problem}\n`);
   return problem === undefined;

@@ -9,9 +9,13 @@ import { sizeOf } from "../shrink/shrink.ts";
 import { seconds } from "../../base/trace/trace.ts";
 import { shellWord } from "./shell.ts";
 import type { Host } from "../batch/host.ts";
-import { type OutputOptions, tellRun } from "./one.ts";
+import { type OutputOptions, type Source, tellRun } from "./one.ts";
 import { counted, displayName } from "../../base/labels.ts";
 import { describeFault } from "../../faults/fault-event.ts";
+import type { LineNumbers } from "../../runs/schedule-text/read.ts";
+import { unusedLines } from "../../runs/schedule-text/unused-lines.ts";
+
+const MOST_WARNINGS = 10;
 
 /** The run that a command is about: a schedule's, where there is a file, or else a seed's. */
 export interface Subject {
@@ -36,16 +40,16 @@ export function readSchedule(
   scenarios: readonly Scenario[] | "any",
   host: Host,
   missing = "",
-): ScheduleFile | undefined {
-  const refuse = (problem: string): undefined => {
-    host.writeError(`sim: ${path}: ${problem}\n`);
+): (ScheduleFile & { readonly lines: LineNumbers | undefined }) | undefined {
+  const refuse = (problem: string, line?: number): undefined => {
+    host.writeError(`sim: ${path}${line === undefined ? "" : `:${line}`}: ${problem}\n`);
     return undefined;
   };
   const read = host.readFile(path);
   if (!read.ok) return refuse(`${read.problem}${missing}`);
   const decoded = decodeSchedule(read.bytes);
-  if (!decoded.ok) return refuse(decoded.reason);
-  const { file, leftOut, hadStrategy } = decoded;
+  if (!decoded.ok) return refuse(decoded.reason, decoded.line);
+  const { file, leftOut, hadStrategy, lines } = decoded;
   if (hadStrategy) {
     host.writeError(`sim: ${path}: its search strategy no longer exists and is ignored\n`);
   }
@@ -53,8 +57,12 @@ export function readSchedule(
     const which = `${leftOut} of its faults ${leftOut === 1 ? "is" : "are"}`;
     host.writeError(`sim: ${path}: ${which} of an unknown type and ignored\n`);
   }
-  if (scenarios === "any" || scenarios.some(({ name }) => name === file.scenario)) return file;
-  return refuse(`there is no scenario "${file.scenario}" any more`);
+  if (scenarios === "any" || scenarios.some(({ name }) => name === file.scenario))
+    return { ...file, lines };
+  return refuse(
+    `there is no scenario "${file.scenario}"${lines === undefined ? " any more" : '; "npm run sim -- list" shows them'}`,
+    lines?.get("scenario"),
+  );
 }
 
 /** What is to be run; undefined where its file is none, which is then told. */
@@ -82,7 +90,7 @@ export async function replay(
 ): Promise<number> {
   const file = readSchedule(path, scenarios, host);
   if (file === undefined) return 2;
-  const { scenario, seed, schedule, check, text } = file;
+  const { scenario, seed, schedule, check, text, lines } = file;
   const flag = skipInternalChecks ? " --skip-internal-checks" : "";
   const again = `npm run sim -- replay ${shellWord(path)}${flag}`;
   const next = {
@@ -92,7 +100,16 @@ export async function replay(
   };
   const one = { scenario, seed, twice: false, verbose, html, save: undefined };
   const ignoredChecks = skipInternalChecks ? INTERNAL_CHECKS.filter((name) => name !== check) : [];
-  const source = { schedule, next, recorded: { check, text }, ignoredChecks };
+  const onReplayed: Source["onReplayed"] = (log, result) => {
+    const unused = lines === undefined ? [] : unusedLines(schedule, lines, log, result);
+    const shown = verbose ? unused : unused.slice(0, MOST_WARNINGS);
+    for (const [line, problem] of shown)
+      host.writeError(`sim: ${path}:${line}: warning: ${problem}\n`);
+    const left = unused.length - shown.length;
+    if (left > 0)
+      host.writeError(`sim: ${path}: --verbose shows ${counted(left, "more warning")}\n`);
+  };
+  const source = { schedule, next, recorded: { check, text }, ignoredChecks, onReplayed };
   return tellRun(one, byName(scenarios, scenario), source, host);
 }
 

@@ -1,6 +1,7 @@
 /** `sim shrink`: a failing run is cut down to few decisions, on several workers. */
 import { DEFAULT_OPTIONS } from "../../build.ts";
-import { encodeSchedule, type ScheduleFile } from "../../runs/schedule-file.ts";
+import { scheduleText } from "../../runs/schedule-text/write.ts";
+import type { ScheduleFile } from "../../runs/schedule-file.ts";
 import {
   SEEDED_KINDS,
   explicitSchedule,
@@ -54,7 +55,7 @@ export async function runShrink(
   const { out } = command;
   const { violation, whole, explicit } = failed;
   const write = (schedule: Schedule, failure: Failure): string | undefined =>
-    host.writeFile(out, encodeSchedule(fileOf(failed, schedule, failure)));
+    host.writeFile(out, scheduleText(fileOf(failed, schedule, failure)));
   const problem = write(whole, violation);
   if (problem !== undefined) return refuse(host, `cannot write ${out}: ${problem}`, 1);
   host.write(`${out} keeps the smallest schedule so far; Ctrl-C ends the search\n`);
