@@ -26,6 +26,7 @@ const HINTS: Readonly<Record<Exclude<Matter, "clearing" | "microtask">, string>>
   network: "use a client of the cluster instead",
 };
 
+const EARLIER_SLEEP = "uses the sleep() of an earlier simulation; make mocks anew in each one";
 const REAL = "the real world is not part of the simulation";
 
 /** Simulated code used a source of nondeterminism. */
@@ -101,7 +102,10 @@ export class Guard implements Watch {
 
   #run<P extends SimulatedProcess, R>(process: P, body: (process: P) => R): R {
     this.#processes.push(process);
-    const sleep = (ms: number): Promise<void> => unlessCrashed(() => process.sleep(ms));
+    const sleep = (ms: number): Promise<void> => {
+      const error = guards.has(this) ? undefined : inside.getStore()?.refuse(EARLIER_SLEEP);
+      return error ? Promise.reject(error) : unlessCrashed(() => process.sleep(ms));
+    };
     return this.within({ ...process, sleep }, body);
   }
 

@@ -19,13 +19,14 @@ const test = suite("simulation/log");
 const orders = subspace("orders", { key: ["integer"], value: codecs.text });
 
 test("a message has the commits next to each other line, and the story has all", async () => {
-  const { message, story } = await failureOf(async ({ txn, note }) => {
+  const { message: whole, story } = await failureOf(async ({ txn, note }) => {
     for (let id = 1; id <= 60; id++) {
       await orders.put(txn, [id], "new");
       if (id === 10) note("crash");
     }
     throw new Error("wrong");
   });
+  const message = whole.replaceAll(/^ {23}.*\n/gm, "");
   assert.is(story.filter((line) => line.endsWith("has succeeded")).length, 60);
   assert.match(message, /\["orders",10\] has succeeded\n.*crash\n.*\["orders",11\] has succeeded/);
   assert.match(message, /\["orders",2\d\].*\n *… 2\d more commits\n.*\["orders",4\d\]/);
@@ -90,7 +91,9 @@ test("a message has undetermined commits from before its last lines, and few cal
     for (let i = 1; i <= 50; i++) note(`no answer from pd ${i} to Tso`);
     throw new Error("wrong");
   });
-  const left = story.findIndex((line) => line.endsWith("line 16"));
+  const left = story
+    .filter((line) => /^ *\d/.test(line))
+    .findIndex((line) => line.endsWith("line 16"));
   const start = `k is undetermined: .*\\n\\(${left} lines before .*\\n.*line 16\\n`;
   assert.match(message, new RegExp(start));
   assert.match(message, "… 46 more unanswered calls to PD");

@@ -2,6 +2,7 @@
 import { simulate, type Simulation, SimulationError, type SimulationOptions } from "rutile/sim";
 
 export const CALM: SimulationOptions = { seed: 7, faults: [], members: 1, settings: "usual" };
+export const SMALL: SimulationOptions = { ...CALM, stores: 1 };
 
 /** A little work by two processes. */
 export async function count(simulation: Simulation): Promise<number> {

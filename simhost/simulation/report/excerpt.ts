@@ -12,6 +12,10 @@ const ADDED_ROOM = 20;
 /** So many uncertain commits, and so many faults of processes, are shown however early they are. */
 const EARLY = 5;
 
+const PROCESS_FAULT = /^ *\S+ +(?:fault .*?\b(process \d+)|client +(process \d+) is killed$)/;
+/** PD logs this whenever the simulator skips idle time. A fault of a clock has its own line. */
+const SKIPPED_TIME = /^ *\S+ +node +pd \d+: timestamps have followed /;
+
 const textOf = ({ line }: Entry): string => line.replace(/^ *\S+/, "");
 const timeOf = ({ line }: Entry): string => /\S+/.exec(line)![0];
 
@@ -23,11 +27,11 @@ export function excerptOf(
 ): string {
   const isNamed = ({ activity }: Entry): boolean => activity !== undefined && named.has(activity);
   const repeats = repeatsOf(whole, isNamed, versions);
-  const distinct = [...repeats.keys()];
+  const distinct = [...repeats.keys()].filter(({ line }) => !SKIPPED_TIME.test(line));
   const pinned = new Set([
     ...distinct.filter(isNamed),
     ...distinct.filter((one) => one.isUncertain ?? isUndetermined(one.line)).slice(-EARLY),
-    ...distinct.filter(({ line }) => /^ *\S+ +fault .*\bprocess \d/.test(line)).slice(-EARLY),
+    ...aroundFaults(distinct),
   ]);
   const room = ROOM + Math.min(ADDED_ROOM, distinct.filter((one) => one.isAdded === true).length);
   const entries: readonly Entry[] = shortenSeries(distinct, room, (one) => pinned.has(one));
@@ -45,6 +49,19 @@ export function excerptOf(
   const early = entries.slice(0, -room).filter((one) => pinned.has(one));
   const gap = `(${first} lines before these are in the error's \`story\`)`;
   return [...early.flatMap(show), gap, ...last.flatMap(show)].join("\n");
+}
+
+/** The last faults of processes, each with the activities of its process before and after it. */
+function aroundFaults(entries: readonly Entry[]): readonly Entry[] {
+  const faults = entries.filter(({ line }) => PROCESS_FAULT.test(line)).slice(-EARLY);
+  return faults.flatMap((fault) => {
+    const [, struck, killed] = PROCESS_FAULT.exec(fault.line)!;
+    const own = entries.filter(
+      (one) => one === fault || one.activity?.process === (struck ?? killed),
+    );
+    const at = own.indexOf(fault);
+    return own.slice(Math.max(0, at - 1), at + 2);
+  });
 }
 
 /** The process of an activity or of an unanswered call. */

@@ -1,0 +1,114 @@
+import { Readable } from "node:stream";
+import fc from "fast-check";
+import * as assert from "uvu/assert";
+import { connectTxn, type TxnClient } from "rutile/client";
+import { simulate, type Simulation } from "rutile/sim";
+import { suite } from "../harness.ts";
+import { failureOf, SMALL } from "./programs.ts";
+
+const test = suite("simulation/background");
+
+const cause = new Error("two workers hold the lease");
+const fail = (): never => {
+  throw cause;
+};
+
+const UNCAUGHT: Readonly<Record<string, (simulation: Simulation) => unknown>> = {
+  "a process": ({ process }) => process(({ sleep }) => sleep(10).then(fail), { restart: true }),
+  "processes that are awaited later": ({ process }) => Promise.all([process(async () => fail())]),
+  "a timer": () => setTimeout(fail, 10),
+  "an asynchronous interval": () => setInterval(() => void Promise.reject(cause), 10),
+  "a transaction that is not awaited": ({ txn }) => txn.transaction(fail),
+  "a tick": () => process.nextTick(fail),
+  "a microtask": () => queueMicrotask(fail),
+  "a stream": () => new Readable().destroy(cause),
+  "a process whose starter was killed": ({ process, sleep }) =>
+    process(async () => {
+      void process((own) => own.sleep(10).then(fail));
+      await sleep(1000);
+    }).kill(),
+};
+
+for (const [name, start] of Object.entries(UNCAUGHT)) {
+  test(`an error in ${name} fails the run`, async () => {
+    const body = (simulation: Simulation): Promise<void> => {
+      start(simulation);
+      return simulation.sleep(100);
+    };
+    const failure = await failureOf(body, { ...SMALL, ambient: "simulate" });
+    assert.is(failure.cause, cause);
+    assert.match(failure.message, /^two workers hold the lease\n.*nothing has caught.*"seed":7/s);
+    if (name === "a process") assert.is((await failure.shrink({ runs: 3 })).cause, cause);
+  });
+}
+
+test("an error that the program catches does not fail the run", async () => {
+  const { value } = await simulate(({ process }) => process(fail).catch(() => "caught"), SMALL);
+  assert.is(value, "caught");
+});
+
+test("an error outside the simulation still reaches Node's handlers", async () => {
+  const running = simulate(({ sleep }) => sleep(100), SMALL);
+  const others = process.listeners("unhandledRejection");
+  process.removeAllListeners("unhandledRejection");
+  const heard = new Promise((resolve) => process.once("unhandledRejection", resolve));
+  void Promise.reject(cause);
+  assert.is(await heard, cause);
+  for (const listener of others) process.on("unhandledRejection", listener);
+  await running;
+});
+
+test("a killed process does not go on with the clock or the clients of another", async () => {
+  await simulate(async ({ process, sleep, txn, raw }) => {
+    const locking = (): Promise<void> =>
+      txn.transaction((t) => t.put("k", "v").then(() => sleep(50)), { pessimistic: true });
+    for (const mock of [() => sleep(50), () => txn.put("k", "v"), () => raw.get("r"), locking]) {
+      let calls = 0;
+      const worker = process(async () => {
+        for (; ; calls++) await mock();
+      });
+      await sleep(75);
+      worker.kill();
+      const before = calls;
+      await sleep(200);
+      assert.equal([calls > 0, calls], [true, before]);
+      await txn.put("k", "no lock is left");
+    }
+  }, SMALL);
+});
+
+test("ticks and streams in memory are not the real world", async () => {
+  const { value } = await simulate(async ({ txn }) => {
+    await new Promise((resolve) => process.nextTick(resolve));
+    await txn.put("row", "x");
+    return await Readable.from(txn.scan()).toArray();
+  }, SMALL);
+  assert.is(value.length, 1);
+});
+
+test("fc.pre skips the input", async () => {
+  const property = fc.asyncProperty(fc.boolean(), async (isWanted) => {
+    await simulate(async () => fc.pre(isWanted), SMALL);
+  });
+  const { failed, numSkips } = await fc.check(property, {
+    numRuns: 1,
+    examples: [[false], [true]],
+  });
+  assert.equal([failed, numSkips], [false, 1]);
+});
+
+test("a client of an earlier simulation is named, even if the program swallows the error", async () => {
+  let client: TxnClient | undefined;
+  const body = (): Promise<unknown> =>
+    (client ??= connectTxn("127.0.0.1:2379").client).put("a", "b").catch(String);
+  await simulate(body, SMALL);
+  const { message } = await failureOf(body, SMALL);
+  assert.match(message, /^the call at .*background\.test.* uses a client of an earlier simulation/);
+});
+
+test("the sleep of an earlier simulation is named", async () => {
+  const { value: sleep } = await simulate(async (earlier) => earlier.sleep, SMALL);
+  assert.match((await failureOf(() => sleep(1), SMALL)).message, "of an earlier simulation");
+});
+
+test.run();

@@ -1,0 +1,170 @@
+import fc from "fast-check";
+import * as assert from "uvu/assert";
+import type { RetryOptions, Transaction } from "rutile/client";
+import { open } from "rutile/embedded";
+import { codecs, type SimulatedProcess, type Simulation, type SimulationOptions } from "rutile/sim";
+import { copyOf } from "../../simhost/simulation/report/activity.ts";
+import { valueText } from "../../simhost/simulation/report/text.ts";
+import { suite } from "../harness.ts";
+import { failureOf, SMALL } from "./programs.ts";
+
+const test = suite("simulation/report");
+
+/** The message of a failure right after `body`, without indentation. */
+async function reportOf(
+  body: (simulation: Simulation) => Promise<unknown>,
+  options: SimulationOptions = SMALL,
+): Promise<string> {
+  const failing = (given: Simulation): Promise<never> =>
+    body(given).then(() => Promise.reject(new Error("end")));
+  const { message } = await failureOf(failing, options);
+  assert.match(message, /^end\n\n/, message);
+  return message.replaceAll(/^ +/gm, "");
+}
+
+const shows = (report: string, ...parts: readonly (string | RegExp)[]): void => {
+  for (const part of parts) assert.match(report, part, `${String(part)} is not in:\n${report}`);
+};
+
+test("a transaction has its source, reads, puts, deletes and locks", async () => {
+  const report = await reportOf(async function shop({ txn, raw }) {
+    for (const key of ["a/1", "a/2"]) await txn.put(key, "old");
+    await txn.transaction(async (t) => {
+      await t.batchGet(["a/1", "b"].values() as never);
+      for await (const _ of t.scan({ prefix: "a/" })) break;
+      await t.put("a/1", "new\nline");
+      await t.delete("a/2");
+      await t.lockKeys(["c"]);
+    });
+    await txn
+      .transaction((t) => t.get("a/2").then(() => Promise.reject(new Error("no"))))
+      .catch(String);
+    await raw.compareAndSwap("r", "1", "2");
+  });
+  shows(
+    report,
+    "commit of a/1, a/2, with only a lock on c has succeeded\nT3 (snapshot isolation) began at",
+    /T3 .* in shop \(\S*test\/simulation\/report\.test\..s:\d+\)/,
+    "get a/1 = old (from T1)\nget b = nothing\nscan prefix a/: stopped after 1 key\n",
+    "put a/1 = new\\x0aline\ndelete a/2 (not read; it was old from T2)\nlock c\n",
+    "get a/2 = nothing (deleted by T3)\nits body threw an error: no",
+    "compareAndSwap(r, 1, 2) did not swap: it found nothing",
+  );
+});
+
+test("a retry shows its own reads, and the key that it only locked", async () => {
+  const claim = ({ txn, name }: SimulatedProcess): Promise<void> =>
+    txn.transaction(async (t) => t.put((await t.get("job/1")) ? "job/2" : "job/1", name));
+  const report = await reportOf(({ process }) => Promise.all([process(claim), process(claim)]));
+  shows(
+    report,
+    /of job\/2, with only a lock on job\/1 has succeeded\nT3 .* claim .*\nget job\/1 = pro/,
+  );
+  assert.not.match(report, "cycle");
+});
+
+test("a cycle is named with its transactions and keys, however early it was", async () => {
+  const report = await reportOf(
+    async ({ note }) => {
+      await open(":memory:");
+      const { client } = await open(":memory:");
+      const both = [await client.begin(), await client.begin()];
+      for (const [i, t] of both.entries()) {
+        await t.scan({ prefix: "seat/" }).next();
+        await t.put(`seat/${i}`, "taken");
+        await t.commit();
+      }
+      for (let i = 0; i < 50; i++) note(`line ${i}`);
+    },
+    { ...SMALL, keyspace: "shop" },
+  );
+  shows(
+    report,
+    "write skew. T1 and T2 form a cycle",
+    "T1 found no seat/1, and did not see that T2 wrote it\nT2 found no seat/0,",
+    "put seat/0 = taken",
+  );
+});
+
+test("lost updates and read skew are told apart", async () => {
+  for (const [anomaly, last] of [
+    ["a lost update", (t: Transaction) => t.put("a", "3")],
+    ["read skew", (t: Transaction) => t.get("b")],
+  ] as const) {
+    const report = await reportOf(async ({ txn }) => {
+      const t = await txn.begin({ isolation: "read_committed", pessimistic: true });
+      await t.get("a");
+      await txn.transaction((other) => Promise.all([other.put("a", "2"), other.put("b", "2")]));
+      await last(t);
+      await t.commit();
+    });
+    shows(report, `Possible cause: ${anomaly}.`);
+  }
+});
+
+test("serializable transactions never form a cycle, although others of the same kind do", async () => {
+  const contend = (isolation: RetryOptions["isolation"]) => (sim: Simulation) => {
+    const worker = async ({ txn, below }: SimulatedProcess): Promise<void> => {
+      const key = (): string => `k${below(6)}`;
+      for (let i = 0; i < 6; i++) {
+        const pessimistic = below(3) === 0;
+        const body = async (t: Transaction): Promise<void> => {
+          await (pessimistic ? t.getForUpdate(key()) : t.get(key()));
+          await (below(3) === 0 ? t.delete(key()) : t.put(key(), `${below(2)}`));
+          const range = { start: key(), reverse: below(2) === 0, limit: 3 };
+          for await (const _ of t.scan(range)) if (below(3) === 0) break;
+        };
+        await txn.transaction(body, { isolation, pessimistic }).catch(String);
+        await txn.batchGet([key(), key()]);
+      }
+    };
+    return Promise.all([1, 2, 3].map(() => sim.process(worker)));
+  };
+  shows(await reportOf(contend("snapshot")), "write skew");
+  const property = fc.asyncProperty(fc.noShrink(fc.nat()), async (seed) => {
+    const report = await reportOf(contend("serializable"), { ...SMALL, seed });
+    assert.not.match(report, "cycle", report);
+  });
+  await fc.assert(property, { numRuns: 4 });
+});
+
+test("an early crash is shown with what its process did last", async () => {
+  const report = await reportOf(async ({ process, sleep, note }) => {
+    const worker = process(async ({ txn }) => {
+      await txn.put("early", "1");
+      await txn.transaction((t) => t.put("last", "1").then(() => sleep(1000)));
+    });
+    await sleep(100);
+    worker.kill();
+    for (let i = 0; i < 50; i++) note(`line ${i}`);
+  });
+  shows(report, /never reaches its commit\n.*\nput last = 1\n.*process 2 is killed\n\(\d+ lines/);
+  assert.not.match(report, "early");
+});
+
+test("polling is shown once for each result, and a watch with its events", async () => {
+  const report = await reportOf(async ({ txn, process, sleep }) => {
+    const events = txn.watch({ prefix: "done" });
+    void sleep(1000).then(() => txn.put("done", "yes"));
+    await process(async (own) => {
+      while (!(await own.txn.get("stop")) && !(await own.txn.get("done"))) await own.sleep(10);
+    });
+    await events.next();
+  });
+  shows(report, /\(\d\d times until .*\n.*\nget done = nothing/, /watch event\n.*\nput done = yes/);
+  assert.ok(report.split("\n").length < 35, report);
+});
+
+test("values are short and on one line, and show where they differ", () => {
+  const of = (value: unknown): ReturnType<typeof copyOf> => copyOf(codecs.msgpack().encode(value));
+  assert.is(valueText(of({ n: 1 })), "msgpack { n: 1 }");
+  const text = "x".repeat(500);
+  assert.match(valueText(of({ text, state: "paid" }), of({ text, state: "new" })), "state: 'paid'");
+  const anyBytes = fc.oneof(
+    fc.uint8Array({ maxLength: 5000, size: "max" }),
+    fc.string({ unit: "binary-ascii" }).map(codecs.text.encode),
+  );
+  fc.assert(fc.property(anyBytes, (bytes) => /^\P{Cc}{1,200}$/u.test(valueText(copyOf(bytes)))));
+});
+
+test.run();
