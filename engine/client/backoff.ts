@@ -1,10 +1,13 @@
 /**
  * The pauses before retries: exponential for each class of error, with jitter, within one time
- * budget for the whole operation. Classes, bounds and jitter are those of the Go client, so that a
- * cluster gets the load it was built for.
+ * budget for the whole operation.
  */
+import { type BackoffClass, drawPauseMs } from "./backoff-classes.ts";
 import { causedBy, ClientError } from "./errors.ts";
 import type { Ports, Signal } from "./ports.ts";
+import { eitherOf, Ending, relayOf, whenAborted } from "./signals.ts";
+
+export type { BackoffClass };
 
 /** The default timeout of an operation. */
 export const TIMEOUT_MS = 20_000;
@@ -12,47 +15,11 @@ export const TIMEOUT_MS = 20_000;
 /** With less time than this, an attempt would probably end with an unknown outcome. */
 const LAST_ATTEMPT_MS = 500;
 
-export type BackoffClass =
-  /** A store did not answer. */
-  | "store_rpc"
-  /** The placement driver did not answer. */
-  | "placement_rpc"
-  /** The cached region is out of date. */
-  | "region_miss"
-  /** The region has no leader at the moment. */
-  | "region_scheduling"
-  | "stale_command"
-  | "server_busy"
-  | "disk_full"
-  | "max_timestamp_not_synced"
-  | "not_ready"
-  /** Another transaction's lock blocks a write. */
-  | "lock"
-  /** Another transaction's lock blocks a read. */
-  | "lock_fast"
-  /** A lock's transaction has not written its primary lock yet. */
-  | "transaction_not_found";
-
-interface Class {
-  readonly baseMs: number;
-  readonly capMs: number;
-  readonly jitter: "none" | "equal";
-}
-
-const CLASSES: Readonly<Record<BackoffClass, Class>> = {
-  store_rpc: { baseMs: 100, capMs: 2000, jitter: "equal" },
-  placement_rpc: { baseMs: 500, capMs: 3000, jitter: "equal" },
-  region_miss: { baseMs: 2, capMs: 500, jitter: "none" },
-  region_scheduling: { baseMs: 2, capMs: 500, jitter: "none" },
-  stale_command: { baseMs: 2, capMs: 1000, jitter: "none" },
-  server_busy: { baseMs: 2000, capMs: 10_000, jitter: "equal" },
-  disk_full: { baseMs: 500, capMs: 5000, jitter: "none" },
-  max_timestamp_not_synced: { baseMs: 2, capMs: 500, jitter: "none" },
-  not_ready: { baseMs: 2, capMs: 1000, jitter: "none" },
-  lock: { baseMs: 100, capMs: 3000, jitter: "equal" },
-  lock_fast: { baseMs: 10, capMs: 3000, jitter: "equal" },
-  transaction_not_found: { baseMs: 2, capMs: 500, jitter: "none" },
-};
+/** A shared lookup pauses only this long once a new caller waits for it. */
+const HURRIED_PAUSE_MS = 100;
+/** Timers take no longer delay, and may fire this much too early. */
+const MAX_TIMER_MS = 2 ** 31 - 1;
+const TIMER_ERROR_MS = 2;
 
 /** The pauses before an operation is divided among regions again. */
 const ROUTING_CLASSES: readonly BackoffClass[] = ["region_miss", "region_scheduling"];
@@ -81,6 +48,10 @@ export class Backoff {
   readonly #siblings: Siblings | undefined;
   #startMs: number;
   #last = "";
+  /** The shared lookup that this operation runs or waits for. */
+  #awaited: { readonly runner: Backoff } | undefined;
+  /** Only a shared lookup has this signal, which shortens its current or next pause. */
+  #hurried: Ending | undefined;
 
   /** The operation may take `budgetMs` in all, which a caller may have given. */
   constructor(
@@ -94,7 +65,7 @@ export class Backoff {
     this.#ports = ports;
     this.#startMs = ports.clock.nowMs();
     this.#deadlineMs = this.#startMs + budgetMs;
-    this.#signal = signal ?? undefined;
+    this.#signal = relayOf(ports, signal ?? undefined);
     this.#calls = calls ?? { uncertain: false, reached: false, expiredMs: 0 };
     this.#siblings = siblings;
   }
@@ -109,6 +80,27 @@ export class Backoff {
     fork.#startMs = this.#startMs;
     fork.join(this);
     return fork;
+  }
+
+  /**
+   * A backoff for a lookup that this operation runs for others too. It continues the operation's
+   * pauses, but its lost calls do not make the operation uncertain.
+   */
+  forLookup(): Backoff {
+    const leftMs = this.#deadlineMs - this.#ports.clock.nowMs();
+    const runner = new Backoff(this.#ports, leftMs, this.#signal, undefined, this.#siblings);
+    runner.#startMs = this.#startMs;
+    runner.#attempts = this.#attempts ??= new Map();
+    runner.#last = this.#last;
+    runner.#hurried = new Ending();
+    this.#awaited = { runner };
+    return runner;
+  }
+
+  /** Shortens a lookup's pause, so that a new caller does not pay for the failures before it. */
+  hurry(): void {
+    this.#hurried?.abort();
+    this.#awaited?.runner.hurry();
   }
 
   /**
@@ -146,6 +138,22 @@ export class Backoff {
 
   get signal(): Signal | undefined {
     return this.#signal;
+  }
+
+  get deadlineMs(): number {
+    return this.#deadlineMs;
+  }
+
+  /** Whether `check` would throw. */
+  get hasEnded(): boolean {
+    const { closed, clock } = this.#ports;
+    const isCancelled = this.#siblings?.failed === true || this.#signal?.aborted === true;
+    return isCancelled || closed?.aborted === true || clock.nowMs() >= this.#deadlineMs;
+  }
+
+  /** The cause that a timeout would name now. */
+  get lastFailure(): string {
+    return this.#awaited?.runner.lastFailure || this.#last;
   }
 
   /** The timeout of one call: the time left, at most `limitMs`. Throws if none is left. */
@@ -188,41 +196,74 @@ export class Backoff {
    * the budget does not allow the pause.
    */
   async wait(kind: BackoffClass, because: string, atLeastMs = 0): Promise<void> {
-    this.#last = because;
+    this.noteFailure(because);
     this.check();
     this.#attempts ??= new Map();
     const attempt = this.#attempts.get(kind) ?? 0;
     this.#attempts.set(kind, attempt + 1);
-    let ms = Math.max(atLeastMs, this.#draw(CLASSES[kind], attempt));
+    let ms = Math.max(atLeastMs, drawPauseMs(kind, attempt, this.#ports.random));
     const leftMs = this.#deadlineMs - this.#ports.clock.nowMs();
     if (ms >= leftMs) {
       // The caller has granted the time, so a shorter pause leaves room for another attempt.
       ms = leftMs / 2;
       if (ms < Math.max(atLeastMs, LAST_ATTEMPT_MS)) {
-        await this.#ports.clock.sleep(leftMs, this.#signal);
-        this.check();
-        throw this.#timeout();
+        const hurried = this.#hurried;
+        await this.#sleep(kind, leftMs);
+        // If a lookup was hurried, it has time for another attempt.
+        if (hurried?.aborted === true && this.#hasTimeLeft) return this.check();
+        this.giveUp();
       }
     }
     this.#ports.log?.({ message: "back off", class: kind, ms, because, attempt });
-    const pause = this.#ports.clock.sleep(ms, this.#signal);
+    const pause = this.#sleep(kind, ms);
     this.#ports.backsOff?.(pause);
     await pause;
     this.check();
   }
 
+  /**
+   * Waits until `woken` is aborted, or the operation is cancelled or out of time. Never rejects. A
+   * timeout names the last failure of `lookup`.
+   */
+  async waitFor(woken: Ending, lookup?: { readonly runner: Backoff }): Promise<void> {
+    const { clock, closed } = this.#ports;
+    const signal = eitherOf(woken, this.#signal);
+    this.#awaited = lookup;
+    const leftMs = Math.max(0, Math.ceil(this.#deadlineMs - clock.nowMs()));
+    await clock.sleep(Math.min(leftMs, MAX_TIMER_MS), signal);
+    // A closed clock does not sleep, but a watch still releases its GC barrier after the close.
+    if (!signal.aborted && closed?.aborted !== true && this.#hasTimeLeft) await whenAborted(signal);
+  }
+
+  /** Throws as `check` does, or else `timeout`. */
+  giveUp(): never {
+    this.check();
+    throw this.#timeout();
+  }
+
   /** Records a failure for the message of a later timeout. */
   noteFailure(because: string): void {
     this.#last = because;
+    this.#awaited = undefined;
   }
 
-  #draw({ baseMs, capMs, jitter }: Class, attempt: number): number {
-    const ms = Math.min(capMs, baseMs * 2 ** Math.min(attempt, 16));
-    return jitter === "none" ? ms : ms / 2 + this.#ports.random.next() * (ms / 2);
+  get #hasTimeLeft(): boolean {
+    return this.#deadlineMs - this.#ports.clock.nowMs() > TIMER_ERROR_MS;
+  }
+
+  async #sleep(kind: BackoffClass, ms: number): Promise<void> {
+    const { clock } = this.#ports;
+    const hurried = this.#hurried;
+    if (hurried === undefined || kind === "server_busy") return clock.sleep(ms, this.#signal);
+    const earliestMs = clock.nowMs() + Math.min(ms, HURRIED_PAUSE_MS);
+    await clock.sleep(ms, eitherOf(hurried, this.#signal));
+    if (!hurried.aborted) return;
+    await clock.sleep(Math.max(0, earliestMs - clock.nowMs()), this.#signal);
+    this.#hurried = new Ending();
   }
 
   #timeout(): ClientError {
-    const why = this.#last === "" ? "" : `: ${this.#last}`;
+    const why = this.lastFailure === "" ? "" : `: ${this.lastFailure}`;
     const ms = Math.round(this.#ports.clock.nowMs() - this.#startMs);
     const elapsed = ms < 1000 ? `${ms} ms` : `${(ms / 1000).toFixed(1)} s`;
     return new ClientError("timeout", `timed out after ${elapsed}${why}`);

@@ -1,10 +1,10 @@
 /** A transaction's uncommitted writes, which overlay its snapshot. */
-import type { Key } from "../base/bytes.ts";
+import { type Key, keyAfter } from "../base/bytes.ts";
 import { EVERYWHERE, type KeyRange } from "../base/range.ts";
 import * as tree from "../base/tree.ts";
 import type { Tree } from "../base/tree.ts";
 import { type KeyValue, type Pair, userPair } from "./bytes.ts";
-import type { PageRequest } from "./paging.ts";
+import { PAGE, type Page, type PageRequest } from "./paging.ts";
 
 export type Write =
   | { readonly type: "put"; readonly value: Uint8Array; readonly expiresAtMs: number }
@@ -68,17 +68,32 @@ export class Buffer {
     return (this.get(key)?.type ?? "lock") !== "lock";
   }
 
-  /** The snapshot's pairs of a range with the buffered writes applied, in the scan's order. */
-  over(pairs: readonly Pair[], { start, end, reverse, keysOnly }: PageRequest): readonly Pair[] {
-    const merged = new Map(pairs.map((pair) => [pair.key, pair]));
-    for (const [key, write] of tree.entries(this.#current(), start, end)) {
+  /**
+   * Applies the buffered writes to a page of the snapshot. The result ends early once it has
+   * `maxPairs`, or has grown by a page, so that a short scan does not pay for all writes.
+   */
+  over(page: Page, request: PageRequest, maxPairs: number): Page {
+    const { reverse, keysOnly } = request;
+    const limit = Math.min(maxPairs, page.pairs.length + Math.max(PAGE, request.limit));
+    const pairs: Pair[] = [];
+    let at = 0;
+    for (const [key, write] of this.#inScanOrder(coveredBy(request, page.next))) {
+      const isEarlier = (pair: Pair): boolean => (reverse ? pair.key > key : pair.key < key);
+      while (at < page.pairs.length && isEarlier(page.pairs[at]!)) pairs.push(page.pairs[at++]!);
+      if (pairs.length >= limit) return { pairs, next: reverse ? keyAfter(key) : key };
       if (write.type === "lock") continue;
-      const value = valueOf(write);
-      if (value === undefined) merged.delete(key);
-      else merged.set(key, { key, value: keysOnly ? EMPTY : value, expiresAtMs: expiryOf(write) });
+      if (page.pairs[at]?.key === key) at += 1;
+      if (!("value" in write)) continue;
+      const value = keysOnly ? EMPTY : write.value.slice();
+      pairs.push({ key, value, expiresAtMs: write.expiresAtMs });
     }
-    const sorted = [...merged.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
-    return reverse ? sorted.reverse() : sorted;
+    return { pairs: pairs.concat(page.pairs.slice(at)), next: page.next };
+  }
+
+  *#inScanOrder({ start, end, reverse }: PageRequest): Generator<readonly [Key, Write], void> {
+    if (!reverse) return yield* this.entries({ start, end });
+    const cursor = tree.seekBefore(this.#current(), end);
+    for (; cursor.valid && cursor.key >= start; cursor.previous()) yield [cursor.key, cursor.value];
   }
 
   #current(): Tree<Write> {

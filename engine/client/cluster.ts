@@ -1,6 +1,5 @@
 /**
- * Routes a key to the store that serves it: the region cache, store addresses, and the handling of
- * each region error, as in TiKV's clients.
+ * Routes a key to the store that serves it, and repeats a call until that store replies.
  */
 import { assert } from "../base/assert.ts";
 import { EMPTY_KEY, inRange, type Key } from "../base/bytes.ts";
@@ -10,19 +9,23 @@ import type { Context } from "../protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../protocol/services.ts";
 import { DEADLINE_EXCEEDED } from "../protocol/status.ts";
 import type { Backoff } from "./backoff.ts";
-import { finalFailure, isFinal, tooLargeFailure } from "./call-errors.ts";
+import { finalFailure, tooLargeFailure } from "./call-errors.ts";
 import { causedBy, ClientError } from "./errors.ts";
 import { OptionChecker, RAW_CLIENT_RULES, TXN_CLIENT_RULES } from "./options.ts";
-import { type Endpoints, Placement } from "./placement.ts";
-import type { Answer, CallFailure, Observer, Ports } from "./ports.ts";
+import { type Endpoints, Placement, type RegionRoute } from "./placement.ts";
+import type { Answer, Observer, Ports } from "./ports.ts";
 import { nearestReader, type ReadFrom, readerOf } from "./reading.ts";
-import { contextOf, isEarlier, RegionCache, type Route } from "./regions.ts";
+import { contextOf, RegionCache, type Route } from "./regions.ts";
 import { MessageTooLarge } from "./reply-size.ts";
-import { CALL_WITHIN_MS, type SendOptions } from "./send-options.ts";
-import { SlowCalls } from "./slow-calls.ts";
+import { CALL_WITHIN_MS, REPEATABLE, type SendOptions } from "./send-options.ts";
+import { emptyRead, SlowCalls } from "./slow-calls.ts";
 import { StoreCache } from "./stores.ts";
 import { tracerOf } from "./keyspace-errors.ts";
 import { KeyFormat } from "./key-format.ts";
+import { LeaderSearches } from "./leader-searches.ts";
+import { FEW_KEYS, RegionLookups } from "./region-lookups.ts";
+import { RouteErrors } from "./route-errors.ts";
+import { SharedLookups } from "./shared-lookups.ts";
 import { Fencing } from "./write-fence.ts";
 
 /**
@@ -53,6 +56,7 @@ export { REPEATABLE, type SendOptions } from "./send-options.ts";
 const MOST_ATTEMPTS = 10;
 /** Longest wait for a replica that is asked instead of the leader. */
 const ASIDE_WITHIN_MS = 2000;
+const PROBE: SendOptions = { ...REPEATABLE, isProbe: true };
 
 /** Greater than all keys, unless a cluster allows keys longer than the default 8 KiB. */
 export const LAST_KEY: Key = "\u00ff".repeat((8 << 10) + 1) as Key;
@@ -67,6 +71,10 @@ export class Cluster {
   readonly trace: Observer["trace"];
   readonly fencing: Fencing;
   readonly #slowCalls: SlowCalls;
+  readonly #lookups: RegionLookups;
+  readonly #previousRegions = new SharedLookups<Key, RegionRoute | undefined>();
+  readonly #searches: LeaderSearches;
+  readonly #errors: RouteErrors;
 
   /** With the name of a `keyspace`, requests use API version 2. */
   constructor(ports: Ports, endpoints: Endpoints, space: KeySpace, keyspace?: string) {
@@ -79,6 +87,10 @@ export class Cluster {
     this.keys = new KeyFormat(space, this.placement, ports.keys);
     this.fencing = new Fencing(ports, (message) => this.options.warnOnce(message));
     this.#slowCalls = new SlowCalls(this, space === "raw");
+    this.#lookups = new RegionLookups(this.placement, this.regions);
+    const read = emptyRead(space === "raw");
+    this.#searches = new LeaderSearches((backoff, route) => this.#probe(backoff, route, read));
+    this.#errors = new RouteErrors(this.regions, this.stores, this.#searches);
   }
 
   /** The region that holds `key`. */
@@ -90,14 +102,7 @@ export class Cluster {
   /** The region that holds `place`: a key, or a bound, as the placement driver knows it. */
   async locatePlace(backoff: Backoff, place: Key): Promise<Located> {
     if (!this.keys.isLoaded) await this.keys.load(backoff);
-    let route = this.regions.get(place);
-    while (route === undefined) {
-      const found = await this.placement.region(backoff, place);
-      if (found !== undefined) route = this.regions.put(found);
-      if (route === undefined)
-        await backoff.wait("region_miss", "PD has no region for the key: is a store running?");
-    }
-    return this.#located(route);
+    return this.#located(this.regions.get(place) ?? (await this.#lookups.find(backoff, place)));
   }
 
   /** The region that holds the keys just before `end`. An empty `end` is unbounded. */
@@ -107,7 +112,9 @@ export class Cluster {
       const located = await this.locate(backoff, end);
       if (located.start < end) return located;
       const { startKey } = located.route.region;
-      const found = await this.placement.previousRegion(backoff, startKey);
+      const found = await this.#previousRegions.run(backoff, startKey, (own) =>
+        this.placement.previousRegion(own, startKey),
+      );
       // It may have been merged or split meanwhile, so check that it ends at `startKey`.
       const route = found?.region.endKey === startKey ? this.regions.put(found) : undefined;
       if (route !== undefined) return this.#located(route);
@@ -137,10 +144,20 @@ export class Cluster {
   ): Promise<readonly { readonly located: Located; readonly items: readonly T[] }[]> {
     const groups = new Map<number, { located: Located; items: T[] }>();
     let located: Located | undefined;
+    let misses = 0;
     for (const item of items) {
       const key = keyOf(item);
-      if (located === undefined || !inRange(key, located.start, located.end))
-        located = await this.locate(backoff, key);
+      if (located === undefined || !inRange(key, located.start, located.end)) {
+        if (!this.keys.isLoaded) await this.keys.load(backoff);
+        const place = this.keys.regionKey(key);
+        // The keys lie in many unknown regions, so the others are looked up together.
+        if (this.regions.get(place) === undefined && ++misses === FEW_KEYS)
+          await this.#lookups.load(
+            backoff,
+            items.map((one) => this.keys.regionKey(keyOf(one))),
+          );
+        located = await this.locatePlace(backoff, place);
+      }
       const { id } = located.route.region;
       const group = groups.get(id);
       if (group === undefined) groups.set(id, { located, items: [item] });
@@ -179,6 +196,13 @@ export class Cluster {
         if (sent !== undefined) return sent;
         readFrom = undefined;
       }
+      const turn = this.#turnOf(backoff, route, options);
+      if (turn !== undefined) {
+        await turn;
+        const current = this.regions.get(route.region.startKey);
+        if (current?.region !== route.region) return { type: "moved" };
+        route = current;
+      }
       const address = await this.addressOf(backoff, route);
       if (address === undefined) {
         await backoff.wait("region_miss", `store ${route.peer.storeId} was removed`);
@@ -200,12 +224,13 @@ export class Cluster {
         const response = this.keys.response(answer.reply) as ResponseOf<M>;
         const { regionError } = response as { readonly regionError?: RegionError | undefined };
         if (regionError === undefined) return { type: "reply", response };
-        if (await this.#moved(backoff, route, regionError, options)) return { type: "moved" };
+        if (await this.#errors.onRegionError(backoff, route, regionError, options))
+          return { type: "moved" };
       } else {
         // A caller that sets a shorter timeout prefers to try another peer.
         if (answer.code === DEADLINE_EXCEEDED && timeoutMs >= CALL_WITHIN_MS)
           backoff.noteExpired(timeoutMs);
-        await this.#onFailure(backoff, route, answer, options);
+        await this.#errors.onFailure(backoff, route, answer, options);
       }
       const next = this.regions.get(route.region.startKey);
       if (next === undefined || next.region !== route.region) return { type: "moved" };
@@ -214,6 +239,17 @@ export class Cluster {
       if (attempts % MOST_ATTEMPTS === 0) this.regions.turnTo(next, undefined);
       route = next;
     }
+  }
+
+  /** Returns a promise if the call must wait for earlier raw writes, or for a leader search. */
+  #turnOf(
+    backoff: Backoff,
+    route: Route,
+    { write, isProbe }: SendOptions,
+  ): Promise<void> | undefined {
+    const admission = write && this.fencing.admit(backoff, write, route.region.id);
+    if (admission !== undefined || isProbe === true) return admission;
+    return this.#searches.isRunning(route) ? this.#searches.join(backoff, route) : undefined;
   }
 
   /**
@@ -282,108 +318,16 @@ export class Cluster {
     return requestSource === undefined ? context : { ...context, requestSource };
   }
 
-  /** Handles a call that got no reply, or a gRPC error. */
-  async #onFailure(
+  /** Sends `read` until the region's leader replies, or the region has split or merged. */
+  async #probe(
     backoff: Backoff,
-    route: Route,
-    { reason, code, message }: CallFailure,
-    { repeatable }: SendOptions,
+    { region }: Route,
+    read: (context: Context) => TikvCall,
   ): Promise<void> {
-    if (reason === "cancelled") {
-      // The store may still execute the call.
-      backoff.uncertain = true;
-      const error = repeatable
-        ? new ClientError("cancelled", "cancelled")
-        : new ClientError("undetermined", "cancelled after the request was sent");
-      throw causedBy(backoff.signal, error);
+    for (;;) {
+      const located = await this.locatePlace(backoff, region.startKey);
+      if (located.route.region.regionEpoch?.version !== region.regionEpoch?.version) return;
+      if ((await this.sendTo(backoff, located, PROBE, read)).type === "reply") return;
     }
-    const final = finalFailure({ reason, code, message });
-    if (final !== undefined) throw final;
-    // Otherwise each region on a store that hangs would cost a timeout of its own.
-    if (reason === "lost" && this.stores.noteLoss(route.peer.storeId, route.region.id)) {
-      this.regions.turnFrom(route.peer.storeId);
-    }
-    // The store may be down or have a new address, so try another peer.
-    this.stores.forgetAddress(route.peer.storeId);
-    this.regions.turnTo(route, undefined);
-    if (reason === "lost" && !repeatable) {
-      throw new ClientError(
-        "undetermined",
-        `no reply from store ${route.peer.storeId}: ${message}`,
-      );
-    }
-    if (reason === "lost") backoff.uncertain = true;
-    await backoff.wait("store_rpc", `store ${route.peer.storeId}: ${message}`);
-  }
-
-  /** Updates the caches from the error, and backs off. True if the region has changed. */
-  async #moved(
-    backoff: Backoff,
-    route: Route,
-    error: RegionError,
-    { repeatable }: SendOptions,
-  ): Promise<boolean> {
-    const because = error.message;
-    if (error.notLeader !== undefined) {
-      const { leader } = error.notLeader;
-      this.regions.turnTo(route, leader);
-      if (leader === undefined) await backoff.wait("region_scheduling", because);
-      return false;
-    }
-    if (error.epochNotMatch !== undefined) {
-      return this.#onNewEpoch(backoff, route, error.epochNotMatch.currentRegions, because);
-    }
-    if (error.undeterminedResult !== undefined) {
-      if (!repeatable) throw new ClientError("undetermined", because);
-      backoff.uncertain = true;
-    }
-    if (error.raftEntryTooLarge !== undefined) throw tooLargeFailure(because);
-    if (isFinal(error)) throw new ClientError("refused", because);
-    if (error.serverIsBusy !== undefined) {
-      const { backoffMs, reason } = error.serverIsBusy;
-      await backoff.wait("server_busy", `the store is busy: ${reason}`, backoffMs);
-      return false;
-    }
-    if (error.diskFull !== undefined) {
-      await backoff.wait("disk_full", because);
-      return false;
-    }
-    if (error.maxTimestampNotSynced !== undefined) {
-      await backoff.wait("max_timestamp_not_synced", because);
-      return false;
-    }
-    if (error.readIndexNotReady !== undefined || error.proposalInMergingMode !== undefined) {
-      await backoff.wait("not_ready", because);
-      return false;
-    }
-    if (error.staleCommand !== undefined || error.undeterminedResult !== undefined) {
-      await backoff.wait("stale_command", because);
-      return false;
-    }
-    if (error.storeNotMatch !== undefined) this.stores.forgetAddress(route.peer.storeId);
-    this.regions.forget(route);
-    await backoff.wait("region_miss", because);
-    return true;
-  }
-
-  /** Either the store has newer regions for the range, or its epoch is older than the client's. */
-  async #onNewEpoch(
-    backoff: Backoff,
-    route: Route,
-    regions: readonly Route["region"][],
-    because: string,
-  ): Promise<boolean> {
-    if (regions.some((other) => isEarlier(other, route.region))) {
-      await backoff.wait("region_miss", because);
-      return false;
-    }
-    this.regions.forget(route);
-    for (const region of regions) {
-      // They were one region until recently, so the replying store probably leads all of them.
-      const leader = region.peers.find(({ storeId }) => storeId === route.peer.storeId);
-      this.regions.put({ region, leader });
-    }
-    if (regions.length === 0) await backoff.wait("region_miss", because);
-    return true;
   }
 }

@@ -10,7 +10,7 @@ import { ClientError } from "./errors.ts";
 import { COPROCESSOR_RULES } from "./options.ts";
 import type { RangeOptions } from "./paging.ts";
 import type { Signal } from "./ports.ts";
-import { eitherOf, Ending } from "./signals.ts";
+import { eitherOf, Ending, relayOf } from "./signals.ts";
 
 /** The key range of a plugin call, and how it is sent. */
 export interface CoprocessorOptions extends Pick<RangeOptions, "start" | "end" | "prefix"> {
@@ -65,7 +65,12 @@ export async function* mapRegions(
       data: bytesOf(options.data ?? ""),
     }),
     send: { timeoutMs, repeatable: options.atMostOnce !== true, isFenced: true },
-    newBackoff: () => new Backoff(cluster.ports, timeoutMs, eitherOf(ending, options.signal)),
+    newBackoff: () =>
+      new Backoff(
+        cluster.ports,
+        timeoutMs,
+        eitherOf(ending, relayOf(cluster.ports, options.signal)),
+      ),
   };
   const prefixed = { start: keyOf(prefix), end: prefixEnd(keyOf(prefix)) };
   let rest = within({ start: keyOf(start), end: keyOf(end) }, prefixed);

@@ -9,6 +9,7 @@ import type { Backoff } from "./backoff.ts";
 import { ClientError } from "./errors.ts";
 import { describeFailures, type Lookup, Members, REFRESH_MEMBERS_MS } from "./members.ts";
 import type { CallOptions, Ports } from "./ports.ts";
+import { SharedLookups } from "./shared-lookups.ts";
 
 export const NOT_PD = "not a PD endpoint, perhaps a store: GetMembers is unimplemented";
 const LOOKUP_TIMEOUT_MS = 1000;
@@ -31,6 +32,7 @@ export function startTsOf({ method, request }: TikvCall): bigint | undefined {
 export class LeaderFinder {
   readonly #ports: Ports;
   readonly #members: Members;
+  readonly #searches = new SharedLookups<"leader", string>();
   #leader: string | undefined;
   #isRefreshing = false;
   #isBootstrapped: boolean | undefined;
@@ -82,8 +84,13 @@ export class LeaderFinder {
     return this.#members.mismatch(cluster);
   }
 
+  /** Returns the leader's address. Concurrent callers share one search. */
+  find(backoff: Backoff): Promise<string> {
+    return this.#searches.run(backoff, "leader", (own) => this.#search(own));
+  }
+
   /** Asks the members, one after another, until one names the leader. */
-  async find(backoff: Backoff): Promise<string> {
+  async #search(backoff: Backoff): Promise<string> {
     if (this.#members.endpoints().length === 0)
       throw new ClientError("misuse", "the list of PD endpoints is empty");
     const failures = new Map<string, string>();
@@ -93,6 +100,8 @@ export class LeaderFinder {
         const timeoutMs = backoff.timeoutMs(LOOKUP_TIMEOUT_MS);
         const found = await this.#ask(endpoint, { timeoutMs, signal: backoff.signal });
         if (found.type === "leader") return found.leader;
+        // The other callers must not get this one's abort as the cause of their timeouts.
+        if (backoff.signal?.aborted === true) backoff.giveUp();
         failures.set(endpoint, found.problem);
         backoff.noteFailure(problem());
       }

@@ -3,23 +3,15 @@
  */
 import type { Key } from "../base/bytes.ts";
 import { type Timestamp, maxTimestamp, ZERO_TIMESTAMP } from "../base/timestamp.ts";
-import {
-  Mutation,
-  Op,
-  PessimisticLockRequest,
-  PessimisticRollbackRequest,
-} from "../protocol/gen/kvrpcpb.ts";
 import { Backoff } from "./backoff.ts";
 import { type Cluster, REPEATABLE } from "./cluster.ts";
 import { describeLock, keyFailure } from "./key-errors.ts";
-import { sendAll } from "./batches.ts";
+import { type Holder, lockBatches, lockRequest, unlock } from "./lock-requests.ts";
 import { queueTimeMs } from "./lock-waits.ts";
 import type { Signal } from "./ports.ts";
 import type { LockResolver } from "./resolver.ts";
-import { eitherOf, Ending } from "./signals.ts";
-
-/** As `wait_timeout`, where 0 is the store's default. */
-const NO_WAIT = -1n;
+import { eitherOf, Ending, relayOf } from "./signals.ts";
+import type { Snapshot } from "./snapshot.ts";
 
 /** What a key held when it was locked. */
 export interface LockedValue {
@@ -27,15 +19,8 @@ export interface LockedValue {
   readonly value: Uint8Array | undefined;
   /** 0 for never. */
   readonly expiresAtMs: number;
-}
-
-export interface Holder {
-  readonly startTs: Timestamp;
-  readonly primary: Key;
-  /** Milliseconds since `startTs` that the locks live unless they are kept alive. */
-  readonly ttlMs: () => number;
-  /** Whether readers may raise its commit timestamp. The prewritten lock inherits this. */
-  readonly isPushable: boolean;
+  /** If set, the key has a value at this timestamp, which `loadValue` has yet to read. */
+  readonly unreadAt?: Timestamp;
 }
 
 export class PessimisticLocks {
@@ -45,8 +30,8 @@ export class PessimisticLocks {
   readonly #held = new Map<Key, LockedValue>();
   /** Keys for which a lock was asked and not given: a call may be on its way still. */
   readonly #doubtful = new Set<Key>();
-  /** Locks that are being waited for, and what ends that. */
-  readonly #waiting = new Set<Promise<LockedValue>>();
+  /** The calls that are asking for locks, with their keys. */
+  readonly #waiting = new Map<Promise<unknown>, readonly Key[]>();
   readonly #ending = new Ending();
   /** Of the newest lock: what is read under a lock is as of then. */
   #forUpdateTs: Timestamp = ZERO_TIMESTAMP;
@@ -66,6 +51,24 @@ export class PessimisticLocks {
     return this.#held.has(key);
   }
 
+  /** Whether the key is held, and had a value when it was locked. */
+  exists(key: Key): boolean {
+    return this.lacksValue(key) || this.lockedValue(key) !== undefined;
+  }
+
+  /** Whether `lockedValue` and `lockedExpiry` need `loadValue` first. */
+  lacksValue(key: Key): boolean {
+    return this.#held.get(key)?.unreadAt !== undefined;
+  }
+
+  /** Reads the value of a key that was locked in a batch, as of the time of its lock. */
+  async loadValue(backoff: Backoff, snapshot: Snapshot, key: Key): Promise<void> {
+    const at = this.#held.get(key)?.unreadAt;
+    if (at === undefined) return;
+    const { notFound, value, expiresAtMs } = await snapshot.at(at).getVersion(backoff, key, false);
+    this.#held.set(key, { value: notFound ? undefined : value, expiresAtMs });
+  }
+
   /** What a held key had when it was locked. */
   lockedValue(key: Key): Uint8Array | undefined {
     return this.#held.get(key)?.value;
@@ -83,17 +86,46 @@ export class PessimisticLocks {
    * A key is locked once: if its lock were lost and others have written, a second one would hide
    * that from the prewrite, which looks for it.
    */
-  async lock(
+  lock(
     holder: Holder,
     key: Key,
     timeoutMs: number,
     signal: Signal | undefined,
   ): Promise<LockedValue> {
     const held = this.#held.get(key);
-    if (held !== undefined) return held;
-    const backoff = new Backoff(this.#cluster.ports, timeoutMs, eitherOf(this.#ending, signal));
-    const waiting = this.#ask(backoff, holder, key);
-    this.#waiting.add(waiting);
+    if (held !== undefined) return Promise.resolve(held);
+    return this.#untilEnd([key], timeoutMs, signal, (backoff) => this.#ask(backoff, holder, key));
+  }
+
+  /**
+   * Locks all `keys` in batches, without waiting for other transactions. If a store refuses a batch,
+   * it releases the others and returns false. It asks for no values, whose size has no bound.
+   */
+  tryLockAll(
+    holder: Holder,
+    keys: readonly Key[],
+    timeoutMs: number,
+    signal: Signal | undefined,
+  ): Promise<boolean> {
+    const missing = keys.filter((key) => !this.#held.has(key));
+    if (missing.length === 0) return Promise.resolve(true);
+    return this.#untilEnd(missing, timeoutMs, signal, (backoff) =>
+      this.#askAll(backoff, holder, missing),
+    );
+  }
+
+  /** Runs `work` so that `end` cancels and awaits it. */
+  async #untilEnd<T>(
+    keys: readonly Key[],
+    timeoutMs: number,
+    signal: Signal | undefined,
+    work: (backoff: Backoff) => Promise<T>,
+  ): Promise<T> {
+    const { ports } = this.#cluster;
+    const waiting = work(
+      new Backoff(ports, timeoutMs, eitherOf(this.#ending, relayOf(ports, signal))),
+    );
+    this.#waiting.set(waiting, keys);
     try {
       return await waiting;
     } finally {
@@ -104,14 +136,33 @@ export class PessimisticLocks {
   /** Ends whatever waits for a lock. Once it has resolved, none is asked for any more. */
   async end(): Promise<void> {
     this.#ending.abort();
-    await Promise.allSettled(this.#waiting);
+    await Promise.allSettled(this.#waiting.keys());
   }
 
-  async #ask(
-    backoff: Backoff,
-    { startTs, primary, ttlMs, isPushable }: Holder,
-    key: Key,
-  ): Promise<LockedValue> {
+  async #askAll(backoff: Backoff, holder: Holder, keys: readonly Key[]): Promise<boolean> {
+    for (const key of keys) this.#doubtful.add(key);
+    const forUpdateTs = await this.#cluster.placement.timestamp(backoff);
+    this.#askedTs = maxTimestamp(this.#askedTs, forUpdateTs);
+    const granted = await lockBatches(this.#cluster, backoff, holder, keys, forUpdateTs);
+    const added = [...granted.keys()].filter((key) => !this.#held.has(key));
+    if (granted.size < keys.length) {
+      // A concurrent call may rely on one of these locks. A later call has a greater for-update ts,
+      // so this rollback cannot remove its lock.
+      const wanted = new Set([...this.#waiting.values()].filter((other) => other !== keys).flat());
+      const unwanted = added.filter((key) => !wanted.has(key));
+      await unlock(this.#cluster, backoff, unwanted, holder.startTs, forUpdateTs);
+      return false;
+    }
+    const absent = { value: undefined, expiresAtMs: 0 };
+    const unread = { ...absent, unreadAt: forUpdateTs };
+    for (const key of added) this.#held.set(key, granted.get(key) === true ? unread : absent);
+    for (const key of keys) this.#doubtful.delete(key);
+    this.#forUpdateTs = maxTimestamp(this.#forUpdateTs, forUpdateTs);
+    return true;
+  }
+
+  async #ask(backoff: Backoff, holder: Holder, key: Key): Promise<LockedValue> {
+    const { startTs } = holder;
     this.#doubtful.add(key);
     const { clock } = this.#cluster.ports;
     // A store lets a request wait also for a dead lock, so it waits only once it has seen the lock.
@@ -122,18 +173,11 @@ export class PessimisticLocks {
       const sentMs = clock.nowMs();
       const response = await this.#cluster.send(backoff, key, REPEATABLE, (context) => ({
         method: "KvPessimisticLock",
-        request: PessimisticLockRequest.make({
-          context,
-          mutations: [Mutation.make({ op: Op.PessimisticLock, key })],
-          primaryLock: primary,
-          startVersion: startTs,
-          lockTtl: ttlMs(),
-          forUpdateTs,
+        request: {
+          ...lockRequest(context, holder, [key], forUpdateTs, waitMs),
           isFirstLock: this.#held.size === 0,
-          waitTimeout: waitMs > 0 ? BigInt(waitMs) : NO_WAIT,
           returnValues: true,
-          minCommitTs: isPushable ? forUpdateTs + 1n : ZERO_TIMESTAMP,
-        }),
+        },
       }));
       const [error] = response.errors;
       if (error === undefined) {
@@ -168,14 +212,6 @@ export class PessimisticLocks {
     kept: (key: Key) => boolean = () => false,
   ): Promise<void> {
     const all = [...this.#held.keys(), ...this.#doubtful].filter((key) => !kept(key));
-    await sendAll(this.#cluster, backoff, all, (context, keys) => ({
-      method: "KVPessimisticRollback",
-      request: PessimisticRollbackRequest.make({
-        context,
-        startVersion: startTs,
-        forUpdateTs: this.#askedTs,
-        keys,
-      }),
-    }));
+    await unlock(this.#cluster, backoff, all, startTs, this.#askedTs);
   }
 }

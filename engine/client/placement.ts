@@ -2,12 +2,13 @@
  * The client's connection to PD: it follows the leader, and asks it for regions, stores and
  * timestamps.
  */
-import type { Key } from "../base/bytes.ts";
+import { type Key, keyAfter } from "../base/bytes.ts";
 import { allows, type Feature } from "../base/features.ts";
 import { type Peer, type Region, type Store, StoreState } from "../protocol/gen/metapb.ts";
 import {
   AdvanceGCSafePointRequest,
   AdvanceTxnSafePointRequest,
+  BatchScanRegionsRequest,
   GetGCSafePointRequest,
   GetGCStateRequest,
   GetRegionRequest,
@@ -27,6 +28,7 @@ import { ClientError } from "./errors.ts";
 import { LeaderFinder } from "./leader-finder.ts";
 import { OracleClock } from "./oracle-clock.ts";
 import type { Ports } from "./ports.ts";
+import { SharedLookups } from "./shared-lookups.ts";
 import { KeyspaceState, KeyspaceStateName } from "../protocol/gen/keyspacepb.ts";
 
 const CALL_WITHIN_MS = 3000;
@@ -81,6 +83,10 @@ export class Placement {
   readonly clock: OracleClock;
   readonly #ports: Ports;
   readonly #finder: LeaderFinder;
+  readonly #keyspaces = new SharedLookups<string, number>();
+  readonly #safePoints = new SharedLookups<number | undefined, SafePoints>();
+  readonly #levels = new SharedLookups<"level", ReplyTo<"IsBootstrapped">>();
+  readonly #oracleRetries = new SharedLookups<"Tso", void>();
 
   constructor(ports: Ports, endpoints: Endpoints, keyspace?: string) {
     this.keyspaceName = keyspace;
@@ -105,6 +111,10 @@ export class Placement {
   async keyspace(backoff: Backoff): Promise<number | undefined> {
     const name = this.keyspaceName;
     if (name === undefined) return undefined;
+    return this.#keyspace ?? this.#keyspaces.run(backoff, name, (own) => this.#load(own, name));
+  }
+
+  async #load(backoff: Backoff, name: string): Promise<number> {
     while (this.#keyspace === undefined) {
       const attempt = await this.attempt(backoff, "LoadKeyspace", (header) => ({
         method: "LoadKeyspace",
@@ -130,6 +140,25 @@ export class Placement {
       request: GetRegionRequest.make({ header, regionKey: key }),
     }));
     return region === undefined || region.peers.length === 0 ? undefined : { region, leader };
+  }
+
+  /** The known regions of `keys`, which ascend. Undefined if PD is too old for this request. */
+  async regionsOf(backoff: Backoff, keys: readonly Key[]): Promise<RegionRoute[] | undefined> {
+    const ranges = keys.map((key) => ({ startKey: key, endKey: keyAfter(key) }));
+    for (;;) {
+      const attempt = await this.attempt(backoff, "BatchScanRegions", (header) => ({
+        method: "BatchScanRegions",
+        request: BatchScanRegionsRequest.make({ header, ranges, limit: keys.length }),
+      }));
+      if (attempt.ok) {
+        // TiKV's PD gives an unknown leader as a peer with id 0.
+        return attempt.response.regions.flatMap(({ region, leader }) =>
+          region === undefined ? [] : { region, leader: leader?.id === 0 ? undefined : leader },
+        );
+      }
+      if (attempt.code === UNIMPLEMENTED) return undefined;
+      await backoff.wait("placement_rpc", attempt.problem);
+    }
   }
 
   /** The region that ends where the one that holds `key` begins. */
@@ -160,10 +189,12 @@ export class Placement {
 
   /** Whether the cluster's feature level includes `feature`. TiKV's PD names no level. */
   async allows(backoff: Backoff, feature: Feature): Promise<boolean> {
-    const { featureLevel } = await this.call(backoff, "IsBootstrapped", (header) => ({
-      method: "IsBootstrapped",
-      request: { header },
-    }));
+    const { featureLevel } = await this.#levels.runFresh(backoff, "level", (own) =>
+      this.call(own, "IsBootstrapped", (header) => ({
+        method: "IsBootstrapped",
+        request: { header },
+      })),
+    );
     return allows(featureLevel, feature);
   }
 
@@ -175,10 +206,7 @@ export class Placement {
     let issued = direct && (await direct.timestamp());
     if (issued !== undefined) backoff.check();
     else {
-      const { timestamp } = await this.call(backoff, "Tso", (header) => ({
-        method: "Tso",
-        request: TsoRequest.make({ header, count: 1 }),
-      }));
+      const { timestamp } = await this.#askOracle(backoff);
       if (timestamp === undefined) throw new ClientError("refused", "PD's reply has no timestamp");
       issued = composeTimestamp(timestamp.physical, timestamp.logical);
       this.#finder.noteTimestamp(issued);
@@ -188,6 +216,22 @@ export class Placement {
     if (this.earliest === undefined || issued < this.earliest) this.earliest = issued;
     if (listeners !== undefined) for (const listener of listeners) listener(issued);
     return issued;
+  }
+
+  /** After a failure one caller retries, and the others ask again when it has succeeded. */
+  async #askOracle(backoff: Backoff): Promise<ReplyTo<"Tso">> {
+    for (;;) {
+      const isFailing = this.#oracleRetries.isRunning("Tso");
+      const attempt = isFailing ? undefined : await this.attempt(backoff, "Tso", oneTimestamp);
+      if (attempt?.ok === true) return attempt.response;
+      if (attempt !== undefined) backoff.noteFailure(attempt.problem);
+      const retried: { response?: ReplyTo<"Tso"> } = {};
+      await this.#oracleRetries.run(backoff, "Tso", async (own) => {
+        if (attempt !== undefined) await own.wait("placement_rpc", attempt.problem);
+        retried.response = await this.call(own, "Tso", oneTimestamp);
+      });
+      if (retried.response !== undefined) return retried.response;
+    }
   }
 
   /** Throws if the call has a timestamp of another cluster. */
@@ -203,7 +247,13 @@ export class Placement {
   /** The safe points of `keyspace`, by default the client's own. */
   async safePoints(backoff: Backoff, keyspace?: number): Promise<SafePoints> {
     if (this.keyspaceName !== undefined) await this.keyspace(backoff);
-    const keyspaceScope = scopeField(keyspace ?? this.#keyspace);
+    const id = keyspace ?? this.#keyspace;
+    // A read is valid only if the safe point was still below it after the read.
+    return this.#safePoints.runFresh(backoff, id, (own) => this.#askSafePoints(own, id));
+  }
+
+  async #askSafePoints(backoff: Backoff, keyspace: number | undefined): Promise<SafePoints> {
+    const keyspaceScope = scopeField(keyspace);
     for (;;) {
       const attempt = await this.attempt(backoff, "GetGCState", (header) => ({
         method: "GetGCState",
@@ -296,7 +346,6 @@ export class Placement {
     make: (header: RequestHeader) => PdCall,
   ): Promise<Attempt<ReplyTo<M>>> {
     const finder = this.#finder;
-    await this.clusterId(backoff);
     const leader = finder.leader ?? (await finder.find(backoff));
     const options = { timeoutMs: backoff.timeoutMs(CALL_WITHIN_MS), signal: backoff.signal };
     const call = make(RequestHeader.make({ clusterId: finder.cluster }));
@@ -324,6 +373,11 @@ export class Placement {
     return { ok: false, problem: `${method} to PD at ${leader}: ${problem}`, code, type };
   }
 }
+
+const oneTimestamp = (header: RequestHeader): PdCall => ({
+  method: "Tso",
+  request: TsoRequest.make({ header, count: 1 }),
+});
 
 const scopeField = (id: number | undefined): KeyspaceScope | undefined =>
   id === undefined ? undefined : { keyspace: { case: "keyspaceId", value: id } };

@@ -64,6 +64,8 @@ export interface Observer {
   ) => Promise<T>;
   /** Called with a caller's signal before the library listens to it. */
   readonly useSignal: (signal: Signal) => void;
+  /** Returns an equivalent signal whose listeners stay cheap when thousands of calls share it. */
+  readonly relaySignal?: (signal: Signal) => Signal;
   readonly bodies?: BodyTracker;
 }
 

@@ -32,7 +32,7 @@ import { forEachBatch, itself, sizeOfKey } from "./batches.ts";
 import type { Signal } from "./ports.ts";
 import { readInPages, TARGET_BYTES, withLargestPair } from "./reply-size.ts";
 import { type CoprocessorOptions, mapRegions, type RegionResult } from "./coprocessor.ts";
-import { succeed, writeBatches, writeKey, writeRange } from "./raw-writes.ts";
+import { throwIfRefused, writeBatches, writeKey, writeRange } from "./raw-writes.ts";
 
 /** For one operation. */
 export interface RawOptions {
@@ -79,7 +79,7 @@ export class RawClient {
         method: "RawGet",
         request: RawGetRequest.make({ context, key: at, cf: cfOf(options) }),
       }));
-      succeed(response.error);
+      throwIfRefused(response.error);
       return response.notFound ? undefined : response.value;
     }) as Promise<Bytes | undefined>;
   }
@@ -241,7 +241,7 @@ export class RawClient {
           }),
         }))
         .catch(naming([{ key: at, value: bytes }]));
-      succeed(response.error);
+      throwIfRefused(response.error);
       const previous = response.previousNotExist ? undefined : response.previousValue;
       return { swapped: response.succeed, previous };
     });
@@ -255,7 +255,7 @@ export class RawClient {
         method: "RawGetKeyTTL",
         request: RawGetKeyTTLRequest.make({ context, key: at, cf: cfOf(options) }),
       }));
-      succeed(response.error);
+      throwIfRefused(response.error);
       return response.notFound ? undefined : Number(response.ttl);
     });
   }

@@ -1,6 +1,10 @@
 /**
- * Sends raw writes so that each key is written once. A write whose region changes after a lost
- * attempt is divided, but never united with another: each portion must lie within that attempt.
+ * Sends raw writes so that a retry never writes a key a second time.
+ *
+ * A retry names the earlier attempts whose replies were lost, and a region skips it if it has applied
+ * one of them. That is correct only if those attempts contained every key of the retry. So when the
+ * region changes after a lost attempt, the write is divided into one part for each new region. The
+ * parts inherit the lost attempts of this parent, and are never combined with other keys.
  */
 import type { Key } from "../base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../base/range.ts";
@@ -15,90 +19,106 @@ import type { FencedWrite } from "./write-fence.ts";
 type Method = "RawPut" | "RawDelete" | "RawBatchPut" | "RawBatchDelete" | "RawDeleteRange";
 type Call = Extract<TikvCall, { readonly method: Method }>;
 
+/** Writes one key. Such a write never has to be divided. */
 export function writeKey(
   cluster: Cluster,
   backoff: Backoff,
   key: Key,
-  make: (context: Context) => Call,
+  makeCall: (context: Context) => Call,
 ): Promise<void> {
   return cluster.fencing.once(async (write) => {
-    succeed((await cluster.send<Method>(backoff, key, optionsOf(write), make)).error);
+    throwIfRefused(
+      (await cluster.send<Method>(backoff, key, fencedOptions(write), makeCall)).error,
+    );
   });
 }
 
+/** Writes the items in concurrent batches, each of which lies in one region. */
 export async function writeBatches<T>(
   cluster: Cluster,
   backoff: Backoff,
-  all: readonly T[],
+  allItems: readonly T[],
   keyOf: (item: T) => Key,
   sizeOf: (item: T) => number,
-  make: (context: Context, items: readonly T[]) => Call,
+  makeCall: (context: Context, items: readonly T[]) => Call,
 ): Promise<void> {
-  /** Returns the items that the caller must group again. */
-  const send = (own: Backoff, batch: Batch<T>, whole?: FencedWrite): Promise<readonly T[]> =>
+  /** Returns the items that were not written because their region has changed. */
+  const writeBatch = (
+    batchBackoff: Backoff,
+    batch: Batch<T>,
+    parent?: FencedWrite,
+  ): Promise<readonly T[]> =>
     cluster.fencing.once(async (write): Promise<readonly T[]> => {
       const { located, items } = batch;
-      const sent = await cluster.sendTo<Method>(own, located, optionsOf(write), (context) =>
-        make(context, items),
+      const sent = await cluster.sendTo<Method>(
+        batchBackoff,
+        located,
+        fencedOptions(write),
+        (context) => makeCall(context, items),
       );
       if (sent.type === "reply") {
-        succeed(sent.response.error);
+        throwIfRefused(sent.response.error);
         return [];
       }
-      if (!hasNewLoss(write, whole)) return items;
-      for (let rest = items; rest.length > 0;) {
+      if (!hasLostOwnAttempt(write, parent)) return items;
+      // The lost attempt may have been applied, so these items must stay apart from other batches.
+      for (let remaining = items; remaining.length > 0;) {
         const moved: T[] = [];
-        for (const portion of await cluster.group(own, rest, keyOf))
-          moved.push(...(await send(own, portion, write)));
-        rest = moved;
+        for (const part of await cluster.group(batchBackoff, remaining, keyOf))
+          moved.push(...(await writeBatch(batchBackoff, part, write)));
+        remaining = moved;
       }
       return [];
-    }, whole);
+    }, parent);
   try {
-    await forEachBatch(cluster, backoff, all, keyOf, sizeOf, send);
+    await forEachBatch(cluster, backoff, allItems, keyOf, sizeOf, writeBatch);
   } catch (error) {
-    // When one batch fails, the others may still be on their way.
+    // Other batches may still be in flight. They must not overwrite the caller's next write.
     cluster.fencing.advance();
     throw error;
   }
 }
 
+/** Writes a range region by region. `parent` is the write that this range is a part of. */
 export async function writeRange(
   cluster: Cluster,
   backoff: Backoff,
   range: KeyRange,
-  make: (context: Context, portion: KeyRange) => Call,
-  whole?: FencedWrite,
+  makeCall: (context: Context, part: KeyRange) => Call,
+  parent?: FencedWrite,
 ): Promise<void> {
-  for (let rest = range; !isEmptyRange(rest);) {
-    const located = await cluster.locate(backoff, rest.start);
-    const portion = within(rest, located);
-    const isDone = await cluster.fencing.once(async (write) => {
-      const sent = await cluster.sendTo<Method>(backoff, located, optionsOf(write), (context) =>
-        make(context, portion),
+  for (let remaining = range; !isEmptyRange(remaining);) {
+    const located = await cluster.locate(backoff, remaining.start);
+    const part = within(remaining, located);
+    const isWritten = await cluster.fencing.once(async (write) => {
+      const sent = await cluster.sendTo<Method>(backoff, located, fencedOptions(write), (context) =>
+        makeCall(context, part),
       );
-      if (sent.type === "reply") succeed(sent.response.error);
-      else if (hasNewLoss(write, whole)) await writeRange(cluster, backoff, portion, make, write);
+      if (sent.type === "reply") throwIfRefused(sent.response.error);
+      else if (hasLostOwnAttempt(write, parent))
+        await writeRange(cluster, backoff, part, makeCall, write);
       else return false;
       return true;
-    }, whole);
-    if (!isDone) continue;
-    if (portion.end === rest.end) return;
-    rest = { start: portion.end, end: rest.end };
+    }, parent);
+    if (!isWritten) continue;
+    if (part.end === remaining.end) return;
+    remaining = { start: part.end, end: remaining.end };
   }
 }
 
-const hasNewLoss = (write: FencedWrite, whole: FencedWrite | undefined): boolean =>
-  write.lost.length > (whole?.lost.length ?? 0) ||
-  write.hasUnrecordedLoss !== (whole?.hasUnrecordedLoss ?? false);
+/** Whether `write` has lost an attempt besides those that it inherited from `parent`. */
+const hasLostOwnAttempt = (write: FencedWrite, parent: FencedWrite | undefined): boolean =>
+  write.lost.length > (parent?.lost.length ?? 0) ||
+  write.hasUnrecordedLoss !== (parent?.hasUnrecordedLoss ?? false);
 
-const optionsOf = (write: FencedWrite): SendOptions => ({
+const fencedOptions = (write: FencedWrite): SendOptions => ({
   timeoutMs: REPEATABLE.timeoutMs,
   repeatable: true,
   isFenced: true,
   write,
 });
 
-export function succeed(error: string): void {
+/** `error` is the field of a raw response, which is empty after a success. */
+export function throwIfRefused(error: string): void {
   if (error !== "") throw new ClientError("refused", error);
 }

@@ -6,9 +6,10 @@
 import { equalBytes, type Key, keyAfter } from "../base/bytes.ts";
 import type { KeyRange } from "../base/range.ts";
 import type { Backoff } from "./backoff.ts";
-import { mapConcurrently } from "./batches.ts";
+import { mapConcurrently, sizeOfKey, splitBySize } from "./batches.ts";
 import type { Buffer } from "./buffer.ts";
 import { changedError } from "./key-errors.ts";
+import { MIN_STEP_KEYS } from "./lock-batches.ts";
 import type { PessimisticLocks } from "./locking.ts";
 import { ReadSet } from "./read-set.ts";
 import type { Snapshot } from "./snapshot.ts";
@@ -43,13 +44,38 @@ export class ReadValidation {
 
   /** Throws `conflict` if the locked `key` was read from the snapshot and has changed since. */
   async checkWrite(backoff: Backoff, key: Key, isLockOnly: boolean): Promise<void> {
-    // After its first write, a key is read from the buffer, or checked by the commit.
-    if (this.#buffer.get(key)?.type !== "lock" || this.#unchanged.has(key)) return;
+    if (!this.#needsCheck(key)) return;
     if (!this.#read.has(key)) {
       if (isLockOnly) this.#lockedUnread.add(key);
       return;
     }
     await this.#checkUnchanged(backoff, key);
+  }
+
+  /** As `checkWrite`, for keys that `lockKeys` has locked together. */
+  async checkLocks(backoff: Backoff, keys: readonly Key[]): Promise<void> {
+    await this.#findUnchanged(backoff, keys);
+    for (const key of keys) await this.checkWrite(backoff, key, true);
+  }
+
+  /** Finds unchanged keys with batch gets, so that only the others need a request each. */
+  async #findUnchanged(backoff: Backoff, keys: readonly Key[]): Promise<void> {
+    const unchecked = keys.filter((key) => this.#needsCheck(key) && this.#read.has(key));
+    if (unchecked.length < MIN_STEP_KEYS) return;
+    const newest = this.#snapshot.at(this.#locks.forUpdateTs);
+    for (const batch of splitBySize(unchecked, sizeOfKey)) {
+      const present = batch.filter((key) => this.#locks.exists(key));
+      for (const [key, { commitTs }] of await newest.getKeys(backoff, present, true))
+        if (commitTs > 0n && commitTs <= this.#snapshot.timestamp) this.#unchanged.add(key);
+      const absent = batch.filter((key) => !this.#locks.exists(key));
+      const deleted = await this.#snapshot.getKeys(backoff, absent);
+      for (const key of absent) if (!deleted.has(key)) this.#unchanged.add(key);
+    }
+  }
+
+  /** After its first write, a key is read from the buffer, or checked by the commit. */
+  #needsCheck(key: Key): boolean {
+    return this.#buffer.get(key)?.type === "lock" && !this.#unchanged.has(key);
   }
 
   async #checkUnchanged(backoff: Backoff, key: Key): Promise<void> {
@@ -60,12 +86,13 @@ export class ReadValidation {
 
   /** True if `key` is locked and its newest version is known to be the snapshot's. */
   isCurrent(key: Key): boolean {
-    return this.#unchanged.has(key) && this.#locks.lockedValue(key) !== undefined;
+    return this.#unchanged.has(key) && this.#locks.exists(key);
   }
 
   /** The same check for keys that were read after `lockKeys` or a write had locked them. */
   async checkCommit(backoff: Backoff): Promise<void> {
     const keys = [...this.#lockedUnread].filter((key) => this.#read.has(key));
+    if (keys.length > 0) await this.#findUnchanged(backoff, keys);
     await mapConcurrently(backoff, keys, (own, key) => this.checkWrite(own, key, true));
     const written = [...this.#readAfterWrite].filter((key) => !this.#unchanged.has(key));
     await mapConcurrently(backoff, written, (own, key) => this.#checkUnchanged(own, key));
@@ -73,13 +100,14 @@ export class ReadValidation {
 
   /** Locks and rollbacks of others are no change. Nor is a key that was and is absent. */
   async #hasChanged(backoff: Backoff, key: Key): Promise<boolean> {
-    const locked = this.#locks.lockedValue(key);
-    if (locked !== undefined) {
+    if (this.#locks.exists(key)) {
       const newest = this.#snapshot.at(this.#locks.forUpdateTs);
       const { commitTs } = await newest.getVersion(backoff, key, true);
       if (commitTs > 0n) return commitTs > this.#snapshot.timestamp;
     }
     // A store returns no commit timestamp for an absent key, and an older TiKV for none at all.
+    await this.#locks.loadValue(backoff, this.#snapshot, key);
+    const locked = this.#locks.lockedValue(key);
     const read = await this.#snapshot.getKey(backoff, key);
     return read === undefined || locked === undefined ? read !== locked : !equalBytes(read, locked);
   }

@@ -51,17 +51,19 @@ export class RegionCache {
 
   /**
    * Another member is asked from now on: the one named, or the next in the list. After all of them
-   * the region is forgotten: it may have others by now.
+   * the region is forgotten: it may have others by now. Calls that fail at the same member count as
+   * one failure.
    */
   turnTo(route: Route, leader: Peer | undefined): void {
     const { region } = route;
     const { peers, startKey } = region;
     const known = tree.get(this.#routes, startKey);
     if (known?.region.id !== region.id) return;
+    if (leader === undefined && known.peer.id !== route.peer.id) return;
     const misses = leader === undefined ? known.misses + 1 : 0;
     const at = peers.findIndex(({ id }) => id === route.peer.id);
     const peer = leader ?? peers[(at + 1) % peers.length];
-    if (peer === undefined || misses >= peers.length) this.forget(route);
+    if (peer === undefined || misses >= peers.length) this.forget(known);
     else this.#routes = tree.set(this.#routes, startKey, { region, peer, misses });
   }
 
@@ -77,8 +79,9 @@ export class RegionCache {
     this.#routes = run.done();
   }
 
+  /** A route that was looked up after this one stays. */
   forget({ region }: Route): void {
-    if (tree.get(this.#routes, region.startKey)?.region.id !== region.id) return;
+    if (tree.get(this.#routes, region.startKey)?.region !== region) return;
     this.#routes = tree.remove(this.#routes, region.startKey);
   }
 

@@ -17,7 +17,7 @@ import type { ReplicaOptions } from "./reading.ts";
 import type { LockResolver } from "./resolver.ts";
 import { RetryLocks } from "./retry-locks.ts";
 import { MAX_TIMER_MS, RetryQueues } from "./retry-queue.ts";
-import { Ending } from "./signals.ts";
+import { Ending, relayOf } from "./signals.ts";
 import { Snapshot } from "./snapshot.ts";
 import { Transaction } from "./transaction.ts";
 import type { TransactionOptions } from "./transaction-options.ts";
@@ -188,7 +188,7 @@ export class Retrier {
       key,
       holdMs,
       waitMs && Math.max(0, waitMs),
-      signal ?? undefined,
+      relayOf(this.#cluster.ports, signal ?? undefined),
     );
     return { keys: [], holdMs, leaveQueue, lockFailures: 0 };
   }
@@ -232,7 +232,10 @@ export class Retrier {
   async #pause(attempt: number, { signal }: RetryOptions, leftMs = Infinity): Promise<void> {
     const { clock, random } = this.#cluster.ports;
     const ms = Math.min(MAX_PAUSE_MS, PAUSE_MS * 2 ** attempt);
-    await clock.sleep(Math.max(0, Math.min(leftMs, ms * random.next())), signal);
+    await clock.sleep(
+      Math.max(0, Math.min(leftMs, ms * random.next())),
+      relayOf(this.#cluster.ports, signal),
+    );
   }
 }
 

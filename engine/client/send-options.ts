@@ -13,6 +13,8 @@ export interface SendOptions {
   readonly isFenced?: boolean;
   /** Set for those of them whose retries must have no second effect. */
   readonly write?: FencedWrite;
+  /** Set for the probe of a leader search, which must not wait for that search. */
+  readonly isProbe?: boolean;
 }
 
 /** Longest wait for the first attempt of a call, as the Go client's. */

@@ -1,5 +1,5 @@
 /** Signals of the library's own: the engine has no `AbortController`. */
-import type { Signal } from "./ports.ts";
+import type { Ports, Signal } from "./ports.ts";
 
 export class Ending implements Signal {
   aborted = false;
@@ -39,6 +39,10 @@ export const eitherOf = (one: Signal, other: Signal | undefined): Signal =>
           other.removeEventListener(type, listener);
         },
       };
+
+/** The signal that the library listens to in place of a caller's `signal`. */
+export const relayOf = ({ observer }: Ports, signal: Signal | undefined): Signal | undefined =>
+  signal && (observer?.relaySignal?.(signal) ?? signal);
 
 export function whenAborted(signal: Signal): Promise<void> {
   return endOrAbort(new Promise(() => undefined), signal);

@@ -28,6 +28,14 @@ const REPLACED: Answer<never> = {
   message: "it does not answer, and another store leads the region",
 };
 
+/** A read of no keys. A leader answers it, and a follower names its leader. */
+export const emptyRead =
+  (isRaw: boolean) =>
+  (context: Context): TikvCall =>
+    isRaw
+      ? { method: "RawBatchGet", request: RawBatchGetRequest.make({ context }) }
+      : { method: "KvBatchGet", request: BatchGetRequest.make({ context }) };
+
 interface Routing {
   readonly ports: Ports;
   readonly placement: Placement;
@@ -106,16 +114,13 @@ export class SlowCalls {
     return (await orUnknown(placement.region(backoff, region.startKey)))?.leader?.storeId;
   }
 
-  /** Reads no keys: a leader answers that, and a follower names its leader. */
+  /** Returns the store that leads according to `peer`. */
   async #ask(region: Route["region"], peer: Peer): Promise<number | undefined> {
     const { ports, placement, stores, keys } = this.#routing;
     const backoff = new Backoff(ports, LOOKUP_MS, undefined);
     const address = await stores.addressOf(backoff, peer.storeId);
     if (address === undefined) return undefined;
-    const read = (context: Context): TikvCall =>
-      this.#isRaw
-        ? { method: "RawBatchGet", request: RawBatchGetRequest.make({ context }) }
-        : { method: "KvBatchGet", request: BatchGetRequest.make({ context }) };
+    const read = emptyRead(this.#isRaw);
     const call = keys.call(read, contextOf(region, peer, await placement.clusterId(backoff)));
     const options = { timeoutMs: backoff.timeoutMs(CHECK_MS), signal: undefined };
     const answer = await ports.transport.tikv(address, call, options);

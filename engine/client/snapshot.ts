@@ -16,15 +16,7 @@ import {
 } from "../protocol/gen/kvrpcpb.ts";
 import { listOf, misuse } from "./arguments.ts";
 import { Backoff, TIMEOUT_MS } from "./backoff.ts";
-import {
-  type Bytes,
-  type BytesLike,
-  type KeyValue,
-  keyOf,
-  type Pair,
-  userPair,
-  withExpiry,
-} from "./bytes.ts";
+import { type Bytes, type BytesLike, type KeyValue, keyOf, userPair, withExpiry } from "./bytes.ts";
 import { type Cluster, type SendOptions, REPEATABLE } from "./cluster.ts";
 import { setConnection } from "./connection.ts";
 import { ClientError } from "./errors.ts";
@@ -202,9 +194,13 @@ export class Snapshot {
   }
 
   /** As `batchGet`, in the engine's keys. */
-  async getKeys(backoff: Backoff, keys: readonly Key[]): Promise<Map<Key, Pair>> {
+  async getKeys(
+    backoff: Backoff,
+    keys: readonly Key[],
+    needCommitTs: boolean = false,
+  ): Promise<Map<Key, KvPair>> {
     if (this.#mayBeFuture) await this.#checkPast(backoff);
-    const found = new Map<Key, Pair>();
+    const found = new Map<Key, KvPair>();
     let options = this.#first;
     for (let rest = keys; rest.length > 0;) {
       const errors: KeyError[] = [];
@@ -221,6 +217,7 @@ export class Snapshot {
               request: BatchGetRequest.make({
                 context: this.#seen(context),
                 keys: page,
+                needCommitTs,
                 version: this.timestamp,
               }),
             }));

@@ -11,6 +11,7 @@ import { Backoff } from "./backoff.ts";
 import { ClientError } from "./errors.ts";
 import type { Placement } from "./placement.ts";
 import type { Ports } from "./ports.ts";
+import { SharedLookups } from "./shared-lookups.ts";
 
 /** Otherwise every read would wait for a nearby store that is down. */
 const AVOID_MS = 10_000;
@@ -19,8 +20,10 @@ const LABELS_TTL_MS = 60_000;
 const REFRESH_TIMEOUT_MS = 3000;
 /** Calls that fail together count as one sign that a store is unreachable. */
 const UNREACHABLE_INTERVAL_MS = 1000;
+/** While many calls fail, the address of their store is looked up only this often. */
+const RECHECK_MS = 1000;
 
-/** Of a store whose last call was lost. */
+/** The state of a store whose last call was lost. */
 interface Silence {
   /** The region of the first lost call. */
   readonly region: number;
@@ -40,6 +43,8 @@ export class StoreCache {
   readonly #levels = new Map<number, FeatureLevel>();
   readonly #avoidedUntilMs = new Map<number, number>();
   readonly #silences = new Map<number, Silence>();
+  readonly #lookups = new SharedLookups<number, string | undefined>();
+  readonly #lookedUpMs = new Map<number, number>();
 
   constructor(ports: Ports, placement: Placement) {
     this.#ports = ports;
@@ -48,11 +53,17 @@ export class StoreCache {
 
   /** Undefined if the store was removed. */
   async addressOf(backoff: Backoff, id: number): Promise<string | undefined> {
-    return this.#addresses.get(id) ?? this.#remember(id, await this.#placement.store(backoff, id));
+    return this.#addresses.get(id) ?? this.#lookUp(backoff, id);
   }
 
   forgetAddress(id: number): void {
     this.#addresses.delete(id);
+  }
+
+  /** Forgets the address unless PD has just confirmed it. */
+  forgetOldAddress(id: number): void {
+    const ageMs = this.#ports.clock.nowMs() - (this.#lookedUpMs.get(id) ?? -Infinity);
+    if (ageMs >= RECHECK_MS) this.forgetAddress(id);
   }
 
   /** As of the last lookup of the store's address. */
@@ -116,7 +127,7 @@ export class StoreCache {
   async #labelsOf(backoff: Backoff, id: number): Promise<Store["labels"]> {
     const known = this.#labels.get(id);
     const nowMs = this.#ports.clock.nowMs();
-    if (known === undefined) this.#remember(id, await this.#placement.store(backoff, id));
+    if (known === undefined) await this.#lookUp(backoff, id);
     else if (nowMs >= known.expiresMs) {
       known.expiresMs = nowMs + LABELS_TTL_MS;
       void this.#refresh(id);
@@ -128,10 +139,16 @@ export class StoreCache {
   async #refresh(id: number): Promise<void> {
     try {
       const backoff = new Backoff(this.#ports, REFRESH_TIMEOUT_MS, undefined);
-      this.#remember(id, await this.#placement.store(backoff, id));
+      await this.#lookUp(backoff, id);
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
     }
+  }
+
+  #lookUp(backoff: Backoff, id: number): Promise<string | undefined> {
+    return this.#lookups.run(backoff, id, async (own) =>
+      this.#remember(id, await this.#placement.store(own, id)),
+    );
   }
 
   /** Returns the address. */
@@ -140,6 +157,7 @@ export class StoreCache {
     this.#labels.set(id, { labels: store?.labels ?? [], expiresMs });
     if (store === undefined || store.address === "") return undefined;
     this.#levels.set(id, levelOfTag(store.gitHash));
+    this.#lookedUpMs.set(id, this.#ports.clock.nowMs());
     this.#addresses.set(id, store.address);
     return store.address;
   }

@@ -24,6 +24,7 @@ import { ClientError } from "./errors.ts";
 import { correctExpiry, timeIn } from "./expiry.ts";
 import { Heartbeat } from "./heartbeat.ts";
 import { existsError } from "./key-errors.ts";
+import { lockInSteps } from "./lock-batches.ts";
 import { PessimisticLocks } from "./locking.ts";
 import { CALL_RULES, isSignal, PUT_RULES, RETRY_RULES, SCAN_RULES } from "./options.ts";
 import { PAGE, type Page, type PageRequest, scan } from "./paging.ts";
@@ -33,7 +34,7 @@ import type { ReplicaOptions } from "./reading.ts";
 import type { LockResolver } from "./resolver.ts";
 import type { RetryLocks } from "./retry-locks.ts";
 import { SerializableReads } from "./serializable.ts";
-import { endOrAbort } from "./signals.ts";
+import { endOrAbort, relayOf } from "./signals.ts";
 import {
   type ReadOptions,
   type ScanOptions,
@@ -169,7 +170,10 @@ export class Transaction {
     this.#check();
     const at = keyOf(key);
     this.#cluster.options.check(options, CALL_RULES);
-    const value = await this.#lock(at, options);
+    await this.#lock(at, options);
+    if (this.#locks.lacksValue(at))
+      await this.#locks.loadValue(this.#backoff(options), this.#snapshot, at);
+    const value = this.#locks.lockedValue(at);
     const own = this.#buffer.get(at);
     if (own !== undefined && own.type !== "lock") return valueOf(own) as Bytes | undefined;
     this.#serializable?.addExpiry(at, this.#locks.lockedExpiry(at));
@@ -202,9 +206,9 @@ export class Transaction {
       // So many of the pairs may be deleted here.
       const limit = Math.min(request.limit + writes.size, options.pageSize ?? PAGE);
       const page = await snapshot.page(backoff, { ...request, limit });
-      const covered = coveredBy(request, page.next);
-      this.#reads?.addRange(covered, writes);
-      return { ...page, pairs: writes.over(page.pairs, covered) };
+      const merged = writes.over(page, request, options.limit ?? Infinity);
+      this.#reads?.addRange(coveredBy(request, merged.next), writes);
+      return merged;
     };
     return scan(this.#cluster, SCAN_RULES, options, ask, this.#serializable?.addRange);
   }
@@ -239,8 +243,24 @@ export class Transaction {
   /** Makes the commit fail if another transaction changes these keys before it. */
   async lockKeys(keys: readonly BytesLike[], options: ReadOptions = {}): Promise<void> {
     const backoff = this.#backoff(options);
-    for (const key of listOf("keys", keys).map(keyOf))
-      await this.#write(key, { type: "lock" }, options, backoff);
+    const all = listOf("keys", keys).map(keyOf);
+    const lockOne = (key: Key): Promise<void> =>
+      this.#write(key, { type: "lock" }, options, backoff);
+    const locks = this.#writeLocks;
+    if (locks === undefined) {
+      for (const key of all) await lockOne(key);
+      return;
+    }
+    const tryLockAll = async (step: readonly Key[]): Promise<boolean> => {
+      const rest = { ...options, timeoutMs: backoff.timeoutMs(Infinity) };
+      const isLocked = await this.#cluster.trace("lock", undefined, () =>
+        locks.tryLockAll(step, rest),
+      );
+      if (isLocked) await this.#reads?.checkLocks(backoff, step);
+      this.#check();
+      return isLocked;
+    };
+    await lockInSteps([...new Set(all)], { lockOne, tryLockAll });
   }
 
   /**
@@ -263,7 +283,10 @@ export class Transaction {
   async rollback(options: Pick<ReadOptions, "signal"> = {}): Promise<void> {
     if (this.#end !== undefined) return;
     const removal = this.#close().rollback();
-    const signal = isObject(options) && isSignal(options.signal) ? options.signal : undefined;
+    const signal =
+      isObject(options) && isSignal(options.signal)
+        ? relayOf(this.#cluster.ports, options.signal)
+        : undefined;
     if (signal === undefined) await removal;
     else await endOrAbort(removal, signal);
   }
@@ -293,11 +316,10 @@ export class Transaction {
     const rules = "value" in given ? PUT_RULES : CALL_RULES;
     this.#cluster.options.check(options, rules);
     const isPessimistic = this.#options.pessimistic === true;
-    let locked: Uint8Array | undefined;
     if (isPessimistic) {
       this.#check();
       backoff ??= this.#backoff(options, TIMEOUT_MS, rules);
-      locked = await this.#lock(key, { ...options, timeoutMs: backoff.timeoutMs(Infinity) });
+      await this.#lock(key, { ...options, timeoutMs: backoff.timeoutMs(Infinity) });
       await this.#reads?.checkWrite(backoff, key, given.type === "lock");
     }
     this.#check();
@@ -306,8 +328,9 @@ export class Transaction {
     const write = ms === undefined ? given : { ...given, expiresAtMs: timeIn(placement, ms) };
     if (write.type === "insert") {
       const own = this.#buffer.get(key);
-      const there = own === undefined || own.type === "lock" ? locked : valueOf(own);
-      if (there !== undefined) throw existsError(key);
+      const exists =
+        own === undefined || own.type === "lock" ? this.#locks.exists(key) : "value" in own;
+      if (exists) throw existsError(key);
     }
     // What is locked cannot change any more: whether it exists is known now.
     const isPut = isPessimistic && write.type === "insert";

@@ -11,12 +11,14 @@ import {
 } from "../protocol/gen/errorpb.ts";
 import type { Context } from "../protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../protocol/services.ts";
+import type { Backoff } from "./backoff.ts";
 import { ClientError } from "./errors.ts";
 import type { Answer, Ports } from "./ports.ts";
+import { WritePermits } from "./write-permits.ts";
 
 /** A region that was forgotten costs one more round trip. */
 const MAX_REGIONS = 65_536;
-/** Of one region, which remembers no more. */
+/** A region remembers no more slots than this. */
 const MAX_FREE_SLOTS = 4096;
 
 const FORGOTTEN =
@@ -33,6 +35,10 @@ export interface FencedWrite {
   /** Whether an attempt without a slot was lost. Only an older store applies such a one. */
   hasUnrecordedLoss: boolean;
   slot: { readonly id: number; readonly freeSlots: number[] } | undefined;
+  /** A part of a divided write uses the permit of the whole, which waits for it. */
+  readonly isPart: boolean;
+  /** The id of the region whose permit it holds. */
+  admittedTo: number | undefined;
 }
 
 interface Leader {
@@ -53,6 +59,7 @@ export class Fencing {
   #offsetUs = Number.NEGATIVE_INFINITY;
   /** By region id. */
   readonly #leaders = new Map<number, Leader>();
+  readonly #permits = new WritePermits();
 
   constructor(ports: Pick<Ports, "random" | "clock">, warn: (message: string) => void) {
     this.#ports = ports;
@@ -65,14 +72,33 @@ export class Fencing {
    */
   async once<T>(run: (write: FencedWrite) => Promise<T>, whole?: FencedWrite): Promise<T> {
     const { lost = [], hasUnrecordedLoss = false } = whole ?? {};
-    const write: FencedWrite = { lost, hasUnrecordedLoss, slot: undefined };
+    const write: FencedWrite = {
+      lost,
+      hasUnrecordedLoss,
+      slot: undefined,
+      isPart: whole !== undefined,
+      admittedTo: undefined,
+    };
     try {
       return await run(write);
     } finally {
       const { slot } = write;
       if (slot !== undefined && slot.freeSlots.length < MAX_FREE_SLOTS)
         slot.freeSlots.push(slot.id);
+      if (write.admittedTo !== undefined) this.#permits.release(write.admittedTo);
     }
+  }
+
+  /**
+   * Call this before each attempt. It returns a promise if the write must wait for a permit. A write
+   * keeps its permit between attempts at one region, because it also keeps its slot.
+   */
+  admit(backoff: Backoff, write: FencedWrite, region: number): Promise<void> | undefined {
+    if (write.isPart || write.admittedTo === region) return undefined;
+    if (write.admittedTo !== undefined) this.#permits.release(write.admittedTo);
+    const waiting = this.#permits.take(backoff, region);
+    write.admittedTo = waiting === undefined ? region : undefined;
+    return waiting?.then(() => void (write.admittedTo = region));
   }
 
   /** One attempt. If the leader refuses it and names its fence, it is sent once more at once. */

@@ -4,6 +4,7 @@ import type { Timestamp } from "../base/timestamp.ts";
 import { TIMEOUT_MS } from "./backoff.ts";
 import type { Buffer } from "./buffer.ts";
 import type { Heartbeat } from "./heartbeat.ts";
+import type { Holder } from "./lock-requests.ts";
 import type { PessimisticLocks } from "./locking.ts";
 import type { Signal } from "./ports.ts";
 import type { ReadOptions } from "./snapshot.ts";
@@ -31,7 +32,7 @@ export class WriteLocks {
     this.#owner = owner;
   }
 
-  /** The value of `key`, which stays locked, and so becomes part of what is committed. */
+  /** Locks `key`, which so becomes part of the commit. Returns its value, if the lock has read it. */
   async lock(key: Key, options: ReadOptions): Promise<Uint8Array | undefined> {
     // All locks name the first key: it has to be locked before any other.
     while (this.#choosing !== undefined) await this.#choosing;
@@ -40,6 +41,25 @@ export class WriteLocks {
     const first = this.#lockFirst(key, options);
     this.#choosing = first.catch(() => undefined);
     return first;
+  }
+
+  /** Locks all `keys` without waiting, or returns false. The primary must be locked already. */
+  async tryLockAll(keys: readonly Key[], options: ReadOptions): Promise<boolean> {
+    const { locks, buffer, checkOpen } = this.#owner;
+    checkOpen();
+    const [timeoutMs, signal] = [
+      options.timeoutMs ?? TIMEOUT_MS,
+      options.signal ?? this.#owner.signal,
+    ];
+    const trying = locks.tryLockAll(this.#holder(this.primary!), keys, timeoutMs, signal);
+    if (!(await trying.finally(checkOpen))) return false;
+    for (const key of keys) buffer.set(key, { type: "lock" });
+    return true;
+  }
+
+  #holder(primary: Key): Holder {
+    const { startTs, heartbeat, isPushable } = this.#owner;
+    return { startTs, primary, ttlMs: () => heartbeat.ttlMs(), isPushable };
   }
 
   async #lockFirst(key: Key, options: ReadOptions): Promise<Uint8Array | undefined> {
@@ -54,8 +74,8 @@ export class WriteLocks {
   }
 
   async #lockFor(primary: Key, key: Key, options: ReadOptions): Promise<Uint8Array | undefined> {
-    const { startTs, locks, heartbeat, buffer, isPushable, checkOpen } = this.#owner;
-    const holder = { startTs, primary, ttlMs: () => heartbeat.ttlMs(), isPushable };
+    const { locks, buffer, checkOpen } = this.#owner;
+    const holder = this.#holder(primary);
     const signal = options.signal ?? this.#owner.signal;
     const waiting = locks.lock(holder, key, options.timeoutMs ?? TIMEOUT_MS, signal);
     // Whoever commits or rolls back meanwhile does so without it.

@@ -8,6 +8,7 @@ import type { BytesLike } from "../../engine/client/bytes.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import type { Observer } from "../../engine/client/ports.ts";
 import { bodies } from "./bodies.ts";
+import { relaySignal } from "./signal-relay.ts";
 
 /** The message of the tracing channel `rutile`. All events of an operation get the same object. */
 export interface TraceMessage {
@@ -53,7 +54,8 @@ async function trace<T>(
 export const observer: Observer = {
   trace,
   bodies,
-  // Each call in progress has one listener, which Node would report as a leak.
+  relaySignal,
+  // Each watch has a listener of its own, which Node would report as a leak.
   useSignal(signal) {
     if (!(signal instanceof EventTarget)) return;
     try {

@@ -14,9 +14,13 @@ import { MonotonicClock } from "./clock.ts";
 import { TIMERS } from "../timers.ts";
 import { TimestampStream } from "./timestamps.ts";
 import { CANCELLED, failed } from "../../engine/client/call-failures.ts";
+import { endOrAbort } from "../../engine/client/signals.ts";
 import { openFeedStream } from "./feed-stream.ts";
 
 export { chance, MonotonicClock } from "./clock.ts";
+
+/** After a store's connection fails, the calls of this period share the next attempt to connect. */
+const RECONNECT_MS = 50;
 
 /** Connections to all addresses that were ever called, one each. */
 export class GrpcTransport implements Transport {
@@ -24,6 +28,8 @@ export class GrpcTransport implements Transport {
   readonly #clients = new Map<string, GrpcClient>();
   readonly #timestamps = new Map<string, TimestampStream>();
   readonly #commands = new Map<string, CommandStream>();
+  /** The pauses before the next attempts to connect, by address. */
+  readonly #reconnects = new Map<string, Promise<void>>();
   readonly #feeds = new Set<FeedStream>();
   readonly #timers: NodeJS.Timeout[] = [];
   #closed = false;
@@ -34,6 +40,19 @@ export class GrpcTransport implements Transport {
   }
 
   tikv(address: string, call: TikvCall, options: CallOptions): Promise<Answer<TikvReply>> {
+    const pause = this.#reconnects.get(address);
+    const { timeoutMs, signal } = options;
+    // A call with little time cannot afford the pause.
+    if (pause === undefined || timeoutMs < 4 * RECONNECT_MS)
+      return this.#send(address, call, options);
+    const startMs = performance.now();
+    return (signal ? endOrAbort(pause, signal) : pause).then(() => {
+      const leftMs = Math.max(1, timeoutMs - (performance.now() - startMs));
+      return this.#send(address, call, { timeoutMs: leftMs, signal });
+    });
+  }
+
+  #send(address: string, call: TikvCall, options: CallOptions): Promise<Answer<TikvReply>> {
     if (this.#closed) return Promise.resolve(CANCELLED);
     const stream = this.#commands.get(address) ?? this.#addCommandStream(address);
     return new Promise((resolve) => stream.call(call, options, resolve));
@@ -72,7 +91,14 @@ export class GrpcTransport implements Transport {
     const stream = new CommandStream({
       timers: TIMERS,
       afterTurn: (run) => void setImmediate(run),
-      open: (events) => this.#client(address).stream(TIKV_SERVICE.methods.BatchCommands, events),
+      open: (events) =>
+        this.#client(address).stream(TIKV_SERVICE.methods.BatchCommands, {
+          ...events,
+          ended: (end) => {
+            if (end.code === status.UNAVAILABLE) this.#delayReconnect(address);
+            events.ended(end);
+          },
+        }),
       sendAlone: (call, options, done) => {
         const answer = this.#unary(address, TIKV_SERVICE.methods[call.method], call, options);
         void (answer as Promise<Answer<TikvReply>>).then(done);
@@ -81,6 +107,15 @@ export class GrpcTransport implements Transport {
     });
     this.#commands.set(address, stream);
     return stream;
+  }
+
+  #delayReconnect(address: string): void {
+    if (this.#closed || this.#reconnects.has(address)) return;
+    const pause = new Promise((resolve) => setTimeout(resolve, RECONNECT_MS));
+    this.#reconnects.set(
+      address,
+      pause.then(() => void this.#reconnects.delete(address)),
+    );
   }
 
   async #unary(

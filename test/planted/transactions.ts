@@ -235,7 +235,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/client/cluster.ts",
+        file: "engine/client/route-errors.ts",
         find: '    if (reason === "lost") backoff.uncertain = true;\n',
         replace: "",
       },

@@ -34,6 +34,8 @@ interface Transaction {
   repeated?: string;
   /** Its client has asked for its status, and so may remove its locks while it runs. */
   isResolved?: true;
+  /** The for-update ts of a refused step of `lockKeys`, whose release does not end it. */
+  refusedTs?: bigint;
   excuse?: string;
   endedUs?: number;
   /** Its own is one of those that its client had at its end. */
@@ -94,7 +96,8 @@ export function withReleaseChecks(world: World, ports: Ports): Ports {
     }
     const one = "startVersion" in request ? transactions.get(request.startVersion) : undefined;
     // A rollback is not logged, but shows in the release of a lock.
-    if (method === "KVPessimisticRollback" && running.size > 0 && !one?.isResolved) end(one);
+    const isRollback = method === "KVPessimisticRollback" && request.forUpdateTs !== one?.refusedTs;
+    if (isRollback && running.size > 0 && !one?.isResolved) end(one);
     for (const name of writesOf(call)) if (one?.acknowledged.has(name)) one.repeated = name;
     return one;
   };
@@ -148,6 +151,8 @@ function onAnswer(one: Transaction, call: TikvCall, answer: Answer<TikvReply>): 
   if (!answer.ok) return;
   const response = answer.reply.response as ResponseErrors;
   if (keyErrorsOf(response).length > 0) {
+    if (call.method === "KvPessimisticLock" && call.request.checkExistence)
+      one.refusedTs = call.request.forUpdateTs;
     const isRelease = /Commit|Rollback|ResolveLock/.test(call.method) && one.endedUs !== undefined;
     if (isRelease) one.excuse ??= "a store has refused the clean-up";
   } else if (response.regionError === undefined) {

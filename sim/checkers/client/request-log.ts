@@ -86,5 +86,5 @@ function backoffMsAfter(answer: Answer<TikvReply | PdReply>): number {
   // A member may name no leader.
   if ((regionError ?? header?.error) !== undefined || method === "GetMembers")
     return FAILURE_BACKOFF_MS;
-  return method === "GetRegion" || method === "GetStore" ? ROUTE_BACKOFF_MS : 0;
+  return ["GetRegion", "BatchScanRegions", "GetStore"].includes(method) ? ROUTE_BACKOFF_MS : 0;
 }

@@ -122,6 +122,10 @@ export class SteppedCluster {
       }
       case "GetRegion":
         return route(regionAt(pd, request.regionKey));
+      case "BatchScanRegions": {
+        const regions = new Set(request.ranges.map(({ startKey }) => regionAt(pd, startKey)));
+        return { header, regions: [...regions].map((region) => pdpb.Region.make(route(region))) };
+      }
       case "GetPrevRegion":
         return route(pd.regions.findLast(({ endKey }) => endKey && endKey <= request.regionKey));
       case "GetStore":
