@@ -11,7 +11,9 @@ import { SharedLookups } from "./shared-lookups.ts";
 /** So many calls of a client retry on their own, which saves them the probe's round trip. */
 const MAX_SEPARATE_RETRIES = 8;
 
-/** Resolves when the leader of the route's region has replied, or the region's range has changed. */
+/**
+ * Resolves when the leader of the route's region has replied, or the region's range has changed.
+ */
 type Probe = (backoff: Backoff, route: Route) => Promise<void>;
 
 export class LeaderSearches {

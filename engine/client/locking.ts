@@ -98,8 +98,9 @@ export class PessimisticLocks {
   }
 
   /**
-   * Locks all `keys` in batches, without waiting for other transactions. If a store refuses a batch,
-   * it releases the others and returns false. It asks for no values, whose size has no bound.
+   * Locks all `keys` in batches, without waiting for other transactions. If a store refuses a
+   * batch, it releases the others and returns false. It asks for no values, whose size has no
+   * bound.
    */
   tryLockAll(
     holder: Holder,

@@ -1,10 +1,11 @@
 /**
  * Sends raw writes so that a retry never writes a key a second time.
  *
- * A retry names the earlier attempts whose replies were lost, and a region skips it if it has applied
- * one of them. That is correct only if those attempts contained every key of the retry. So when the
- * region changes after a lost attempt, the write is divided into one part for each new region. The
- * parts inherit the lost attempts of this parent, and are never combined with other keys.
+ * A retry names the earlier attempts whose replies were lost, and a region skips it if it has
+ * applied one of them. That is correct only if those attempts contained every key of the retry. So
+ * when the region changes after a lost attempt, the write is divided into one part for each new
+ * region. The parts inherit the lost attempts of this parent, and are never combined with other
+ * keys.
  */
 import type { Key } from "../base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../base/range.ts";

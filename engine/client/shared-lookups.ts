@@ -72,8 +72,8 @@ function wakeAll<T>({ waiters }: Lookup<T>): void {
 }
 
 /**
- * Returns false if no waiter can go on. If the oldest waiter took over, a burst that times out would
- * make one lookup for each call.
+ * Returns false if no waiter can go on. If the oldest waiter took over, a burst that times out
+ * would make one lookup for each call.
  */
 function handOver<T>(lookup: Lookup<T>): boolean {
   let next: readonly [Ending, Backoff] | undefined;

@@ -90,8 +90,8 @@ export class Fencing {
   }
 
   /**
-   * Call this before each attempt. It returns a promise if the write must wait for a permit. A write
-   * keeps its permit between attempts at one region, because it also keeps its slot.
+   * Call this before each attempt. It returns a promise if the write must wait for a permit. A
+   * write keeps its permit between attempts at one region, because it also keeps its slot.
    */
   admit(backoff: Backoff, write: FencedWrite, region: number): Promise<void> | undefined {
     if (write.isPart || write.admittedTo === region) return undefined;

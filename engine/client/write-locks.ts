@@ -32,7 +32,9 @@ export class WriteLocks {
     this.#owner = owner;
   }
 
-  /** Locks `key`, which so becomes part of the commit. Returns its value, if the lock has read it. */
+  /**
+   * Locks `key`, which so becomes part of the commit. Returns its value, if the lock has read it.
+   */
   async lock(key: Key, options: ReadOptions): Promise<Uint8Array | undefined> {
     // All locks name the first key: it has to be locked before any other.
     while (this.#choosing !== undefined) await this.#choosing;

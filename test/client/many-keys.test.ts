@@ -4,7 +4,8 @@ import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
 import { Cluster } from "../../engine/client/cluster.ts";
-import type { Answer, Transport } from "../../engine/client/ports.ts";
+import type { Answer, Clock, Transport } from "../../engine/client/ports.ts";
+import { endOrAbort } from "../../engine/client/signals.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
 import {
   BatchGetResponse,
@@ -26,6 +27,8 @@ const test = suite("client: many keys");
 
 const AT_ONCE = 16;
 
+const oneTurn: Clock["sleep"] = (_, signal) => (signal ? endOrAbort(turn(), signal) : turn());
+
 class Story {
   readonly cluster: ScriptedCluster;
   readonly calls: TikvCall[] = [];
@@ -36,7 +39,7 @@ class Story {
   isSlow = false;
   readonly client: TxnClient;
 
-  constructor(sleep?: () => Promise<void>, borders: readonly string[] = []) {
+  constructor(sleep?: Clock["sleep"], borders: readonly string[] = []) {
     this.cluster = new ScriptedCluster(borders);
     const { ports: jumping, script } = this.cluster;
     const clock = sleep === undefined ? jumping.clock : { ...jumping.clock, sleep };
@@ -104,7 +107,7 @@ test("a first portion that is refused keeps the others at home", async () => {
 });
 
 test("a portion that is refused keeps the others from being sent again", async () => {
-  const story = new Story(turn);
+  const story = new Story(oneTurn);
   const error = KeyError.make({ conflict: WriteConflict.make() });
   const hasFirst = (call: TikvCall): boolean =>
     call.method === "KvPrewrite" && call.request.mutations.some(({ key }) => key === "key 0");
@@ -117,7 +120,7 @@ test("a portion that is refused keeps the others from being sent again", async (
 });
 
 test("the other secondary keys are committed although one batch is refused", async () => {
-  const story = new Story(turn);
+  const story = new Story(oneTurn);
   const committed = new Set<string>();
   const asked = new Set<string>();
   story.cluster.script.set("KvCommit", (call) => {
@@ -139,16 +142,20 @@ test("the other secondary keys are committed although one batch is refused", asy
 
 test("reads of many keys go out in portions, and again where the region or a lock says so", async () => {
   const story = new Story();
-  const { script, troubles } = story.cluster;
+  const { script } = story.cluster;
+  const regionError = RegionError.make({ regionNotFound: { regionId: 1 } });
+  let refusedKeys = 0;
   const keys = Array.from({ length: 130_000 }, (_, i) => `key ${i}`);
   script.set("KvBatchGet", (call) => {
     assert.ok(call.method === "KvBatchGet" && call.request.keys.length <= 512);
+    if (call.request.keys.length > 0 && refusedKeys < keys.length) {
+      refusedKeys += call.request.keys.length;
+      return BatchGetResponse.make({ regionError });
+    }
     const pairs = call.request.keys.map((key) => KvPair.make({ key }));
     return BatchGetResponse.make({ pairs });
   });
   const snapshot = await story.client.snapshot();
-  const error = { message: "busy", regionNotFound: { regionId: 1 } };
-  for (let i = 0; i < 130_000 / 512; i++) troubles.push({ type: "region_error", error });
   assert.is((await snapshot.batchGet(keys)).length, keys.length);
 });
 

@@ -4,7 +4,7 @@
  */
 import { setImmediate as turn } from "node:timers/promises";
 import { ClientError, type FailureReason } from "../../engine/client/errors.ts";
-import { Ending } from "../../engine/client/signals.ts";
+import { endOrAbort, Ending } from "../../engine/client/signals.ts";
 import type { Answer, Ports, Transport } from "../../engine/client/ports.ts";
 import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
 import { Error as RegionError } from "../../engine/protocol/gen/errorpb.ts";
@@ -22,12 +22,14 @@ import {
   RawScanResponse,
 } from "../../engine/protocol/gen/kvrpcpb.ts";
 import {
+  BatchScanRegionsResponse,
   GCState,
   GetGCStateResponse,
   GetMembersResponse,
   GetRegionResponse,
   GetStoreResponse,
   Member,
+  Region as RegionInfo,
   ResponseHeader,
   Timestamp,
   TsoResponse,
@@ -35,6 +37,7 @@ import {
 import type { PdCall, PdReply, TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 
 export const CLUSTER = 7n;
+const HEARTBEAT_MS = 10_000;
 
 /** What a store says instead of doing what it is asked. */
 export type Trouble =
@@ -76,7 +79,12 @@ export class ScriptedCluster {
         nowMs: () => this.nowMs,
         sleep: async (ms, signal) => {
           // A timer that the library may cancel, such as a heartbeat's, waits for other work.
-          if (signal instanceof Ending && (await turn(true)) && signal.aborted) return;
+          if (signal instanceof Ending) {
+            await endOrAbort(turn(), signal);
+            if (signal.aborted) return;
+          }
+          // So does a pessimistic transaction's heartbeat, which would else use up every timeout.
+          if (signal === undefined && ms >= HEARTBEAT_MS) await turn();
           this.sleeps.push(ms);
           this.nowMs += ms;
         },
@@ -102,6 +110,15 @@ export class ScriptedCluster {
         const region = this.regions[call.method === "GetRegion" ? at : at - 1];
         const leader = region?.peers.find(({ storeId }) => storeId === this.#leaderOf(region));
         const response = GetRegionResponse.make({ header, region, leader });
+        return { ok: true, reply: { method: call.method, response } };
+      }
+      case "BatchScanRegions": {
+        const regions = this.regions
+          .filter((region) => call.request.ranges.some(({ startKey }) => holds(region, startKey)))
+          .map((region) =>
+            RegionInfo.make({ region, leader: region.peers[this.#leaderOf(region) - 1] }),
+          );
+        const response = BatchScanRegionsResponse.make({ header, regions });
         return { ok: true, reply: { method: call.method, response } };
       }
       case "Tso": {

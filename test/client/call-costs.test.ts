@@ -1,0 +1,52 @@
+import { once } from "node:events";
+import { Worker } from "node:worker_threads";
+import fc from "fast-check";
+import * as assert from "uvu/assert";
+import { suite } from "../harness.ts";
+import { checkBurst } from "./cost/bursts.ts";
+import { CALL_NAMES, type Costs } from "./cost/measure.ts";
+
+const test = suite("client: the cost of each call");
+const STATES = ["cold", "warm", "failover"] as const;
+/** The numbers of calls and of their rows. */
+const SHAPES = [
+  [1, 100],
+  [1, 1000],
+  [20, 1],
+  [200, 1],
+] as const;
+
+test("ten times the rows or the calls take about ten times the work, and rows go in batches", async () => {
+  const workerData = CALL_NAMES.flatMap((name) =>
+    SHAPES.map(([calls, size]) => ({ name, calls, size, regions: 2 })),
+  );
+  const thread = new Worker(new URL("cost/work-thread.js", import.meta.url), { workerData });
+  const [costs] = (await once(thread, "message")) as [Costs[]];
+  for (const name of CALL_NAMES) {
+    const [small, large, few, many] = costs.splice(0, 4) as [Costs, Costs, Costs, Costs];
+    const text = `${name}: ${JSON.stringify({ small, large, few, many })}`;
+    for (const state of STATES) {
+      assert.ok(small[state].work > 0, text);
+      // Sorting and trees add a logarithmic factor.
+      assert.ok(large[state].work <= 16 * small[state].work, text);
+      assert.ok(many[state].work <= 12 * few[state].work, text);
+    }
+    assert.ok(many.cold.work <= 4 * many.warm.work, text);
+    assert.ok(large.cold.pd + large.cold.stores <= (name.endsWith("each key") ? 1010 : 40), text);
+  }
+});
+
+test("300 concurrent calls of each kind share their lookups and searches", async () => {
+  for (const name of CALL_NAMES) await checkBurst(name, 300, 3);
+});
+
+// `large-bursts.test.ts` tries every kind.
+test("so do 10,000 calls of a drawn kind, in any number of regions", async () => {
+  const [names, regions] = [fc.constantFrom(...CALL_NAMES), fc.integer({ min: 1, max: 300 })];
+  const property = fc.asyncProperty(names, regions, (name, count) =>
+    checkBurst(name, 10_000, count),
+  );
+  await fc.assert(property, { numRuns: 1, endOnFailure: true });
+});
+
+test.run();

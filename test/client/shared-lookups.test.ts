@@ -1,0 +1,153 @@
+import { getEventListeners } from "node:events";
+import fc from "fast-check";
+import * as assert from "uvu/assert";
+import { RawClient } from "../../engine/client/raw-client.ts";
+import { Ending } from "../../engine/client/signals.ts";
+import { TxnClient } from "../../engine/client/txn-client.ts";
+import { MAX_WRITES_PER_REGION } from "../../engine/client/write-permits.ts";
+import { observer } from "../../runtime/client/tracing.ts";
+import { suite } from "../harness.ts";
+import { MockCluster, rowKey, ROWS } from "./cost/mock-cluster.ts";
+import { reasonOf } from "./scripted.ts";
+
+const test = suite("client: shared lookups");
+
+/** Starts `count` calls on evenly spread keys, and returns the reasons of their errors. */
+const burst = (
+  count: number,
+  call: (key: string, i: number) => Promise<unknown>,
+): Promise<string[]> =>
+  Promise.all(
+    Array.from({ length: count }, (_, i) =>
+      reasonOf(call(rowKey(Math.floor((i * ROWS) / count)), i)),
+    ),
+  );
+const distinct = (reasons: readonly string[]): string[] => [...new Set(reasons)];
+
+test("each caller ends at its own deadline or abort, and the patient ones succeed", async () => {
+  const ms = fc.oneof(fc.integer({ min: 1, max: 60 }), fc.integer({ min: 1, max: 4000 }));
+  const caller = fc.record({
+    startMs: ms,
+    limitMs: ms,
+    end: fc.constantFrom("none", "timeout", "cancelled"),
+  });
+  const callers = fc.array(caller, { minLength: 20, maxLength: 40 });
+  const property = fc.asyncProperty(
+    callers,
+    fc.subarray<"pd" | "store">(["pd", "store"]),
+    async (all, dead) => {
+      const mock = new MockCluster("transactional", 2);
+      mock.roundTripMs = 10;
+      for (const node of dead) mock.kill(node, node === "pd" ? 1000 : 3000);
+      const client = new TxnClient(mock.connect());
+      await mock.run(
+        burst(all.length, async (key, i) => {
+          const [{ startMs, limitMs, end }, signal] = [all[i]!, new Ending()];
+          await mock.sleep(startMs);
+          if (end === "cancelled") void mock.sleep(limitMs).then(() => signal.abort());
+          const reason = await reasonOf(
+            client.get(key, { signal, timeoutMs: end === "timeout" ? limitMs : undefined }),
+          );
+          if (reason !== "none") assert.equal([reason, mock.nowMs], [end, startMs + limitMs]);
+          else if (end !== "none") assert.ok(mock.nowMs <= startMs + limitMs);
+        }),
+      );
+    },
+  );
+  await fc.assert(property, { numRuns: 60 });
+});
+
+test("calls that time out one after another make few lookups, and each names the cause", async () => {
+  const mock = new MockCluster("raw", 1);
+  mock.kill("pd", Infinity);
+  const client = new RawClient(mock.connect());
+  const call = (key: string, i: number): Promise<unknown> =>
+    client.get(key, { timeoutMs: 2000 + i }).catch((error: unknown) => {
+      assert.match(String(error), "connection refused");
+      throw error;
+    });
+  assert.equal(distinct(await mock.run(burst(500, call))), ["timeout"]);
+  assert.ok(mock.count(/./) < 40);
+  assert.is(mock.nowMs, 2499, "no lookup outlives its callers");
+});
+
+test("a call after a long outage does not wait for the pause of an older call", async () => {
+  const mock = new MockCluster("raw", 1);
+  mock.kill("pd", 10_000);
+  const client = new RawClient(mock.connect());
+  const late = mock.sleep(10_000).then(() => client.get("b", { timeoutMs: 150 }));
+  assert.equal(await mock.run(Promise.all([client.get("a"), late].map(reasonOf))), [
+    "none",
+    "none",
+  ]);
+});
+
+test("a burst or a batch over 1,000 regions takes few lookups, or one each from an old PD", async () => {
+  const keys = Array.from({ length: 2000 }, (_, i) => rowKey(i * 50));
+  for (const hasBatchScan of [true, false]) {
+    const mock = Object.assign(new MockCluster("raw", 1000), { hasBatchScan });
+    const client = new RawClient(mock.connect());
+    assert.equal(distinct(await mock.run(burst(2000, (key) => client.get(key)))), ["none"]);
+    assert.is((await mock.run(new RawClient(mock.connect()).batchGet(keys))).length, 2000);
+    assert.ok(mock.count(/Region/) <= (hasBatchScan ? 12 : 2040));
+  }
+});
+
+test("a region that PD does not know holds up no other region", async () => {
+  const mock = Object.assign(new MockCluster("raw", 2), { unknownRegion: 1 });
+  const client = new RawClient(mock.connect());
+  const reasons = await mock.run(burst(200, (key) => client.get(key, { timeoutMs: 2000 })));
+  assert.equal([reasons.slice(0, 100), reasons.slice(100)].map(distinct), [["timeout"], ["none"]]);
+  assert.ok(mock.count(/Region/) < 40);
+});
+
+test("a keyspace is looked up once, and every caller gets its refusal", async () => {
+  for (const [name, reason] of [
+    ["shop", "none"],
+    ["disabled", "refused"],
+  ]) {
+    const mock = new MockCluster("raw", 1);
+    const client = new RawClient(mock.connect({}, name));
+    assert.equal(distinct(await mock.run(burst(50, (key) => client.get(key)))), [reason]);
+    assert.is(mock.count(/LoadKeyspace/), 1);
+  }
+});
+
+test("an old read does not rely on a safe point that was requested before its reply", async () => {
+  const mock = Object.assign(new MockCluster("transactional", 1), { roundTripMs: 10 });
+  const snapshot = await mock.run(new TxnClient(mock.connect()).snapshot(5n));
+  await mock.run(snapshot.get("a"));
+  void mock.sleep(12).then(() => (mock.safePoint = 6n));
+  const reads = burst(2, (key, i) => mock.sleep(5 * i).then(() => snapshot.get(key)));
+  assert.equal(await mock.run(reads), ["none", "expired"]);
+});
+
+test("raw writes beyond the bound wait in order, and those that give up keep no permit", async () => {
+  const mock = Object.assign(new MockCluster("raw", 1), { roundTripMs: 10 });
+  const client = new RawClient(mock.connect());
+  await mock.run(client.get("a"));
+  for (const timeoutMs of [25, 1000]) {
+    mock.mostInFlight = 0;
+    const reasons = await mock.run(burst(2000, (key) => client.put(key, "v", { timeoutMs })));
+    assert.is(mock.mostInFlight, MAX_WRITES_PER_REGION);
+    assert.is(reasons.indexOf("timeout"), timeoutMs === 25 ? 2 * MAX_WRITES_PER_REGION : -1);
+  }
+});
+
+test("calls that share an AbortSignal give it one listener, and leave none", async () => {
+  const mock = new MockCluster("transactional", 1);
+  const client = new TxnClient(mock.connect({ observer }));
+  const controller = new AbortController();
+  const { signal } = controller;
+  for (const reason of ["none", "cancelled"]) {
+    const calls = burst(100, (key) => client.put(key, "v", { signal, pessimistic: true }));
+    const meanwhile = mock.sleep(3).then(() => {
+      assert.is(getEventListeners(signal, "abort").length, 1);
+      if (reason === "cancelled") controller.abort();
+    });
+    assert.equal(distinct(await mock.run(meanwhile.then(() => calls))), [reason]);
+    assert.is(getEventListeners(signal, "abort").length, 0);
+  }
+});
+
+test.run();
