@@ -2,20 +2,26 @@
  * Runs rounds of garbage collection while a member leads the placement driver. A round is cancelled
  * when the member loses leadership; the next leader starts its own.
  */
-import type { Timestamp } from "../base/timestamp.ts";
 import type { Cluster } from "./cluster.ts";
-import { collect, type CollectionPlan, type Round, type GcScope } from "./collector.ts";
+import {
+  collect,
+  type CollectionPlan,
+  type GcProgress,
+  type GcScope,
+  type Round,
+} from "./collector.ts";
 import { ClientError } from "./errors.ts";
 import { GcClock } from "./gc-clock.ts";
 import type { Signal } from "./ports.ts";
-import { eitherOf, Ending } from "./signals.ts";
+import { Ending } from "./signals.ts";
 
 export interface GcWorker {
   readonly cluster: Cluster;
   readonly plan: CollectionPlan;
-  /** Before the first check; by default the time between two checks. */
+  /** The wait before the first check. By default it is the time between two checks. */
   readonly firstWaitMs?: number | undefined;
-  /** Called after each check, whether or not a round was due. */
+  /** These are called before and after each check, whether or not a round is due. */
+  readonly checking?: (() => void) | undefined;
   readonly checked?: (() => void) | undefined;
   /** `runsCollector` of the member's current state. */
   readonly leads: () => boolean;
@@ -30,19 +36,25 @@ const CHECKS_PER_INTERVAL = 20;
 const MAX_CHECK_INTERVAL_MS = 10_000;
 const LEADERSHIP_CHECK_MS = 1000;
 
-/** By keyspace, the target of the last round that had a limit. */
-type Targets = Map<number | undefined, Timestamp>;
+/** A keyspace can have two rounds: a regular one, and one for a client's safe point. */
+export const roundName = ({ keyspace, requested }: GcScope): string =>
+  [keyspace, requested === undefined].join();
 
 /** Resolves after `stop` is aborted. */
 export async function runGcWorker(worker: GcWorker, stop: Signal): Promise<void> {
   const waitMs = Math.min(MAX_CHECK_INTERVAL_MS, worker.plan.intervalMs / CHECKS_PER_INTERVAL);
   const clock = new GcClock(worker.plan.lifeTimeMs);
-  const targets: Targets = new Map();
+  let rounds = new Map<string, GcProgress>();
   for (let ms = worker.firstWaitMs ?? waitMs; ; ms = waitMs) {
     await worker.cluster.ports.clock.sleep(ms, stop);
     if (stop.aborted) return;
+    worker.checking?.();
+    const earlier = rounds;
+    rounds = new Map();
     for (const scope of worker.leads() ? worker.scopes() : []) {
-      if (worker.leads() && !stop.aborted) await runRound(worker, clock, targets, scope, stop);
+      const progress = earlier.get(roundName(scope)) ?? {};
+      rounds.set(roundName(scope), progress);
+      if (worker.leads() && !stop.aborted) await runRound(worker, clock, progress, scope, stop);
     }
     worker.checked?.();
   }
@@ -51,11 +63,14 @@ export async function runGcWorker(worker: GcWorker, stop: Signal): Promise<void>
 async function runRound(
   { cluster, plan, leads, wallMs, report }: GcWorker,
   clock: GcClock,
-  targets: Targets,
+  progress: GcProgress,
   scope: GcScope,
   stop: Signal,
 ): Promise<void> {
   const round = new Ending();
+  // Thousands of calls may listen to `round`, which would be slow with the host's `AbortSignal`.
+  const cancel = (): void => round.abort();
+  stop.addEventListener("abort", cancel);
   const watchLeadership = async (): Promise<void> => {
     while (!round.aborted) {
       await cluster.ports.clock.sleep(LEADERSHIP_CHECK_MS, round);
@@ -64,11 +79,7 @@ async function runRound(
   };
   const watching = watchLeadership();
   try {
-    const isLimited = scope.limit !== undefined;
-    const previous = isLimited ? targets.get(scope.keyspace) : undefined;
-    const signal = eitherOf(round, stop);
-    const result = await collect(cluster, plan, signal, scope, clock.at(wallMs()), previous);
-    if (isLimited && result !== undefined) targets.set(scope.keyspace, result.target);
+    const result = await collect(cluster, plan, round, scope, clock.at(wallMs()), progress);
     const leadMs = cluster.placement.clock.monotonicEstimateMs() - wallMs();
     clock.observe(leadMs, cluster.ports.clock.nowMs());
     if (result !== undefined) report(result, scope);
@@ -76,6 +87,7 @@ async function runRound(
     if (!(error instanceof ClientError)) throw error;
     if (error.reason !== "cancelled") report(error, scope);
   } finally {
+    stop.removeEventListener("abort", cancel);
     round.abort();
     await watching;
   }

@@ -4,7 +4,8 @@
  */
 import { composeTimestamp, physicalOf } from "../../engine/base/timestamp.ts";
 import type { Cluster } from "../../engine/client/cluster.ts";
-import { clearLocks, DEFAULT_PLAN } from "../../engine/client/collector.ts";
+import { clearLocks } from "../../engine/client/gc-locks.ts";
+import { DEFAULT_PLAN } from "../../engine/client/collector.ts";
 import { collectorScopes, isServing } from "../../engine/placement/index.ts";
 import { pick } from "../base/random.ts";
 import { checkName } from "../checkers/verdict.ts";

@@ -2,7 +2,7 @@
  * Garbage collection, as the placement driver's leader runs it, but by clients that may fall silent
  * or meet each other, and far more often: old versions go while others read the past.
  */
-import { collect, type CollectionPlan } from "../../engine/client/collector.ts";
+import { collect, type CollectionPlan, type GcProgress } from "../../engine/client/collector.ts";
 import type { World } from "../kernel/world.ts";
 import { seededDraws } from "../base/decisions/decisions.ts";
 import { pick } from "../base/random.ts";
@@ -35,10 +35,12 @@ export const COLLECTORS: WorkloadDefinition<Params> = {
       longestMs: pick(random, [1000, 60_000]),
     };
     const library = restartingLibrary(world, name, withRefusals(world, ports, "GC"));
+    const progress: GcProgress = {};
     await operate(plan.intervalMs * 1000, async (_, number) => {
       const { cluster } = library();
       if (number % 4 === 3) return runWorkers(world, name, cluster, plan);
-      await attempt({ world, name }, "collect", collect(cluster, plan, undefined), "refused");
+      const round = collect(cluster, plan, undefined, {}, Infinity, progress);
+      await attempt({ world, name }, "collect", round, "refused");
     });
   }),
   features: {

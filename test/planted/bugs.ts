@@ -22,6 +22,7 @@ import { OTHER_CLIENT_BUGS } from "./other-clients.ts";
 import { BACKUP_BUGS } from "./backups.ts";
 import { PUSH_DOWN_BUGS } from "./push-down.ts";
 import { WHOLE_TABLE_BUGS } from "./whole-tables.ts";
+import { GC_ROUND_BUGS } from "./gc-rounds.ts";
 import { RECOVERY_BUGS } from "./recovery.ts";
 import { RESOURCE_BUGS } from "./resources.ts";
 import { BOUND_BUGS } from "./bounds.ts";
@@ -265,6 +266,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
   ...RECOVERY_BUGS,
   ...PUSH_DOWN_BUGS,
   ...WHOLE_TABLE_BUGS,
+  ...GC_ROUND_BUGS,
   ...BACKUP_BUGS,
   ...APPLICATION_BUGS,
   ...OTHER_CLIENT_BUGS,

@@ -180,9 +180,9 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/client/collector.ts",
-        find: "if (region === undefined) continue;",
-        replace: "backoff = step(); if (region === undefined) continue;",
+        file: "engine/client/gc-scan.ts",
+        find: 'if (result === "moved") continue;',
+        replace: 'backoff = this.#newBackoff(); if (result === "moved") continue;',
       },
     ],
     scenarios: ["client-errors"],

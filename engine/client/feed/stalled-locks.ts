@@ -8,7 +8,7 @@ import { type LockInfo, Op } from "../../protocol/gen/kvrpcpb.ts";
 import { DENIED } from "../../protocol/status.ts";
 import type { Backoff } from "../backoff.ts";
 import type { Cluster } from "../cluster.ts";
-import { clearLocks } from "../collector.ts";
+import { clearLocks } from "../gc-locks.ts";
 import { ClientError } from "../errors.ts";
 import { LockResolver } from "../resolver.ts";
 import type { Span } from "./spans.ts";

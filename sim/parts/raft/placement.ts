@@ -61,7 +61,11 @@ function responseTo(pd: Placement, timeUs: number, { method, request }: PdCall):
     case "GetRegionByID":
       return { header, region: regions.find(({ id }) => id === request.regionId) };
     case "ScanRegions":
-      return { header, regionMetas: regions.filter((region) => overlaps(region, request)) };
+      return {
+        header,
+        leaders: [],
+        regionMetas: regions.filter((region) => overlaps(region, request)),
+      };
     case "AskBatchSplit": {
       const newPeerIds = request.region!.peers.map(() => ++pd.lastId);
       return { header, ids: [{ newRegionId: ++pd.lastId, newPeerIds }] };

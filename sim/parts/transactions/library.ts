@@ -5,7 +5,8 @@
 import { type Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
 import { EVERYWHERE } from "../../../engine/base/range.ts";
 import { Timestamp } from "../../../engine/base/timestamp.ts";
-import { clearLocks, collect } from "../../../engine/client/collector.ts";
+import { clearLocks } from "../../../engine/client/gc-locks.ts";
+import { collect } from "../../../engine/client/collector.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import type { RetryOptions } from "../../../engine/client/retries.ts";
 import type { Transaction } from "../../../engine/client/transaction.ts";
