@@ -119,9 +119,9 @@ export const APPLICATION_BUGS: readonly PlantedBug[] = [
   bugsOf("the guarantees of watches", "change-feed")(
     "N21",
     "a watch advances with its fastest region",
-    "client/feed/spans",
-    "b.resolvedTs < a.resolvedTs ? b : a",
-    "b.resolvedTs > a.resolvedTs ? b : a",
+    "client/feed/span-list",
+    "ts < least",
+    "ts > least",
   ),
   bugsOf("the guarantees of watches", "change-feed")(
     "N22",

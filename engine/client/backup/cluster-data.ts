@@ -7,6 +7,7 @@ import type { Backoff } from "../backoff.ts";
 import { type Cluster, type Located, REPEATABLE, type Sent } from "../cluster.ts";
 import { keyFailure } from "../key-errors.ts";
 import { pageOf, type PageRequest } from "../paging.ts";
+import { RegionReadAhead } from "../region-scan.ts";
 import { MessageTooLarge, ReplySizer, TARGET_BYTES } from "../reply-size.ts";
 import { LockResolver } from "../resolver.ts";
 import { Snapshot } from "../snapshot.ts";
@@ -48,9 +49,10 @@ export class ClusterData {
   async byRegion(ranges: readonly KeyRange[]): Promise<KeyRange[]> {
     const cut: { readonly range: KeyRange; readonly round: number }[] = [];
     const counts = new Map<number, number>();
+    const regions = new RegionReadAhead(this.cluster);
     for (const { start: first, end } of ranges) {
       for (let start: Key | undefined = first; start !== undefined;) {
-        const located: Located = await this.cluster.locate(this.backoff(), start);
+        const located: Located = await regions.locate(this.backoff(), { start, end });
         const range: KeyRange = within({ start, end }, located);
         const round = counts.get(located.route.peer.storeId) ?? 0;
         counts.set(located.route.peer.storeId, round + 1);

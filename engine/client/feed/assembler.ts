@@ -73,7 +73,7 @@ export class Assembler {
     if (!this.#isFull()) return;
     if (this.#isLog) return this.#dropPrewrites(this.#limitBytes / 2);
     this.backlog.cut();
-    for (const { subscription } of this.#spans.all) {
+    for (const { subscription } of this.#spans.list.all) {
       for (const [key, { startTs }] of subscription?.prewrites ?? [])
         if (startTs >= this.backlog.horizon) this.#takePrewrite(subscription!, key);
     }
@@ -97,7 +97,7 @@ export class Assembler {
   /** Drops those of the largest subscriptions. If they commit, their spans are scanned again. */
   #dropPrewrites(keptBytes: number): void {
     if (this.#spans.prewriteBytes <= keptBytes) return;
-    const subscriptions = this.#spans.all.flatMap(({ subscription }) => subscription ?? []);
+    const subscriptions = this.#spans.list.all.flatMap(({ subscription }) => subscription ?? []);
     for (const one of subscriptions.sort((a, b) => b.prewriteBytes - a.prewriteBytes)) {
       if (this.#spans.prewriteBytes <= keptBytes || one.prewriteBytes === 0) return;
       for (const key of one.prewrites.keys()) this.#takePrewrite(one, key);
@@ -135,9 +135,9 @@ export class Assembler {
     if (ts <= span.resolvedTs) return;
     span.failures = 0;
     subscription.activeTs = MAX_TIMESTAMP;
-    if (missedTs === undefined || ts < missedTs) return void (span.resolvedTs = ts);
+    if (missedTs === undefined || ts < missedTs) return this.#spans.list.setResolvedTs(span, ts);
     // That transaction has no locks left, so a new scan finds it as committed.
-    if (missedTs > span.resolvedTs) span.resolvedTs = Timestamp(missedTs - 1n);
+    if (missedTs > span.resolvedTs) this.#spans.list.setResolvedTs(span, Timestamp(missedTs - 1n));
     return this.#spans.deregister(subscription);
   }
 

@@ -17,7 +17,7 @@ import { eitherOf, Ending } from "../signals.ts";
 import { Assembler, type GapEvent, type OverflowEvent } from "./assembler.ts";
 import type { FeedCommit } from "./backlog.ts";
 import type { FeedLink } from "./shared-feed.ts";
-import { Spans } from "./spans.ts";
+import { type Span, Spans } from "./spans.ts";
 import { clearStalledLocks } from "./stalled-locks.ts";
 
 export type { FeedChange, FeedCommit } from "./backlog.ts";
@@ -57,6 +57,9 @@ const BUFFER_BYTES = 256 << 20;
 const STALL_MS = 2000;
 /** No stream is read during a call, so each gets little time. */
 const CALLS_MS = 3000;
+/** A check for a stall covers the spans that lag most, with one worker for each 32 of them. */
+const MAX_CHECKED_SPANS = 1024;
+const SPANS_PER_WORKER = 32;
 
 export async function* followChanges(
   cluster: Cluster,
@@ -116,9 +119,12 @@ class Consumer {
       const event = assembler.gaps.shift() ?? this.#advance() ?? assembler.takeOverflow();
       if (event !== undefined) return event;
       const nowMs = ports.clock.nowMs();
+      const { retryAtMs, hasUntriedKeys } = spans.list;
+      // The position cannot advance before the whole range is subscribed, so that is no stall.
+      if (hasUntriedKeys) checkAtMs = nowMs + STALL_MS;
       const isStalled = nowMs >= checkAtMs;
-      const wakeAtMs = Math.min(spans.retryAtMs, isStalled ? Infinity : checkAtMs, nowMs + leftMs);
-      if (link?.mayRest(assembler.position) === true && spans.retryAtMs === Infinity) {
+      const wakeAtMs = Math.min(retryAtMs, isStalled ? Infinity : checkAtMs, nowMs + leftMs);
+      if (retryAtMs === Infinity && link?.mayRest(assembler.position) === true) {
         link.endTurn();
         await link.rest(assembler.position, eitherOf(this.#arrival, signal));
         checkAtMs = ports.clock.nowMs() + STALL_MS;
@@ -126,7 +132,7 @@ class Consumer {
         await this.#attempt((calls) => this.#checkStalled(calls));
         link?.endTurn();
         checkAtMs = ports.clock.nowMs() + STALL_MS;
-      } else if (nowMs >= spans.retryAtMs)
+      } else if (nowMs >= retryAtMs)
         await this.#attempt((calls) => spans.subscribe(calls, assembler.backlog.passEnd));
       else await ports.clock.sleep(wakeAtMs - nowMs, eitherOf(this.#arrival, signal));
     }
@@ -135,14 +141,15 @@ class Consumer {
   #advance(): FeedEvent | undefined {
     const assembler = this.#assembler;
     const { backlog } = assembler;
-    const least = this.#spans.resolvedTs;
+    const { list } = this.#spans;
+    const least = list.resolvedTs;
     if (least <= assembler.position) return undefined;
     const resolvedTs = least < backlog.horizon ? least : backlog.horizon;
     assembler.position = resolvedTs;
     assembler.problem = "";
     if (resolvedTs === backlog.horizon) {
       this.#spans.disconnectAll();
-      for (const span of this.#spans.all) span.resolvedTs = resolvedTs;
+      for (const span of list.all) list.setResolvedTs(span, resolvedTs);
       backlog.startPass();
     }
     return { type: "resolved", resolvedTs, commits: backlog.take(resolvedTs) };
@@ -169,24 +176,37 @@ class Consumer {
     const cluster = this.#cluster;
     const now = await cluster.placement.timestamp(backoff);
     const target = composeTimestamp(Math.max(0, physicalOf(now) - STALL_MS), 0);
-    const lagging = this.#spans.all.filter(({ resolvedTs }) => resolvedTs < target);
-    for (const span of lagging.sort((a, b) => Number(a.resolvedTs - b.resolvedTs))) {
-      const { subscription, start } = span;
-      if (subscription === undefined) continue;
-      const { region, peer } = subscription.route;
-      const { activeTs } = subscription;
-      subscription.activeTs = MAX_TIMESTAMP;
-      try {
-        const denial = await clearStalledLocks(cluster, target, backoff, span, activeTs);
-        if (denial !== undefined) this.#assembler.problem = denial;
-      } finally {
-        const route = cluster.regions.get(cluster.keys.regionKey(start));
-        if (
-          route?.peer.id !== peer.id ||
-          route.region.regionEpoch?.version !== region.regionEpoch?.version
-        )
-          this.#spans.disconnect(subscription.connection);
-      }
+    const lagging = this.#spans.list.all
+      .filter(({ resolvedTs, subscription }) => resolvedTs < target && subscription !== undefined)
+      .sort((a, b) => Number(a.resolvedTs - b.resolvedTs))
+      .slice(0, MAX_CHECKED_SPANS);
+    const queue = lagging.values();
+    const work = async (): Promise<void> => {
+      for (const span of queue) await this.#checkSpan(span, target, backoff);
+    };
+    const workers = Array.from({ length: Math.ceil(lagging.length / SPANS_PER_WORKER) }, work);
+    // A failure is thrown only when no worker can change the spans any more.
+    await Promise.allSettled(workers);
+    await Promise.all(workers);
+  }
+
+  async #checkSpan(span: Span, target: Timestamp, backoff: Backoff): Promise<void> {
+    const cluster = this.#cluster;
+    const { subscription, start } = span;
+    if (subscription === undefined) return;
+    const { region, peer } = subscription.route;
+    const { activeTs } = subscription;
+    subscription.activeTs = MAX_TIMESTAMP;
+    try {
+      const denial = await clearStalledLocks(cluster, target, backoff, span, activeTs);
+      if (denial !== undefined) this.#assembler.problem = denial;
+    } finally {
+      const route = cluster.regions.get(cluster.keys.regionKey(start));
+      const hasMoved =
+        route?.peer.id !== peer.id ||
+        route.region.regionEpoch?.version !== region.regionEpoch?.version;
+      if (hasMoved && span.subscription === subscription)
+        this.#spans.disconnect(subscription.connection);
     }
   }
 }

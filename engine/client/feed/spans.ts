@@ -2,16 +2,18 @@
  * Keeps a range subscribed. The range is divided into spans, each with its own resolved ts and at
  * most one subscription. A span that loses it is located again and resumes at its resolved ts.
  */
-import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
-import { type KeyRange, within } from "../../base/range.ts";
+import type { Key } from "../../base/bytes.ts";
+import type { KeyRange } from "../../base/range.ts";
 import { MAX_TIMESTAMP, type Timestamp } from "../../base/timestamp.ts";
 import { type ChangeDataEvent, ChangeDataRequest } from "../../protocol/gen/cdcpb.ts";
 import type { Backoff } from "../backoff.ts";
-import type { Cluster, Located } from "../cluster.ts";
+import type { Cluster } from "../cluster.ts";
 import { ClientError } from "../errors.ts";
 import type { Answer, FeedStream, Ports } from "../ports.ts";
+import { RegionReadAhead } from "../region-scan.ts";
 import type { Route } from "../regions.ts";
 import type { FeedChange } from "./backlog.ts";
+import { type ListedSpan, SpanList } from "./span-list.ts";
 
 /** A version whose protocol has batched resolved timestamps and a checked cluster id. */
 const PROTOCOL_VERSION = "7.5.0";
@@ -19,13 +21,7 @@ const SPANS_PER_PASS = 256;
 const FIRST_RETRY_MS = 5;
 const MAX_RETRY_MS = 500;
 
-export interface Span extends KeyRange {
-  resolvedTs: Timestamp;
-  subscription: Subscription | undefined;
-  /** Subscriptions that have ended since `resolvedTs` last advanced. */
-  failures: number;
-  retryAtMs: number;
-}
+export type Span = ListedSpan<Subscription>;
 
 export interface Subscription {
   readonly span: Span;
@@ -68,13 +64,14 @@ export function openStream({ transport }: Ports, address: string): FeedStream {
 }
 
 export class Spans {
-  /** In key order. */
-  all: Span[];
+  readonly list: SpanList<Subscription>;
   /** By store. */
   readonly connections: Map<number, Connection> = new Map();
   /** The sum over all subscriptions. */
   prewriteBytes = 0;
   readonly #cluster: Cluster;
+  readonly #regions: RegionReadAhead;
+  readonly #end: Key;
   readonly #omitsOldValues: boolean;
   readonly #onReceived: () => void;
   readonly #open: (address: string) => FeedStream;
@@ -87,35 +84,25 @@ export class Spans {
     onReceived: () => void,
     open: (address: string) => FeedStream = (address) => openStream(cluster.ports, address),
   ) {
-    this.all = [spanOf({ start, end }, from)];
+    this.list = new SpanList({ start, end }, from);
+    this.#regions = new RegionReadAhead(cluster);
+    this.#end = end;
     this.#cluster = cluster;
     this.#omitsOldValues = omitsOldValues;
     this.#onReceived = onReceived;
     this.#open = open;
   }
 
-  get resolvedTs(): Timestamp {
-    return this.all.reduce((a, b) => (b.resolvedTs < a.resolvedTs ? b : a)).resolvedTs;
-  }
-
-  /** When `subscribe` has something to do. */
-  get retryAtMs(): number {
-    const waiting = this.all.filter(({ subscription }) => subscription === undefined);
-    return waiting.reduce((at, { retryAtMs }) => Math.min(at, retryAtMs), Infinity);
-  }
-
   /** Subscribes some of the spans that are due, for the commits up to `endTs`. */
   async subscribe(backoff: Backoff, endTs: Timestamp): Promise<void> {
     const cluster = this.#cluster;
-    let left = SPANS_PER_PASS;
-    for (let at = 0; at < this.all.length && left > 0; at++) {
-      const { subscription, retryAtMs, start } = this.all[at]!;
-      if (subscription !== undefined || retryAtMs > cluster.ports.clock.nowMs()) continue;
-      left -= 1;
-      const located = await cluster.locate(backoff, start);
+    for (let count = 0; count < SPANS_PER_PASS; count++) {
+      const due = this.list.nextDue(cluster.ports.clock.nowMs());
+      if (due === undefined) return;
+      const located = await this.#regions.locate(backoff, { start: due.start, end: this.#end });
       const address = await cluster.addressOf(backoff, located.route);
       const clusterId = await cluster.placement.clusterId(backoff);
-      const span = this.#fit(at, located);
+      const span = this.list.fit(due, located);
       if (address === undefined) this.#retryLater(span);
       else this.#register(span, located.route, address, clusterId, endTs);
     }
@@ -163,24 +150,6 @@ export class Spans {
       connection.received = answer;
       this.#onReceived();
     });
-  }
-
-  /** Makes the span at `at` as long as `located` and the spans without a subscription allow. */
-  #fit(at: number, located: Located): Span {
-    const { all } = this;
-    const first = all[at]!;
-    let { resolvedTs } = first;
-    let last = at;
-    for (; within(all[last]!, located).end !== located.end; last++) {
-      const next = all[last + 1];
-      if (next === undefined || next.subscription !== undefined) break;
-      if (next.resolvedTs < resolvedTs) ({ resolvedTs } = next);
-    }
-    const { end } = within(all[last]!, located);
-    const span = { ...first, end, resolvedTs };
-    const isWhole = end === all[last]!.end || end === EMPTY_KEY;
-    all.splice(at, last - at + 1, span, ...(isWhole ? [] : [{ ...all[last]!, start: end }]));
-    return span;
   }
 
   #register(span: Span, route: Route, address: string, clusterId: bigint, endTs: Timestamp): void {
@@ -241,16 +210,7 @@ export class Spans {
 
   #retryLater(span: Span): void {
     const pauseMs = Math.min(MAX_RETRY_MS, FIRST_RETRY_MS * 2 ** span.failures);
-    span.retryAtMs = this.#cluster.ports.clock.nowMs() + pauseMs;
+    this.list.retryAt(span, this.#cluster.ports.clock.nowMs() + pauseMs);
     span.failures += 1;
   }
 }
-
-const spanOf = ({ start, end }: KeyRange, resolvedTs: Timestamp): Span => ({
-  start,
-  end,
-  resolvedTs,
-  subscription: undefined,
-  failures: 0,
-  retryAtMs: Number.NEGATIVE_INFINITY,
-});

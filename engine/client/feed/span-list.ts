@@ -1,0 +1,128 @@
+/**
+ * The spans into which a feed divides its range. A feed may have hundreds of thousands, and asks
+ * after every message for their least resolved ts and their next retry. Neither visits all spans.
+ */
+import { EMPTY_KEY } from "../../base/bytes.ts";
+import { type KeyRange, within } from "../../base/range.ts";
+import type { Timestamp } from "../../base/timestamp.ts";
+
+export interface ListedSpan<Subscription> extends KeyRange {
+  /** Only `SpanList` may change this field and `retryAtMs`. */
+  resolvedTs: Timestamp;
+  subscription: Subscription | undefined;
+  /** Subscriptions that have ended since `resolvedTs` last advanced. */
+  failures: number;
+  retryAtMs: number;
+}
+
+export class SpanList<Subscription> {
+  /** The spans in key order. They cover the range exactly. */
+  readonly all: ListedSpan<Subscription>[];
+  /** The number of spans at each resolved ts. A store resolves most of its regions to the same. */
+  readonly #counts = new Map<Timestamp, number>();
+  /** The least key of `#counts`, or undefined if it must be searched again. */
+  #least: Timestamp | undefined;
+  /** The spans without a subscription. */
+  readonly #waiting = new Set<ListedSpan<Subscription>>();
+  /** The waiting spans that were last found due, in descending key order. */
+  #due: ListedSpan<Subscription>[] = [];
+
+  constructor({ start, end }: KeyRange, resolvedTs: Timestamp) {
+    const retryAtMs = Number.NEGATIVE_INFINITY;
+    const span = { start, end, resolvedTs, subscription: undefined, failures: 0, retryAtMs };
+    this.all = [span];
+    this.#waiting.add(span);
+    this.#count(resolvedTs, 1);
+  }
+
+  /** The least resolved ts of all spans. */
+  get resolvedTs(): Timestamp {
+    this.#least ??= [...this.#counts.keys()].reduce((least, ts) => (ts < least ? ts : least));
+    return this.#least;
+  }
+
+  /** The time from which `nextDue` returns a span. It is infinite if all are subscribed. */
+  get retryAtMs(): number {
+    if (this.#due.length > 0) return Number.NEGATIVE_INFINITY;
+    let atMs = Number.POSITIVE_INFINITY;
+    for (const { retryAtMs } of this.#waiting) atMs = Math.min(atMs, retryAtMs);
+    return atMs;
+  }
+
+  /** True until the first subscription has been attempted for every part of the range. */
+  get hasUntriedKeys(): boolean {
+    const last = this.all.at(-1)!;
+    return last.retryAtMs === Number.NEGATIVE_INFINITY && this.#waiting.has(last);
+  }
+
+  setResolvedTs(span: ListedSpan<Subscription>, ts: Timestamp): void {
+    this.#count(ts, 1);
+    this.#count(span.resolvedTs, -1);
+    span.resolvedTs = ts;
+  }
+
+  /** Lets a span without a subscription wait for its next attempt. */
+  retryAt(span: ListedSpan<Subscription>, atMs: number): void {
+    span.retryAtMs = atMs;
+    this.#waiting.add(span);
+  }
+
+  /** Returns the next span to subscribe, and the same one again until it is passed to `fit`. */
+  nextDue(nowMs: number): ListedSpan<Subscription> | undefined {
+    if (this.#due.length === 0) {
+      const due = [...this.#waiting].filter(({ retryAtMs }) => retryAtMs <= nowMs);
+      this.#due = due.sort((a, b) => (a.start < b.start ? 1 : -1));
+    }
+    return this.#due.at(-1);
+  }
+
+  /**
+   * Replaces `first` by a span that is as long as its region and the waiting spans after it allow.
+   * The caller must subscribe the result, or pass it to `retryAt`.
+   */
+  fit(first: ListedSpan<Subscription>, region: KeyRange): ListedSpan<Subscription> {
+    const { all } = this;
+    const at = this.#indexOf(first);
+    let { resolvedTs } = first;
+    let last = at;
+    for (; within(all[last]!, region).end !== region.end; last++) {
+      const next = all[last + 1];
+      if (next === undefined || next.subscription !== undefined) break;
+      if (next.resolvedTs < resolvedTs) ({ resolvedTs } = next);
+    }
+    const tail = all[last]!;
+    const { end } = within(tail, region);
+    const span = { ...first, end, resolvedTs };
+    const rest = end === tail.end || end === EMPTY_KEY ? [] : [{ ...tail, start: end }];
+    for (const added of [span, ...rest]) this.#count(added.resolvedTs, 1);
+    for (const added of rest) this.#waiting.add(added);
+    for (const replaced of all.splice(at, last - at + 1, span, ...rest)) {
+      this.#count(replaced.resolvedTs, -1);
+      this.#waiting.delete(replaced);
+      if (this.#due.at(-1) !== replaced) continue;
+      this.#due.pop();
+      if (replaced === tail) this.#due.push(...rest);
+    }
+    return span;
+  }
+
+  #indexOf({ start }: KeyRange): number {
+    let [low, high] = [0, this.all.length - 1];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (this.all[middle]!.start < start) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  #count(resolvedTs: Timestamp, change: 1 | -1): void {
+    const before = this.#counts.get(resolvedTs) ?? 0;
+    const after = before + change;
+    if (after === 0) this.#counts.delete(resolvedTs);
+    else this.#counts.set(resolvedTs, after);
+    const isNewOrGone = before === 0 || after === 0;
+    if (isNewOrGone && this.#least !== undefined && resolvedTs <= this.#least)
+      this.#least = undefined;
+  }
+}
