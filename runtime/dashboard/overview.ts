@@ -1,6 +1,7 @@
 /** Summarizes the cluster in one pass over its regions. The reply does not grow with them. */
 import { EMPTY_KEY } from "../../engine/base/bytes.ts";
 import type {
+  Findings,
   MemberRow,
   OperatorRow,
   Overview,
@@ -37,6 +38,7 @@ const NO_PROBLEMS: Readonly<Record<RegionProblem, number>> = {
 export async function overviewOf(
   context: CallContext,
   members: readonly MemberRow[],
+  gc: Findings = { problems: [], warnings: [] },
 ): Promise<Overview> {
   const { regions, unhealthyRegions, holes } = await checkRegions(context);
   const stores = storeRows(context).sort(
@@ -50,9 +52,11 @@ export async function overviewOf(
     version: RUTILE_VERSION,
     health: healthOf(members, stores, regions, holes, [
       ...missingMember(context, members),
+      ...gc.problems,
       ...(await blockedRepairs(context)),
       ...reportedProblems(context),
     ]),
+    ...(gc.warnings.length > 0 && { warnings: gc.warnings }),
     members,
     stores: {
       count: stores.length,

@@ -2,7 +2,7 @@
  * The read-only routes under `/dashboard`. Every member serves the page; the leader has the data.
  */
 import { keyFromBytes } from "../../engine/base/bytes.ts";
-import type { Members } from "../../engine/placement/admin/dashboard-types.ts";
+import type { Findings, Members } from "../../engine/placement/admin/dashboard-types.ts";
 import { byId, size } from "../../engine/placement/catalog/registry.ts";
 import { leaderOf, membersOf } from "../../engine/placement/index.ts";
 import { json, JSON_TYPE } from "../http/server.ts";
@@ -21,6 +21,11 @@ import { repairsOf } from "./repairs.ts";
 import { storeRows } from "./stores.ts";
 import { shortText } from "./text.ts";
 
+export interface DashboardContext extends ApiContext {
+  /** Returns undefined until the member's collector has started. */
+  readonly gcFindings: () => Findings | undefined;
+}
+
 type Query = (query: URLSearchParams) => object | Promise<object>;
 
 const MAX_RUNNING = 32;
@@ -28,7 +33,7 @@ const MAX_RUNNING = 32;
 const REGIONS_PER_MS = 20;
 const HEADERS = { "cache-control": "no-store", "x-content-type-options": "nosniff" };
 
-export function dashboardRoutes(api: ApiContext, heat: HeatRecorder): Routes {
+export function dashboardRoutes(api: DashboardContext, heat: HeatRecorder): Routes {
   let page: Page | undefined;
   let running = 0;
   const fromLeader = (run: Query): Answer => {
@@ -97,14 +102,14 @@ function localMembers({ driver: { state }, members }: ApiContext): Members {
   };
 }
 
-function cachedOverview(api: ApiContext): Query {
+function cachedOverview(api: DashboardContext): Query {
   let overview: Promise<object> | undefined;
   let expiresMs = 0;
   return () => {
     if (overview !== undefined && performance.now() < expiresMs) return overview;
     const context = leaderContext(api);
     expiresMs = Number.POSITIVE_INFINITY;
-    overview = overviewOf(context, localMembers(api).members).finally(() => {
+    overview = overviewOf(context, localMembers(api).members, api.gcFindings()).finally(() => {
       expiresMs = performance.now() + size(context.leadership.registry) / REGIONS_PER_MS;
     });
     return overview;

@@ -1,11 +1,13 @@
 /** Gives the engine's garbage collection worker its connections, clock and log. */
 import { Cluster } from "../../engine/client/cluster.ts";
-import { type GcWorker, runGcWorker } from "../../engine/client/gc-worker.ts";
+import { type GcWorker, roundName, runGcWorker } from "../../engine/client/gc-worker.ts";
 import type { CollectionPlan, GcScope, Round } from "../../engine/client/collector.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import type { Transport } from "../../engine/client/ports.ts";
+import type { Findings } from "../../engine/placement/admin/dashboard-types.ts";
 import { chance, MonotonicClock } from "../client/clock.ts";
 import type { Logger } from "../log.ts";
+import { GcHealth, remedyFor } from "./gc-health.ts";
 
 export interface CollectorHost {
   /** Whether this member is the leader, and should run GC. */
@@ -23,6 +25,7 @@ export interface CollectorHost {
 export interface Collector {
   /** True once the first round has ended, or was not due. */
   hasChecked(): boolean;
+  findings(): Findings;
   stop(): Promise<void>;
 }
 
@@ -33,22 +36,32 @@ export function startCollector(host: CollectorHost): Collector {
   const stopping = new AbortController();
   const ports = { transport, clock, random: chance, log: undefined, closed: stopping.signal };
   const cluster = new Cluster(ports, endpoints, "transactional");
+  const health = new GcHealth(plan.intervalMs, () => clock.nowMs());
+  const log = roundLogger(logger);
   let hasChecked = false;
   const running = runGcWorker(
     {
       cluster,
       plan,
       firstWaitMs,
-      checked: () => void (hasChecked = true),
+      checking: () => health.startCheck(),
+      checked() {
+        hasChecked = true;
+        health.endCheck();
+      },
       leads,
       scopes,
       wallMs: () => Date.now(),
-      report: roundLogger(logger),
+      report(result, scope) {
+        health.record(result, scope);
+        log(result, scope);
+      },
     },
     stopping.signal,
   );
   return {
     hasChecked: () => hasChecked,
+    findings: () => health.findings(),
     async stop() {
       stopping.abort();
       transport.close();
@@ -58,14 +71,11 @@ export function startCollector(host: CollectorHost): Collector {
   };
 }
 
-const DAMAGED_LOCK =
-  "if a raw client has written this key in the column family lock, delete it; otherwise run rutile ctl verify";
-
-/** A round that a lock or a barrier holds back is repeated at each check. It is logged once. */
+/** A round that a lock or a barrier holds back is continued at each check. It is logged once. */
 export function roundLogger(logger: Logger): GcWorker["report"] {
   const logged = new Map<string, string>();
   return (result, scope) => {
-    const kind = [scope.keyspace, scope.requested === undefined].join();
+    const kind = roundName(scope);
     if (result instanceof ClientError) {
       logged.delete(kind);
     } else {
@@ -80,8 +90,9 @@ export function roundLogger(logger: Logger): GcWorker["report"] {
 function report(logger: Logger, result: Round | ClientError, { keyspace, limit }: GcScope): void {
   const scope = keyspace === undefined ? {} : { keyspace };
   if (result instanceof ClientError) {
-    const remedy = result.message.includes("damaged record") ? { remedy: DAMAGED_LOCK } : {};
-    logger.log("warn", "a GC round failed", { ...scope, because: result.message, ...remedy });
+    const remedy = remedyFor(result);
+    const fields = { ...scope, because: result.message, ...(remedy !== undefined && { remedy }) };
+    logger.log("warn", "a GC round failed", fields);
     return;
   }
   const { points, target, oldest, cleared } = result;

@@ -26,7 +26,9 @@ export function startJoining(
       );
     }
     const taken = members.find((member) => member.name === name)?.peerUrls.join(",");
-    if (taken !== undefined && taken !== placement.members[0]?.peerUrls.join(",")) {
+    // A member that has a log may have moved. The others recognize it by its directory.
+    const isNew = driver.state.raft.log.last === 0;
+    if (isNew && taken !== undefined && taken !== placement.members[0]?.peerUrls.join(",")) {
       throw new Error(
         `the cluster has a member ${name} at ${taken}: choose another --name, or remove that member`,
       );

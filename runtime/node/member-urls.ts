@@ -1,11 +1,12 @@
-/** The engine knows members by their peer URLs. This adds their client URLs to its replies. */
+/** Puts the members' current URLs into the engine's replies, which have only recorded ones. */
 import type { PlacementReply } from "../../engine/placement/index.ts";
 import type { MemberDirectory } from "../peers/member-directory.ts";
 
-export function withClientUrls(reply: PlacementReply, directory: MemberDirectory): unknown {
+export function withCurrentUrls(reply: PlacementReply, directory: MemberDirectory): unknown {
   if (reply.method === "MemberList") {
     const members = reply.response.members.map((member) => ({
       ...member,
+      peerURLs: directory.peerUrls({ name: member.name, peerUrls: member.peerURLs }),
       clientURLs: directory.clientUrls(member.name),
     }));
     return { ...reply.response, members };
@@ -15,6 +16,7 @@ export function withClientUrls(reply: PlacementReply, directory: MemberDirectory
   type Info = (typeof members)[number];
   const complete = (info: Info): Info => ({
     ...info,
+    peerUrls: directory.peerUrls(info),
     clientUrls: directory.clientUrls(info.name),
   });
   return {

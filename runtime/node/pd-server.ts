@@ -26,10 +26,12 @@ import type { GrpcServer } from "../grpc/server.ts";
 import { createHealth } from "../service/health.ts";
 import type { Health } from "../service/health.ts";
 import { createHttpServer } from "../http/server.ts";
-import type { HttpServer } from "../http/server.ts";
+import type { Answer, HttpServer } from "../http/server.ts";
 import type { Logger } from "../log.ts";
-import { createMemberDirectory, MEMBER_PATH } from "../peers/member-directory.ts";
+import { createMemberDirectory, MEMBER_PATH, pageAt } from "../peers/member-directory.ts";
 import type { MemberDirectory } from "../peers/member-directory.ts";
+import { ADDRESSES_PATH, MemberLocator, SEARCH_MS } from "./member-locator.ts";
+import { every } from "../periodic.ts";
 import { MemberChecks } from "../peers/member-problems.ts";
 import { readClocks } from "../clock.ts";
 import { LatencyTable } from "../metrics/latency.ts";
@@ -44,7 +46,7 @@ import type { Forwarder } from "../service/forwarder.ts";
 import { methodName } from "../service/handler.ts";
 import { startJoining } from "./join.ts";
 import { transferLeader } from "../pd-api/member-changes.ts";
-import { withClientUrls } from "./member-urls.ts";
+import { withCurrentUrls } from "./member-urls.ts";
 import { SELF } from "../../engine/service/leader-route.ts";
 import { placementServices } from "./pd-services.ts";
 import type { Scattered } from "../../engine/placement/admin-types.ts";
@@ -117,6 +119,7 @@ class Member {
   readonly #host: MemberHost;
   readonly #heat = new HeatRecorder(() => this.#driver.state);
   readonly #members: MemberDirectory;
+  readonly #locator: MemberLocator;
   readonly #health: Health;
   readonly #forwarder: Forwarder;
   readonly #guard: Guard;
@@ -125,6 +128,7 @@ class Member {
   readonly #peerHttp: HttpServer;
   readonly #transport: Transport;
   #collector: Collector | undefined;
+  #stopSearching: (() => void) | undefined;
   #stopJoining: (() => void) | undefined;
 
   constructor(settings: PdSettings, opened: OpenedMember, logger: Logger, failed: Failed) {
@@ -139,17 +143,25 @@ class Member {
           this.#chunks.send(this.#transport, to, message, encoded);
         else this.#transport.send(to, encoded);
       },
-      responseOf: (reply) => withClientUrls(reply, this.#members),
+      responseOf: (reply) => withCurrentUrls(reply, this.#members),
       called: (call) => this.#heat.observe(call),
     });
     this.#driver = this.#host.driver;
     const { name, clientUrls, tls } = settings;
     const checks = new MemberChecks();
+    this.#locator = new MemberLocator({
+      state: () => this.#driver.state,
+      join: settings.join,
+      answers: (member) => this.#members.answers(member),
+      fetch: (url, path) => pageAt(url, path, tls),
+      onMoved: (member, url) => logger.log("info", "a member has a new peer URL", { member, url }),
+    });
     this.#members = createMemberDirectory(
       name,
       clientUrls,
       () => engine.membersOf(this.#driver.state),
       () => checks.problems(this.#driver.state, readClocks().monotonicMs),
+      (member) => this.#locator.peerUrls(member),
       tls,
     );
     this.#health = createHealth([PD_SERVICE.name]);
@@ -172,6 +184,7 @@ class Member {
       tls,
       calls,
       heat: this.#heat,
+      gcFindings: () => this.#collector?.findings(),
       logger: this.#logger,
       order: (order) => this.#host.orders.outcome(order.type, order),
       scatter: (order) =>
@@ -184,7 +197,10 @@ class Member {
       call: ({ method, request }) => this.#host.requests.outcome(method, request),
     });
     this.#http = createHttpServer(this.#guard.routes(routes));
-    const own = new Map([[MEMBER_PATH, () => this.#members.page()]]);
+    const own = new Map<string, Answer>([
+      [MEMBER_PATH, () => this.#members.page()],
+      [ADDRESSES_PATH, (_, query) => this.#locator.page(query.get("from"))],
+    ]);
     this.#peerHttp = createHttpServer(this.#guard.routes(own, "node"));
   }
 
@@ -209,6 +225,7 @@ class Member {
     this.#health.set(true);
     this.#heat.start(this.#logger);
     this.#stopJoining = startJoining(this.#settings, this.#driver, this.#logger);
+    this.#stopSearching = every(SEARCH_MS, () => void this.#locator.search());
     const { collection, configuredCollection: plan, clientUrls, tls } = this.#settings;
     this.#collector = startCollector({
       leads: () => engine.runsCollector(this.#driver.state),
@@ -237,6 +254,7 @@ class Member {
   async stop(): Promise<void> {
     this.#health.set(false);
     this.#stopJoining?.();
+    this.#stopSearching?.();
     await this.#collector?.stop();
     await this.#grpc.close(DRAIN_MS);
     this.#forwarder.close();
@@ -278,7 +296,8 @@ class Member {
         id,
       }),
       resolve: (peer) => {
-        const url = engine.findMember(this.#driver.state, peer as PeerId)?.peerUrls[0] ?? "";
+        const member = engine.findMember(this.#driver.state, peer as PeerId);
+        const [url = ""] = member === undefined ? [] : this.#locator.peerUrls(member);
         return Promise.resolve(parseAddress(url));
       },
       received: (from, bytes, levels) => {

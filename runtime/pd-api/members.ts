@@ -20,7 +20,7 @@ function memberOf(member: Member, { driver, members }: ApiContext): object {
   return {
     name: member.name,
     member_id: member.id,
-    peer_urls: member.peerUrls,
+    peer_urls: members.peerUrls(member),
     client_urls: members.clientUrls(member.name),
     binary_version: driver.state.config.version,
   };

@@ -16,6 +16,8 @@ export const MEMBER_PATH = "/rutile/member";
 export interface MemberDirectory {
   /** Empty until the member has answered. */
   clientUrls(name: string): readonly string[];
+  /** The member's peer URLs, corrected if it has moved (`member-locator.ts`). */
+  readonly peerUrls: (member: Pick<Member, "name" | "peerUrls">) => readonly string[];
   /** Whether the member answered the last poll. Always true of this member. */
   answers(name: string): boolean;
   /** Why the member cannot count towards a quorum, by its own report or another member's. */
@@ -49,6 +51,7 @@ export function createMemberDirectory(
   clientUrls: readonly string[],
   members: () => readonly Member[],
   localProblems: () => MemberProblems,
+  peerUrls: MemberDirectory["peerUrls"],
   tls: NodeTls | undefined,
 ): MemberDirectory {
   const urls = new Map<string, readonly string[]>([[self, clientUrls]]);
@@ -72,7 +75,7 @@ export function createMemberDirectory(
     polledAt = performance.now();
     const others = members().filter(({ name }) => name !== self);
     const fetching = others.map(async (member) => {
-      const report = await fetchReport(member, tls);
+      const report = await fetchReport({ ...member, peerUrls: peerUrls(member) }, tls);
       if (report !== undefined) urls.set(member.name, report.clientUrls);
       return [member.name, report] as const;
     });
@@ -96,6 +99,7 @@ export function createMemberDirectory(
   return {
     clientUrls: (name) =>
       urls.get(name) ?? members().find((one) => one.name === name)?.clientUrls ?? [],
+    peerUrls,
     answers,
     problem,
     poll,

@@ -6,7 +6,7 @@ import { size } from "../../engine/placement/catalog/registry.ts";
 import { leadMs } from "../../engine/placement/oracle/oracle.ts";
 import { readClocks } from "../clock.ts";
 import type { HeatRecorder } from "../dashboard/heat-recorder.ts";
-import { dashboardRoutes } from "../dashboard/routes.ts";
+import { type DashboardContext, dashboardRoutes } from "../dashboard/routes.ts";
 import type { GrpcServer } from "../grpc/server.ts";
 import type { Routes } from "../http/server.ts";
 import type { Logger } from "../log.ts";
@@ -16,7 +16,6 @@ import type { Metrics, Sample } from "../metrics/registry.ts";
 import { expiryFamily } from "./certificate-status.ts";
 import type { Transport } from "../peers/network.ts";
 import { registryOf } from "../pd-api/context.ts";
-import type { ApiContext } from "../pd-api/context.ts";
 import { withLogLevel } from "../pd-api/log-level.ts";
 import { pdApiRoutes } from "../pd-api/router.ts";
 import { healthFamilies } from "./health-status.ts";
@@ -24,7 +23,7 @@ import { metricsWithRegionStatus } from "./region-status.ts";
 
 const SET_CONFIG = "POST /pd/api/v1/config";
 
-export interface Observed extends ApiContext {
+export interface Observed extends DashboardContext {
   readonly grpc: GrpcServer;
   readonly transport: Transport;
   readonly calls: LatencyTable;

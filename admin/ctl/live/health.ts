@@ -20,7 +20,7 @@ import type { Session, SessionFlags } from "./session.ts";
 import { fetchStores } from "./topology.ts";
 
 interface Report extends Health {
-  /** Certificates that have expired or will soon. Absent if there are none. */
+  /** Expiring certificates, and what holds back GC. Absent if there are none. */
   readonly warnings?: readonly string[];
   /** Absent without a reply from a leader. */
   readonly cluster?: Pick<Overview, "members" | "regions"> & {
@@ -66,7 +66,8 @@ async function check(session: Session): Promise<Report> {
     ...members.map(({ name, url }) => ({ name: `member ${name}`, address: url })),
     ...expected.map((store) => ({ name: `store ${store.id}`, address: store.address })),
   ];
-  const warnings = await certificateWarnings(nodes, connection, Date.now());
+  const expiring = await certificateWarnings(nodes, connection, Date.now());
+  const warnings = [...(overview.warnings ?? []), ...expiring];
   const summary = { id, timestamp, members, stores, regions };
   return { status, problems, ...(warnings.length > 0 && { warnings }), cluster: summary };
 }

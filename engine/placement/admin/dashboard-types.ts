@@ -126,6 +126,8 @@ export interface Overview {
   readonly clusterId: string;
   readonly version: string;
   readonly health: Health;
+  /** Warnings do not affect the health. The field is absent if there are none. */
+  readonly warnings?: readonly string[];
   readonly members: readonly MemberRow[];
   readonly stores: Listing<StoreRow> & { readonly up: number };
   readonly traffic: Traffic;
@@ -162,4 +164,10 @@ export interface HeatMap {
   readonly metric: HeatMetric;
   readonly rows: readonly HeatRow[];
   readonly columns: readonly HeatColumn[];
+}
+
+/** What a component reports of itself. Only problems make the cluster degraded. */
+export interface Findings {
+  readonly problems: readonly string[];
+  readonly warnings: readonly string[];
 }
