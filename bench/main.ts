@@ -23,6 +23,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<{ readonly declare: Decl
   "large-store": () => import("./large-store.ts"),
   feed: () => import("./feed.ts"),
   scale: () => import("./scale.ts"),
+  metadata: () => import("./metadata.ts"),
   sql: () => import("./sql.ts"),
   tpcc: () => import("./tpcc.ts"),
   txn: () => import("./txn.ts"),
