@@ -2,6 +2,7 @@
 import { EXAMPLES } from "../sim/parts/functions/examples.ts";
 import { functionsPart } from "../sim/parts/functions/functions.ts";
 import { clientErrors } from "../sim/parts/client/operations.ts";
+import { gcRounds } from "../sim/parts/gc/rounds.ts";
 import type { Part } from "../sim/parts/part.ts";
 import { raftGroups } from "../sim/parts/raft/groups.ts";
 import { schedulerPart } from "../sim/parts/scheduler/scheduler.ts";
@@ -69,6 +70,11 @@ export const PART_SCENARIOS: readonly Scenario[] = [
     ),
     cluster: { stores: [0], members: [1], replicas: [3] },
   },
+  partScenario(
+    "gc-rounds",
+    "parallel and continued rounds of GC, with hundreds of regions on models of stores",
+    gcRounds,
+  ),
   transactionStoriesScenario,
   partScenario(
     "sql-functions",
