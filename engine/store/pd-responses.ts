@@ -27,6 +27,7 @@ import { onMark } from "./pd/directory-marks.ts";
 import { checkedAnswer } from "./pd/response-checks.ts";
 import { requestFullReport } from "./leases/tick.ts";
 import { onGapTimestamp } from "./feed/gaps.ts";
+import { onWatchTimestamp } from "./feed/requested-rounds.ts";
 import { onFeedTimestamp } from "./feed/resolve.ts";
 import { onExpiryReported } from "./pd/expiry-report.ts";
 import { onAccessPolicy } from "./pd/access-policy.ts";
@@ -99,6 +100,9 @@ export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, given: Placem
       return;
     case "feed_timestamp":
       onFeedTimestamp(turn, reply?.method === "Tso" ? reply.response : undefined);
+      return;
+    case "watch_timestamp":
+      onWatchTimestamp(turn, reply?.method === "Tso" ? reply.response : undefined);
       return;
     case "gap_timestamp":
       onGapTimestamp(turn, purpose, reply?.method === "Tso" ? reply.response : undefined);

@@ -12,8 +12,8 @@ import type { World } from "../kernel/world.ts";
 export type Release = "current" | "0.4.0" | "0.3.0";
 
 const UNSENT: Readonly<Record<Exclude<Release, "current">, Partial<ChangeDataRequest>>> = {
-  "0.4.0": { knowsExpiry: false },
-  "0.3.0": { knowsExpiry: false, allowsIdle: false, endTs: 0n },
+  "0.4.0": { sendsResolve: false, knowsExpiry: false },
+  "0.3.0": { sendsResolve: false, knowsExpiry: false, allowsIdle: false, endTs: 0n },
 };
 
 /** The release of the run's tools, and of some of its watchers. */

@@ -29,7 +29,7 @@ export const FEED_BUGS: readonly PlantedBug[] = [
     "a resolved ts is sent before the incremental scan has ended",
     "TiKV #12156",
     edit("resolve", "confirmed === undefined || scanFrom !== undefined", "confirmed === undefined"),
-    edit("resolve", "{ confirmed, scanFrom, locks,", "{ confirmed, locks,"),
+    edit("resolve", "{ confirmed, scanFrom, region", "{ confirmed, region"),
   ),
   bug(
     "F02",

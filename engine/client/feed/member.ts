@@ -2,7 +2,7 @@
  * The part of a shared stream that belongs to one watch. Its idle subscriptions get the resolved ts
  * of their regions as their own: each at once, or only the last one when the watch ends a rest.
  */
-import { ChangeDataEvent, type ChangeDataRequest } from "../../protocol/gen/cdcpb.ts";
+import { ChangeDataEvent, ChangeDataRequest, Event_LogType } from "../../protocol/gen/cdcpb.ts";
 import type { Event, ResolvedTs } from "../../protocol/gen/cdcpb.ts";
 import type { Answer, CallFailure, FeedStream } from "../ports.ts";
 import { FeedInbox } from "./inbox.ts";
@@ -27,6 +27,15 @@ export interface Owner {
   /** Of unread messages on one stream. */
   readonly limitBytes: number;
   readonly members: Set<Member>;
+  /** Called for each row after which a round may let the watch advance. */
+  readonly onOutcome: (commitTs: bigint) => void;
+}
+
+interface Registration {
+  readonly requestId: bigint;
+  readonly regionId: number;
+  /** The last one that was not shared with other idle subscriptions. */
+  resolvedTs: bigint;
 }
 
 /** Mutable: the idle subscriptions of one stream in one region. */
@@ -64,7 +73,7 @@ export class Member implements FeedStream {
   readonly #ports: MemberPorts;
   readonly #inbox = new FeedInbox();
   /** Subscriptions by `nameOf`. */
-  readonly #registered = new Set<string>();
+  readonly #registered = new Map<string, Registration>();
   readonly #unacknowledged = new Set<string>();
   readonly #idle = new Map<string, IdleSubscription>();
   /** What the next `flush` delivers. */
@@ -72,6 +81,8 @@ export class Member implements FeedStream {
   #events: Event[] = [];
   #unreadBytes = 0;
   #isResting = false;
+  /** It stays false with TiKV, and with stores up to 0.7.0. */
+  #acceptsResolve = false;
 
   constructor(id: number, owner: Owner, ports: MemberPorts) {
     this.id = id;
@@ -82,6 +93,10 @@ export class Member implements FeedStream {
 
   get isFull(): boolean {
     return this.#unreadBytes > this.owner.limitBytes;
+  }
+
+  get subscriptionCount(): number {
+    return this.#registered.size;
   }
 
   get isAcknowledged(): boolean {
@@ -104,10 +119,23 @@ export class Member implements FeedStream {
       this.#unacknowledged.delete(name);
     } else {
       this.requestIds.add(requestId);
-      this.#registered.add(name);
+      const { regionId, checkpointTs: resolvedTs } = given;
+      this.#registered.set(name, { requestId, regionId, resolvedTs });
       this.#unacknowledged.add(name);
     }
-    this.#ports.send({ ...given, requestId, allowsIdle: true });
+    this.#ports.send({ ...given, requestId, allowsIdle: true, sendsResolve: true });
+  }
+
+  /** Asks the store to resolve `ts` in the subscriptions that lag. Returns their number. */
+  requestResolvedTs(ts: bigint): number {
+    if (!this.#acceptsResolve) return 0;
+    const lagging = [...this.#registered.values()].filter(({ resolvedTs }) => resolvedTs < ts);
+    for (const requestId of new Set(lagging.map((one) => one.requestId))) {
+      const regions = lagging.flatMap((one) => (one.requestId === requestId ? one.regionId : []));
+      const request = { case: "resolve", value: { regions, ts } } as const;
+      this.#ports.send(ChangeDataRequest.make({ requestId, request }));
+    }
+    return lagging.length;
   }
 
   receive(): Promise<Answer<ChangeDataEvent>> {
@@ -120,6 +148,7 @@ export class Member implements FeedStream {
 
   onEvent(event: Event): void {
     const name = nameOf(event.requestId, event.regionId);
+    this.#acceptsResolve ||= event.acceptsResolve;
     this.#unacknowledged.delete(name);
     this.#endIdle(name);
     if (event.event?.case === "error") this.#registered.delete(name);
@@ -153,8 +182,12 @@ export class Member implements FeedStream {
     this.#resolved.clear();
     if (this.#events.length > 0) this.#push({ events: this.#events });
     this.#events = [];
-    if (resolved !== undefined)
-      this.#push({ resolvedTs: { ...resolved, requestId: ownIdOf(resolved.requestId) } });
+    if (resolved === undefined) return;
+    for (const region of resolved.regions) {
+      const registration = this.#registered.get(nameOf(resolved.requestId, region));
+      if (registration !== undefined) registration.resolvedTs = resolved.ts;
+    }
+    this.#push({ resolvedTs: { ...resolved, requestId: ownIdOf(resolved.requestId) } });
   }
 
   setResting(isResting: boolean): void {
@@ -198,6 +231,7 @@ export class Member implements FeedStream {
       for (const row of event?.case === "entries" ? event.value.entries : []) {
         bytes += ITEM_BYTES + row.key.length + row.value.length + row.oldValue.length;
         if (row.commitTs > this.owner.commitTs) this.owner.commitTs = row.commitTs;
+        if (row.type !== Event_LogType.PREWRITE) this.owner.onOutcome(row.commitTs);
       }
     }
     this.#unreadBytes += bytes;

@@ -2,6 +2,7 @@
 import type { Timestamp } from "../../base/timestamp.ts";
 import type { FeedStream, Ports, Signal } from "../ports.ts";
 import type { Owner } from "./member.ts";
+import { ResolveRequests } from "./resolve-requests.ts";
 import { SharedStream } from "./shared-stream.ts";
 import { openStream } from "./spans.ts";
 
@@ -24,6 +25,7 @@ export interface FeedLink {
 
 export class SharedFeed {
   readonly #ports: Ports;
+  readonly #requests: ResolveRequests;
   /** By group and address. */
   readonly #streams = new Map<string, SharedStream>();
   readonly #checking = new Set<Owner>();
@@ -32,12 +34,14 @@ export class SharedFeed {
 
   constructor(ports: Ports) {
     this.#ports = ports;
+    this.#requests = new ResolveRequests(ports.clock);
   }
 
   /** While nothing changes, the watch needs a resolved ts every `restMs`. */
   link(restMs: number, bufferBytes: number = Infinity): FeedLink {
     const limitBytes = Math.min(bufferBytes, MAX_UNREAD_BYTES);
-    const owner: Owner = { group: 0, commitTs: 0n, limitBytes, members: new Set() };
+    const onOutcome = (commitTs: bigint): void => this.#requests.note(owner, commitTs);
+    const owner: Owner = { group: 0, commitTs: 0n, limitBytes, members: new Set(), onOutcome };
     const { members } = owner;
     let restedAt = 0n;
     return {

@@ -4,7 +4,7 @@ import * as idMap from "../../base/id-map.ts";
 import type { RegionId } from "../../base/ids.ts";
 import { forEachOverlapping } from "../../base/interval-tree.ts";
 import type { KeyRange } from "../../base/range.ts";
-import { maxTimestamp, type Timestamp } from "../../base/timestamp.ts";
+import type { Timestamp } from "../../base/timestamp.ts";
 import { keyOfVersion, timestampOfVersion, versionKey } from "../../mvcc/keys.ts";
 import { hasLongValue } from "../../mvcc/record/fields.ts";
 import { decodeLock, type Lock } from "../../mvcc/record/lock.ts";
@@ -15,7 +15,8 @@ import { onLeadershipConfirmed, resolveRegion } from "./resolve.ts";
 import { isCommit, Rows } from "./rows.ts";
 import type { RegionFeed, Subscription } from "./state.ts";
 import { checkSubscriptions, enforceQuota, setSubscription } from "./subscriptions.ts";
-import { endCongested, regionFeedOf } from "./subscriptions.ts";
+import { endCongested, regionFeedOf, sendNow, setStream } from "./subscriptions.ts";
+import { streamOf, withIdleTs } from "./subscriptions.ts";
 import type { FeedTurn } from "./turn.ts";
 
 /** Afterwards the subscriptions know all that is applied, as scans and resolved ts require. */
@@ -62,14 +63,12 @@ function onGap(turn: FeedTurn, region: RegionId, gap: FeedGap): void {
 
 function addRows(
   turn: FeedTurn,
-  { byId, idleTs }: RegionFeed,
+  feed: RegionFeed,
   id: number,
   add: (rows: Rows, subscription: Subscription) => void,
 ): void {
-  const found = idMap.get(byId, id) as Subscription;
-  const subscription = found.isIdle
-    ? { ...found, resolvedTs: maxTimestamp(found.resolvedTs, idleTs) }
-    : found;
+  const found = idMap.get(feed.byId, id) as Subscription;
+  const subscription = withIdleTs(feed, found);
   const rows = new Rows(subscription);
   add(rows, subscription);
   const next = rows.done();
@@ -77,6 +76,10 @@ function addRows(
   // Each subscription copies the values, so one write could take many times the quota.
   if (turn.feeds.bytes > 2 * turn.storeConfig.feed.quotaBytes) endCongested(turn, found);
   else setSubscription(turn, next);
+  const stream = streamOf(turn, found.stream);
+  if (!stream.sendsNextCommit || !rows.hasOutcome) return;
+  setStream(turn, { ...stream, sendsNextCommit: false });
+  sendNow(turn, stream.ticket);
 }
 
 function addOperations(

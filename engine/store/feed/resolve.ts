@@ -61,11 +61,16 @@ function continueRound(turn: FeedTurn, from: number): void {
   pollFollowers(turn, hibernating, round.ts);
 }
 
+/**
+ * The target of a merge may already commit to the source's keys. A flashback locks only one key.
+ */
+export const canResolve = (replica: Replica): boolean =>
+  !isMergeSource(replica) && !replica.region.isInFlashback;
+
 /** The region had no later leader when `ts` was drawn. */
 export function onLeadershipConfirmed(turn: FeedTurn, region: RegionId, ts: Timestamp): void {
   const replica = turn.replicas.get(region);
-  // The target of a merge may already commit to the source's keys. A flashback locks only one key.
-  if (replica === undefined || isMergeSource(replica) || replica.region.isInFlashback) return;
+  if (replica === undefined || !canResolve(replica)) return;
   const index = committed(replica.raft);
   const feed = checkSubscriptions(turn, region);
   if (feed === undefined) return;
@@ -117,20 +122,38 @@ const mayIdle = ({ request, resolvedTs, isListed, locks }: Subscription): boolea
   !isListed &&
   locks.size === 0;
 
-/** Queues a resolved ts behind the rows that it covers. All events must have been handled. */
+/**
+ * Ends the round of `subscription` if its scan and index allow. All events must have been handled.
+ */
 export function resolveIfReady(turn: FeedTurn, subscription: Subscription): void {
-  const { confirmed, scanFrom, locks, region, request, resolvedTs } = subscription;
+  const { confirmed, scanFrom, region } = subscription;
   if (confirmed === undefined || scanFrom !== undefined) return;
   const replica = turn.replicas.get(region);
   if (replica === undefined || replica.applied < confirmed.index) return;
-  let { ts } = confirmed;
-  for (const [, { bound }] of tree.entries(locks)) if (bound < ts) ts = bound;
-  if (ts <= resolvedTs) return setSubscription(turn, { ...subscription, confirmed: undefined });
+  const next = { ...subscription, confirmed: undefined };
+  if (resolveUpTo(turn, replica, next, confirmed.ts)) setFeeds(turn, { isUrgent: true });
+  else setSubscription(turn, next);
+}
+
+/** Queues a resolved ts behind the rows that it covers. False if the locks allow no new one. */
+export function resolveUpTo(
+  turn: FeedTurn,
+  replica: Replica,
+  subscription: Subscription,
+  confirmedTs: Timestamp,
+): boolean {
+  const { locks, request, resolvedTs } = subscription;
+  let ts = confirmedTs;
+  for (const [, { bound }] of tree.entries(locks)) {
+    if (bound < ts) ts = bound;
+    if (ts <= resolvedTs) break;
+  }
+  if (ts <= resolvedTs) return false;
   const rows = new Rows(subscription);
   // As late as possible, so that a gap just before the checkpoint has got its timestamp.
   if (resolvedTs === request.checkpointTs)
     rows.gaps(replica.region.feedGaps.filter((gap) => gap.ts === 0n || gap.ts > resolvedTs));
   rows.resolved(ts);
-  setSubscription(turn, { ...rows.done(), resolvedTs: ts, confirmed: undefined });
-  return setFeeds(turn, { isUrgent: true });
+  setSubscription(turn, { ...rows.done(), resolvedTs: ts });
+  return true;
 }

@@ -33,6 +33,8 @@ export const isAfterEnd = ({ request: { endTs } }: Subscription, ts: Timestamp):
 
 /** The changes to a subscription within one step. Keys are encoded; values are copied. */
 export class Rows {
+  /** True once a row other than a prewrite has been added. */
+  hasOutcome = false;
   readonly #subscription: Subscription;
   #locks: tree.Edit<TrackedLock>;
   #queue: Queue<Item>;
@@ -163,6 +165,7 @@ export class Rows {
   }
 
   #push(row: Event_Row, oldValue?: OldValueRead): void {
+    if (row.type !== PREWRITE) this.hasOutcome = true;
     this.#enqueue({ type: "row", row, oldValue, bytes: this.#isScan ? 0 : bytesOfRow(row) });
   }
 

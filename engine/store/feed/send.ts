@@ -17,6 +17,7 @@ import { chargeWork } from "../reads/work.ts";
 import { damageErrorOf, gcErrorOf } from "./errors.ts";
 import { handleFeedEvents } from "./live.ts";
 import { oldBackupError } from "./old-backups.ts";
+import { advanceRequestedRounds } from "./requested-rounds.ts";
 import { resolveIfReady } from "./resolve.ts";
 import { scanSlice } from "./scan.ts";
 import { bytesOfRow, type FeedStream, type OldValueRead } from "./state.ts";
@@ -38,21 +39,29 @@ interface Message {
 
 export function serveFeeds(turn: FeedTurn): void {
   handleFeedEvents(turn);
-  const { streams, isUrgent, served } = turn.feeds;
-  if (!isUrgent && (streams.size === 0 || !turn.work.resumes)) return;
+  advanceRequestedRounds(turn);
+  const { streams, isUrgent, urgentStreams, served } = turn.feeds;
+  const servesAll = isUrgent || (streams.size > 0 && turn.work.resumes);
+  if (!servesAll && urgentStreams.size === 0) return;
   const limit = turn.work.resumedReads + turn.work.config.resumeWork;
   const isDue = (stream: FeedStream): boolean =>
     canSend(stream) && !awaitsDisk(turn, stream.ticket);
-  const due = idMap.values(streams).filter(isDue);
-  const tickets = due.map(({ ticket }) => ticket);
+  const chosen = (): readonly FeedStream[] =>
+    servesAll
+      ? idMap.values(turn.feeds.streams)
+      : idMap.values(urgentStreams).flatMap((one) => idMap.get(turn.feeds.streams, one) ?? []);
+  const tickets = chosen()
+    .filter(isDue)
+    .map(({ ticket }) => ticket);
   const inTurn = [...tickets.filter((t) => t > served), ...tickets.filter((t) => t <= served)];
   for (const ticket of inTurn) {
     if (turn.work.resumedReads >= limit) break;
     if (!sendResolved(turn, ticket)) sendEvents(turn, ticket, limit);
+    if (!servesAll && canSend(streamOf(turn, ticket))) sendResolved(turn, ticket);
     setFeeds(turn, { served: ticket });
   }
   enforceQuota(turn);
-  setFeeds(turn, { isUrgent: idMap.findId(turn.feeds.streams, 0, isDue) !== undefined });
+  setFeeds(turn, { isUrgent: chosen().some(isDue), urgentStreams: idMap.empty() });
 }
 
 export const canSend = ({ blockedAt, resolved, notices, ready }: FeedStream): boolean =>

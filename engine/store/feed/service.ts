@@ -19,6 +19,7 @@ import type { Replica } from "../../region/replica.ts";
 import { takeTicket } from "../context.ts";
 import { busyError, finalError, regionErrorOf, replayErrorOf } from "./errors.ts";
 import { handleFeedEvents } from "./live.ts";
+import { onResolveRequest } from "./requested-rounds.ts";
 import { tickRound } from "./resolve.ts";
 import { canSend } from "./send.ts";
 import type { FeedStream } from "./state.ts";
@@ -43,7 +44,9 @@ export function onFeedStream(turn: FeedTurn, input: StreamInput<FeedCall>): void
   else if (input.event === "writable") {
     const stream = { ...subscriptions.streamOf(turn, ticket), blockedAt: undefined };
     subscriptions.setStream(turn, stream);
-    if (canSend(stream)) setFeeds(turn, { isUrgent: true });
+    if (!canSend(stream)) return;
+    if (stream.acceptsResolve) subscriptions.sendNow(turn, ticket);
+    else setFeeds(turn, { isUrgent: true });
   }
 }
 
@@ -57,6 +60,8 @@ function onOpened(turn: FeedTurn, ticket: Ticket, { method, request }: FeedCall)
     method,
     batchesResolvedTs: isAtLeast(version, [4, 0, 8]),
     checksClusterId: isAtLeast(version, [5, 3, 0]),
+    acceptsResolve: request.sendsResolve,
+    sendsNextCommit: request.sendsResolve,
     blockedAt: undefined,
     resolved: undefined,
     notices: queueOf(),
@@ -82,6 +87,8 @@ function onRequest(turn: FeedTurn, ticket: Ticket, request: ChangeDataRequest): 
   const kind = request.request?.case ?? "register";
   if (kind === "register") register(turn, subscriptions.streamOf(turn, ticket), request);
   else if (kind === "deregister") deregister(turn, ticket, request);
+  else if (request.request?.case === "resolve")
+    onResolveRequest(turn, ticket, request.requestId, request.request.value);
   if (!subscriptions.closeIfFlooded(turn, ticket)) turn.effects.push(readStream(ticket));
 }
 
@@ -119,9 +126,9 @@ function register(turn: FeedTurn, stream: FeedStream, request: ChangeDataRequest
     confirmed: undefined,
     isIdle: false,
   });
+  const acknowledgement = { ...subscriptions.NO_ROWS, acceptsResolve: stream.acceptsResolve };
   // A scan may find nothing for a long time. TiKV's clients expect no event before its rows.
-  if (request.complete)
-    subscriptions.queueNotice(turn, stream.ticket, request, subscriptions.NO_ROWS);
+  if (request.complete) subscriptions.queueNotice(turn, stream.ticket, request, acknowledgement);
   return setFeeds(turn, { isUrgent: true });
 }
 
@@ -158,6 +165,8 @@ export function tickFeeds(turn: FeedTurn): void {
   tickRound(turn);
   for (const stream of idMap.values(turn.feeds.streams)) {
     const { blockedAt = Infinity, ready } = stream;
+    if (stream.acceptsResolve && !stream.sendsNextCommit && ready.length === 0)
+      subscriptions.setStream(turn, { ...stream, sendsNextCommit: true });
     if (ready.length === 0 || turn.now.monotonicMs - blockedAt < turn.storeConfig.feed.stallMs)
       continue;
     subscriptions.setStream(turn, { ...stream, ready: queueOf() });
@@ -171,7 +180,8 @@ export function tickFeeds(turn: FeedTurn): void {
 /** The last phase of a step: no event is left, and another step follows if a stream can send. */
 export function finishFeeds(turn: FeedTurn): void {
   handleFeedEvents(turn);
-  if (turn.feeds.isUrgent && !turn.effects.some(({ type }) => type === "yield"))
+  const { isUrgent, urgentStreams } = turn.feeds;
+  if ((isUrgent || urgentStreams.size > 0) && !turn.effects.some(({ type }) => type === "yield"))
     turn.effects.push({ type: "yield" });
 }
 

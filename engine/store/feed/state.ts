@@ -26,9 +26,12 @@ export interface Feeds {
   readonly bytes: number;
   /** True if a stream has something that does not wait for the next tick, as live rows do. */
   readonly isUrgent: boolean;
+  /** These streams send in this step, even if the others wait for the tick. */
+  readonly urgentStreams: IdMap<Ticket>;
   /** The stream that was served last. */
   readonly served: Ticket;
   readonly round: Round;
+  readonly requested: RequestedRounds;
 }
 
 /** A write visits only the subscriptions of its keys, and a round only those that are not idle. */
@@ -61,12 +64,34 @@ export interface Round {
   readonly next: number | undefined;
 }
 
+/** The requests of watches, at each stage of a round. The maps are by subscription id. */
+export interface RequestedRounds {
+  readonly waiting: IdMap<ResolveRequest>;
+  /** These wait for PD's timestamp. */
+  readonly started: readonly ResolveRequest[];
+  /** These wait until their index is applied. */
+  readonly confirmed: IdMap<ResolveRequest & Confirmation>;
+  /** No round starts before this monotonic time. */
+  readonly nextAt: number;
+}
+
+export interface ResolveRequest extends SubscriptionRef {
+  readonly ts: Timestamp;
+}
+
 export interface FeedStream {
   readonly ticket: Ticket;
   readonly method: FeedCall["method"];
   /** From the version in its first request. */
   readonly batchesResolvedTs: boolean;
   readonly checksClusterId: boolean;
+  /** True if its client requests rounds. */
+  readonly acceptsResolve: boolean;
+  /**
+   * True if the next commit or rollback does not wait for the tick. A request for a round sets it
+   * again, and so does a tick without rows.
+   */
+  readonly sendsNextCommit: boolean;
   /** Monotonic time of the message that the client has not accepted yet. */
   readonly blockedAt: number | undefined;
   /** What is sent next, in this order. */
@@ -150,8 +175,15 @@ export const NO_FEEDS: Feeds = {
   scans: 0,
   bytes: 0,
   isUrgent: false,
+  urgentStreams: idMap.empty(),
   served: 0 as Ticket,
   round: { askedAt: Number.NEGATIVE_INFINITY, ts: ZERO_TIMESTAMP, next: undefined },
+  requested: {
+    waiting: idMap.empty(),
+    started: [],
+    confirmed: idMap.empty(),
+    nextAt: Number.NEGATIVE_INFINITY,
+  },
 };
 
 /** Estimates of the heap that objects take besides their keys and values. */

@@ -5,7 +5,7 @@ import * as idMap from "../../base/id-map.ts";
 import type { RegionId, Ticket } from "../../base/ids.ts";
 import * as intervals from "../../base/interval-tree.ts";
 import { enqueue } from "../../base/queue.ts";
-import { ZERO_TIMESTAMP } from "../../base/timestamp.ts";
+import { maxTimestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import * as tree from "../../base/tree.ts";
 import { type ChangeDataRequest, Error as FeedError, Event } from "../../protocol/gen/cdcpb.ts";
 import { RESOURCE_EXHAUSTED } from "../../protocol/status.ts";
@@ -38,6 +38,10 @@ export function findSubscription(
 export const activeOf = ({ active, byId }: RegionFeed): readonly Subscription[] =>
   idMap.values(active).map((id) => idMap.get(byId, id) as Subscription);
 
+/** An idle subscription has the resolved ts of its region. */
+export const withIdleTs = ({ idleTs }: RegionFeed, found: Subscription): Subscription =>
+  found.isIdle ? { ...found, resolvedTs: maxTimestamp(found.resolvedTs, idleTs) } : found;
+
 const nameOf = (...elements: readonly (number | bigint)[]): Key => `${elements.join("/")}/` as Key;
 
 /** The subscriptions of a stream; of one of its request ids; or of that in one region. */
@@ -57,6 +61,11 @@ export function streamOf({ feeds }: FeedTurn, ticket: Ticket): FeedStream {
 
 export function setStream(turn: FeedTurn, stream: FeedStream): void {
   setFeeds(turn, { streams: idMap.set(turn.feeds.streams, stream.ticket, stream) });
+}
+
+/** The stream sends what it has without waiting for the tick. */
+export function sendNow(turn: FeedTurn, ticket: Ticket): void {
+  setFeeds(turn, { urgentStreams: idMap.set(turn.feeds.urgentStreams, ticket, ticket) });
 }
 
 /** Adds or replaces a subscription, and lists it in its stream if it has something to send. */

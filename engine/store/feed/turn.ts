@@ -20,7 +20,9 @@ export function setFeeds(turn: FeedTurn, change: Partial<Feeds>): void {
     scans: change.scans ?? feeds.scans,
     bytes: change.bytes ?? feeds.bytes,
     isUrgent: change.isUrgent ?? feeds.isUrgent,
+    urgentStreams: change.urgentStreams ?? feeds.urgentStreams,
     served: change.served ?? feeds.served,
     round: change.round ?? feeds.round,
+    requested: change.requested ?? feeds.requested,
   };
 }

@@ -104,6 +104,7 @@ export type Purpose =
   | { readonly type: "resolved_timestamp" }
   /** Gets the timestamp that subscriptions advance to. */
   | { readonly type: "feed_timestamp" }
+  | { readonly type: "watch_timestamp" }
   /** Gets a timestamp for the feed gaps that are applied up to `index`. */
   | { readonly type: "gap_timestamp"; readonly region: RegionId; readonly index: LogIndex }
   /** Reports the minimum resolved timestamp. */
