@@ -132,6 +132,18 @@ test("the deleted jobs of a queue do not wait, however small their share of the 
   assert.ok(store.scan("write")[0].length > 4000, "the other garbage waits");
 });
 
+test("the old versions of hot rows do not wait, however small their share of the region is", () => {
+  const store = withLittleGarbage(keys(4000));
+  const rows = keys(20, "q");
+  for (const updates of [6, 30, 80]) {
+    for (let i = 0; i < updates; i++) store.write(rows, 1);
+    store.run(4000);
+    store.collect();
+    assert.is(store.scan("write", Key("q"))[0].length, rows.length);
+  }
+  assert.ok(store.scan("write")[0].length > 4000 + rows.length, "the other garbage waits");
+});
+
 test("an expired value does not wait", () => {
   const store = withLittleGarbage(keys(3000));
   store.lock([Key("z")], 1000n, 5);

@@ -22,7 +22,7 @@ export function sweepBatch(
   limit: number,
   within?: WithinKey,
   mayWait: boolean = false,
-  withDeletes: readonly number[] = [],
+  urgentTables: readonly number[] = [],
 ): ReadResult<Swept> {
   const work = (4 * limit + TOMBSTONES_PER_BATCH) * ENTRY_WORK;
   const budget = new ReadBudget(work, "write");
@@ -33,7 +33,7 @@ export function sweepBatch(
     { safePoint, keyspaces },
     turn.regionConfig.manyEntries,
     mayWait,
-    withDeletes,
+    urgentTables,
   );
   const scan = (view: ReadView): Swept => {
     const candidates =

@@ -5,7 +5,7 @@
  * own: if a key of those has garbage, another source has that key too.
  *
  * Where garbage may wait (`estimate.ts`), it leaves out all tables in which nothing has expired,
- * except those with many deleted keys.
+ * except those with many deleted keys or hot rows.
  */
 import { highWord } from "../../base/big-endian.ts";
 import { prefixEnd } from "../../base/bytes.ts";
@@ -36,7 +36,7 @@ export function candidatesIn(
   points: Pick<GcRound, "safePoint" | "keyspaces">,
   manyEntries: number = MANY_ENTRIES,
   mayWait: boolean = false,
-  withDeletes: readonly number[] = [],
+  urgentTables: readonly number[] = [],
 ): Candidates {
   const highest = highestSafePoint(points);
   const levels = stack.version.levels.write.map((run, level) =>
@@ -45,7 +45,7 @@ export function candidatesIn(
       : overlapping(run, range),
   );
   const canWait = ({ number, summary }: TableMeta): boolean =>
-    summary !== undefined && !isExpiredAt(summary, highest) && !withDeletes.includes(number);
+    summary !== undefined && !isExpiredAt(summary, highest) && !urgentTables.includes(number);
   const allWait = mayWait && levels.every((run) => run.every(canWait));
   const clean: TableMeta[] = [];
   const summaries: TableSummary[] = [];

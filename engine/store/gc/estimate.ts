@@ -3,8 +3,8 @@
  * garbage, but not how much, so entries are sampled in proportion to their size on disk. A sweep of
  * the tables then reads at most about sixteen times what it frees (docs/design/017-space.md).
  *
- * Deleted keys may be adjacent, as at the head of a queue, where each scan passes them all. So a
- * table in which a sample is a deleted key never waits.
+ * Some garbage slows scans however little space it takes: the deleted keys at the head of a queue,
+ * and the old versions of hot rows. A table in which a sample finds either never waits.
  */
 import { EMPTY_KEY, inRange } from "../../base/bytes.ts";
 import { highestSafePoint, safePointOf } from "../../base/keyspace.ts";
@@ -34,7 +34,7 @@ import type { GcTurn } from "./turn.ts";
 const [MUCH_GARBAGE, SAMPLES] = [8, 128];
 /** So many samples without any garbage end the estimate early. */
 const CLEAN_SAMPLES = 32;
-/** The further samples of small tables. Each table with deleted keys adds one. */
+/** The further samples of small tables. Each urgent table adds one. */
 const SMALL_SAMPLES = 8;
 /** Obsolete entries do not count, because purges remove them. If most are, the region is swept. */
 const MAX_DRAWN = 2 * SAMPLES;
@@ -44,11 +44,13 @@ const ENTRY_BYTES = 256;
 const LARGE_VALUE_BYTES = 4 << 10;
 /** A sample counts as garbage if its key has more old versions or tombstones than these. */
 const [MANY_VERSIONS, MANY_TOMBSTONES] = [64, 1024];
+/** A key with so many old versions is a hot row. */
+const HOT_VERSIONS = 4;
 /** Space reclamation and the probes wait for their samples under the ids 0 and 1. */
 export const ESTIMATE_WAITER = 2;
 
-/** `deleted` is garbage of a key that has no value at the safe point. */
-type Finding = "live" | "garbage" | "deleted" | undefined;
+/** `urgent` is garbage of a hot row, or of a key that has no value at the safe point. */
+type Finding = "live" | "garbage" | "urgent" | undefined;
 
 /** Continues the region's estimate, until the tick's budget is spent or a read waits. */
 export function estimateGarbage(
@@ -70,7 +72,7 @@ export function estimateGarbage(
           garbage: 0,
           slices: undefined,
           searched: 0,
-          withDeletes: [],
+          urgentTables: [],
           verdict: undefined,
         };
   if (isDiskFull(turn)) return { ...estimate, verdict: "sweep" };
@@ -89,10 +91,10 @@ export function estimateGarbage(
   const first = Math.floor(draw("first") * small.length);
   estimate = { ...estimate, slices };
   for (;;) {
-    const { drawn, searched, withDeletes }: Estimate = estimate;
+    const { drawn, searched, urgentTables }: Estimate = estimate;
     const verdict = verdictOf(estimate);
     const isSearch: boolean =
-      verdict === "wait" && small.length > 0 && searched - withDeletes.length < SMALL_SAMPLES;
+      verdict === "wait" && small.length > 0 && searched - urgentTables.length < SMALL_SAMPLES;
     if (verdict !== undefined && !isSearch) return { ...estimate, verdict };
     if (!reader.hasBudget) return estimate;
     const among = isSearch ? [small[(first + searched) % small.length]!] : slices;
@@ -117,15 +119,15 @@ const isSmallWithGarbage = (turn: GcTurn, round: GcRound, { table, share }: Slic
 /** A sample of the search in small tables says nothing about the region's share of garbage. */
 function withSample(old: Estimate, table: TableMeta, found: Finding, isSearch: boolean): Estimate {
   const isNew =
-    found === "deleted" && table.cf === "write" && !old.withDeletes.includes(table.number);
-  const withDeletes = isNew ? [...old.withDeletes, table.number] : old.withDeletes;
-  if (isSearch) return { ...old, withDeletes, searched: old.searched + 1 };
+    found === "urgent" && table.cf === "write" && !old.urgentTables.includes(table.number);
+  const urgentTables = isNew ? [...old.urgentTables, table.number] : old.urgentTables;
+  if (isSearch) return { ...old, urgentTables, searched: old.searched + 1 };
   return {
     ...old,
-    withDeletes,
+    urgentTables,
     drawn: old.drawn + 1,
     live: old.live + Number(found === "live"),
-    garbage: old.garbage + Number(found === "garbage" || found === "deleted"),
+    garbage: old.garbage + Number(found === "garbage" || found === "urgent"),
   };
 }
 
@@ -209,7 +211,7 @@ function judgeSample(
   const budget = new ReadBudget(MANY_TOMBSTONES * ENTRY_WORK);
   const view = stackView(stack, tables, budget);
   const key = keyOfVersion(sample.key);
-  let [isGarbage, isDeleted] = [false, false];
+  let [isGarbage, isDeleted, isHot] = [false, false, false];
   if (decodeKey(key) !== undefined) {
     const point = safePointOf(key, safePoint, keyspaces);
     const { operations, complete, found, dropped } = collectGarbage(
@@ -220,6 +222,7 @@ function judgeSample(
     );
     // A delete is dropped only after all older versions.
     isDeleted = complete && dropped === found;
+    isHot = dropped >= HOT_VERSIONS;
     isGarbage =
       !complete ||
       budget.interrupted ||
@@ -231,5 +234,5 @@ function judgeSample(
   reader.charge(budget.used);
   if (!isPresent) return undefined;
   if (!isGarbage) return "live";
-  return isDeleted ? "deleted" : "garbage";
+  return isDeleted || isHot ? "urgent" : "garbage";
 }

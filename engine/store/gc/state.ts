@@ -68,8 +68,8 @@ export interface Estimate {
   readonly slices: readonly Slice[] | undefined;
   /** How many samples were drawn from small tables, after those of the region. */
   readonly searched: number;
-  /** The numbers of the tables in which any sample was a deleted key. */
-  readonly withDeletes: readonly number[];
+  /** The numbers of the tables in which any sample was a deleted key or a hot row. */
+  readonly urgentTables: readonly number[];
   /** Undefined while the estimate goes on. */
   readonly verdict: "sweep" | "wait" | undefined;
 }
@@ -85,7 +85,7 @@ export interface PartialScan extends RegionScan {
   readonly region: RegionId;
   readonly from: Key;
   readonly within: WithinKey | undefined;
-  readonly withDeletes: Estimate["withDeletes"];
+  readonly urgentTables: Estimate["urgentTables"];
 }
 
 export interface RegionScan {

@@ -92,13 +92,13 @@ function scanRegion(
   if (estimate !== undefined && estimate.verdict === undefined) return postpone();
   const mayWait = resumed?.mayWait ?? estimate?.verdict === "wait";
   const range = { start: resumed?.from ?? startKey, end: endKey };
-  const { applied, withDeletes } = resumed ?? estimate!;
-  const read = sweepBatch(turn, range, round, limit, resumed?.within, mayWait, withDeletes);
+  const { applied, urgentTables } = resumed ?? estimate!;
+  const read = sweepBatch(turn, range, round, limit, resumed?.within, mayWait, urgentTables);
   if (read.type === "pending") return postpone();
   if (read.type !== "value") return limit;
   const batch = read.value;
-  // A compaction has moved deleted keys to another table, where the next round must find them.
-  const hasMissed = withDeletes.some(
+  // A compaction has moved urgent garbage to another table, where the next round must find it.
+  const hasMissed = urgentTables.some(
     (number) => tableNumbered(turn.storage.tree.version, number) === undefined,
   );
   const expiresAtMs = earlierExpiry(batch.expiresAtMs ?? 0, resumed?.expiresAtMs ?? 0);
@@ -118,7 +118,7 @@ function scanRegion(
     safePoint,
     keyspaces,
     done: region - 1,
-    current: { ...scan, region, from: batch.next, within: batch.within, withDeletes },
+    current: { ...scan, region, from: batch.next, within: batch.within, urgentTables },
   };
   turn.gc = { ...turn.gc, round: next };
   return limit;
