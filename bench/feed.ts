@@ -14,12 +14,13 @@ import { ClientError, connectTxn, type TxnClient } from "../runtime/client/index
 import { regionOf } from "./cluster/region.ts";
 import { type Cluster, startCluster } from "./cluster/rutile.ts";
 import { splitAt } from "./cluster/split.ts";
+import { measureDelay } from "./feed/delay.ts";
 import { measureIdle } from "./feed/idle.ts";
 import type { WatcherReport } from "./feed/watcher.ts";
 import { printTable } from "./measure.ts";
 import { type Declare, listOption } from "./options.ts";
 
-const EXPERIMENTS = ["cost", "faults", "stall", "idle"] as const;
+const EXPERIMENTS = ["delay", "cost", "faults", "stall", "idle"] as const;
 
 interface Options {
   readonly only: readonly string[];
@@ -28,6 +29,7 @@ interface Options {
   readonly seconds: number;
   readonly rounds: number;
   readonly watches: number;
+  readonly etcd: string;
 }
 
 interface Session extends Options {
@@ -53,12 +55,14 @@ export const declare: Declare = (program) =>
     .option("--seconds <n>", "length of one measurement", whole(1), 5)
     .option("--rounds <n>", "measurements with and without a watcher, in turn", whole(1), 3)
     .option("--watches <n>", "idle watches beside the puts", whole(1, 100_000), 10_000)
+    .option("--etcd <path>", "the binary of etcd, for the delay", "etcd")
     .action(run);
 
 const keyOf = (account: number): string => `${PREFIX}${String(account).padStart(7, "0")}`;
 
 async function run(options: Options): Promise<void> {
   const { only, seconds } = options;
+  if (only.includes("delay")) await measureDelay(options);
   if (only.includes("cost") || only.includes("faults")) {
     await withBank(options, async (session) => {
       await transfer(session, sleep(seconds * 2000));

@@ -1,4 +1,5 @@
 import type { Scenario } from "../sim/runs/scenario.ts";
+import { calm } from "./calm.ts";
 import { CHANCE, LATE_TRANSACTION_CALLS, STORE_PARTITIONS } from "./common.ts";
 import { mergesTransactions, merges } from "./merges.ts";
 
@@ -50,4 +51,20 @@ export const feedRestarts: Scenario = {
   network: "calm",
   safetyMs: 40_000,
   settings: "usual",
+};
+
+export const watchDelay: Scenario = {
+  ...calm,
+  name: "watch-delay",
+  summary: "a watch of regions on several stores gets each event at once",
+  cluster: { stores: [3], members: [1], replicas: [1, 3] },
+  workload: {
+    ...mergesTransactions.workload,
+    recorded: 1,
+    splits: 0,
+    thinkMs: 250,
+    timedWatchers: 1,
+  },
+  knobs: { mergeIntervalMs: 3_600_000, resolveMs: 1000 },
+  safetyMs: 8000,
 };

@@ -6,7 +6,7 @@ import { bank } from "./bank.ts";
 import { bridgePartitions } from "./bridge-partitions.ts";
 import { briefStays } from "./brief-stays.ts";
 import { calm } from "./calm.ts";
-import { changeFeed, feedRestarts } from "./change-feed.ts";
+import { changeFeed, feedRestarts, watchDelay } from "./change-feed.ts";
 import { churn, churnTransactions } from "./churn.ts";
 import { clockTrouble } from "./clock-trouble.ts";
 import { COST_SCENARIOS } from "./cost.ts";
@@ -123,6 +123,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ingestion,
   withForeignFaults(changeFeed),
   feedRestarts,
+  watchDelay,
   tableIngestion,
   keyspaces,
   withForeignFaults(permissions),

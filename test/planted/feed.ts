@@ -175,4 +175,29 @@ export const FEED_BUGS: readonly PlantedBug[] = [
     ),
     scenarios: ["feed-restarts"],
   },
+  {
+    ...bug(
+      "F15",
+      1,
+      "a watch requests a round from only one of its stores",
+      "the guarantees of watches",
+      {
+        file: "engine/client/feed/resolve-requests.ts",
+        find: "for (const member of members) named",
+        replace: "for (const member of members.slice(0, 1)) named",
+      },
+    ),
+    scenarios: ["watch-delay"],
+  },
+  bug(
+    "F16",
+    1,
+    "a requested round ignores the locks of writes in flight",
+    "the guarantees of watches",
+    edit(
+      "requested-rounds",
+      "{ ...request, index, ts }",
+      "{ ...request, index, ts: ts > wanted ? ts : wanted }",
+    ),
+  ),
 ];
