@@ -49,7 +49,8 @@ const CAUSE_OF: Readonly<Record<WaiterKind | "blocking", Cause>> = {
  * - `corrupt`: the step will quarantine the replicas concerned. Sampling and the TTL scan
  *   quarantine none, because they also visit data that newer tables have replaced.
  *
- * A reader that `continues` where this read ends keeps its read-ahead.
+ * A reader that `continues` where this read ends keeps its read-ahead. One that `isSmall` does not
+ * wait for the memory that others hold.
  */
 export function tryRead<T>(
   turn: Turn,
@@ -58,10 +59,12 @@ export function tryRead<T>(
   read: (view: ReadView) => T,
   continues: boolean = false,
   cause: Cause = CAUSE_OF[kind],
+  isSmall: boolean = !continues && cause === "request",
 ): ReadResult<T> {
   const outputs = outputCount(turn);
   const tables = turn.tables as TableCache;
   tables.reads.cause = cause;
+  tables.reads.isSmall = isSmall;
   const result = tables.attempt(kind === "blocking" ? undefined : kind, id, read, continues);
   tables.reads.cause = "request";
   assert(outputCount(turn) === outputs, "a reader emits no effect, record or event");

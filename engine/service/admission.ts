@@ -24,6 +24,8 @@ export interface Gate {
   /** Other requests start at once. */
   limits(method: string, request: unknown): boolean;
   isOpen(running: number): boolean;
+  /** Whether a request may start although the gate is closed, because its reply may be small. */
+  hasReserveFor(method: string, running: number, hasWaited: boolean): boolean;
   /** The reply's size, or `"repeat"` to drop it and run the request again. */
   measure(method: string, response: unknown): number | "repeat";
   /** A request has begun to wait. */
@@ -58,7 +60,7 @@ export class AdmissionQueue {
       return;
     }
     const entry = new Entry(this, method, request, waiter);
-    if (this.size === 0 && gate.isOpen(this.#running)) return this.#start(entry);
+    if (this.size === 0 && this.#mayStart(entry, false)) return this.#start(entry);
     if (this.size >= this.#maxWaiting)
       return waiter.refused(RESOURCE_EXHAUSTED, `${this.#maxWaiting} ${gate.waitingText}`);
     if (this.#last === undefined) this.#first = entry;
@@ -71,7 +73,7 @@ export class AdmissionQueue {
   /** Starts waiting requests while the gate is open. */
   resume(): void {
     for (let entry = this.#first; entry !== undefined; entry = this.#first) {
-      if (!entry.waiter.ended && !this.#gate.isOpen(this.#running)) return;
+      if (!entry.waiter.ended && !this.#mayStart(entry, true)) return;
       this.#remove(entry);
       if (!entry.waiter.ended) this.#start(entry);
     }
@@ -107,6 +109,11 @@ export class AdmissionQueue {
   finished(entry: Entry): void {
     if (entry.period === this.#period) this.#running -= 1;
     this.#gate.finished(this);
+  }
+
+  #mayStart({ method }: Entry, hasWaited: boolean): boolean {
+    const gate = this.#gate;
+    return gate.isOpen(this.#running) || gate.hasReserveFor(method, this.#running, hasWaited);
   }
 
   #remove(first: Entry): void {

@@ -9,13 +9,15 @@ const FIRST_ESTIMATE_BYTES = 256 << 10;
  * The least estimate, which caps the requests that run at once. Smaller replies are never dropped.
  */
 export const SMALL_BYTES: number = 16 << 10;
+/** A connection may have this much of small replies unsent, whatever the others have. */
+const RESERVE_BYTES = 8 * SMALL_BYTES;
 /** After this long without a reply, running requests (lock waits, say) stop holding up others. */
 const RECHECK_MS = 100;
 const MAX_LOCAL_RUNNING = 256;
 
 export interface ReplyChannel {
   /** `room` is how many more bytes may be unsent. It can be negative. */
-  readonly outbox: { readonly room: number };
+  readonly outbox: { readonly room: number; readonly unsentBytes: number };
   /** Resumes the queue. The driver also does so whenever replies have left. */
   resume(): void;
 }
@@ -34,6 +36,7 @@ export class ConnectionGate implements Gate {
   readonly #timers: Timers;
   readonly #sizeOf: (response: unknown) => number;
   #estimate = FIRST_ESTIMATE_BYTES;
+  #wasLastReplyLarge = false;
   #hasProgressed = false;
   #isRecheckDue = false;
 
@@ -59,10 +62,20 @@ export class ConnectionGate implements Gate {
     return running * this.#estimate < this.#channel.outbox.room;
   }
 
+  /**
+   * A read that has waited behind a large reply of its own connection is likely to be large too. It
+   * waits for room, so that its work is not wasted.
+   */
+  hasReserveFor(method: string, running: number, hasWaited: boolean): boolean {
+    if (!isRepeatableRead(method) || (hasWaited && this.#wasLastReplyLarge)) return false;
+    return running * this.#estimate + this.#channel.outbox.unsentBytes < RESERVE_BYTES;
+  }
+
   /** The estimate rises to a larger reply at once, and falls by an eighth with each smaller one. */
   measure(method: string, response: unknown): number | "repeat" {
     const bytes = this.#sizeOf(response);
     this.#estimate = Math.max(SMALL_BYTES, bytes, this.#estimate - (this.#estimate >> 3));
+    this.#wasLastReplyLarge = bytes > SMALL_BYTES;
     const fits = bytes <= SMALL_BYTES || this.#channel.outbox.room > 0;
     return fits || !isRepeatableRead(method) ? bytes : "repeat";
   }
@@ -94,6 +107,7 @@ export const localGate = (maxRunning: number = MAX_LOCAL_RUNNING): Gate => ({
   waitingText: "calls wait for the store",
   limits: (method) => method === "KvPrewrite" || isRepeatableRead(method),
   isOpen: (running) => running < maxRunning,
+  hasReserveFor: () => false,
   measure: () => 0,
   queued: () => undefined,
   finished: (queue) => queue.resume(),

@@ -9,7 +9,7 @@ import { DATA, FRAME_HEADER_BYTES, writeFrameHeader } from "./frames.ts";
 
 /** Shared by the connections of a server. */
 export interface SendBudget {
-  /** Above this each connection gets one reply at a time; above twice this, none. */
+  /** Above this each connection gets one large reply at a time; above twice this, none. */
   readonly limitBytes: number;
   usedBytes: number;
 }

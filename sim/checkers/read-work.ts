@@ -1,5 +1,5 @@
 /** No step of a store reads much more than its budget, or waits for a slow disk. */
-import { MAX_HELD_BYTES } from "../../engine/storage/table/disk-reads.ts";
+import { MAX_HELD_BYTES } from "../../engine/storage/table/read-memory.ts";
 import type { World } from "../kernel/world.ts";
 import { passed, violated } from "./verdict.ts";
 import { type PerRun, perRun, on } from "../kernel/run-state.ts";

@@ -20,7 +20,7 @@ const MIB = 1 << 20;
 
 /** A request is its name, and a reply its size. At most two requests wait. */
 class Connection {
-  readonly outbox = { room: 1 };
+  readonly outbox = { room: 1, unsentBytes: 0 };
   readonly timers = new ManualTimers();
   readonly server = new RecordingServer();
   readonly outcomes: string[] = [];

@@ -12,17 +12,10 @@ import * as idMap from "../../base/id-map.ts";
 import type { DiskFill, DiskRead, DiskReader, FileName, ReadEffect, ReadInput } from "../disk.ts";
 import { type Cause, countRead, type IoCounts, noIoCounts } from "../io-counts.ts";
 import { ReadLatency } from "./read-latency.ts";
+import { admitsSmallRead, HOLDERS_BYTES, MAX_HELD_BYTES, RESERVE_BYTES } from "./read-memory.ts";
 import { extentsOf, findWaiter, joinChunks, noWaiters, resultOf, WaitersEdit } from "./waiters.ts";
 import type { Extent, MutableWaiter, Waiter, WaiterName, Waiters } from "./waiters.ts";
 
-/** Beyond this size of all extents no new waiter starts. */
-export const MAX_HELD_BYTES: number = 32 << 20;
-/**
- * Waiters that hold bytes go on up to here, so that they can finish and release them. They could
- * then wait for each other for ever, so one at a time may use the reserve. Beyond that it blocks.
- */
-const HOLDERS_BYTES = 1.5 * MAX_HELD_BYTES;
-const RESERVE_BYTES = 0.5 * MAX_HELD_BYTES;
 /** Beyond this, one attempt requests no more. */
 const MAX_ATTEMPT_BYTES = 2 << 20;
 /** Each extent of a sequential read is this many times the last, up to `MAX_AHEAD_BYTES`. */
@@ -52,6 +45,8 @@ export class DiskReads implements DiskReader {
   readonly io: IoCounts = noIoCounts();
   /** The cause of the next reads. */
   cause: Cause = "recovery";
+  /** True if the next attempt is expected to need only a few blocks. */
+  isSmall: boolean = false;
   /** True if the running attempt lacks bytes. */
   hasMissed: boolean = false;
   readonly #disk: DiskReader;
@@ -275,7 +270,7 @@ export class DiskReads implements DiskReader {
         extent = extentsOf(this.#waiters, file).find((e) => e.start === start && e.end === end);
       if (extent === undefined) {
         if (!this.#defers()) return undefined;
-        if (!this.#mayOrder()) return this.#withoutMemory();
+        if (!this.#mayOrder(end - at)) return this.#withoutMemory();
         extent = needsOwn ? this.#order(file, start, end, 0) : this.#orderAhead(file, at, end);
       }
       const { sequence } = extent;
@@ -315,8 +310,10 @@ export class DiskReads implements DiskReader {
     return this.#waiters.bytes < limit && this.#orderedBytes < MAX_ATTEMPT_BYTES;
   }
 
-  #mayOrder(): boolean {
+  #mayOrder(length: number): boolean {
     if (this.hasMissed && this.#orderedBytes >= MAX_ATTEMPT_BYTES) return false;
+    if (this.isSmall && admitsSmallRead(this.#waiters, this.#kind!, this.#waiter, length))
+      return true;
     return this.#admit(this.#waiter, this.#waiters.bytes);
   }
 

@@ -31,6 +31,7 @@ import { askForSplit } from "./large-scans.ts";
 import { overMemoryLimit, pinTables } from "./pins.ts";
 import { getNow } from "./point.ts";
 import { START } from "./slice.ts";
+import { isSmallRead } from "./small-reads.ts";
 import { takeSnapshot } from "./snapshot.ts";
 import { EMPTY_POOL } from "./state.ts";
 import { isMvcc, type ReadTask, runTask, type TaskStep } from "./task.ts";
@@ -110,7 +111,7 @@ export function resumeReads(turn: ReadsTurn): void {
   const { work } = turn;
   if (!work.resumes || turn.readPool.tasks.length === 0) return;
   const { resumeWork, replyBytes } = turn.work.config;
-  const queue = withoutAbandoned(turn, turn.readPool.tasks);
+  const queue = resumeSmallReads(turn, withoutAbandoned(turn, turn.readPool.tasks));
   // When partial replies fill their memory, the largest finishes first.
   const isFull = heldBytes(queue) >= replyBytes;
   if (isFull) queue.sort((a, b) => b.bytes - a.bytes);
@@ -129,6 +130,24 @@ export function resumeReads(turn: ReadsTurn): void {
   turn.readPool = { ...turn.readPool, tasks: waiting.concat(queue.slice(at)) };
 }
 
+/** Beside large partial replies, small reads get the first half of the budget. Returns the rest. */
+function resumeSmallReads(turn: ReadsTurn, tasks: ReadTask[]): ReadTask[] {
+  const { work } = turn;
+  const { resumeWork, replyBytes } = work.config;
+  const held = heldBytes(tasks);
+  if (held < replyBytes / 64) return tasks;
+  return tasks.flatMap((task) => {
+    if (work.resumedReads >= resumeWork / 2 || !isSmallRead(task) || !isReady(turn, task))
+      return task;
+    const rest = resume(turn, task, "resumedReads");
+    if (rest === undefined) return [];
+    return held < replyBytes || isSmallRead(rest) ? rest : { ...task, isLarge: true };
+  });
+}
+
+const isReady = (turn: ReadsTurn, task: ReadTask): boolean =>
+  !awaitsDisk(turn, task) && !yieldsToClients(turn, task);
+
 const awaitsDisk = (turn: ReadsTurn, { ticket }: ReadTask): boolean =>
   isWaiting(turn, "read", ticket);
 
@@ -141,7 +160,8 @@ function yieldsToClients(turn: ReadsTurn, { call, queuedAt, deadlineAt }: ReadTa
 /** Whether `resumeReads` would run a slice. */
 function canResume(turn: ReadsTurn, tasks: readonly ReadTask[]): boolean {
   if (heldBytes(tasks) < turn.work.config.replyBytes)
-    return tasks.some((task) => !awaitsDisk(turn, task) && !yieldsToClients(turn, task));
+    return tasks.some((task) => isReady(turn, task));
+  if (tasks.some((task) => isSmallRead(task) && isReady(turn, task))) return true;
   return !awaitsDisk(
     turn,
     tasks.reduce((largest, task) => (task.bytes > largest.bytes ? task : largest)),
@@ -225,7 +245,8 @@ function run(
     return step;
   };
   const cause = isBackupScan(call) ? "backup" : "request";
-  const read = tryRead(turn, "read", ticket, slice, call.method !== "RawGet", cause);
+  const continues = call.method !== "RawGet";
+  const read = tryRead(turn, "read", ticket, slice, continues, cause, isSmallRead(task));
   work[account] += used;
   if (isBackupScan(call)) chargeBulk(turn, used);
   const step = read.type === "value" ? read.value : undefined;

@@ -33,6 +33,8 @@ export interface ReadTask {
   readonly fragments: ReplyFragments | undefined;
   /** Size of `fragments`, or the memory of the job. */
   readonly bytes: number;
+  /** True if it asks for few keys, but a slice has shown that its reply is large. */
+  readonly isLarge?: boolean;
   /** The work that a backup's data file has taken so far. */
   readonly fileWork?: number;
   /** A coprocessor request, and the monotonic time of its first slice. */

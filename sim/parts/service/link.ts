@@ -50,6 +50,7 @@ export class Link {
     const observed: Gate = {
       waitingText: gate.waitingText,
       limits: gate.limits.bind(gate),
+      hasReserveFor: gate.hasReserveFor.bind(gate),
       measure: gate.measure.bind(gate),
       finished: gate.finished.bind(gate),
       queued: (queue) => {
@@ -79,6 +80,7 @@ export class Link {
   /** Takes room for replies, or returns it if `bytes` is negative. */
   occupy(bytes: number): void {
     this.outbox.room -= bytes;
+    this.outbox.unsentBytes += bytes;
     if (bytes !== 0) this.count(0);
   }
 

@@ -1,11 +1,8 @@
 import * as assert from "uvu/assert";
 import type { DiskReader, ReadEffect } from "../../../engine/storage/disk.ts";
-import {
-  ABANDONED_MS,
-  DiskReads,
-  MAX_HELD_BYTES,
-} from "../../../engine/storage/table/disk-reads.ts";
+import { ABANDONED_MS, DiskReads } from "../../../engine/storage/table/disk-reads.ts";
 import { ReadLatency } from "../../../engine/storage/table/read-latency.ts";
+import { MAX_HELD_BYTES } from "../../../engine/storage/table/read-memory.ts";
 import { SimulatedDisk } from "../../../sim/disk/disk.ts";
 import { readerOf } from "../../../sim/disk/reader.ts";
 import { suite } from "../../harness.ts";
@@ -60,11 +57,14 @@ test("readers beyond the memory limit wait for their turn, and all end", () => {
 
 test("readers that hold all the memory between them end one by one, without blocking", () => {
   // Gets of long values, and scans: each read is known only after the one before.
-  for (const [readers, sizes] of [
-    [128, [2000, MIB]],
-    [400, Array<number>(8).fill(32 << 10)],
+  for (const [readers, sizes, isSmall] of [
+    [128, [2000, MIB], false],
+    [128, [2000, MIB], true],
+    [400, Array<number>(8).fill(32 << 10), false],
+    [400, Array<number>(8).fill(32 << 10), true],
   ] as const) {
     const reads = slowReads();
+    reads.isSmall = isSmall;
     let ready = Array.from({ length: readers }, (_, id) => id);
     let done = 0;
     while (ready.length > 0) {
