@@ -64,7 +64,7 @@ export function streamChecker(world: World, client: string): StreamChecker {
   return {
     sent(request) {
       const { requestId, regionId, startKey: start, endKey: end, checkpointTs: from } = request;
-      if (request.request?.case === "resolve") return stream.send(request);
+      if (request.request?.case === "resolve") return;
       if (request.request?.case === "deregister") {
         for (const [name, one] of subscriptions)
           if (name === `${requestId}/${regionId || one.regionId}`) one.isDeregistered = true;
