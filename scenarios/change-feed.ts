@@ -58,13 +58,7 @@ export const watchDelay: Scenario = {
   name: "watch-delay",
   summary: "a watch of regions on several stores gets each event at once",
   cluster: { stores: [3], members: [1], replicas: [1, 3] },
-  workload: {
-    ...mergesTransactions.workload,
-    recorded: 1,
-    splits: 0,
-    thinkMs: 250,
-    timedWatchers: 1,
-  },
+  workload: { recorded: 1, thinkMs: 250, timedWatchers: 1 },
   knobs: { mergeIntervalMs: 3_600_000, resolveMs: 1000 },
   safetyMs: 8000,
 };

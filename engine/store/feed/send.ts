@@ -108,7 +108,7 @@ function sendEvents(turn: FeedTurn, ticket: Ticket, limit: number): void {
   const after = streamOf(turn, ticket);
   const stream = {
     ...after,
-    resolved: groupsOf(message.resolved),
+    resolved: groupsOf(message.resolved, after.acceptsResolve),
     ready: queueOf([...ready.slice(at), ...itemsOf(after.ready)]),
   };
   if (message.events.length === 0) setStream(turn, stream);
@@ -202,16 +202,23 @@ function withOldValue(reader: MvccReader, row: Event_Row, read: OldValueRead): E
   return Event_Row.make({ ...row, oldValue, isOldValueEmpty, oldExpiresAtMs: write.expiresAtMs });
 }
 
-/** Groups of one request id, each with its least timestamp first. */
-function groupsOf(resolved: readonly Resolved[]): ResolvedGroup | undefined {
+/**
+ * Groups of one request id, each with its least timestamp first. With `keepsGreatest`, the
+ * subscriptions that no lock holds back get their own timestamp, for which a watch may be waiting.
+ */
+function groupsOf(
+  resolved: readonly Resolved[],
+  keepsGreatest: boolean,
+): ResolvedGroup | undefined {
+  const sorted = resolved.toSorted((a, b) => Number(a.requestId - b.requestId || a.ts - b.ts));
+  const greatest = new Map(keepsGreatest ? sorted.map(({ requestId, ts }) => [requestId, ts]) : []);
   const groups: Resolved[][] = [];
   let room = FIRST_GROUP;
-  for (const member of resolved.toSorted((a, b) =>
-    Number(a.requestId - b.requestId || a.ts - b.ts),
-  )) {
+  for (const member of sorted) {
     const group = groups.at(-1);
     const isSameRequest = group?.[0]?.requestId === member.requestId;
-    if (group !== undefined && isSameRequest && (group.length < room || group[0]?.ts === member.ts))
+    const mayLag = (group?.length ?? 0) < room && member.ts !== greatest.get(member.requestId);
+    if (group !== undefined && isSameRequest && (mayLag || group[0]?.ts === member.ts))
       group.push(member);
     else {
       room = isSameRequest ? 4 * room : FIRST_GROUP;

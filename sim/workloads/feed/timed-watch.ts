@@ -7,6 +7,7 @@ import { below, chance, type Random } from "../../base/random.ts";
 import { CheckedWatch, FEED_PREFIX } from "../../checkers/feed.ts";
 import { subscriptionsOf } from "../../checkers/feed-streams.ts";
 import { checkName, skipped } from "../../checkers/verdict.ts";
+import { clientState } from "../../cluster/client-state.ts";
 import { watchedKeyspace } from "../../cluster/keyspaces.ts";
 import { asynchronous } from "../async-client.ts";
 import { attempt, commit, expect, splitAt } from "../calls.ts";
@@ -41,6 +42,7 @@ export const TIMED_WATCHES: WorkloadDefinition<Counts<"timedWatchers">> = {
     const timeEvent = async (random: Random, value: string): Promise<void> => {
       const event = events.next();
       if (chance(random, 50_000)) await ports.clock.sleep(LONG_PAUSE_MS, undefined);
+      if (!clientState(world).clientsActive) return;
       const pairs = Array.from(
         { length: 1 + below(random, 3) },
         () => [`${prefix}${below(random, REGIONS)}`, value] as const,
@@ -50,7 +52,9 @@ export const TIMED_WATCHES: WorkloadDefinition<Counts<"timedWatchers">> = {
       delivery.onEvent((await event).value!);
       const delayUs = world.timeUs - committedUs;
       const problem = `gets an event ${Math.round(delayUs / 1000)} ms after its commit`;
-      if (subscriptions.length > registered)
+      if (!clientState(world).clientsActive)
+        skipped(world, CHECK, "the final phase cuts off a store");
+      else if (subscriptions.length > registered)
         skipped(world, CHECK, "a leader or region has changed");
       else expect(context, CHECK, delayUs <= MAX_DELAY_US, problem);
       registered = subscriptions.length;
