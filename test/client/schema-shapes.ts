@@ -55,6 +55,11 @@ export const LIBRARIES: Record<string, Library> = {
 export const SECRET = "SECRET";
 let counter = 0;
 
+/** Salts and default ids count up from `value`. */
+export function setCounter(value: number): void {
+  counter = value;
+}
+
 interface Shape {
   readonly name: string;
   readonly build: (library: Library) => any;

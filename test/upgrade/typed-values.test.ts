@@ -6,7 +6,14 @@ import fc from "fast-check";
 import { z } from "zod";
 import { releasedCli } from "../../bench/released.ts";
 import * as current from "../../runtime/client/index.ts";
-import { anyCase, IN_PLACE, LIBRARIES, objectOf, observed } from "../client/schema-shapes.ts";
+import {
+  anyCase,
+  IN_PLACE,
+  LIBRARIES,
+  objectOf,
+  observed,
+  setCounter,
+} from "../client/schema-shapes.ts";
 import { clientOf, warningsOf } from "../client/schema-support.ts";
 import { skip, suite } from "../harness.ts";
 
@@ -45,6 +52,7 @@ for (const [name, library] of Object.entries(LIBRARIES)) {
           const [space, own] = [spaceOf(reader, codec, schema), clientOf({ ...cell })];
           const read = (await space.get(own, [1])) as object;
           deepStrictEqual(read, expected);
+          setCounter(Date.now());
           const put = space.put(own, [1], { ...read });
           updates.push(
             await put.then(
@@ -53,9 +61,7 @@ for (const [name, library] of Object.entries(LIBRARIES)) {
             ),
           );
         }
-        // A salt differs between two puts if both take it for an input.
-        if (updates[0] !== undefined && !/renamed.*salted/.test(objectOf(fields).name))
-          deepStrictEqual(updates[1], updates[0]);
+        if (updates[0] !== undefined) deepStrictEqual(updates[1], updates[0]);
       }
       const outputs: unknown[] = [];
       for (const writer of [released, current]) {
