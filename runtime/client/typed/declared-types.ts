@@ -4,7 +4,7 @@
  * read would return another type than the schema declares.
  */
 import { isPackable } from "./built-ins.ts";
-import { childrenOf, differences, fieldAt, type Path, pathText, tagOf } from "./fields.ts";
+import { childrenOf, differences, fieldAt, isPlain, type Path, pathText, tagOf } from "./fields.ts";
 import { revalidate, withFinal } from "./revalidation.ts";
 import { passes, type StandardSchema } from "./schema.ts";
 import type { Write } from "./stored-output.ts";
@@ -12,8 +12,12 @@ import type { Write } from "./stored-output.ts";
 const BUILT_INS = new Set(["Array", "Date", "Map", "RegExp", "Set", "Uint8Array", "URL"]);
 
 /** Whether `value` contains something whose class the stored form does not keep. */
-export const hasInstances = (value: unknown): boolean =>
-  !isPackable(value) || subclassesIn(value).length > 0;
+export function hasInstances(value: unknown): boolean {
+  if (typeof value !== "object") return !isPackable(value);
+  if (Array.isArray(value)) return classOf(value) !== "Array" || value.some(hasInstances);
+  if (isPlain(value)) return Object.values(value).some(hasInstances);
+  return !isPackable(value) || subclassesIn(value).length > 0;
+}
 
 /** The fields of `written` that have another value or class in `read`. */
 export const lostFields = (written: unknown, read: unknown): readonly Path[] => [

@@ -144,8 +144,12 @@ export function storeOutput(
     if (clocks !== undefined && clocks.length > 0) return undefined;
     try {
       const bytes = format.encode(value);
-      const stored = format.decode(bytes);
-      return lostIn(stored, validated(schema, stored)).length === 0 ? bytes : undefined;
+      // MessagePack decodes to views of its bytes, which a transform may change.
+      const { issues, value: read } = resultOf(schema, format.decode(bytes.slice()));
+      if (issues !== undefined) return undefined;
+      return isSame(output, read) || lostIn(format.decode(bytes), read).length === 0
+        ? bytes
+        : undefined;
     } catch {
       // The format or the schema needs the notes of an envelope.
       return undefined;
