@@ -24,6 +24,7 @@ import { tracerOf } from "./keyspace-errors.ts";
 import { KeyFormat } from "./key-format.ts";
 import { LeaderSearches } from "./leader-searches.ts";
 import { FEW_KEYS, RegionLookups } from "./region-lookups.ts";
+import { Permits } from "./permits.ts";
 import { RouteErrors } from "./route-errors.ts";
 import { SharedLookups } from "./shared-lookups.ts";
 import { Fencing } from "./write-fence.ts";
@@ -56,6 +57,8 @@ export { REPEATABLE, type SendOptions } from "./send-options.ts";
 const MOST_ATTEMPTS = 10;
 /** Longest wait for a replica that is asked instead of the leader. */
 const ASIDE_WITHIN_MS = 2000;
+/** Each takes an HTTP/2 stream, and is undetermined if it times out behind the others. */
+const MAX_SWAPS_PER_STORE = 512;
 const PROBE: SendOptions = { ...REPEATABLE, isProbe: true };
 
 /** Greater than all keys, unless a cluster allows keys longer than the default 8 KiB. */
@@ -75,6 +78,7 @@ export class Cluster {
   readonly #previousRegions = new SharedLookups<Key, RegionRoute | undefined>();
   readonly #searches: LeaderSearches;
   readonly #errors: RouteErrors;
+  readonly #swaps = new Permits(MAX_SWAPS_PER_STORE, "compare-and-swaps at the store");
 
   /** With the name of a `keyspace`, requests use API version 2. */
   constructor(ports: Ports, endpoints: Endpoints, space: KeySpace, keyspace?: string) {
@@ -216,7 +220,11 @@ export class Cluster {
         return this.#slowCalls.send(route, address, one, { timeoutMs, signal: backoff.signal });
       };
       const { isFenced = false, write } = options;
-      const answer = await (isFenced ? this.fencing.send(call, send, write) : send(call));
+      const answer =
+        call.method === "RawCompareAndSwap" && isFenced
+          ? await this.#swap(backoff, route, () => this.fencing.send(call, send))
+          : await (isFenced ? this.fencing.send(call, send, write) : send(call));
+      if (answer === undefined) return { type: "moved" };
       backoff.reached = true;
       if (answer.ok) {
         this.stores.noteReply(route.peer.storeId);
@@ -250,6 +258,22 @@ export class Cluster {
     const admission = write && this.fencing.admit(backoff, write, route.region.id);
     if (admission !== undefined || isProbe === true) return admission;
     return this.#searches.isRunning(route) ? this.#searches.join(backoff, route) : undefined;
+  }
+
+  /** Sends a compare-and-swap in its turn. Undefined if the route has changed while it waited. */
+  async #swap<T>(
+    backoff: Backoff,
+    { region, peer }: Route,
+    send: () => Promise<T>,
+  ): Promise<T | undefined> {
+    const turn = this.#swaps.take(backoff, peer.storeId);
+    if (turn !== undefined) await turn;
+    try {
+      const hasMoved = turn !== undefined && this.regions.get(region.startKey)?.peer.id !== peer.id;
+      return hasMoved ? undefined : await send();
+    } finally {
+      this.#swaps.release(peer.storeId);
+    }
   }
 
   /**

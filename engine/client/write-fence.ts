@@ -14,12 +14,14 @@ import type { TikvCall, TikvReply } from "../protocol/services.ts";
 import type { Backoff } from "./backoff.ts";
 import { ClientError } from "./errors.ts";
 import type { Answer, Ports } from "./ports.ts";
-import { WritePermits } from "./write-permits.ts";
+import { Permits } from "./permits.ts";
 
 /** A region that was forgotten costs one more round trip. */
 const MAX_REGIONS = 65_536;
 /** A region remembers no more slots than this. */
 const MAX_FREE_SLOTS = 4096;
+/** Each write takes a slot, and a full record forgets the writes of other clients too. */
+export const MAX_WRITES_PER_REGION = 512;
 
 const FORGOTTEN =
   "the answer to a raw write was lost, and its region no longer knows whether it was applied: read the keys to find out";
@@ -59,7 +61,7 @@ export class Fencing {
   #offsetUs = Number.NEGATIVE_INFINITY;
   /** By region id. */
   readonly #leaders = new Map<number, Leader>();
-  readonly #permits = new WritePermits();
+  readonly #permits = new Permits(MAX_WRITES_PER_REGION, "raw writes to the region");
 
   constructor(ports: Pick<Ports, "random" | "clock">, warn: (message: string) => void) {
     this.#ports = ports;

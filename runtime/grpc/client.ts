@@ -21,6 +21,7 @@ import { WRONG_PORT } from "../network/wrong-port.ts";
 import { MessageReader } from "./frame.ts";
 import { FrameWriter } from "./frame-writer.ts";
 import type { Method } from "./method.ts";
+import { startPeerTimer } from "./peer-timer.ts";
 import * as status from "./status.ts";
 import type { Status } from "./status.ts";
 import { formatTimeout } from "./timeout.ts";
@@ -162,14 +163,14 @@ function openSession(address: string, tls: TlsOptions | undefined): ClientHttp2S
   if (address === NO_ADDRESS)
     throw new Error("it has only run embedded so far: start tikv-server on its directory");
   if (!URL.canParse(`http://${address}`)) throw new Error(`${address} is not a valid address`);
-  let connecting: NodeJS.Timeout | undefined;
+  let cancelTimeout: (() => void) | undefined;
   const session = connect(`${tls === undefined ? "http" : "https"}://${address}`, {
     settings: { enablePush: false, initialWindowSize: WINDOW_BYTES, maxFrameSize: FRAME_BYTES },
     maxSessionMemory: 1024,
     createConnection(url) {
       const socket = openSocket(url, tls);
       afterLookup(socket, targetOf(url).host, () => {
-        connecting = setTimeout(() => session.destroy(), CONNECT_WITHIN_MS).unref();
+        cancelTimeout = startPeerTimer(CONNECT_WITHIN_MS, () => session.destroy());
       });
       return socket;
     },
@@ -177,7 +178,7 @@ function openSession(address: string, tls: TlsOptions | undefined): ClientHttp2S
   session.once("remoteSettings", () => unanswered.delete(session));
   session.once("connect", () => {
     if (tls === undefined) unanswered.add(session);
-    clearTimeout(connecting);
+    cancelTimeout?.();
     // The event is asynchronous: the connection may have closed meanwhile.
     if (!session.destroyed) session.setLocalWindowSize(WINDOW_BYTES);
   });
@@ -191,7 +192,7 @@ function openSession(address: string, tls: TlsOptions | undefined): ClientHttp2S
   const timer = setInterval(() => ping(session), PING_EVERY_MS);
   timer.unref();
   session.once("close", () => {
-    clearTimeout(connecting);
+    cancelTimeout?.();
     clearInterval(timer);
   });
   return session;
@@ -220,9 +221,7 @@ function openSocket(url: URL, tls: TlsOptions | undefined): Socket {
 
 function ping(session: ClientHttp2Session): void {
   if (session.destroyed || session.connecting) return;
-  const timer = setTimeout(() => session.destroy(), PING_WITHIN_MS);
-  timer.unref();
-  session.ping(() => clearTimeout(timer));
+  session.ping(startPeerTimer(PING_WITHIN_MS, () => session.destroy()));
 }
 
 class ClientCall<Request, Response> implements ClientStream<Request> {

@@ -4,7 +4,7 @@ import * as assert from "uvu/assert";
 import { RawClient } from "../../engine/client/raw-client.ts";
 import { Ending } from "../../engine/client/signals.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
-import { MAX_WRITES_PER_REGION } from "../../engine/client/write-permits.ts";
+import { MAX_WRITES_PER_REGION } from "../../engine/client/write-fence.ts";
 import { observer } from "../../runtime/client/tracing.ts";
 import { suite } from "../harness.ts";
 import { MockCluster, rowKey, ROWS } from "./cost/mock-cluster.ts";
@@ -132,6 +132,14 @@ test("raw writes beyond the bound wait in order, and those that give up keep no 
     assert.is(mock.mostInFlight, MAX_WRITES_PER_REGION);
     assert.is(reasons.indexOf("timeout"), timeoutMs === 25 ? 2 * MAX_WRITES_PER_REGION : -1);
   }
+});
+
+test("compare-and-swaps are bounded for each store, whatever their regions", async () => {
+  const mock = new MockCluster("raw", 50);
+  const client = new RawClient(mock.connect());
+  const swaps = burst(2000, (key) => client.compareAndSwap(key, undefined, "v"));
+  assert.equal(distinct(await mock.run(swaps)), ["none"]);
+  assert.is(mock.mostInFlight, 512);
 });
 
 test("calls that share an AbortSignal give it one listener, and leave none", async () => {
