@@ -65,7 +65,7 @@ export class ReadValidation {
     const newest = this.#snapshot.at(this.#locks.forUpdateTs);
     for (const batch of splitBySize(unchecked, sizeOfKey)) {
       const present = batch.filter((key) => this.#locks.exists(key));
-      for (const [key, { commitTs }] of await newest.getKeys(backoff, present, true))
+      for (const [key, { commitTs = 0n }] of await newest.getKeys(backoff, present, true))
         if (commitTs > 0n && commitTs <= this.#snapshot.timestamp) this.#unchanged.add(key);
       const absent = batch.filter((key) => !this.#locks.exists(key));
       const deleted = await this.#snapshot.getKeys(backoff, absent);

@@ -198,7 +198,7 @@ export class Snapshot {
     backoff: Backoff,
     keys: readonly Key[],
     needCommitTs: boolean = false,
-  ): Promise<Map<Key, KvPair>> {
+  ): Promise<Map<Key, Pair & { readonly commitTs?: bigint }>> {
     if (this.#mayBeFuture) await this.#checkPast(backoff);
     const found = new Map<Key, KvPair>();
     let options = this.#first;
