@@ -13,6 +13,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<{ readonly declare: Decl
   "last-level": () => import("./last-level.ts"),
   disk: () => import("./disk.ts"),
   usual: () => import("./usual.ts"),
+  burst: () => import("./burst.ts"),
   steady: () => import("./steady.ts"),
   cluster: () => import("./cluster.ts"),
   size: () => import("./size.ts"),

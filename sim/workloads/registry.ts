@@ -44,3 +44,4 @@ export { KEYSPACE_GC_CLIENTS as W38 } from "./keyspaces/client-gc.ts";
 export { RAW_REGISTERS as W39 } from "./raw-registers.ts";
 export { MOVED_KEYS as W40 } from "./moved-keys.ts";
 export { TIMED_WATCHES as W41 } from "./feed/timed-watch.ts";
+export { BURSTS as W42 } from "./bursts.ts";
