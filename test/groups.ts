@@ -81,6 +81,8 @@ export const GROUPS = Object.keys(PATHS) as readonly Group[];
  * programs, and changes rarely break them.
  */
 export const RELEASE_ONLY: readonly string[] = [
+  // `client/call-costs` runs one of these bursts, and smaller ones of every kind.
+  "client/large-bursts",
   // Deployment, other programs, and upgrades from the releases between the oldest and the newest.
   "cluster/containers",
   "cluster/deploy",
