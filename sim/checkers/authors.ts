@@ -55,12 +55,12 @@ export interface Author {
   /**
    * The outcome that the client reported. It is `nothing` while the commit is open or undetermined.
    */
-  told:
+  reported:
     | { readonly type: "nothing" }
     | { readonly type: "committed"; readonly commitTs: bigint }
     | { readonly type: "refused"; readonly reason: string };
   /** The simulator's time at which the client reported the outcome. */
-  toldUs?: number;
+  reportedUs?: number;
 }
 
 /** Maps each start timestamp of a run to its transaction. */
@@ -174,16 +174,16 @@ export function noteEvent(
   authors: Authors,
   client: string,
   event: ClientEvent,
-  toldUs: number,
+  reportedUs: number,
 ): void {
   if (event.message === "committed") {
     const { startTs, commitTs } = event;
-    const told = { type: "committed", commitTs } as const;
-    Object.assign(ensureAuthor(authors, client, startTs), { told, toldUs });
+    const reported = { type: "committed", commitTs } as const;
+    Object.assign(ensureAuthor(authors, client, startTs), { reported, reportedUs });
   } else if (event.message === "not committed" && event.reason !== "undetermined") {
     const { startTs, reason } = event;
-    const told = { type: "refused", reason } as const;
-    Object.assign(ensureAuthor(authors, client, startTs), { told, toldUs });
+    const reported = { type: "refused", reason } as const;
+    Object.assign(ensureAuthor(authors, client, startTs), { reported, reportedUs });
   }
 }
 
@@ -192,5 +192,5 @@ const ensureAuthor = (authors: Authors, client: string, startTs: bigint): Author
     startTs,
     client,
     writes: new Map(),
-    told: { type: "nothing" },
+    reported: { type: "nothing" },
   }));

@@ -73,9 +73,9 @@ export function watchCopies(world: World): void {
   atEnd(world, () => {
     const { commits } = archiveOf(world);
     const hasCommitted = (startTs: bigint, ts: bigint): boolean => {
-      const told = transactionAuthors(world).get(startTs)?.told;
+      const reported = transactionAuthors(world).get(startTs)?.reported;
       const commit =
-        told?.type === "committed" ? told : commits.find((one) => one.startTs === startTs);
+        reported?.type === "committed" ? reported : commits.find((one) => one.startTs === startTs);
       return commit !== undefined && commit.commitTs <= ts;
     };
     for (const copy of copiesOf(world))
@@ -121,7 +121,7 @@ export function checkCopy(
 
 /** Each record that BR has restored, also in part, must copy a write to the original key. */
 export function copyProblem(authors: Authors, records: readonly KeyRecords[]): string | undefined {
-  const all = [...authors.values()].filter(({ told }) => told.type !== "refused");
+  const all = [...authors.values()].filter(({ reported }) => reported.type !== "refused");
   for (const { key, versions } of records) {
     const intents = all.flatMap(
       ({ writes }) => writes.get(key.slice(COPY_PREFIX_BYTES) as Key) ?? [],

@@ -277,15 +277,15 @@ function fenceProblem(
 }
 
 function judgeAuthor(author: Author, txnStatuses: TxnStatuses): string | undefined {
-  const { startTs, writes, told } = author;
-  if (author.isIngestion === true && told.type === "nothing") return undefined;
+  const { startTs, writes, reported } = author;
+  if (author.isIngestion === true && reported.type === "nothing") return undefined;
   const committed = txnStatuses.committed.get(startTs);
   if (committed === undefined) {
-    if (told.type !== "committed") return undefined;
+    if (reported.type !== "committed") return undefined;
     const isExcused = (key: Key, isPrimary: boolean): boolean =>
-      isGarbage(author, key, told.commitTs, txnStatuses) ||
-      flashbacksOver(author, key, told.commitTs, txnStatuses).some(
-        ({ commitTs = told.commitTs }) => !isPrimary || told.commitTs <= commitTs,
+      isGarbage(author, key, reported.commitTs, txnStatuses) ||
+      flashbacksOver(author, key, reported.commitTs, txnStatuses).some(
+        ({ commitTs = reported.commitTs }) => !isPrimary || reported.commitTs <= commitTs,
       );
     // A flashback rolls back the secondary locks of a later commit, but cannot undo its primary.
     const keys = [...writes.keys()];
@@ -294,7 +294,7 @@ function judgeAuthor(author: Author, txnStatuses: TxnStatuses): string | undefin
       (keys.length > 0 && !keys.some((key) => isExcused(key, true)));
     return missed ? "was acknowledged, but has no commit record" : undefined;
   }
-  if (told.type === "refused") return `was refused (${told.reason}), and is committed`;
+  if (reported.type === "refused") return `was refused (${reported.reason}), and is committed`;
   const [[first, at] = []] = committed;
   for (const key of writes.keys()) {
     const commitTs = committed.get(key);
@@ -311,8 +311,8 @@ function judgeAuthor(author: Author, txnStatuses: TxnStatuses): string | undefin
       return `is committed at ${at} on ${text(first)}, and at ${commitTs} on ${text(key)}`;
     }
   }
-  if (told.type === "committed" && told.commitTs !== at) {
-    return `was acknowledged at ${told.commitTs}, and is committed at ${at}`;
+  if (reported.type === "committed" && reported.commitTs !== at) {
+    return `was acknowledged at ${reported.commitTs}, and is committed at ${at}`;
   }
   return undefined;
 }

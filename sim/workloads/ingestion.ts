@@ -58,8 +58,8 @@ export const INGESTION: WorkloadDefinition<Counts<"importers" | "collectors">> =
       enable: { importers: 1 },
       happened: (world) =>
         [...transactionAuthors(world).values()].some(
-          ({ isIngestion, writes, told }) =>
-            isIngestion === true && writes.size > 0 && told.type === "committed",
+          ({ isIngestion, writes, reported }) =>
+            isIngestion === true && writes.size > 0 && reported.type === "committed",
         ),
     },
   },
@@ -109,7 +109,7 @@ class Importer {
       this.pending = { commitTs, pairs: this.pending.pairs.slice(pairs.length) };
     }
     this.pending = undefined;
-    authors.get(commitTs)!.told = { type: "committed", commitTs };
+    authors.get(commitTs)!.reported = { type: "committed", commitTs };
   }
 
   /** Pairs that are written and never ingested must stay invisible. */

@@ -12,12 +12,17 @@ const test = suite("sim/checkers/record-audit");
 
 const VALUE = Uint8Array.of(1);
 
-function author(startTs: bigint, told: Author["told"], keys: string, type: Intent["type"]): Author {
+function author(
+  startTs: bigint,
+  reported: Author["reported"],
+  keys: string,
+  type: Intent["type"],
+): Author {
   const writes = new Map(Array.from(keys, (key) => [key as Key, { type, value: VALUE }]));
-  return { startTs, client: "client1", writes, told };
+  return { startTs, client: "client1", writes, reported };
 }
 
-const acknowledged = (commitTs: bigint): Author["told"] => ({ type: "committed", commitTs });
+const acknowledged = (commitTs: bigint): Author["reported"] => ({ type: "committed", commitTs });
 const NOTHING = { type: "nothing" } as const;
 
 /** Two transactions on "a" and "b": 1, committed at 3, and 5, of which nobody was told. */
@@ -214,8 +219,8 @@ test("each broken rule is reported in words", () => {
     ],
   ];
   for (const [sentence, authors, keys] of cases) {
-    const told = judgeRecords(authors, keys) ?? "nothing";
-    assert.ok(told.includes(sentence), `"${sentence}" in "${told}"`);
+    const reported = judgeRecords(authors, keys) ?? "nothing";
+    assert.ok(reported.includes(sentence), `"${sentence}" in "${reported}"`);
   }
 });
 

@@ -129,12 +129,12 @@ function txnStatusOf({ commits, locked, endUs }: Noted, author: Author | undefin
       return { end: "refused", endUs, words: ", given up" };
     return { end: endUs === Infinity ? "open" : "answered", endUs, words: "" };
   }
-  const { told, toldUs = endUs } = author ?? {};
-  switch (told?.type) {
+  const { reported, reportedUs = endUs } = author ?? {};
+  switch (reported?.type) {
     case "committed":
-      return { end: "answered", endUs: toldUs, words: `, committed at ${told.commitTs}` };
+      return { end: "answered", endUs: reportedUs, words: `, committed at ${reported.commitTs}` };
     case "refused":
-      return { end: "refused", endUs: toldUs, words: `, not committed: ${told.reason}` };
+      return { end: "refused", endUs: reportedUs, words: `, not committed: ${reported.reason}` };
     default:
       return { end: "unknown", endUs: Infinity, words: ", outcome unknown" };
   }

@@ -201,9 +201,10 @@ class FollowedBackup extends Operator {
 
   /** Both ends of the log, and the times at and just before commits to its keys. */
   #commitTimes([{ timestamp: from }]: Chain, to: Timestamp): Timestamp[] {
-    const commits = [...transactionAuthors(this.world).values()].flatMap(({ told, writes }) =>
-      told.type === "committed" && [...writes.keys()].some((key) => key.startsWith(this.#prefix))
-        ? [told.commitTs - 1n, told.commitTs]
+    const commits = [...transactionAuthors(this.world).values()].flatMap(({ reported, writes }) =>
+      reported.type === "committed" &&
+      [...writes.keys()].some((key) => key.startsWith(this.#prefix))
+        ? [reported.commitTs - 1n, reported.commitTs]
         : [],
     );
     return [from, to, ...commits].filter((time) => time >= from && time <= to) as Timestamp[];

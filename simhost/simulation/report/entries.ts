@@ -33,7 +33,7 @@ export function entriesOf(
     const startTs = startTimestamps.find((one) => commitLines(world).has(one));
     if (startTs !== undefined) {
       const line = commitLines(world).get(startTs)!;
-      const isUncertain = transactionAuthors(world).get(startTs)?.told.type === "nothing";
+      const isUncertain = transactionAuthors(world).get(startTs)?.reported.type === "nothing";
       atLine.set(line, { line: formatLine(line), activity, isUncertain });
       continue;
     }

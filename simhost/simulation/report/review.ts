@@ -60,9 +60,9 @@ export class Review implements Reviewer {
   afterSetup<Given, T>(body: (given: Given) => T): (given: Given) => T {
     return (given) => {
       this.#process = inside.getStore()?.process as ConnectedProcess;
-      for (const { told } of transactionAuthors(this.#recording.world).values())
-        if (told.type === "committed" && told.commitTs > this.#setupTs)
-          this.#setupTs = told.commitTs;
+      for (const { reported } of transactionAuthors(this.#recording.world).values())
+        if (reported.type === "committed" && reported.commitTs > this.#setupTs)
+          this.#setupTs = reported.commitTs;
       return body(given);
     };
   }
