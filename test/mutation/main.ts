@@ -7,6 +7,7 @@ import { commandLine, endWithReader, statusOf } from "../../runtime/cli/command-
 import { whole } from "../../runtime/cli/numbers.ts";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { buildName } from "../../simhost/campaign/build.ts";
+import { runCounted } from "../planted/counted-runs.ts";
 import { runCommand } from "./command.ts";
 import { HARMLESS } from "./harmless.ts";
 import { resultLines, summaryOf } from "./report.ts";
@@ -19,6 +20,7 @@ interface Options {
   readonly count: number;
   readonly jobs: number;
   readonly budget: number;
+  readonly runs?: number;
   readonly firstSeed: number;
   readonly journal?: string;
   readonly scenario?: readonly string[];
@@ -28,7 +30,7 @@ interface Options {
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 
 async function runSurvey(sample: readonly Site[], options: Options): Promise<Survey> {
-  const { budget: seconds, jobs, firstSeed, scenario: scenarios = [] } = options;
+  const { budget: seconds, runs, jobs, firstSeed, scenario: scenarios = [] } = options;
   const files = new Map<string, string>();
   for (const file of new Set(sample.map((site) => site.file))) {
     const code = instrument(file, readFileSync(join(root, file), "utf8"), sample);
@@ -45,7 +47,9 @@ async function runSurvey(sample: readonly Site[], options: Options): Promise<Sur
   const survey: Survey = new Survey(sample.length, measure, (mutant) =>
     console.log(resultLines(sample[mutant]!, survey.results[mutant]!)),
   );
-  await runCommand({ seconds, firstSeed, scenarios, jobs }, survey).finally(stop);
+  const budget = { seconds, firstSeed, scenarios, jobs };
+  const hunt = runs === undefined ? runCommand(budget, survey) : runCounted(runs, budget, survey);
+  await hunt.finally(stop);
   return survey;
 }
 
@@ -104,6 +108,11 @@ const program = commandLine("npm run mutate --")
   .option("--seed <text>", "selects the sample", "1")
   .option("--count <n>", "size of the sample", whole(1), 200)
   .option("--budget <n>", "CPU-seconds of runs, without the search for causes", whole(1), 600)
+  .addOption(
+    new Option("--runs <n>", "number of runs, in place of --budget")
+      .argParser(whole(1))
+      .conflicts("budget"),
+  )
   .option("--first-seed <n>", "of each scenario", whole(0), 1)
   .option("--jobs <n>", "processes at a time", whole(1, 256), 1)
   .option("--journal <file>", "append the results, as a line of JSON")
