@@ -229,10 +229,14 @@ export class Backoff {
     const { clock, closed } = this.#ports;
     const signal = eitherOf(woken, this.#signal);
     this.#awaited = lookup;
-    const leftMs = Math.max(0, Math.ceil(this.#deadlineMs - clock.nowMs()));
-    await clock.sleep(Math.min(leftMs, MAX_TIMER_MS), signal);
-    // A closed clock does not sleep, but a watch still releases its GC barrier after the close.
-    if (!signal.aborted && closed?.aborted !== true && this.#hasTimeLeft) await whenAborted(signal);
+    do {
+      const startMs = clock.nowMs();
+      const ms = Math.min(Math.max(0, Math.ceil(this.#deadlineMs - startMs)), MAX_TIMER_MS);
+      await clock.sleep(ms, signal);
+      if (signal.aborted || closed?.aborted === true) return;
+      // A closed clock does not sleep, but a watch still releases its GC barrier after the close.
+      if (this.#hasTimeLeft && clock.nowMs() - startMs < ms / 2) return whenAborted(signal);
+    } while (this.#hasTimeLeft);
   }
 
   /** Throws as `check` does, or else `timeout`. */

@@ -16,7 +16,15 @@ import {
 } from "../protocol/gen/kvrpcpb.ts";
 import { listOf, misuse } from "./arguments.ts";
 import { Backoff, TIMEOUT_MS } from "./backoff.ts";
-import { type Bytes, type BytesLike, type KeyValue, keyOf, userPair, withExpiry } from "./bytes.ts";
+import {
+  type Bytes,
+  type BytesLike,
+  type KeyValue,
+  keyOf,
+  type Pair,
+  userPair,
+  withExpiry,
+} from "./bytes.ts";
 import { type Cluster, type SendOptions, REPEATABLE } from "./cluster.ts";
 import { setConnection } from "./connection.ts";
 import { ClientError } from "./errors.ts";
