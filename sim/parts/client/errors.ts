@@ -27,7 +27,7 @@ const LOCKING = /^Kv(Prewrite|PessimisticLock)$/;
 const KEYED =
   /^Kv(Get|BatchGet|Scan|ScanLock|Prewrite|PessimisticLock|Check.*|ResolveLock|BatchRollback)$/;
 /** PD's calls that an operation needs. */
-const NEEDED = /^(Tso|Get(Region|PrevRegion|Store|GCState)|Advance.*)$/;
+const NEEDED = /^(Tso|Get(Region|PrevRegion|Store|GCState)|ScanRegions|Advance.*)$/;
 
 const final = (methods: RegExp, ...reasons: string[]): Rule & { methods: RegExp } => ({
   methods,
