@@ -146,6 +146,12 @@ export class GcModel {
         const regionMetas = found.map(({ region }) => region);
         return { regionMetas, leaders: found.map(({ leader }) => leader), regions: found };
       }
+      case "BatchScanRegions": {
+        const found = request.ranges.flatMap(({ startKey, endKey }) =>
+          this.#list(startKey, endKey, 1),
+        );
+        return { regions: [...new Set(found)] };
+      }
       case "Tso":
         return { timestamp: { physical: this.nowMs, logical: 0 } };
       case "GetGCState":
@@ -168,29 +174,29 @@ export class GcModel {
   #storeReply(storeId: number, { method, request }: TikvCall): TikvReply {
     if (method === "KvCheckTxnStatus")
       return { method, response: kv.CheckTxnStatusResponse.make({ lockTtl: 1e12 }) };
-    // While a call is slow, the client asks the other peers for their leader.
-    if (method === "KvBatchGet")
-      return errors.regionErrorReply(method, errors.notLeader(0, undefined));
-    if (method !== "KvScanLock") throw new Error(`GC calls ${method}`);
+    // The client searches for a leader with a read of no keys.
+    if (method !== "KvScanLock" && method !== "KvBatchGet") throw new Error(`GC calls ${method}`);
     const { regionId } = request.context!;
     const found = this.#byId.get(regionId);
-    const reply = (fields: Partial<kv.ScanLockResponse>): TikvReply => ({
-      method,
-      response: kv.ScanLockResponse.make(fields),
-    });
-    if (found === undefined) return reply({ regionError: errors.regionNotFound(regionId) });
-    if (found.leader.storeId !== storeId)
-      return reply({ regionError: errors.notLeader(regionId, found.leader) });
-    const locks: kv.LockInfo[] = [];
-    for (let cell = found.first; cell < found.end; cell++) {
-      const [fault, lockVersion] = [this.broken.get(cell), this.locks.get(cell)];
-      if (fault === "damaged") return reply({ error: kv.KeyError.make({ abort: "damaged" }) });
-      if (fault !== undefined) return reply({ regionError: errors.notLeader(regionId, undefined) });
-      if (lockVersion === undefined || lockVersion > request.maxVersion) continue;
-      const key = keyOfCell(cell);
-      locks.push(kv.LockInfo.make({ key, primaryLock: key, lockVersion, lockTtl: 1e12 }));
+    if (found === undefined)
+      return errors.regionErrorReply(method, errors.regionNotFound(regionId));
+    const cells = Array.from({ length: found.end - found.first }, (_, i) => found.first + i);
+    const faults = new Set(cells.map((cell) => this.broken.get(cell)));
+    const leader = faults.has("leaderless") ? undefined : found.leader;
+    if (leader?.storeId !== storeId)
+      return errors.regionErrorReply(method, errors.notLeader(regionId, leader));
+    if (method === "KvBatchGet") return { method, response: kv.BatchGetResponse.make() };
+    if (faults.has("damaged")) {
+      const error = kv.KeyError.make({ abort: "damaged record" });
+      return { method, response: kv.ScanLockResponse.make({ error }) };
     }
+    const locks = cells.flatMap((cell) => {
+      const lockVersion = this.locks.get(cell);
+      if (lockVersion === undefined || lockVersion > request.maxVersion) return [];
+      const key = keyOfCell(cell);
+      return kv.LockInfo.make({ key, primaryLock: key, lockVersion, lockTtl: 1e12 });
+    });
     this.observer?.scanned(found, request.maxVersion);
-    return reply({ locks });
+    return { method, response: kv.ScanLockResponse.make({ locks }) };
   }
 }
