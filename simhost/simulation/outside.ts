@@ -31,7 +31,11 @@ const begun = new Map<number, Begun>();
 let back: Begun | undefined;
 const watching = new Set<Turns>();
 
+/** Promises are of no interest here. Releases of Node.js without this option report them anyway. */
+const WITHOUT_PROMISES = { trackPromises: false };
+
 const hook = createHook({
+  ...WITHOUT_PROMISES,
   init(id, type, trigger, resource) {
     if (type === "PROMISE" || isInner(resource)) return;
     const here = inside.getStore();

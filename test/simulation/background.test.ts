@@ -15,7 +15,7 @@ const fail = (): never => {
 
 const UNCAUGHT: Readonly<Record<string, (simulation: Simulation) => unknown>> = {
   "a process": ({ process }) => process(({ sleep }) => sleep(10).then(fail), { restart: true }),
-  "processes that are awaited later": ({ process }) => Promise.all([process(async () => fail())]),
+  "processes that are awaited later": ({ process }) => Promise.all([process(fail), process(fail)]),
   "a timer": () => setTimeout(fail, 10),
   "an asynchronous interval": () => setInterval(() => void Promise.reject(cause), 10),
   "a transaction that is not awaited": ({ txn }) => txn.transaction(fail),

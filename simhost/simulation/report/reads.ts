@@ -13,13 +13,13 @@ export type ActivityOf = () => Activity;
 const WITHOUT_WARNINGS = { options: { warnOnce: (_: string): void => undefined } } as Cluster;
 
 export function recordReads(recording: Recording, target: object, activityOf: ActivityOf): void {
-  const record = <Keys, Result>(
+  const record = (
     method: string,
-    pairsOf: (keys: Keys, result: Result) => (readonly [BytesLike, Uint8Array | undefined])[],
+    pairsOf: (keys: never, result: never) => (readonly [BytesLike, Uint8Array | undefined])[],
   ): void => {
     if (!(method in target)) return;
     const type = method === "getForUpdate" ? method : "get";
-    recording.wrap<[Keys], Result>(target, method, async (proceed, ...args) => {
+    recording.wrap<[never], never>(target, method, async (proceed, ...args) => {
       const activity = activityOf();
       args[0] = fixed(args[0]);
       const window = recording.window(type === "get" ? activity.readTs : undefined);
