@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
 import fc from "fast-check";
+import { blocksOf, runNode } from "../docs/examples.ts";
 import { suite } from "../harness.ts";
 import { checkout } from "./guide/checkout.ts";
 import { checkout as fixed } from "./guide/fixed.ts";
@@ -25,7 +26,16 @@ test("the programs in docs/simulate/testing.md are those of the guide", () => {
 test("rings are sold that are not there, and what shows it shows it again", async () => {
   const found = await fc.check(neverOversold(checkout), { seed: 2, numRuns: 200 });
   assert.ok(found.failed);
-  assert.match(String(found.errorInstance), /of 30 rings are sold/);
+  const general = (text: string): string =>
+    text
+      .replaceAll(/\([^()]*:\d+\)/g, "()")
+      .replaceAll(/ *\d+/g, "#")
+      .trim();
+  const report = String(found.errorInstance);
+  const shown = /^SimulationError: [^`]*/m.exec(read("docs/simulate/testing.md"))![0];
+  // Several faults can show the bug.
+  for (const part of shown.split(/[\n…]/).filter((line) => !line.includes(" fault ")))
+    assert.ok(general(report).includes(general(part)), `${part} is not in ${report}`);
   const { counterexample, counterexamplePath } = found;
   const path = counterexamplePath ?? "";
   const again = await fc.check(neverOversold(checkout), { seed: 2, path, endOnFailure: true });
@@ -34,6 +44,16 @@ test("rings are sold that are not there, and what shows it shows it again", asyn
 
 test("the corrected service sells nothing twice", async () => {
   await fc.assert(neverOversold(fixed), { numRuns: 20 });
+});
+
+test("the programs in JavaScript pass", async () => {
+  const programs = blocksOf("docs/simulate/testing.md", "js");
+  assert.is(programs.length, 2);
+  const seeded = '(await import("fast-check")).configureGlobal({ seed: 1, numRuns: 40 });';
+  for (const program of programs.map((text) => seeded + text)) {
+    const { status, output } = await runNode(root, ["--input-type=module", "--eval", program]);
+    assert.is(status, 0, output);
+  }
 });
 
 test.run();
