@@ -15,8 +15,17 @@ const escapeByte = (byte: number): string => ESCAPES[byte]!;
 export const printable = (text: string): string =>
   text.replace(UNPRINTABLE, (character) => Array.from(Buffer.from(character), escapeByte).join(""));
 
-/** The same for text that may have line breaks and tabs. */
-export const printableLines = (text: string): string => text.replace(/[^\n\t]+/g, printable);
+const CONTROLS = /(?![\n\t])[\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}]/gu;
+/** On a terminal, `node:assert` puts these into its messages. */
+// oxlint-disable-next-line no-control-regex
+const COLOURS = /\x1b\[[\d;]*m/g;
+
+/**
+ * Removes colours, and escapes control characters other than line feeds and tabs. Spaces and
+ * joiners stay, because they occur in ordinary messages and in the paths of printed commands.
+ */
+export const printableLines = (text: string): string =>
+  text.replace(COLOURS, "").replace(CONTROLS, printable);
 
 /** One line of JSON. A bigint becomes a decimal string, which no parser rounds. */
 export function printableJson(value: unknown): string {

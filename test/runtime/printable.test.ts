@@ -20,4 +20,13 @@ test("lines keep their breaks and tabs, and no other control character", () => {
   assert.is(printableLines("é\x1b[2J\n\tb\r\u009b\n"), "é\\x1b[2J\n\tb\\x0d\\xc2\\x9b\n");
 });
 
+test("lines keep the spaces and joiners of ordinary text, but no direction override", () => {
+  const text = "sim 'my\u3000test.mjs' \u26a0\ufe0f 1\u202f000 \u06cc\u200c\u062e";
+  assert.is(printableLines(`${text}\u202e`), `${text}\\xe2\\x80\\xae`);
+});
+
+test("lines lose their colours, and that leaves no other escape sequence", () => {
+  assert.is(printableLines("\x1b[32m+ actual\x1b[39m \x1b\x1b[m[2J"), "+ actual \\x1b[2J");
+});
+
 test.run();
