@@ -92,18 +92,79 @@ test("the input schema converts a value that the output schema rejects", async (
   await spaceOf(v1, v1).putInput(client, [1], { name: "Ada King" });
   const v3 = v2.extend({ age: z.int().default(0) });
   deepStrictEqual(await spaceOf(either, v3).get(client, [1]), { names: ["Ada", "King"], age: 0 });
-  deepStrictEqual(await spaceOf(v1, v2).get(client, [1]), { name: "Ada King" });
+  await warningsOf(async () =>
+    deepStrictEqual(await spaceOf(v1, v2).get(client, [1]), { name: "Ada King" }),
+  );
   await rejects(spaceOf(v2, v2).get(client, [1]), { reason: "misuse", message: /names: / });
 });
 
-test("a stricter output schema also checks a transformed field", async () => {
+test("a value that only a stricter output schema rejects opens with one warning, and can be corrected", async () => {
+  const [client, at] = [clientOf({}), new Date(5)];
+  const upTo = (max: number) => z.object({ price: z.number().max(max), at: z.date() });
+  for (const codec of CODECS) {
+    for (const schema of [undefined, z.object({ price: cents, at: z.date() })]) {
+      await spaceOf(schema, upTo(500), codec).putOutput(client, [1], { price: 300, at });
+      const space = spaceOf(schema, upTo(200), codec);
+      const warnings = await warningsOf(async () => {
+        deepStrictEqual(await space.get(client, [1]), { price: 300, at });
+        await rejects(space.putOutput(client, [1], await space.get(client, [1])), {
+          reason: "misuse",
+        });
+      });
+      assert.equal(
+        warnings.map((text) => text.includes("price: ")),
+        [true],
+      );
+      await space.putOutput(client, [1], { price: 200, at });
+      deepStrictEqual(await space.get(client, [1]), { price: 200, at });
+    }
+  }
+});
+
+test("a conversion keeps the stored defaults, and the fields that the output schema omits", async () => {
   const client = clientOf({});
-  const upTo = (max: number) => {
-    const output = z.object({ price: z.number().max(max) });
-    return spaceOf(z.object({ price: cents }).pipe(output), output);
-  };
-  await upTo(500).putInput(client, [1], { price: 3 });
-  await rejects(upTo(200).get(client, [1]), { reason: "misuse", message: /price: / });
+  for (const codec of CODECS) {
+    let last = 0n;
+    const [id, v1] = [z.bigint().default(() => ++last), z.object({ note: z.string() })];
+    await warningsOf(() =>
+      spaceOf(v1, z.object({ id }), codec).putInput(client, [1], { note: "a" }),
+    );
+    const v2 = v1.extend({ age: z.int().default(7) });
+    const readWith = (output: StandardSchema) => spaceOf(v2, output, codec).get(client, [1]);
+    deepStrictEqual(await readWith(z.object({ id, age: z.int() })), { note: "a", age: 7, id: 1n });
+    deepStrictEqual(await readWith(v2.strict()), { note: "a", age: 7 });
+  }
+});
+
+test("a field that the output schema would change or remove lets no read compute another again", async () => {
+  const client = clientOf({});
+  const partial = z.object({ tax: z.int(), paid: z.boolean().default(false) });
+  for (const codec of CODECS) {
+    for (const output of [partial, partial.extend({ note: z.string().trim() })]) {
+      let tax = 19;
+      const schema = z
+        .object({ note: z.string(), at: z.date() })
+        .transform((one) => ({ ...one, tax }));
+      const input = { note: " a", at: new Date(5) };
+      await warningsOf(() => spaceOf(schema, output, codec).putInput(client, [1], input));
+      tax = 21;
+      const reader = spaceOf(schema, output.extend({ fee: z.int().default(2) }), codec);
+      deepStrictEqual(await reader.get(client, [1]), { ...input, tax: 19, paid: false, fee: 2 });
+    }
+  }
+});
+
+test("a read keeps the properties of an instance that the output schema omits", async () => {
+  class Point {
+    x = 1;
+    y = 2;
+  }
+  const client = clientOf({});
+  for (const schema of [undefined, z.unknown()]) {
+    const space = spaceOf(schema, z.object({ x: z.int() }));
+    await warningsOf(() => space.putInput(client, [1], new Point()));
+    deepStrictEqual(await space.get(client, [1]), { x: 1, y: 2 });
+  }
 });
 
 test("the dates and defaults of the output schema are stored, also without an input schema", async () => {
@@ -128,7 +189,7 @@ test("an undefined field stays if the output schema demands it", async () => {
   }
 });
 
-test("an output schema that would change a written value is not used, with one warning", async () => {
+test("a value that the output schema would change is read as it was written, with one warning", async () => {
   const client = clientOf({});
   const form = z.object({ price: cents });
   for (const output of [form, z.object({}), z.never()]) {

@@ -7,14 +7,16 @@ import { storeWithInstances } from "./instances.ts";
 import { copyOf, differences, fieldAt, isSame, type Path, pathText } from "./fields.ts";
 import { PlainPut } from "./guessing/plain-put.ts";
 import {
+  completeConverted,
+  type Encoded,
   readRecorded,
+  rejectedWarning,
   type RecordedRead,
   unrecordedWarning,
   withRecord,
 } from "./recorded-output.ts";
 import {
   errorOf,
-  passes,
   isSchema,
   reproduces,
   resultOf,
@@ -93,15 +95,14 @@ class CheckedCodec {
   #record(write: Write, bytes: Uint8Array, output: StandardSchema): Uint8Array {
     const read = this.#read(bytes.slice());
     const fields = this.#plainPut.fieldsOf(read);
-    let result = { bytes, read: read.output };
-    let warning: string | undefined;
+    let result: Encoded = { bytes, read: read.output };
     try {
       result = withRecord(output, this.#format, { ...result, written: write.output, fields });
     } catch (error) {
-      warning = unrecordedWarning(error);
+      result = { ...result, warning: unrecordedWarning(error) };
     }
     if (hasInstances(write.output)) this.#checkTypes(write, result.read, output);
-    if (warning !== undefined) this.#warnOnce("unrecorded", warning);
+    if (result.warning !== undefined) this.#warnOnce("record", result.warning);
     return result.bytes;
   }
 
@@ -116,8 +117,8 @@ class CheckedCodec {
   }
 
   /**
-   * Lets the input schema convert a recorded value that `output` rejects. That read skips the final
-   * fields, so one of the two schemas must accept its result.
+   * Lets the input schema convert a recorded value that `output` rejects. If `output` also rejects
+   * the result, the read returns it with a warning, so that the application can correct the value.
    */
   #convert(
     bytes: Uint8Array,
@@ -125,13 +126,17 @@ class CheckedCodec {
     output: StandardSchema,
     rejection: unknown,
   ): unknown {
-    let read = this.#read(bytes);
+    const read = this.#read(bytes);
+    const { value, isAccepted } = completeConverted(
+      output,
+      decodeStored(this.#format, bytes),
+      read.output,
+    );
     // An application's codec that wraps this one may still convert the value itself.
     const isWrapped = call.codec !== this.#codec;
-    if (passes(output, read.output)) read = { ...read, output: validated(output, read.output) };
-    else if (!isWrapped && !reproduces(this.#schema, read.output)) throw rejection;
-    this.#plainPut.remember(read, call);
-    return read.output;
+    if (!isAccepted && !isWrapped) this.#warnOnce("rejected", rejectedWarning(rejection));
+    this.#plainPut.remember({ ...read, output: value }, call);
+    return value;
   }
 
   /** Reads with the input schema, whether or not the value has a record. */

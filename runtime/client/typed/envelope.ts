@@ -22,9 +22,14 @@ type Lists = Partial<FinalFields & { readonly types: Types }>;
 export interface Notes extends Lists {
   /**
    * Records that the subspace's `output` schema alone can read the value. For such a read, the
-   * lists in this note replace those beside it, and `defaults` are added to the value.
+   * lists in this note replace those beside it.
    */
-  readonly output?: Lists & { readonly defaults?: readonly (readonly [Path, unknown])[] };
+  readonly output?: Lists & {
+    /** The fields that the writer's `output` has added to the value. */
+    readonly defaults?: readonly (readonly [Path, unknown])[];
+    /** The fields that it would have changed or removed. A read returns them as they are stored. */
+    readonly kept?: readonly Path[];
+  };
 }
 
 /** A value without an envelope has no notes. */

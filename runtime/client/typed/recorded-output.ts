@@ -23,6 +23,7 @@ import {
   pathText,
   withFields,
 } from "./fields.ts";
+import { withFinal } from "./revalidation.ts";
 import { errorOf, passes, resultOf, type StandardSchema, validated } from "./schema.ts";
 
 export interface RecordedRead extends FinalFields {
@@ -41,14 +42,51 @@ export interface Unrecorded {
   readonly fields?: FinalFields;
 }
 
-/** Throws if `output` rejects the value. Changes `value`, which must have just been decoded. */
-export function readRecorded(output: StandardSchema, { value, notes }: Stored): RecordedRead {
-  const all = { ...notes, ...notes?.output };
-  const { types = [], defaults = [], transformed = [], derived = [], times = [] } = all;
-  const stored = unpack(withFields(value, defaults), types);
-  const result = resultOf(output, stored);
-  if (result.issues !== undefined) throw errorOf(result.issues);
-  return { stored, output: result.value, transformed, derived, times };
+export interface Encoded extends Pick<Unrecorded, "bytes" | "read"> {
+  readonly warning?: string | undefined;
+}
+
+/**
+ * The value with its recorded defaults and types. Changes `value`, which must have just been
+ * decoded.
+ */
+export function recordedValue({ value, notes }: Stored): unknown {
+  const { types = notes?.types ?? [], defaults = [] } = notes?.output ?? {};
+  return unpack(withFields(value, defaults), types);
+}
+
+/** Throws if `output` rejects the value. Changes `decoded`, as `recordedValue` does. */
+export function readRecorded(output: StandardSchema, decoded: Stored): RecordedRead {
+  const all = { ...decoded.notes, ...decoded.notes?.output };
+  const { kept = [], transformed = [], derived = [], times = [] } = all;
+  const stored = recordedValue(decoded);
+  const { issues, value } = resultOf(output, stored);
+  if (issues !== undefined) throw errorOf(issues);
+  return { stored, output: withFinal(value, stored, kept), transformed, derived, times };
+}
+
+/**
+ * Completes what the input schema has made of a recorded value. The input schema does not see the
+ * recorded defaults, and `output` would draw one such as a random id again.
+ */
+export function completeConverted(
+  output: StandardSchema,
+  decoded: Stored,
+  converted: unknown,
+): { readonly value: unknown; readonly isAccepted: boolean } {
+  const { defaults = [], kept = [] } = decoded.notes?.output ?? {};
+  const completed = withFinal(
+    converted,
+    recordedValue(decoded),
+    defaults.map(([path]) => path),
+  );
+  // A changed `output` may forbid a field for which it once had a default.
+  for (const value of [completed, converted]) {
+    if (!passes(output, value)) continue;
+    const remaining = kept.filter((path) => fieldAt(value, path) !== undefined);
+    return { value: withFinal(validated(output, value), value, remaining), isAccepted: true };
+  }
+  return { value: completed, isAccepted: false };
 }
 
 /**
@@ -59,7 +97,7 @@ export function withRecord(
   output: StandardSchema,
   format: Format,
   unrecorded: Unrecorded,
-): Pick<Unrecorded, "bytes" | "read"> {
+): Encoded {
   const { written, fields } = unrecorded;
   const { value, notes = {} } = decodeStored(format, unrecorded.bytes);
   // Defaults are stored, because one such as a random id would otherwise change at each read.
@@ -84,8 +122,17 @@ export function withRecord(
   const record = Object.fromEntries(
     Object.entries(lists).filter(([name, list]) => !isSame(list, fieldAt(notes, [name]) ?? [])),
   );
-  const bytes = encodeEnvelope(format, value, { ...notes, output: record });
-  const read = readRecorded(output, decodeStored(format, bytes.slice())).output;
+  let bytes = encodeEnvelope(format, value, { ...notes, output: record });
+  const trial = readRecorded(output, decodeStored(format, bytes.slice()));
+  // A change that gives the written field back, such as the creation of an instance, is wanted.
+  const kept = differences(trial.stored, trial.output).filter(
+    (path) =>
+      fieldAt(trial.stored, path) !== undefined &&
+      !isSame(fieldAt(expected, path), fieldAt(trial.output, path)),
+  );
+  if (kept.length > 0)
+    bytes = encodeEnvelope(format, value, { ...notes, output: { ...record, kept } });
+  const read = withFinal(trial.output, trial.stored, kept);
   // An instance may lose its class only if it also does so without the record.
   const lostAnyway = new PathSet(lostFields(written, unrecorded.read));
   for (const path of lostFields(expected, read)) {
@@ -94,7 +141,7 @@ export function withRecord(
     if (!losesOnlyClass || lostAnyway.indexOf(path) === undefined)
       throw new Error(`${pathText(path)} would be changed or removed`);
   }
-  return { bytes, read };
+  return { bytes, read, warning: kept[0] && keptWarning(kept[0]) };
 }
 
 const undefinedFieldsIn = (value: unknown, path: Path): readonly Path[] =>
@@ -104,9 +151,22 @@ const undefinedFieldsIn = (value: unknown, path: Path): readonly Path[] =>
       : undefinedFieldsIn(child, [...path, name]),
   );
 
+const messageOf = (error: unknown): string =>
+  error instanceof Error ? error.message : String(error);
+
+const keptWarning = (path: Path): string =>
+  `the schema \`output\` would change or remove ${pathText(path)}. Reads return it as it is ` +
+  "stored, but putOutput() applies `output`: let that describe the whole stored value";
+
+/** The warning for an error of `readRecorded`. */
+export const rejectedWarning = (error: unknown): string =>
+  `the schema \`output\` rejects a stored value (${messageOf(error)}). Such values are read ` +
+  "without `output`, and their fields may be computed again: correct them with putOutput(), or let " +
+  "the input schema convert them";
+
 /** The warning for an error of `withRecord`. */
 export const unrecordedWarning = (error: unknown): string =>
   "the schema `output` does not return a value as it was written " +
-  `(${error instanceof Error ? error.message : String(error)}). Such values are read without ` +
+  `(${messageOf(error)}). Such values are read without ` +
   "`output`, and their fields may be computed again: let `output` describe the whole stored value, " +
   "and create any instances from their stored form";

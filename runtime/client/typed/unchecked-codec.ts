@@ -3,11 +3,21 @@ import { currentCall } from "./codec-call.ts";
 import type { Codec } from "./codecs.ts";
 import { checkOutputTypes } from "./declared-types.ts";
 import { decodeStored, type Format } from "./envelope.ts";
-import { readRecorded, unrecordedWarning, withRecord } from "./recorded-output.ts";
+import {
+  readRecorded,
+  recordedValue,
+  rejectedWarning,
+  unrecordedWarning,
+  withRecord,
+} from "./recorded-output.ts";
 import type { StandardSchema } from "./schema.ts";
 
 export function uncheckedCodec<Value, Input>(format: Format): Codec<Value, Input> {
-  let hasWarned = false;
+  const warned = new Set<string>();
+  function warnOnce(topic: string, message: string): void {
+    if (!warned.has(topic)) process.emitWarning(message, "RutileWarning");
+    warned.add(topic);
+  }
   /** An application's codec may pass anything to this one, so `output` does not apply then. */
   function outputSchema(): StandardSchema | undefined {
     const call = currentCall();
@@ -20,18 +30,26 @@ export function uncheckedCodec<Value, Input>(format: Format): Codec<Value, Input
       if (output === undefined || currentCall()?.side === undefined) return bytes;
       const read = format.decode(bytes);
       try {
-        return withRecord(output, format, { bytes, written, read }).bytes;
+        const recorded = withRecord(output, format, { bytes, written, read });
+        if (recorded.warning !== undefined) warnOnce("record", recorded.warning);
+        return recorded.bytes;
       } catch (error) {
         checkOutputTypes(output, written, read);
-        if (!hasWarned) process.emitWarning(unrecordedWarning(error), "RutileWarning");
-        hasWarned = true;
+        warnOnce("record", unrecordedWarning(error));
         return bytes;
       }
     },
     decode(bytes) {
       const stored = decodeStored(format, bytes);
       const output = stored.notes?.output && outputSchema();
-      return (output === undefined ? stored.value : readRecorded(output, stored).output) as Value;
+      if (output === undefined) return stored.value as Value;
+      try {
+        return readRecorded(output, stored).output as Value;
+      } catch (rejection) {
+        const value = recordedValue(decodeStored(format, bytes));
+        warnOnce("rejected", rejectedWarning(rejection));
+        return value as Value;
+      }
     },
   };
   return codec;
