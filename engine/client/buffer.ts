@@ -91,7 +91,10 @@ export class Buffer {
   }
 
   *#inScanOrder({ start, end, reverse }: PageRequest): Generator<readonly [Key, Write], void> {
-    if (!reverse) return yield* this.entries({ start, end });
+    if (!reverse) {
+      yield* this.entries({ start, end });
+      return;
+    }
     const cursor = tree.seekBefore(this.#current(), end);
     for (; cursor.valid && cursor.key >= start; cursor.previous()) yield [cursor.key, cursor.value];
   }

@@ -21,24 +21,36 @@ export class Ending implements Signal {
 
 /** Aborted as soon as one of the two is. A listener may hear of both. */
 export const eitherOf = (one: Signal, other: Signal | undefined): Signal =>
-  other === undefined
-    ? one
-    : {
-        get aborted() {
-          return one.aborted || other.aborted;
-        },
-        get reason() {
-          return one.aborted ? one.reason : other.reason;
-        },
-        addEventListener(type, listener, options) {
-          one.addEventListener(type, listener, options);
-          other.addEventListener(type, listener, options);
-        },
-        removeEventListener(type, listener) {
-          one.removeEventListener(type, listener);
-          other.removeEventListener(type, listener);
-        },
-      };
+  other === undefined ? one : new Either(one, other);
+
+/** Each call with a signal makes one, and V8 creates an object literal with getters slowly. */
+class Either implements Signal {
+  readonly #one: Signal;
+  readonly #other: Signal;
+
+  constructor(one: Signal, other: Signal) {
+    this.#one = one;
+    this.#other = other;
+  }
+
+  get aborted(): boolean {
+    return this.#one.aborted || this.#other.aborted;
+  }
+
+  get reason(): unknown {
+    return this.#one.aborted ? this.#one.reason : this.#other.reason;
+  }
+
+  addEventListener(type: "abort", listener: () => void, options?: { once?: boolean }): void {
+    this.#one.addEventListener(type, listener, options);
+    this.#other.addEventListener(type, listener, options);
+  }
+
+  removeEventListener(type: "abort", listener: () => void): void {
+    this.#one.removeEventListener(type, listener);
+    this.#other.removeEventListener(type, listener);
+  }
+}
 
 /** The signal that the library listens to in place of a caller's `signal`. */
 export const relayOf = ({ observer }: Ports, signal: Signal | undefined): Signal | undefined =>

@@ -29,7 +29,8 @@ test("a scan returns the transaction's view, also if its writes exceed a page", 
       if (edit === "lock") await t.lockKeys([key]);
       if (edit === "delete") await t.delete(key);
       else expected.push([key, edit === "put" ? 2 : 1]);
-      for (let i = 100; edit === "add" && i < 250; i++) {
+      if (edit !== "add") continue;
+      for (let i = 100; i < 250; i++) {
         await t.put(`${key}/${i}`, Uint8Array.of(3));
         expected.push([`${key}/${i}`, 3]);
       }
