@@ -113,7 +113,7 @@ test("under load one round serves many commits", () =>
     await observer.events.return();
   }));
 
-test("a store bounds the rate of rounds, and resolves no timestamp of the future", () =>
+test("a store bounds the rate of rounds, and passes no commit in flight or in the future", () =>
   simulated.run(async (txn, ports) => {
     const observer = new Observer(ports, "d/", (given) => {
       if (given.request?.case !== "resolve") return given;
@@ -127,11 +127,16 @@ test("a store bounds the rate of rounds, and resolves no timestamp of the future
       for (const one of effects)
         if (one.type === "ask_placement" && one.call.method === "Tso") draws += 1;
     });
+    const write = async (): Promise<void> => {
+      for (let i = 0; i < 40; i++) await txn.put("d/1", "v");
+    };
+    const writing = write();
     for (let i = 0; i < 500; i++, await sleep(ports, 1)) observer.repeatRequest();
+    await writing;
     assert.ok(draws > 50 && draws < 160, `${draws} timestamps were drawn`);
     await txn.put("d/2", "v");
     await sleep(ports, 100);
-    assert.is(observer.timesMs.length, 2);
+    assert.is(observer.timesMs.length, 42);
     await observer.events.return();
   }));
 
