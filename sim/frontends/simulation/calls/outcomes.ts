@@ -49,12 +49,12 @@ export const observingCalls = (
       outcomes.set(`${operation}: ok`, true);
       process?.endCall(call, undefined);
     };
-    // The caller's promise gets no further link, which would change the order of released runs.
-    return observer.trace(operation, key, () => {
+    // A second handler on the call's promise would cut the caller from an error's stack.
+    return observer.trace(operation, key, async () => {
       try {
-        const running = run();
-        running.then(onResult, onError);
-        return running;
+        const result = await run();
+        onResult();
+        return result;
       } catch (error) {
         onError(error);
         throw error;
