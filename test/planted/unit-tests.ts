@@ -26,6 +26,7 @@ export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: stri
   ["B40", ["sim/slow-work", "wait for a store's memory"]],
   ["B41", ["sim/slow-work", "wait for a store's memory"]],
   ["E08", ["store/background-work", "the deleted jobs of a queue do not wait"]],
+  ["F16", ["client/watch-delay", "a store bounds the rate of rounds"]],
   ["E07", ["store/disk-reads", "a region without writes is measured again"]],
   ["K03", ["sim/keyspace-gc", "a client's GC in a keyspace passes no lock"]],
   ["J01", ["placement/client-gc", "the collector pauses for three life times"]],
