@@ -10,6 +10,7 @@ import { noWaiters } from "../storage/table/waiters.ts";
 import { answerError, diskFailureError } from "./admission/errors.ts";
 import { rejectWrite } from "./flow/control.ts";
 import type { StoreState } from "./state.ts";
+import { emptyScheduler } from "./scheduler/state.ts";
 import { abandonWrites } from "./scheduler/writes.ts";
 import type { StoreTurn } from "./turn.ts";
 import { EMPTY_POOL } from "./reads/state.ts";
@@ -54,6 +55,6 @@ export function failAllRequests(turn: StoreTurn): StoreState {
     replicas: replicas.done(),
     timestamps: turn.timestamps,
     locks: turn.locks,
-    scheduler: turn.scheduler,
+    scheduler: { ...turn.scheduler, waitQueues: emptyScheduler().waitQueues },
   };
 }

@@ -1,7 +1,11 @@
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
-import { GetLockWaitInfoRequest, SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
+import {
+  GetLockWaitInfoRequest,
+  RawPutRequest,
+  SplitRegionRequest,
+} from "../../engine/protocol/gen/kvrpcpb.ts";
 import { storeId } from "../../engine/store/index.ts";
 import { suite } from "../harness.ts";
 import { contextOf, LATE, lockCall, said } from "./calls.ts";
@@ -203,6 +207,28 @@ test("a store that starts again has no waits, and none of its old ones makes a d
   const second = story.lock("h", B);
   story.cluster.run(300);
   assert.is(story.said(second), "nothing");
+});
+
+test("a store whose disk has failed no longer reports the waits that it has ended", () => {
+  const story = new Story();
+  const node = story.leader("p");
+  story.lock("p", A);
+  const waiting = story.lock("p", B);
+  const countWaits = (): number => {
+    const request = GetLockWaitInfoRequest.make();
+    const reply = story.cluster.call(node, { method: "GetLockWaitInfo", request });
+    assert.ok(reply.method === "GetLockWaitInfo");
+    return reply.response.entries.length;
+  };
+  assert.is(countWaits(), 1);
+  node.refuses = "io_error";
+  const context = contextOf(story.cluster.leaderAt("p").replica);
+  story.cluster.ask(node, {
+    method: "RawPut",
+    request: RawPutRequest.make({ context, key: "q" as Key }),
+  });
+  assert.ok(story.cluster.replies.has(waiting));
+  assert.is(countWaits(), 0);
 });
 
 test.run();
