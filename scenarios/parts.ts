@@ -7,6 +7,7 @@ import type { Part } from "../sim/parts/part.ts";
 import { raftGroups } from "../sim/parts/raft/groups.ts";
 import { schedulerPart } from "../sim/parts/scheduler/scheduler.ts";
 import { servicePart } from "../sim/parts/service/service.ts";
+import { rareStates, STATE_CHECKERS } from "../sim/parts/states/states.ts";
 import { storageLife } from "../sim/parts/storage/life.ts";
 import { transactionStories } from "../sim/parts/transactions/stories.ts";
 import type { Scenario } from "../sim/runs/scenario.ts";
@@ -89,5 +90,24 @@ export const PART_SCENARIOS: readonly Scenario[] = [
     ),
     cluster: { stores: [1], members: [1], replicas: [1] },
     knobs: { ...transactionStoriesScenario.knobs },
+  },
+  {
+    ...partScenario(
+      "rare-states",
+      "short runs of stores from pending merges, snapshots and other rare states, in any order",
+      rareStates,
+    ),
+    cluster: { stores: [3, 3, 4], members: [0], replicas: [3] },
+    settings: "drawn",
+    hasSmallLimits: true,
+    knobs: {
+      ...raftGroupsScenario.knobs,
+      regionHeartbeatMs: 10,
+      storeHeartbeatMs: 400,
+      memtableBytes: 6000,
+      freezeLogBytes: 32_768,
+      freezesEagerly: false,
+    },
+    checkers: STATE_CHECKERS,
   },
 ];

@@ -19,7 +19,10 @@ import { nextOperation } from "../workloads/operations.ts";
 export type Part = (world: World) => PartRun;
 
 export interface PartRun {
-  /** How many steps a seed has, and the mean virtual time between them. */
+  /**
+   * How many steps a seed has, and the mean virtual time between them. With 0, only the steps
+   * advance the time, also in a schedule.
+   */
   readonly steps: number;
   readonly meanGapUs: number;
   /**
@@ -60,9 +63,10 @@ export async function runPart(
     for (let number = 0; number < run.steps; number++, taken++) {
       const operation = nextOperation(world, CLIENT, number, run.meanGapUs);
       if (operation === undefined) break;
-      if (world.timeUs + operation.waitUs > untilUs) return taken;
+      const atUs = world.timeUs + (run.meanGapUs === 0 ? 0 : operation.waitUs);
+      if (atUs > untilUs) return taken;
       ({ number } = operation);
-      await runUntil(world, world.timeUs + operation.waitUs);
+      await runUntil(world, atUs);
       if (checks.violation !== undefined) return taken;
       world.events += 1;
       const [kind, text] = await run.step(operation.random, number);

@@ -14,7 +14,7 @@ import type { Simulator } from "./commands.ts";
 import { time, whole } from "../../runtime/cli/numbers.ts";
 import { jobs, seeds, shard, strategyOption } from "./flags.ts";
 import { DEFAULT_BATCH } from "../../scenarios/index.ts";
-import { YIELDS } from "../../scenarios/yields.ts";
+import { TIMED_ONLY, yieldOf } from "../../scenarios/timed.ts";
 import { hostFor } from "../scenarios/load.ts";
 import { formatReference, isScenarioFile, type Overrides } from "../scenarios/reference.ts";
 import { addOverrides, loadScenarios } from "./selection.ts";
@@ -108,13 +108,15 @@ function declare(program: Command, names: readonly string[]): Command {
 export function addRuns(program: Command, { scenarios, host, end }: Simulator): void {
   const names = scenarios.filter((one) => one.runsOnlyByName !== true).map(({ name }) => name);
   const defaults = DEFAULT_BATCH.map(({ name }) => name).filter((name) => names.includes(name));
+  const known = scenarios.map(({ name }) => name);
+  const timed = [...defaults, ...TIMED_ONLY.filter((name) => known.includes(name))];
   const run = async (name: string | undefined, flags: Flags, command: Command): Promise<number> => {
     const refuse: Refuse = (problem) => command.error(`error: ${problem}`);
     const given = (those: readonly string[]): string | undefined =>
       those.find((flag) => command.getOptionValueSource(flag) === "cli");
     if (name === undefined && given([...MANY, ...CAMPAIGN]) === undefined)
       return refuse(`missing scenario; ${LIST}. With --seeds or --minutes, none is needed`);
-    const unnamed = given(TIME) === undefined ? defaults : [...new Set([...defaults, ...names])];
+    const unnamed = given(TIME) === undefined ? defaults : [...new Set([...timed, ...names])];
     const sources = name === undefined ? unnamed : name === ALL ? names : [name];
     const chosen = sources.map((source) => formatReference(source, flags));
     const loaded = await loadScenarios(chosen, scenarios, command);
@@ -122,8 +124,8 @@ export function addRuns(program: Command, { scenarios, host, end }: Simulator): 
     if (name === ALL && one !== undefined) return refuse(`--${one} needs a single scenario`);
     if (given(CAMPAIGN) !== undefined) {
       const first = firstSeedOf(host.campaigns.build());
-      const yields = Object.fromEntries(chosen.map((one, i) => [one, YIELDS[sources[i]!] ?? 0]));
-      const early = chosen.filter((_, i) => defaults.includes(sources[i]!));
+      const yields = Object.fromEntries(chosen.map((one, i) => [one, yieldOf(sources[i]!)]));
+      const early = chosen.filter((_, i) => timed.includes(sources[i]!));
       const reserve = name === ALL ? 1 : RESERVE;
       const campaign = { ...campaignOf(chosen, flags, first, refuse), yields, early, reserve };
       return runCampaign(campaign, hostFor(host, loaded));
@@ -136,7 +138,6 @@ export function addRuns(program: Command, { scenarios, host, end }: Simulator): 
     }
     return runOne(oneOf(formatReference(name, flags), flags), loaded, host);
   };
-  const known = scenarios.map(({ name }) => name);
   declare(program, known).action(async (name: string | undefined, flags: Flags, command: Command) =>
     end(await run(name, flags, command)),
   );

@@ -24,7 +24,7 @@ const KINDS = [
 ];
 
 /** In millionths: the fastest clock is less than a quarter faster than the slowest. */
-const MAX_DRIFT = 100_000;
+export const MAX_DRIFT = 100_000;
 
 /** A store draws its settings at each start. */
 export function drawSettings(config: StoreConfig, random: Random): StoreConfig {

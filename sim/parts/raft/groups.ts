@@ -175,19 +175,23 @@ function converge(stores: Stores): void {
   const { pd, nodes } = stores;
   [stores.rules, pd.operators] = [[], []];
   for (const node of nodes) node.stalledUntilUs = node.stoppedUntilUs = 0;
-  awaitAll(stores, "keeps, lacks or does not update a replica", (node) => {
-    const isOwn = ({ storeId }: Peer): boolean => storeId === node.machine.id;
-    const leaders = nodes.flatMap(replicasOf).filter(({ raft }) => raft.role === "leader");
-    const wanted = leaders.flatMap(({ region, raft }) =>
-      region.peers.filter(isOwn).map(({ id }) => `${id} ${raft.log.last} undefined`),
-    );
-    const held = replicasOf(node).map(
-      ({ peer, applied, merge, damaged }) =>
-        `${peer.id} ${applied} ${merge?.phase ?? damaged?.detail}`,
-    );
-    const isLed = pd.regions.every(({ id }) => leaders.some(({ region }) => region.id === id));
-    return isLed && held.length === wanted.length && held.every((one) => wanted.includes(one));
-  });
+  awaitAll(stores, "keeps, lacks or does not update a replica", (node) =>
+    hasConverged(stores, node),
+  );
+}
+
+export function hasConverged({ pd, nodes }: Stores, node: Node): boolean {
+  const isOwn = ({ storeId }: Peer): boolean => storeId === node.machine.id;
+  const leaders = nodes.flatMap(replicasOf).filter(({ raft }) => raft.role === "leader");
+  const wanted = leaders.flatMap(({ region, raft }) =>
+    region.peers.filter(isOwn).map(({ id }) => `${id} ${raft.log.last} undefined`),
+  );
+  const held = replicasOf(node).map(
+    ({ peer, applied, merge, damaged }) =>
+      `${peer.id} ${applied} ${merge?.phase ?? damaged?.detail}`,
+  );
+  const isLed = pd.regions.every(({ id }) => leaders.some(({ region }) => region.id === id));
+  return isLed && held.length === wanted.length && held.every((one) => wanted.includes(one));
 }
 
 function awaitAll(stores: Stores, problem: string, isDone: (node: Node) => boolean): void {

@@ -112,7 +112,7 @@ export class Stores {
     this.rules = this.rules.filter(({ untilUs }) => untilUs > timeUs);
     for (const node of this.nodes) {
       if (node.stoppedUntilUs > timeUs) continue;
-      if (node.machine.state === undefined) this.#start(node);
+      if (node.machine.state === undefined) this.start(node);
       node.machine.inbox.push({ type: "tick" });
     }
     this.settle();
@@ -121,7 +121,7 @@ export class Stores {
   /** Steps stores in random order until none has work, or `limit` times. */
   settle(limit: number = Infinity): void {
     const { timeUs } = this;
-    for (const { atUs, to, input } of this.#late) if (atUs <= timeUs) this.#give(to, input);
+    for (const { atUs, to, input } of this.#late) if (atUs <= timeUs) this.give(to, input);
     this.#late = this.#late.filter(({ atUs }) => atUs > timeUs);
     const writes = (node: Node): boolean => node.work.length > 0 && node.stalledUntilUs <= timeUs;
     const isBusy = (node: Node): boolean =>
@@ -137,14 +137,16 @@ export class Stores {
       const node = order[0]!;
       while (writes(node) && (node.machine.inbox.length === 0 || below(this.random, 4) > 0))
         node.machine.inbox.push(this.#work(node));
-      this.#step(node);
+      const { inbox } = node.machine;
+      node.machine.inbox = below(this.random, 16) === 0 ? inbox.splice(1) : [];
+      this.step(node, inbox);
     }
   }
 
   request({ machine }: Node, call: TikvCall, onReply: (reply: TikvReply) => void): void {
     const ticket = (machine.nextTicket++ * this.nodes.length + machine.node) as Ticket;
     this.#callers.set(ticket, onReply);
-    this.#give(machine.node, { type: "request", ticket, call });
+    this.give(machine.node, { type: "request", ticket, call });
   }
 
   verify({ machine }: Node, check: CheckName, holds: boolean, problem: string): void {
@@ -165,15 +167,19 @@ export class Stores {
     node.stoppedUntilUs = this.timeUs + downUs;
     this.#late = this.#late.filter(({ to, input }) => to !== machine.node || "message" in input);
     for (const other of kind === "power" ? [] : this.nodes.keys())
-      this.#give(other, { type: "unreachable", store: machine.id });
+      this.give(other, { type: "unreachable", store: machine.id });
   }
 
-  #start(node: Node): void {
+  protected openTables({ disk }: StoreMachine): TableCache {
+    return new TableCache(disk, CACHE_BYTES);
+  }
+
+  protected start(node: Node): void {
     const { machine } = node;
     machine.status = "up";
     machine.incarnation += 1;
     machine.starts += 1;
-    machine.tables = new TableCache(machine.disk, CACHE_BYTES);
+    machine.tables = this.openTables(machine);
     const config = { ...machine.config, seed: machine.config.seed + machine.starts };
     const opened = engine.open(machine.tables, config, readClock(machine.clock, this.timeUs));
     if (!opened.ok) throw new Error(`${machine.name} cannot open its data: ${opened.detail}`);
@@ -183,13 +189,12 @@ export class Stores {
       machine.seen.clear();
       emitChanges(this.world, machine, opened.state);
     }
-    this.#perform(node, opened.effects);
+    this.perform(node, opened.effects);
   }
 
-  #step(node: Node): void {
+  protected step(node: Node, inputs: readonly StoreInput[]): void {
     const [{ world }, { machine }] = [this, node];
-    const [before, inputs] = [machine.state!, machine.inbox];
-    machine.inbox = below(this.random, 16) === 0 ? inputs.splice(1) : [];
+    const before = machine.state!;
     const now = readClock(machine.clock, this.timeUs);
     const {
       state: after,
@@ -211,10 +216,10 @@ export class Stores {
       const changes = emitChanges(world, machine, after);
       emit(world, STORE_STEPPED, { machine, before, after, inputs, effects, readWork, changes });
     }
-    this.#perform(node, effects);
+    this.perform(node, effects);
   }
 
-  #perform(node: Node, effects: readonly StoreEffect[]): void {
+  protected perform(node: Node, effects: readonly StoreEffect[]): void {
     const { machine } = node;
     const received = throughAppendBatch(effects);
     for (const effect of effects) {
@@ -244,7 +249,7 @@ export class Stores {
     const region = "region" in message ? message.region : undefined;
     const input = { type: "received", from, message, levels: engine.levelsOf(state!) } as const;
     for (const delayUs of this.#delaysUs(node, to, kindOf(message), region))
-      this.#give(to, input, delayUs);
+      this.give(to, input, delayUs);
   }
 
   #ask(machine: StoreMachine, effect: StoreEffect & { type: "ask_placement" }): void {
@@ -266,7 +271,7 @@ export class Stores {
     // Most responses wait for the next tick or fault, and share its step.
     const isUrgent = given.ok && (this.pd.operators.length > 0 || !engine.isJoined(machine.state!));
     const input = { type: "placement_answer", ticket, answer: given } as const;
-    this.#give(machine.node, input, (delayUs ?? 0) + (isUrgent ? 0 : 1));
+    this.give(machine.node, input, (delayUs ?? 0) + (isUrgent ? 0 : 1));
   }
 
   #delaysUs(from: number, to: number, kind: string, region?: number): readonly number[] {
@@ -275,7 +280,7 @@ export class Stores {
     return delays ?? [0];
   }
 
-  #give(to: number, input: StoreInput, delayUs = 0): void {
+  protected give(to: number, input: StoreInput, delayUs = 0): void {
     const { machine } = this.nodes[to]!;
     if (delayUs > 0) this.#late.push({ atUs: this.timeUs + delayUs, to, input });
     else if (machine.state !== undefined) machine.inbox.push(input);
@@ -325,7 +330,7 @@ function throughAppendBatch(effects: readonly StoreEffect[]): (sent: StoreMessag
 const isResponse = (input: StoreInput): boolean =>
   input.type === "received" && kindOf(input.message).endsWith("response");
 
-function kindOf(sent: StoreMessage): string {
+export function kindOf(sent: StoreMessage): string {
   if (sent.type !== "raft") return sent.type;
   return "pre" in sent.message && sent.message.pre ? `pre_${sent.message.type}` : sent.message.type;
 }

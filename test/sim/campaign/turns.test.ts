@@ -6,6 +6,7 @@ import { Ledger } from "../../../sim/frontends/campaign/ledger.ts";
 import { NO_LAST, type Plan } from "../../../sim/frontends/campaign/plan.ts";
 import { Turns } from "../../../sim/frontends/campaign/turns.ts";
 import { suite } from "../../harness.ts";
+import { runCommand } from "../../mutation/command.ts";
 import { machine, onMachine } from "./machine.ts";
 
 const test = suite("sim/campaign/turns");
@@ -88,6 +89,19 @@ test("a time limit alone runs the default batch once, and then scenarios by thei
   );
   assert.ok(runsOf(ranked[0]!) > 3 * runsOf(ranked.at(-1)!));
   assert.ok(SCENARIOS.every(({ name }) => runsOf(name) > 0));
+});
+
+test("a timed batch runs cost early, and gives the short runs the largest share", async () => {
+  const ran: string[] = [];
+  const visit = ({ scenario }: { scenario: string }): Promise<number> => {
+    hunter.spentSeconds = ran.push(scenario);
+    return Promise.resolve(1);
+  };
+  const hunter = { spentSeconds: 0, isOver: false, visit };
+  await runCommand({ seconds: 270, firstSeed: 1, scenarios: [], jobs: 1 }, hunter);
+  assert.is(ran.indexOf("cost"), DEFAULT_BATCH.length);
+  assert.not.ok(ran.includes("cost-tenfold"));
+  assert.ok(ran.filter((name) => name === "rare-states").length > 270 / 8);
 });
 
 test.run();

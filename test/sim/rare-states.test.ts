@@ -1,0 +1,63 @@
+import { setImmediate as drain } from "node:timers/promises";
+import * as assert from "uvu/assert";
+import { PART_SCENARIOS } from "../../scenarios/parts.ts";
+import { createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
+import { explicitSchedule } from "../../sim/base/decisions/explicit-schedule.ts";
+import { DEFAULT_OPTIONS } from "../../sim/build.ts";
+import { GENERATORS } from "../../sim/parts/states/catalog.ts";
+import { runSeed } from "../../sim/run.ts";
+import { byName } from "../../sim/runs/scenario.ts";
+import { suite } from "../harness.ts";
+
+const test = suite("sim/parts: rare-states");
+
+const scenario = byName(PART_SCENARIOS, "rare-states");
+
+test("a schedule that names a state reaches it, and the stores recover from it", async () => {
+  for (const state of Object.keys(GENERATORS)) {
+    const operations = [{ client: "part", number: 0, atUs: 1, choices: { state } }];
+    const options = {
+      ...DEFAULT_OPTIONS,
+      schedule: { ...explicitSchedule(createDecisionLog()), operations },
+    };
+    for (let [seed, isReached] = [1, false]; !isReached; seed++) {
+      assert.ok(seed <= 10, `no seed reaches the state ${state}`);
+      const result = await runSeed(scenario, String(seed), drain, options);
+      assert.is(result.violation?.text, undefined);
+      isReached = result.operations.get(`state: ${state}`)?.ok === 1;
+    }
+  }
+});
+
+test("the cluster's checkers and the law of first attempts judge the runs", async () => {
+  const left = new Set([
+    "first attempts",
+    "election safety",
+    "equal replicas",
+    "read results",
+    "linearizability",
+    "backups",
+    "change feed",
+  ]);
+  for (let seed = 1; left.size > 0 && seed <= 20; seed++) {
+    const { violation, checks } = await runSeed(scenario, String(seed), drain);
+    assert.is(violation?.text, undefined);
+    for (const check of checks.keys()) left.delete(check);
+  }
+  assert.equal([...left], []);
+});
+
+test("a schedule replays its seed, and runs with steps left out", async () => {
+  const decisionLog = createDecisionLog();
+  const { trace } = await runSeed(scenario, "4", drain, { ...DEFAULT_OPTIONS, decisionLog });
+  const whole = explicitSchedule(decisionLog);
+  const replay = (operations = whole.operations) =>
+    runSeed(scenario, "4", drain, { ...DEFAULT_OPTIONS, schedule: { ...whole, operations } });
+  assert.is((await replay()).trace, trace);
+  assert.is(
+    (await replay(whole.operations.filter((_, i) => i % 5 < 2))).violation?.text,
+    undefined,
+  );
+});
+
+test.run();
