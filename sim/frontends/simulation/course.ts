@@ -11,15 +11,19 @@ import { converge, heal } from "../../liveness/phase.ts";
 import type { Scenario } from "../../runs/scenario.ts";
 import { callFaults } from "./calls/call-faults.ts";
 import { reachedIn } from "./calls/outcomes.ts";
-import { skipToNextEvent } from "./calls/suspension.ts";
+import { hasTimerWork, runWithFewTicks, skipToNextEvent } from "./calls/suspension.ts";
 import { type Held, type History, historyOf } from "./history.ts";
 import { nextWakeUs, skipIdleTime } from "./idle-time.ts";
 import { type CompleteOptions, RECOVERY_MS } from "./options.ts";
 import type { SimulatedProcess } from "./process.ts";
+import { testsOnlyProgram } from "./single-store.ts";
 import { type ProcessOptions, type RunningProcess, Supervisor } from "./supervisor.ts";
 
 /** The interval between checks whether the code has ended. */
 export const STEP_US = 10_000;
+
+/** Long enough for a read on a calm network. The servers' ticks count only the time of steps. */
+const SHORT_STEP_US = 3000;
 
 /** Timed faults rest when a program has waited so long for a fault at a call. */
 const STALLED_US = 3_000_000;
@@ -64,6 +68,7 @@ export interface StartProcess {
 export class Course {
   readonly world: World;
   readonly #supervisor: Supervisor;
+  readonly #testsOnlyProgram: boolean;
   #faults: "to come" | "on" | "over" = "to come";
   #hasTimedFaults = false;
   /** Resolves the pending calls of `heal`. */
@@ -71,6 +76,7 @@ export class Course {
 
   constructor(world: World, options: CompleteOptions, observer: Observer | undefined) {
     this.world = world;
+    this.#testsOnlyProgram = testsOnlyProgram(options);
     this.#supervisor = new Supervisor(world, options.processes, observer);
   }
 
@@ -117,24 +123,16 @@ export class Course {
   /** Runs the world for a short time, or skips to its next event. */
   async step(deadlineUs: number): Promise<void> {
     const { world } = this;
-    const { waits, polling } = callFaults(world);
+    const { waits, polling, busyUntilUs } = callFaults(world);
     const isStalled = waits.isWaiting && polling.unchangedUs > STALLED_US;
     faultLimits(world).quietUntilUs = isStalled ? Infinity : 0;
-    const limitUs = waits.isWaiting ? waits.nextEndUs : deadlineUs;
-    if (!(this.#maySuspend(isStalled) && (await skipToNextEvent(world, limitUs))))
-      await runUntil(world, world.timeUs + STEP_US);
-  }
-
-  /** Faults of servers need them to run, and several members need time to agree on a suspension. */
-  #maySuspend(isStalled: boolean): boolean {
-    const { world } = this;
-    const { isEnabled, busyUntilUs } = callFaults(world);
-    if (!isEnabled || world.timeUs < busyUntilUs) return false;
-    return (
-      isStalled ||
-      world.servers.length === 2 ||
-      (!this.#hasTimedFaults && world.members.length === 1)
-    );
+    const onlyProgram = this.#testsOnlyProgram;
+    if ((onlyProgram || isStalled) && world.timeUs >= busyUntilUs) {
+      const limitUs = waits.isWaiting ? Infinity : deadlineUs;
+      if (await skipToNextEvent(world, limitUs, onlyProgram ? "ticks" : "clocks")) return;
+      if (onlyProgram && isStalled && hasTimerWork(world)) return runWithFewTicks(world);
+    }
+    await runUntil(world, world.timeUs + (onlyProgram ? SHORT_STEP_US : STEP_US));
   }
 
   /** Between two steps of the world: heals where the code has asked for it, or skips idle time. */
@@ -142,7 +140,7 @@ export class Course {
     const { world } = this;
     if (callFaults(world).waits.isWaiting) return;
     if (this.#healing.length === 0) {
-      if (this.#hasTimedFaults || !this.#maySuspend(false)) await skipIdleTime(world, deadlineUs);
+      if (this.#hasTimedFaults || !this.#testsOnlyProgram) await skipIdleTime(world, deadlineUs);
       return;
     }
     // Other processes may go on writing.

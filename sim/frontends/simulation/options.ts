@@ -7,6 +7,7 @@ import { CHECKERS } from "../../checkers/registry.ts";
 import { watchMessageVariants } from "../../checkers/variants/messages.ts";
 import { watchStepVariants } from "../../checkers/variants/steps.ts";
 import { ALL_CALL_FAULTS, FAULT_NAMES, type FaultName, faultsOf } from "./faults.ts";
+import { DATA_CHECKERS, testsOnlyProgram } from "./single-store.ts";
 import { isKeyspaceName, KEYSPACE_NAME_RULE } from "../../../engine/base/keyspace.ts";
 import { USER_KNOBS } from "../../runs/knobs.ts";
 import { NO_WORKLOAD } from "../../workloads/spec.ts";
@@ -177,6 +178,8 @@ export const scenarioOf = (options: CompleteOptions): Scenario => ({
   livenessMs: RECOVERY_MS,
   settings: options.settings,
   extreme: [],
-  checkers: CHECKERS.filter((watch) => !FUZZERS.has(watch)),
+  checkers: testsOnlyProgram(options)
+    ? DATA_CHECKERS
+    : CHECKERS.filter((watch) => !FUZZERS.has(watch)),
   knobs: { ...USER_KNOBS, ...PERIODS },
 });

@@ -21,6 +21,7 @@ import { Course, type Simulation, STEP_US } from "./course.ts";
 import { isCallFault } from "./faults.ts";
 import { pictureOf } from "./picture.ts";
 import { type CompleteOptions, RECOVERY_MS, scenarioOf } from "./options.ts";
+import { relaxTimers, testsOnlyProgram } from "./single-store.ts";
 import { nameStoresIn } from "./store-names.ts";
 import { installPlugins, type Plugins } from "../../kernel/machines/plugins.ts";
 import { useKeyspaces } from "../../cluster/keyspaces.ts";
@@ -108,6 +109,7 @@ export async function runSimulation<T>(
     installPlugins(store, plugins);
   }
   if (options.keyspace.length > 0) useKeyspaces(world, [options.keyspace].flat());
+  if (testsOnlyProgram(options)) relaxTimers(world);
   const { network, trace } = world;
   const { profile } = network;
   network.profile = CALM;

@@ -101,7 +101,7 @@ export const everyFault = (target: Target, names: readonly CallFaultName[]): Aim
     .map((choice) => faultOf(target, choice, choice[4][0]!));
 
 /** A seed has one of these chances of a fault at the first write of each site. */
-const RATES = [0.1, 0.25, 0.5];
+const RATES = [0.06, 0.15, 0.4];
 
 /** Returns the function that decides whether a request has a fault of this name. */
 export function drawingFaults(
@@ -110,16 +110,18 @@ export function drawingFaults(
 ): (target: Target) => AimedFault | undefined {
   // Holds cost little and fail no call, so a run can have more of them.
   const isHold = name === "interleavings";
-  const rate = pick(seededDraws(decisions, `fault/${name}`), RATES) * (isHold ? 1.5 : 1);
+  const rate = pick(seededDraws(decisions, `fault/${name}`), RATES) * (isHold ? 2 : 1);
   const readWeight = isHold ? 0.3 : 0.1;
   const random = quickRandom();
   let count = 0;
   return (target) => {
     const { client, site, number, request, rank, repeats } = target;
     random.reseed(baseOf(decisions, `fault/${name}/${client}/${site}`), number);
-    const weight = isWrite(request) ? 1 : readWeight;
+    const weight = isWrite(request)
+      ? 1
+      : readWeight / (request.kind === "timestamp request" ? 4 : 1);
     const divisor =
-      Math.sqrt(rank) * (1 + repeats * repeats) * (1 + (count * count) / (isHold ? 8 : 2));
+      Math.sqrt(rank) * (1 + repeats * repeats) * (1 + (count * count) / (isHold ? 3 : 0.5));
     if (!chance(random, Math.floor((CERTAIN * rate * weight) / divisor))) return undefined;
     const choices = CHOICES[name].filter((choice) => isPossible(target, choice));
     if (choices.length === 0) return undefined;

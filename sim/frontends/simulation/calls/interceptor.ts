@@ -30,7 +30,7 @@ const UNLIMITED: CallOptions = { timeoutMs: Infinity, signal: undefined };
 /** A delayed write arrives after the next access to one of its keys, or else after this time. */
 const LATE_US = 1_000_000;
 /** After a region error, the servers may need their timers before a retry can succeed. */
-const RETRY_US = 1_000_000;
+const RETRY_US = 100_000;
 
 export class Interceptor {
   readonly process: ProcessFaults;
@@ -52,7 +52,8 @@ export class Interceptor {
   }
 
   send(call: Call, options: CallOptions, send: Send): Promise<Outcome> {
-    if (this.process.isCutOff) return this.#lose();
+    // The connection is refused at once. Silence would add the library's probes for a new leader.
+    if (this.process.isCutOff) return Promise.resolve(LOST);
     const request = this.#requestOf(call);
     return request === undefined ? send(call, options) : this.#send(call, request, options, send);
   }
@@ -89,7 +90,7 @@ export class Interceptor {
 
   async #send(call: Call, request: Request, options: CallOptions, send: Send): Promise<Outcome> {
     const { process } = this;
-    if (this.#cutsAtPart(request)) return this.#lose();
+    if (this.#cutsAtPart(request)) return LOST;
     const fault = this.#faultAt(request);
     if (fault?.strike.moment === "request") {
       const { action } = fault.strike;
@@ -117,11 +118,6 @@ export class Interceptor {
   /** The timers of a paused process wait, and those of a crashed one never fire. */
   #whenRunning(): Promise<void> {
     return this.#clock.sleep(0, undefined);
-  }
-
-  /** The connection is reset. Silence would add the library's probes for another leader. */
-  #lose(): Promise<Outcome> {
-    return this.#clock.sleep(1, undefined).then(() => LOST);
   }
 
   #delay(fault: AimedFault, call: Call, request: Request, send: Send): void {

@@ -9,10 +9,10 @@ import { pauseClient, type Waits } from "./waits.ts";
 /**
  * A process polls if it sleeps so often after a read, or so often at all, while nothing changes.
  */
-const MIN_POLLS = 3;
+const MIN_POLLS = 2;
 const MIN_SLEEPS = 100;
 /** A pause is this many times as long as nothing has changed. */
-const GROWTH = 3;
+const GROWTH = 4;
 /** The last part of a wait runs at full speed, so that others find a lease that has expired. */
 const LAST_US = 500_000;
 
