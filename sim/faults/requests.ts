@@ -28,7 +28,7 @@ const CONDITIONS = {
   failures: "two of its calls have failed",
   read: "another call has read",
   write: "another call has written",
-  table: "another call has written a similar key",
+  table: "another call has written a related key",
   key: "another call has written one of its keys",
 } as const;
 
@@ -56,7 +56,10 @@ export const AT_REQUEST: TimedFault<never, RequestFault> = {
 function describe(fault: RequestFault, lastsUs: number): string {
   const { client, request, action, moment, until } = fault;
   const message = moment === "request" ? `its ${request}` : `the answer to its ${request}`;
-  const when = `${moment === "after" ? "after" : "before"} ${message}`;
+  const when =
+    request === "sleep"
+      ? "while it sleeps"
+      : `${moment === "after" ? "after" : "before"} ${message}`;
   const cutOff = `it is cut off until ${CONDITIONS[until]}`;
   const duration =
     until === "time"

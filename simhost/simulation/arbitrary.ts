@@ -62,6 +62,8 @@ export function arbitraryScenario({
 const CLUSTER_ONE_IN = 20;
 /** Wrong clocks are the only timed fault that a program can tell from all faults at its calls. */
 const CLOCKS_ONE_IN = 5;
+/** The other runs have as many kinds of fault as are allowed. */
+const FEWER_ONE_IN = 4;
 
 const SMALLEST = { stores: 1, members: 1, settings: "usual" } as const;
 
@@ -84,8 +86,9 @@ class MixedScenarios extends fc.Arbitrary<Scenario> {
       return this.#clusters.generate(random, undefined);
     const faults: FaultName[] = this.#faults.filter(isCallFault);
     const clocks = this.#faults.filter((name) => name === "clocks" && oneIn(CLOCKS_ONE_IN));
-    // The greater of two draws.
-    const count = Math.max(random.nextInt(1, this.#maxFaults), random.nextInt(1, this.#maxFaults));
+    const count = oneIn(FEWER_ONE_IN)
+      ? random.nextInt(1, Math.min(this.#maxFaults, faults.length))
+      : this.#maxFaults;
     while (faults.length > Math.max(0, count - clocks.length))
       faults.splice(random.nextInt(0, faults.length - 1), 1);
     const seed = random.nextInt(0, 0x7fffffff);

@@ -4,7 +4,8 @@ import { isRequestFault } from "../../../faults/requests.ts";
 import { type PerRun, perRun } from "../../../kernel/run-state.ts";
 import type { Client, World } from "../../../kernel/world.ts";
 import type { CallFaultName } from "../faults.ts";
-import { type AimedFault, drawingFaults, type Target } from "./choices.ts";
+import type { AimedFault, Target } from "./choices.ts";
+import { type Draw, drawingFaults } from "./draws.ts";
 import { Polling } from "./polling.ts";
 import { describeRequest, type Request, siteOf } from "./requests.ts";
 import { type Access, Waits } from "./waits.ts";
@@ -32,8 +33,9 @@ export class CallFaults {
   busyUntilUs = 0;
   readonly #world: World;
   readonly #counts = new Map<string, Counts>();
+  readonly #sinceWrite = new Map<string, number>();
   #planned: readonly AimedFault[] = [];
-  #draws: readonly ((target: Target) => AimedFault | undefined)[] = [];
+  #draws: readonly Draw[] = [];
   #onTarget: ((target: Target) => void) | undefined;
   #writes = 0;
 
@@ -89,6 +91,7 @@ export class CallFaults {
   noteAccess(client: Client, access: Access): void {
     if (access.hasWritten) {
       this.#writes += 1;
+      this.#sinceWrite.set(client.name, 0);
       this.polling.noteChange();
     } else this.polling.noteRead(client);
     this.waits.notify(access);
@@ -104,8 +107,20 @@ export class CallFaults {
     if (counts.repeats === 0) counts.rank += 1;
     counts.writes = this.#writes;
     const { number, rank, repeats } = counts;
+    const sinceWrite = this.#sinceWrite.get(client) ?? Infinity;
+    this.#sinceWrite.set(client, sinceWrite + 1);
     const canCrash = guest?.crash !== undefined;
-    return { client, site, number, rank, repeats, request, canCrash, atUs: this.#world.timeUs };
+    return {
+      client,
+      site,
+      number,
+      rank,
+      repeats,
+      sinceWrite,
+      request,
+      canCrash,
+      atUs: this.#world.timeUs,
+    };
   }
 }
 

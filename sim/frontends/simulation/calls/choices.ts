@@ -1,7 +1,5 @@
-/** Lists the faults that a request can have, and draws them (docs/design/041-call-faults.md). */
-import { baseOf, type Decisions, seededDraws } from "../../../base/decisions/decisions.ts";
+/** Lists the faults that a request can have (docs/design/041-call-faults.md). */
 import type { PlannedFaultEvent } from "../../../base/decisions/schedule.ts";
-import { CERTAIN, chance, pick, pickWeighted, quickRandom } from "../../../base/random.ts";
 import type { RequestFault } from "../../../faults/requests.ts";
 import type { CallFaultName } from "../faults.ts";
 import { describeRequest, isWrite, type Request } from "./requests.ts";
@@ -15,13 +13,15 @@ export interface Target extends Pick<RequestFault, "client" | "site" | "number">
   readonly repeats: number;
   /** As `number`, without those repetitions. */
   readonly rank: number;
+  /** How many requests the process has sent since it last wrote. */
+  readonly sinceWrite: number;
 }
 
 export interface AimedFault extends PlannedFaultEvent {
   readonly strike: RequestFault;
 }
 
-type Choice = readonly [
+export type Choice = readonly [
   weight: number,
   action: RequestFault["action"],
   moment: RequestFault["moment"],
@@ -34,12 +34,15 @@ type Choice = readonly [
 const [CUT, LONG_CUT] = [[65], [125]];
 const DOWN = [0.1, 0.1, 1, 5];
 /** These outlast locks of 3 s and 20 s, and usual leases. */
-const PAUSE = [70, 0.5, 4, 4, 8, 15, 15, 35, 35, 70, 130];
-const LONG_PAUSE = [70, 15, 35, 70, 130, 330];
-const HOLD = [10, 3, 10];
-const DELAY = [3, 0.02, 0.2, 1, 3];
+const PAUSE = [70, 0.5, 4, 8, 15, 15, 35, 70, 70, 130];
+const LONG_PAUSE = [130, 15, 70, 70, 130, 330];
+const HOLD = [10];
+const DELAY = [3, 0.02, 0.2, 1, 3, 10];
 /** Longer than the ten minutes for which a cluster keeps old versions. */
 const COLLECTED = [660];
+
+/** Makes two transactions overlap, of which one writes what the other has read. */
+export const OVERLAP: Choice = [4, "hold", "request", "table", HOLD];
 
 const CHOICES: Readonly<Record<CallFaultName, readonly Choice[]>> = {
   "call-failures": [
@@ -47,7 +50,7 @@ const CHOICES: Readonly<Record<CallFaultName, readonly Choice[]>> = {
     [8, "cut", "answer", "failure", CUT],
     [1, "cut", "request", "failures", LONG_CUT],
     [2, "cut", "answer", "failures", LONG_CUT],
-    [2, "late", "request", "failure", CUT],
+    [3, "late", "request", "failure", CUT],
     [10, "split", "request", "failure", CUT],
   ],
   "call-crashes": [
@@ -57,15 +60,16 @@ const CHOICES: Readonly<Record<CallFaultName, readonly Choice[]>> = {
   ],
   "call-pauses": [
     [2, "pause", "request", "time", PAUSE],
-    [2, "pause", "answer", "time", PAUSE],
-    [2, "pause", "after", "time", PAUSE],
+    [3, "pause", "answer", "time", PAUSE],
+    [1, "pause", "after", "time", PAUSE],
     [1, "pause", "request", "key", LONG_PAUSE],
-    [2, "pause", "after", "key", LONG_PAUSE],
+    [2, "pause", "answer", "key", LONG_PAUSE],
+    [1, "pause", "after", "key", LONG_PAUSE],
   ],
   interleavings: [
     [1, "hold", "request", "read", HOLD],
     [2, "hold", "request", "write", HOLD],
-    [4, "hold", "request", "table", HOLD],
+    OVERLAP,
     [2, "hold", "request", "key", HOLD],
     [4, "hold", "request", "time", DELAY],
     [2, "hold", "answer", "table", HOLD],
@@ -77,13 +81,18 @@ const CHOICES: Readonly<Record<CallFaultName, readonly Choice[]>> = {
 function isPossible({ request, canCrash }: Target, [, action, moment, until]: Choice): boolean {
   const { kind, keys } = request;
   if (kind === "watch" && moment === "request") return false;
+  if (kind === "sleep" && moment !== "after") return false;
   if (action === "crash") return canCrash;
   if (action === "late") return isWrite(request);
   if (action === "split") return kind === "write" && keys.some((key) => key !== keys[0]);
   return action !== "hold" || keys.length > 0 || (until !== "table" && until !== "key");
 }
 
-function faultOf(target: Target, [, action, moment, until]: Choice, seconds: number): AimedFault {
+export function faultOf(
+  target: Target,
+  [, action, moment, until]: Choice,
+  seconds: number,
+): AimedFault {
   const { client, site, number, atUs } = target;
   const request = describeRequest(target.request);
   return {
@@ -94,42 +103,10 @@ function faultOf(target: Target, [, action, moment, until]: Choice, seconds: num
   };
 }
 
+export const choicesOf = (target: Target, name: CallFaultName): readonly Choice[] =>
+  CHOICES[name].filter((choice) => isPossible(target, choice));
+
 export const everyFault = (target: Target, names: readonly CallFaultName[]): AimedFault[] =>
   names
-    .flatMap((name) => CHOICES[name])
-    .filter((choice) => isPossible(target, choice))
+    .flatMap((name) => choicesOf(target, name))
     .map((choice) => faultOf(target, choice, choice[4][0]!));
-
-/** A seed has one of these chances of a fault at the first write of each site. */
-const RATES = [0.06, 0.15, 0.4];
-
-/** Returns the function that decides whether a request has a fault of this name. */
-export function drawingFaults(
-  decisions: Decisions,
-  name: CallFaultName,
-): (target: Target) => AimedFault | undefined {
-  // Holds cost little and fail no call, so a run can have more of them.
-  const isHold = name === "interleavings";
-  const rate = pick(seededDraws(decisions, `fault/${name}`), RATES) * (isHold ? 2 : 1);
-  const readWeight = isHold ? 0.3 : 0.1;
-  const random = quickRandom();
-  let count = 0;
-  return (target) => {
-    const { client, site, number, request, rank, repeats } = target;
-    random.reseed(baseOf(decisions, `fault/${name}/${client}/${site}`), number);
-    const weight = isWrite(request)
-      ? 1
-      : readWeight / (request.kind === "timestamp request" ? 4 : 1);
-    const divisor =
-      Math.sqrt(rank) * (1 + repeats * repeats) * (1 + (count * count) / (isHold ? 3 : 0.5));
-    if (!chance(random, Math.floor((CERTAIN * rate * weight) / divisor))) return undefined;
-    const choices = CHOICES[name].filter((choice) => isPossible(target, choice));
-    if (choices.length === 0) return undefined;
-    count += 1;
-    const choice = pickWeighted(
-      random,
-      choices.map((one) => [one[0], one] as const),
-    );
-    return faultOf(target, choice, pick(random, choice[4]));
-  };
-}

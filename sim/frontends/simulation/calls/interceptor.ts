@@ -73,7 +73,10 @@ export class Interceptor {
   }
 
   noteSleep(ms: number): void {
-    if (this.process.open.size === 0) this.#faults.polling.noteSleep(this.#client, ms);
+    const sleep: Request = { kind: "sleep", keys: [], tables: this.process.lastWrite.tables };
+    const fault = this.process.isCutOff ? undefined : this.#faultAt(sleep);
+    if (fault !== undefined) void this.#atAnswer(fault, sleep, UNLIMITED);
+    else if (this.process.open.size === 0) this.#faults.polling.noteSleep(this.#client, ms);
   }
 
   /** Of a transaction's commit requests, only the one that decides it counts. */
@@ -173,7 +176,6 @@ export class Interceptor {
     }
     if (hasWritten && call.method === "KvCommit")
       this.#prewritten.delete(call.request.startVersion);
-    if (hasWritten) this.process.lastWritten = request.keys;
-    this.#faults.noteAccess(this.#client, { ...request, hasWritten });
+    this.process.noteAccess({ ...request, hasWritten });
   }
 }

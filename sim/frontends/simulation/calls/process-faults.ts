@@ -1,7 +1,6 @@
 /**
  * Applies faults to one life of a process: it crashes, pauses, is cut off, or waits for a message.
  */
-import type { Key } from "../../../../engine/base/bytes.ts";
 import type { CallOptions } from "../../../../engine/client/ports.ts";
 import { narrateNow } from "../../../base/trace/trace.ts";
 import { exemptHeartbeats } from "../../../checkers/heartbeats.ts";
@@ -12,8 +11,8 @@ import { type CallFaults, callFaults } from "./call-faults.ts";
 import type { AimedFault } from "./choices.ts";
 import { collectWithin } from "./garbage.ts";
 import { type OpenCall, Outage } from "./outage.ts";
-import { describeRequest, type Request } from "./requests.ts";
-import { type Condition, pauseClient, type Wait } from "./waits.ts";
+import { describeRequest, isWrite, type Request } from "./requests.ts";
+import { type Access, type Condition, pauseClient, type Wait } from "./waits.ts";
 
 /** After a crash, the others may have to wait this long for the process's locks and leases. */
 const TAKEOVER_US = 65_000_000;
@@ -22,12 +21,14 @@ const LOCKED_US = 20_000_000;
 
 export class ProcessFaults {
   readonly open: Set<OpenCall> = new Set();
-  /** The keys of the process's last write, which may be a lease. */
-  lastWritten: readonly Key[] = [];
+  /** The process's last write, which may have taken a lease. */
+  lastWrite: Request = { kind: "write", keys: [], tables: [] };
   hasLocked = false;
   readonly #world: World;
   readonly #client: Client;
   readonly #faults: CallFaults;
+  /** The tables that it has read since its last write. */
+  readonly #read = new Set<string>();
   #outage: Outage | undefined;
   #pause: Wait | undefined;
 
@@ -42,6 +43,14 @@ export class ProcessFaults {
 
   get isCutOff(): boolean {
     return this.#outage?.isOver === false;
+  }
+
+  noteAccess(access: Access): void {
+    if (access.hasWritten) {
+      this.lastWrite = access;
+      this.#read.clear();
+    } else if (!isWrite(access)) for (const table of access.tables) this.#read.add(table);
+    this.#faults.noteAccess(this.#client, access);
   }
 
   endCall(call: OpenCall, error: unknown): void {
@@ -113,10 +122,11 @@ export class ProcessFaults {
   }
 
   #condition({ strike: { until } }: AimedFault, request: Request): Condition {
-    const own = new Set([...request.keys, ...this.lastWritten]);
+    const own = new Set([...request.keys, ...this.lastWrite.keys]);
+    const related = new Set(isWrite(request) && this.#read.size > 0 ? this.#read : request.tables);
     return ({ hasWritten, kind, keys, tables }) => {
       if (!hasWritten) return until === "read" && ["read", "scan", "lock"].includes(kind);
-      if (until === "table") return tables.some((table) => request.tables.includes(table));
+      if (until === "table") return tables.some((table) => related.has(table));
       return until === "write" || (until === "key" && keys.some((key) => own.has(key)));
     };
   }

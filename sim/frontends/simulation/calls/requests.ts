@@ -13,7 +13,9 @@ export type RequestKind =
   | "commit"
   | "write"
   | "status check"
-  | "watch";
+  | "watch"
+  /** Stands for the work that a process does between its calls. */
+  | "sleep";
 
 export interface Request {
   readonly kind: RequestKind;

@@ -30,7 +30,7 @@ export async function skipToNextEvent(
   if (world.needsDrain || hasTimerWork(world)) return false;
   const untilUs = Math.min(idleUntilUs(world), limitUs);
   const us = untilUs - world.timeUs;
-  if (us <= 0 || !hasConverged(world)) return false;
+  if (us <= 0 || (stops === "clocks" && !hasConverged(world))) return false;
   if (stops === "clocks") for (const { clock } of world.servers) suspend(clock, world.timeUs, us);
   reschedule(world.queue, ({ type }, dueUs) => (type === "tick" ? dueUs + us : dueUs));
   world.timeUs = untilUs;
