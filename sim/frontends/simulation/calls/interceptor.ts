@@ -29,6 +29,8 @@ const WATCH: Request = { kind: "watch", keys: [], tables: [] };
 const UNLIMITED: CallOptions = { timeoutMs: Infinity, signal: undefined };
 /** A delayed write arrives after the next access to one of its keys, or else after this time. */
 const LATE_US = 1_000_000;
+/** The time for one part of a divided batch, whose region may need an election first. */
+const PART_MS = 500;
 /** After a region error, the servers may need their timers before a retry can succeed. */
 const RETRY_US = 100_000;
 
@@ -93,7 +95,7 @@ export class Interceptor {
 
   async #send(call: Call, request: Request, options: CallOptions, send: Send): Promise<Outcome> {
     const { process } = this;
-    if (this.#cutsAtPart(request)) return LOST;
+    if (this.#divided !== undefined && (await this.#cutsAtPart(request))) return LOST;
     const fault = this.#faultAt(request);
     if (fault?.strike.moment === "request") {
       const { action } = fault.strike;
@@ -151,14 +153,15 @@ export class Interceptor {
     this.#divided = { fault, batch };
   }
 
-  /** The part with the batch's first key is sent first. The outage begins at the other one. */
-  #cutsAtPart({ kind, keys }: Request): boolean {
-    if (this.#divided === undefined || kind !== "write" || !this.#faults.isOn) return false;
+  /** The part with the batch's first key is written. The outage then begins at the other one. */
+  async #cutsAtPart({ kind, keys }: Request): Promise<boolean> {
+    if (this.#divided === undefined || kind !== "write") return false;
     const { fault, batch } = this.#divided;
     if (batch.keys.indexOf(keys[0]!) <= 0) return false;
     this.#divided = undefined;
-    this.process.cutOff(fault);
-    return true;
+    await this.#clock.sleep(PART_MS, undefined);
+    if (this.#faults.isOn && !this.process.isCutOff) this.process.cutOff(fault);
+    return this.process.isCutOff;
   }
 
   #noteOutcome(call: Call, request: Request, outcome: Outcome): void {

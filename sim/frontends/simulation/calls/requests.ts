@@ -1,6 +1,6 @@
 /** Classifies the requests that a program's calls send. Faults are aimed at these. */
 import type { Key } from "../../../../engine/base/bytes.ts";
-import { type KeyError, Op } from "../../../../engine/protocol/gen/kvrpcpb.ts";
+import { type Context, type KeyError, Op } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import type { PdCall, TikvCall } from "../../../../engine/protocol/services.ts";
 import { clientKeyText } from "../../../base/trace/key-text.ts";
 
@@ -51,6 +51,7 @@ const MAX_TABLES = 4;
 const NAMED_KEYS = 3;
 
 interface KeyFields {
+  readonly context?: Context;
   readonly key?: Key;
   readonly startKey?: Key;
   readonly primaryKey?: Key;
@@ -62,9 +63,11 @@ interface KeyFields {
 export function requestOf(call: TikvCall | PdCall): Request | undefined {
   const kind = KINDS[call.method];
   if (kind === undefined) return undefined;
-  const { key, startKey, primaryKey, keys, mutations, pairs } = call.request as KeyFields;
+  const { context, key, startKey, primaryKey, keys, mutations, pairs } = call.request as KeyFields;
   // The client reads no keys in order to find a leader.
   if (keys?.length === 0) return undefined;
+  // Its first raw write to a region is refused, and only fetches the fence.
+  if (context?.fence?.term === 0) return undefined;
   const items = mutations?.filter(({ op }) => op !== Op.Lock) ?? pairs;
   const single = key ?? startKey ?? primaryKey;
   const all = keys ?? items?.map((item) => item.key) ?? (single ? [single] : []);

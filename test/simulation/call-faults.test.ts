@@ -1,0 +1,206 @@
+import * as assert from "uvu/assert";
+import fc from "fast-check";
+import { open } from "rutile/embedded";
+import {
+  CALL_FAULT_NAMES,
+  ClientError,
+  Coverage,
+  FAULT_NAMES,
+  simulate,
+  simulateEachFault,
+  type Simulation,
+  SimulationError,
+} from "rutile/sim";
+import { arbitraryScenario, shrinkFaults } from "rutile/sim/fast-check";
+import { suite } from "../harness.ts";
+import { MISTAKES, outcomeOf, reasonOf, text } from "./mistakes.ts";
+import { failureOf } from "./programs.ts";
+
+const test = suite("faults at calls");
+
+const SMALL = { stores: 1, members: 1, settings: "usual" } as const;
+const FAILURES = { faults: ["call-failures"] } as const;
+
+const put = ({ txn }: Pick<Simulation, "txn">): Promise<string> => outcomeOf(txn.put("key", "x"));
+
+test("a commit has each outcome, and outcome() agrees with the data", async () => {
+  const { coverage, untried } = await simulateEachFault(async ({ txn, heal, sometimes }) => {
+    const error = await txn
+      .transaction((t) => t.put("key", "x"))
+      .catch((thrown: unknown) => thrown);
+    const isUnknown = error instanceof ClientError && error.reason === "undetermined";
+    if (isUnknown) await outcomeOf(error.outcome());
+    await heal();
+    const committed = isUnknown ? (await error.outcome()).committed : error === undefined;
+    assert.is((await txn.get("key")) !== undefined, committed);
+    sometimes("unknown and committed", isUnknown && committed);
+    sometimes("unknown and lost", isUnknown && !committed);
+  }, FAILURES);
+  coverage.demand("commit: timeout", "commit: undetermined", "outcome: timeout");
+  assert.equal([untried, coverage.missing], [0, ["commit: conflict", "commit: expired"]]);
+  assert.throws(() => coverage.demand("commit: conflict"), /no run reached "commit: conflict"/);
+});
+
+test("raw writes fail with and without their effect, also in a keyspace", async () => {
+  const { coverage } = await simulateEachFault(
+    async ({ raw, heal, sometimes }) => {
+      const swap = await outcomeOf(raw.compareAndSwap("lock", undefined, "x"));
+      const batch = await outcomeOf(raw.batchPut(["a", "b"].map((key) => [key, "x"])));
+      await heal();
+      sometimes(`${swap} ${(await raw.batchGet(["lock"])).length}`);
+      sometimes(`${batch} ${(await raw.batchGet(["a", "b"])).length}`);
+    },
+    { ...FAILURES, keyspace: "shop" },
+  );
+  coverage.demand("undetermined 0", "undetermined 1", "timeout 0", "timeout 1", "timeout 2");
+});
+
+test("an embedded database, a lock and a watch with a timeout meet their errors", async () => {
+  const { coverage } = await simulateEachFault(async ({ sometimes }) => {
+    const { client } = await open("data");
+    const locked = await outcomeOf(
+      client.transaction((t) => t.put("key", "x"), { pessimistic: true }),
+    );
+    if (locked !== "ok") return;
+    const watch = client.watch({ prefix: "key", from: 1n, timeoutMs: 5000 });
+    sometimes(`watch: ${await outcomeOf(watch.next())}`);
+  }, FAILURES);
+  coverage.demand("lock: timeout", "commit: undetermined", "watch: ok", "watch: timeout");
+});
+
+test("an old snapshot expires", async () => {
+  const { coverage } = await simulateEachFault(
+    async ({ txn, sleep }) => {
+      const work = async (): Promise<void> => {
+        const t = await txn.begin();
+        await sleep(1);
+        await t.get("key").catch(reasonOf);
+        await t.put("key", "x");
+        await t.commit();
+      };
+      await outcomeOf(work());
+    },
+    { faults: ["old-snapshots"] },
+  );
+  coverage.demand("get: expired", "commit: expired");
+});
+
+test("injected waiting does not count against the limit, but the program's own does", async () => {
+  await simulateEachFault(put, { limitMs: 200 });
+  const endless = async (sim: Simulation): Promise<void> => {
+    for (await put(sim); ; await sim.sleep(100)) await outcomeOf(sim.txn.get("key"));
+  };
+  const { message } = await failureOf(endless, {
+    ...SMALL,
+    faults: CALL_FAULT_NAMES,
+    limitMs: 2000,
+  });
+  assert.match(message, "has not returned in 2000");
+});
+
+test("only other processes than the first crash, and heal waits for their locks", async () => {
+  const crashes = { faults: ["call-crashes"] } as const;
+  assert.is((await simulateEachFault(put, crashes)).runs, 0);
+  const { coverage } = await simulateEachFault(async ({ txn, process, heal, sometimes }) => {
+    const mode = { pessimistic: true, onePC: false, asyncCommit: false };
+    const end = await process((own) => outcomeOf(own.txn.put("key", "x", mode)));
+    await heal();
+    sometimes(`${end ?? "crashed"} ${text(await txn.get("key", { timeoutMs: 5000 }))}`);
+  }, crashes);
+  coverage.demand("crashed ", "crashed x");
+});
+
+test("heal ends pauses and outages", async () => {
+  await simulateEachFault(
+    async ({ process, heal, sleep, nowMs }) => {
+      const writer = process(put);
+      await sleep(100);
+      await heal();
+      const healedMs = nowMs();
+      assert.is(await writer, "ok");
+      assert.ok(nowMs() - healedMs < 4000);
+    },
+    { faults: ["call-failures", "call-pauses"] },
+  );
+});
+
+test("a stall beside a process that polls takes few events, on any cluster", async () => {
+  const program = async (sim: Simulation): Promise<void> => {
+    void sim.process(async ({ txn, sleep }) => {
+      for (; ; await sleep(50)) await outcomeOf(txn.get("other"));
+    });
+    if ((await put(sim)) === "undetermined") throw new Error("stalled");
+  };
+  const error = await simulateEachFault(program, FAILURES).catch((thrown: unknown) => thrown);
+  assert.instance(error, SimulationError);
+  for (const [size, most] of [
+    [1, 600],
+    [3, 6000],
+  ] as const) {
+    const options = { ...(error as SimulationError).options, stores: size, members: size };
+    const { events, virtualMs } = await simulate((sim) => program(sim).catch(String), options);
+    assert.ok(virtualMs > 40_000 && events < most, `${events} events in ${virtualMs} ms`);
+  }
+});
+
+test("the bound on runs is kept and reported", async () => {
+  const all = await simulateEachFault(put, FAILURES);
+  const some = await simulateEachFault(put, { ...FAILURES, maxRuns: 2 });
+  assert.equal([some.requests, some.runs, some.untried], [3, 2, all.runs - 2]);
+  for (const wrong of [{ maxRuns: -1 }, { faults: ["disks"] }, { coverage: {} }])
+    assert.instance(
+      await simulateEachFault(put, wrong as object).catch((error: unknown) => error),
+      TypeError,
+    );
+});
+
+test("a schedule repeats its run, and shrinks to the fault that matters", async () => {
+  const lease = MISTAKES["the holder of a lease of a minute is not fenced"]!;
+  const throwing = (sim: Simulation) =>
+    lease(sim, false).then(() => Promise.reject(new Error("end")));
+  for (let seed = 1; seed <= 4; seed++) {
+    const options = { ...SMALL, seed, faults: [...CALL_FAULT_NAMES, "clocks"] } as const;
+    const { story, schedule } = await failureOf(throwing, options);
+    assert.equal((await failureOf(throwing, { ...options, schedule })).story, story);
+  }
+  const property = fc.asyncProperty(
+    arbitraryScenario({ faults: CALL_FAULT_NAMES }),
+    async (world) => {
+      await simulate((sim) => lease(sim, true), world);
+    },
+  );
+  const { errorInstance } = await fc.check(property, { seed: 1 });
+  const { schedule, message } = await (errorInstance as SimulationError).shrink();
+  assert.is(schedule.strikes.length, 1);
+  assert.match(message, /process \d is paused/);
+});
+
+test("a property that passes prints what it never reached", async () => {
+  const property = fc.asyncProperty(
+    arbitraryScenario({ faults: ["interleavings"] }),
+    async (world) => {
+      await simulate(async (sim) => sim.sometimes("it fails", (await put(sim)) !== "ok"), {
+        ...world,
+      });
+    },
+  );
+  const details = await fc.check(property, { numRuns: 2 });
+  let printed = "";
+  process.stderr.write = (line: string) => Boolean((printed += line));
+  await shrinkFaults(details).finally(() => Reflect.deleteProperty(process.stderr, "write"));
+  assert.match(
+    printed,
+    /2 runs never reached "it fails", .*"commit: undetermined".*call-faults\.test/,
+  );
+  assert.throws(() => new Coverage().demand(), /no run was counted/);
+});
+
+test("released lists of faults get no new ones, and replicas can be added to any scenario", async () => {
+  for (const { faults, stores } of fc.sample(arbitraryScenario({ faults: FAULT_NAMES }), 50))
+    assert.ok(stores >= 3 && CALL_FAULT_NAMES.every((name) => !faults.includes(name)));
+  for (const { faults } of fc.sample(arbitraryScenario({ maxFaults: 1 }), 50))
+    assert.ok(faults.length <= 1);
+  assert.is((await simulate(put, { ...SMALL, faults: [], replicas: 3 })).value, "ok");
+});
+
+test.run();
