@@ -30,6 +30,7 @@ const CONDITIONS = {
   write: "another call has written",
   table: "another call has written a related key",
   key: "another call has written one of its keys",
+  rival: "another call competes with it",
 } as const;
 
 export const isRequestFault = (event: StoredFaultEvent): event is RequestFault =>

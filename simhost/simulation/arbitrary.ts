@@ -62,8 +62,10 @@ export function arbitraryScenario({
 const CLUSTER_ONE_IN = 20;
 /** Wrong clocks are the only timed fault that a program can tell from all faults at its calls. */
 const CLOCKS_ONE_IN = 5;
+/** These have no other fault: while one process is stalled, the others finish without it. */
+const INTERLEAVINGS_ONE_IN = 4;
 /** The other runs have as many kinds of fault as are allowed. */
-const FEWER_ONE_IN = 4;
+const FEWER_ONE_IN = 6;
 
 const SMALLEST = { stores: 1, members: 1, settings: "usual" } as const;
 
@@ -84,14 +86,19 @@ class MixedScenarios extends fc.Arbitrary<Scenario> {
     const oneIn = (count: number): boolean => random.nextInt(1, count) === 1;
     if (this.#faults.some(isTimedFault) && oneIn(CLUSTER_ONE_IN))
       return this.#clusters.generate(random, undefined);
+    const seed = random.nextInt(0, 0x7fffffff);
+    if (this.#faults.includes("interleavings") && oneIn(INTERLEAVINGS_ONE_IN))
+      return new fc.Value({ seed, faults: ["interleavings"], ...SMALLEST }, SMALLEST);
     const faults: FaultName[] = this.#faults.filter(isCallFault);
     const clocks = this.#faults.filter((name) => name === "clocks" && oneIn(CLOCKS_ONE_IN));
     const count = oneIn(FEWER_ONE_IN)
       ? random.nextInt(1, Math.min(this.#maxFaults, faults.length))
       : this.#maxFaults;
+    // Interleavings have runs of their own, so they are left out more often.
+    if (faults.length > count && faults.includes("interleavings") && oneIn(2))
+      faults.splice(faults.indexOf("interleavings"), 1);
     while (faults.length > Math.max(0, count - clocks.length))
       faults.splice(random.nextInt(0, faults.length - 1), 1);
-    const seed = random.nextInt(0, 0x7fffffff);
     return new fc.Value({ seed, faults: [...faults, ...clocks], ...SMALLEST }, SMALLEST);
   }
 

@@ -154,7 +154,7 @@ test("the bound on runs is kept and reported", async () => {
     );
 });
 
-test("a schedule repeats its run, and shrinks to the fault that matters", async () => {
+test("a schedule repeats its run, and shrinks to the faults that matter", async () => {
   const lease = MISTAKES["the holder of a lease of a minute is not fenced"]!;
   const throwing = (sim: Simulation) =>
     lease(sim, false).then(() => Promise.reject(new Error("end")));
@@ -171,7 +171,8 @@ test("a schedule repeats its run, and shrinks to the fault that matters", async 
   );
   const { errorInstance } = await fc.check(property, { seed: 1 });
   const { schedule, message } = await (errorInstance as SimulationError).shrink();
-  assert.is(schedule.strikes.length, 1);
+  // A second fault may decide which process gets the lease.
+  assert.ok(schedule.strikes.length <= 2);
   assert.match(message, /process \d is paused/);
 });
 

@@ -6,6 +6,7 @@ import type { Client, World } from "../../../kernel/world.ts";
 import type { CallFaultName } from "../faults.ts";
 import type { AimedFault, Target } from "./choices.ts";
 import { type Draw, drawingFaults } from "./draws.ts";
+import { HeldWrites } from "./held-writes.ts";
 import { Polling } from "./polling.ts";
 import { describeRequest, type Request, siteOf } from "./requests.ts";
 import { type Access, Waits } from "./waits.ts";
@@ -22,6 +23,7 @@ interface Counts {
 export class CallFaults {
   readonly waits: Waits;
   readonly polling: Polling;
+  readonly heldWrites: HeldWrites = new HeldWrites();
   /** By process, ends the faults of its current life. */
   readonly lives: Map<string, () => void> = new Map();
   /** Whether the run has such faults, and whether they may begin now. */
@@ -72,8 +74,8 @@ export class CallFaults {
   }
 
   /** Counts the request, and returns its fault if it has one. */
-  faultAt(client: Client, request: Request): AimedFault | undefined {
-    const target = this.#count(client, request);
+  faultAt(client: Client, request: Request, held: Target["held"]): AimedFault | undefined {
+    const target = this.#count(client, request, held);
     this.#onTarget?.(target);
     const { site, number } = target;
     const planned = this.#planned.find(
@@ -97,7 +99,7 @@ export class CallFaults {
     this.waits.notify(access);
   }
 
-  #count({ name: client, guest }: Client, request: Request): Target {
+  #count({ name: client, guest }: Client, request: Request, held: Target["held"]): Target {
     const site = siteOf(request);
     const id = `${client}/${site}`;
     const counts = this.#counts.get(id) ?? { number: 0, rank: 0, repeats: 0, writes: -1 };
@@ -119,6 +121,7 @@ export class CallFaults {
       sinceWrite,
       request,
       canCrash,
+      held,
       atUs: this.#world.timeUs,
     };
   }

@@ -15,6 +15,8 @@ export interface Target extends Pick<RequestFault, "client" | "site" | "number">
   readonly rank: number;
   /** How many requests the process has sent since it last wrote. */
   readonly sinceWrite: number;
+  /** Whether a write of this site is held by `OVERLAP`, and whether it has one of these keys. */
+  readonly held: "none" | "disjoint" | "rival";
 }
 
 export interface AimedFault extends PlannedFaultEvent {
@@ -41,8 +43,8 @@ const DELAY = [3, 0.02, 0.2, 1, 3, 10];
 /** Longer than the ten minutes for which a cluster keeps old versions. */
 const COLLECTED = [660];
 
-/** Makes two transactions overlap, of which one writes what the other has read. */
-export const OVERLAP: Choice = [4, "hold", "request", "table", HOLD];
+/** Lets a write overlap with as many others as it can without a conflict. */
+export const OVERLAP: Choice = [1, "hold", "request", "rival", HOLD];
 
 const CHOICES: Readonly<Record<CallFaultName, readonly Choice[]>> = {
   "call-failures": [
@@ -70,6 +72,7 @@ const CHOICES: Readonly<Record<CallFaultName, readonly Choice[]>> = {
     [1, "hold", "request", "read", HOLD],
     [2, "hold", "request", "write", HOLD],
     OVERLAP,
+    [4, "hold", "request", "table", HOLD],
     [2, "hold", "request", "key", HOLD],
     [4, "hold", "request", "time", DELAY],
     [2, "hold", "answer", "table", HOLD],
@@ -83,7 +86,7 @@ function isPossible({ request, canCrash }: Target, [, action, moment, until]: Ch
   if (kind === "watch" && moment === "request") return false;
   if (kind === "sleep" && moment !== "after") return false;
   if (action === "crash") return canCrash;
-  if (action === "late") return isWrite(request);
+  if (action === "late" || until === "rival") return isWrite(request);
   if (action === "split") return kind === "write" && keys.some((key) => key !== keys[0]);
   return action !== "hold" || keys.length > 0 || (until !== "table" && until !== "key");
 }

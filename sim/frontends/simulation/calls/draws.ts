@@ -18,10 +18,12 @@ const AFTER_WRITE = 4;
 /**
  * The chances, in millionths, that a run overlaps its writes in pairs, and that a site takes part.
  */
-const PAIRED_RUNS = 500_000;
-const PAIRED_SITES = 750_000;
+const PAIRED_RUNS = 650_000;
+const PAIRED_SITES = 850_000;
+/** The chance that a write is held if no other is, and in place of another. */
+const HELD = { none: 900_000, disjoint: 400_000 };
 /** Fewer than a transaction has attempts. */
-const MAX_PAIRS = 8;
+const MAX_PAIRS = 12;
 
 export function drawingFaults(decisions: Decisions, name: CallFaultName): Draw {
   const ofRun = seededDraws(decisions, `fault/${name}`);
@@ -58,21 +60,20 @@ function weightOf({ request, sinceWrite }: Target, name: CallFaultName): number 
   return name === "interleavings" ? 0.4 : 0.15;
 }
 
-/** Holds every second write of a site, because often only one pair of many breaks an invariant. */
+/** Keeps one write of a site held, because often only one pair of many breaks an invariant. */
 function drawingPairs(decisions: Decisions): Draw {
   const random = quickRandom();
   const counts = new Map<string, number>();
   return (target) => {
-    const { site, request } = target;
-    // By its commit request, a transaction has locked its keys and validated its reads.
-    if (request.kind === "commit") return undefined;
+    const { client, site, number, request, held } = target;
     const count = counts.get(site) ?? 0;
+    // By its commit request, a transaction has locked its keys and validated its reads.
+    if (request.kind === "commit" || held === "rival" || count === MAX_PAIRS) return undefined;
+    if (!chance(random.reseed(baseOf(decisions, `fault/pairs/${site}`), 0), PAIRED_SITES))
+      return undefined;
+    random.reseed(baseOf(decisions, `fault/pairs/${client}/${site}`), number);
+    if (!chance(random, HELD[held])) return undefined;
     counts.set(site, count + 1);
-    random.reseed(baseOf(decisions, `fault/pairs/${site}`), 0);
-    const place = count - pick(random, [0, 0, 0, 1, 1, 4]);
-    const isHeld = place >= 0 && place < 2 * MAX_PAIRS && place % 2 === 0;
-    return isHeld && chance(random, PAIRED_SITES)
-      ? faultOf(target, OVERLAP, OVERLAP[4][0]!)
-      : undefined;
+    return faultOf(target, OVERLAP, OVERLAP[4][0]!);
   };
 }

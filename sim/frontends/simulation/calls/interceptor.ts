@@ -11,7 +11,7 @@ import type { Client, Outcome, World } from "../../../kernel/world.ts";
 import type { Send } from "../../../workloads/async-client.ts";
 import { callOf } from "../../../workloads/calls.ts";
 import { type CallFaults, callFaults } from "./call-faults.ts";
-import type { AimedFault } from "./choices.ts";
+import type { AimedFault, Target } from "./choices.ts";
 import { ProcessFaults } from "./process-faults.ts";
 import {
   describeRequest,
@@ -31,8 +31,12 @@ const UNLIMITED: CallOptions = { timeoutMs: Infinity, signal: undefined };
 const LATE_US = 1_000_000;
 /** The time for one part of a divided batch, whose region may need an election first. */
 const PART_MS = 500;
+/** A write that was held reaches the store before the request that has released it. */
+const HEAD_START_MS = 2;
 /** After a region error, the servers may need their timers before a retry can succeed. */
 const RETRY_US = 100_000;
+
+const isAborted = ({ signal }: CallOptions): boolean => signal?.aborted === true;
 
 export class Interceptor {
   readonly process: ProcessFaults;
@@ -89,26 +93,28 @@ export class Interceptor {
     return this.#prewritten.get(call.request.startVersion);
   }
 
-  #faultAt(request: Request): AimedFault | undefined {
-    return this.#faults.isOn ? this.#faults.faultAt(this.#client, request) : undefined;
+  #faultAt(request: Request, held: Target["held"] = "none"): AimedFault | undefined {
+    return this.#faults.isOn ? this.#faults.faultAt(this.#client, request, held) : undefined;
   }
 
   async #send(call: Call, request: Request, options: CallOptions, send: Send): Promise<Outcome> {
     const { process } = this;
     if (this.#divided !== undefined && (await this.#cutsAtPart(request))) return LOST;
-    const fault = this.#faultAt(request);
+    const held = this.#faults.heldWrites.meet(request);
+    if (held === "rival") await this.#clock.sleep(HEAD_START_MS, options.signal);
+    const fault = this.#faultAt(request, held);
     if (fault?.strike.moment === "request") {
       const { action } = fault.strike;
       if (action === "late") this.#delay(fault, call, request, send);
       else if (action === "split") await this.#split(fault, call, request, options, send);
       else await process.apply(fault, request, options);
       await this.#whenRunning();
-      if (process.isCutOff || options.signal?.aborted === true) return LOST;
     }
+    if (process.isCutOff || isAborted(options)) return LOST;
     const outcome = await send(call, options);
     this.#noteOutcome(call, request, outcome);
     if (fault === undefined || fault.strike.moment === "request") return outcome;
-    if (options.signal?.aborted !== true) await this.#atAnswer(fault, request, options);
+    if (!isAborted(options)) await this.#atAnswer(fault, request, options);
     return process.isCutOff ? LOST : outcome;
   }
 

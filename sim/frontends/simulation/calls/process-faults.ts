@@ -102,14 +102,18 @@ export class ProcessFaults {
   /** A hold takes at most half of the request's time, so that it only changes the order. */
   #hold(fault: AimedFault, request: Request, { timeoutMs, signal }: CallOptions): Promise<void> {
     const lastsUs = Math.min(fault.lastsUs, Math.floor(timeoutMs * 500));
+    const held = fault.strike.until === "rival" ? this.#faults.heldWrites : undefined;
     return new Promise((resolve) => {
       const onEnd = (): void => {
+        held?.remove(request);
         signal?.removeEventListener("abort", end);
         this.#noteEnd(`${this.#client.name}: its ${describeRequest(request)} goes on`);
         resolve();
       };
       const { end } = this.#faults.waits.begin(lastsUs, onEnd, this.#condition(fault, request));
+      held?.add(request, end);
       signal?.addEventListener("abort", end);
+      if (signal?.aborted === true) end();
     });
   }
 
