@@ -1,7 +1,6 @@
 /** A store without data, on a loopback port. It has no locks, and its change feed has no rows. */
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
-import { composeTimestamp } from "../../engine/base/timestamp.ts";
 import * as cdc from "../../engine/protocol/gen/cdcpb.ts";
 import { ScanLockResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
 import {
@@ -18,7 +17,6 @@ import type { Handler, ServerCall } from "../../runtime/grpc/server-call.ts";
 import { createGrpcServer } from "../../runtime/grpc/server.ts";
 import { createHealth } from "../../runtime/service/health.ts";
 
-const RESOLVE_MS = 1000;
 const NO_LOCKS = { cmd: { case: "scanLock", value: ScanLockResponse.make() } } as const;
 const INITIALIZED = {
   case: "entries",
@@ -32,6 +30,8 @@ export interface MockLoad {
   /** The greatest number of scans that one store had at once. */
   mostScans: number;
   subscriptions: number;
+  /** Each function sends a resolved ts for all subscriptions of one stream. */
+  readonly feeds: ((ts: bigint) => void)[];
 }
 
 export interface MockStore {
@@ -82,16 +82,13 @@ function lockScans(load: MockLoad): Handler {
   };
 }
 
-/** Resolves every subscribed region once a second, as a store does for regions with writes. */
 function changeFeed(load: MockLoad): Handler {
   const open = (call: ServerCall): Map<bigint, number[]> => {
     const subscribed = new Map<bigint, number[]>();
-    const timer = setInterval(() => {
-      if (call.ended) clearInterval(timer);
-      const ts = composeTimestamp(Date.now(), 0);
+    load.feeds.push((ts) => {
       for (const [requestId, regions] of subscribed)
         call.send(cdc.ChangeDataEvent.make({ resolvedTs: { regions, ts, requestId } }));
-    }, RESOLVE_MS).unref();
+    });
     return subscribed;
   };
   return {

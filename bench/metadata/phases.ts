@@ -17,7 +17,7 @@ export type Measure = (name: string, work: () => Promise<string | void>) => Prom
 type Phase = (site: Site, measure: Measure, delaysMs: readonly number[]) => Promise<void>;
 
 const LOST_STORE = 7;
-const STEADY_MS = 10_000;
+const WATCH_ROUNDS = 5;
 
 export const PHASES: Readonly<Record<string, Phase>> = {
   heartbeats: (site, measure) =>
@@ -88,20 +88,29 @@ function backup(site: Site, measure: Measure): Promise<void> {
   });
 }
 
+/** Each round waits for the last, so that the work does not depend on the speed of the machine. */
 async function watch(site: Site, measure: Measure): Promise<void> {
   const { load } = site;
   load.scans = 0;
   const events = new TxnClient(site.connect()).watch({ progress: true, timeoutMs: WITHIN_MS });
+  const resolveUntil = async (event: Promise<unknown>): Promise<void> => {
+    const ts = await site.cluster.placement.timestamp(site.backoff());
+    let resolved = 0;
+    do {
+      if (resolved < load.subscriptions) for (const resolve of load.feeds) resolve(ts);
+      resolved = load.subscriptions;
+    } while ((await Promise.race([event, sleep(5000)])) === undefined);
+  };
+  const counts = (): string => `${load.subscriptions} subscriptions, ${load.scans} scans for locks`;
   await measure("start a watch of all keys", async () => {
-    await events.next();
-    assert(load.subscriptions >= site.regions.count, "the watch has subscribed every region");
-    return `${load.subscriptions} subscriptions, ${load.scans} scans for locks`;
+    const first = events.next();
+    await Promise.race([first, until(() => load.subscriptions >= site.regions.count)]);
+    await resolveUntil(first);
+    return counts();
   });
-  await measure("follow it for 10 s", async () => {
-    let count = 0;
-    for (const endMs = performance.now() + STEADY_MS; performance.now() < endMs; count++)
-      await events.next();
-    return `${count} new positions, ${load.scans} scans for locks`;
+  await measure(`${WATCH_ROUNDS} resolved ts for each region`, async () => {
+    for (let round = 0; round < WATCH_ROUNDS; round++) await resolveUntil(events.next());
+    return counts();
   });
   await events.return();
 }

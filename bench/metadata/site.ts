@@ -24,7 +24,7 @@ export class Site {
   readonly cli: string;
   readonly regions: MockRegions;
   readonly stores: Map<number, MockStore> = new Map();
-  readonly load: MockLoad = { delayMs: 0, scans: 0, mostScans: 0, subscriptions: 0 };
+  readonly load: MockLoad = { delayMs: 0, scans: 0, mostScans: 0, subscriptions: 0, feeds: [] };
   readonly cluster: Cluster;
   readonly #closed = new AbortController();
   readonly #transport = new GrpcTransport();

@@ -53,6 +53,10 @@ class Rig {
     this.cluster = new Cluster(ports, ["pd:1"], "transactional");
   }
 
+  wait(ms: number): Promise<void> {
+    return this.run(this.cluster.ports.clock.sleep(ms, undefined));
+  }
+
   /** Advances the virtual time until `work` has ended. */
   async run<T>(work: Promise<T>): Promise<T> {
     const ended = work.then(() => true);
@@ -126,7 +130,8 @@ test("reading ahead waits for a region that PD does not know yet", async () => {
   }
 });
 
-test("a feed subscribes with a few lookups, and checks a stall in parallel", async () => {
+/** Starts a feed of all regions. Each subscription adds a function that resolves its region. */
+function startFeed(): { rig: Rig; resolvers: (() => void)[]; finish: () => Promise<void> } {
   const resolvers: (() => void)[] = [];
   const rig: Rig = new Rig(1, () => {
     const inbox = new FeedInbox();
@@ -138,12 +143,34 @@ test("a feed subscribes with a few lookups, and checks a stall in parallel", asy
   });
   const feed = followChanges(rig.cluster, { ...EVERYWHERE, from: Timestamp(1n), previous: false });
   const first = feed.next();
-  await rig.run(rig.cluster.ports.clock.sleep(3500, undefined));
-  assert.equal([resolvers.length, rig.scans], [REGIONS, 1024]);
+  const finish = async (): Promise<void> => {
+    assert.is(resolvers.length, REGIONS, "each region is subscribed once");
+    for (const resolve of resolvers) resolve();
+    assert.equal((await rig.run(first)).value, { type: "resolved", resolvedTs: 2n, commits: [] });
+    await feed.return();
+  };
+  return { rig, resolvers, finish };
+}
+
+test("a feed subscribes with a few lookups, and checks a stall in parallel", async () => {
+  const { rig, finish } = startFeed();
+  await rig.wait(3500);
+  assert.is(rig.scans, 1024);
   assert.ok(rig.model.pdCalls <= 50, `${rig.model.pdCalls} calls`);
-  for (const resolve of resolvers) resolve();
-  assert.equal((await rig.run(first)).value, { type: "resolved", resolvedTs: 2n, commits: [] });
-  await feed.return();
+  await finish();
+});
+
+test("a feed checks no stall while it catches up, and starts no call late in a check", async () => {
+  const { rig, resolvers, finish } = startFeed();
+  rig.model.latencyMs = () => 400;
+  for (let i = 0; i < 5; i++) {
+    await rig.wait(1000);
+    resolvers[i]!();
+  }
+  assert.is(rig.scans, 0);
+  await rig.wait(5000);
+  assert.is(rig.scans, 4 * 32);
+  await finish();
 });
 
 test.run();

@@ -66,7 +66,7 @@ class Network {
     const locator = this.#nodes.get(url)?.locator;
     if (locator === undefined) throw new Error("connection refused");
     const { pathname, searchParams } = new URL(path, url);
-    if (pathname === ADDRESSES_PATH) return String(locator.page(searchParams.get("from")).body);
+    if (pathname === ADDRESSES_PATH) return locator.page(searchParams.get("from")).body;
     const members = IDS.map((id) => ({ peer_urls: locator.peerUrls(recorded(id)) }));
     return JSON.stringify({ members });
   }

@@ -109,6 +109,7 @@ class Consumer {
     const patience = new Backoff(ports, timeoutMs ?? Infinity, signal);
     const first = new Backoff(ports, timeoutMs ?? TIMEOUT_MS, signal);
     let checkAtMs = ports.clock.nowMs() + STALL_MS;
+    let fewest = Infinity;
     for (;;) {
       const waits = outlastsOutage === true && !assembler.problem.includes("needs feature level");
       const backoff = assembler.hasConnected || waits ? patience : first;
@@ -119,9 +120,11 @@ class Consumer {
       const event = assembler.gaps.shift() ?? this.#advance() ?? assembler.takeOverflow();
       if (event !== undefined) return event;
       const nowMs = ports.clock.nowMs();
-      const { retryAtMs, hasUntriedKeys } = spans.list;
-      // The position cannot advance before the whole range is subscribed, so that is no stall.
-      if (hasUntriedKeys) checkAtMs = nowMs + STALL_MS;
+      const { retryAtMs, hasUntriedKeys, outstanding } = spans.list;
+      // A feed that is still subscribing, or works through very many spans, has not stalled.
+      const isCatchingUp = outstanding > MAX_CHECKED_SPANS && outstanding < fewest;
+      if (hasUntriedKeys || isCatchingUp) checkAtMs = nowMs + STALL_MS;
+      fewest = hasUntriedKeys ? Infinity : Math.min(fewest, outstanding);
       const isStalled = nowMs >= checkAtMs;
       const wakeAtMs = Math.min(retryAtMs, isStalled ? Infinity : checkAtMs, nowMs + leftMs);
       if (retryAtMs === Infinity && link?.mayRest(assembler.position) === true) {
@@ -130,6 +133,7 @@ class Consumer {
         checkAtMs = ports.clock.nowMs() + STALL_MS;
       } else if (isStalled && link?.askTurn(() => this.#arrival.abort()) !== false) {
         await this.#attempt((calls) => this.#checkStalled(calls));
+        fewest = Infinity;
         link?.endTurn();
         checkAtMs = ports.clock.nowMs() + STALL_MS;
       } else if (nowMs >= retryAtMs)
@@ -174,6 +178,9 @@ class Consumer {
    */
   async #checkStalled(backoff: Backoff): Promise<void> {
     const cluster = this.#cluster;
+    const { clock } = cluster.ports;
+    // A call that runs out of time counts as a failure of its store, whose stream is then closed.
+    const lastStartMs = clock.nowMs() + backoff.timeoutMs(CALLS_MS) / 2;
     const now = await cluster.placement.timestamp(backoff);
     const target = composeTimestamp(Math.max(0, physicalOf(now) - STALL_MS), 0);
     const lagging = this.#spans.list.all
@@ -182,7 +189,10 @@ class Consumer {
       .slice(0, MAX_CHECKED_SPANS);
     const queue = lagging.values();
     const work = async (): Promise<void> => {
-      for (const span of queue) await this.#checkSpan(span, target, backoff);
+      for (const span of queue) {
+        await this.#checkSpan(span, target, backoff);
+        if (clock.nowMs() > lastStartMs) return;
+      }
     };
     const workers = Array.from({ length: Math.ceil(lagging.length / SPANS_PER_WORKER) }, work);
     // A failure is thrown only when no worker can change the spans any more.

@@ -49,6 +49,11 @@ export class SpanList<Subscription> {
     return atMs;
   }
 
+  /** The number of spans that are due or have the least resolved ts. A span may count twice. */
+  get outstanding(): number {
+    return this.#due.length + this.#counts.get(this.resolvedTs)!;
+  }
+
   /** True until the first subscription has been attempted for every part of the range. */
   get hasUntriedKeys(): boolean {
     const last = this.all.at(-1)!;
