@@ -99,13 +99,13 @@ for (const down of ["pd", "tikv", "feed"] as const) {
               : transport.feed!(address),
         }),
       );
-      const watches = [watcher.watch({}), watcher.watch({ snapshot: true })];
+      const watches = [watcher.watch({}), watcher.watch({ snapshot: true }), watcher.watch({})];
       const firsts = watches.map((events) => events.next());
       const limited = watcher.watch({ snapshot: down !== "feed", timeoutMs: 3000 });
       assert.match(await limited.next().then(String, String), "timed out");
       await txn.put("b", "2");
       const keys = (await Promise.all(firsts)).map(({ value }) => value!.changes[0]!.key[0]);
-      assert.equal(String.fromCharCode(...(keys as number[])), "ba");
+      assert.equal(String.fromCharCode(...(keys as number[])), "bab");
       assert.ok(down === "tikv" || clock.nowMs() >= untilMs);
       for (const events of watches) await events.return();
     });

@@ -6,9 +6,9 @@ import {
   physicalOf,
   Timestamp,
 } from "../../base/timestamp.ts";
-import { Backoff, type BackoffClass, TIMEOUT_MS } from "../backoff.ts";
+import { Backoff, TIMEOUT_MS } from "../backoff.ts";
 import type { Cluster } from "../cluster.ts";
-import type { Signal } from "../ports.ts";
+import type { Clock, Signal } from "../ports.ts";
 
 interface Limits {
   readonly timeoutMs?: number | undefined;
@@ -24,7 +24,8 @@ export interface FirstPosition {
 export async function firstPosition(cluster: Cluster, limits: Limits): Promise<FirstPosition> {
   const { placement } = cluster;
   const known = Timestamp(placement.latest);
-  const backoff = new TimedBackoff(cluster, limits);
+  const retries = timedRetries(cluster, limits);
+  const { backoff } = retries;
   // A later request of this client may overtake this one, and its transaction must be delivered.
   let least = MAX_TIMESTAMP;
   const listener = (issued: Timestamp): void => {
@@ -33,7 +34,7 @@ export async function firstPosition(cluster: Cluster, limits: Limits): Promise<F
   const asking = placement.timestamp(backoff);
   placement.listeners.add(listener);
   const now = await asking.finally(() => placement.listeners.delete(listener));
-  const { failedMs } = backoff;
+  const { failedMs } = retries;
   if (failedMs === 0 && now <= least) return { now, atCall: now };
   const byTime =
     failedMs === 0 ? now : composeTimestamp(Math.max(1, physicalOf(now) - Math.ceil(failedMs)), 0);
@@ -42,25 +43,31 @@ export async function firstPosition(cluster: Cluster, limits: Limits): Promise<F
   return { now, atCall: maxTimestamp(maxTimestamp(estimate, known), transaction) };
 }
 
-/** Also warns of a long wait, since the address may be wrong. */
-class TimedBackoff extends Backoff {
-  /** From the start to the last retry. */
-  failedMs = 0;
-  readonly #cluster: Cluster;
-  readonly #calledAtMs: number;
+interface TimedRetries {
+  readonly backoff: Backoff;
+  /** The time from the call to the last retry. */
+  failedMs: number;
+}
 
-  constructor(cluster: Cluster, { timeoutMs, signal }: Limits) {
-    super(cluster.ports, timeoutMs ?? Infinity, signal);
-    this.#cluster = cluster;
-    this.#calledAtMs = cluster.ports.clock.nowMs();
-  }
-
-  override async wait(kind: BackoffClass, because: string, atLeastMs?: number): Promise<void> {
-    await super.wait(kind, because, atLeastMs);
-    const { ports, options } = this.#cluster;
-    const hasWarned = this.failedMs >= TIMEOUT_MS;
-    this.failedMs = ports.clock.nowMs() - this.#calledAtMs;
-    if (!hasWarned && this.failedMs >= TIMEOUT_MS)
-      options.warnOnce(`cannot start a watch yet, and keeps trying: ${because}`);
-  }
+/**
+ * Observes the backoff's clock, because a shared lookup pauses and waits through that too. It also
+ * warns of a long wait, since the address may be wrong.
+ */
+function timedRetries({ ports, options }: Cluster, { timeoutMs, signal }: Limits): TimedRetries {
+  const calledAtMs = ports.clock.nowMs();
+  const clock: Clock = {
+    nowMs: () => ports.clock.nowMs(),
+    async sleep(ms, woken) {
+      await ports.clock.sleep(ms, woken);
+      const because = backoff.lastFailure;
+      if (because === "") return;
+      const hasWarned = retries.failedMs >= TIMEOUT_MS;
+      retries.failedMs = ports.clock.nowMs() - calledAtMs;
+      if (!hasWarned && retries.failedMs >= TIMEOUT_MS && !backoff.hasEnded)
+        options.warnOnce(`cannot start a watch yet, and keeps trying: ${because}`);
+    },
+  };
+  const backoff = new Backoff({ ...ports, clock }, timeoutMs ?? Infinity, signal);
+  const retries = { backoff, failedMs: 0 };
+  return retries;
 }
