@@ -19,15 +19,10 @@ function mix(value: number): number {
   return (mixed ^ (mixed >>> 16)) >>> 0;
 }
 
-/**
- * The key with this number. `absent`: one between it and the next, which no store of the benchmark
- * holds.
- */
-export function keyAt(index: number, absent = false): Uint8Array {
+export function keyAt(index: number): Uint8Array {
   const key = new Uint8Array(KEY_BYTES);
   key.set(PREFIX);
-  // Even numbers are there, odd ones are not.
-  writeU32(2 * index + (absent ? 1 : 0), key, 8);
+  writeU32(2 * index, key, 8);
   writeU32(mix(index), key, 12);
   writeU32(mix(index + 1), key, 16);
   writeU32(mix(index + 2), key, 20);
