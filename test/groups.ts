@@ -61,6 +61,7 @@ export const PATHS: Readonly<Record<Group, readonly string[]>> = {
   ],
   // Whole nodes in virtual time, which CI runs at a low priority.
   seeds: [
+    "applications/",
     "coprocessor/scan",
     "explore/",
     "placement/",

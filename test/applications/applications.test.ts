@@ -1,0 +1,25 @@
+import fc from "fast-check";
+import * as assert from "uvu/assert";
+import { SimulationError } from "../../simhost/simulation/index.ts";
+import { suite } from "../harness.ts";
+import { APPLICATIONS } from "./index.ts";
+
+const test = suite("applications");
+
+/** Most bugs take fewer than ten runs. With this many, the rarest does not depend on the seed. */
+const MAX_RUNS = 1000;
+
+for (const { name, bugs, property } of APPLICATIONS) {
+  test(`${name} passes without a bug`, () => fc.assert(property(), { numRuns: 30 }));
+
+  for (const { id } of bugs) {
+    test(`${name} fails one of its own assertions with the bug ${id}`, async () => {
+      const parameters = { numRuns: MAX_RUNS, endOnFailure: true };
+      const { errorInstance: error } = await fc.check(property(id), parameters);
+      assert.instance(error, SimulationError);
+      assert.is(((error as Error).cause as { code?: string }).code, "ERR_ASSERTION", String(error));
+    });
+  }
+}
+
+test.run();
