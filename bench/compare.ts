@@ -42,7 +42,7 @@ interface Options {
   readonly directory: string;
 }
 
-/** Of one window. CPU is that of all servers, for one operation. */
+/** The measurements of one window. `cpuUs` is the CPU time of all servers per operation. */
 interface Sample {
   readonly cpuUs: number;
   readonly p50Ms: number;

@@ -127,7 +127,7 @@ async function rate(once: () => Promise<unknown>, callers: number, ms: number): 
   return (1000 * done) / (performance.now() - begun);
 }
 
-/** Of all threads, after the flushes and compactions that follow the load. */
+/** Measures the CPU use of all threads, after the flushes and compactions that follow the load. */
 async function measureIdle(ms: number): Promise<void> {
   await sleep(4 * ms);
   const before = process.cpuUsage();

@@ -211,7 +211,7 @@ async function surviveFaults(session: Session): Promise<void> {
   );
 }
 
-/** Of all stores, after so many transfers. */
+/** The memory that all stores use after this number of transfers. */
 interface Memory {
   readonly transfers: number;
   readonly feedBytes: number;

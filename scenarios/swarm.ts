@@ -8,7 +8,7 @@ import { divided } from "../sim/runs/run-length.ts";
 import { lostPlacement, unsafeRecovery } from "./disasters.ts";
 
 /**
- * Of each fault's chance to be part of a seed: about a third of all. What a seed leaves out matters
+ * Each fault is part of about a third of the seeds. What a seed leaves out matters
  * more than how hard it strikes, as most faults hide what others would show.
  */
 const chance = 300_000;

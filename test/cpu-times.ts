@@ -20,7 +20,7 @@ export function writeCpuTimes(measured: CpuTimes, names: readonly string[]): voi
   writeFileSync(TABLE, `${JSON.stringify(Object.fromEntries(rows), undefined, 2)}\n`);
 }
 
-/** Of this process and, on Linux, of its children that have ended. */
+/** Returns the CPU time of this process and, on Linux, of its children that have ended. */
 export function cpuSeconds(): number {
   const { user, system } = process.cpuUsage();
   const own = (user + system) / 1e6;

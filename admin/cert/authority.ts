@@ -19,7 +19,7 @@ export interface CertificateFiles {
 }
 
 export interface CertificatePlan {
-  /** Of the files. */
+  /** The files of the certificate and its key are named after this. */
   readonly name: string;
   readonly commonName: string;
   /** Host names and addresses at which it may serve. Without any, it is for a client only. */

@@ -11,7 +11,7 @@ interface Grammar {
   /** Subcommands, or the candidates for the first argument, which may depend on an option. */
   readonly words: Table;
   readonly options: Table;
-  /** Of each option that takes a value: its choices, if it has any. */
+  /** Maps each option that takes a value to its choices, if it has any. */
   readonly values: Table;
 }
 

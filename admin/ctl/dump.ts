@@ -18,7 +18,7 @@ import { plural } from "../../runtime/text.ts";
 
 export interface DumpOptions {
   readonly json: boolean;
-  /** Of a table: without the values. Of a log: without the records. */
+  /** Omits the values of a table, or the records of a log. */
   readonly keysOnly: boolean;
   /** Entries, batches or edits that are printed at most. */
   readonly limit: number;

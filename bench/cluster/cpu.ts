@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 
-/** Of `/proc/PID/stat`: USER_HZ, which is 100 on every architecture that Node runs on. */
+/** `/proc/PID/stat` counts in USER_HZ, which is 100 on every architecture that Node runs on. */
 const TICKS_PER_SECOND = 100;
 
 /** Where the fields lie that `proc(5)` numbers from 1; the first two are cut off. */

@@ -49,7 +49,7 @@ export class Node {
   readonly statusUrl: string;
   /** The file with the output of all its starts. */
   readonly log: string;
-  /** Of the next start. */
+  /** The next start uses these arguments. */
   readonly args: string[];
   readonly #env: Flags;
   #process: ServerProcess | undefined;

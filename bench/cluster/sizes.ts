@@ -20,7 +20,7 @@ export interface SizeFlags {
 
 export interface Sizes {
   readonly space: KeySpace;
-  /** Of each store of ours, in MiB; as it comes where undefined. */
+  /** The memory limit of each Rutile store, in MiB. If it is undefined, the default applies. */
   readonly memory: number | undefined;
 }
 

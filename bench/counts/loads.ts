@@ -27,7 +27,7 @@ export interface Recording {
   readonly operations: number;
   readonly start: ReadonlyMap<StoreNode, store.StoreState>;
   readonly steps: readonly RecordedStep[];
-  /** Of all stores. */
+  /** The counts are summed over all stores. */
   readonly io: IoCounts;
 }
 

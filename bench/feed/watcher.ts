@@ -6,7 +6,7 @@ import { connectTxn } from "../../runtime/client/index.ts";
 
 export interface WatcherReport {
   readonly transactions: number;
-  /** Of the copy after each event. */
+  /** Counts the events after which the watcher's copy had a wrong total. */
   readonly wrongTotals: number;
   readonly equalsSnapshot: boolean;
   /** From the oracle's time of a commit to its delivery, ascending. */

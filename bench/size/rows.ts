@@ -23,7 +23,7 @@ export const ROW_BYTES: number = keyOf(0).length + VALUE_BYTES;
 
 export class Rows {
   readonly count: number;
-  /** Of keys and values that were committed. */
+  /** The total size of the keys and values that were committed. */
   writtenBytes = 0;
   failedCalls = 0;
   wrongRows = 0;

@@ -12,7 +12,7 @@ import {
 } from "../storage/resources.ts";
 
 export interface Usage {
-  /** Of all servers since they started. */
+  /** The CPU time that all servers have used since they started. */
   readonly cpuSeconds: number;
   /** To the device, by any process. */
   readonly writtenBytes: number;
@@ -45,7 +45,9 @@ export class Meter {
     this.#directory = directory;
   }
 
-  /** Of all stores since they started. Like `read`, call it also before a store ends. */
+  /**
+   * Sums the I/O of all stores since they started. Like `read`, call it also before a store ends.
+   */
   async readIo(): Promise<IoCounts> {
     for (const store of this.#cluster.stores) {
       const [pid] = pidsOf(store);

@@ -18,7 +18,7 @@ import { scratchDirectory } from "./scratch.ts";
 import { describe } from "./table.ts";
 import type { Samples } from "./table.ts";
 
-/** Of each load before the rounds, for compilers and caches. */
+/** Each load runs this long before the rounds, to warm up compilers and caches. */
 const WARM_UP_SECONDS = 4;
 
 /** A system with its accounts. */

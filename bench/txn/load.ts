@@ -24,11 +24,11 @@ export interface Caller {
 export interface Report {
   readonly operations: number;
   readonly seconds: number;
-  /** Of single turns. */
+  /** The percentiles describe the latency of a single turn. */
   readonly p50Ms: number;
   readonly p99Ms: number;
   readonly serverCpu: number;
-  /** Of this process. */
+  /** The CPU use of this process. */
   readonly clientCpu: number;
 }
 

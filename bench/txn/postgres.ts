@@ -28,7 +28,7 @@ export interface Postgres {
   /** For example `PostgreSQL 15.8`. */
   readonly version: string;
   connect(): Promise<Client>;
-  /** Of the server and all its backends and helpers. */
+  /** Returns the CPU time of the server and all its backends and helpers. */
   cpuSeconds(): number;
   stop(): Promise<void>;
 }

@@ -22,7 +22,7 @@ export interface Rights extends Readonly<Record<KeyMode, Ranges>> {
   /** `unknown`: the policy has no such user. `undecided`: this node has no current policy. */
   readonly kind: "node" | "admin" | "user" | "unknown" | "undecided";
   readonly hasGcRole: boolean;
-  /** Of its transactional grants. Undefined stands for a grant without a keyspace. */
+  /** The keyspaces of its transactional grants. Undefined stands for a grant without a keyspace. */
   readonly keyspaces: ReadonlySet<number | undefined>;
   /** It has grants, and each of them is in a keyspace. */
   readonly needsKeyspace: boolean;

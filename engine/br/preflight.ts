@@ -12,7 +12,7 @@ import { Slots } from "./limiters.ts";
 import { BrError, type BrPorts, checkSignal } from "./ports.ts";
 
 export const META_NAME = "backupmeta";
-/** Of `backupmeta` and the lists that it names, together. */
+/** Limits the total size of `backupmeta` and the lists that it names. */
 const MAX_META_BYTES = 64 << 20;
 const MAX_BACKUPS = 16;
 /** After the last ingestion from a backup. A later restore verifies it again. */

@@ -18,7 +18,7 @@ export interface FileOptions {
   readonly expectedBytes: number;
   readonly cipher: CipherInfo | undefined;
   readonly iv: Uint8Array;
-  /** Of one read, unless a block is larger. */
+  /** The maximum size of one read, unless a block is larger. */
   readonly chunkBytes: number;
   /** Waits until so many more bytes are within the rate limit. */
   readonly throttle: (bytes: number) => Promise<void>;

@@ -17,7 +17,7 @@ import { afterStreamFailure, commandOf } from "./batch-commands.ts";
 import { CANCELLED, failed } from "./call-failures.ts";
 import type { Answer, CallOptions } from "./ports.ts";
 
-/** Of one message, as in TiKV's Go client. */
+/** One message holds at most this many commands, as in TiKV's Go client. */
 const MAX_COMMANDS = 128;
 
 const LATE: Status = { code: status.DEADLINE_EXCEEDED, message: "deadline exceeded" };

@@ -47,7 +47,7 @@ export interface CommitPlan {
   readonly ttlMs: () => number;
   readonly asyncCommit: boolean;
   readonly onePhase: boolean;
-  /** Of a pessimistic transaction, 0 otherwise. */
+  /** This is 0 unless the transaction is pessimistic. */
   readonly forUpdateTs: Timestamp;
   readonly isLocked: (key: Key) => boolean;
   /** Told when the primary is prewritten: its lock decides how long all others live. */

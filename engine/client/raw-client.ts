@@ -134,7 +134,7 @@ export class RawClient {
     });
   }
 
-  /** Of a key that occurs twice the last value stays. */
+  /** If a key occurs twice, its last value is stored. */
   batchPut(
     pairs: readonly (readonly [BytesLike, BytesLike])[] | ReadonlyMap<BytesLike, BytesLike>,
     options: RawPutOptions = {},

@@ -47,7 +47,7 @@ export class SerializableReads {
   readonly #read = new ReadSet();
   /** Ranges of one key. A scan reports no expiry, so these are checked even if they are locked. */
   readonly #scanned = new Set<Key>();
-  /** Of the values read by key. No lock keeps a value from expiring. */
+  /** The earliest expiry among the values read by key. No lock keeps a value from expiring. */
   #firstExpiry: { readonly key: Key; readonly expiresAtMs: number } | undefined;
 
   constructor(cluster: Cluster, resolver: LockResolver, startTs: Timestamp) {

@@ -67,7 +67,7 @@ export interface Versioned<Value = Bytes> {
   /** As `get` returns it. */
   readonly value: Value;
   /**
-   * Of the transaction that wrote it. In a transaction, 0 for a value that it has written itself.
+   * The commit timestamp of the value. It is 0 if the reading transaction wrote the value itself.
    */
   readonly commitTs: bigint;
   /** Set if it was written with `expireInMs`: when it expires, in Unix milliseconds. */

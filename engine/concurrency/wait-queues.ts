@@ -15,7 +15,7 @@ export interface Waiter {
   readonly ticket: Ticket;
   /** Encoded: the key whose lock it waits for. */
   readonly key: Key;
-  /** Of the waiting transaction. */
+  /** The start timestamp of the waiting transaction. */
   readonly startTs: Timestamp;
   /** The lock that blocks it. */
   readonly lock: LockInfo;

@@ -18,7 +18,7 @@ const FIELD_BYTES = 64;
 
 /** What the store gives a request. */
 export interface Environment extends ScanSource {
-  /** Of the region, in encoded keys. */
+  /** The range of the region, in encoded keys. */
   readonly bounds: KeyRange;
   readonly ports: EvalPorts;
   readonly wallMs: number;

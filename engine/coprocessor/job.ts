@@ -46,11 +46,14 @@ export class Job {
   /** An error that ended the job and that no request should cause. The store logs it. */
   fault: Error | undefined;
   readonly #environment: Environment;
-  /** Of a keyspace. Handlers get table keys without it, except for checksums, which cover it. */
+  /**
+   * The length of the keyspace prefix. Handlers get table keys without the prefix, except for
+   * checksums, which cover it.
+   */
   readonly #prefixBytes: number;
   #steps: Steps<Response> | undefined;
   #elapsedNs = 0;
-  /** Of the stored values in the current batch. */
+  /** The total size of the stored values in the current batch. */
   #batchBytes = 0;
   #batchRows = FIRST_BATCH_ROWS;
   #rows = 0;
@@ -67,7 +70,7 @@ export class Job {
     this.#meter = new Meter(environment.maxBytes);
   }
 
-  /** Of the last slice. */
+  /** Returns the work that the last slice has done. */
   get work(): number {
     return Math.max(this.#meter.work, this.#meter.budget.spent);
   }

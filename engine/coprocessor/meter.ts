@@ -8,7 +8,7 @@ export class Meter {
   work = 0;
   /** Counts evaluation as it happens. The greater of the two ends a slice. */
   readonly budget: EvalBudget = new EvalBudget();
-  /** Of the decoded and compiled plan. It counts only towards the memory of all reads. */
+  /** The size of the decoded and compiled plan. It counts only towards the memory of all reads. */
   planBytes = 0;
   /** An estimate of the reply so far and the state of the executors. */
   bytes = 0;

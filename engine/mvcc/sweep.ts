@@ -179,7 +179,7 @@ interface Seen {
   readonly looked: number;
   readonly newer: boolean;
   readonly garbage: boolean;
-  /** Of the put that stays at the safe point, if there is no garbage. */
+  /** The expiry time of the put that stays at the safe point, if there is no garbage. */
   readonly expiresAtMs: number;
 }
 

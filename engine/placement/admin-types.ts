@@ -20,7 +20,7 @@ export type ScheduleOrder =
   | { readonly type: "split_regions"; readonly keys: readonly Key[] };
 
 export interface Scattered {
-  /** Of the regions, those that have got an operator. */
+  /** The percentage of the regions that have got an operator. */
   readonly percentage: number;
   /** Why the first of the others has not. */
   readonly problem: string | undefined;

@@ -121,7 +121,7 @@ export function reportClocks(turn: Turn): void {
     const problem = { message, subject, cause, graceMs: GRACE_MS };
     draft.problems = withProblem(draft.problems, problem, turn);
   };
-  // Of two clocks, the one that timestamps are closer to counts as right.
+  // If two clocks disagree, the one that timestamps are closer to counts as right.
   const slowMs = offsetMs > doubtMs / 2 ? doubtMs : 0;
   const aheadMs = leadMs(oracle) - slowMs - heldMs(oracle.estimate);
   if (offsetMs < -TOLERANCE_MS) {

@@ -55,7 +55,7 @@ export type Purpose =
   | {
       readonly type: "admin";
       readonly ticket: Ticket;
-      /** Of a policy change. */
+      /** This is set for a policy change. */
       readonly growth?: Growth;
       /** The member that the command removes. */
       readonly removes?: PeerId;
@@ -63,7 +63,7 @@ export type Purpose =
   | { readonly type: "burial" }
   | { readonly type: "recovery" }
   | { readonly type: "marks" }
-  /** Of region labels or GC barriers. */
+  /** Region labels or GC barriers have expired. */
   | { readonly type: "expiry" }
   | { readonly type: "client_gc" }
   | { readonly type: "lease_expiry" }

@@ -22,17 +22,20 @@ export const MAX_REMOVED_STORES = 65_536;
 /** By `storeBytes`. */
 export const MAX_STORE_BYTES: number = 32 << 10;
 export const MAX_ALL_STORES_BYTES: number = 4 << 20;
-/** Of a store's version and of its build. An upgrade changes them, so `storeBytes` omits them. */
+/** Limits a store's version and its build. An upgrade changes them, so `storeBytes` omits them. */
 export const MAX_VERSION_BYTES = 256;
 
-/** Of a member's name and URLs. */
+/** Limits the total size of a member's name and URLs. */
 export const MAX_MEMBER_BYTES = 4096;
 
 export const MAX_POLICY_BYTES: number = 16 << 20;
 
 export const MAX_REGIONS: number = 1 << 20;
 export const MAX_REGION_PEERS = 100;
-/** Of a boundary that a store reports. It has split already, so this is far above any usual key. */
+/**
+ * Limits a region boundary that a store reports. The region has split already, so the limit is far
+ * above any usual key.
+ */
 export const MAX_REGION_KEY_BYTES: number = 1 << 20;
 
 /** Counted for each store, label, rule and range besides its texts and keys. */

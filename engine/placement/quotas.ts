@@ -60,7 +60,7 @@ export function checkQuotas(turn: Turn, call: PlacementCall, command: Command): 
   return room >= rivals.length ? undefined : LATER;
 }
 
-/** Of the commands that are proposed and not yet applied. */
+/** Returns the purposes of the commands that are proposed and not yet applied. */
 export const pendingPurposes = ({ draft, proposals }: Turn): readonly Purpose[] =>
   [...(draft.leadership?.waiters ?? []), ...proposals].map(({ purpose }) => purpose);
 

@@ -10,7 +10,10 @@ import { allReported, byId, loadOf, type RegionInfo, scan } from "./catalog/regi
 import type { Leadership } from "./leadership.ts";
 
 export interface Resolved {
-  /** Of all stores that lead a region; 0 while one has not told, or a region's leader has not. */
+  /**
+   * The minimum over all stores that lead a region. It is 0 while one of them, or a region's
+   * leader, has not reported.
+   */
   readonly least: bigint;
   /** By store; 0 for one that has not told. */
   readonly stores: ReadonlyMap<number, bigint>;

@@ -16,7 +16,7 @@ export interface Bucket {
 
 /** The leader's state of a group. */
 export interface GroupUsage {
-  /** Of the settings that the bucket was filled under. */
+  /** The revision of the settings that the bucket was filled under. */
   readonly revision: number;
   readonly bucket: Bucket | undefined;
   readonly consumed: Consumption;

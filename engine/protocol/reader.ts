@@ -12,7 +12,7 @@ import { readUtf8 } from "./utf8.ts";
 export interface Reader {
   /** Borrowed. */
   readonly bytes: Uint8Array;
-  /** Of `bytes`, once a view was made: its getter is a call out of compiled code. */
+  /** Caches `bytes.buffer` once a view was made, because that getter leaves compiled code. */
   buffer: ArrayBufferLike | undefined;
   /** The offset of the next byte to read; behind `bytes.length` after a failure. */
   at: number;

@@ -387,7 +387,7 @@ export interface Rejected {
   readonly from: PeerId;
   readonly message: RaftMessage;
   readonly reason: RejectionReason;
-  /** Of this peer. */
+  /** The term and the vote are those of the rejecting peer. */
   readonly term: Term;
   readonly vote: PeerId;
   readonly lastIndex: LogIndex;

@@ -22,7 +22,7 @@ export interface AppliedWrites {
   readonly slots: idMap.IdMap<number>;
   /** The greatest time that was removed from `slots`. */
   readonly forgottenUs: number;
-  /** Of the last write. Old slots are removed when it changes. */
+  /** The period of the last write. Old slots are removed when it changes. */
   readonly period: number;
 }
 

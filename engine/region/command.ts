@@ -105,7 +105,7 @@ export interface SplitEntry {
 export interface FlashbackEntry {
   readonly type: "flashback";
   readonly version: number;
-  /** Of the flashback's transaction; 0: it is over. */
+  /** The start timestamp of the flashback's transaction, or 0 if the flashback has ended. */
   readonly startTs: Timestamp;
 }
 

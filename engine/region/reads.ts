@@ -44,7 +44,7 @@ export function awaitIndex(
 export interface ReadIndex {
   readonly ticket: Ticket;
   readonly index: LogIndex;
-  /** Of a follower's reads: the results of the leader's lock checks, one for each call. */
+  /** For a follower's reads, this holds the result of the leader's lock check for each call. */
   readonly note: Uint8Array;
 }
 

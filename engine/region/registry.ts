@@ -43,7 +43,7 @@ export interface Replicas {
   readonly byId: idMap.IdMap<Replica>;
   /** Start keys of known ranges. */
   readonly byStart: tree.Tree<RegionId>;
-  /** Of destroyed replicas: what must be remembered of them. */
+  /** Holds what the store must remember about destroyed replicas. */
   readonly tombstones: tree.Tree<Tombstone>;
   /**
    * Found on disk, but not yet made by the split that they come from: that entry is applied first.

@@ -127,7 +127,7 @@ export interface Sending extends Window {
 export interface SnapshotGeneration {
   /** A receiver has refused a piece, which may be unreadable. No new transfer uses the tables. */
   readonly isSuspect?: true;
-  /** Of the job that writes the tables; undefined until the memtable is frozen. */
+  /** The ticket of the job that writes the tables; undefined until the memtable is frozen. */
   readonly ticket: Ticket | undefined;
   /** The applied index when the job started. */
   readonly index: LogIndex;

@@ -12,7 +12,7 @@ export interface AdmittedWaiter extends Waiter {
   readonly call: object;
   /** True once the caller has gone. A waiting request is then dropped without an outcome. */
   readonly ended: boolean;
-  /** Of the latest attempt; undefined before the first. */
+  /** The ticket of the latest attempt; undefined before the first. */
   ticket: Ticket | undefined;
   /** `bytes` is the reply's approximate size, if the gate has measured it. */
   answered(response: unknown, bytes?: number): void;

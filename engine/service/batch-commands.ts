@@ -21,7 +21,7 @@ export interface BatchPorts<Call> {
   readonly timers: Timers;
   /** Runs after the last effect of the current step. */
   afterStep(run: () => void): void;
-  /** Of the call's connection. */
+  /** Returns the admission queue of the call's connection. */
   queueOf(call: Call): AdmissionQueue;
   /** Cancels the running requests of the call. */
   cancelAll(call: Call): void;
@@ -33,7 +33,7 @@ export interface BatchPorts<Call> {
 /** The answer to an unknown command, and to one that the store has refused. */
 const NO_ANSWER: BatchCommandsResponse_Response = { cmd: undefined };
 
-/** Of one message, whose commands all start in one turn. Clients send up to 128 by default. */
+/** Limits one message, whose commands all start in one turn. Clients send up to 128 by default. */
 export const MAX_COMMANDS = 16_384;
 
 /** Replies beyond this size are encoded at once, so that they count as unsent. */
@@ -210,7 +210,7 @@ function batchOf(call: RpcCall, ports: BatchPorts<RpcCall>): Batch {
   return batch;
 }
 
-/** Of calls that concern one. */
+/** Returns 0 if the call names no region. */
 const regionOf = ({ request }: TikvCall): number =>
   "context" in request ? (request.context?.regionId ?? 0) : 0;
 

@@ -30,7 +30,7 @@ export interface AccessPorts<Call> {
   readonly timers: Timers;
   /** False in audit mode. */
   readonly enforces: boolean;
-  /** Of the caller, by the node's current policy. */
+  /** Returns the caller's rights under the node's current policy. */
   rightsOf(call: Call): Rights;
   /** Runs `authorize` and records its verdict. */
   decide(call: Call, rights: Rights, path: string, request: unknown): Verdict;

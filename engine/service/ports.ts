@@ -20,7 +20,7 @@ export interface Server {
 }
 
 export interface Timers<Timer = unknown> {
-  /** Of a monotonic clock. */
+  /** Reads a monotonic clock. */
   nowMs(): number;
   set(ms: number, run: () => void): Timer;
   clear(timer: Timer): void;

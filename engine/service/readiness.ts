@@ -31,7 +31,9 @@ export class Readiness {
   /** By region id: whether its replica has caught up. */
   readonly #regions = new Map<number, boolean>();
   #graceEndsMs: number | undefined;
-  /** Of the current round: replicas that are still to be read, and reads in progress. */
+  /**
+   * The replicas that the current round has yet to read, and the number of its reads in progress.
+   */
   #unread: Replica[] = [];
   #reading = 0;
   /** Checks that wait for the end of the round. */

@@ -294,7 +294,9 @@ export interface LeasesConfig {
 export interface WorkLimits {
   /** Regions that a periodic pass visits in one tick. */
   readonly maxVisits: number;
-  /** Of those, the leaders that poll their followers, and that send a heartbeat to PD. */
+  /**
+   * These limit how many of the visited leaders poll their followers, and send a heartbeat to PD.
+   */
   readonly maxPolls: number;
   readonly maxHeartbeats: number;
   /** Leaders that begin to hibernate in one tick. */

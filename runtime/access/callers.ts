@@ -29,7 +29,7 @@ export class Callers {
     this.#policy = policy;
   }
 
-  /** Of the client, or of the caller that a node names in `header`. */
+  /** Returns the rights of the client, or of the caller that a node names in `header`. */
   of(client: Client | undefined, header?: string | readonly string[]): Rights {
     return this.named(callerOf(this.#settings, client?.name ?? "", callersIn(header)));
   }

@@ -46,7 +46,7 @@ const childOf = (parent: Command | null | undefined, name: string): Command | un
 
 function suggestionFor(parent: Command, word: string): Command | undefined {
   const names = parent.commands.map((one) => one.name());
-  // Of two that are equally near, the first is taken.
+  // If two words are equally near, the first is taken.
   const known = [...COMMON_READING_WORDS, ...names, ...SYNONYMS.flat()];
   const letters = (text: string): string => Array.from(text).sort().join("");
   const meant =

@@ -12,7 +12,7 @@ import { cgroupMemoryBytes } from "./cgroup.ts";
 /** In bytes. */
 export interface MemoryShares {
   readonly limit: number;
-  /** Of the block cache. */
+  /** The size of the block cache. */
   readonly cache: number;
   /** The size at which a memtable becomes immutable. Up to five may exist at once. */
   readonly memtable: number;

@@ -48,7 +48,7 @@ const WORK = {
   instruction: 1024,
   classBound: 16,
   search: 512,
-  /** Of fetching an instruction, to build a state of the DFA or to advance a thread. */
+  /** The work of fetching an instruction, to build a state of the DFA or to advance a thread. */
   testStep: 40,
   matchStep: 12,
 };
@@ -113,7 +113,7 @@ function parseWork(pattern: string): number {
 
 interface Size {
   readonly instructions: number;
-  /** Of the ranges in character classes. */
+  /** Counts the bounds of the ranges in character classes. */
   readonly bounds: number;
 }
 

@@ -113,7 +113,7 @@ export function mergeSamples(samples: readonly Sample[], axis: Axis): Sample {
   return { startMs: samples[0]!.startMs, endMs: samples.at(-1)!.endMs, ranges };
 }
 
-/** Of the region that holds `key`. */
+/** Returns the position of the region that holds `key`. */
 function rankOf({ starts }: Axis, key: Key): number {
   let low = 0;
   let high = starts.length;

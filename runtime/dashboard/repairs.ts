@@ -11,7 +11,7 @@ import { viewOf } from "../../engine/placement/schedule/cluster/view.ts";
 import { runningOperator } from "../../engine/placement/schedule/operators/controller.ts";
 import { regionBatches } from "./regions.ts";
 
-/** Of all regions, or of those with a replica on `store`. */
+/** Describes the repairs of all regions, or of those with a replica on `store`. */
 export async function repairsOf(context: CallContext, store: number | undefined): Promise<Repairs> {
   let isMoving = false;
   for await (const batch of regionBatches(context.leadership.registry)) {

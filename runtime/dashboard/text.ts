@@ -10,7 +10,7 @@ import { isApiV2 } from "../../engine/placement/catalog/stores.ts";
 import { keyspaceById } from "../../engine/placement/keyspaces/keyspaces.ts";
 import { printable, printableBytes } from "../printable.ts";
 
-/** Of each end: long keys often differ only in their last bytes. */
+/** This much of each end is kept, because long keys often differ only in their last bytes. */
 const KEPT = 48;
 
 const ends = (text: string): readonly string[] =>

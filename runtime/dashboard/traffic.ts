@@ -14,7 +14,7 @@ import { MIB } from "./stores.ts";
 /** The sums of one store's heartbeats since the last sample. */
 interface Totals {
   seconds: number;
-  /** Of every region that the store leads. */
+  /** The load that is attributed to every region that the store leads. */
   readonly base: Load;
   /** What listed regions had beyond `base`. */
   readonly listed: Map<number, Load>;

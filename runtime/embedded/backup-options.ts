@@ -52,7 +52,7 @@ export interface TransferOptions {
 
 /** The flags of `rutile backup`. */
 export interface BackupOptions extends TransferOptions {
-  /** Of the snapshot: a timestamp, a date or an RFC 3339 time. By default now. */
+  /** The time of the snapshot: a timestamp, a date or an RFC 3339 time. The default is now. */
   readonly timestamp?: bigint | Date | string | undefined;
   /** Continues an interrupted backup. */
   readonly resume?: boolean | undefined;

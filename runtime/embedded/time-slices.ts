@@ -6,7 +6,7 @@
 import { nextTick } from "./real-timers.ts";
 
 const SLICE_MS = 1;
-/** Of the direct calls that wait. */
+/** One turn of the event loop serves this many of the waiting direct calls. */
 const CALLS_PER_TURN = 128;
 const MAX_TURNS = 1024;
 

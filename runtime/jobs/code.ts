@@ -19,7 +19,7 @@ export type JobEnded = Extract<TreeInput, { readonly type: "job_done" | "job_fai
 export interface JobRequest {
   readonly ticket: Ticket;
   readonly job: Job;
-  /** Of an encrypted directory, when the job was submitted. */
+  /** The keys that an encrypted directory had when the job was submitted. */
   readonly keys: KeyRing | undefined;
 }
 

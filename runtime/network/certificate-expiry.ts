@@ -27,7 +27,10 @@ export const certificatesIn = (pem: string | Uint8Array): readonly X509Certifica
     }
   });
 
-/** Of the first certificate. An authority counts only if it is in its chain, and not renewed. */
+/**
+ * Returns when the chain of the first certificate expires. An authority counts only if it is in
+ * that chain and has not been renewed.
+ */
 export function expiryOfChain(certificates: readonly X509Certificate[]): Expiry | undefined {
   const [leaf, ...others] = certificates;
   if (leaf === undefined) return undefined;

@@ -27,7 +27,7 @@ export class ProcessorLoad {
   #usedMs = usedMs();
   #isBusy = false;
 
-  /** Of the last complete window. */
+  /** The answer describes the last complete window. */
   isBusy(): boolean {
     const now = performance.now();
     if (now - this.#since < WINDOW_MS) return this.#isBusy;

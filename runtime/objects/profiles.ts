@@ -12,7 +12,7 @@ export type Profile = ReadonlyMap<string, string>;
 type Sections = Map<string, Map<string, string>>;
 
 export interface Profiles {
-  /** Of the profile in use. */
+  /** The name of the profile in use. */
   readonly name: string;
   readonly credentialsPath: string;
   readonly configPath: string;

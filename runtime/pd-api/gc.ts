@@ -63,7 +63,10 @@ function safePointsJson({ catalog }: PlacementState): object {
   };
 }
 
-/** Of the cluster, or of store `id`. `scope` adds single stores: `cluster` or a list of ids. */
+/**
+ * Shows the resolved timestamp of the cluster, or of store `id`. `scope` adds single stores:
+ * `cluster` or a list of ids.
+ */
 function resolvedPage(state: PlacementState, scope: string, id?: string): Page {
   const resolved = engine.resolved(state);
   if (resolved === undefined) return json(engine.NOT_LEADER, 503);

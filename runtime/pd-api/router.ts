@@ -50,7 +50,7 @@ const ON_LEADER: Resources = [
   storePolicyRoutes,
   timestampRoutes,
 ];
-/** Of those, the ones that a follower reads from its own state if the request allows it. */
+/** A follower reads these resources from its own state if the request allows it. */
 const FOLLOWER_READS: Resources = [configRoutes, regionRoutes];
 
 export function pdApiRoutes(api: ApiContext): Routes {

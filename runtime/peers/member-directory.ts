@@ -55,7 +55,7 @@ export function createMemberDirectory(
   tls: NodeTls | undefined,
 ): MemberDirectory {
   const urls = new Map<string, readonly string[]>([[self, clientUrls]]);
-  /** Of the last poll. Undefined for a member that did not answer. */
+  /** Holds the results of the last poll, with undefined for a member that did not answer. */
   let reports = new Map<string, Report | undefined>();
   let polledAt = 0;
   let timer: NodeJS.Timeout | undefined;

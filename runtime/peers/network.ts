@@ -153,7 +153,7 @@ class Peer {
   #saturated = false;
   /** Keepalives missed since the last one was received. */
   #missing = 0;
-  /** Of this connection: the level that the peer supports, and the one last announced to it. */
+  /** The level that the peer supports, and the one last announced to it on this connection. */
   #supported = 0;
   #announced = 0;
   /** For each piece that awaits its receipt, oldest first. */

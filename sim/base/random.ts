@@ -16,7 +16,7 @@ export interface Random {
   (): number;
   /** 32 random bits as a signed integer. */
   int32(): number;
-  /** Of an operation: what it does, by name (`decisions/choices.ts`). */
+  /** An operation uses this to make its choices by name (`decisions/choices.ts`). */
   readonly choosing?: Choosing;
 }
 

@@ -21,7 +21,7 @@ export const RESTORED_PREFIX = "restored/";
 
 /** BR restores below it, with the timestamps of the original transactions or with new ones. */
 export const COPY_PREFIX: string = `${RESTORED_PREFIX}br/`;
-/** Of that prefix and the name of one restore. */
+/** The total length of that prefix and the name of one restore. */
 export const COPY_PREFIX_BYTES = 32;
 
 /** The final audit writes its probes into every region, also below the prefix. */

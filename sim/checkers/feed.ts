@@ -16,7 +16,7 @@ import { publishedOf } from "./published/state.ts";
 import { passed, skipped, violated } from "./verdict.ts";
 import { archiveOf, countUpTo, isSame, isSamePut, NEVER, valueAt } from "./version-archive.ts";
 
-/** Of the keys that the change feed's workload writes. */
+/** The prefix of the keys that the change feed's workload writes. */
 export const FEED_PREFIX = "feed";
 
 export type FeedProblem = [rule: number, text: string] | undefined;

@@ -20,10 +20,10 @@ export interface Group {
   /** 0 for the placement driver. */
   readonly region: number;
   readonly leaders: Map<number, PeerId>;
-  /** Of each entry seen, by `entryKey`: a hash of the entry and of the term before it. */
+  /** Maps the `entryKey` of each entry seen to a hash of the entry and of the term before it. */
   readonly entries: Map<number, number>;
   readonly committed: Committed;
-  /** Of each configuration entry seen, by `entryKey`, the configuration in words. */
+  /** Maps the `entryKey` of each configuration entry seen to the configuration in words. */
   readonly configurations: Map<number, string>;
   /** Those that were committed, in the order of the log, and where. */
   readonly settled: { readonly index: number; readonly words: string }[];
@@ -36,7 +36,7 @@ export interface Group {
 export interface Range {
   readonly start: Key;
   readonly end: Key;
-  /** Of the region's epoch. */
+  /** The version of the region's epoch. */
   readonly version: number;
 }
 
@@ -61,9 +61,9 @@ export interface Member {
   /** What it has told others, which a crash must not make untrue. */
   readonly votes: Map<number, PeerId>;
   ackIndex: number;
-  /** Of the leader it was told to. */
+  /** The term of the leader that `ackIndex` was acknowledged to. */
   ackTerm: number;
-  /** Of the entry itself; 0 where that was not seen. */
+  /** The term of the acknowledged entry, or 0 if that entry was not seen. */
   ackEntryTerm: number;
   /** The last acknowledged index that was compared with the leader's log. */
   ackChecked: number;

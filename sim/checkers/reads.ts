@@ -30,7 +30,7 @@ export const READS: CheckName = checkName("read results");
 /** Commits are compared with so many reads, those with the highest timestamps. */
 const KEPT_READS = 50_000;
 
-/** Of a returned key. `commitTs` is 0 unless it was asked for. */
+/** What a read has returned for one key. `commitTs` is 0 unless it was asked for. */
 type Found = Pick<kv.KvPair, "value" | "expiresAtMs" | "commitTs"> & { isDeleted?: boolean };
 
 /** Who answers a read, and the oracle's time when it arrived. */

@@ -70,7 +70,7 @@ export function checkRecords(world: World): void {
   violated(world, "records", problem, { nodes: [...clients] });
 }
 
-/** Of the archived changes, GC may have removed only those that no later read can return. */
+/** GC may have removed only those archived changes that no later read can return. */
 function lostVersion(world: World, records: readonly KeyRecords[]): string | undefined {
   const [archive, { safePoint }] = [archiveOf(world), replicaChecker(world)];
   const byKey = new Map(records.map(({ key, versions }) => [key, versions]));

@@ -12,7 +12,7 @@ import { ensure } from "../base/collections.ts";
 export interface Record {
   readonly commitTs: bigint;
   readonly write: Write;
-  /** Of a put; undefined where it is missing. */
+  /** The value of a put, or undefined if it is missing. */
   readonly value: Uint8Array | undefined;
 }
 

@@ -37,7 +37,9 @@ export interface Applied {
 
 /** Mutable: one for each run. */
 export interface ReplicaChecker {
-  /** Of each region the latest states, by who got there first; the oldest is dropped first. */
+  /**
+   * Holds each region's latest states, from the first replica to reach each. The oldest go first.
+   */
   readonly states: Map<number, Applied[]>;
   /** Keys compared so far. */
   compared: number;

@@ -19,7 +19,7 @@ import { REPLICAS_CHANGED } from "../kernel/events.ts";
 
 type Store = World["stores"][number];
 
-/** Of `space.logBytes`: 8 times while a follower catches up, and rewritten entries. */
+/** Multiplies `space.logBytes`: 8 while a follower catches up, and 1 for rewritten entries. */
 const RETAINED_FACTOR = 9;
 /** Format overhead, which is large in the simulator's small tables and blocks. */
 const ENTRY_BYTES = 24;

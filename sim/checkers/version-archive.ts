@@ -176,7 +176,7 @@ export class VersionArchive {
 
 export const archiveOf: PerRun<VersionArchive> = perRun(() => new VersionArchive());
 
-/** Of versions by ascending commit timestamp, the number at or below `ts`. */
+/** Counts the versions at or below `ts`. They must be in ascending order of commit timestamp. */
 export const countUpTo = (versions: readonly ArchivedVersion[], ts: bigint): number =>
   firstOf(versions.length, (at) => versions[at]!.commitTs > ts);
 

@@ -37,7 +37,7 @@ export function keyspaceId(name: string): number {
   return index < 0 ? idOfName(name) : index;
 }
 
-/** Of the change feed's clients. Call once the cluster is built. */
+/** Returns the keyspace of the change feed's clients. Call once the cluster is built. */
 export const watchedKeyspace: PerRun<ClientKeyspace> = perRun((world) => {
   const first = firstKeyspace(world);
   if (first === undefined) return clientKeyspace(undefined);

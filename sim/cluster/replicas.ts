@@ -30,7 +30,7 @@ export function placedReplicas(world: World): ReadonlyMap<number, readonly Place
   return regions;
 }
 
-/** Of a request to `peer`. */
+/** Builds the context of a request to `peer`. */
 export const contextOf = (
   { id, regionEpoch }: Region,
   peer: Peer,

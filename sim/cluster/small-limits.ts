@@ -66,7 +66,7 @@ const THRESHOLDS: SmallValues = {
   "store.storage.lsm.smallMergeBytes": [1, 1000],
 };
 
-/** Of a seed to have any, and then of each, in millionths. */
+/** The chance that a seed has small limits, and then that each limit is small, in millionths. */
 const [SEED_CHANCE, FIELD_CHANCE] = [500_000, 300_000];
 
 export const smallValuesOf = ({ productionTimers }: Knobs): SmallValues =>

@@ -28,7 +28,9 @@ export interface HeldWindow {
 
 /** In thousandths of the election timeout: within a lease, and beyond it. */
 const HOLDS = [50, 200, 600, 1500];
-/** Of seeds, in millionths. A write wakes a region, so the others send only reads. */
+/**
+ * The share of seeds that write, in millionths. A write wakes a region, so the others only read.
+ */
 const WRITES_CHANCE = 500_000;
 
 interface HoldSpec {

@@ -14,7 +14,7 @@ import { AWAITING_CONVERGENCE } from "../cluster/phases.ts";
 /** In millionths: to stay what it is, and else to go rather than to become something else. */
 const STAYS = 600_000;
 const GOES = 400_000;
-/** Of a store without a peer to get one, and of that to be a voter at once. */
+/** The chance that a store without a peer gets one, and that this peer is a voter at once. */
 const COMES = 400_000;
 const VOTES = 700_000;
 

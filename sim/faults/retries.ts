@@ -34,7 +34,7 @@ export interface Retry {
   readonly operation: RetriedOperation;
   /** The source of a merge, or the region whose peers change. Otherwise 0. */
   readonly region: number;
-  /** Of a merge. */
+  /** The target region of a merge. Otherwise it is 0. */
   readonly target: number;
   readonly splitKey: string;
   /** The stores that a change of peers leads to. */

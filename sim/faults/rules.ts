@@ -40,7 +40,7 @@ export interface FaultRule {
   readonly delay: Span;
   readonly repeats: boolean;
   readonly lasts: Span;
-  /** Of each occurrence, in millionths. */
+  /** The chance that an occurrence injects the fault, in millionths. */
   readonly chance: number;
   /** The factor of `slow-disk`, or the milliseconds of `clock-jump`. */
   readonly amount?: number;

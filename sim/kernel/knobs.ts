@@ -6,7 +6,7 @@ export type FieldOverrides = Readonly<
 >;
 
 /**
- * Of each setting: its usual value, its extremes, and the values that a restart may give it. A
+ * Each setting has its usual value, its extremes, and the values that a restart may give it. A
  * switch that removes a feature has its usual value among its extremes, so it changes half as
  * often. Restarts draw by position, so a change of this order changes existing seeds.
  */

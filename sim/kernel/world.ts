@@ -125,7 +125,7 @@ export interface Process {
   status: "up" | "paused" | "down" | "broken";
   /** Milliseconds of its own clock between two ticks. */
   readonly tickMs: number;
-  /** Of a process that skips idle ticks. */
+  /** This is set if the process skips idle ticks. */
   ticks?: TickTimer | undefined;
   /** Its permanent losses of data. */
   readonly losses: Loss[];
@@ -158,7 +158,7 @@ export interface StoreMachine extends Process {
   /** The cache of the running process. Observers read through `watched`, which costs no time. */
   tables: TableCache;
   watched: TableCache;
-  /** Of the running process. Absent before the first start. */
+  /** Counts the I/O of the running process. It is absent before the first start. */
   meter?: IoMeter;
   /** Set if it skips idle ticks in every seed. */
   skipsTicks?: true;
@@ -203,7 +203,10 @@ export interface Client {
   start(): void;
   wake(tag: number): void;
   answered(tag: number, outcome: Outcome): void;
-  /** Of asynchronous code: its next timer, or now while it waits for an answer, or Infinity. */
+  /**
+   * Returns when asynchronous code next runs: at its next timer, now while it waits for an answer,
+   * or Infinity.
+   */
   readonly wakeUs?: () => number;
 }
 
@@ -282,7 +285,7 @@ export interface TimedReads {
   readonly random: Random;
   /** The time of the blocking reads since the last step was charged. */
   blockedUs: number;
-  /** Of those, the reads that began although the store knew its disk to be slow. */
+  /** Lists those reads that began although the store knew its disk to be slow. */
   needless: string[];
 }
 

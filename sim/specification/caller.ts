@@ -80,7 +80,7 @@ export type Lap = (stages: number, graceMs?: number, pauseMs?: number) => void;
 
 /** The stages that a caller cannot see, such as pages of empty regions, are fewer than this. */
 export const UNSEEN_STAGES = 32;
-/** Of a call in pages. Each needs a reply, which a rounded timer may allow just after its time. */
+/** Each page of a call needs a reply, which a rounded timer may allow just after its time. */
 export const PAGED: Rule = { stages: UNSEEN_STAGES, stagesPerReply: 2 };
 
 const DEFAULT_TIMEOUT_MS = 20_000;

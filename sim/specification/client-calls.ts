@@ -55,7 +55,7 @@ const BEGIN = { ...CALL, ...COMMIT, ...ISOLATION, ...REPLICAS };
 /** `awaitOutcome` lifts the time limits that are judged here. `moved-keys.ts` checks it. */
 const RETRY = { ...BEGIN, attempts: oneIn(2, 1, 2, 5), awaitOutcome: constant(undefined) };
 
-/** Of a call that runs transactions of its own. */
+/** Returns the rule for a call that runs transactions of its own. */
 const writeRule = ({ host }: Caller, needs: Feature | false, stages: number): Rule => ({
   errors: ["conflict", "deadlock", "undetermined", needs && host.hasOldNodes(needs) && "refused"],
   stages,

@@ -180,7 +180,7 @@ const readsWith = (
 
 type PointRead = Exclude<ReadMethod, "scan">;
 
-/** Of snapshots and transactions. */
+/** Generates the reads of snapshots and transactions. */
 export const READS: Record<ReadMethod, Generator<View>> = readsWith(
   optionsOf<(Snapshot | Transaction)[PointRead]>(CALL),
   optionsOf<(Snapshot | Transaction)["scan"]>({ ...CALL, ...RANGE, ...PAGING }),

@@ -20,7 +20,7 @@ import { DelayedWrites } from "./delayed-writes.ts";
 import { untilItSucceeds } from "./leftovers.ts";
 import { failureOf, libraryOf } from "./library.ts";
 
-/** Of a client beside other workloads. */
+/** A client uses this think time when it runs beside other workloads. */
 const THINK_US = 100_000;
 /** A client then takes new keys, and still returns to the old ones. */
 const CALLS_PER_RANGE = 30;

@@ -9,7 +9,7 @@ import type { InternalJob } from "../kernel/request-path.ts";
 import type { World } from "../kernel/world.ts";
 import { withTikv } from "./calls.ts";
 
-/** Of seeds, in millionths. */
+/** The share of seeds in which a job's calls are refused, in millionths. */
 const CHANCE = 300_000;
 
 export function withRefusals(world: World, ports: Ports, job: InternalJob): Ports {

@@ -24,7 +24,10 @@ export interface Place {
   /** Relative to the folder. The compiled file stands in if it has no source map. */
   readonly file: string;
   readonly line: number;
-  /** Of a function, with the enclosing ones, as `outer > (anonymous)`. Else its code. */
+  /**
+   * A function is named with its enclosing ones, as `outer > (anonymous)`. Any other place is named
+   * by its code.
+   */
   readonly name: string;
   readonly isGenerated: boolean;
   /** Undefined if block coverage cannot tell. */

@@ -30,7 +30,9 @@ function stateOf(path: string): unknown {
   return [entry.ctimeMs, createHash("sha256").update(readFileSync(path)).digest("hex")];
 }
 
-/** Of an open database, this is what a kill leaves, with the claims of a process that has ended. */
+/**
+ * A copy of an open database is what a kill leaves, with the claims of a process that has ended.
+ */
 function copyOf(directory: string): string {
   const copy = scratch();
   cpSync(directory, copy, {

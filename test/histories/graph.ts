@@ -18,14 +18,14 @@ export interface Edge {
   readonly from: number;
   readonly to: number;
   readonly kind: EdgeKind;
-  /** Of ww, wr and rw. */
+  /** The key that causes a ww, wr or rw edge. */
   readonly key: string;
   /** The version that was there before, and the one that `to` made of it; 0 is nothing. */
   readonly before: Value;
   readonly after: Value;
   /**
-   * Of rw: `to` may have committed before `from` did. A lock, or a write of the same key, forbids
-   * that.
+   * In an rw edge, `to` may have committed before `from` did. A lock, or a write of the same key,
+   * forbids that.
    */
   readonly free: boolean;
 }

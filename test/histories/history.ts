@@ -11,7 +11,7 @@ export type Value = number;
 export type Access =
   | { readonly type: "append"; readonly key: string; readonly value: Value }
   | { readonly type: "write"; readonly key: string; readonly value: Value }
-  /** Of a register. `value` is nobody's but this removal's, and no read ever shows it. */
+  /** Removes a register. `value` is unique to this removal, and no read ever shows it. */
   | { readonly type: "remove"; readonly key: string; readonly value: Value }
   | Read;
 

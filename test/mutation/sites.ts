@@ -74,7 +74,7 @@ export function sitesOf(file: string, source: string): readonly Site[] {
 
 type Term = readonly [term: AnyNode, chain: AnyNode, removedAs: boolean];
 
-/** Of the chains of `&&` and `||` in a condition. */
+/** Returns the terms of the chains of `&&` and `||` in a condition. */
 function termsOf(node: AnyNode): readonly Term[] {
   if (node.type === "UnaryExpression" && node.operator === "!") return termsOf(node.argument);
   if (node.type !== "LogicalExpression" || node.operator === "??") return [];
@@ -110,7 +110,7 @@ export function instrument(file: string, source: string, sample: readonly Site[]
   const insertions = sample.flatMap((site, index) => {
     if (site.file !== file) return [];
     const around = ({ start, end }: Offsets, method: string, isOuter: boolean) => {
-      // Of two that start together, the longer one is outside. A chain is inside its own guard.
+      // If two probes start together, the longer one is outside. A chain is inside its own guard.
       const width = 3 * (end - start) + (isOuter ? (site.kind === "guard" ? 2 : 0) : 1);
       const text = `${PROBES}.${method}(${index}, ${site.removedAs}, `;
       return [

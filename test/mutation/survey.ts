@@ -31,7 +31,7 @@ export class Survey implements Hunter {
   readonly results: Result[];
   /** The runs that fail without a mutant, and do not count. */
   readonly falseAlarms: (Run & Failure)[] = [];
-  /** Of one run for each seed, as a user would make it. */
+  /** The CPU time of one run for each seed, as a user would make it. */
   spentSeconds = 0;
   /** With the runs that find which mutant has caused a failure. */
   totalSeconds = 0;

@@ -11,7 +11,7 @@ import { Probes, PROBES } from "./probes.ts";
 export interface Setup {
   /** By URL. */
   readonly sources: ReadonlyMap<string, string>;
-  /** Of the mutants or planted bugs. */
+  /** The number of mutants or planted bugs. */
   readonly count: number;
 }
 

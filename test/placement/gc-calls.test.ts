@@ -105,7 +105,7 @@ test("the second generation of calls moves the safe point that all keyspaces sha
   assert.is(cluster.call("UpdateGCSafePointV2", { keyspace, safePoint: 30n }).newSafePoint, 40n);
   assert.is(cluster.call("GetGCSafePointV2", { keyspace }).safePoint, 40n);
   assert.is(cluster.call("GetGCSafePoint", {}).safePoint, 40n);
-  // Of keyspaces that collect by themselves there is none.
+  // No keyspace has a GC of its own.
   assert.equal(cluster.call("GetAllGCSafePointV2", {}).gcSafePoints, []);
 });
 

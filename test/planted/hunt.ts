@@ -87,7 +87,7 @@ async function passesAt(root: string, { scenario, seed }: Failure): Promise<bool
   return result.violation === undefined;
 }
 
-/** Of the processor, for all threads of this process. */
+/** Returns the CPU time of all threads of this process. */
 function secondsSince(begun: NodeJS.CpuUsage): number {
   const { user, system } = process.cpuUsage(begun);
   return (user + system) / 1e6;

@@ -188,7 +188,7 @@ test("thesis 4.2.2: a leader that has removed itself lets another campaign at on
 });
 
 test("thesis 4.2.2, Figure 4.6: a server that only an uncommitted entry removes still starts elections", () => {
-  // Of two voters, 2 has removed itself, and 1 has not heard of it: only 2 can be elected.
+  // Voter 2 has removed itself, and voter 1 has not heard of it: only 2 can be elected.
   const group = new Cluster({ voters: 2 });
   group.elect(2);
   group.input(2, change(remove(2)));

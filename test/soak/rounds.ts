@@ -32,7 +32,7 @@ export class Rounds {
   readonly #admins: Readonly<Record<Tenant, TxnClient>>;
   readonly #batches: readonly Batch[];
   readonly #watchers: readonly Watcher[];
-  /** Of this round. */
+  /** The imports of this round. */
   #imports: { commitTs: bigint; endTs: bigint }[] = [];
 
   constructor(cluster: SoakCluster, backup: LogBackup, recorder: Recorder) {

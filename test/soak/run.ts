@@ -48,7 +48,10 @@ function end(hasPassed: boolean): never {
   process.exit();
 }
 
-/** Of all processes in the namespace. The time includes those that have ended. */
+/**
+ * Describes the CPU time and memory of all processes in the namespace. The time includes those that
+ * have ended.
+ */
 function usage(): string {
   let [ticks, residentKiB] = [0, 0];
   for (const pid of readdirSync("/proc").filter((name) => /^\d+$/.test(name))) {
@@ -66,7 +69,7 @@ function usage(): string {
   return `${seconds.toFixed(0)} s so far, ${cpu.toFixed(0)} s of CPU, ${residentKiB >> 10} MiB resident`;
 }
 
-/** Of the nodes' data directories. A node may delete a file at any time. */
+/** Describes the size of the nodes' data directories. A node may delete a file at any time. */
 function diskUsage(): string {
   const paths = HOSTS.flatMap((host) => {
     const names = readdirSync(join(directory, host), { recursive: true, encoding: "utf8" });

@@ -17,7 +17,7 @@ const LEAST = MOST / 6;
 type Clients = "none" | "light" | "heavy";
 
 class Stores extends RunningCluster {
-  /** Of the pieces of tables that were sent. */
+  /** The total size of the pieces of tables that were sent. */
   sentBytes = 0;
   answered?: Set<number>;
   #ticket = 1e9;

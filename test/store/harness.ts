@@ -124,7 +124,7 @@ export interface Node {
   refuses: DiskFailure | undefined;
   /** What it says when it goes on. */
   unfinished: StoreInput[];
-  /** Of the life that runs. */
+  /** The cache of the running process. */
   tables: TableCache;
   /** While set, `read` effects collect here and do not complete. */
   heldReads?: ReadEffect[] | undefined;

@@ -104,7 +104,7 @@ test("a region that a split has made is there again before anything was written 
   late.config = { ...late.config, freezeLogBytes: testConfig(1).freezeLogBytes };
   restart(cluster, late);
   const parent = cluster.leaderAt("a").replica.region.id;
-  // Of the new region this store hears nothing: neither a vote nor an entry.
+  // This store hears nothing of the new region: neither a vote nor an entry.
   late.misses = (message) => !("region" in message) || message.region !== parent;
   const child = split(cluster, "k");
   cluster.run(500);

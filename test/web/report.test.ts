@@ -13,7 +13,7 @@ const test = suite("a campaign's report in Chromium");
 
 const path = chromiumPath();
 
-/** Of each scenario. */
+/** Each scenario runs this many seeds. */
 const SEEDS = 30;
 
 /** The page of a campaign that found two kinds of failure, with a check whose name is markup. */

@@ -26,7 +26,9 @@ export interface RoleSpan extends Span {
   readonly group: number;
   readonly role: MemberRole;
   readonly term: number;
-  /** Of its lane, from the top; leaders and candidates of one time have each their own. */
+  /**
+   * The line within its lane, from the top. Concurrent leaders and candidates each get their own.
+   */
   line: number;
 }
 

@@ -89,7 +89,7 @@ export async function fetchMembers(session: Session): Promise<readonly Member[]>
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-/** Of the members with these `names`. The leader has `timeoutMs` to commit an entry. */
+/** Probes the members with these `names`. The leader has `timeoutMs` to commit an entry. */
 export async function memberFindings(
   members: readonly Member[],
   names: readonly string[],

@@ -42,7 +42,10 @@ export class RangeIndex {
   }
 }
 
-/** Of the commit timestamps of a `write` file, or of the expiry times of raw pairs. */
+/**
+ * Tracks the minimum and maximum of the commit timestamps of a `write` file, or of the expiry times
+ * of raw pairs.
+ */
 export class Extremes {
   #min: bigint | undefined;
   #max = 0n;
@@ -59,7 +62,7 @@ export class Extremes {
   }
 }
 
-/** Of a `write` file with one version of each key. */
+/** Returns the table properties of a `write` file with one version of each key. */
 export const versionCounts = (versions: number, deletes: number): Properties => ({
   "tikv.num_rows": u64(versions),
   "tikv.num_versions": u64(versions),

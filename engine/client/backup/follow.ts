@@ -105,7 +105,7 @@ class Follower {
   readonly #mark: LogMark;
   #storedAtMs = -Infinity;
   #checkAtMs = Infinity;
-  /** Of a check that ran in the background. */
+  /** The error of a check that ran in the background. */
   #failure: { readonly error: unknown } | undefined;
   /** How far the oracle is ahead of the local clock. */
   #oracleOffsetMs = 0;

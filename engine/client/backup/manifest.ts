@@ -42,7 +42,7 @@ export interface Manifest extends Scope {
 
 export interface BaseReference {
   readonly path: string;
-  /** Of the base's manifest. */
+  /** The digest of the base's manifest. */
   readonly sha256: string;
 }
 

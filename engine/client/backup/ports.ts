@@ -28,7 +28,7 @@ export interface Directory {
 
 export interface Totals {
   keys: number;
-  /** Of keys and values. */
+  /** The total size of the keys and values. */
   bytes: number;
 }
 

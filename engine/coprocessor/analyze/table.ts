@@ -44,9 +44,9 @@ export class TableAnalysis implements Handler {
   readonly #rows: TableRows;
   readonly #meter: Meter;
   readonly #collations: readonly (Collation | undefined)[];
-  /** Of each column, then of each group. */
+  /** Holds one entry for each column, followed by one for each group. */
   readonly #counts: Counts[];
-  /** Of the heaviest rows, or without a limit if rows are taken at a rate. */
+  /** Keeps the rows with the greatest weights. It has no limit if rows are sampled at a rate. */
   readonly #samples: Least<Sample>;
   readonly #rate: number | undefined;
   /** The current row as datums, and as the bytes that are hashed, each with its column offsets. */

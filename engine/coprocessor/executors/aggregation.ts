@@ -13,7 +13,7 @@ import { type Aggregate, aggregatesOf } from "./aggregates.ts";
 import { Batch, BATCH_ROWS, type Executor } from "./batch.ts";
 import { Grouping, type GroupKey, type Scope } from "./scope.ts";
 
-/** Of a map entry, and of the state of one aggregate. */
+/** The estimated size of a map entry, and of the state of one aggregate. */
 const SLOT_BYTES = 48;
 
 export class Aggregation implements Executor {
@@ -27,7 +27,7 @@ export class Aggregation implements Executor {
   /** The group of each row of the current batch. */
   readonly #groups: number[] = [];
   #lastKey: GroupKey | undefined;
-  /** Of the keys in `numbers` that a look-up may have to compare. */
+  /** The total size of the keys in `numbers` that a look-up may have to compare. */
   #unhashedBytes = 0;
   #count = 0;
   #flushed = 0;

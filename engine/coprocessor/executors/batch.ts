@@ -65,7 +65,7 @@ export class Batch {
 
 /** An operator above the scan. */
 export interface Executor {
-  /** Of the rows that it produces. */
+  /** The column types of the rows that it produces. */
   readonly types: readonly FieldType[];
   /** True once further input would change nothing. */
   readonly isSatisfied?: boolean;

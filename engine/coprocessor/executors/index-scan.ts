@@ -15,7 +15,7 @@ import type { Int } from "../types/integer.ts";
 import type { Column, Value } from "../types/value.ts";
 import { Batch, type ColumnSource } from "./batch.ts";
 
-/** Of an extra last column, for index lookups: the handle as a row key has it. */
+/** The type of an extra last column for index lookups, which holds the handle as in a row key. */
 export const ENCODED_HANDLE: FieldType = fieldType(MysqlType.VarString);
 /** Collations whose sort key is the string without its trailing spaces. */
 const PADDED_BINARY: ReadonlySet<number> = new Set([46, 47, 65, 83]);

@@ -10,7 +10,7 @@ import type { Columns, Value } from "../types/value.ts";
 import { type Ahead, aheadOf, offloadable, type RowExpression } from "./offload.ts";
 
 export interface Scope {
-  /** Of the input. */
+  /** The column types of the input. */
   readonly types: readonly FieldType[];
   readonly context: EvalContext;
   readonly meter: Meter;
@@ -57,7 +57,7 @@ export class Grouping {
   readonly ahead: Ahead | undefined;
   readonly reads: readonly number[];
   readonly work: number;
-  /** Of the row that `keyOf` saw last. */
+  /** The grouping values of the row that `keyOf` saw last. */
   readonly values: Value[];
   readonly #keys: readonly ((value: NonNullable<Value>) => GroupKey)[];
 

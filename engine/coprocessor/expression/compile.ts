@@ -24,8 +24,8 @@ import { COPY, hasLength, metered, TEXT } from "./work.ts";
 
 export const MAX_EXPRESSION_DEPTH = 1000;
 /**
- * Of compiling a node, a call, and each column that a call reads. All count as one row, which also
- * limits the calls that a row can go through to about 50,000.
+ * The work of compiling a node, a call, and each column that a call reads. All count as one row,
+ * which also limits the calls that a row can go through to about 50,000.
  */
 const NODE_WORK = 512;
 const CALL_WORK = 4096;

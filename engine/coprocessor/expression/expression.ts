@@ -26,9 +26,9 @@ export interface Expression {
 
 /** One use of a function in an expression. */
 export interface Call {
-  /** Of the signature, as in `tipb.ScalarFuncSig`. */
+  /** The name of the signature, as in `tipb.ScalarFuncSig`. */
   readonly name: string;
-  /** Of the result. Its collation is the one with which the function compares. */
+  /** The type of the result. Its collation is the one with which the function compares. */
   readonly type: FieldType;
   readonly args: readonly Expression[];
   readonly metadata: Uint8Array;

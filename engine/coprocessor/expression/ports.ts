@@ -23,8 +23,8 @@ export interface RegexpMatch {
   readonly start: number;
   readonly end: number;
   /**
-   * Of groups 0 to 9, where 0 is the whole match. Undefined if the pattern has no such group. Valid
-   * until the next match is read.
+   * Returns one of the groups 0 to 9, where 0 is the whole match. Undefined if the pattern has no
+   * such group. Valid until the next match is read.
    */
   readonly group: (index: number) => string | undefined;
 }

@@ -23,7 +23,7 @@ const SCAN = flat(4);
 export const TEXT: Rate = { ascii: 4, other: 40 };
 /** An object or a string is made for every few bytes. */
 export const PARSE: Rate = flat(40);
-/** Of visiting every value of a JSON document. */
+/** The work per byte of visiting every value of a JSON document. */
 export const JSON_BYTE_WORK = 16;
 
 /** By the names of signatures. The first match counts, and all others have `TEXT`. */

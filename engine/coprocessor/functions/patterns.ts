@@ -25,7 +25,7 @@ const MAX_PATTERN_BYTES = 64 * 1024;
 /** For all regular expressions of a request. */
 const MAX_COMPILED_BYTES = 32 << 20;
 const MAX_CACHE_BYTES = 16 << 20;
-/** Of appending one piece of a replacement. */
+/** The work of appending one piece of a replacement. */
 const PIECE_WORK = 64;
 
 export const PATTERNS: Signatures = {

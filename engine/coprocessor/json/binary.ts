@@ -75,7 +75,7 @@ export const isJsonNull = (node: JsonNode): boolean =>
 export const isJsonTime = (node: JsonNode): boolean =>
   node.type >= JsonType.date && node.type <= JsonType.timestamp;
 
-/** Of an array or an object. */
+/** `node` must be an array or an object. */
 export const childCount = (node: JsonNode): number => readUint32(node.body, 0);
 
 export function childAt(node: JsonNode, index: number): JsonNode {
@@ -144,7 +144,7 @@ export function numberOf(node: JsonNode): number | bigint {
   return node.type === JsonType.uint ? view.getBigUint64(0, true) : view.getBigInt64(0, true);
 }
 
-/** Of a string or an opaque value. */
+/** The node must be a string or an opaque value. */
 export function stringOf({ type, body }: JsonNode): string {
   const size = readVarint(body, type === JsonType.opaque ? 1 : 0);
   return size.ok ? keyFromRange(body, size.next, body.length) : malformed();

@@ -87,7 +87,7 @@ export function opaqueNode(mysqlType: number, bytes: Bytes): JsonNode {
 export const arrayNode = (elements: readonly JsonNode[]): JsonNode =>
   container(JsonType.array, [], elements);
 
-/** Of members with the same key, the last counts. */
+/** If several members have the same key, the last one is kept. */
 export function objectNode(members: Iterable<JsonMember>): JsonNode {
   const sorted = [...new Map(members)].sort(([a], [b]) => (a < b ? -1 : 1));
   const keys = sorted.map(([key]) => key);

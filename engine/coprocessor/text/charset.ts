@@ -72,7 +72,7 @@ function simpleCase(point: number, to: LetterCase): number {
   if (to === "lower") return character.toLowerCase().codePointAt(0)!;
   const upper = character.toUpperCase();
   if (upper.length === character.length) return upper.codePointAt(0)!;
-  // Of the letters that expand, only Greek ones with a iota subscript have a single counterpart.
+  // Among the letters that expand, only Greek ones with a iota subscript have a single counterpart.
   return (
     [point + 8, point + 9].find(
       (title) => String.fromCodePoint(title).toLowerCase() === character,

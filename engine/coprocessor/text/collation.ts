@@ -30,7 +30,7 @@ export interface Collation {
 
 const compareKeys = (a: Bytes, b: Bytes): number => (a === b ? 0 : a < b ? -1 : 1);
 
-/** Of looking up the weights of characters, per byte. */
+/** The work of looking up the weights of characters, per byte. */
 const WEIGHT_WORK = 24;
 const workOfKeys = (a: Bytes, b: Bytes): number => WEIGHT_WORK * (a.length + b.length);
 const workOfPrefix = (a: Bytes, b: Bytes): number =>

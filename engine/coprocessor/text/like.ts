@@ -6,7 +6,7 @@ import { characterSize, codePointAt } from "./utf8.ts";
 
 const ANY = -1;
 const ONE = -2;
-/** Of one step, without and with a look-up of weights. */
+/** The work of one step, without and with a look-up of weights. */
 const STEP_WORK = 6;
 const WEIGHTED_STEP_WORK = 16;
 

@@ -27,7 +27,7 @@ export function requestZone(
   return name === "UTC" ? UTC : source(name);
 }
 
-/** Of two instants with the same local time, this picks the one that TiDB picks. */
+/** If two instants have the same local time, this picks the one that TiDB picks. */
 export const toUnixSeconds = (localSeconds: number, zone: Zone): number =>
   localSeconds - zone.offsetAt(localSeconds - zone.offsetAt(localSeconds));
 

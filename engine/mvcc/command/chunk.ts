@@ -25,7 +25,7 @@ export interface Chunk {
   readonly next: Key | undefined;
   /** A damaged record that the scan met. The request must fail. */
   readonly damage: RecordDamage | undefined;
-  /** Of a range deletion, which latches no keys. */
+  /** This is set for a range deletion, which latches no keys. */
   readonly deletion?: Deletion;
 }
 

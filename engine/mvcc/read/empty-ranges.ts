@@ -21,7 +21,7 @@ export interface EmptyRange extends KeyRange {
   readonly emptyTs: Timestamp;
   /** The lowest `emptyTs` of the ranges that were merged into it. */
   readonly oldestTs: Timestamp;
-  /** Of the last scan that has added to it or to an adjacent range. */
+  /** The read timestamp of the last scan that has added to it or to an adjacent range. */
   readonly usedTs: Timestamp;
   /** Whether a write has made that bound. */
   readonly isStartCut: boolean;

@@ -29,7 +29,7 @@ export interface Members {
   readonly hasPolled?: true;
 }
 
-/** Of the regions that do not satisfy their rules. */
+/** Describes the repair of the regions that do not satisfy their rules. */
 export interface Repairs {
   readonly isMoving: boolean;
   /** What keeps the first of them waiting, other than the store limit. */

@@ -36,7 +36,7 @@ export function inspect(
 export interface StoreStatus {
   readonly store: Store;
   readonly stateName: StateName;
-  /** Of the last heartbeat to this leader; the time is by the wall clock. */
+  /** The last heartbeat to this leader gave these statistics. Its time is by the wall clock. */
   readonly stats: StoreStats | undefined;
   readonly lastHeartbeatMs: number | undefined;
   readonly load: StoreLoad;

@@ -28,7 +28,7 @@ export interface RecoveryRecord {
   readonly groupId: bigint | undefined;
   /** The last run of unsafe recovery. */
   readonly run: RecoveryRun | undefined;
-  /** Of that run, and of the failed runs directly before it. */
+  /** The ranges that were affected by that run, or by the failed runs directly before it. */
   readonly affected: readonly AffectedRange[];
 }
 

@@ -15,7 +15,7 @@ export const MAX_LEASES = 10_000;
 
 export const MAX_REQUEST_BYTES: number = 3 << 19;
 export const MAX_TXN_OPERATIONS = 128;
-/** Of a transaction and all that are nested in it, comparisons included. */
+/** Limits the operations of a transaction and all that are nested in it, comparisons included. */
 export const MAX_NESTED_OPERATIONS = 16_384;
 export const MIN_TTL_SECONDS = 2;
 export const MAX_TTL_SECONDS = 9_000_000_000;

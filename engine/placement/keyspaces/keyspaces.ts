@@ -17,7 +17,7 @@ import type { SafePoints } from "../safe-point.ts";
 export interface Keyspace {
   readonly id: number;
   readonly meta: KeyspaceMeta;
-  /** Of the last change of `meta`. */
+  /** The revision of the last change of `meta`. */
   readonly revision: number;
   /** Undefined if it uses the unified ones. Global barriers are kept with those. */
   readonly safePoints: SafePoints | undefined;

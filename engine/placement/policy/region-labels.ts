@@ -21,7 +21,7 @@ export interface RegionLabel {
 
 export interface LabelRule {
   readonly id: string;
-  /** Of two rules with the same label key, the higher index wins. */
+  /** If two rules have the same label key, the one with the higher index wins. */
   readonly index: number;
   readonly labels: readonly RegionLabel[];
   readonly ranges: readonly KeySpan[];

@@ -24,11 +24,11 @@ import {
   settingsProblem,
 } from "./settings.ts";
 
-/** Of a boundary that PD is asked to create. */
+/** Limits the size of a boundary that PD is asked to create. */
 export const MAX_SPLIT_KEY_BYTES: number = 64 << 10;
 
 const MAX_WEIGHT = 1_000_000;
-/** Of a rule, a group or a label rule without its ranges, as JSON. */
+/** Limits the length of a rule, a group or a label rule without its ranges, as JSON. */
 const MAX_RULE_LENGTH = 16_384;
 /** In one change: each of these takes a pass over a group's rules, or over the stores. */
 const MAX_PREFIX_DELETIONS = 64;

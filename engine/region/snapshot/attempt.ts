@@ -7,7 +7,7 @@ import type { Term } from "../../base/ids.ts";
 /** Milliseconds after which the numbers of one term come again: 49.7 days. */
 const ROUND = 2 ** 32;
 
-/** Of a transfer that the leader of `term` begins at `nowMs` of its monotonic clock. */
+/** Numbers a transfer that the leader of `term` begins at `nowMs` of its monotonic clock. */
 export const attemptAt = (term: Term, nowMs: number): number =>
   term * ROUND + (Math.floor(nowMs) % ROUND);
 

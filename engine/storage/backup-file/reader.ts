@@ -40,7 +40,7 @@ export class DataFileCursor {
   /** In the file: where the current chunk begins and ends. */
   #chunkStart = 0;
   #chunkEnd: number;
-  /** Of `bytes`. */
+  /** A view of `bytes`. */
   #words: DataView | undefined;
 
   /** Keeps `file`. Unless it `keepsEntries`, only the current and the previous one are valid. */

@@ -332,7 +332,7 @@ export type TreeEffect =
   | { readonly type: "job"; readonly ticket: Ticket; readonly job: Job }
   /** These apply states are durable: the log may be compacted up to them. */
   | { readonly type: "flushed"; readonly applyStates: readonly ApplyState[] }
-  /** Of overlapping tables, the newer comes first. `applyState` has their applied index. */
+  /** If tables overlap, the newer comes first. `applyState` has their applied index. */
   | {
       readonly type: "extracted";
       readonly ticket: Ticket;

@@ -51,12 +51,12 @@ export class DiskReads implements DiskReader {
   hasMissed: boolean = false;
   readonly #disk: DiskReader;
   readonly #lastReadUs: (() => number) | undefined;
-  /** Of the running step. `#waiters` is `#edited` once the step has changed it. */
+  /** The waiters of the running step. `#waiters` is `#edited` once the step has changed it. */
   #waiters: Waiters = noWaiters();
   #edited: WaitersEdit | undefined;
   #effects: ReadEffect[] | undefined;
   #woken: WaiterName[] | undefined;
-  /** Of the running attempt. */
+  /** The kind and the id identify the running attempt. */
   #kind: string | undefined;
   #id = 0;
   #waiter: MutableWaiter | undefined;

@@ -52,7 +52,7 @@ export interface GcRound {
   readonly done: number;
   /** The region that is partly scanned, and the key at which its scan continues. */
   readonly current: PartialScan | undefined;
-  /** Of the next region, until its scan has begun. */
+  /** Holds the garbage estimate for the next region, until its scan has begun. */
   readonly estimate?: Estimate | undefined;
 }
 

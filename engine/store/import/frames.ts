@@ -27,7 +27,7 @@ export interface UploadedVersion {
   /** Undefined for a delete. */
   readonly value: Uint8Array | undefined;
   readonly commitTs: bigint;
-  /** Of a transactional put; 0 for never. */
+  /** The expiry time of a transactional put, or 0 if it never expires. */
   readonly expiresAtMs: number;
 }
 

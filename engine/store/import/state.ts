@@ -114,7 +114,7 @@ export interface Checking {
   readonly staged: StagedTables;
   /** The peers that have staged the tables, with this one. */
   readonly holders: readonly PeerId[];
-  /** Of the closed range. */
+  /** Identifies the closed range. */
   readonly ticket: Ticket;
   /** The end of the log when the range was closed. */
   readonly index: LogIndex;

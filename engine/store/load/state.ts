@@ -13,7 +13,7 @@ export interface Load {
 export interface FlowEvent {
   /** `result` is the reply to an open read, and has no region. */
   readonly type: "raw_read" | "read" | "write" | "result";
-  /** Of a read whose reply is not in this event, and of that reply. */
+  /** Links a read whose reply is not in this event to the later event with that reply. */
   readonly ticket: Ticket | undefined;
   readonly region: number;
   /** Consecutive writes or answered gets of one region and step share an event. */
@@ -58,7 +58,7 @@ export interface Health {
   readonly inspectedAt: number;
   /** The oldest log write that was not durable at the last inspection. */
   readonly awaited: Ticket | undefined;
-  /** Of this round's inspections. */
+  /** Counts the inspections of this round that have timed out. */
   readonly timeouts: number;
   /** The oldest read and the oldest log write in flight. */
   readonly read: Wait | undefined;

@@ -118,7 +118,7 @@ export type Purpose =
   | {
       readonly type: "split";
       readonly region: RegionId;
-      /** Of the client's call; undefined where the region has grown too large. */
+      /** Identifies the client's call. It is undefined if the region has grown too large. */
       readonly ticket: Ticket | undefined;
       readonly keys: readonly Key[];
       readonly version: number;

@@ -4,7 +4,7 @@ import type { ReadsTurn } from "./turn.ts";
 
 /** By default about half a million records. A full file of short rows needs less. */
 export const MAX_FILE_SLICES = 128;
-/** Of a call's 20 s, this leaves time to check the locks and to write the file. */
+/** A call may take 20 s, so this leaves time to check the locks and to write the file. */
 const MAX_FILE_MS = 7500;
 
 /** Whether the file ends at the next key. The caller's next request continues there. */

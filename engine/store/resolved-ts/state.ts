@@ -37,7 +37,7 @@ export interface SharedTs {
 }
 
 export interface Receiver {
-  /** Of the last update. */
+  /** The sequence number of the last update. */
   readonly number: number;
   /** The epoch in which its followers support the leaders of the series; 0 for this store. */
   readonly supportEpoch: number;

@@ -55,13 +55,13 @@ export interface Running {
   readonly call: MvccWrite;
   /** The current batch of keys; undefined until it has been found. */
   readonly chunk: Chunk | undefined;
-  /** Of the evaluation that is being replicated, or that waits for a lock. */
+  /** The response of the evaluation that is being replicated, or that waits for a lock. */
   readonly response: TikvReply | undefined;
   readonly memoryLocks: readonly MemoryLock[];
   readonly released: readonly ReleasedLock[];
-  /** Of the evaluation that is being replicated. */
+  /** The writes of the evaluation that is being replicated. */
   readonly operations: readonly KvOperation[];
-  /** Of a flashback: the entry that it waits for, which closes its region or opens it again. */
+  /** A flashback waits for this entry, which closes its region or opens it again. */
   readonly gate: "close" | "open" | undefined;
   /** The answer was given when the entry was proposed. */
   readonly answered: boolean;

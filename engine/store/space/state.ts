@@ -29,7 +29,7 @@ export interface SpaceState {
 export interface SamplingPass {
   readonly tables: readonly TableMeta[];
   readonly at: number;
-  /** Of the table at `at`. */
+  /** Counts the samples of the table at `at`. */
   readonly tally: Tally;
 }
 

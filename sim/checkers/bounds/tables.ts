@@ -45,7 +45,7 @@ export function watchTableBounds(world: World): void {
   });
 }
 
-/** Of a damaged table, it judges the records that can be read. */
+/** If the table is damaged, this judges the records that can be read. */
 export function summaryProblem(disk: DiskReader, table: TableMeta): Problem {
   if (table.cf !== "write" || table.summary === undefined) return undefined;
   const { oldestTs, newestTs, garbageTs, expiresAtMs } = table.summary;

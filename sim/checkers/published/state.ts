@@ -21,7 +21,7 @@ export interface Published {
   readonly processes: Map<Machine, ProcessRecord>;
   /** The greatest timestamp that PD has issued, and all ids. */
   issuedTs: bigint;
-  /** Of the bootstrapped cluster that has issued it. */
+  /** Identifies the bootstrapped cluster that has issued `issuedTs`. */
   clusterId?: bigint | undefined;
   readonly issuedIds: Set<number>;
   /** The greatest transaction safe point that PD has applied. */
@@ -82,7 +82,7 @@ export interface OpenRequest {
   readonly arrivedMs: number;
   /** The store led the region at the start or the end of the step in which it arrived. */
   readonly isAtLeader: boolean;
-  /** Of the store's replica. */
+  /** The term and the commit index are those of the store's replica. */
   readonly term: number | undefined;
   readonly commit: number;
   readonly issuedTs: bigint;

@@ -2,7 +2,7 @@
 
 export type Variant = readonly [path: string, value: unknown];
 
-/** Of a list, only so many items are changed. Tuples are shorter. */
+/** At most this many items of a list are changed. Tuples are shorter. */
 const MOST_ITEMS = 16;
 
 /**

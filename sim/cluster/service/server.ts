@@ -56,7 +56,7 @@ type DrawnConnection = Connection & { readonly random: Random | undefined };
 
 const servers = perRun(() => new Map<Machine, GrpcServer>());
 
-/** Of the running process. */
+/** Returns the server of the machine's running process. */
 export function serverOf(world: World, machine: Machine): GrpcServer {
   let server = servers(world).get(machine);
   if (server?.incarnation !== machine.incarnation) {

@@ -42,7 +42,7 @@ export interface CampaignHost {
 export interface Origin {
   /** When the campaign began: a date and time as in ISO 8601. */
   readonly begun: string;
-  /** Of the package. */
+  /** The version of the package. */
   readonly release: string;
   /** The commit, and whether files were modified since. Empty if unknown. */
   readonly commit: string;

@@ -54,9 +54,9 @@ export interface Summary extends RunName, Progress {
   readonly novelty?: readonly (readonly [state: number, atUs: number])[];
   /** What it has met, where that was counted. */
   readonly tally?: Tally;
-  /** Of the second run, where there was one. */
+  /** The trace of the second run, if there was one. */
   readonly secondTrace?: string;
-  /** Of each run, where that was asked for. */
+  /** Holds one recording for each run, if recordings were requested. */
   readonly recordings?: readonly Recording[];
   /** The jobs that its process had done before, the latest of them. */
   readonly before?: readonly Job[];

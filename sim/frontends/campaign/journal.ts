@@ -28,7 +28,7 @@ export const JOURNAL_VERSION = 1;
 export interface Header {
   readonly type: "campaign";
   readonly version: number;
-  /** Of the code that ran: two builds with the same name do the same for every seed. */
+  /** Identifies the code that ran: two builds with the same name do the same for every seed. */
   readonly build: string;
   readonly plan: Plan;
   /** Journals of earlier versions do not say. */

@@ -18,7 +18,7 @@ import type { Origin } from "../batch/campaign-files.ts";
 
 export const REPORT_VERSION = 1;
 
-/** Of a scenario, or of all. */
+/** The totals of one scenario, or of all scenarios. */
 interface Totals {
   readonly runs: number;
   /** Runs with a violation. A whole report adds those that went otherwise when repeated. */
@@ -40,7 +40,7 @@ export interface Report extends Totals {
   readonly byReference: boolean;
   /** One for each campaign. */
   readonly shards: readonly ShardReport[];
-  /** Of the wall clock; of several campaigns the longest. */
+  /** The duration by the wall clock. For several campaigns it is that of the longest. */
   readonly seconds: number;
   readonly reproducibility: {
     /** Runs that were done twice more in another process. */

@@ -29,7 +29,7 @@ const REPEATS = 32;
 /** How often one sees how far it is, where one can, and how often the report is written. */
 const TICK_MS = 1000;
 const REPORT_MS = 30_000;
-/** Of what is wrong, so much is written down. */
+/** The description of a failure is cut to this length. */
 const TEXT_LENGTH = 4000;
 
 /** Runs a campaign; gives the exit status: 0 where every run passed, 1, or 2 where it cannot be. */
@@ -59,7 +59,7 @@ class Session {
   readonly #pools: Set<Workers> = new Set();
   /** Names of runs that are being repeated. */
   readonly #repeating: Set<string> = new Set();
-  /** Of those that are to be repeated, what their workers had done before. */
+  /** For each run that is to be repeated, this holds the jobs that its worker had done before. */
   readonly #before: Map<string, readonly Job[]> = new Map();
   readonly #spentBefore: number;
   readonly #startMs: number;
@@ -239,7 +239,7 @@ class Session {
     return workers;
   }
 
-  /** Of all sessions together. */
+  /** Returns the time that all sessions have spent together. */
   #seconds(): number {
     return toMs(this.#spentBefore + (this.#host.elapsedMs() - this.#startMs) / 1000);
   }

@@ -12,9 +12,9 @@ import type { Moment } from "../../runs/event-log.ts";
 export type Fields = ReadonlyMap<string, string>;
 
 export interface Look {
-  /** Of the process, its clocks and its disk. */
+  /** Describes the process, its clocks and its disk. */
   readonly server: Fields;
-  /** Of its member of each Raft group, by the group's name: `region 2`. */
+  /** Describes its member of each Raft group, by the group's name: `region 2`. */
   readonly groups: ReadonlyMap<string, Fields>;
 }
 

@@ -111,7 +111,7 @@ export class Knowledge {
     );
   }
 
-  /** Of the best assignment to the rules: filled places, and then the distances between them. */
+  /** Scores the best assignment to the rules by its filled places, and then by their distances. */
   score(info: RegionInfo, { voters, learners }: Arrangement = arrangementOf(info)): number {
     const places = this.rulesOf(info).map((rule) => ({ rule, taken: [] as KnownStore[] }));
     const stores = [...voters, ...learners];

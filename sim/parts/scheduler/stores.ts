@@ -32,7 +32,7 @@ export interface ModelRegion {
   load: { readonly get: number; readonly put: number };
   /** The MiB that each pending peer still needs, by store. */
   snapshots: Map<number, number>;
-  /** Of a prepared merge. */
+  /** The target of a prepared merge. */
   target?: Region | undefined;
   reportMs: number;
   /** PD repeats an order, and does not judge it again. */
@@ -54,7 +54,7 @@ export class Stores {
   readonly all: ModelStore[] = [];
   readonly regions: Map<number, ModelRegion> = new Map();
   readonly random: QuickRandom = quickRandom();
-  /** Of orders, in millionths. */
+  /** The chance that an order from PD is lost, in millionths. */
   loss: number = 0;
   readonly #member: Member;
   readonly #hosts: string;

@@ -16,7 +16,7 @@ const PREFIXES = ["", "", "a", "ab", "a\xff", "b", "\xff"];
 export interface Need {
   readonly right: "read" | "write" | "resolve" | "admin";
   readonly isRaw: boolean;
-  /** Of `keysOf`. If there are none, any key will do. */
+  /** These keys come from `keysOf`. If there are none, any key will do. */
   readonly keys: readonly Key[];
 }
 

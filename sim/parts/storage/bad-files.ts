@@ -22,7 +22,7 @@ import { framedFiles } from "../../faults/log-rot.ts";
 import { damaged, readAll, withFile } from "./damage.ts";
 import type { Host } from "./host.ts";
 
-/** Of one reader, so many reads go wrong, one at a time. */
+/** This many reads of each reader go wrong, one at a time. */
 const BAD_READS = 3;
 const MALFORMED_FRAMES = 10;
 

@@ -54,7 +54,7 @@ export interface Region {
 export class Model {
   readonly world: World;
   readonly regions: readonly Region[];
-  /** Of the current step. */
+  /** The random generator of the current step. */
   random: Random = MEDIAN;
   /** The last timestamp that was issued. */
   now: bigint = 1_000_000n << 18n;

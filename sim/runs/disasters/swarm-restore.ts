@@ -17,7 +17,7 @@ import { leaderOf } from "../../cluster/admin.ts";
 import type { Fault } from "../../faults/fault-event.ts";
 
 const SETTING = "restoresPlacement";
-/** Of a run that is not short, in millionths. */
+/** The chance that a run restores PD, unless the run is short. It is in millionths. */
 const CHANCE = 400_000;
 /** The rate of ids up to which `docs/operate/recovery.md` promises that none is repeated. */
 const PROMISED_IDS_PER_MS = 10;

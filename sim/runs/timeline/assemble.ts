@@ -24,7 +24,7 @@ import { displayName } from "../../base/labels.ts";
 /** Instantaneous faults, whose duration is ignored. */
 const MOMENTARY = ["clock_drift", "clock_step", "transfer_leader", "damage"];
 
-/** Of a finished run. */
+/** Builds the timeline of a finished run. */
 export function develop(world: World, timeline: Recorder, scenario: string): Timeline {
   const nodes: TimelineNode[] = [...nodesOf(world), { name: AUDITOR, kind: "client" }];
   const names = nodes.map(({ name }) => name);
@@ -36,7 +36,9 @@ export function develop(world: World, timeline: Recorder, scenario: string): Tim
   };
 }
 
-/** Of a stretch of a run that goes on. `scenario` is the title. */
+/**
+ * Builds the timeline of one window of a run, which may still continue. `scenario` is the title.
+ */
 export function cutOut(
   world: World,
   timeline: Recorder,

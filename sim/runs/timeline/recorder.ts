@@ -46,7 +46,7 @@ export interface Recorder {
   /** Further copies of messages, by the number of the message. */
   readonly copies: Table<"row" | "delayUs">;
   readonly calls: Table<keyof Timeline["calls"]>;
-  /** Of calls under way: their number in the table. */
+  /** Maps each call in progress to its number in the table. */
   readonly open: Map<number, number>;
   readonly statuses: Table<keyof Timeline["statuses"]>;
   readonly states: Table<keyof Timeline["states"]>;

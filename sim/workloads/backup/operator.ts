@@ -23,7 +23,7 @@ export const LONG_TTL_SECONDS = 30;
 export type BackupParams = Counts<"bank" | "deleters"> & { readonly keyspaces?: boolean };
 export type BackupContext = ClientContext<BackupParams>;
 
-/** Of the keys that only ordinary transactions write. */
+/** Returns the prefixes of the keys that only ordinary transactions write. */
 export const transactionalPrefixes = ({ workload }: BackupContext): readonly string[] => [
   ...(workload.bank ? ["bank/"] : ["list/", "register/", "set/", "unique/"]),
   ...(workload.deleters ? ["grave/"] : []),

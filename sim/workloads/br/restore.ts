@@ -21,7 +21,7 @@ import type { StoreServices } from "./services.ts";
 export const storageAt = (path: string): StorageBackend => ({
   backend: { case: "local", value: { path } },
 });
-/** Of the encoded form of a key whose length is a multiple of 8. */
+/** Encoding ends a key with this many bytes if its length is a multiple of 8. */
 const PADDING_BYTES = 9;
 
 export interface Restore {

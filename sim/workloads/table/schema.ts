@@ -8,7 +8,7 @@ export const TABLE_ID = 100;
 /** Categories and amounts are from 0 to 63. */
 export type Row = readonly [id: number, category: number, amount: number];
 
-/** Of format 1 if it has no filler, else of format 2. */
+/** Uses row format 1 if the row has no filler, and format 2 otherwise. */
 export function encodeRow([, category, amount]: Row, fillerBytes: number): Uint8Array {
   if (fillerBytes === 0) return Uint8Array.of(8, 4, 8, 2 * category, 8, 6, 8, 2 * amount);
   const end = 2 + fillerBytes;

@@ -30,7 +30,7 @@ export const typed = (type: FieldType, fields: Partial<Expr>): Expr =>
 export const columnAt = (offset: number, type: FieldType = COLUMNS[offset]!.type): Expr =>
   typed(type, { tp: ExprType.ColumnRef, val: keyToBytes(orderedInt(offset) as Key) });
 
-/** Of a volatile function, the result is only whether it is NULL. */
+/** For a volatile function, the result is only whether it is NULL. */
 export function drawCall(
   random: Random,
   signature: FunctionSignature,

@@ -11,7 +11,7 @@ import { copyOf, type Value } from "./activity.ts";
 
 const MAX_LENGTH = 100;
 const MAX_ERROR_LENGTH = 200;
-/** Of a long value that differs late from another, so much is shown before the difference. */
+/** If two long values differ late, this many characters are shown before the difference. */
 const CONTEXT = 30;
 const MAX_ITEMS = 5;
 
@@ -31,7 +31,7 @@ export function rangeText({ start, end }: KeyRange): string {
   return `${from} to ${keyText(end).replace(/^(.*)\+\\xff$/, "the end of $1")}`;
 }
 
-/** Of a long value, it shows the part where it begins to differ from `other`. */
+/** For a long value, this shows the part where it begins to differ from `other`. */
 export function valueText(value: Value | undefined, other?: Value): string {
   if (value === undefined) return "nothing";
   const text = printable(wholeText(value));

@@ -14,7 +14,7 @@ export interface Op {
   readonly cf: ColumnFamily;
   readonly type: "put" | "delete" | "delete_range";
   readonly key: string;
-  /** Of a range, exclusive. */
+  /** The exclusive end of a range. */
   readonly end: string;
   readonly value: string;
 }

@@ -82,7 +82,7 @@ test("a compaction skips the corrupt blocks of a replica once its quarantine is 
   const [{ damage } = { damage: undefined }] = effects(rig, "damaged");
   const isThere = (): boolean =>
     rig.state.tree.version.levels.default.flat().some(({ number }) => number === victim.number);
-  // Of another region, which is damaged as well, nothing may be lost.
+  // Another region is damaged as well, and must lose nothing.
   rig.input({ type: "quarantine", region: RegionId(2), start: Key("b"), end: Key("c") });
   rig.settle();
   assert.ok(isThere());

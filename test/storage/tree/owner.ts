@@ -56,7 +56,7 @@ export class Owner {
     { readonly region: number; readonly ticket: Ticket; readonly parcel: Parcel } | undefined;
   restores = 0;
   extracting: Map<Ticket, { readonly region: number }> = new Map();
-  /** Of all that was logged. */
+  /** The tickets of everything that was logged. */
   #tickets: Ticket[] = [];
 
   constructor(rig: TreeRig) {

@@ -10,7 +10,7 @@ export interface Difference {
   readonly query: Query;
   readonly pushed: Outcome;
   readonly local: Outcome;
-  /** Of the local form, with vectorized evaluation off. */
+  /** The outcome of the local form, with vectorized evaluation off. */
   readonly byRow: Outcome;
   /** Whether another local query gives the pushed outcome. `inexact` compares numbers by value. */
   readonly matches: (local: string, inexact?: boolean) => Promise<boolean>;

@@ -93,7 +93,8 @@ async function compare(sql: Session, query: Query, report: Report): Promise<stri
   await sql("set tidb_enable_vectorized_expression = 1");
   if (agree(query, pushedByRow, byRow)) return "same as TiDB's row evaluator";
 
-  // Of several errors, TiDB reports that of the first argument and a store that of the first row.
+  // If there are several errors, TiDB reports that of the first argument and a store that of the
+  // first row.
   for (const text of pushed.error && local.error ? query.perRow() : []) {
     const alone = await run(text);
     if (agree(query, pushed, alone)) return "same error in the first row that fails";

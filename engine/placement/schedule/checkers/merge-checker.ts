@@ -25,7 +25,7 @@ import { continueScan } from "../timers.ts";
 
 const MIB = 2 ** 20;
 const PRUNED_PER_PATROL = 128;
-/** Of an encoded TiDB key: `t`, the table id, and the marker of the first group. */
+/** An encoded TiDB key begins with `t`, the table id, and the marker of the first group. */
 const TABLE_PREFIX_BYTES = 10;
 
 /** Starts a merge of `source` if it is due, and returns whether it did. */

@@ -67,7 +67,7 @@ export function surplusVoterStep(
       score(b) - score(a) ||
       a.id - b.id,
   );
-  // Of several voters that must leave, a live one may be needed until a silent one has left.
+  // If several voters must leave, a live one may be needed until a silent one has left.
   const removed = ranked.find((peer, i) => (i === 0 || mustLeave(peer)) && keepsQuorum(info, peer));
   return removed && { type: "remove", store: removed.storeId };
 }

@@ -5,7 +5,7 @@ import { isValidBoundary } from "../../policy/validate.ts";
 import type { ClusterView } from "../cluster/view.ts";
 import type { OperatorPlan } from "../operators/operator.ts";
 
-/** Of one split operator. */
+/** One split operator has at most this many keys. */
 export const MAX_SPLIT_KEYS = 128;
 
 export function checkBoundaries(

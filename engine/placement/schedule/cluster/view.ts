@@ -37,11 +37,11 @@ export interface StoreInfo {
 
 /** The stores that match a rule. */
 export interface StorePool {
-  /** Of all matching stores, whatever their state. */
+  /** The locations of all matching stores, whatever their state. */
   readonly locations: ReadonlyMap<number, Location>;
   /** The outermost location of those that keep their peers, if they have one, as a number. */
   readonly zones: ReadonlyMap<number, number>;
-  /** Of the whole cluster. */
+  /** Covers the whole cluster, and not only the matching stores. */
   readonly nodes: Nodes;
   /** Those that are up, in ascending order of id. */
   readonly up: readonly StoreInfo[];

@@ -56,6 +56,6 @@ export interface BulkJob {
   /** How many of the regions are done. */
   readonly done: number;
   readonly failed: readonly number[];
-  /** Of the first region that has failed. */
+  /** The error of the first region that has failed. */
   readonly problem: string | undefined;
 }

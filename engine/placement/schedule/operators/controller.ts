@@ -23,9 +23,9 @@ import {
 import { activityOf, updateActivity, type OperatorContext, type OperatorState } from "./state.ts";
 import { takeTokens } from "./store-limit.ts";
 
-/** Of each kind. */
+/** At most this many operators of each kind run at once. */
 export const MAX_OPERATORS = 16_384;
-/** Of each of the two generations. */
+/** Finished operators are kept in two generations of at most this size. */
 const MAX_FINISHED = 4096;
 /** Regions named in one response to a store heartbeat. */
 const MAX_REPORT_REQUESTS = 256;

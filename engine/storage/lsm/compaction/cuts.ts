@@ -13,7 +13,7 @@ import { dataBytes, dataSizeOf, tablesAt } from "../version.ts";
 
 /** The minimum size of a piece, as a fraction of a full table. */
 const LEAST_FRACTION = 1 / 8;
-/** Of a long run, so many tables are examined for each piece, and at least `LEAST_EXAMINED`. */
+/** In a long run, this many tables are examined for each piece, and at least `LEAST_EXAMINED`. */
 const [EXAMINED_PER_PIECE, LEAST_EXAMINED] = [16, 512];
 
 /** The cuts for an output of about `bytes` in `hull` at `level`. `leaving` are the input tables. */

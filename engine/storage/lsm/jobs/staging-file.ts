@@ -76,7 +76,7 @@ export function encodeDataFile(
   return [header, file];
 }
 
-/** Of the section `bytes[at, end)`. `bytes` will lie at `offset` of the file. */
+/** Writes the header of the section `bytes[at, end)`. `bytes` will lie at `offset` of the file. */
 function writeHeader(
   bytes: Uint8Array,
   at: number,

@@ -127,7 +127,7 @@ class Finder {
     return this.#settles?.(entry) === true;
   }
 
-  /** Of equal keys the one that was found first is the newest. */
+  /** If two keys are equal, the one that was found first is the newer. */
   #isBetter(rest: Key): boolean {
     if (this.rest !== undefined && rest >= this.rest) return false;
     if (this.#trees !== undefined || this.#lists !== undefined) {

@@ -8,7 +8,7 @@ import type { Attempt, Model } from "../search.ts";
 
 /** One GC scope, with the external timestamp and the global barriers that all scopes share. */
 export interface SafePointState {
-  /** Of the keyspace; `NULL_KEYSPACE_ID` for the unified GC, which is the first scope. */
+  /** The id of the keyspace; `NULL_KEYSPACE_ID` for the unified GC, which is the first scope. */
   readonly id: number;
   /** False for a keyspace that uses the unified GC. */
   readonly isKeyspaceLevel: boolean;
