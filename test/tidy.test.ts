@@ -55,6 +55,8 @@ test("a server or `open` can select every switch of the engine", () => {
   const engine = sourceOf("engine/a.ts", `export interface AConfig {\n${fields}}`);
   const runtime = sourceOf("runtime/a.ts", '// replays: true\nf({ syncs: file["sync"] });');
   assert.equal(unselectableSwitches([engine, runtime]), ["engine/a.ts:2: replays"]);
+  const declared = sourceOf("runtime/a.ts", 'f({ field: "a.syncs" }, { field: "a.noreplays" });');
+  assert.equal(unselectableSwitches([engine, declared]), ["engine/a.ts:2: replays"]);
   assert.equal(unselectableSwitches(sources), []);
 });
 

@@ -1,8 +1,10 @@
 /** The output of `tikv-server --print-sample-config` and `--config-info json`. */
 import { stringify } from "smol-toml";
-import { effectiveValues, nested } from "../config/effective.ts";
+import { effectiveValues } from "../config/effective.ts";
+import { nested } from "../config/setting.ts";
+import { TIKV_SETTINGS } from "../config/tikv-schema.ts";
 import { TIKV_VERSION, tikvSettings } from "../config/tikv.ts";
-import type { TikvFile, TikvSettings } from "../config/tikv.ts";
+import type { TikvSettings } from "../config/tikv.ts";
 
 const valuesOf = (settings: TikvSettings): Readonly<Record<string, unknown>> =>
   effectiveValues(settings, settings.store(settings.addr, settings.statusAddr));
@@ -13,26 +15,9 @@ function defaults(): Readonly<Record<string, unknown>> {
   return valuesOf(made.settings);
 }
 
-/**
- * Their defaults follow from other settings or from the machine, so the sample must not fix them.
- */
-const DERIVED: readonly (keyof TikvFile)[] = [
-  "server.advertise-addr",
-  "server.advertise-status-addr",
-  "memory-usage-limit",
-  "storage.block-cache.capacity",
-  "rocksdb.defaultcf.write-buffer-size",
-  "rocksdb.defaultcf.max-bytes-for-level-base",
-  "raft-engine.target-file-size",
-  "raftstore.capacity",
-  "raftstore.raft-store-max-leader-lease",
-  "coprocessor.region-max-size",
-  "coprocessor.region-split-keys",
-  "coprocessor.region-max-keys",
-];
-
 export function sampleConfig(): string {
-  const values = { ...defaults(), ...Object.fromEntries(DERIVED.map((key) => [key, ""])) };
+  const blank = Object.entries(TIKV_SETTINGS).filter(([, one]) => "isBlankInSample" in one);
+  const values = { ...defaults(), ...Object.fromEntries(blank.map(([key]) => [key, ""])) };
   return `# An empty string selects the default.\n${stringify(nested(values)).trim()}\n`;
 }
 

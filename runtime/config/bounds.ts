@@ -1,27 +1,39 @@
+/** Checks the numbers in a configuration file against their declared bounds. */
+import { declaredValue, type Setting, type SettingTable } from "./setting.ts";
+
+/** Completes the sentence "KEY must be ...". It is empty for a setting without bounds. */
+export function boundsText({ kind, bounds }: Setting): string {
+  if (bounds === undefined) return "";
+  const [least, most] = bounds;
+  if (most === undefined) return `at least ${least}`;
+  const isPair = kind === "count" && Number(most) === Number(least) + 1;
+  return isPair ? `${least} or ${most}` : `from ${least} to ${most}`;
+}
+
 /**
- * Bounds of the numbers in a configuration file. Beyond them a node would stop, or be unusable.
+ * A message for each group of prefixes, with a line for each key that is out of its bounds. A key
+ * belongs to the first prefix that it begins with, and the lines have the order of the prefixes.
  */
+export function boundsProblems(
+  file: Readonly<Record<string, unknown>>,
+  table: SettingTable,
+  groups: readonly (readonly string[])[] = [[""]],
+): readonly (string | undefined)[] {
+  const outside = Object.entries(table).filter(([key, setting]) => isOutside(setting, file[key]));
+  const linesOf = (prefix: string): readonly string[] =>
+    outside
+      .filter(([key]) => groups.flat().find((one) => key.startsWith(one)) === prefix)
+      .map(([key, setting]) => `${key} must be ${boundsText(setting)}`);
+  return groups.map((prefixes) => allProblems(prefixes.flatMap(linesOf)));
+}
 
-/** `words` complete the sentence "KEY must be ...". Sizes are bytes, durations milliseconds. */
-export type Bound<Key extends string> = readonly [
-  key: Key,
-  least: number,
-  most: number,
-  words: string,
-];
+/** These keys have bounds only while their feature is on, so that feature's module checks them. */
+export const CHECKED_WHEN_ON: readonly string[] = ["security.permissions.", "security.encryption."];
 
-/** One line for each key that is out of its bounds, if any is. */
-export function boundsProblem<Key extends string>(
-  file: Readonly<Partial<Record<Key, unknown>>>,
-  bounds: readonly Bound<Key>[],
-): string | undefined {
-  return allProblems(
-    bounds.map(([key, least, most, words]) => {
-      const value = file[key];
-      const isOutside = typeof value === "number" && (value < least || value > most);
-      return isOutside ? `${key} must be ${words}` : undefined;
-    }),
-  );
+function isOutside({ kind, bounds }: Setting, value: unknown): boolean {
+  if (bounds === undefined || typeof value !== "number") return false;
+  const [least, most = Infinity] = bounds;
+  return value < Number(declaredValue(kind, least)) || value > Number(declaredValue(kind, most));
 }
 
 /** Joins problems into one message, a line each; undefined if there is none. */

@@ -1,19 +1,14 @@
 /** The settings of BR's backups and restores. The threads and the file size are TiKV's keys. */
 import { isAbsolute, resolve } from "node:path";
 import { type BrConfig, DEFAULT_BR } from "../../engine/br/ports.ts";
-import { allProblems, boundsProblem } from "./bounds.ts";
-import type { Values } from "./file.ts";
+import { allProblems } from "./bounds.ts";
 import { type MemoryFile, memoryShares } from "./memory.ts";
+import { defaultsOf, type FileOf } from "./setting.ts";
+import { BR_SETTINGS } from "./settings/services.ts";
 
-export const BR_SCHEMA = {
-  "backup.allowed-storage": "texts",
-  "backup.num-threads": "count",
-  "backup.sst-max-size": "size",
-  "import.num-threads": "count",
-  "import.verify-backup-size": "size",
-} as const;
+type BrFile = FileOf<typeof BR_SETTINGS>;
 
-type BrFile = Values<typeof BR_SCHEMA>;
+const DEFAULTS = defaultsOf(BR_SETTINGS);
 
 /** A place that BR may have the store read and write, with all that lies below it. */
 export type AllowedStorage =
@@ -31,30 +26,25 @@ export interface BrSettings extends BrConfig {
 }
 
 export const brProblem = (file: BrFile): string | undefined =>
-  allProblems([
-    boundsProblem(file, [
-      ["backup.num-threads", 1, 256, "from 1 to 256"],
-      ["import.num-threads", 1, 256, "from 1 to 256"],
-      ["backup.sst-max-size", 1 << 10, 512 << 20, "from 1KiB to 512MiB"],
-    ]),
+  allProblems(
     // The entry is not shown: a URL copied from BR's command line may hold a secret.
-    ...(file["backup.allowed-storage"] ?? []).map((entry, i) =>
+    (file["backup.allowed-storage"] ?? []).map((entry, i) =>
       parseAllowed(entry) === undefined
         ? `entry ${i + 1} of backup.allowed-storage must be an absolute path, or s3://BUCKET/PREFIX?endpoint=URL`
         : undefined,
     ),
-  ]);
+  );
 
 /** With the default sizes, a range of a backup fits BR's memory, or two of a restore. */
 export function brSettings(file: BrFile & MemoryFile): BrSettings {
   const { bulk } = memoryShares(file);
   return {
     ...DEFAULT_BR,
-    backupThreads: file["backup.num-threads"] ?? DEFAULT_BR.backupThreads,
-    importThreads: file["import.num-threads"] ?? DEFAULT_BR.importThreads,
+    backupThreads: file["backup.num-threads"] ?? DEFAULTS["backup.num-threads"],
+    importThreads: file["import.num-threads"] ?? DEFAULTS["import.num-threads"],
     fileBytes: file["backup.sst-max-size"] ?? Math.min(DEFAULT_BR.fileBytes, bulk / 4),
     chunkBytes: Math.min(DEFAULT_BR.chunkBytes, bulk / 16),
-    verifyBytes: file["import.verify-backup-size"] ?? DEFAULT_BR.verifyBytes,
+    verifyBytes: file["import.verify-backup-size"] ?? DEFAULTS["import.verify-backup-size"],
     allowed: (file["backup.allowed-storage"] ?? []).flatMap((entry) => parseAllowed(entry) ?? []),
   };
 }

@@ -1,41 +1,35 @@
 /** The settings `security.encryption.*`, which stores and placement members share. */
 import { getCiphers } from "node:crypto";
 import { METHODS } from "../../engine/storage/encryption/cipher.ts";
-import { type EncryptionConfig, NO_ENCRYPTION } from "../../engine/storage/encryption/keys.ts";
+import type { EncryptionConfig } from "../../engine/storage/encryption/keys.ts";
 import { ALGORITHMS } from "../encryption/cipher.ts";
 import { readKeyFile } from "../encryption/key-file.ts";
-import type { Values } from "./file.ts";
+import { boundsProblems } from "./bounds.ts";
+import { defaultsOf, type FileOf } from "./setting.ts";
+import { ENCRYPTION_SETTINGS } from "./settings/shared.ts";
 
-export const ENCRYPTION_SCHEMA = {
-  "security.encryption.data-encryption-method": "text",
-  "security.encryption.data-key-rotation-period": "duration",
-  "security.encryption.master-key.type": "text",
-  "security.encryption.master-key.path": "text",
-  "security.encryption.previous-master-key.type": "text",
-  "security.encryption.previous-master-key.path": "text",
-} as const;
-
-type File = Values<typeof ENCRYPTION_SCHEMA>;
+type File = FileOf<typeof ENCRYPTION_SETTINGS>;
 
 const METHOD = "security.encryption.data-encryption-method";
 const PERIOD = "security.encryption.data-key-rotation-period";
-const MIN_ROTATION_MS = 1000;
+const DEFAULTS = defaultsOf(ENCRYPTION_SETTINGS);
 
-const methodOf = (file: File): string => (file[METHOD] ?? "plaintext").toLowerCase();
+const methodOf = (file: File): string => (file[METHOD] ?? DEFAULTS[METHOD]).toLowerCase();
 
 /** Reads the key files. A string says what is wrong. */
 export function encryptionSettings(file: File): EncryptionConfig | string {
   const method = METHODS.find((name) => name === methodOf(file));
   if (method === undefined) return `${METHOD} must be one of ${METHODS.join(", ")}`;
   const masterKey = keyOf(file, "master-key");
-  const rotationMs = file[PERIOD] ?? NO_ENCRYPTION.rotationMs;
+  const rotationMs = file[PERIOD] ?? DEFAULTS[PERIOD];
   if (method !== "plaintext") {
     if (typeof masterKey === "string") return masterKey;
     if (masterKey === undefined)
       return `${METHOD} needs security.encryption.master-key, with type = "file" and a path`;
     if (!getCiphers().includes(ALGORITHMS[method]))
       return `${METHOD}: this build of Node does not have ${method}`;
-    if (rotationMs < MIN_ROTATION_MS) return `${PERIOD} must be at least 1s`;
+    const [problem] = boundsProblems(file, ENCRYPTION_SETTINGS);
+    if (problem !== undefined) return problem;
   }
   // Other keys may be unusable. A directory that needs one reports that when it is opened.
   const previousMasterKey = usable(keyOf(file, "previous-master-key"));

@@ -1,19 +1,12 @@
 /** The log settings that stores and placement members share. */
 import type { Rotation } from "../log-file.ts";
 import type { Level, LogFormat, Redaction } from "../log.ts";
-import type { Values } from "./file.ts";
+import { defaultsOf, type FileOf } from "./setting.ts";
+import { LOG_SETTINGS, REDACTION_SETTINGS } from "./settings/shared.ts";
 
-export const LOG_SCHEMA = {
-  "log-level": "level",
-  "log-file": "text",
-  "log.level": "level",
-  "log.format": "format",
-  "log.file.filename": "text",
-  "log.file.max-size": "count",
-  "log.file.max-days": "count",
-  "log.file.max-backups": "count",
-  "security.redact-info-log": "redaction",
-} as const;
+type LogFile = FileOf<typeof LOG_SETTINGS & typeof REDACTION_SETTINGS>;
+
+const DEFAULTS = defaultsOf({ ...LOG_SETTINGS, ...REDACTION_SETTINGS });
 
 export interface LogFlags {
   readonly logFile?: string;
@@ -29,17 +22,17 @@ export interface LogSettings {
   readonly logRedaction: Redaction;
 }
 
-export function logSettings(flags: LogFlags, file: Values<typeof LOG_SCHEMA>): LogSettings {
+export function logSettings(flags: LogFlags, file: LogFile): LogSettings {
   const mebibytes = file["log.file.max-size"] ?? 0;
   return {
-    logLevel: flags.logLevel ?? file["log-level"] ?? file["log.level"] ?? "info",
+    logLevel: flags.logLevel ?? file["log-level"] ?? file["log.level"] ?? DEFAULTS["log.level"],
     logFile: flags.logFile ?? file["log-file"] ?? file["log.file.filename"],
-    logFormat: file["log.format"] ?? "text",
-    logRedaction: file["security.redact-info-log"] ?? "off",
+    logFormat: file["log.format"] ?? DEFAULTS["log.format"],
+    logRedaction: file["security.redact-info-log"] ?? DEFAULTS["security.redact-info-log"],
     logRotation: {
-      maxBytes: (mebibytes === 0 ? 300 : mebibytes) * 2 ** 20,
-      maxDays: file["log.file.max-days"] ?? 0,
-      maxBackups: file["log.file.max-backups"] ?? 0,
+      maxBytes: (mebibytes === 0 ? DEFAULTS["log.file.max-size"] : mebibytes) * 2 ** 20,
+      maxDays: file["log.file.max-days"] ?? DEFAULTS["log.file.max-days"],
+      maxBackups: file["log.file.max-backups"] ?? DEFAULTS["log.file.max-backups"],
     },
   };
 }

@@ -1,5 +1,5 @@
 /**
- * The settings of a placement member: PD's names for what exists here, and their defaults.
+ * The settings of a placement member: its flags, its file and the defaults, in that order.
  */
 import { DEFAULT_PLAN } from "../../engine/client/collector.ts";
 import type { CollectionPlan } from "../../engine/client/collector.ts";
@@ -8,77 +8,32 @@ import type { Member, PlacementConfig } from "../../engine/placement/index.ts";
 import { formatAddress, isUnspecified, parseAddress } from "../network/address.ts";
 import type { Address } from "../network/address.ts";
 import type { NodeTls } from "../network/tls.ts";
-import { boundsProblem } from "./bounds.ts";
-import type { Bound } from "./bounds.ts";
-import type { Values } from "./file.ts";
-import { LOG_SCHEMA, logSettings } from "./log.ts";
+import { boundsProblems, CHECKED_WHEN_ON } from "./bounds.ts";
+import { logSettings } from "./log.ts";
 import type { LogFlags, LogSettings } from "./log.ts";
-import { DEFAULT_NAME, memberId } from "./member-id.ts";
+import { memberId } from "./member-id.ts";
 import { readSecurity } from "./security.ts";
 import type { Security } from "./security.ts";
-import { BASE_LEVEL, LATEST_LEVEL } from "../../engine/base/features.ts";
-import { SCHEDULE_SCHEMA, scheduleProblem, scheduleSettings } from "./schedule.ts";
+import { LATEST_LEVEL } from "../../engine/base/features.ts";
+import { scheduleProblem, scheduleSettings } from "./schedule.ts";
 import { preAllocProblem } from "./keyspaces.ts";
-import { PERMISSIONS_SCHEMA, type PermissionSettings, permissionSettings } from "./permissions.ts";
-import { ENCRYPTION_SCHEMA, encryptionSettings } from "./encryption.ts";
+import { type PermissionSettings, permissionSettings } from "./permissions.ts";
+import { encryptionSettings } from "./encryption.ts";
 import type { EncryptionConfig } from "../../engine/storage/encryption/keys.ts";
 import { protectionWarnings } from "./warnings.ts";
+import { PD_SETTINGS, type PdFile } from "./pd-schema.ts";
+import { defaultsOf, withFields } from "./setting.ts";
 
-const MEMBER_SCHEMA = {
-  name: "text",
-  "data-dir": "text",
-  "client-urls": "texts",
-  "advertise-client-urls": "texts",
-  "peer-urls": "texts",
-  "advertise-peer-urls": "texts",
-  "initial-cluster": "text",
-  join: "texts",
-  "max-feature-level": "count",
-  "tso-save-interval": "duration",
-  "election-interval": "duration",
-  "tick-interval": "duration",
-  "gc.enable": "flag",
-  "gc.run-interval": "duration",
-  "gc.life-time": "duration",
-  "keyspace.pre-alloc": "texts",
-  "replication.max-replicas": "count",
-  "replication.location-labels": "texts",
-  "schedule.max-store-down-time": "duration",
-  "security.cacert-path": "text",
-  "security.cert-path": "text",
-  "security.key-path": "text",
-  "security.cert-allowed-cn": "texts",
-  "security.cert-allowed-san": "texts",
-} as const;
+export { PD_SCHEMA, type PdFile } from "./pd-schema.ts";
 
-/** The keys that a member implements. A topic with a file of its own adds its schema here. */
-export const PD_SCHEMA: typeof MEMBER_SCHEMA &
-  typeof LOG_SCHEMA &
-  typeof PERMISSIONS_SCHEMA &
-  typeof ENCRYPTION_SCHEMA &
-  typeof SCHEDULE_SCHEMA = {
-  ...MEMBER_SCHEMA,
-  ...LOG_SCHEMA,
-  ...PERMISSIONS_SCHEMA,
-  ...ENCRYPTION_SCHEMA,
-  ...SCHEDULE_SCHEMA,
+const DEFAULTS = defaultsOf(PD_SETTINGS);
+/** The defaults of the fields that settings name. */
+const DEFAULT_FIELDS = {
+  placement: { ...DEFAULT_CONFIG, maxLevel: LATEST_LEVEL },
+  configuredCollection: DEFAULT_PLAN,
 };
-
-/** The values of the configuration file. */
-export type PdFile = Values<typeof PD_SCHEMA>;
-
-const BOUNDS: readonly Bound<keyof PdFile>[] = [
-  ["max-feature-level", BASE_LEVEL, LATEST_LEVEL, `from ${BASE_LEVEL} to ${LATEST_LEVEL}`],
-  ["tick-interval", 10, Infinity, "at least 10ms"],
-  ["election-interval", 20, 60_000, "from 20ms to 1m"],
-  // The TSO window is persisted once a tick, so a shorter one slows the oracle. A new leader skips
-  // the rest of the last window, so a longer one leaves it far ahead of its clock.
-  ["tso-save-interval", 200, 60_000, "from 200ms to 1m"],
-  ["gc.run-interval", 1000, Infinity, "at least 1s"],
-  ["gc.life-time", 1000, Infinity, "at least 1s"],
-  ["replication.max-replicas", 1, Infinity, "at least 1"],
-  ["schedule.max-store-down-time", 10_000, Infinity, "at least 10s"],
-];
+/** These prefixes only give the lines of a message their order. A new key needs none. */
+const KEY_ORDER = ["max-", "tick-", "election-", "tso-", "gc.run-", ""];
 
 /** Flags, which override the file. */
 export interface PdFlags extends LogFlags {
@@ -131,12 +86,13 @@ export interface Seeds {
 
 /** The settings, or an error message. */
 export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<PdSettings> {
+  const [, outside] = boundsProblems(file, PD_SETTINGS, [CHECKED_WHEN_ON, KEY_ORDER]);
   const problem =
-    boundsProblem(file, BOUNDS) ??
+    outside ??
     preAllocProblem(file["keyspace.pre-alloc"]) ??
     scheduleProblem(file, file["replication.location-labels"]);
   if (problem !== undefined) return { ok: false, detail: problem };
-  const name = flags.name ?? file["name"] ?? DEFAULT_NAME;
+  const name = flags.name ?? file["name"] ?? DEFAULTS.name;
   if (/[\s=,]/.test(name)) {
     const source = flags.name === undefined ? "name" : "--name";
     const detail = `${source} must have no space, "=" or ",", but is ${JSON.stringify(name)}`;
@@ -149,8 +105,10 @@ export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<P
   const encryption = encryptionSettings(file);
   if (typeof encryption === "string") return { ok: false, detail: encryption };
   const scheme = security.tls === undefined ? "http" : "https";
-  const clientUrls = flags.clientUrls ?? file["client-urls"] ?? [`${scheme}://127.0.0.1:2379`];
-  const peerUrls = flags.peerUrls ?? file["peer-urls"] ?? [`${scheme}://127.0.0.1:2380`];
+  const withScheme = (url: string): string => url.replace("http", scheme);
+  const clientUrls =
+    flags.clientUrls ?? file["client-urls"] ?? DEFAULTS["client-urls"].map(withScheme);
+  const peerUrls = flags.peerUrls ?? file["peer-urls"] ?? DEFAULTS["peer-urls"].map(withScheme);
   const clientAdvertised = flags.advertiseClientUrls ?? file["advertise-client-urls"] ?? clientUrls;
   const peerAdvertised = flags.advertisePeerUrls ?? file["advertise-peer-urls"] ?? peerUrls;
 
@@ -174,8 +132,8 @@ export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<P
   const join = readJoin(flags, file, own, scheme);
   if (!join.ok) return join;
   const id = memberId(name);
-  const electionMs = file["election-interval"] ?? DEFAULT_CONFIG.raft.electionMs;
-  const heartbeatMs = file["tick-interval"] ?? DEFAULT_CONFIG.raft.heartbeatMs;
+  const { placement, configuredCollection } = withFields(DEFAULT_FIELDS, PD_SETTINGS, file);
+  const { electionMs, heartbeatMs } = placement.raft;
   if (electionMs < 2 * heartbeatMs) {
     return { ok: false, detail: "election-interval must be at least twice tick-interval" };
   }
@@ -201,31 +159,20 @@ export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<P
       warnings: protectionWarnings(file, security.tls),
       ...logSettings(flags, file),
       placement: {
-        ...DEFAULT_CONFIG,
+        ...placement,
         ...seeds,
         id,
         members: members.value,
         joins: join.value.length > 0,
-        maxLevel: file["max-feature-level"] ?? LATEST_LEVEL,
-        raft: { ...DEFAULT_CONFIG.raft, electionMs, heartbeatMs, leaseMs },
-        windowMs: file["tso-save-interval"] ?? DEFAULT_CONFIG.windowMs,
-        maxReplicas: file["replication.max-replicas"] ?? DEFAULT_CONFIG.maxReplicas,
-        locationLabels: file["replication.location-labels"] ?? [],
+        raft: { ...placement.raft, leaseMs },
         schedule: scheduleSettings(file),
         keyspaces: file["keyspace.pre-alloc"],
-        storeDownMs: file["schedule.max-store-down-time"] ?? DEFAULT_CONFIG.storeDownMs,
       },
-      collection: file["gc.enable"] === false ? undefined : collectionOf(file),
-      configuredCollection: collectionOf(file),
+      collection: (file["gc.enable"] ?? DEFAULTS["gc.enable"]) ? configuredCollection : undefined,
+      configuredCollection,
     },
   };
 }
-
-const collectionOf = (file: PdFile): CollectionPlan => ({
-  ...DEFAULT_PLAN,
-  intervalMs: file["gc.run-interval"] ?? DEFAULT_PLAN.intervalMs,
-  lifeTimeMs: file["gc.life-time"] ?? DEFAULT_PLAN.lifeTimeMs,
-});
 
 type Scheme = "http" | "https";
 

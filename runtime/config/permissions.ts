@@ -5,15 +5,9 @@ import { isName, NAME_RULE } from "../../engine/access/policy.ts";
 import { DEFAULT_PERMISSIONS } from "../../engine/store/defaults.ts";
 import type { PermissionsConfig } from "../../engine/store/types.ts";
 import { commonName, type NodeTls } from "../network/tls.ts";
-import type { Values } from "./file.ts";
-
-export const PERMISSIONS_SCHEMA = {
-  "security.permissions.mode": "text",
-  "security.permissions.node-cn": "texts",
-  "security.permissions.admin-cn": "texts",
-  "security.permissions.audit-log": "text",
-  "security.permissions.max-policy-age": "duration",
-} as const;
+import { boundsProblems } from "./bounds.ts";
+import { defaultsOf, type FileOf } from "./setting.ts";
+import { PERMISSION_SETTINGS } from "./settings/shared.ts";
 
 export interface PermissionSettings extends ConfiguredNames, PermissionsConfig {
   /** Undefined: the node's log. */
@@ -21,14 +15,14 @@ export interface PermissionSettings extends ConfiguredNames, PermissionsConfig {
 }
 
 const MODES = ["off", "audit", "enforce"];
-const MIN_AGE_MS = 5000;
+const DEFAULTS = defaultsOf(PERMISSION_SETTINGS);
 
 /** Undefined if permissions are off. A string says what is wrong. */
 export function permissionSettings(
-  file: Values<typeof PERMISSIONS_SCHEMA>,
+  file: FileOf<typeof PERMISSION_SETTINGS>,
   tls: NodeTls | undefined,
 ): PermissionSettings | string | undefined {
-  const mode = file["security.permissions.mode"] ?? "off";
+  const mode = file["security.permissions.mode"] ?? DEFAULTS["security.permissions.mode"];
   if (!MODES.includes(mode)) return 'security.permissions.mode must be "off", "audit" or "enforce"';
   if (mode === "off") return undefined;
   if (tls === undefined)
@@ -36,7 +30,8 @@ export function permissionSettings(
   const own = commonName(new X509Certificate(tls.cert).toLegacyObject());
   const nodes = file["security.permissions.node-cn"] ?? [own];
   const admins = file["security.permissions.admin-cn"] ?? [];
-  const maxAgeMs = file["security.permissions.max-policy-age"] ?? DEFAULT_PERMISSIONS.maxAgeMs;
+  const maxAgeMs =
+    file["security.permissions.max-policy-age"] ?? DEFAULTS["security.permissions.max-policy-age"];
   if (!isName(own)) return "with permissions, this node's certificate needs one common name";
   if (![...nodes, ...admins].every(isName))
     return `a name in security.permissions must have ${NAME_RULE}`;
@@ -46,7 +41,8 @@ export function permissionSettings(
   const both = admins.find((name) => nodes.includes(name));
   if (both !== undefined)
     return `"${both}" names a node, so security.permissions.admin-cn must not list it`;
-  if (maxAgeMs < MIN_AGE_MS) return "security.permissions.max-policy-age must be at least 5s";
+  const [problem] = boundsProblems(file, PERMISSION_SETTINGS);
+  if (problem !== undefined) return problem;
   const auditLog = file["security.permissions.audit-log"] || undefined;
   return {
     ...DEFAULT_PERMISSIONS,

@@ -1,51 +1,56 @@
 /** The scheduling settings in a placement member's file. All can also be changed online. */
 import {
   DEFAULT_SETTINGS,
+  type SettingName,
   type Settings,
+  SETTINGS,
   settingsProblem,
 } from "../../engine/placement/policy/settings.ts";
-import type { Values } from "./file.ts";
+import type { Kind, Kinds } from "./kinds.ts";
+import type { FileOf, Setting } from "./setting.ts";
 
-export const SCHEDULE_SCHEMA = {
-  "replication.isolation-level": "text",
-  "replication.enable-placement-rules": "flag",
-  "pd-server.key-type": "text",
-  "schedule.max-snapshot-count": "count",
-  "schedule.max-pending-peer-count": "count",
-  "schedule.patrol-region-interval": "duration",
-  "schedule.leader-schedule-limit": "count",
-  "schedule.leader-schedule-policy": "text",
-  "schedule.region-schedule-limit": "count",
-  "schedule.replica-schedule-limit": "count",
-  "schedule.hot-region-schedule-limit": "count",
-  "schedule.hot-region-cache-hits-threshold": "count",
-  "schedule.merge-schedule-limit": "count",
-  "schedule.max-merge-region-size": "count",
-  "schedule.max-merge-region-keys": "count",
-  "schedule.split-merge-interval": "duration",
-  "schedule.enable-one-way-merge": "flag",
-  "schedule.enable-cross-table-merge": "flag",
-  "schedule.tolerant-size-ratio": "ratio",
-  "schedule.low-space-ratio": "ratio",
-  "schedule.high-space-ratio": "ratio",
-  "schedule.enable-make-up-replica": "flag",
-  "schedule.enable-remove-down-replica": "flag",
-  "schedule.enable-replace-offline-replica": "flag",
-  "schedule.enable-remove-extra-replica": "flag",
-  "schedule.enable-location-replacement": "flag",
-  "schedule.halt-scheduling": "flag",
-  "schedule.default-add-peer-limit": "ratio",
-  "schedule.default-remove-peer-limit": "ratio",
-} as const;
+type ReplicationName =
+  "max-replicas" | "location-labels" | "isolation-level" | "enable-placement-rules";
+type KeyOf<Name extends SettingName> = Name extends ReplicationName
+  ? `replication.${Name}`
+  : Name extends "key-type"
+    ? `pd-server.${Name}`
+    : `schedule.${Name}`;
+type KindOf<Value> = { [K in Kind]: [Value] extends [Kinds[K]] ? K : never }[Kind];
+type ScheduleTable = {
+  readonly [Name in SettingName as KeyOf<Name>]: Omit<Setting, "kind"> & {
+    readonly kind: KindOf<Settings[Name]>;
+  };
+};
+type ScheduleFile = FileOf<ScheduleTable>;
 
-type ScheduleFile = Values<typeof SCHEDULE_SCHEMA>;
+const NAMES = Object.keys(SETTINGS) as readonly SettingName[];
+
+/** These have their own fields in `PlacementConfig`, and a file has only lower bounds for them. */
+const OWN_FIELDS: Partial<Record<SettingName, Pick<Setting, "field" | "bounds">>> = {
+  "max-replicas": { field: "placement.maxReplicas", bounds: [1] },
+  "location-labels": { field: "placement.locationLabels" },
+  "max-store-down-time": { field: "placement.storeDownMs", bounds: ["10s"] },
+};
+
+const keyOf = (name: SettingName): keyof ScheduleFile =>
+  `${SETTINGS[name].section}.${name}` as keyof ScheduleFile;
+
+/** The engine declares these settings, because it also checks their changes. */
+export const SCHEDULE_SETTINGS: ScheduleTable = Object.fromEntries(
+  NAMES.map((name): readonly [string, Setting] => {
+    const { kind, initial, meaning } = SETTINGS[name];
+    const source = OWN_FIELDS[name] ?? { default: initial };
+    return [keyOf(name), { kind: kind === "number" ? "ratio" : kind, ...source, meaning }];
+  }),
+) as ScheduleTable;
 
 export const scheduleSettings = (file: ScheduleFile): Partial<Settings> =>
   Object.fromEntries(
-    (Object.keys(SCHEDULE_SCHEMA) as (keyof ScheduleFile)[]).map((key) => {
-      const name = key.slice(key.indexOf(".") + 1) as keyof Settings;
-      return [name, file[key] ?? DEFAULT_SETTINGS[name]];
-    }),
+    NAMES.filter((name) => !(name in OWN_FIELDS)).map((name) => [
+      name,
+      file[keyOf(name)] ?? DEFAULT_SETTINGS[name],
+    ]),
   );
 
 export const scheduleProblem = (

@@ -5,104 +5,82 @@ import {
   defaultStoreSettings,
   type StoreSettings,
 } from "../../engine/store/defaults.ts";
-import type { StoreConfig } from "../../engine/store/index.ts";
-import { MAX_FRAME_BYTES } from "../network/frame.ts";
-import { allProblems, boundsProblem } from "./bounds.ts";
-import type { Bound } from "./bounds.ts";
+import { allProblems, boundsProblems, CHECKED_WHEN_ON } from "./bounds.ts";
 import { lsmProblem, lsmSettings } from "./lsm.ts";
 import { memoryShares } from "./memory.ts";
 import { splitProblem, splitSettings } from "./split.ts";
-import type { TikvFile } from "./tikv-schema.ts";
-import { loadProblem, loadSettings } from "./load.ts";
+import { defaultsOf, withFields } from "./setting.ts";
+import { TIKV_SETTINGS, type TikvFile } from "./tikv-schema.ts";
 
 /** The version reported to PD, and to clients that check for features. */
 export const TIKV_VERSION: string = DEFAULT_STORE.version;
 
-const KIB = 1024;
-const MIB = 1024 * KIB;
+const DEFAULTS = defaultsOf(TIKV_SETTINGS);
 
 /** The unit in which the file states Raft's timeouts. */
-export const DEFAULT_TICK_MS = 100;
+export const DEFAULT_TICK_MS: number = DEFAULTS["raftstore.raft-base-tick-interval"];
 const DEFAULT_HEARTBEAT_TICKS = DEFAULT_STORE.region.raft.heartbeatMs / DEFAULT_TICK_MS;
 const DEFAULT_ELECTION_TICKS = DEFAULT_STORE.region.raft.electionMs / DEFAULT_TICK_MS;
 
-/**
- * Entries are at most half as long as a message that followers take, and a store reads whole log
- * segments when it starts.
- */
-const BOUNDS: readonly Bound<keyof TikvFile>[] = [
-  ["storage.api-version", 1, 2, "1 or 2"],
-  ["memory-usage-limit", 16 * MIB, Infinity, "at least 16MiB"],
-  ["rocksdb.defaultcf.write-buffer-size", 64 * KIB, Infinity, "at least 64KiB"],
-  ["storage.flow-control.l0-files-threshold", 1, Infinity, "at least 1"],
-  ["raftstore.raft-base-tick-interval", 10, 10_000, "from 10ms to 10s"],
-  ["raftstore.raft-heartbeat-ticks", 1, 500, "from 1 to 500"],
-  ["raftstore.raft-election-timeout-ticks", 2, 1000, "from 2 to 1000"],
-  ["raftstore.raft-max-size-per-msg", KIB, MAX_FRAME_BYTES / 2, "from 1KiB to 32MiB"],
-  ["raftstore.raft-max-inflight-msgs", 1, 16_384, "from 1 to 16384"],
-  ["raftstore.raft-entry-max-size", MIB, MAX_FRAME_BYTES / 2, "from 1MiB to 32MiB"],
-  ["raftstore.max-peer-down-duration", 10_000, Infinity, "at least 10s"],
-  ["raftstore.region-compact-check-interval", 100, Infinity, "at least 100ms"],
-  ["cdc.min-ts-interval", 10, Infinity, "at least 10ms"],
-  ["cdc.sink-memory-quota", MIB, Infinity, "at least 1MiB"],
-  ["raft-engine.target-file-size", 64 * KIB, 1024 * MIB, "from 64KiB to 1GiB"],
-  ["raft-engine.purge-threshold", MIB, Infinity, "at least 1MiB"],
+/** These prefixes only give the lines of a message their order. A new key needs none. */
+const BASIC_KEYS = [
+  "storage.api-version",
+  "memory-usage-limit",
+  "rocksdb.defaultcf.write-buffer-size",
+  "storage.",
+  "raftstore.raft-",
+  "raftstore.max-",
+  "raftstore.region-",
+  "cdc.",
+  "raft-engine.",
 ];
+const LSM_KEYS = ["rocksdb.max-background-jobs", "rocksdb.defaultcf.", "rocksdb."];
+const OTHER_KEYS = ["split.", "raftstore.", "coprocessor-v2.", "backup.num-threads", "import.", ""];
 
 /** A line for each problem, if there is any. */
 export function storeProblem(file: TikvFile): string | undefined {
+  const groups = [CHECKED_WHEN_ON, BASIC_KEYS, LSM_KEYS, OTHER_KEYS];
+  const [, basic, lsm, others] = boundsProblems(file, TIKV_SETTINGS, groups);
+  const settings = storeSettings(file);
   return allProblems([
-    boundsProblem(file, BOUNDS) ?? consistencyProblem(file),
-    lsmProblem(file),
-    splitProblem(file),
-    loadProblem(file),
+    basic ?? consistencyProblem(file, settings),
+    lsmProblem(file, lsm),
+    splitProblem(settings.split),
+    others,
   ]);
 }
 
-function consistencyProblem(file: TikvFile): string | undefined {
+function consistencyProblem(file: TikvFile, settings: StoreSettings): string | undefined {
+  const { region, throttle, maxTs } = settings;
   if (file["storage.api-version"] === 2 && file["storage.enable-ttl"] === false) {
     return "storage.enable-ttl must be true when storage.api-version is 2";
   }
-  const heartbeatTicks = file["raftstore.raft-heartbeat-ticks"] ?? DEFAULT_HEARTBEAT_TICKS;
-  const electionTicks = file["raftstore.raft-election-timeout-ticks"] ?? DEFAULT_ELECTION_TICKS;
-  if (electionTicks < 2 * heartbeatTicks) {
+  if (region.raft.electionMs < 2 * region.raft.heartbeatMs) {
     return "raftstore.raft-election-timeout-ticks must be at least twice raftstore.raft-heartbeat-ticks";
   }
-  const tickMs = file["raftstore.raft-base-tick-interval"] ?? DEFAULT_TICK_MS;
   const { limit, cache, memtable } = memoryShares(file);
   if (file["memory-usage-limit"] !== undefined && limit < cache + 5 * memtable) {
     return "memory-usage-limit must hold storage.block-cache.capacity and five of rocksdb.defaultcf.write-buffer-size";
   }
-  const { softDebtBytes, hardDebtBytes } = debtLimits(file);
+  const { softDebtBytes, hardDebtBytes } = throttle;
   if (hardDebtBytes <= softDebtBytes) {
     return `storage.flow-control.hard-pending-compaction-bytes-limit (${hardDebtBytes}) must be greater than storage.flow-control.soft-pending-compaction-bytes-limit (${softDebtBytes})`;
   }
   const lease = file["raftstore.raft-store-max-leader-lease"];
-  if (lease !== undefined && lease * 100 > electionTicks * tickMs * LEASE_PERCENT) {
+  if (lease !== undefined && lease * 100 > region.raft.electionMs * LEASE_PERCENT) {
     return `raftstore.raft-store-max-leader-lease must be at most ${LEASE_PERCENT}% of the election timeout`;
   }
   const locks = file["pessimistic-txn.in-memory-peer-size-limit"] ?? 0;
-  if (locks > (file["raftstore.raft-entry-max-size"] ?? DEFAULT_STORE.region.maxEntryBytes)) {
+  if (locks > region.maxEntryBytes) {
     return "pessimistic-txn.in-memory-peer-size-limit must be at most raftstore.raft-entry-max-size: the locks are handed over in one entry";
   }
-  const drift = file["storage.max-ts.max-drift"] ?? DEFAULT_STORE.maxTs.driftMs;
-  if (drift <= (file["storage.max-ts.cache-sync-interval"] ?? DEFAULT_STORE.maxTs.syncMs)) {
+  if (maxTs.driftMs <= maxTs.syncMs) {
     return "storage.max-ts.max-drift must be greater than storage.max-ts.cache-sync-interval";
   }
   return undefined;
 }
 
-type DebtLimits = Pick<StoreConfig["throttle"], "softDebtBytes" | "hardDebtBytes">;
-
-const debtLimits = (file: TikvFile): DebtLimits => ({
-  softDebtBytes:
-    file["storage.flow-control.soft-pending-compaction-bytes-limit"] ??
-    DEFAULT_STORE.throttle.softDebtBytes,
-  hardDebtBytes:
-    file["storage.flow-control.hard-pending-compaction-bytes-limit"] ??
-    DEFAULT_STORE.throttle.hardDebtBytes,
-});
-
+/** Sets the declared fields, and then those that follow from several keys or from another unit. */
 export function storeSettings(file: TikvFile): StoreSettings {
   const tickMs = file["raftstore.raft-base-tick-interval"] ?? DEFAULT_TICK_MS;
   const { limit: memoryBytes, cache: cacheBytes, memtable: memtableBytes } = memoryShares(file);
@@ -113,93 +91,26 @@ export function storeSettings(file: TikvFile): StoreSettings {
     freezeLogBytes: file["raft-engine.purge-threshold"] ?? DEFAULT_STORE.freezeLogBytes,
     electionMs: tickMs * (file["raftstore.raft-election-timeout-ticks"] ?? DEFAULT_ELECTION_TICKS),
   });
-  const { collection, throttle, space, maxTs, storage } = defaults;
-  const softTables = file["storage.flow-control.l0-files-threshold"] ?? throttle.softTables;
+  const settings = withFields(defaults, TIKV_SETTINGS, file);
+  const { load, throttle, pessimistic, region, storage } = settings;
+  const values = { ...DEFAULTS, ...file };
+  const heartbeatTicks = file["raftstore.raft-heartbeat-ticks"] ?? DEFAULT_HEARTBEAT_TICKS;
+  const hardRatio = defaults.throttle.hardTables / defaults.throttle.softTables;
   return {
-    ...defaults,
-    tickMs: Math.min(defaults.tickMs, tickMs),
-    storeHeartbeatMs:
-      file["raftstore.pd-store-heartbeat-tick-interval"] ?? defaults.storeHeartbeatMs,
-    regionHeartbeatMs: file["raftstore.pd-heartbeat-tick-interval"] ?? defaults.regionHeartbeatMs,
-    resolveMs:
-      file["resolved-ts.enable"] === false
-        ? 0
-        : (file["resolved-ts.advance-ts-interval"] ?? defaults.resolveMs),
-    collection: {
-      ...collection,
-      sweepRecords: file["gc.batch-keys"] ?? collection.sweepRecords,
-      inCompactions: file["gc.enable-compaction-filter"] ?? collection.inCompactions,
-    },
-    split: splitSettings(file),
-    load: loadSettings(file),
-    throttle: {
-      ...throttle,
-      softTables,
-      hardTables: softTables * (throttle.hardTables / throttle.softTables),
-      ...debtLimits(file),
-      reserveBytes: file["storage.reserve-space"] ?? throttle.reserveBytes,
-    },
-    space: { ...space, checkMs: file["raftstore.region-compact-check-interval"] ?? space.checkMs },
-    pessimistic: pessimisticSettings(file, defaults.pessimistic),
-    hibernation: file["raftstore.hibernate-regions"] === false ? undefined : defaults.hibernation,
-    feed: {
-      ...defaults.feed,
-      resolveMs: file["cdc.min-ts-interval"] ?? defaults.feed.resolveMs,
-      quotaBytes: file["cdc.sink-memory-quota"] ?? defaults.feed.quotaBytes,
-    },
-    maxTs: {
-      action: file["storage.max-ts.action-on-invalid-update"] ?? maxTs.action,
-      syncMs: file["storage.max-ts.cache-sync-interval"] ?? maxTs.syncMs,
-      driftMs: file["storage.max-ts.max-drift"] ?? maxTs.driftMs,
-    },
-    region: regionSettings(file, defaults.region, tickMs),
-    storage: {
-      ...storage,
-      segmentBytes: file["raft-engine.target-file-size"] ?? storage.segmentBytes,
-      lsm: lsmSettings(file, memtableBytes),
-    },
-  };
-}
-
-function pessimisticSettings(
-  file: TikvFile,
-  defaults: StoreConfig["pessimistic"],
-): StoreConfig["pessimistic"] {
-  const pipelined = file["pessimistic-txn.pipelined"] ?? defaults.pipelined;
-  return {
-    ...defaults,
+    ...settings,
+    tickMs: Math.min(settings.tickMs, tickMs),
+    resolveMs: values["resolved-ts.enable"] ? settings.resolveMs : 0,
+    split: splitSettings(file, settings.split),
+    load: { ...load, detectMs: (file["split.detect-times"] ?? load.detectMs / 1000) * 1000 },
+    throttle: { ...throttle, hardTables: throttle.softTables * hardRatio },
     // As in TiKV, `pipelined = false` alone makes locks durable.
-    inMemory: pipelined && (file["pessimistic-txn.in-memory"] ?? defaults.inMemory),
-    regionBytes: file["pessimistic-txn.in-memory-peer-size-limit"] ?? defaults.regionBytes,
-    storeBytes: file["pessimistic-txn.in-memory-instance-size-limit"] ?? defaults.storeBytes,
-    pipelined,
-    waitMs: file["pessimistic-txn.wait-for-lock-timeout"] ?? defaults.waitMs,
-    wakeDelayMs: file["pessimistic-txn.wake-up-delay-duration"] ?? defaults.wakeDelayMs,
-  };
-}
-
-function regionSettings(
-  file: TikvFile,
-  defaults: StoreConfig["region"],
-  tickMs: number,
-): StoreConfig["region"] {
-  const { raft } = defaults;
-  return {
-    ...defaults,
-    raft: {
-      ...raft,
-      heartbeatMs: tickMs * (file["raftstore.raft-heartbeat-ticks"] ?? DEFAULT_HEARTBEAT_TICKS),
-      leaseMs: Math.floor(file["raftstore.raft-store-max-leader-lease"] ?? raft.leaseMs),
-      maxAppendBytes: file["raftstore.raft-max-size-per-msg"] ?? raft.maxAppendBytes,
-      maxInflightMessages: file["raftstore.raft-max-inflight-msgs"] ?? raft.maxInflightMessages,
+    pessimistic: { ...pessimistic, inMemory: pessimistic.pipelined && pessimistic.inMemory },
+    hibernation: values["raftstore.hibernate-regions"] ? settings.hibernation : undefined,
+    region: {
+      ...region,
+      raft: { ...region.raft, heartbeatMs: tickMs * heartbeatTicks },
+      raw: values["storage.api-version"] === 2 ? { ttlEnabled: true, apiV2: true } : region.raw,
     },
-    raw:
-      file["storage.api-version"] === 2
-        ? { ttlEnabled: true, apiV2: true }
-        : { ttlEnabled: file["storage.enable-ttl"] ?? defaults.raw.ttlEnabled },
-    maxKeyBytes: file["storage.max-key-size"] ?? defaults.maxKeyBytes,
-    maxEntryBytes: file["raftstore.raft-entry-max-size"] ?? defaults.maxEntryBytes,
-    downAfterMs: file["raftstore.max-peer-down-duration"] ?? defaults.downAfterMs,
-    retainedEntries: file["raftstore.raft-log-gc-count-limit"] ?? defaults.retainedEntries,
+    storage: { ...storage, lsm: lsmSettings(file, storage.lsm, memtableBytes) },
   };
 }

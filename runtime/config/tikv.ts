@@ -1,5 +1,5 @@
 /**
- * The settings of a store: TiKV's names for what exists here, and their defaults.
+ * The settings of a store: its flags, its configuration file and the defaults, in that order.
  */
 import type { StoreConfig } from "../../engine/store/index.ts";
 import { formatAddress, isUnspecified, parseAddress } from "../network/address.ts";
@@ -12,9 +12,9 @@ import type { LogFlags, LogSettings } from "./log.ts";
 import { readSecurity } from "./security.ts";
 import type { Security } from "./security.ts";
 import { storeProblem, storeSettings } from "./store.ts";
-import type { TikvFile } from "./tikv-schema.ts";
+import { TIKV_SETTINGS, type TikvFile } from "./tikv-schema.ts";
 import { brProblem } from "./br.ts";
-import { pluginProblem } from "./plugins.ts";
+import { defaultsOf } from "./setting.ts";
 import { type PermissionSettings, permissionSettings } from "./permissions.ts";
 import type { PermissionsConfig } from "../../engine/store/types.ts";
 
@@ -24,6 +24,8 @@ export type { TikvFile } from "./tikv-schema.ts";
 import { encryptionSettings } from "./encryption.ts";
 import type { EncryptionConfig } from "../../engine/storage/encryption/keys.ts";
 import { protectionWarnings } from "./warnings.ts";
+
+const DEFAULTS = defaultsOf(TIKV_SETTINGS);
 
 /** Flags, which override the file. */
 export interface TikvFlags extends LogFlags {
@@ -66,16 +68,15 @@ export function tikvSettings(
 ):
   | { readonly ok: true; readonly settings: TikvSettings }
   | { readonly ok: false; readonly detail: string } {
-  const addr = flags.addr ?? file["server.addr"] ?? { host: "127.0.0.1", port: 20160 };
-  const statusAddr = flags.statusAddr ??
-    file["server.status-addr"] ?? { host: "127.0.0.1", port: 20180 };
+  const addr = flags.addr ?? file["server.addr"] ?? DEFAULTS["server.addr"];
+  const statusAddr =
+    flags.statusAddr ?? file["server.status-addr"] ?? DEFAULTS["server.status-addr"];
   const advertised = flags.advertiseAddr ?? file["server.advertise-addr"];
   const advertisedStatus = flags.advertiseStatusAddr ?? file["server.advertise-status-addr"];
-  const dataDir = flags.dataDir ?? file["storage.data-dir"] ?? "./";
+  const dataDir = flags.dataDir ?? file["storage.data-dir"] ?? DEFAULTS["storage.data-dir"];
   const problem = allProblems([
     addressProblem(advertised ?? addr),
     storeProblem(file),
-    pluginProblem(file),
     brProblem(file),
   ]);
   if (problem !== undefined) return { ok: false, detail: problem };
@@ -87,7 +88,7 @@ export function tikvSettings(
   if (typeof encryption === "string") return { ok: false, detail: encryption };
   const other = security.tls === undefined ? "https://" : "http://";
   const pdEndpoints: string[] = [];
-  for (const text of flags.pdEndpoints ?? file["pd.endpoints"] ?? ["127.0.0.1:2379"]) {
+  for (const text of flags.pdEndpoints ?? file["pd.endpoints"] ?? DEFAULTS["pd.endpoints"]) {
     const address = parseAddress(text);
     if (address === undefined) {
       return { ok: false, detail: `--pd-endpoints must have the form host:port,..., not ${text}` };
@@ -103,7 +104,7 @@ export function tikvSettings(
     address: formatAddress(advertised ?? taken),
     statusAddress: formatAddress(advertisedStatus ?? takenStatus),
     labels: flags.labels ?? file["server.labels"] ?? [],
-    capacityBytes: flags.capacity ?? file["raftstore.capacity"] ?? 0,
+    capacityBytes: flags.capacity ?? file["raftstore.capacity"] ?? DEFAULTS["raftstore.capacity"],
     ...(flags.storesOnDisk !== undefined && { storesOnDisk: flags.storesOnDisk }),
     seed,
     ...(permissions && { permissions: pollingOf(permissions) }),

@@ -3,14 +3,20 @@
  * are not refused: the node warns at its start and in `--config-check`.
  */
 import type { NodeTls } from "../network/tls.ts";
-import { type ENCRYPTION_SCHEMA, encryptionWarnings } from "./encryption.ts";
-import type { Values } from "./file.ts";
-import { PERMISSIONS_SCHEMA } from "./permissions.ts";
+import { encryptionWarnings } from "./encryption.ts";
+import type { FileOf } from "./setting.ts";
+import {
+  type ALLOWED_NAME_SETTINGS,
+  type ENCRYPTION_SETTINGS,
+  PERMISSION_SETTINGS,
+} from "./settings/shared.ts";
 
 const SAN = "security.cert-allowed-san";
 const MODE = "security.permissions.mode";
 
-type File = Values<typeof ENCRYPTION_SCHEMA & typeof PERMISSIONS_SCHEMA & { [SAN]: "texts" }>;
+type File = FileOf<
+  typeof ENCRYPTION_SETTINGS & typeof PERMISSION_SETTINGS & typeof ALLOWED_NAME_SETTINGS
+>;
 
 export const protectionWarnings = (file: File, tls: NodeTls | undefined): readonly string[] => [
   ...altNameWarnings(file, tls),
@@ -28,7 +34,7 @@ function altNameWarnings(file: File, tls: NodeTls | undefined): readonly string[
 
 function permissionWarnings(file: File): readonly string[] {
   if ((file[MODE] ?? "off") !== "off") return [];
-  const unused = Object.keys(PERMISSIONS_SCHEMA).filter((key) => key !== MODE && key in file);
+  const unused = Object.keys(PERMISSION_SETTINGS).filter((key) => key !== MODE && key in file);
   if (unused.length === 0) return [];
   return [`permissions are off: ${MODE} must be "enforce" or "audit" for ${unused.join(", ")}`];
 }

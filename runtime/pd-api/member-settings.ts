@@ -1,10 +1,22 @@
 /** The settings that a member reads only at its start, under the keys of its file. */
 import type { PdSettings } from "../config/pd.ts";
+import { fieldValue, nested, type Setting } from "../config/setting.ts";
+import { MEMBER_SETTINGS } from "../config/settings/member.ts";
 import { formatAddress } from "../network/address.ts";
 import { duration } from "./format.ts";
 
 export function memberSettings(settings: PdSettings): Readonly<Record<string, unknown>> {
-  const { configuredCollection, placement, tls } = settings;
+  const computed = computedValues(settings);
+  const values = Object.entries<Setting>(MEMBER_SETTINGS).map(([key, setting]) => {
+    const value = computed[key] ?? fieldValue(settings, setting);
+    return [key, setting.kind === "duration" ? duration(Number(value)) : value] as const;
+  });
+  return { ...nested(Object.fromEntries(values)), security: settings.tlsPaths };
+}
+
+/** The keys that a flag may override, or whose values the member holds in another form. */
+function computedValues(settings: PdSettings): Readonly<Record<string, unknown>> {
+  const { placement, tls } = settings;
   const urls = (addresses: PdSettings["clientListen"]): string =>
     addresses
       .map((one) => `${tls === undefined ? "http" : "https"}://${formatAddress(one)}`)
@@ -21,13 +33,7 @@ export function memberSettings(settings: PdSettings): Readonly<Record<string, un
       .flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`))
       .join(),
     join: settings.join.join(),
-    "max-feature-level": placement.maxLevel,
-    gc: {
-      enable: settings.collection !== undefined,
-      "life-time": duration(configuredCollection.lifeTimeMs),
-      "run-interval": duration(configuredCollection.intervalMs),
-    },
-    keyspace: { "pre-alloc": placement.keyspaces ?? [] },
-    security: settings.tlsPaths,
+    "gc.enable": settings.collection !== undefined,
+    "keyspace.pre-alloc": placement.keyspaces ?? [],
   };
 }

@@ -1,11 +1,7 @@
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";
 import { BUGS } from "./bugs.ts";
 import type { Hunted } from "./hunt.ts";
-import { PAGE, pageOf, writePage } from "./pages.ts";
 import { lineOf, rowOf } from "./report.ts";
 
 const test = suite("planted bugs: report");
@@ -40,13 +36,6 @@ test("a bug has survived when the seeds are used up, not when the time is", () =
     lineOf(bug, row),
     "R01        –      –        –  SURVIVED 1 of 3 hunts, out of time in 1 of 3 hunts, answers",
   );
-});
-
-// With UPDATE=1 it is written.
-test("the page lists the bugs and the sizes of their schedules", () => {
-  const root = fileURLToPath(new URL("../../..", import.meta.url));
-  if (process.env["UPDATE"] === "1") writePage(root);
-  assert.fixture(readFileSync(join(root, PAGE), "utf8"), pageOf(root));
 });
 
 test.run();

@@ -11,6 +11,11 @@ import { parseConfig } from "../../runtime/config/file.ts";
 import type { Schema } from "../../runtime/config/file.ts";
 import { PD_SCHEMA, pdSettings } from "../../runtime/config/pd.ts";
 import { TIKV_SCHEMA, tikvSettings } from "../../runtime/config/tikv.ts";
+import { PD_SETTINGS } from "../../runtime/config/pd-schema.ts";
+import { fieldValue, type Setting } from "../../runtime/config/setting.ts";
+import { storeProblem, storeSettings } from "../../runtime/config/store.ts";
+import { TIKV_SETTINGS } from "../../runtime/config/tikv-schema.ts";
+import { MAX_FRAME_BYTES } from "../../runtime/network/frame.ts";
 import { suite } from "../harness.ts";
 import { Cluster as PlacementCluster } from "../placement/cluster.ts";
 import { Cluster } from "../store/harness.ts";
@@ -65,6 +70,39 @@ test("a placement member serves with every number that its configuration accepts
   assert.ok(accepted.length > 15, `${accepted.length} accepted`);
 });
 
+test("each declared field exists, has the type of its setting, and is its only default", () => {
+  const member = pdSettings({}, {}, SEEDS);
+  assert.ok(member.ok);
+  const types: Record<string, string> = {
+    flag: "boolean",
+    text: "string",
+    action: "string",
+    texts: "object",
+  };
+  for (const [table, config] of [
+    [TIKV_SETTINGS, storeSettings({})],
+    [PD_SETTINGS, member.value],
+  ] as const) {
+    for (const [key, setting] of Object.entries<Setting>(table)) {
+      if (setting.field === undefined) continue;
+      assert.is(typeof fieldValue(config, setting), types[setting.kind] ?? "number", key);
+      assert.is(setting.default, undefined, key);
+    }
+  }
+});
+
+test("the older names of the log's keys override the newer ones", () => {
+  const older = { "log-level": "warn", "log-file": "a" } as const;
+  const made = tikvSettings({}, { ...older, "log.level": "debug", "log.file.filename": "b" }, 1);
+  assert.ok(made.ok);
+  assert.equal([made.settings.logLevel, made.settings.logFile], ["warn", "a"]);
+});
+
+test("entries and appends may take at most half of a frame between stores", () => {
+  for (const key of ["raftstore.raft-entry-max-size", "raftstore.raft-max-size-per-msg"])
+    assert.match(storeProblem({ [key]: MAX_FRAME_BYTES / 2 + 1 }) ?? "", `${key} must be`);
+});
+
 /** The rows of the page that begin with a key: its keys and the column of defaults. */
 const rowsOf = (section: string): readonly (readonly [keys: readonly string[], said: string])[] =>
   section
@@ -84,13 +122,16 @@ const lineOf = (key: string, kind: string, said: string): string => {
 
 test("docs/reference/settings.md lists all keys there are, with their defaults", () => {
   const file = fileURLToPath(new URL("../../../docs/reference/settings.md", import.meta.url));
-  const [, stores = "", members = "", both = ""] = readFileSync(file, "utf8").split(/^## /m);
+  const tables = readFileSync(file, "utf8").split("\n\n");
+  const [stores = "", members = "", both = ""] = ["`tikv-server`", "`pd-server`", "both"].map(
+    (server) => tables.filter((table) => table.startsWith(`| key of ${server}`)).join("\n"),
+  );
   const made = [
     [stores, TIKV_SCHEMA, (values: object) => tikvSettings({}, values, 1)],
     [members, PD_SCHEMA, (values: object) => pdSettings({}, values, SEEDS)],
   ] as const;
   for (const [section, schema, settingsOf] of made) {
-    const rows = rowsOf(section + both);
+    const rows = rowsOf(`${section}\n${both}`);
     assert.equal(rows.flatMap(([keys]) => keys).sort(), Object.keys(schema).sort());
     const usual = shown(settingsOf({}));
     let checked = 0;
@@ -108,9 +149,13 @@ test("docs/reference/settings.md lists all keys there are, with their defaults",
 
 /** Settings as they can be compared: a store's are complete once its addresses are known. */
 function shown(made: ReturnType<typeof tikvSettings> | ReturnType<typeof pdSettings>): object {
-  if (!made.ok || "value" in made) return made;
-  const { store, file: _, ...settings } = made.settings;
-  return { ...settings, ...store(ADDRESS, ADDRESS) };
+  if (!made.ok) return made;
+  // A key of permissions gets a warning while they are off, even if it has its default.
+  if ("value" in made) return { ...made.value, warnings: made.value.warnings.filter(isOther) };
+  const { store, file: _, warnings, ...settings } = made.settings;
+  return { ...settings, ...store(ADDRESS, ADDRESS), warnings: warnings.filter(isOther) };
 }
+
+const isOther = (warning: string): boolean => !warning.endsWith(".max-policy-age");
 
 test.run();

@@ -34,7 +34,7 @@ export class SentRequests {
   }
 }
 
-/** From `docs/reference/rpcs.md`, which `served-calls.test.ts` compares with the servers. */
+/** From `docs/reference/rpcs.md`, which `test/docs/rpcs.test.ts` compares with the servers. */
 function servedMethods(): string[] {
   const sections = readFileSync(new URL("docs/reference/rpcs.md", ROOT), "utf8").split(/^## /m);
   const listed = sections.flatMap((section) =>

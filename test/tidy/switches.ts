@@ -24,6 +24,7 @@ export function unselectableSwitches(sources: readonly SourceFile[]): readonly s
     .flatMap(({ lines }) => lines.filter((line) => !/^\s*(\/\/|\/?\*)/.test(line)))
     .join("\n");
   const isSet = (name: string): boolean =>
+    new RegExp(`\\bfield: "(?:\\w+\\.)*${name}"`).test(runtime) ||
     new RegExp(`(?:^|[{,]) *${name}(?:[:,]| })|get ${name}\\(|readonly ${name}\\b.* =`, "m").test(
       runtime,
     );

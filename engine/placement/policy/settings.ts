@@ -49,6 +49,8 @@ export interface SettingSpec<T = SettingValue> {
   readonly min?: number;
   readonly max?: number;
   readonly choices?: readonly string[];
+  /** Markdown for the manual. */
+  readonly meaning: string;
 }
 
 export const MAX_REPLICAS = 16;
@@ -58,60 +60,141 @@ export const MIN_STORE_LIMIT = 0.001;
 export const MAX_STORE_LIMIT = 100_000_000;
 
 const section = "schedule";
-const count = (initial: number): SettingSpec<number> => ({ section, kind: "count", initial });
-const flag = (initial: boolean): SettingSpec<boolean> => ({ section, kind: "flag", initial });
-const duration = (initial: number, min: number): SettingSpec<number> => ({
+const count = (initial: number, meaning: string): SettingSpec<number> => ({
+  section,
+  kind: "count",
+  initial,
+  meaning,
+});
+const flag = (initial: boolean, meaning: string): SettingSpec<boolean> => ({
+  section,
+  kind: "flag",
+  initial,
+  meaning,
+});
+const duration = (initial: number, min: number, meaning: string): SettingSpec<number> => ({
   section,
   kind: "duration",
   initial,
   min,
+  meaning,
 });
-const number = (initial: number, min: number, max: number): SettingSpec<number> => ({
-  section,
-  kind: "number",
-  initial,
-  min,
-  max,
-});
+const number = (
+  initial: number,
+  min: number,
+  max: number,
+  meaning: string,
+): SettingSpec<number> => ({ section, kind: "number", initial, min, max, meaning });
 
 export const SETTINGS: { readonly [Name in SettingName]: SettingSpec<Settings[Name]> } = {
-  "max-replicas": { section: "replication", kind: "count", initial: 3, min: 1, max: MAX_REPLICAS },
-  "location-labels": { section: "replication", kind: "texts", initial: [] },
-  "isolation-level": { section: "replication", kind: "text", initial: "" },
-  "enable-placement-rules": { section: "replication", kind: "flag", initial: true },
+  "max-replicas": {
+    section: "replication",
+    kind: "count",
+    initial: 3,
+    min: 1,
+    max: MAX_REPLICAS,
+    meaning: "replicas of a region",
+  },
+  "location-labels": {
+    section: "replication",
+    kind: "texts",
+    initial: [],
+    meaning: "names of the store labels that say where a store is, outermost first",
+  },
+  "isolation-level": {
+    section: "replication",
+    kind: "text",
+    initial: "",
+    meaning:
+      "a location label, such as `zone`. No two replicas of a region are placed in the same " +
+      "zone, even if the region then lacks a replica. There are two exceptions: a replacement " +
+      "may join the zone of the replica that it replaces, and replicas that already share a " +
+      "zone stay until the region has all its replicas",
+  },
+  "enable-placement-rules": {
+    section: "replication",
+    kind: "flag",
+    initial: true,
+    meaning: "whether [placement rules](../operate/scheduling.md#placement-rules) apply",
+  },
   "key-type": {
     section: "pd-server",
     kind: "text",
     initial: "table",
     choices: ["table", "txn", "raw"],
+    meaning: "`table` or `txn`: keys of rules and splits are encoded; `raw`: any key",
   },
-  "max-store-down-time": duration(30 * 60_000, 10_000),
-  "max-snapshot-count": count(64),
-  "max-pending-peer-count": count(64),
-  "patrol-region-interval": duration(10, 1),
-  "leader-schedule-limit": count(4),
-  "leader-schedule-policy": { section, kind: "text", initial: "count", choices: ["count", "size"] },
-  "region-schedule-limit": count(2048),
-  "replica-schedule-limit": count(64),
-  "hot-region-schedule-limit": count(4),
-  "hot-region-cache-hits-threshold": count(3),
-  "merge-schedule-limit": count(8),
-  "max-merge-region-size": count(54),
-  "max-merge-region-keys": count(540_000),
-  "split-merge-interval": duration(3_600_000, 0),
-  "enable-one-way-merge": flag(false),
-  "enable-cross-table-merge": flag(true),
-  "tolerant-size-ratio": number(0, 0, 1_000_000),
-  "low-space-ratio": number(0.8, 0, 1),
-  "high-space-ratio": number(0.7, 0, 1),
-  "enable-make-up-replica": flag(true),
-  "enable-remove-down-replica": flag(true),
-  "enable-replace-offline-replica": flag(true),
-  "enable-remove-extra-replica": flag(true),
-  "enable-location-replacement": flag(true),
-  "halt-scheduling": flag(false),
-  "default-add-peer-limit": number(15, MIN_STORE_LIMIT, MAX_STORE_LIMIT),
-  "default-remove-peer-limit": number(15, MIN_STORE_LIMIT, MAX_STORE_LIMIT),
+  "max-store-down-time": duration(
+    30 * 60_000,
+    10_000,
+    "silence after which the replicas of a store are replaced",
+  ),
+  "max-snapshot-count": count(64, "snapshots that a store may be waiting for"),
+  "max-pending-peer-count": count(
+    64,
+    "balancing moves nothing to a store that has more lagging peers than this; 0: no limit",
+  ),
+  "patrol-region-interval": duration(10, 1, "time for checking 128 regions; shorter has no effect"),
+  "leader-schedule-limit": count(4, "running leader transfers"),
+  "leader-schedule-policy": {
+    section,
+    kind: "text",
+    initial: "count",
+    choices: ["count", "size"],
+    meaning: "balances leaders by `count` or `size`",
+  },
+  "region-schedule-limit": count(2048, "running moves for balance"),
+  "replica-schedule-limit": count(64, "running repairs"),
+  "hot-region-schedule-limit": count(4, "running moves of hot regions"),
+  "hot-region-cache-hits-threshold": count(
+    3,
+    "busy store heartbeats in a row that make a region hot",
+  ),
+  "merge-schedule-limit": count(8, "running merge operators, two for each merge"),
+  "max-merge-region-size": count(54, "MiB up to which a region is merged"),
+  "max-merge-region-keys": count(540_000, "the same in keys"),
+  "split-merge-interval": duration(3_600_000, 0, "how long a region is not merged after a split"),
+  "enable-one-way-merge": flag(false, "merges only into the next region"),
+  "enable-cross-table-merge": flag(true, "merges regions of different TiDB tables"),
+  "tolerant-size-ratio": number(
+    0,
+    0,
+    1_000_000,
+    "stores count as balanced if they differ by less than twice this many regions. A value " +
+      "below 1 counts as 1",
+  ),
+  "low-space-ratio": number(
+    0.8,
+    0,
+    1,
+    "once this fraction of a store's disk is used, balancing only moves regions away from it",
+  ),
+  "high-space-ratio": number(
+    0.7,
+    0,
+    1,
+    "once this fraction of a store's disk is used, balancing moves regions to it only from " +
+      "stores that are above the fraction too",
+  ),
+  "enable-make-up-replica": flag(true, "whether missing replicas are added"),
+  "enable-remove-down-replica": flag(true, "whether replicas on down stores are replaced"),
+  "enable-replace-offline-replica": flag(true, "whether replicas on offline stores are replaced"),
+  "enable-remove-extra-replica": flag(true, "whether surplus replicas are removed"),
+  "enable-location-replacement": flag(true, "whether replicas move to be better isolated"),
+  "halt-scheduling": flag(false, "stops all checkers and schedulers"),
+  "default-add-peer-limit": number(
+    15,
+    MIN_STORE_LIMIT,
+    MAX_STORE_LIMIT,
+    "regions that a store may gain in a minute, unless it has its own " +
+      "[limit](../operate/scheduling.md#limits)",
+  ),
+  "default-remove-peer-limit": number(
+    15,
+    MIN_STORE_LIMIT,
+    MAX_STORE_LIMIT,
+    "the same for the regions that it may lose",
+  ),
 };
 
 export const DEFAULT_SETTINGS: Settings = Object.fromEntries(

@@ -1,9 +1,7 @@
 /**
  * `docs/reference/rpcs.md` lists what is served, by asking: stores and placement driver are given
- * one empty request of every method there is. With UPDATE=1 the lists are written.
+ * one empty request of every method there is. `npm run docs` writes the lists.
  */
-import { readFileSync, writeFileSync } from "node:fs";
-import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
 import { Ticket } from "../../engine/base/ids.ts";
 import {
@@ -26,10 +24,10 @@ import { Cluster } from "../store/harness.ts";
 import { step as stepMember, type WatchCall } from "../../engine/placement/index.ts";
 import { isWatch, methodOfPath } from "../../engine/placement/methods.ts";
 import { RESOURCE_MANAGER_SERVICE } from "../../engine/protocol/gen/resource_manager.ts";
+import { checkParts } from "./generated.ts";
 
-const test = suite("runtime/served calls");
+const test = suite("reference of RPCs");
 
-const file = fileURLToPath(new URL("../../../docs/reference/rpcs.md", import.meta.url));
 const UNIMPLEMENTED = 12;
 type Rows = Readonly<Record<string, MethodRow<unknown, unknown>>>;
 
@@ -149,12 +147,7 @@ function driverAnswers(): (method: string, row: MethodRow<unknown, unknown>) => 
 }
 
 test("the page names every method of every service, and says truly how it is served", () => {
-  const text = readFileSync(file, "utf8");
-  const at = text.indexOf("## tikvpb.Tikv");
-  assert.ok(at > 0);
-  const made = page();
-  if (process.env["UPDATE"] === "1") writeFileSync(file, text.slice(0, at) + made);
-  else assert.fixture(text.slice(at), made);
+  checkParts("docs/reference/rpcs.md", { methods: page() });
 });
 
 test.run();
