@@ -77,16 +77,25 @@ export async function lockBatches(
   return granted;
 }
 
-/** Releases the transaction's locks on `keys` that were taken at or below `forUpdateTs`. */
+/**
+ * Releases the transaction's locks on `keys` that were taken at or below `forUpdateTs`. Returns
+ * false if a store has refused a batch.
+ */
 export async function unlock(
   cluster: Cluster,
   backoff: Backoff,
   keys: readonly Key[],
   startVersion: Timestamp,
   forUpdateTs: Timestamp,
-): Promise<void> {
-  await sendAll(cluster, backoff, keys, (context, batch) => ({
-    method: "KVPessimisticRollback",
-    request: PessimisticRollbackRequest.make({ context, startVersion, forUpdateTs, keys: batch }),
-  }));
+): Promise<boolean> {
+  const responses = await sendAll<"KVPessimisticRollback">(
+    cluster,
+    backoff,
+    keys,
+    (context, batch) => ({
+      method: "KVPessimisticRollback",
+      request: PessimisticRollbackRequest.make({ context, startVersion, forUpdateTs, keys: batch }),
+    }),
+  );
+  return responses.every(({ errors }) => errors.length === 0);
 }

@@ -213,6 +213,10 @@ export class PessimisticLocks {
     kept: (key: Key) => boolean = () => false,
   ): Promise<void> {
     const all = [...this.#held.keys(), ...this.#doubtful].filter((key) => !kept(key));
-    await unlock(this.#cluster, backoff, all, startTs, this.#askedTs);
+    if (await unlock(this.#cluster, backoff, all, startTs, this.#askedTs)) return;
+    // A key that was never locked may lie outside the user's grants, which fails its whole batch.
+    const held = all.filter((key) => this.#held.has(key));
+    if (held.length < all.length)
+      await unlock(this.#cluster, backoff, held, startTs, this.#askedTs);
   }
 }

@@ -1,7 +1,11 @@
 import * as assert from "uvu/assert";
-import { keyFromBytes } from "../../engine/base/bytes.ts";
+import { Key, keyFromBytes } from "../../engine/base/bytes.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import type { TxnClient } from "../../engine/client/txn-client.ts";
+import { REFUSE } from "../../engine/mvcc/command/refuse.ts";
+import { KeyError } from "../../engine/protocol/gen/kvrpcpb.ts";
+import type { TikvReply } from "../../engine/protocol/services.ts";
+import { DENIED } from "../../engine/protocol/status.ts";
 import { commit, withTikv } from "../../sim/workloads/calls.ts";
 import { suite } from "../harness.ts";
 import { reasonOf } from "./scripted.ts";
@@ -96,5 +100,25 @@ test("a refused step does not release the lock of a concurrent put", () =>
     await rival.rollback();
     assert.ok(await t.commit());
   }));
+
+test("a key outside the user's grants does not keep a rollback from releasing the others", () => {
+  const cluster = new SimulatedCluster("denied lock", 1);
+  return cluster.run(async (rival, ports) => {
+    const denying = withTikv(ports, async (address, call, options) => {
+      const { method, request } = call;
+      if (method === "KvPessimisticLock" || method === "KVPessimisticRollback") {
+        const keys = "keys" in request ? request.keys : request.mutations.map(({ key }) => key);
+        const response = REFUSE[method](KeyError.make({ abort: DENIED }));
+        if (keys.includes(Key("secret")))
+          return { ok: true, reply: { method, response } as TikvReply };
+      }
+      return ports.transport.tikv(address, call, options);
+    });
+    const t = await cluster.clientOf(denying).begin(PESSIMISTIC);
+    assert.is(await reasonOf(t.lockKeys(KEYS.toSpliced(20, 0, "secret"))), "refused");
+    await t.rollback();
+    await (await rival.begin(PESSIMISTIC)).lockKeys(KEYS, { timeoutMs: 500 });
+  });
+});
 
 test.run();
