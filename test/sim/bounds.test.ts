@@ -145,6 +145,26 @@ test("a rollback that leaves a lock is rejected, also after a fault", async () =
   assert.match(await running.then(() => "accepted", String), /released locks: .* lock on "b"/);
 });
 
+test("a rollback that leaves a lock is rejected also after a refused batch of locks", async () => {
+  const simulated = disturbed();
+  const forgetting = (call: TikvCall): TikvCall =>
+    call.method === "KVPessimisticRollback"
+      ? { ...call, request: { ...call.request, keys: call.request.keys.slice(0, 1) } }
+      : call;
+  const running = simulated.run(async (txn, ports) => {
+    const rival = await txn.begin({ pessimistic: true });
+    await rival.lockKeys(["e"]);
+    const t = await simulated.clientOf(withCalls(ports, forgetting)).begin({ pessimistic: true });
+    const locking = t.lockKeys(["a", "b", "c", "d", "e"]);
+    await ports.clock.sleep(500, undefined);
+    await rival.rollback();
+    await locking;
+    await t.rollback();
+    await ports.clock.sleep(500, undefined);
+  });
+  assert.match(await running.then(() => "accepted", String), /released locks: .* lock on "b"/);
+});
+
 test("ended transactions are judged again once the cluster has recovered from a fault", async () => {
   const verdict = (type: string, afterMs: number): Promise<string> => {
     const simulated = new SimulatedCluster("resumed", 1, {}, ["released locks"]);

@@ -135,6 +135,8 @@ test("a request explains its own time, and a backoff only if it has failed", asy
   assert.is(await waitedMs("RawCoprocessor", undefined, 4_000_000), 0);
   assert.is(await waitedMs("RawCoprocessor", { regionError: { diskFull: {} } }), 10_100);
   assert.is(await waitedMs("GetRegion", {}), 600);
+  assert.is(await waitedMs("BatchScanRegions", {}), 600);
+  assert.is(await waitedMs("GetGCState", {}), 100);
   for (const other of ["Tso", "KvGet", "KVPessimisticRollback"])
     assert.is(await waitedMs(other), 0);
 });

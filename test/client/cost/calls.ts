@@ -4,6 +4,7 @@ import type { RawClient } from "../../../engine/client/raw-client.ts";
 import type { Snapshot } from "../../../engine/client/snapshot.ts";
 import type { Transaction } from "../../../engine/client/transaction.ts";
 import type { TxnClient } from "../../../engine/client/txn-client.ts";
+import { codecs, subspace } from "../../../runtime/client/index.ts";
 
 /** The rows of one call. The size of the call is their number, and the length of its value. */
 export interface Rows {
@@ -46,12 +47,21 @@ export const RAW_USES: Uses<RawClient> = {
 
 const putAll: Use<Transaction> = (t, { keys }) => Promise.all(keys.map((key) => t.put(key, "v")));
 
+const TYPED = subspace("typed", { key: ["string"], value: codecs.bytes });
+
 /** A watch needs a stream, which the mock lacks. `watch-sharing.test.ts` counts those streams. */
 const CLIENT_USES: Uses<TxnClient, "watch"> = {
   ...READS,
   "get, from a follower": (c, { start }) => c.get(start, { replicaRead: "follower" }),
   "get, from the nearest replica": (c, { start }) => c.get(start, { matchLabels: { zone: "a" } }),
   getWithCommitTs: (c, { start }) => c.getWithCommitTs(start),
+  "batchGet, in a subspace": (c, { keys }) =>
+    TYPED.batchGet(
+      c,
+      keys.map((key): [string] => [key]),
+    ),
+  "transaction, in a subspace": (c, { keys }) =>
+    c.transaction((t) => Promise.all(keys.map((key) => TYPED.put(t, [key], Uint8Array.of(1))))),
   timestamp: (c) => c.timestamp(),
   begin: (c) => c.begin(),
   snapshot: (c) => c.snapshot(),
