@@ -105,6 +105,8 @@ const FEATURES = {
    * A region records the raw writes that it has applied, so a repeated one has no second effect.
    */
   applied_writes: 7,
+  /** A watch may ask a store for a round of resolved timestamps. */
+  requested_rounds: 8,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -94,7 +94,15 @@ export function streamChecker(world: World, client: string): StreamChecker {
 }
 
 function onMessage(all: Map<string, Subscription>, message: ChangeDataEvent): Problem {
-  for (const { requestId, regionId, event, idle, idleResolvedTs } of message.events) {
+  for (const {
+    requestId,
+    regionId,
+    event,
+    idle,
+    idleResolvedTs,
+    acceptsResolve,
+  } of message.events) {
+    if (acceptsResolve && regionId === 0 && event === undefined) continue;
     if (idleResolvedTs !== 0n) {
       for (const { delivery, ...one } of all.values()) {
         const applies = one.isIdle && !one.isDeregistered && one.regionId === regionId;

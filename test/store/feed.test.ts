@@ -29,8 +29,8 @@ class Store extends RunningCluster {
   /** The last one that was read. */
   resolvedTs = 0n;
 
-  constructor(change: Partial<StoreConfig> = {}, stores: number = 1) {
-    super(stores, change, LATEST_LEVEL);
+  constructor(change: Partial<StoreConfig> = {}, stores: number = 1, level = LATEST_LEVEL) {
+    super(stores, change, level);
   }
 
   request(fields: Partial<ChangeDataRequest>, key: string = "", version: string = "5.0.0"): void {
@@ -124,6 +124,23 @@ test("a commit that is applied in the step of the scan is sent once", () => {
   const events: Event[] = [];
   store.read(events);
   assert.equal(events.flatMap(linesOf), ["COMMITTED a >1", INITIALIZED]);
+});
+
+test("requests for rounds are accepted from level 8, also on a stream that is open by then", () => {
+  for (const sendsResolve of [true, false]) {
+    const store = new Store({}, 1, 7);
+    const announcements = (): number => {
+      const events: Event[] = [];
+      store.read(events);
+      return events.filter(({ acceptsResolve }) => acceptsResolve).length;
+    };
+    store.request({ complete: true, sendsResolve });
+    assert.is(announcements(), 0);
+    const node = store.nodes[0]!;
+    const { storage } = node.state!;
+    node.state = { ...node.state!, storage: { ...storage, log: { ...storage.log, level: 8 } } };
+    assert.is(announcements(), Number(sendsResolve));
+  }
 });
 
 test("a leader whose lease has expired advances no resolved ts", () => {

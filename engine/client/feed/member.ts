@@ -60,6 +60,7 @@ export interface IdleSubscription {
 }
 
 export interface MemberPorts {
+  readonly acceptsResolve: () => boolean;
   readonly send: (request: ChangeDataRequest) => void;
   readonly taken: () => void;
   readonly leave: () => void;
@@ -81,8 +82,6 @@ export class Member implements FeedStream {
   #events: Event[] = [];
   #unreadBytes = 0;
   #isResting = false;
-  /** It stays false with TiKV, and with stores up to 0.7.0. */
-  #acceptsResolve = false;
 
   constructor(id: number, owner: Owner, ports: MemberPorts) {
     this.id = id;
@@ -128,7 +127,7 @@ export class Member implements FeedStream {
 
   /** Asks the store to resolve `ts` in the subscriptions that lag. Returns their number. */
   requestResolvedTs(ts: bigint): number {
-    if (!this.#acceptsResolve) return 0;
+    if (!this.#ports.acceptsResolve()) return 0;
     const lagging = [...this.#registered.values()].filter(({ resolvedTs }) => resolvedTs < ts);
     for (const requestId of new Set(lagging.map((one) => one.requestId))) {
       const regions = lagging.flatMap((one) => (one.requestId === requestId ? one.regionId : []));
@@ -148,7 +147,6 @@ export class Member implements FeedStream {
 
   onEvent(event: Event): void {
     const name = nameOf(event.requestId, event.regionId);
-    this.#acceptsResolve ||= event.acceptsResolve;
     this.#unacknowledged.delete(name);
     this.#endIdle(name);
     if (event.event?.case === "error") this.#registered.delete(name);

@@ -27,6 +27,8 @@ export class SharedStream {
   readonly #regions = new Map<number, IdleRegion>();
   readonly #ended = new Ending();
   #joined = 0;
+  /** It stays false with TiKV, and below feature level 8. */
+  #acceptsResolve = false;
   /** Set while the only member has too much unread. */
   #resume: (() => void) | undefined;
 
@@ -39,6 +41,7 @@ export class SharedStream {
 
   join(owner: Owner): Member {
     const member: Member = new Member((this.#joined += 1), owner, {
+      acceptsResolve: () => this.#acceptsResolve,
       send: (request) => this.#stream.send(request),
       taken: () => this.#resume?.(),
       leave: () => this.#remove(member, { code: CANCELLED, message: "cancelled" }),
@@ -76,6 +79,7 @@ export class SharedStream {
 
   #onEvent(given: Event, touched: Set<Member>): void {
     const { regionId, requestId, idleResolvedTs } = given;
+    this.#acceptsResolve ||= given.acceptsResolve;
     if (idleResolvedTs !== 0n) {
       const region = this.#regionOf(regionId);
       if (idleResolvedTs > region.ts) region.silentChecks = 0;

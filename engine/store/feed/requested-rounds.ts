@@ -3,6 +3,7 @@
  * steps of a periodic one (`resolve.ts`), but visits only the subscriptions that were named. A
  * request that cannot be served is dropped, because the next periodic round covers it.
  */
+import { allows } from "../../base/features.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { Ticket } from "../../base/ids.ts";
 import { composeTimestamp, Timestamp } from "../../base/timestamp.ts";
@@ -20,7 +21,13 @@ import { requestTimestamp } from "../timestamps/oracle.ts";
 import { canResolve, resolveUpTo } from "./resolve.ts";
 import type { RegionFeed, RequestedRounds, ResolveRequest, Subscription } from "./state.ts";
 import { checkSubscription, findSubscription, regionFeedOf, sendNow } from "./subscriptions.ts";
-import { setStream, streamOf, subscriptionsNamed, withIdleTs } from "./subscriptions.ts";
+import {
+  queueNotice,
+  setStream,
+  streamOf,
+  subscriptionsNamed,
+  withIdleTs,
+} from "./subscriptions.ts";
 import { type FeedTurn, setFeeds } from "./turn.ts";
 
 /** The most subscriptions in one round. */
@@ -30,12 +37,23 @@ const [ROUND_MS, SUBSCRIPTION_MS] = [4, 0.125];
 /** So much unused time is saved, because a delayed round may have to wait for a tick. */
 const BURST_MS = 100;
 
+/** Tells the streams that were opened during an upgrade that they may now request rounds. */
+export function announceRequestedRounds(turn: FeedTurn): void {
+  if (!allows(turn.level, "requested_rounds")) return;
+  for (const stream of idMap.values(turn.feeds.streams)) {
+    if (stream.acceptsResolve || !stream.sendsResolve) continue;
+    setStream(turn, { ...stream, acceptsResolve: true });
+    queueNotice(turn, stream.ticket, { regionId: 0, requestId: 0n }, { acceptsResolve: true });
+  }
+}
+
 export function onResolveRequest(
   turn: FeedTurn,
   ticket: Ticket,
   requestId: bigint,
   { regions, ts }: ChangeDataRequest_Resolve,
 ): void {
+  if (!streamOf(turn, ticket).acceptsResolve) return;
   setStream(turn, { ...streamOf(turn, ticket), sendsNextCommit: true });
   let { waiting } = turn.feeds.requested;
   for (const region of regions.slice(0, MAX_REQUESTS - waiting.size)) {

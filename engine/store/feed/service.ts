@@ -19,7 +19,7 @@ import type { Replica } from "../../region/replica.ts";
 import { takeTicket } from "../context.ts";
 import { busyError, finalError, regionErrorOf, replayErrorOf } from "./errors.ts";
 import { handleFeedEvents } from "./live.ts";
-import { onResolveRequest } from "./requested-rounds.ts";
+import { announceRequestedRounds, onResolveRequest } from "./requested-rounds.ts";
 import { tickRound } from "./resolve.ts";
 import { canSend } from "./send.ts";
 import type { FeedStream } from "./state.ts";
@@ -55,13 +55,15 @@ function onOpened(turn: FeedTurn, ticket: Ticket, { method, request }: FeedCall)
   if (rejection !== undefined)
     return void turn.effects.push(endStream(ticket, UNAVAILABLE, rejection));
   const version = request.header?.ticdcVersion ?? "";
+  const acceptsResolve = request.sendsResolve && allows(turn.level, "requested_rounds");
   subscriptions.setStream(turn, {
     ticket,
     method,
     batchesResolvedTs: isAtLeast(version, [4, 0, 8]),
     checksClusterId: isAtLeast(version, [5, 3, 0]),
-    acceptsResolve: request.sendsResolve,
-    sendsNextCommit: request.sendsResolve,
+    sendsResolve: request.sendsResolve,
+    acceptsResolve,
+    sendsNextCommit: acceptsResolve,
     blockedAt: undefined,
     resolved: undefined,
     notices: queueOf(),
@@ -163,6 +165,7 @@ function deregister(turn: FeedTurn, ticket: Ticket, request: ChangeDataRequest):
 export function tickFeeds(turn: FeedTurn): void {
   if (turn.feeds.streams.size === 0) return;
   tickRound(turn);
+  announceRequestedRounds(turn);
   for (const stream of idMap.values(turn.feeds.streams)) {
     const { blockedAt = Infinity, ready } = stream;
     if (stream.acceptsResolve && !stream.sendsNextCommit && ready.length === 0)

@@ -85,7 +85,9 @@ export interface FeedStream {
   /** From the version in its first request. */
   readonly batchesResolvedTs: boolean;
   readonly checksClusterId: boolean;
-  /** True if its client requests rounds. */
+  /** True if its client can request rounds. */
+  readonly sendsResolve: boolean;
+  /** True once the feature level also allows that. */
   readonly acceptsResolve: boolean;
   /**
    * True if the next commit or rollback does not wait for the tick. A request for a round sets it
