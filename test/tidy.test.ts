@@ -10,7 +10,7 @@ import { unselectableSwitches } from "./tidy/switches.ts";
 
 const test = suite("tidy");
 
-/** Of the compiled test, which is in `dist/test`. */
+/** The path is relative to the compiled test, which is in `dist/test`. */
 const root = fileURLToPath(new URL("../../", import.meta.url));
 const FOLDERS = "engine sim scenarios runtime admin simhost web cli test bench".split(" ");
 /** What a program of ours wrote. */
