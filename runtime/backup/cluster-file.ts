@@ -1,5 +1,5 @@
 /**
- * `cluster.json` of a backup (docs/reference/formats.md): the placement driver's state, and what
+ * `cluster.json` of a backup (docs/design/formats.md): the placement driver's state, and what
  * the backup leaves out. The manifest does not name it, so release 0.2.0 restores the backup
  * without it.
  */

@@ -1,5 +1,5 @@
 /**
- * The log of a backup (docs/reference/formats.md): numbered segments in the folder `log`, each with
+ * The log of a backup (docs/design/formats.md): numbered segments in the folder `log`, each with
  * all commits of one interval of time. A segment is a data file. Its keys are a commit timestamp
  * followed by the user's key, and its last entry is its description in JSON. The first changes of a
  * segment with a large commit lie in other data files, its parts.

@@ -1,5 +1,5 @@
 /**
- * The JSON that describes a backup (docs/reference/formats.md). `plan.json` is written first and
+ * The JSON that describes a backup (docs/design/formats.md). `plan.json` is written first and
  * lists no files. `manifest.json` is written last and makes the backup complete.
  */
 import { EMPTY_KEY, hex, type Key } from "../../base/bytes.ts";

@@ -1,5 +1,5 @@
 /**
- * A data file holds all entries of one backup in one key range (docs/reference/formats.md). It
+ * A data file holds all entries of one backup in one key range (docs/design/formats.md). It
  * describes itself, so the files of an interrupted backup are its record of progress.
  *
  *   plain       "RUTILEB1", backup id, start key, end key, entries, digest of all that (32 bytes)
