@@ -118,4 +118,18 @@ export const MERGE_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["raft-groups", "merges-transactions"],
   },
+  {
+    id: "M09",
+    name: "a merge asks for no flush, so it rolls back and is repeated until one happens anyway",
+    source: "design note 043",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/replicas/merges.ts",
+        find: "if (isReserved && !isFlushed) turn.wantsFreeze = true;",
+        replace: "",
+      },
+    ],
+    scenarios: ["rare-states"],
+  },
 ];

@@ -41,7 +41,10 @@ export function* backUp(
     baseMark: base.ts,
   });
   const { file } = yield* client.send("KvScan", { ...scan, file: request });
-  if (file?.hasUnknownChanges === true) return yield* backUp(client, NO_BASE);
+  if (file?.hasUnknownChanges === true) {
+    yield* backUp(client, NO_BASE);
+    return;
+  }
   // The scan has met a lock, or has taken so long that the store has cut the file.
   if (file === undefined || !isSame(file.limit, request.limit)) return;
   const values = new Map(base.values);

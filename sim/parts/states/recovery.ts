@@ -1,10 +1,8 @@
 /** When the faults end, all clients finish, all replicas converge, and no work is left behind. */
-import { isQuiet } from "../../../engine/raft/lease.ts";
 import { diskFailure, isJoined } from "../../../engine/store/index.ts";
 import { isSynced } from "../../../engine/store/timestamps/max-ts.ts";
 import { inventoryOf } from "../../checkers/resources/inventory.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
-import { readClock } from "../../clock/clock.ts";
 import { HEALTHY_DISK } from "../../disk/model.ts";
 import { hasConverged } from "../raft/groups.ts";
 import { type Node, replicasOf } from "../raft/stores.ts";
@@ -61,25 +59,11 @@ function leftover({ world }: Cluster, { machine }: Node): string | undefined {
   return undefined;
 }
 
-/**
- * For about an election timeout, a store that has started votes for nobody, and a leader does not
- * rely on a peer that has asked for a snapshot.
- */
-function remembersFault({ timeUs }: Cluster, node: Node): boolean {
-  const { monotonicMs } = readClock(node.machine.clock, timeUs);
-  return replicasOf(node).some(
-    ({ raft }) =>
-      isQuiet(raft, monotonicMs) ||
-      raft.peers.some(({ dataLostMs }) => monotonicMs - dataLostMs < raft.config.electionMs),
-  );
-}
-
 /** Waits until no work has been in progress for `quietUs`. */
 export function recover(cluster: Cluster, quietUs: number): void {
   endFaults(cluster);
   let [problem, sinceUs]: [string | undefined, number] = [undefined, Infinity];
   const hasLasted = (): boolean => {
-    if (quietUs > 0 && cluster.nodes.some((node) => remembersFault(cluster, node))) return false;
     const found = unfinishedWork(cluster);
     [problem, sinceUs] = [
       found ?? problem,

@@ -34,7 +34,9 @@ import { type Run, startClient } from "./run.ts";
 
 /** The steps of one run are its states, its actions and its end. */
 const [RUNS, STATES, STEPS] = [5, 3, 12];
-const [START_US, QUIET_US] = [30_000_000, 200_000];
+const START_US = 30_000_000;
+/** Stores remember a restart, a request for a snapshot and a full disk for up to two seconds. */
+const QUIET_US = 2_200_000;
 
 /** These try variants of the first input of each kind, which costs as much as several runs. */
 const VARIANTS = [watchMessageVariants, watchStepVariants];
