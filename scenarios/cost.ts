@@ -9,7 +9,7 @@ import { partScenario } from "./parts.ts";
 const costScenario = (name: string, gigabytes: number): Scenario => ({
   ...partScenario(
     name,
-    `loads, reads, GC, a move and backups of a scaled ${gigabytes} GB, each within its budget; runs only by name`,
+    `loads, reads, GC, a move and backups of a scaled ${gigabytes} GB, each within its budget; not part of "all"`,
     (world) => costPart(world, gigabytes),
   ),
   cluster: { stores: [4], members: [1], replicas: [3] },
