@@ -20,6 +20,8 @@ interface Counts {
   writes: number;
 }
 
+const STALLING: readonly CallFaultName[] = ["call-failures", "call-pauses", "old-snapshots"];
+
 export class CallFaults {
   readonly waits: Waits;
   readonly polling: Polling;
@@ -56,6 +58,9 @@ export class CallFaults {
       .filter((name) => isDrawn(decisions, `fault/${name}`))
       .map((name) => drawingFaults(decisions, name));
     this.#onTarget = onTarget;
+    // A crash delays no other process. Its long wait may pause one only if another fault could too.
+    this.polling.isEnabled =
+      !names.includes("call-crashes") || names.some((name) => STALLING.includes(name));
     this.isEnabled = names.length + this.#planned.length > 0;
   }
 

@@ -87,8 +87,11 @@ export class Interceptor {
 
   /** Of a transaction's commit requests, only the one that decides it counts. */
   #requestOf(call: Call): Request | undefined {
-    if (call.method === "KvPessimisticLock" && call.request.lockTtl > 0)
-      this.process.hasLocked = true;
+    if (
+      call.method === "KvPessimisticLock" ||
+      (call.method === "KvPrewrite" && !call.request.tryOnePc)
+    )
+      this.process.noteLock(call.request.lockTtl);
     if (call.method !== "KvCommit") return requestOf(call);
     return this.#prewritten.get(call.request.startVersion);
   }

@@ -24,6 +24,7 @@ interface Poller {
 }
 
 export class Polling {
+  isEnabled = true;
   readonly #world: World;
   readonly #waits: Waits;
   readonly #pollers = new Map<Client, Poller>();
@@ -52,6 +53,7 @@ export class Polling {
 
   /** The process has no call in progress, and begins to sleep. */
   noteSleep(client: Client, ms: number): void {
+    if (!this.isEnabled) return;
     const world = this.#world;
     if (!this.#waits.isWaiting || (world.pausedClients.get(client) ?? 0) > world.timeUs) return;
     const poller = this.#pollerOf(client);

@@ -23,7 +23,8 @@ export class ProcessFaults {
   readonly open: Set<OpenCall> = new Set();
   /** The process's last write, which may have taken a lease. */
   lastWrite: Request = { kind: "write", keys: [], tables: [] };
-  hasLocked = false;
+  /** The longest time for which a lock of the process may outlive it. */
+  #lockedUs = 0;
   readonly #world: World;
   readonly #client: Client;
   readonly #faults: CallFaults;
@@ -51,6 +52,10 @@ export class ProcessFaults {
       this.#read.clear();
     } else if (!isWrite(access)) for (const table of access.tables) this.#read.add(table);
     this.#faults.noteAccess(this.#client, access);
+  }
+
+  noteLock(ttlMs: number): void {
+    this.#lockedUs = Math.max(this.#lockedUs, Math.min(LOCKED_US, ttlMs * 1000));
   }
 
   endCall(call: OpenCall, error: unknown): void {
@@ -84,7 +89,8 @@ export class ProcessFaults {
   #crash({ lastsUs }: AimedFault): void {
     this.#client.guest?.crash?.(lastsUs);
     this.#faults.waits.begin(TAKEOVER_US);
-    if (this.hasLocked) this.#faults.lockedUntilUs = this.#world.timeUs + LOCKED_US;
+    const untilUs = this.#world.timeUs + this.#lockedUs;
+    this.#faults.lockedUntilUs = Math.max(this.#faults.lockedUntilUs, untilUs);
   }
 
   #beginPause(fault: AimedFault, request: Request): void {

@@ -1,6 +1,12 @@
 /** Classifies the requests that a program's calls send. Faults are aimed at these. */
 import type { Key } from "../../../../engine/base/bytes.ts";
-import { type Context, type KeyError, Op } from "../../../../engine/protocol/gen/kvrpcpb.ts";
+import { PREFIX_BYTES } from "../../../../engine/base/keyspace.ts";
+import {
+  APIVersion,
+  type Context,
+  type KeyError,
+  Op,
+} from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import type { PdCall, TikvCall } from "../../../../engine/protocol/services.ts";
 import { clientKeyText } from "../../../base/trace/key-text.ts";
 
@@ -20,6 +26,8 @@ export type RequestKind =
 export interface Request {
   readonly kind: RequestKind;
   readonly keys: readonly Key[];
+  /** The length of the keyspace's prefix in each key. */
+  readonly prefixBytes?: number;
   /** The first word of each key. It tells the places in a program apart, whatever their inputs. */
   readonly tables: readonly string[];
 }
@@ -71,8 +79,11 @@ export function requestOf(call: TikvCall | PdCall): Request | undefined {
   const items = mutations?.filter(({ op }) => op !== Op.Lock) ?? pairs;
   const single = key ?? startKey ?? primaryKey;
   const all = keys ?? items?.map((item) => item.key) ?? (single ? [single] : []);
-  const tables = new Set(all.map((one) => /[A-Za-z_]{2,32}/.exec(one)?.[0] ?? ""));
-  return { kind, keys: all, tables: [...tables].sort(byText).slice(0, MAX_TABLES) };
+  const prefixBytes = context?.apiVersion === APIVersion.V2 ? PREFIX_BYTES : 0;
+  const tables = new Set(
+    all.map((one) => /[A-Za-z_]{2,32}/.exec(one.slice(prefixBytes))?.[0] ?? ""),
+  );
+  return { kind, keys: all, prefixBytes, tables: [...tables].sort(byText).slice(0, MAX_TABLES) };
 }
 
 const byText = (a: string, b: string): number => (a < b ? -1 : 1);
@@ -83,9 +94,12 @@ export const siteOf = ({ kind, tables }: Request): string => `${kind} ${tables.j
 export const isWrite = ({ kind, keys }: Request): boolean =>
   kind === "write" || ((kind === "prewrite" || kind === "commit") && keys.length > 0);
 
-export function describeRequest({ kind, keys }: Request): string {
+export function describeRequest({ kind, keys, prefixBytes }: Request): string {
   if (keys.length === 0) return kind;
-  const named = keys.slice(0, NAMED_KEYS).map(clientKeyText).join(", ");
+  const named = keys
+    .slice(0, NAMED_KEYS)
+    .map((key) => clientKeyText(key.slice(prefixBytes) as Key))
+    .join(", ");
   const others = keys.length > NAMED_KEYS ? ` and ${keys.length - NAMED_KEYS} more` : "";
   return `${kind} ${kind === "scan" ? "from" : "of"} ${named}${others}`;
 }
