@@ -8,6 +8,7 @@ import { type Asked, type Callable, type Matter, trapAmbience } from "./ambience
 import { type Caller, findCaller } from "./callers.ts";
 import { type Inside, inside, unlessCrashed } from "./context.ts";
 import { type Steps, Turns } from "./outside.ts";
+import { ensure } from "../../sim/base/collections.ts";
 import type { SimulatedProcess } from "../../sim/frontends/simulation/process.ts";
 import type { Simulation, Watch } from "../../sim/frontends/simulation/simulation.ts";
 import { lifeOf } from "../../sim/frontends/simulation/supervisor.ts";
@@ -27,6 +28,8 @@ const HINTS: Readonly<Record<Exclude<Matter, "clearing" | "microtask">, string>>
 };
 
 const EARLIER_SLEEP = "uses the sleep() of an earlier simulation; make mocks anew in each one";
+const MOCK =
+  "If other processes wait for that code, as for a shared mock, run it in a loop of the first process.";
 const REAL = "the real world is not part of the simulation";
 
 /** Simulated code used a source of nondeterminism. */
@@ -45,6 +48,10 @@ export class Guard implements Watch {
   #caught: Error | undefined;
   #note: Simulation["note"] | undefined;
   readonly #processes: SimulatedProcess[] = [];
+  /** By process, the owners of the `sleep`s of other processes that it waits for. */
+  readonly #borrowed = new Map<SimulatedProcess, string[]>();
+  /** The world runs a few milliseconds beyond the program. Errors of that time do not count. */
+  #phase: "running" | "last turn" | "over" = "running";
 
   constructor(ambient: Ambient) {
     this.#ambient = ambient;
@@ -76,7 +83,29 @@ export class Guard implements Watch {
   }
 
   drain(steps: Steps): Promise<void> {
+    if (this.#phase === "last turn") this.#phase = "over";
     return this.#turns.next(steps);
+  }
+
+  /** Runs the program or its invariant. No uncaught error replaces the error of `act`. */
+  async toEnd<T>(act: () => Promise<T>): Promise<T> {
+    this.#phase = "running";
+    try {
+      const result = await act();
+      this.#phase = "last turn";
+      return result;
+    } catch (error) {
+      this.#phase = "over";
+      throw error;
+    }
+  }
+
+  /** For a program that has not ended: a line if a crash may have stopped a shared mock. */
+  stoppedMock(): readonly string[] {
+    const found = [...this.#borrowed].find(([one, [owner]]) => lifeOf(one)?.hasCrashed && owner);
+    if (found === undefined) return [];
+    const [{ name }, [owner]] = found;
+    return [`${name} has crashed, and so never returns from the sleep() of ${owner}. ${MOCK}`];
   }
 
   whyIdle(): string {
@@ -104,9 +133,18 @@ export class Guard implements Watch {
     this.#processes.push(process);
     const sleep = (ms: number): Promise<void> => {
       const error = guards.has(this) ? undefined : inside.getStore()?.refuse(EARLIER_SLEEP);
-      return error ? Promise.reject(error) : unlessCrashed(() => process.sleep(ms));
+      return error ? Promise.reject(error) : this.#sleep(process, ms);
     };
     return this.within({ ...process, sleep }, body);
+  }
+
+  #sleep(owner: SimulatedProcess, ms: number): Promise<void> {
+    const caller = inside.getStore()?.process;
+    const sleeping = unlessCrashed(() => owner.sleep(ms));
+    if (caller === undefined || caller.name === owner.name) return sleeping;
+    const owners = ensure(this.#borrowed, caller, () => []);
+    owners.push(owner.name);
+    return sleeping.then(() => void owners.splice(owners.indexOf(owner.name), 1));
   }
 
   /** Runs `body`, and everything that it starts, as code of `process`. */
@@ -124,6 +162,7 @@ export class Guard implements Watch {
 
   #uncaught(error: unknown, process: SimulatedProcess): boolean {
     if (!guards.has(this)) return false;
+    if (this.#phase === "over") return true;
     // A shared promise may wake the code of a crashed process, which in reality would not run.
     if (lifeOf(process)?.hasCrashed === true || this.#caught !== undefined) return true;
     this.#note?.(`nothing has caught ${errorText(error)}`);

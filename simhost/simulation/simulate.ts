@@ -17,6 +17,7 @@ import {
   type SimulationRun,
   storyOf,
 } from "../../sim/frontends/simulation/simulation.ts";
+import { isCallFault } from "../../sim/frontends/simulation/faults.ts";
 import { smallest } from "../../sim/frontends/simulation/shrinking.ts";
 import { writePicture } from "../pages/picture.ts";
 import { type Ambient, Guard } from "./guard.ts";
@@ -125,8 +126,11 @@ interface Failed {
 type Shrink = (error: SimulationError, runs: number) => Promise<SimulationError>;
 
 /** Describes the options' schedule, if any. */
-function decided({ seed, schedule }: Options): readonly string[] {
+function decided({ seed, schedule, faults = "drawn" }: Options): readonly string[] {
   if (schedule === undefined) return [];
+  // The log shows the faults at calls, and nothing else was shrunk, as in `simulateEachFault`.
+  const isAimed = faults !== "drawn" && faults.length > 0 && faults.every(isCallFault);
+  if (isAimed && SEEDED_KINDS.every((kind) => schedule.drawn.includes(kind))) return [];
   const file = { scenario: "simulation", seed: String(seed), check: "", text: "", schedule };
   return [tellSchedule(file).trimEnd()];
 }
@@ -191,6 +195,7 @@ export async function simulateOnce<T>(
   const { end, violation, trace, events, virtualMs } = run;
   const { caught } = guard;
   const problems = caught === undefined ? problemsOf(end, whole.limitMs) : [caught.message];
+  if (end.type === "late" || end.type === "idle") problems.push(...guard.stoppedMock());
   const thrown = caught ?? (end.type === "threw" ? end.error : undefined);
   if (isSkip(thrown) && violation === undefined) throw thrown;
   const { failure } = reviewer;

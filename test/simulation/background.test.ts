@@ -42,6 +42,43 @@ for (const [name, start] of Object.entries(UNCAUGHT)) {
   });
 }
 
+test("an error after the end neither fails the run nor hides the program's own", async () => {
+  await simulate(async ({ sleep }) => void sleep(1).then(fail), SMALL);
+  const own = new Error("own");
+  const body = ({ sleep }: Simulation): Promise<never> => {
+    void sleep(1).then(fail);
+    void Promise.reject(cause);
+    return Promise.reject(own);
+  };
+  assert.is((await failureOf(body, SMALL)).cause, own);
+});
+
+test("an error in the last turn of the program or of its invariant fails the run", async () => {
+  const leave = async (): Promise<void> => void Promise.reject(cause);
+  const put = ({ txn }: Simulation): Promise<void> => txn.put("k", "v");
+  assert.is((await failureOf(leave, SMALL)).cause, cause);
+  assert.is((await failureOf((sim) => put(sim).then(leave), SMALL)).cause, cause);
+  assert.is((await failureOf(put, { ...SMALL, invariant: leave })).cause, cause);
+});
+
+test("a shared mock that a crash has stopped is named, with the remedy", async () => {
+  const messageOf = async (killMs: number, waitMs: number): Promise<string> => {
+    const body = async ({ process, sleep }: Simulation): Promise<void> => {
+      let last = Promise.resolve();
+      const send = (): Promise<void> => (last = last.then(() => sleep(50)));
+      const worker = process((own) => send().then(() => own.sleep(100)));
+      await sleep(killMs);
+      worker.kill();
+      await Promise.all([send(), sleep(waitMs)]);
+    };
+    return (await failureOf(body, { ...SMALL, limitMs: 500 })).message;
+  };
+  const hint = /process 2 has crashed, .* sleep\(\) of process 1.* loop of the first process/;
+  assert.match(await messageOf(10, 1), hint);
+  assert.match(await messageOf(10, 1000), hint);
+  assert.not.match(await messageOf(60, 1000), hint);
+});
+
 test("an error that the program catches does not fail the run", async () => {
   const { value } = await simulate(({ process }) => process(fail).catch(() => "caught"), SMALL);
   assert.is(value, "caught");

@@ -110,6 +110,40 @@ test("only other processes than the first crash, and heal waits for their locks"
   coverage.demand("crashed ", "crashed x");
 });
 
+test("heal also waits for the locks of an optimistic commit, beyond limitMs", async () => {
+  await simulateEachFault(
+    async ({ txn, process, heal }) => {
+      await process((own) => own.txn.put("key", "x", { onePC: false }));
+      await heal();
+      await txn.get("key", { timeoutMs: 1000 });
+    },
+    { faults: ["call-crashes"], limitMs: 1000 },
+  );
+});
+
+test("crashes alone do not pause another process that polls", async () => {
+  await simulateEachFault(
+    async ({ txn, process, sleep, nowMs }) => {
+      await process(put);
+      const fromMs = nowMs();
+      for (let i = 0; i < 5; i++) await txn.get("other").then(() => sleep(100));
+      assert.ok(nowMs() - fromMs < 600);
+    },
+    { faults: ["call-crashes"], maxRuns: 2 },
+  );
+});
+
+test("the report of a single fault has the program's keys, and claims no outcome", async () => {
+  const program = async ({ raw, heal }: Simulation): Promise<void> => {
+    const outcome = await outcomeOf(raw.compareAndSwap("lock", undefined, "x"));
+    await heal();
+    assert.is(outcome === "ok", (await raw.get("lock")) !== undefined);
+  };
+  const report = await simulateEachFault(program, { keyspace: "k" }).then(() => "", String);
+  assert.match(report, /its write of lock is lost.*x\) is not acknowledged.*"site":"write lock"/s);
+  assert.not.match(report, "drawn by the seed");
+});
+
 test("heal ends pauses and outages", async () => {
   await simulateEachFault(
     async ({ process, heal, sleep, nowMs }) => {

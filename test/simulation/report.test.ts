@@ -52,6 +52,14 @@ test("a transaction has its source, reads, puts, deletes and locks", async () =>
   );
 });
 
+test("keys are shown without the prefix of their keyspace", async () => {
+  const report = await reportOf(
+    ({ txn, keyspace }) => Promise.all([txn.put("a", "1"), keyspace("mail").txn.put("b", "1")]),
+    { ...SMALL, keyspace: ["shop", "mail"] },
+  );
+  shows(report, "commit of a has succeeded", "commit of b in keyspace mail has succeeded");
+});
+
 test("a retry shows its own reads, and the key that it only locked", async () => {
   const claim = ({ txn, name }: SimulatedProcess): Promise<void> =>
     txn.transaction(async (t) => t.put((await t.get("job/1")) ? "job/2" : "job/1", name));

@@ -1,5 +1,7 @@
 /** Log lines for a program's commits, and for its calls that got no answer. */
 import type { Key } from "../../../engine/base/bytes.ts";
+import { DEFAULT_KEYSPACE, keyspaceOf, PREFIX_BYTES } from "../../../engine/base/keyspace.ts";
+import { idOfName } from "../../../engine/placement/keyspaces/keyspaces.ts";
 import type { ClientEvent } from "../../../engine/client/events.ts";
 import type { PdCall, TikvCall } from "../../../engine/protocol/services.ts";
 import type { TransactionFacts } from "../../../engine/client/ports.ts";
@@ -39,8 +41,9 @@ export function tellEvent(world: World, name: string, event: ClientEvent): void 
   const writes = [...(transactionAuthors(world).get(event.startTs)?.writes ?? [])];
   const changed = writes.filter(([, { type }]) => type !== "lock").map(([key]) => key);
   const locked = writes.filter(([, { type }]) => type === "lock").map(([key]) => key);
-  const locks = locked.length === 0 ? "" : `only a lock on ${listed(locked)}`;
-  const keys = [listed(changed), locks].filter((part) => part !== "").join(", with ");
+  const textOf = keyTextIn(world);
+  const locks = locked.length === 0 ? "" : `only a lock on ${listed(locked, textOf)}`;
+  const keys = [listed(changed, textOf), locks].filter((part) => part !== "").join(", with ");
   const what = `${name}: commit${keys === "" ? "" : ` of ${keys}`}`;
   const tell = (text: string): void => {
     narrateNow(world, "client", `${what} ${text}`);
@@ -128,7 +131,7 @@ function shortened(
 
 /** No answer has come to a call of the process `name`. */
 export function tellLost(world: World, name: string, to: string, call: TikvCall | PdCall): void {
-  const keys = keysText(call);
+  const keys = listed(keysOf(call), keyTextIn(world));
   const what = keys === "" ? call.method : `${call.method} of ${keys}`;
   narrateNow(world, "client", `${name}: no answer from ${to} to ${what}`);
 }
@@ -147,8 +150,20 @@ function keysOf({ request }: { readonly request: object }): readonly Key[] {
   return keys ?? (mutations ?? pairs ?? []).map((one) => one.key);
 }
 
-function listed(keys: readonly Key[]): string {
+/** Shows a key as the program wrote it, and names any keyspace but the first. */
+function keyTextIn({ members }: World): (key: Key) => string {
+  const names = members[0]?.config.keyspaces ?? [];
+  return (key) => {
+    const id = keyspaceOf("transactional", key) ?? keyspaceOf("raw", key);
+    const name = names.find((one) => (one === DEFAULT_KEYSPACE ? 0 : idOfName(one)) === id);
+    if (name === undefined) return clientKeyText(key);
+    const text = clientKeyText(key.slice(PREFIX_BYTES) as Key);
+    return name === names[0] ? text : `${text} in keyspace ${name}`;
+  };
+}
+
+function listed(keys: readonly Key[], textOf: (key: Key) => string = clientKeyText): string {
   const others = keys.length - NAMED;
-  const named = keys.slice(0, NAMED).map(clientKeyText).join(", ");
+  const named = keys.slice(0, NAMED).map(textOf).join(", ");
   return others > 0 ? `${named} and ${others} more` : named;
 }

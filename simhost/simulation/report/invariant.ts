@@ -59,7 +59,7 @@ export async function checkInvariant(
     }
     current = undefined;
   };
-  checkAll().catch((error: unknown) => void (failure = { error }));
+  guard.toEnd(checkAll).catch((error: unknown) => void (failure = { error }));
   // The snapshots answer at once, so all checks end within one turn of the event loop.
   await guard.drain(() => 0);
   if (current === undefined) return undefined;

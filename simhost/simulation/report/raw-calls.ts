@@ -23,7 +23,7 @@ export function recordRawClient(recording: Recording, process: string, client: R
     recording.wrap<unknown[], Swap | undefined>(client, method, async (proceed, ...args) => {
       const activity = begin();
       const call = `${method}(${args.slice(0, count).map(argumentText).join(", ")})`;
-      let result = " has not succeeded";
+      let result = " is not acknowledged";
       recording.add(activity, { type: "remark", text: () => call + result });
       const swap = await noting(recording, activity, method, proceed(...args));
       result =

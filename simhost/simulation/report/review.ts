@@ -56,14 +56,14 @@ export class Review implements Reviewer {
     });
   }
 
-  /** Wraps the program's body, to learn where `setup` ends. */
-  afterSetup<Given, T>(body: (given: Given) => T): (given: Given) => T {
+  /** Wraps the program's body, to learn where `setup` and the program end. */
+  afterSetup<Given, T>(body: (given: Given) => Promise<T>): (given: Given) => Promise<T> {
     return (given) => {
       this.#process = inside.getStore()?.process as ConnectedProcess;
       for (const { reported } of transactionAuthors(this.#recording.world).values())
         if (reported.type === "committed" && reported.commitTs > this.#setupTs)
           this.#setupTs = reported.commitTs;
-      return body(given);
+      return this.#guard.toEnd(() => body(given));
     };
   }
 
