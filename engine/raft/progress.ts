@@ -35,6 +35,8 @@ export interface Progress {
   readonly heardMs: number;
   /** The latest `sentAt` that the member has echoed. */
   readonly echoedMs: number;
+  /** Whether `matched` rose at `heardMs`. A request of that same instant may be the older one. */
+  readonly hasJustMatched: boolean;
   /** Until when its promises count towards the lease. */
   readonly leaseUntilMs: number;
   /** The epoch in which the member's store supports this leader (`quiescence.ts`); 0 for none. */
@@ -66,6 +68,7 @@ export function newProgress(peer: PeerId, next: LogIndex, nowMs: number): Mutabl
     // In its favour: it has a whole election timeout to be heard.
     heardMs: nowMs,
     echoedMs: NEVER_MS,
+    hasJustMatched: false,
     leaseUntilMs: NEVER_MS,
     supportEpoch: 0,
     round: 0,
@@ -88,6 +91,7 @@ export function copyProgress(progress: Progress): MutableProgress {
     commitSent: progress.commitSent,
     heardMs: progress.heardMs,
     echoedMs: progress.echoedMs,
+    hasJustMatched: progress.hasJustMatched,
     leaseUntilMs: progress.leaseUntilMs,
     supportEpoch: progress.supportEpoch,
     round: progress.round,

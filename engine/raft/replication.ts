@@ -152,12 +152,14 @@ export function onAppendResponse(turn: Turn, from: PeerId, m: AppendResponse): v
 function hasLostEntries(peer: MutableProgress, m: AppendResponse): boolean {
   if (!m.rejected || m.index === 0 || m.index > peer.matched) return false;
   // A probe is sent at the same instant as the previous response arrives.
-  return m.sentAt > peer.heardMs || (peer.state === "probe" && m.sentAt === peer.heardMs);
+  if (m.sentAt === peer.heardMs) return peer.state === "probe" && !peer.hasJustMatched;
+  return m.sentAt > peer.heardMs;
 }
 
 function onAccepted(turn: Turn, peer: MutableProgress, index: LogIndex): void {
   const { draft } = turn;
   assert(index <= draft.log.last, "a member confirms only what its leader has sent");
+  if (index > peer.matched) peer.hasJustMatched = true;
   if (progress.acknowledged(peer, index)) turn.recount = true;
   const canStream =
     peer.state === "snapshot" ? peer.matched >= draft.log.base : index >= peer.matched;
@@ -181,6 +183,7 @@ function noteHeard(
   peer: MutableProgress,
   { sentAt, promiseMs }: AppendResponse | HeartbeatResponse,
 ): void {
+  if (now > peer.heardMs) peer.hasJustMatched = false;
   peer.heardMs = now;
   // A `sentAt` in the future did not come from this clock, and must not extend the lease.
   if (sentAt <= peer.echoedMs || sentAt > now) return;

@@ -96,4 +96,15 @@ test("no well-formed message fails an assertion or changes a committed entry", (
   fc.assert(property, { numRuns: 1500, includeErrorInReport: true });
 });
 
+test("a rejection that an acknowledgement of the same instant has overtaken shows no loss", () => {
+  const leader = leaderWith({ log: LOG });
+  leader.receive(2, accepted(3, 4));
+  leader.input({ type: "unreachable", peer: leader.state.peers[0]!.peer });
+  const { state, heardMs: sentAt } = leader.state.peers[0]!;
+  is(state, "probe");
+  leader.receive(2, { ...accepted(3, 4), rejected: true, sentAt } as RaftMessage);
+  is(leader.took("contradiction").length, 0);
+  is(leader.state.peers[0]!.matched, 4);
+});
+
 test.run();
