@@ -33,9 +33,9 @@ export class PessimisticLocks {
   /** The calls that are asking for locks, with their keys. */
   readonly #waiting = new Map<Promise<unknown>, readonly Key[]>();
   readonly #ending = new Ending();
-  /** Of the newest lock: what is read under a lock is as of then. */
+  /** The timestamp of the newest lock. Reads under a lock see the data as of this time. */
   #forUpdateTs: Timestamp = ZERO_TIMESTAMP;
-  /** Of the newest lock that was asked for. */
+  /** The timestamp of the newest lock that was asked for. */
   #askedTs: Timestamp = ZERO_TIMESTAMP;
 
   constructor(cluster: Cluster, resolver: LockResolver) {

@@ -24,7 +24,7 @@ export interface Owner {
   group: number;
   /** The greatest that it has received. */
   commitTs: bigint;
-  /** Of unread messages on one stream. */
+  /** Limits the size of the unread messages on one stream. */
   readonly limitBytes: number;
   readonly members: Set<Member>;
   /** Called for each row after which a round may let the watch advance. */

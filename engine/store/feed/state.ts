@@ -139,7 +139,7 @@ export interface Subscription extends SubscriptionRef {
   readonly bytes: number;
   /** True while it is in the `ready` queue of its stream. */
   readonly isListed: boolean;
-  /** Of an interrupted read of the first item's old value. */
+  /** The tombstones that an interrupted read of the first item's old value has skipped. */
   readonly skipped: TombstoneRuns | undefined;
   /** The last one that was queued, or the checkpoint. */
   readonly resolvedTs: Timestamp;

@@ -138,7 +138,7 @@ const oneOf = <T>(name: string, value: T, choices: readonly T[]): string | undef
     ? undefined
     : `${name} must be ${choices.join(" or ")}, not ${String(value)}`;
 
-/** Of a fault to be part of a seed, in millionths. */
+/** The chance that a fault is part of a seed, in millionths. */
 const DRAWN_CHANCE = 250_000;
 
 /** Virtual milliseconds in which a cluster without faults must have recovered from them. */

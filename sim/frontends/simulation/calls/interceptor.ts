@@ -85,7 +85,7 @@ export class Interceptor {
     else if (this.process.open.size === 0) this.#faults.polling.noteSleep(this.#client, ms);
   }
 
-  /** Of a transaction's commit requests, only the one that decides it counts. */
+  /** A commit request counts only if it decides its transaction. */
   #requestOf(call: Call): Request | undefined {
     if (
       call.method === "KvPessimisticLock" ||
