@@ -61,9 +61,9 @@ export async function runPart(
   try {
     const run = part(world);
     for (let number = 0; number < run.steps; number++, taken++) {
-      const operation = nextOperation(world, CLIENT, number, run.meanGapUs);
+      const operation = nextOperation(world, CLIENT, number, run.meanGapUs, run.meanGapUs === 0);
       if (operation === undefined) break;
-      const atUs = world.timeUs + (run.meanGapUs === 0 ? 0 : operation.waitUs);
+      const atUs = world.timeUs + operation.waitUs;
       if (atUs > untilUs) return taken;
       ({ number } = operation);
       await runUntil(world, atUs);

@@ -17,12 +17,16 @@ export interface Operation {
   readonly way: Random;
 }
 
-/** The first operation of a client from `number` on; undefined where it does nothing more. */
+/**
+ * Returns a client's first operation from `number` on, or undefined if it has no more. With
+ * `startsAtOnce`, the time in a schedule is ignored.
+ */
 export function nextOperation(
   world: World,
   client: string,
   number: number,
   thinkUs: number,
+  startsAtOnce: boolean = false,
 ): Operation | undefined {
   const { decisions, timeUs } = world;
   const { decisionLog } = decisions;
@@ -33,7 +37,8 @@ export function nextOperation(
   const name = `operation/${client}/${taken}`;
   const random = seededDraws(decisions, name);
   const drawnUs = between(random, 1, 2 * thinkUs);
-  const waitUs = planned === undefined ? drawnUs : Math.max(1, planned.atUs - timeUs);
+  const dueInUs = planned === undefined ? drawnUs : Math.max(1, planned.atUs - timeUs);
+  const waitUs = startsAtOnce ? 0 : dueInUs;
   const made = {};
   const choosing = { said: planned?.choices ?? {}, made };
   const atUs = timeUs + waitUs;

@@ -2,12 +2,13 @@ import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { PART_SCENARIOS } from "../../scenarios/parts.ts";
 import { createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
-import { explicitSchedule } from "../../sim/base/decisions/explicit-schedule.ts";
+import { explicitSchedule, withLoggedChoices } from "../../sim/base/decisions/explicit-schedule.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
 import { GENERATORS } from "../../sim/parts/states/catalog.ts";
 import { runSeed } from "../../sim/run.ts";
 import { byName } from "../../sim/runs/scenario.ts";
 import { suite } from "../harness.ts";
+import { said } from "./command-line.ts";
 
 const test = suite("sim/parts: rare-states");
 
@@ -58,6 +59,40 @@ test("a schedule replays its seed, and runs with steps left out", async () => {
     (await replay(whole.operations.filter((_, i) => i % 5 < 2))).violation?.text,
     undefined,
   );
+});
+
+test("a step is logged when it starts, so a failure at that instant keeps it", async () => {
+  const decisionLog = createDecisionLog();
+  const operations = [{ client: "part", number: 3, atUs: 900e6, choices: { kind: "start" } }];
+  const schedule = { ...explicitSchedule(createDecisionLog()), operations };
+  let startUs = 0;
+  const part: typeof scenario.part = (world) => ({
+    ...scenario.part!(world),
+    step: () => {
+      startUs = world.timeUs;
+      throw new Error("a bug");
+    },
+  });
+  const failing = { ...scenario, part };
+  const { violation } = await runSeed(failing, "1", drain, { ...DEFAULT_OPTIONS, decisionLog });
+  assert.is(explicitSchedule(decisionLog, violation!.timeUs).operations.length, 1);
+  const replayed = createDecisionLog();
+  await runSeed(failing, "1", drain, { ...DEFAULT_OPTIONS, schedule, decisionLog: replayed });
+  assert.is(withLoggedChoices(schedule, replayed).operations[0]!.atUs, startUs);
+});
+
+test("a replay warns only about the edited steps that it could not follow", async () => {
+  const text = `rutile schedule 2
+    scenario rare-states
+    seed 3
+    900s part operation 0 kind=generate state="sealed merge"
+    900s part operation 12 kind=generate state="seeled merge"
+    900s part operation 59
+    1s part operation 60`;
+  const files = new Map([["a", Buffer.from(text)]]);
+  const { out, err } = await said(["replay", "a"], undefined, false, files);
+  assert.match(out, "3 of 4 faults and operations");
+  assert.match(err, /^sim: a:5: .* ran with state=.*\nsim: a:7: .* had stopped .*\n$/);
 });
 
 test.run();

@@ -43,7 +43,8 @@ export const explicitSchedule = (
 
 /**
  * Completes `schedule` from the log of a run of it: adds the settings that were drawn, and the
- * choices and outcomes of each operation.
+ * choices and outcomes of each operation. A step that did not wait for its time gets the earlier
+ * one.
  */
 export function withLoggedChoices(
   schedule: Schedule,
@@ -57,9 +58,14 @@ export function withLoggedChoices(
     drawn: schedule.drawn.filter((name) => !/^knob(\/|$)/.test(name)),
     settings,
     operations: schedule.operations.map((operation) => {
-      const { choices, outcomes } =
+      const { atUs, choices, outcomes } =
         logged.get(`${operation.client}/${operation.number}`) ?? operation;
-      return { ...operation, ...(choices && { choices }), ...(outcomes && { outcomes }) };
+      return {
+        ...operation,
+        atUs: Math.min(atUs, operation.atUs),
+        ...(choices && { choices }),
+        ...(outcomes && { outcomes }),
+      };
     }),
   };
 }

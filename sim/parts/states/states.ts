@@ -6,7 +6,7 @@
 import { LATEST_LEVEL } from "../../../engine/base/features.ts";
 import { ZERO_TIMESTAMP } from "../../../engine/base/timestamp.ts";
 import type { StoreConfig } from "../../../engine/store/types.ts";
-import { pickNamed } from "../../base/decisions/choices.ts";
+import { decide, pickNamed } from "../../base/decisions/choices.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
 import { below, pick, type Random } from "../../base/random.ts";
 import { countOutcome } from "../../checkers/history.ts";
@@ -101,6 +101,8 @@ export function rareStates(world: World): PartRun {
 }
 
 function generate(run: Run): string {
+  // Otherwise the outcome below becomes the kind, and a schedule would name the state twice.
+  decide(run.random, "kind", "generate", () => false);
   const name = pickNamed(
     run.random,
     "state",

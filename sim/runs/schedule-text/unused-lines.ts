@@ -23,25 +23,23 @@ export function unusedLines(
   result: { readonly virtualUs: number; readonly violation: unknown },
 ): readonly UnusedLine[] {
   const endUs = Math.min(Math.ceil(result.virtualUs), schedule.safetyUs ?? Infinity);
-  const late = [...schedule.strikes, ...schedule.operations]
-    .filter(({ atUs }) => result.violation === undefined && atUs > endUs)
-    .map(
-      (one) =>
-        [
-          one,
-          `faults and operations had ended by ${formatTime(endUs)}; move this one earlier`,
-        ] as const,
-    );
+  const hasPassed = result.violation === undefined;
+  const late = schedule.strikes
+    .filter(({ atUs }) => hasPassed && atUs > endUs)
+    .map((one) => [one, tooLate(endUs)] as const);
   return [
     ...late,
     ...unusedSettings(schedule, log),
     ...unusedNames(schedule, log),
     ...unusedFaults(schedule, log, endUs),
-    ...unusedOperations(schedule, log, endUs),
+    ...unusedOperations(schedule, log, endUs, hasPassed),
   ]
     .map(([decision, problem]) => [lines.get(decision)!, problem] as const)
     .sort(([a], [b]) => a - b);
 }
+
+const tooLate = (endUs: number): string =>
+  `faults and operations had ended by ${formatTime(endUs)}; move this one earlier`;
 
 function remedy(name: string, known: Iterable<string>): string {
   const nearest = nearestName(name, known);
@@ -84,15 +82,21 @@ function* unusedOperations(
   { operations, drawn }: Schedule,
   log: DecisionLog,
   endUs: number,
+  hasPassed: boolean,
 ): Problems {
   const logged = new Map(
     log.operations.toReversed().map((one) => [`${one.client}/${one.number}`, one]),
   );
   const clients = new Set(log.operations.map(({ client }) => client));
   const names = drawnNames(drawn);
-  for (const operation of operations.filter(({ atUs }) => atUs < endUs)) {
-    const { client, number, choices = {} } = operation;
+  for (const operation of operations) {
+    const { client, number, atUs, choices = {} } = operation;
     const made = logged.get(`${client}/${number}`);
+    // The step of a part may have run although its line has a later time.
+    if (atUs >= endUs && (made?.outcomes.length ?? 0) === 0) {
+      if (hasPassed && atUs > endUs) yield [operation, tooLate(endUs)];
+      continue;
+    }
     if (names.has(`operation/${client}`))
       yield [
         operation,
@@ -100,6 +104,11 @@ function* unusedOperations(
       ];
     else if (!clients.has(client))
       yield [operation, `the run started no client ${formatValue(client)}; correct the name`];
+    else if (made === undefined && hasPassed)
+      yield [
+        operation,
+        "its client had stopped or was still busy; put it before another operation",
+      ];
     if (made === undefined) continue;
     for (const [name, value] of Object.entries(choices)) {
       const [used, label] = [made.choices[name], formatValue(name)];
