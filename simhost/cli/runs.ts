@@ -109,13 +109,15 @@ export function addRuns(program: Command, { scenarios, host, end }: Simulator): 
   const names = scenarios.filter((one) => one.runsOnlyByName !== true).map(({ name }) => name);
   const defaults = DEFAULT_BATCH.map(({ name }) => name).filter((name) => names.includes(name));
   const known = scenarios.map(({ name }) => name);
-  const timed = [...defaults, ...TIMED_ONLY.filter((name) => known.includes(name))];
   const run = async (name: string | undefined, flags: Flags, command: Command): Promise<number> => {
     const refuse: Refuse = (problem) => command.error(`error: ${problem}`);
     const given = (those: readonly string[]): string | undefined =>
       those.find((flag) => command.getOptionValueSource(flag) === "cli");
     if (name === undefined && given([...MANY, ...CAMPAIGN]) === undefined)
       return refuse(`missing scenario; ${LIST}. With --seeds or --minutes, none is needed`);
+    // The phases and budgets of `cost` need its own number of stores.
+    const added = flags.stores === undefined ? TIMED_ONLY : [];
+    const timed = [...defaults, ...added.filter((one) => known.includes(one))];
     const unnamed = given(TIME) === undefined ? defaults : [...new Set([...timed, ...names])];
     const sources = name === undefined ? unnamed : name === ALL ? names : [name];
     const chosen = sources.map((source) => formatReference(source, flags));

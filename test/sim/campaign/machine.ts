@@ -3,7 +3,7 @@
  */
 import { setImmediate as drain } from "node:timers/promises";
 import { main } from "../../../simhost/cli/commands.ts";
-import { SCENARIOS } from "../../../scenarios/index.ts";
+import { NAMED_SCENARIOS } from "../../../scenarios/index.ts";
 import { type CampaignHost, type Host, type Job, lostJob } from "../../../sim/frontends/cli.ts";
 import type { Summary } from "../../../sim/frontends/cli.ts";
 
@@ -130,7 +130,7 @@ export async function onMachine(machine: Machine, line: string): Promise<Ended> 
     serveWeb: () => Promise.resolve("no network"),
   };
   const argv = line.split(" ").filter((word) => word !== "");
-  ended.status = await main(argv, SCENARIOS, host);
+  ended.status = await main(argv, NAMED_SCENARIOS, host);
   return ended;
 }
 
