@@ -81,6 +81,8 @@ let running = "the tests";
 /** Measures each file. A shard runs those that no other has taken. */
 async function runInTurn(): Promise<void> {
   const setTimeoutOf = await startTimeouts();
+  // A shard's warnings belong to the output of their file, which is printed only if it fails.
+  if (claims !== undefined) process.stderr.write = process.stdout.write.bind(process.stdout);
   for (const name of claims === undefined ? selected : longestFirst(selected, times)) {
     if (claims !== undefined && !claim(claims, name)) continue;
     [isIdle, running] = [false, name];
@@ -97,6 +99,7 @@ async function runInTurn(): Promise<void> {
     if (claims !== undefined)
       console.log(`\n${counts.failed > failedBefore ? FILE_FAILED : FILE_PASSED}`);
   }
+  Reflect.deleteProperty(process.stderr, "write");
   setTimeoutOf("the process, after its last test,", END_SECONDS);
   await cleanUp();
 }
