@@ -102,7 +102,8 @@ function onMessage(all: Map<string, Subscription>, message: ChangeDataEvent): Pr
     idleResolvedTs,
     acceptsResolve,
   } of message.events) {
-    if (acceptsResolve && regionId === 0 && event === undefined) continue;
+    const isEmpty = event === undefined && idle === undefined;
+    if (acceptsResolve && regionId === 0 && requestId === 0n && isEmpty) continue;
     if (idleResolvedTs !== 0n) {
       for (const { delivery, ...one } of all.values()) {
         const applies = one.isIdle && !one.isDeregistered && one.regionId === regionId;
