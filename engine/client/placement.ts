@@ -26,6 +26,7 @@ import { composeTimestamp, physicalOf, Timestamp } from "../base/timestamp.ts";
 import type { Backoff } from "./backoff.ts";
 import { ClientError } from "./errors.ts";
 import { LeaderFinder } from "./leader-finder.ts";
+import { LeastTimestamps } from "./least-timestamps.ts";
 import { OracleClock } from "./oracle-clock.ts";
 import type { Ports } from "./ports.ts";
 import { SharedLookups } from "./shared-lookups.ts";
@@ -78,8 +79,7 @@ export class Placement {
   latest: bigint = 0n;
   /** The least one; undefined before the first. */
   earliest: Timestamp | undefined;
-  /** Each receives the timestamps that were requested while it was listed. */
-  readonly listeners: Set<(issued: Timestamp) => void> = new Set();
+  readonly leastTimestamps: LeastTimestamps = new LeastTimestamps();
   readonly clock: OracleClock;
   readonly #ports: Ports;
   readonly #finder: LeaderFinder;
@@ -202,7 +202,7 @@ export class Placement {
   async timestamp(backoff: Backoff): Promise<Timestamp> {
     const { direct } = this.#ports;
     const askedMs = this.clock.wallMs();
-    const listeners = this.listeners.size === 0 ? undefined : [...this.listeners];
+    const { newest } = this.leastTimestamps;
     let issued = direct && (await direct.timestamp());
     if (issued !== undefined) backoff.check();
     else {
@@ -214,7 +214,7 @@ export class Placement {
     this.clock.record(physicalOf(issued), askedMs);
     if (issued > this.latest) this.latest = issued;
     if (this.earliest === undefined || issued < this.earliest) this.earliest = issued;
-    if (listeners !== undefined) for (const listener of listeners) listener(issued);
+    this.leastTimestamps.record(newest, issued);
     return issued;
   }
 

@@ -4,7 +4,7 @@ import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";
 import { checkBurst } from "./cost/bursts.ts";
-import { CALL_NAMES, type Costs } from "./cost/measure.ts";
+import { CALL_NAMES, type Costs, type Load } from "./cost/measure.ts";
 
 const test = suite("client: the cost of each call");
 const STATES = ["cold", "warm", "failover"] as const;
@@ -16,12 +16,17 @@ const SHAPES = [
   [200, 1],
 ] as const;
 
-test("ten times the rows or the calls take about ten times the work, and rows go in batches", async () => {
-  const workerData = CALL_NAMES.flatMap((name) =>
-    SHAPES.map(([calls, size]) => ({ name, calls, size, regions: 2 })),
-  );
+async function measureWork(workerData: readonly Load[]): Promise<Costs[]> {
   const thread = new Worker(new URL("cost/work-thread.js", import.meta.url), { workerData });
   const [costs] = (await once(thread, "message")) as [Costs[]];
+  return costs;
+}
+
+test("ten times the rows or the calls take about ten times the work, and rows go in batches", async () => {
+  const loads = CALL_NAMES.flatMap((name) =>
+    SHAPES.map(([calls, size]) => ({ name, calls, size, regions: 2 })),
+  );
+  const costs = await measureWork(loads);
   for (const name of CALL_NAMES) {
     const [small, large, few, many] = costs.splice(0, 4) as [Costs, Costs, Costs, Costs];
     const text = `${name}: ${JSON.stringify({ small, large, few, many })}`;
@@ -34,6 +39,14 @@ test("ten times the rows or the calls take about ten times the work, and rows go
     assert.ok(many.cold.work <= 4 * many.warm.work, text);
     assert.ok(large.cold.pd + large.cold.stores <= (name.endsWith("each key") ? 1010 : 40), text);
   }
+});
+
+test("a watch takes about the same work among 1,000 as among 100", async () => {
+  const name = "client.watch, open before the failover";
+  const loads = [100, 1000].map((calls) => ({ name, calls, size: 1, regions: 2 }));
+  const [few, many] = (await measureWork(loads)) as [Costs, Costs];
+  for (const state of STATES)
+    assert.ok(many[state].work <= 11 * few[state].work, JSON.stringify({ few, many }));
 });
 
 test("300 concurrent calls of each kind share their lookups and searches", async () => {

@@ -28,12 +28,11 @@ export async function firstPosition(cluster: Cluster, limits: Limits): Promise<F
   const { backoff } = retries;
   // A later request of this client may overtake this one, and its transaction must be delivered.
   let least = MAX_TIMESTAMP;
-  const listener = (issued: Timestamp): void => {
-    if (issued <= least) least = Timestamp(issued - 1n);
-  };
   const asking = placement.timestamp(backoff);
-  placement.listeners.add(listener);
-  const now = await asking.finally(() => placement.listeners.delete(listener));
+  const interval = placement.leastTimestamps.open();
+  const now = await asking.finally(() => {
+    least = Timestamp(placement.leastTimestamps.close(interval) - 1n);
+  });
   const { failedMs } = retries;
   if (failedMs === 0 && now <= least) return { now, atCall: now };
   const byTime =

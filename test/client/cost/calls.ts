@@ -1,4 +1,5 @@
 /** One use of each public call. The build fails if a class gets a method that is missing here. */
+import * as assert from "uvu/assert";
 import { Timestamp } from "../../../engine/base/timestamp.ts";
 import type { RawClient } from "../../../engine/client/raw-client.ts";
 import type { Snapshot } from "../../../engine/client/snapshot.ts";
@@ -49,8 +50,17 @@ const putAll: Use<Transaction> = (t, { keys }) => Promise.all(keys.map((key) => 
 
 const TYPED = subspace("typed", { key: ["string"], value: codecs.bytes });
 
-/** A watch needs a stream, which the mock lacks. `watch-sharing.test.ts` counts those streams. */
-const CLIENT_USES: Uses<TxnClient, "watch"> = {
+/** Reads up to the first commit, and ends the watch. */
+const watching =
+  (snapshot: boolean): Use<TxnClient> =>
+  async (client, { start, end, keys }) => {
+    const events = client.watch({ start, end, snapshot });
+    if (snapshot) assert.is((await events.next()).value?.changes.length, keys.length);
+    assert.is((await events.next()).value?.changes.length, keys.length);
+    await events.return();
+  };
+
+const CLIENT_USES: Uses<TxnClient> = {
   ...READS,
   "get, from a follower": (c, { start }) => c.get(start, { replicaRead: "follower" }),
   "get, from the nearest replica": (c, { start }) => c.get(start, { matchLabels: { zone: "a" } }),
@@ -62,6 +72,9 @@ const CLIENT_USES: Uses<TxnClient, "watch"> = {
     ),
   "transaction, in a subspace": (c, { keys }) =>
     c.transaction((t) => Promise.all(keys.map((key) => TYPED.put(t, [key], Uint8Array.of(1))))),
+  watch: watching(false),
+  "watch, with a snapshot": watching(true),
+  "watch, open before the failover": watching(false),
   timestamp: (c) => c.timestamp(),
   begin: (c) => c.begin(),
   snapshot: (c) => c.snapshot(),

@@ -5,6 +5,7 @@ import { RawClient } from "../../../engine/client/raw-client.ts";
 import { TxnClient } from "../../../engine/client/txn-client.ts";
 import { RAW_USES, type Rows, TXN_USES, type Use } from "./calls.ts";
 import { MockCluster, rowKey, ROWS } from "./mock-cluster.ts";
+import { COMMIT_AFTER_MS } from "./mock-feed.ts";
 
 export interface Load {
   readonly name: string;
@@ -18,6 +19,8 @@ export interface Cost {
   /** The requests to PD and to stores. */
   readonly pd: number;
   readonly stores: number;
+  /** The streams of the change feed that were opened. Their requests count in `stores`. */
+  readonly streams: number;
   readonly work: number;
 }
 
@@ -63,11 +66,16 @@ export async function measure(
         throw error;
     };
     await mock.run(Promise.all(all.map((rows) => call(rows).catch(onError))));
-    const stores = mock.count(/^(kv|raw)/i);
-    return { pd: mock.count(/./) - stores, stores, work: await takeWork() };
+    const stores = mock.count(/^(kv|raw|FeedRequest)/i);
+    const streams = mock.count(/^FeedStream/);
+    return { pd: mock.count(/./) - stores - streams, stores, streams, work: await takeWork() };
   };
   const [cold, warm] = [await burst(false), await burst(false)];
-  mock.kill("pd", 1000);
-  mock.kill("store", 4000);
+  const failOver = (): void => {
+    mock.kill("pd", 1000);
+    mock.kill("store", 4000);
+  };
+  if (name.endsWith("before the failover")) void mock.sleep(COMMIT_AFTER_MS / 2).then(failOver);
+  else failOver();
   return { cold, warm, failover: await burst(name === "raw.compareAndSwap") };
 }

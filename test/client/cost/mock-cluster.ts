@@ -7,8 +7,14 @@ import { EMPTY_KEY, type Key } from "../../../engine/base/bytes.ts";
 import { buildTag, LATEST_LEVEL } from "../../../engine/base/features.ts";
 import { encodeMemcomparable } from "../../../engine/base/memcomparable.ts";
 import { Cluster, type KeySpace } from "../../../engine/client/cluster.ts";
-import type { Answer, CallOptions, Ports, Signal } from "../../../engine/client/ports.ts";
-import { Error as RegionError } from "../../../engine/protocol/gen/errorpb.ts";
+import type {
+  Answer,
+  CallOptions,
+  FeedStream,
+  Ports,
+  Signal,
+} from "../../../engine/client/ports.ts";
+import { Error as RegionError, type NotLeader } from "../../../engine/protocol/gen/errorpb.ts";
 import { type Context, KvPair } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { type Region, Store } from "../../../engine/protocol/gen/metapb.ts";
 import { Member, ResponseHeader } from "../../../engine/protocol/gen/pdpb.ts";
@@ -20,6 +26,7 @@ import {
 } from "../../../engine/protocol/services.ts";
 import { batchingTimestamps } from "../../../sim/workloads/timestamp-batching.ts";
 import { regionOf } from "../scripted.ts";
+import { mockFeed } from "./mock-feed.ts";
 
 export const ROWS = 100_000;
 export const rowKey = (row: number): Key => `k${String(row).padStart(6, "0")}` as Key;
@@ -67,6 +74,7 @@ export class MockCluster {
     const ports: Ports = {
       transport: {
         pd: (to, call, options) => this.#call(call, options, () => this.#pd(to, call)),
+        feed: (to) => this.#feed(to),
         tikv: (to, call, options) => {
           this.mostInFlight = Math.max(this.mostInFlight, ++this.#inFlight);
           return this.#call(call, options, () => this.#store(to, call)).finally(
@@ -122,7 +130,7 @@ export class MockCluster {
     { timeoutMs, signal }: CallOptions,
     serve: () => object,
   ): Promise<Answer<never>> {
-    this.counts.set(method, (this.counts.get(method) ?? 0) + 1);
+    this.#record(method);
     const fields = serve();
     await this.sleep(Math.min(timeoutMs, this.roundTripMs), signal);
     if (signal?.aborted === true) return CANCELLED;
@@ -132,6 +140,30 @@ export class MockCluster {
       ok: true,
       reply: { method, response: METHODS[method]!.response.make(fields) } as never,
     };
+  }
+
+  #record(method: string): void {
+    this.counts.set(method, (this.counts.get(method) ?? 0) + 1);
+  }
+
+  #feed(to: string): FeedStream {
+    this.#record("FeedStream");
+    return mockFeed({
+      roundTripMs: this.roundTripMs,
+      sleep: (ms) => this.sleep(ms),
+      onRequest: () => this.#record("FeedRequest"),
+      isDead: () => to === "s1" && this.#electedMs.store !== undefined,
+      notLeader: (regionId) => this.#notLeader(to, regionId),
+      keysOf: ({ startKey, endKey }) => {
+        const [from, until] = [Number(startKey.slice(1, 7)), Number(endKey.slice(1, 7))];
+        return Array.from({ length: until - from }, (_, i) => rowKey(from + i));
+      },
+    });
+  }
+
+  #notLeader(to: string, regionId: number): NotLeader | undefined {
+    const leader = this.#regions[regionId - 1]!.peers[this.#leader("store") - 1]!;
+    return to === `s${leader.storeId}` ? undefined : { regionId, leader };
   }
 
   #leader(node: "store" | "pd"): number {
@@ -175,6 +207,11 @@ export class MockCluster {
           header,
           gcState: { txnSafePoint: this.safePoint, gcSafePoint: 0n, uncheckedFrom: 0n },
         };
+      case "IsBootstrapped":
+        return { header, featureLevel: LATEST_LEVEL };
+      case "SetGCBarrier":
+      case "DeleteGCBarrier":
+        return { header };
       case "LoadKeyspace":
         return {
           header,
@@ -188,9 +225,9 @@ export class MockCluster {
   #store(to: string, { method, request }: TikvCall): object {
     if (to === "s1" && this.#electedMs.store !== undefined) return LOST;
     const { regionId, replicaRead } = (request as { readonly context: Context }).context;
-    const leader = this.#regions[regionId - 1]!.peers[this.#leader("store") - 1]!;
-    if (to !== `s${leader.storeId}` && !replicaRead)
-      return { regionError: RegionError.make({ notLeader: { regionId, leader } }) };
+    const notLeader = this.#notLeader(to, regionId);
+    if (notLeader !== undefined && !replicaRead)
+      return { regionError: RegionError.make({ notLeader }) };
     switch (method) {
       case "KvBatchGet":
       case "RawBatchGet":
