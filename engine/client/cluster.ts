@@ -116,6 +116,8 @@ export class Cluster {
       const located = await this.locate(backoff, end);
       if (located.start < end) return located;
       const { startKey } = located.route.region;
+      const cached = this.regions.endingAt(startKey);
+      if (cached !== undefined) return this.#located(cached);
       const found = await this.#previousRegions.run(backoff, startKey, (own) =>
         this.placement.previousRegion(own, startKey),
       );

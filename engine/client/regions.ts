@@ -37,6 +37,11 @@ export class RegionCache {
     return region.endKey === EMPTY_KEY || key < region.endKey ? cursor.value : undefined;
   }
 
+  endingAt(key: Key): Route | undefined {
+    const cursor = tree.seekBefore(this.#routes, key);
+    return cursor.valid && cursor.value.region.endKey === key ? cursor.value : undefined;
+  }
+
   /**
    * Enters a region in place of all that it overlaps. Without a leader its first member is asked.
    */
