@@ -7,7 +7,7 @@ import { setImmediate } from "node:timers/promises";
 import { assert } from "../../engine/base/assert.ts";
 import { PeerId, Ticket } from "../../engine/base/ids.ts";
 import type { Now } from "../../engine/base/time.ts";
-import type { Answer, Ports } from "../../engine/client/ports.ts";
+import type { Answer, Ports, Signal } from "../../engine/client/ports.ts";
 import * as placement from "../../engine/placement/index.ts";
 import type { PdCall, PdReply, TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import { CountingReader, countMessage, countWrites } from "../../engine/storage/io-counts.ts";
@@ -80,8 +80,7 @@ export class LockstepCluster {
       },
       clock: {
         nowMs: () => this.nowMs,
-        sleep: (ms) =>
-          new Promise((wake) => this.#sleepers.push({ untilMs: this.nowMs + ms, wake })),
+        sleep: (ms, signal) => this.#sleep(ms, signal),
       },
       random: { next: () => 0.5 },
       log: undefined,
@@ -116,6 +115,18 @@ export class LockstepCluster {
       if (isDone()) return;
       assert(this.nowMs < endMs, "the cluster makes progress");
     }
+  }
+
+  #sleep(ms: number, signal: Signal | undefined): Promise<void> {
+    if (signal?.aborted === true) return Promise.resolve();
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        signal?.removeEventListener("abort", wake);
+        resolve();
+      };
+      signal?.addEventListener("abort", wake);
+      this.#sleepers.push({ untilMs: this.nowMs + ms, wake });
+    });
   }
 
   #round(): void {
