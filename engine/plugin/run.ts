@@ -11,10 +11,7 @@ import { RegionStorage, type StoragePort } from "./storage.ts";
 import type { LoadedPlugin } from "./types.ts";
 import { KeyspaceCodec } from "../client/keyspace-codec.ts";
 import { mapRequestKeys } from "../protocol/message-keys.ts";
-
-export const DEFAULT_TIME_LIMIT_MS = 10_000;
-const MAX_RESULT_BYTES = 4 << 20;
-const MAX_ERROR_LENGTH = 2000;
+import { MAX_ERROR_LENGTH, MAX_RESULT_BYTES } from "./limits.ts";
 
 /** Never rejects. The caller enforces the time limit. */
 export async function runPlugin(

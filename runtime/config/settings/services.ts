@@ -1,7 +1,7 @@
 /** The settings of a store's addresses, its coprocessor plugins and its services for BR. */
 // oxlint-disable typescript/no-unnecessary-type-assertion -- isolatedDeclarations needs them.
 import { DEFAULT_BR } from "../../../engine/br/ports.ts";
-import { DEFAULT_TIME_LIMIT_MS } from "../../../engine/plugin/run.ts";
+import { DEFAULT_TIME_LIMIT_MS } from "../../../engine/plugin/limits.ts";
 
 export const ADDRESS_SETTINGS = {
   "server.addr": {
