@@ -102,7 +102,7 @@ test("a rejection that an acknowledgement of the same instant has overtaken show
   leader.input({ type: "unreachable", peer: leader.state.peers[0]!.peer });
   const { state, heardMs: sentAt } = leader.state.peers[0]!;
   is(state, "probe");
-  leader.receive(2, { ...accepted(3, 4), rejected: true, sentAt } as RaftMessage);
+  leader.receive(2, { ...accepted(3, 4), rejected: true, sentAt });
   is(leader.took("contradiction").length, 0);
   is(leader.state.peers[0]!.matched, 4);
 });
