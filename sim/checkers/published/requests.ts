@@ -45,6 +45,7 @@ export function recordRequests({ world, record, nowMs, before, after, inputs }: 
       isAtLeader: [before, after].some(
         (state) => replicaIn(state, context?.regionId ?? 0)?.raft.role === "leader",
       ),
+      peer: context && replicaIn(before, context.regionId)?.peer.id,
       term: context && replicaIn(before, context.regionId)?.raft.term,
       commit,
       issuedTs,
@@ -85,6 +86,9 @@ function checkReadBounds(step: StoreStep, request: OpenRequest, reply: TikvReply
   checkPageSize(step, call, reply);
   const replica = replicaIn(step.after, context.regionId);
   if (replica === undefined || epochOf(replica.region).version !== context.regionEpoch?.version)
+    return void unjudged(step, "read index", CHANGED);
+  // A slow read keeps its snapshot while its peer is removed and a new one is created.
+  if (request.peer !== undefined && request.peer !== replica.peer.id)
     return void unjudged(step, "read index", CHANGED);
   // Above its safe ts, a leader may serve a stale read by the rules of a normal one.
   const isStale =

@@ -82,7 +82,8 @@ export interface OpenRequest {
   readonly arrivedMs: number;
   /** The store led the region at the start or the end of the step in which it arrived. */
   readonly isAtLeader: boolean;
-  /** The term and the commit index are those of the store's replica. */
+  /** The peer, the term and the commit index are those of the store's replica. */
+  readonly peer: number | undefined;
   readonly term: number | undefined;
   readonly commit: number;
   readonly issuedTs: bigint;
