@@ -19,6 +19,7 @@ import { Cluster, type Node } from "./harness.ts";
 
 class MergingPlacement extends ScriptedPlacement {
   announcedLevel: number = LATEST_LEVEL;
+  answersScans = true;
   /** Repeated while the source has this version. */
   order: { readonly source: Region; readonly target: Region } | undefined;
 
@@ -31,7 +32,7 @@ class MergingPlacement extends ScriptedPlacement {
       if (isReplaced) this.regions.delete(old.id);
     }
     if (call.method === "ScanRegions") {
-      const regionMetas = known
+      const regionMetas = (this.answersScans ? known : [])
         .filter((region) => this.regions.has(region.id) && overlaps(region, call.request))
         .sort((a, b) => (a.startKey < b.startKey ? -1 : 1));
       return { method: call.method, response: ScanRegionsResponse.make({ regionMetas }) };

@@ -171,6 +171,30 @@ test("a source that a snapshot of its target does not cover is removed", () => {
   assertWhole(follower);
 });
 
+test("a candidate removes a stale source without PD, unless the target still needs its data", () => {
+  const cluster = new MergeCluster();
+  cluster.placement.answersScans = false;
+  const follower = mergeWithoutFollower(cluster);
+  cluster.split("p");
+  compactLog(cluster);
+  const elect = (): void => {
+    const { node, replica } = cluster.leaderAt("a");
+    node.misses = (message) => "region" in message && message.region === replica.region.id;
+    cluster.run(10_000);
+    node.misses = () => false;
+    cluster.run(10_000);
+  };
+  follower.misses = (one) => one.type !== "raft" || one.message.type !== "vote_request";
+  elect();
+  assert.is(rangesOn(follower), "-m m-");
+  assertWhole(follower);
+  follower.misses = () => false;
+  cluster.until("the target has caught up", () => rangesOn(follower) === "-m p-");
+  elect();
+  assert.is(rangesOn(follower), "-p p-");
+  assertWhole(follower);
+});
+
 test("the leader tells a peer of its removal, before the peer asks for votes", () => {
   const cluster = new MergeCluster();
   const follower = cluster.follower();

@@ -22,6 +22,7 @@ import { canRestore } from "../../region/snapshot/restore.ts";
 import type { PeerRemoved, RaftEnvelope } from "../../region/types.ts";
 import type { RecoveredGroup } from "../../storage/types.ts";
 import { runLockChecks } from "../timestamps/lock-checks.ts";
+import { removeStaleSources } from "./stale.ts";
 import { excludeOlderPeers, lookUp } from "./tombstones.ts";
 import { tombstoneWatermark } from "../disk/tombstone-records.ts";
 import type { PeerCheck } from "../pd/state.ts";
@@ -83,6 +84,7 @@ function receiverOf(
     if (!canLeave(turn, existing)) return undefined;
     destroy(turn, existing, envelope);
   }
+  if (envelope.message.type === "vote_request") removeStaleSources(turn, envelope);
   if (!mayCreate(turn, envelope)) return undefined;
   if (envelope.to > tombstoneWatermark(turn)) return create(turn, from, envelope);
   lookUp(turn, { type: "check_peer", region: envelope.region, from, envelope });

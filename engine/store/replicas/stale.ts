@@ -11,6 +11,7 @@ import { canLeave, destroy } from "../../region/destroy.ts";
 import { proposeMergeStep } from "../../region/merge/propose.ts";
 import { isReservedFor } from "../../region/merge/state.ts";
 import { regionId, type Replica } from "../../region/replica.ts";
+import type { RaftEnvelope } from "../../region/types.ts";
 import { header } from "../pd/header.ts";
 import { callPdOnce } from "../pd/calls.ts";
 import type { ReplicasTurn } from "./turn.ts";
@@ -43,14 +44,28 @@ export function onStaleCheck(
   const last = found.regionMetas.at(-1);
   if (replica?.applied !== check.applied || old === undefined) return;
   if (last === undefined || !overlaps(last, old)) return;
-  if (last.endKey !== EMPTY_KEY && (old.endKey === EMPTY_KEY || last.endKey < old.endKey)) {
-    return scan(turn, check, last.endKey, old.endKey);
-  }
+  if (endsBefore(last.endKey, old.endKey)) return scan(turn, check, last.endKey, old.endKey);
   if (last.id === check.region || epochOf(last).version <= epochOf(old).version) return;
   const [next] = remaining;
   if (next === undefined) removeStale(turn, replica);
   else scan(turn, { ...check, remaining }, next.startKey, next.endKey);
 }
+
+/**
+ * Removes the sources of merges whose last key a candidate of a later region holds. PD cannot give
+ * that proof if such sources keep the region from electing the leader that would report it.
+ */
+export function removeStaleSources(turn: ReplicasTurn, candidate: RaftEnvelope): void {
+  for (const replica of turn.replicas.overlapping(candidate.startKey, candidate.endKey)) {
+    const { merge, region } = replica;
+    if (merge === undefined || merge.phase === "reserved") continue;
+    if (candidate.version > epochOf(region).version && !endsBefore(candidate.endKey, region.endKey))
+      removeStale(turn, replica);
+  }
+}
+
+const endsBefore = (end: Key, other: Key): boolean =>
+  end !== EMPTY_KEY && (other === EMPTY_KEY || end < other);
 
 function removeStale(turn: ReplicasTurn, replica: Replica): void {
   const { merge, region } = replica;
