@@ -4,6 +4,8 @@
  */
 import { type KeyObject, webcrypto } from "node:crypto";
 import { isIP } from "node:net";
+// The next library needs this polyfill when it loads.
+import "reflect-metadata";
 import * as x509 from "@peculiar/x509";
 
 export interface Pems {

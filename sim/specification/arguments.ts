@@ -29,7 +29,9 @@ export type Drawn<Options> = {
 };
 
 export type OptionsOf<Method extends (...args: never[]) => unknown> =
-  Required<Parameters<Method>> extends readonly [...unknown[], infer Last] ? Last : never;
+  Required<Parameters<Method>> extends readonly [...unknown[], infer Last]
+    ? NonNullable<Last>
+    : never;
 
 export type Table<Options> = {
   readonly [Name in keyof Required<Options>]: Arbitrary<Drawn<Options>[Name]>;
