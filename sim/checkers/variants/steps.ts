@@ -5,6 +5,7 @@
  * step leaves consistent accounts.
  */
 import { assert } from "../../../engine/base/assert.ts";
+import { plusIndex } from "../../../engine/base/ids.ts";
 import { coprocessorOf } from "../../../engine/coprocessor/job.ts";
 import type { GetRequest } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import * as placement from "../../../engine/placement/index.ts";
@@ -54,6 +55,18 @@ function otherValues(field: unknown, key: string | number): readonly unknown[] {
 function absence(field: unknown, key: string | number): readonly unknown[] {
   const isMessage = typeof field === "object" && Object.getPrototypeOf(field) === Object.prototype;
   return isMessage && typeof key === "string" && key !== "value" ? [undefined] : [];
+}
+
+/** The decoder numbers the entries of an append from its previous index. */
+export function asDecoded(input: store.StoreInput): store.StoreInput {
+  if (input.type !== "received" || input.message.type !== "raft") return input;
+  const { message } = input.message;
+  if (message.type !== "append_request") return input;
+  const entries = message.entries.map((entry, i) => ({
+    ...entry,
+    index: plusIndex(message.previousIndex, 1 + i),
+  }));
+  return { ...input, message: { ...input.message, message: { ...message, entries } } };
 }
 
 /** For each replica with other peers: a message of a later term, or the news of its removal. */
@@ -165,7 +178,7 @@ export function watchStepVariants(world: World): void {
       return result;
     };
     const run = (...steps: store.StoreInput[][]) => steps.reduce((a, b) => step(a, b).state, copy);
-    changeFields(machine, input, (changed) => run([changed]));
+    changeFields(machine, input, (changed) => run([asDecoded(changed)]));
     if (input.type === "received") attempt(machine, `${kind} twice`, () => run([input, input]));
     if ("answer" in input)
       attempt(machine, `a failure of ${kind}`, () => run([{ ...input, answer: NO_ANSWER }]));
