@@ -114,7 +114,12 @@ test("a store repeats a failed flush until its disk has space", async () => {
 
 test("a request explains its own time, and a backoff only if it has failed", async () => {
   /** Two such requests take the first 100 ms of a minute. */
-  const waitedMs = async (method: string, response?: object, sinceUs = 0): Promise<number> => {
+  const waitedMs = async (
+    method: string,
+    response?: object,
+    sinceUs = 0,
+    keys: string[] = [],
+  ): Promise<number> => {
     const world = { timeUs: 0 };
     const log = new RequestLog(world);
     const answer = () =>
@@ -123,7 +128,11 @@ test("a request explains its own time, and a backoff only if it has failed", asy
       transport: { tikv: answer, pd: answer },
     } as unknown as Ports);
     const to = /^(K|Raw)/.test(method) ? "tikv" : "pd";
-    const send = () => transport[to]("", { method } as never, { timeoutMs: 1, signal: undefined });
+    const send = () =>
+      transport[to]("", { method, request: { keys } } as never, {
+        timeoutMs: 1,
+        signal: undefined,
+      });
     const sent = [send(), send()];
     world.timeUs = 100_000;
     await Promise.all(sent);
@@ -139,6 +148,12 @@ test("a request explains its own time, and a backoff only if it has failed", asy
   assert.is(await waitedMs("GetGCState", {}), 100);
   for (const other of ["Tso", "KvGet", "KVPessimisticRollback"])
     assert.is(await waitedMs(other), 0);
+  // Only a read of no keys searches for a leader.
+  for (const read of ["KvBatchGet", "RawBatchGet"]) {
+    assert.is(await waitedMs(read), 3100);
+    assert.is(await waitedMs(read, {}), 100);
+    assert.is(await waitedMs(read, undefined, 0, ["k"]), 0);
+  }
 });
 
 test.run();

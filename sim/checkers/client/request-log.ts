@@ -5,7 +5,7 @@
 import type { Answer, Ports } from "../../../engine/client/ports.ts";
 import type { Error as RegionError } from "../../../engine/protocol/gen/errorpb.ts";
 import type { ResponseHeader } from "../../../engine/protocol/gen/pdpb.ts";
-import type { PdReply, TikvReply } from "../../../engine/protocol/services.ts";
+import type { PdReply, TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
 import type { World } from "../../kernel/world.ts";
 
 /** The longest backoffs after an outdated route, a failure, and a store that is busy or full. */
@@ -16,8 +16,12 @@ const BUSY_BACKOFF_MS = 10_000;
 /** The requests to stores that are recorded. */
 const METHODS: readonly string[] = ["KVPessimisticRollback", "RawCoprocessor"];
 
+/** The calls of a burst wait while a read of no keys searches for their region's leader. */
+const isProbe = (call: TikvCall): boolean =>
+  (call.method === "KvBatchGet" || call.method === "RawBatchGet") && call.request.keys.length === 0;
+
 interface Wait {
-  /** Undefined for a request to PD. */
+  /** Undefined for a request to PD or a probe, for which any call may wait. */
   readonly method: string | undefined;
   readonly startUs: number;
   /** Includes the backoff. Infinite while the request is in flight. */
@@ -40,6 +44,7 @@ export class RequestLog {
       tikv: (address, call, options) => {
         const answering = ports.transport.tikv(address, call, options);
         if (METHODS.includes(call.method)) this.#record(call.method, answering);
+        else if (isProbe(call)) this.#record(undefined, answering);
         return answering;
       },
       pd: (endpoint, call, options) => {
@@ -51,7 +56,7 @@ export class RequestLog {
     return { ...ports, transport };
   }
 
-  /** For how much of the time since then it has waited for PD, or for a store's `method`. */
+  /** For how much of the time since then it has waited for a route, or for a store's `method`. */
   waitedMs(sinceUs: number, method?: string): number {
     let [waitedUs, countedToUs] = [0, sinceUs];
     for (const wait of this.#waits) {
