@@ -13,6 +13,8 @@ const costScenario = (name: string, gigabytes: number): Scenario => ({
     (world) => costPart(world, gigabytes),
   ),
   cluster: { stores: [4], members: [1], replicas: [3] },
+  // The phase `move` replaces the third store with the fourth.
+  minStores: 4,
   knobs: { productionTimers: true, byReference: false },
   timing: { cpuFactor: 1, readUs: 100, pageCachePercent: 0 },
   checkers: [watchFailures, watchReadWork, watchIoCounts],

@@ -97,6 +97,8 @@ export interface Scenario {
   readonly checkers?: readonly ((world: World) => void)[];
   /** A run is so long that `all` leaves the scenario out. */
   readonly runsOnlyByName?: boolean;
+  /** `--stores` must give at least this many stores. The default is 1. */
+  readonly minStores?: number;
   /** Creates the driver of a user's workload, once per run. */
   readonly driver?: () => WorkloadDriver;
 }

@@ -50,13 +50,14 @@ function withOverrides(scenario: Scenario, { stores, duration }: Overrides): Sce
     hasFixedDuration: duration !== undefined,
   };
   if (stores === undefined) return timed;
-  const { cluster, workload, faultRules = [] } = scenario;
+  const { cluster, workload, faultRules = [], minStores = 1 } = scenario;
   const targeted = faultRules.flatMap(({ targets }) =>
     targets.map((target) => Number(/^store (\d+)$/.exec(target)?.[1] ?? 1)),
   );
   const { replicaCounts = [] } = workload;
   const replicas = replicaCounts.length === 0 ? 1 : Math.min(...replicaCounts);
-  readInteger("--stores for this scenario", stores, Math.max(replicas, ...targeted), MAX_STORES);
+  const least = Math.max(minStores, replicas, ...targeted);
+  readInteger("--stores for this scenario", stores, least, MAX_STORES);
   return { ...timed, cluster: { ...cluster, stores: [stores] } };
 }
 
