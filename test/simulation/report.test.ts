@@ -4,7 +4,7 @@ import type { RetryOptions, Transaction } from "rutile/client";
 import { open } from "rutile/embedded";
 import { codecs, type SimulatedProcess, type Simulation, type SimulationOptions } from "rutile/sim";
 import { copyOf } from "../../simhost/simulation/report/activity.ts";
-import { valueText } from "../../simhost/simulation/report/text.ts";
+import { errorText, valueText } from "../../simhost/simulation/report/text.ts";
 import { suite } from "../harness.ts";
 import { failureOf, SMALL } from "./programs.ts";
 
@@ -50,6 +50,11 @@ test("a transaction has its source, reads, puts, deletes and locks", async () =>
     "get a/2 = nothing (deleted by T3)\nits body threw an error: no",
     "compareAndSwap(r, 1, 2) did not swap: it found nothing",
   );
+});
+
+test("an error's lines are joined, and its other control characters are escaped", () => {
+  const error = new Error("not equal:\r\n\n  \x1b[32m1\x1b[39m !== 2\x1b[2J\n");
+  assert.is(errorText(error), "an error: not equal: 1 !== 2\\x1b[2J");
 });
 
 test("keys are shown without the prefix of their keyspace", async () => {

@@ -5,7 +5,7 @@ import type { KeyRange } from "../../../engine/base/range.ts";
 import { bytesOf } from "../../../engine/client/bytes.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import { codecs } from "../../../runtime/client/typed/codecs.ts";
-import { printable } from "../../../runtime/printable.ts";
+import { printable, printableLines } from "../../../runtime/printable.ts";
 import { clientKeyText } from "../../../sim/base/trace/key-text.ts";
 import { copyOf, type Value } from "./activity.ts";
 
@@ -81,7 +81,11 @@ export function messageOf(error: unknown): string {
   return typeof error === "string" ? error : inspect(error, { breakLength: Infinity });
 }
 
+/** Joins the lines of the message, because those of `node:assert` have several, with colours. */
 export function errorText(error: unknown): string {
-  const text = printable(cut(messageOf(error), MAX_ERROR_LENGTH));
+  const lines = messageOf(error)
+    .split("\n")
+    .map((line) => printableLines(line.trim()));
+  const text = printable(cut(lines.filter((line) => line !== "").join(" "), MAX_ERROR_LENGTH));
   return `${error instanceof ClientError ? error.reason : "an error"}: ${text}`;
 }
