@@ -13,7 +13,7 @@ import {
 import type { CompleteOptions } from "../../sim/frontends/simulation/options.ts";
 import { findCaller } from "./callers.ts";
 import { SimulationError } from "./simulate.ts";
-import { warnUnknownOptions } from "./unknown-options.ts";
+import { refuseNullOptions, warnUnknownOptions } from "./unknown-options.ts";
 import { reportLast, sources } from "./unreached.ts";
 
 export interface ScenarioConstraints {
@@ -33,12 +33,16 @@ type Scenario = Pick<CompleteOptions, Drawn>;
  * others have faults of a larger cluster. It shrinks to fewer faults, a smaller cluster and default
  * settings. The seed is not shrunk: a smaller seed is not a simpler run.
  */
-export function arbitraryScenario({
-  faults = [...FAULT_NAMES, ...CALL_FAULT_NAMES],
-  maxFaults = 3,
-  maxStores = 5,
-  ...unknown
-}: ScenarioConstraints = {}): fc.Arbitrary<Pick<CompleteOptions, Drawn>> {
+export function arbitraryScenario(
+  constraints: ScenarioConstraints = {},
+): fc.Arbitrary<Pick<CompleteOptions, Drawn>> {
+  refuseNullOptions("arbitraryScenario()", constraints);
+  const {
+    faults = [...FAULT_NAMES, ...CALL_FAULT_NAMES],
+    maxFaults = 3,
+    maxStores = 5,
+    ...unknown
+  } = constraints;
   warnUnknownOptions("arbitraryScenario()", unknown, ["faults", "maxFaults", "maxStores"]);
   const timed = faults.filter(isTimedFault);
   const clusters: fc.Arbitrary<Scenario> = fc.record({

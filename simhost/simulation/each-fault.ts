@@ -13,6 +13,7 @@ import { createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
 import { Coverage } from "./coverage.ts";
 import { isSkip } from "./skips.ts";
 import { simulate, simulateOnce, type SimulationOptions } from "./simulate.ts";
+import { refuseNullOptions } from "./unknown-options.ts";
 
 /** As for `simulate`, but the defaults are one store, one member and the usual settings. */
 export interface EachFaultOptions extends Omit<SimulationOptions, "faults" | "schedule"> {
@@ -43,8 +44,10 @@ const NO_FAULTS: Schedule = { ...WHOLE, drawn: [...SEEDED_KINDS, "knob"] };
  */
 export async function simulateEachFault(
   body: (simulation: Simulation) => Promise<unknown>,
-  { maxRuns: bound, ...given }: EachFaultOptions = {},
+  options: EachFaultOptions = {},
 ): Promise<EachFaultResult> {
+  refuseNullOptions("simulateEachFault()", options);
+  const { maxRuns: bound, ...given } = options;
   const maxRuns = bound ?? 1000;
   const { faults = CALL_FAULT_NAMES, coverage = new Coverage() } = given;
   if (!(maxRuns >= 0) || Math.floor(maxRuns) !== maxRuns)
@@ -54,10 +57,10 @@ export async function simulateEachFault(
   if (Reflect.get(given, "schedule") !== undefined)
     throw new TypeError("simulateEachFault() takes no schedule; pass it to simulate()");
   const { stores = 1, members = 1, settings = "usual" } = given;
-  const options = { ...given, faults, coverage, stores, members, settings };
+  const common = { ...given, faults, coverage, stores, members, settings };
   const targets: Target[] = [];
   const log = createDecisionLog();
-  await simulateOnce(body, { ...options, schedule: NO_FAULTS }, log, (one) => targets.push(one));
+  await simulateOnce(body, { ...common, schedule: NO_FAULTS }, log, (one) => targets.push(one));
   const schedule = { ...WHOLE, drawn: SEEDED_KINDS, settings: log.settings };
   let [runs, untried] = [0, 0];
   for (const target of targets.sort((a, b) => orderOf(a) - orderOf(b))) {
@@ -65,7 +68,7 @@ export async function simulateEachFault(
       if (runs === maxRuns) untried += 1;
       else {
         runs += 1;
-        await simulate(body, { ...options, schedule: { ...schedule, strikes: [fault] } }).catch(
+        await simulate(body, { ...common, schedule: { ...schedule, strikes: [fault] } }).catch(
           (error: unknown) => {
             if (!isSkip(error)) throw error;
           },

@@ -28,7 +28,7 @@ import { problemOfInvariant } from "./report/invariant.ts";
 import { Review } from "./report/review.ts";
 import { isSkip } from "./skips.ts";
 import type { Snapshot } from "../../engine/client/snapshot.ts";
-import { warnUnknownOptions } from "./unknown-options.ts";
+import { refuseNullOptions, warnUnknownOptions } from "./unknown-options.ts";
 import { displayName } from "../../sim/base/labels.ts";
 import type { CoprocessorPlugin } from "../../engine/plugin/types.ts";
 import { observer } from "../../runtime/client/tracing.ts";
@@ -156,6 +156,7 @@ export async function simulateOnce<T>(
   onTarget?: (target: Target) => void,
   needsReport: boolean = true,
 ): Promise<SimulationResult<T>> {
+  refuseNullOptions("simulate()", options);
   const { setup, invariant, html, coverage, ambient = "refuse", plugins = {}, ...given } = options;
   warnUnknownOptions("simulate()", given, [
     ...Object.keys(DEFAULTS),

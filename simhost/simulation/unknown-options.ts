@@ -1,6 +1,12 @@
 /** Warns about misspelled options. They are not errors, because released programs may pass them. */
 const warned = new Set<string>();
 
+/** A default parameter replaces only `undefined`, and destructuring `null` gives no useful error. */
+export function refuseNullOptions(caller: string, options: object | null): void {
+  if (options === null)
+    throw new TypeError(`the options of ${caller} must be an object or undefined, not null`);
+}
+
 /** Warns once per process and option: a property test makes the same call hundreds of times. */
 export function warnUnknownOptions(
   caller: string,

@@ -23,7 +23,10 @@ export async function runInProcess(
   args: readonly string[],
   typed?: string,
 ): Promise<Ended> {
-  const streams = [process.stdout, process.stderr];
+  // The test runner may have redirected a stream, so its `write` is restored and not deleted.
+  const writes = [process.stdout, process.stderr].map(
+    (one) => [one, Reflect.get(one, "write")] as const,
+  );
   const [exitCode, listeners] = [process.exitCode, process.stderr.listeners("error")];
   const [stdin, { isTTY }] = [Object.getOwnPropertyDescriptor(process, "stdin")!, process.stderr];
   let [stdout, output] = ["", ""];
@@ -39,7 +42,7 @@ export async function runInProcess(
     await program.parseAsync(args, { from: "user" });
     return { status: process.exitCode, stdout, output };
   } finally {
-    for (const stream of streams) Reflect.deleteProperty(stream, "write");
+    for (const [stream, write] of writes) stream.write = write;
     for (const added of process.stderr.listeners("error").slice(listeners.length))
       process.stderr.off("error", added as () => void);
     Object.defineProperty(process, "stdin", stdin);

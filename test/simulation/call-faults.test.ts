@@ -177,6 +177,14 @@ test("a stall beside a process that polls takes few events, on any cluster", asy
   }
 });
 
+test("null in place of the options is refused with the name of the function", async () => {
+  for (const run of [simulate, simulateEachFault]) {
+    const problem = await run(put, null as never).then(() => "", String);
+    assert.match(problem, `TypeError: the options of ${run.name}() must be an object`);
+  }
+  assert.throws(() => arbitraryScenario(null as never), /options of arbitraryScenario\(\) must be/);
+});
+
 test("the bound on runs is kept and reported", async () => {
   const all = await simulateEachFault(put, FAILURES);
   const some = await simulateEachFault(put, { ...FAILURES, maxRuns: 2 });
@@ -221,8 +229,9 @@ test("a property that passes prints what it never reached", async () => {
   );
   const details = await fc.check(property, { numRuns: 2 });
   let printed = "";
+  const write = process.stderr.write.bind(process.stderr);
   process.stderr.write = (line: string) => Boolean((printed += line));
-  await shrinkFaults(details).finally(() => Reflect.deleteProperty(process.stderr, "write"));
+  await shrinkFaults(details).finally(() => (process.stderr.write = write));
   assert.match(
     printed,
     /2 runs never reached "it fails", .*"commit: undetermined".*call-faults\.test/,
