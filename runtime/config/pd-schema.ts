@@ -2,32 +2,17 @@
 import { SCHEDULE_SETTINGS } from "./schedule.ts";
 import { type FileOf, type SchemaOf, schemaOf } from "./setting.ts";
 import { MEMBER_SETTINGS, TIMING_SETTINGS } from "./settings/member.ts";
-import {
-  ALLOWED_NAME_SETTINGS,
-  CERTIFICATE_SETTINGS,
-  ENCRYPTION_SETTINGS,
-  LOG_SETTINGS,
-  PERMISSION_SETTINGS,
-  REDACTION_SETTINGS,
-} from "./settings/shared.ts";
+import { LOG_SETTINGS, SECURITY_SETTINGS } from "./settings/shared.ts";
 
 export const PD_SETTINGS: typeof TIMING_SETTINGS &
   typeof MEMBER_SETTINGS &
-  typeof CERTIFICATE_SETTINGS &
-  typeof ALLOWED_NAME_SETTINGS &
+  typeof SECURITY_SETTINGS &
   typeof LOG_SETTINGS &
-  typeof REDACTION_SETTINGS &
-  typeof PERMISSION_SETTINGS &
-  typeof ENCRYPTION_SETTINGS &
   typeof SCHEDULE_SETTINGS = {
   ...MEMBER_SETTINGS,
   ...TIMING_SETTINGS,
-  ...CERTIFICATE_SETTINGS,
-  ...ALLOWED_NAME_SETTINGS,
+  ...SECURITY_SETTINGS,
   ...LOG_SETTINGS,
-  ...REDACTION_SETTINGS,
-  ...PERMISSION_SETTINGS,
-  ...ENCRYPTION_SETTINGS,
   ...SCHEDULE_SETTINGS,
 };
 

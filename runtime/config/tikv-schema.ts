@@ -2,24 +2,13 @@
 import { type FileOf, type SchemaOf, schemaOf } from "./setting.ts";
 import { LOAD_SETTINGS, RAFT_SETTINGS, SPLIT_SETTINGS } from "./settings/regions.ts";
 import { ADDRESS_SETTINGS, BR_SETTINGS, PLUGIN_SETTINGS } from "./settings/services.ts";
-import {
-  ALLOWED_NAME_SETTINGS,
-  CERTIFICATE_SETTINGS,
-  ENCRYPTION_SETTINGS,
-  LOG_SETTINGS,
-  PERMISSION_SETTINGS,
-  REDACTION_SETTINGS,
-} from "./settings/shared.ts";
+import { LOG_SETTINGS, SECURITY_SETTINGS } from "./settings/shared.ts";
 import { CAPACITY_SETTINGS, ENGINE_SETTINGS, STORAGE_SETTINGS } from "./settings/storage.ts";
 import { TRANSACTION_SETTINGS } from "./settings/transactions.ts";
 
 export const TIKV_SETTINGS: typeof LOG_SETTINGS &
   typeof ADDRESS_SETTINGS &
-  typeof CERTIFICATE_SETTINGS &
-  typeof ENCRYPTION_SETTINGS &
-  typeof REDACTION_SETTINGS &
-  typeof PERMISSION_SETTINGS &
-  typeof ALLOWED_NAME_SETTINGS &
+  typeof SECURITY_SETTINGS &
   typeof STORAGE_SETTINGS &
   typeof ENGINE_SETTINGS &
   typeof PLUGIN_SETTINGS &
@@ -31,11 +20,7 @@ export const TIKV_SETTINGS: typeof LOG_SETTINGS &
   typeof LOAD_SETTINGS = {
   ...LOG_SETTINGS,
   ...ADDRESS_SETTINGS,
-  ...CERTIFICATE_SETTINGS,
-  ...ENCRYPTION_SETTINGS,
-  ...REDACTION_SETTINGS,
-  ...PERMISSION_SETTINGS,
-  ...ALLOWED_NAME_SETTINGS,
+  ...SECURITY_SETTINGS,
   ...STORAGE_SETTINGS,
   ...ENGINE_SETTINGS,
   ...PLUGIN_SETTINGS,

@@ -136,3 +136,15 @@ export const ENCRYPTION_SETTINGS = {
   },
   "security.encryption.previous-master-key.path": { kind: "text", meaning: "the file of that key" },
 } as const;
+
+export const SECURITY_SETTINGS: typeof CERTIFICATE_SETTINGS &
+  typeof ENCRYPTION_SETTINGS &
+  typeof REDACTION_SETTINGS &
+  typeof PERMISSION_SETTINGS &
+  typeof ALLOWED_NAME_SETTINGS = {
+  ...CERTIFICATE_SETTINGS,
+  ...ENCRYPTION_SETTINGS,
+  ...REDACTION_SETTINGS,
+  ...PERMISSION_SETTINGS,
+  ...ALLOWED_NAME_SETTINGS,
+};
