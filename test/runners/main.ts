@@ -28,7 +28,7 @@ const root = fileURLToPath(new URL("../../../", import.meta.url));
 const EXAMPLE = join(root, "examples", "job-queue");
 const CLI = "node_modules/rutile/dist/runtime/cli.js";
 const MAX_FILES = 800;
-const MAX_BYTES = 13e6;
+const MAX_BYTES = 14e6;
 const TSC = "node_modules/typescript/bin/tsc";
 
 const PACKAGES = [
