@@ -2,6 +2,7 @@
  * Keeps the uncaught errors of simulated code from Node's handlers, which would end the test's
  * process without a seed. A listener would not do: the test runner's listeners would run as well.
  */
+import timers from "node:timers";
 import { runInThisContext } from "node:vm";
 import { inside } from "./context.ts";
 
@@ -25,6 +26,19 @@ export function trapUncaughtErrors(): void {
     if (!isUncaught || inside.getStore()?.uncaught(args[0]) !== true)
       return emit.call(this, event, ...args);
     if (event === "unhandledRejection") reported.add(args[1] as object);
+    else allowNextImmediate();
     return true;
   };
+}
+
+/**
+ * After a handled exception, Node calls `timers.setImmediate` in the context of the code that
+ * threw. If the guard refused that call, the process would end.
+ */
+function allowNextImmediate(): void {
+  const trapped = timers.setImmediate;
+  Reflect.set(timers, "setImmediate", (callback: () => void): NodeJS.Immediate => {
+    timers.setImmediate = trapped;
+    return inside.exit(() => trapped(callback));
+  });
 }

@@ -1,4 +1,5 @@
 import { Readable } from "node:stream";
+import timers from "node:timers";
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { connectTxn, type TxnClient } from "rutile/client";
@@ -41,6 +42,25 @@ for (const [name, start] of Object.entries(UNCAUGHT)) {
     if (name === "a process") assert.is((await failure.shrink({ runs: 3 })).cause, cause);
   });
 }
+
+test("an uncaught exception also fails the run if real timers are refused", async () => {
+  for (const name of ["a tick", "a stream"]) {
+    const body = (simulation: Simulation): Promise<void> => {
+      UNCAUGHT[name]!(simulation);
+      return simulation.sleep(100);
+    };
+    assert.is((await failureOf(body, SMALL)).cause, cause);
+  }
+});
+
+test("setImmediate is still refused after the exception of a crashed process", async () => {
+  const body = async (simulation: Simulation): Promise<void> => {
+    simulation.process(async () => process.nextTick(fail)).kill();
+    await simulation.sleep(100);
+    timers.setImmediate(() => undefined);
+  };
+  assert.match((await failureOf(body, SMALL)).message, /^setImmediate\(\) at .*background/);
+});
 
 test("an error after the end neither fails the run nor hides the program's own", async () => {
   await simulate(async ({ sleep }) => void sleep(1).then(fail), SMALL);
