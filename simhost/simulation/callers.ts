@@ -68,7 +68,9 @@ export function captureStack(): CallStack {
 /** The user's line and its caller, because the line may be in a helper that all code shares. */
 export function sourceOf({ stack = "" }: CallStack): string | undefined {
   const frames = stack.split("\n").flatMap(frameOf);
-  const own = frames.filter(({ file }) => isUsers(file)).slice(0, SHOWN_FRAMES);
+  // The first frame is ours. If a bundle has put the user's code into its file, no line is known.
+  const here = frames[0]?.file;
+  const own = frames.filter(({ file }) => file !== here && isUsers(file)).slice(0, SHOWN_FRAMES);
   const places = own.map(({ name, file, place }) => {
     const path = relative(process.cwd(), file);
     const line =
