@@ -1,11 +1,16 @@
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { createServer, type RequestListener } from "node:http";
+import https from "node:https";
+import { syncBuiltinESMExports } from "node:module";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
+import { urlToHttpOptions } from "node:url";
 import * as assert from "uvu/assert";
 import { fetchText } from "../../runtime/http/client.ts";
 import { pageAt } from "../../runtime/peers/member-directory.ts";
 import { suite } from "../harness.ts";
+import { makeCertificates } from "./certificates.ts";
 
 const test = suite("runtime/http client");
 
@@ -41,6 +46,29 @@ test("a request keeps its method, path and body, and any status is a reply", () 
       assert.equal(await fetchText(origin, call), { status: 418, text: "POST /a/../b?c é" });
     },
   ));
+
+test("a request with TLS keeps its path, although Node 20.0 takes options for a URL", async () => {
+  const files = await makeCertificates();
+  const [cert, key] = [readFileSync(files.cert), readFileSync(files.key)];
+  files.remove();
+  const server = https.createServer({ cert, key }, ({ url }, response) => void response.end(url));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const { request } = https;
+  Reflect.set(https, "request", (origin: string, options: https.RequestOptions) => {
+    const merged = { ...urlToHttpOptions(new URL(origin)), ...options };
+    return request(Reflect.get(merged, "href") ? { ...merged, path: "/" } : merged);
+  });
+  syncBuiltinESMExports();
+  try {
+    const origin = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const call = { ...CALL, path: "/a/../b?c", tls: { ca: cert }, timeoutMs: 60_000 };
+    assert.is((await fetchText(origin, call)).text, call.path);
+  } finally {
+    https.request = request;
+    syncBuiltinESMExports();
+    server.close().closeAllConnections();
+  }
+});
 
 test("a reply may reach its bound, and fails one byte beyond it", () =>
   withServer(
