@@ -30,7 +30,7 @@ interface Wait {
 
 export class RequestLog {
   readonly #world: Pick<World, "timeUs">;
-  /** In the order of their starts. */
+  /** The waits, in the order of their starts. */
   readonly #waits: Wait[] = [];
 
   constructor(world: Pick<World, "timeUs">) {
