@@ -19,7 +19,7 @@ interface Options {
 }
 
 const VALUE_BYTES = 512;
-/** So small that nearly every get misses both. */
+/** The cache and the memtable are so small that nearly every get misses both. */
 const CONFIG = `[storage.block-cache]\ncapacity = "4MiB"\n[rocksdb.defaultcf]\nwrite-buffer-size = "4MiB"\n`;
 
 export const declare: Declare = (program) =>

@@ -74,7 +74,7 @@ async function run(options: Options): Promise<void> {
   if (only.includes("idle")) await measureIdle(options);
 }
 
-/** On a new cluster. */
+/** Runs `body` on a new cluster. */
 async function withBank<T>(options: Options, body: (session: Session) => Promise<T>): Promise<T> {
   const directory = mkdtempSync(join(tmpdir(), "rutile-feed-"));
   process.on("exit", () => rmSync(directory, { recursive: true, force: true, maxRetries: 10 }));

@@ -166,7 +166,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...PART_SCENARIOS,
 ];
 
-/** With those that run only by name. */
+/** All scenarios, including those that run only by name. */
 export const NAMED_SCENARIOS: readonly Scenario[] = [...SCENARIOS, ...COST_SCENARIOS];
 
 /** The scenarios that run the most engine code that the swarms and parts leave out. */

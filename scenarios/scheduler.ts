@@ -78,7 +78,7 @@ const REPLICATION: readonly Partial<Settings>[] = [
   { "max-replicas": 3, "location-labels": ["zone"], "isolation-level": "zone" },
 ];
 
-/** With the values that let scheduling work. */
+/** The switches, with the values that let scheduling work. */
 const SWITCHES = {
   "halt-scheduling": false,
   "enable-make-up-replica": true,

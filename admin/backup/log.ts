@@ -89,7 +89,7 @@ export async function follow(
   report(true);
 }
 
-/** For `--json`. */
+/** Returns the summary that `--json` prints. */
 export const summaryOfLog = ({ to, inexact, ...counts }: CheckedLog): object => ({
   timestamp: to,
   time: timeOf(to),

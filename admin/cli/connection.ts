@@ -29,7 +29,7 @@ export interface TlsFiles {
 export interface Connection {
   /** `host:port`, at least one. */
   readonly endpoints: readonly string[];
-  /** For `connectRaw` and `connectTxn`. */
+  /** The options to pass to `connectRaw` and `connectTxn`. */
   readonly options: { readonly tls?: TlsFiles };
   /** For each operation, with its retries. */
   readonly timeoutMs: number;

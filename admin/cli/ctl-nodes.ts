@@ -22,7 +22,7 @@ export const WAIT: Option = new Option(
 });
 export const FORCE: Option = new Option("--force", "skip the checks");
 
-/** For a variadic argument. */
+/** Parses one value of a variadic argument, and adds it to the earlier ones. */
 export const ids = (text: string, earlier: readonly number[] = []): number[] => [
   ...earlier,
   whole(1)(text),

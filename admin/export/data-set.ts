@@ -25,7 +25,7 @@ import type { NumberedPair } from "./reader.ts";
 
 export interface DataSetFlags extends SessionFlags {
   readonly cf?: "default" | "lock" | "write";
-  /** For an embedded database. */
+  /** This applies to an embedded database. */
   readonly readOnly?: true;
 }
 

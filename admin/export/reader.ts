@@ -6,7 +6,7 @@ import { usage } from "../ctl/live/input.ts";
 import { parseRecord } from "./record.ts";
 
 export interface NumberedPair extends Pair {
-  /** From 1. */
+  /** Lines are counted from 1. */
   readonly line: number;
 }
 

@@ -39,7 +39,7 @@ export interface Ports {
   readonly status: number;
 }
 
-/** Those that PD and TiKV use by themselves. */
+/** The default ports of PD and TiKV. */
 export const USUAL_PORTS: Ports = { client: 2379, peer: 2380, store: 20160, status: 20180 };
 
 /** All ports from `base` on, one behind the other. */

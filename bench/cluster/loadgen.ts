@@ -106,7 +106,6 @@ export async function measure(
 }
 
 function targetFlags(target: Target): string[] {
-  // The Dragonboat server speaks TiKV's protocol.
   return flags({
     system: target.system === "etcd" ? "etcd" : "rutile",
     endpoints: target.endpoints,

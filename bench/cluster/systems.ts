@@ -10,9 +10,9 @@ import { spreadRegions } from "./spread.ts";
 export interface System {
   target(): Promise<Target>;
   cpu(): CpuGroups;
-  /** Those that keep the data. */
+  /** Returns the servers that keep the data. */
   servers(): readonly number[];
-  /** Where each of them keeps them. */
+  /** Returns the data directory of each of those servers. */
   directories(): readonly string[];
   restart(): Promise<void>;
   stop(): Promise<void>;

@@ -60,7 +60,7 @@ export class Model {
     transfers: 0,
     heartbeats: 0,
   };
-  /** By tick. */
+  /** The deferred actions, by tick. */
   readonly #later = new Map<number, (() => void)[]>();
   #nextPeer = FIRST_PEER;
 
@@ -158,7 +158,7 @@ export class Model {
     return lastMoveMs - startMs;
   }
 
-  /** By index in `stores`. */
+  /** Each list has the order of `stores`. */
   loads(): { readonly peers: number[]; readonly leaders: number[]; readonly sizes: number[] } {
     const zeros = (): number[] => this.stores.map(() => 0);
     const loads = { peers: zeros(), leaders: zeros(), sizes: zeros() };

@@ -12,7 +12,7 @@ import type {
 
 export interface ProgramTotals {
   readonly seeds: number;
-  /** After the import. */
+  /** The CPU time after the import. */
   readonly cpuSeconds: number;
   readonly events: number;
   readonly virtualSeconds: number;

@@ -117,7 +117,7 @@ const without = ({ name, roles }: User, removed: readonly string[]): User => ({
   roles: roles.filter((role) => !removed.includes(role)),
 });
 
-/** In the order of names. */
+/** The result is sorted by name. */
 const replaced = <T extends User | Role>(
   items: readonly T[],
   name: string,

@@ -43,7 +43,7 @@ export function describeRange({ start, end }: KeyRange): string {
   return `keys from ${quoted(start)} to ${end === EMPTY_KEY ? "the end" : quoted(end)}`;
 }
 
-/** As a gRPC status. */
+/** Converts a refusal to a gRPC status. */
 export function statusOf(refusal: Refusal): { readonly code: number; readonly message: string } {
   if (refusal.type === "undecided") return { code: UNAVAILABLE, message: UNDECIDED };
   const { user, right, keys, hint } = refusal;

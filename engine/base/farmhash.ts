@@ -18,7 +18,7 @@ export function fingerprint64(bytes: Uint8Array): bigint {
 
 const u64 = (value: bigint): bigint => BigInt.asUintN(64, value);
 
-/** To the right. */
+/** Rotates the bits to the right. */
 function rotate(value: bigint, bits: bigint): bigint {
   const word = u64(value);
   return (word >> bits) | u64(word << (64n - bits));

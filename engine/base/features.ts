@@ -7,7 +7,7 @@
  * only where `allows` says so for the level that it knows.
  */
 
-/** Also the version of the protocol between nodes. */
+/** The feature level is also the version of the protocol between nodes. */
 export type FeatureLevel = number;
 
 /** The level of release 0.1.0, and of a node or a catalog that has recorded none. */

@@ -91,7 +91,7 @@ export function removeAs<V>(map: IdMap<V>, id: number, owner: Owner): IdMap<V> {
   return has(map, id) ? removeBelow(map, id, owner) : map;
 }
 
-/** In ascending order from the id `from` on. */
+/** Yields the entries in ascending order, starting at the id `from`. */
 export function* entries<V>(map: IdMap<V>, from: number = 0): IterableIterator<[number, V]> {
   const nodes = [map];
   for (let node = nodes.pop(); node !== undefined; node = nodes.pop()) {
@@ -121,7 +121,7 @@ export function findId<V>(
   return undefined;
 }
 
-/** In ascending order of id. */
+/** Returns the values in ascending order of id. */
 export function values<V>(map: IdMap<V>): V[] {
   const found: V[] = [];
   collect(map, found);

@@ -17,7 +17,7 @@ export interface Problem {
 }
 
 export interface Observed extends Problem {
-  /** On the monotonic clock. */
+  /** This time is on the monotonic clock. */
   readonly firstMs: number;
   readonly lastMs: number;
   readonly loggedMs: number | undefined;

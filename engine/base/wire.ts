@@ -38,7 +38,7 @@ export interface Wire {
    * file. Byte strings are views of `bytes`.
    */
   readonly decodeWith: <T>(bytes: Uint8Array, read: (value: unknown) => T) => Decoded<T>;
-  /** For the frames and files that hold the bytes. */
+  /** The checksum for the frames and files that hold the bytes. */
   readonly crc32: Crc32;
   /** See `DiskReader.logBuffer`. */
   readonly logBuffer: ((size: number) => Uint8Array) | undefined;

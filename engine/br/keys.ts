@@ -13,7 +13,7 @@ export const DATA_PREFIX = "z" as Key;
 
 const SHOWN_KEY_BYTES = 64;
 
-/** For messages. */
+/** Formats the start of a key for messages. */
 export const shown = (key: Key): string => hex(key.slice(0, SHOWN_KEY_BYTES) as Key);
 
 export const fileKey = (stored: Key): Key => (DATA_PREFIX + stored) as Key;

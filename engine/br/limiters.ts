@@ -22,7 +22,7 @@ interface Waiter {
 /** A semaphore for tasks or bytes, which serves in order of arrival. */
 export class Slots {
   readonly count: number;
-  /** By position. */
+  /** The waiters, ordered by position. */
   readonly #waiting: Waiter[] = [];
   #lastPosition = 0;
   #taken = 0;

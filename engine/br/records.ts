@@ -110,7 +110,7 @@ export function storedKeyOf(file: SstReader, key: Key): Key {
   return key.slice(DATA_PREFIX.length) as Key;
 }
 
-/** With an exclusive end. */
+/** Returns the request's range, with an exclusive end. */
 function rangeOf({ sst, rewriteRule }: DownloadRequest): KeyRange {
   const { start = EMPTY_KEY, end = EMPTY_KEY } = sst?.range ?? {};
   if (end === EMPTY_KEY || end === (rewriteRule?.newKeyPrefix ?? "") + OPEN_END) {

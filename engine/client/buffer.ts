@@ -50,7 +50,7 @@ export class Buffer {
     return { pairs, rest };
   }
 
-  /** In ascending order of keys. */
+  /** Yields the writes in ascending order of keys. */
   entries({ start, end }: KeyRange = EVERYWHERE): IterableIterator<readonly [Key, Write]> {
     return tree.entries(this.#current(), start, end);
   }

@@ -41,13 +41,13 @@ interface Command<Options> {
   readonly options: Options;
   readonly done: Done;
   readonly timer: unknown;
-  /** For the deadline and the signal. */
+  /** This is called when the deadline passes or the signal aborts. */
   readonly giveUp: () => void;
 }
 
 export class CommandStream<Options extends CallOptions = CallOptions> {
   readonly #ports: CommandPorts<Options>;
-  /** By request id. */
+  /** The commands that await a reply, by request id. */
   readonly #waiting = new Map<number, Command<Options>>();
   #stream: ClientStream<BatchCommandsRequest> | undefined;
   #lastId = 0;

@@ -33,7 +33,7 @@ export type CommitOutcome =
   | { readonly committed: true; readonly commitTs: Timestamp }
   | { readonly committed: false; readonly commitTs?: undefined };
 
-/** For `ClientError.outcome`. */
+/** The options of `ClientError.outcome`. */
 export interface OutcomeOptions {
   /** The time for all attempts together. Default: 20,000. */
   readonly timeoutMs?: number | undefined;

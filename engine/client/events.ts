@@ -23,7 +23,7 @@ export type ClientEvent =
       readonly commitTs: Timestamp;
       readonly how: CommitMode;
       readonly keys: number;
-      /** From the call of `commit` on. */
+      /** The time since `commit` was called. */
       readonly ms: number;
     }
   | {

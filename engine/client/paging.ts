@@ -24,7 +24,7 @@ export interface RangeOptions {
   readonly after?: BytesLike | undefined;
   /** Most pairs that are given; without it all. */
   readonly limit?: number | undefined;
-  /** From `end` down to `start`. */
+  /** Scans from `end` down to `start`. */
   readonly reverse?: boolean | undefined;
   /** Values are empty then. */
   readonly keysOnly?: boolean | undefined;

@@ -34,7 +34,7 @@ import { readInPages, TARGET_BYTES, withLargestPair } from "./reply-size.ts";
 import { type CoprocessorOptions, mapRegions, type RegionResult } from "./coprocessor.ts";
 import { throwIfRefused, writeBatches, writeKey, writeRange } from "./raw-writes.ts";
 
-/** For one operation. */
+/** The options of one operation. */
 export interface RawOptions {
   /** Default: `default`. */
   readonly columnFamily?: "default" | "lock" | "write" | undefined;
@@ -44,7 +44,7 @@ export interface RawOptions {
   readonly signal?: Signal | undefined;
 }
 
-/** For an operation that writes values. */
+/** The options of an operation that writes values. */
 export interface RawPutOptions extends RawOptions {
   /** Seconds after which the key is gone, 0 for never; the cluster must have TTL enabled. */
   readonly ttlSeconds?: number | undefined;

@@ -38,7 +38,7 @@ import { readFromOf, type ReplicaOptions } from "./reading.ts";
 import { readInPages, TARGET_BYTES } from "./reply-size.ts";
 import type { LockResolver } from "./resolver.ts";
 
-/** For one operation. */
+/** The options of one operation. */
 export interface ReadOptions {
   /** The time for all attempts together. Default: 20,000, and 40,000 for a commit. */
   readonly timeoutMs?: number | undefined;
@@ -64,7 +64,7 @@ export interface SnapshotOptions extends ReplicaOptions {
 
 /** A value and its version. */
 export interface Versioned<Value = Bytes> {
-  /** As `get` returns it. */
+  /** The value, as `get` returns it. */
   readonly value: Value;
   /**
    * The commit timestamp of the value. It is 0 if the reading transaction wrote the value itself.

@@ -66,7 +66,7 @@ export class StoreCache {
     if (ageMs >= RECHECK_MS) this.forgetAddress(id);
   }
 
-  /** As of the last lookup of the store's address. */
+  /** The answer dates from the last lookup of the store's address. */
   supports(id: number, feature: Feature): boolean {
     return allows(this.#levels.get(id) ?? BASE_LEVEL, feature);
   }

@@ -1,7 +1,7 @@
 /** The options of a transaction. */
 import type { Isolation, ReadOptions } from "./snapshot.ts";
 
-/** For one `put` or `insert`. */
+/** The options of one `put` or `insert`. */
 export interface PutOptions extends ReadOptions {
   /**
    * The value expires this long after the call, in at most 10 years. By default it never does, even

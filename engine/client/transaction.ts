@@ -69,7 +69,7 @@ export class Transaction {
   readonly #reads: ReadValidation | undefined;
   readonly #serializable: SerializableReads | undefined;
   readonly #heartbeat: Heartbeat;
-  /** Only in a pessimistic transaction. */
+  /** Only a pessimistic transaction has these. */
   readonly #writeLocks: WriteLocks | undefined;
   /** Only in an optimistic transaction that is run again after a conflict. */
   readonly #retryLocks: RetryLocks | undefined;

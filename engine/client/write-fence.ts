@@ -57,9 +57,9 @@ export class Fencing {
   #generation = 0;
   #lastSlot: number | undefined;
   #lastTimeUs = 0;
-  /** From this client's clock to the leaders' time. */
+  /** The offset from this client's clock to the leaders' time. */
   #offsetUs = Number.NEGATIVE_INFINITY;
-  /** By region id. */
+  /** The leaders, by region id. */
   readonly #leaders = new Map<number, Leader>();
   readonly #permits = new Permits(MAX_WRITES_PER_REGION, "raw writes to the region");
 

@@ -18,7 +18,7 @@ import type { Refusal } from "../mvcc/refusal.ts";
 export interface Concurrency {
   /** No read at a greater timestamp was answered here. */
   readonly maxTs: Timestamp;
-  /** By encoded key. */
+  /** The locks, by encoded key. */
   readonly locks: Tree<MemoryLock>;
 }
 

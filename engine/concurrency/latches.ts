@@ -12,7 +12,7 @@ import type { Tree } from "../base/tree.ts";
 export interface Latches {
   /** The queue of each key. Its first ticket holds the latch. */
   readonly queues: Tree<readonly Ticket[]>;
-  /** By ticket. */
+  /** The holders, by ticket. */
   readonly holders: idMap.IdMap<Holder>;
 }
 

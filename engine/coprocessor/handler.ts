@@ -11,7 +11,7 @@ import type { Scanner, ScanSource } from "./scan/scanner.ts";
 
 export const RequestType = { Query: 103, Analyze: 104, Checksum: 105 } as const;
 
-/** As TiKV's `end-point-recursion-limit`. */
+/** This corresponds to TiKV's `end-point-recursion-limit`. */
 const MAX_NESTING = 1000;
 /** An estimate of the memory of one field of a plan. */
 const FIELD_BYTES = 64;

@@ -19,7 +19,7 @@ import { noteProblem } from "./schedule/context.ts";
 
 export type Answer =
   | { readonly type: "reply"; readonly reply: PlacementReply }
-  /** With a gRPC status. */
+  /** Refuses the call with a gRPC status. */
   | { readonly type: "refuse"; readonly code: number; readonly message: string }
   /** The reply is made from the outcome, once the command is applied. */
   | { readonly type: "propose"; readonly command: Command }

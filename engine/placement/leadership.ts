@@ -86,7 +86,7 @@ export interface Held {
 
 /** When etcd leases expire, on the monotonic clock. */
 export interface LeaseTimers {
-  /** By the lease's serial. */
+  /** The deadlines, by the lease's serial. */
   readonly deadlines: Tree<number>;
   readonly nextCheckMs: number;
 }
@@ -116,9 +116,9 @@ export interface Leadership {
   readonly scheduling: Scheduling;
   readonly leaseTimers: LeaseTimers;
   readonly recovery: RecoveryRound | undefined;
-  /** By the key of the resource group. */
+  /** The usage, by the key of the resource group. */
   readonly groupUsage: Tree<GroupUsage>;
-  /** By store. */
+  /** The last contact with each store. */
   readonly lastContact: IdMap<LastContact>;
   /** By store: its reported minimum resolved ts. */
   readonly resolved: Tree<bigint>;
@@ -130,9 +130,9 @@ export interface Leadership {
   readonly unrecorded: Tree<number>;
   /** Whether some of them have been proposed and not yet applied. */
   readonly recording: boolean;
-  /** In ascending order of index. */
+  /** The waiters, in ascending order of index. */
   readonly waiters: readonly Waiter[];
-  /** In the order in which they came. */
+  /** The queue is in order of arrival. */
   readonly held: Queue<Held>;
 }
 
@@ -238,7 +238,7 @@ export function withScheduling(leadership: Leadership, scheduling: Scheduling): 
   };
 }
 
-/** With a new state of the oracle. */
+/** Returns a copy with a new state of the oracle. */
 export function withOracle(leadership: Leadership, oracle: Oracle): Leadership {
   if (oracle === leadership.oracle) return leadership;
   return {

@@ -19,7 +19,7 @@ export const MAX_BARRIERS = 16_384;
 export const MAX_STORES = 4096;
 /** Ids that are kept after their tombstones. Applying drops the oldest. */
 export const MAX_REMOVED_STORES = 65_536;
-/** By `storeBytes`. */
+/** The size is measured by `storeBytes`. */
 export const MAX_STORE_BYTES: number = 32 << 10;
 export const MAX_ALL_STORES_BYTES: number = 4 << 20;
 /** Limits a store's version and its build. An upgrade changes them, so `storeBytes` omits them. */

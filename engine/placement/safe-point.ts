@@ -50,7 +50,7 @@ export interface SafePoints {
   readonly transaction: bigint;
   /** How often the transaction safe point has moved: its revision for who reads it as a key. */
   readonly moves: number;
-  /** In ascending order of id. */
+  /** The barriers, in ascending order of id. */
   readonly barriers: readonly Barrier[];
 }
 

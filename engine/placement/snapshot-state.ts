@@ -6,7 +6,7 @@ import type { Catalog } from "./catalog/catalog.ts";
 
 export interface Snapshots {
   readonly checkpoint: Checkpoint | undefined;
-  /** At most one per peer. */
+  /** Each peer has at most one transfer. */
   readonly outgoing: readonly Outgoing[];
   readonly incoming: Incoming | undefined;
   /** Complete files. A durable checkpoint above `index` makes a file obsolete. */

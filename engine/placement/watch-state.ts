@@ -16,7 +16,7 @@ export interface WatchStream {
 }
 
 export interface Watching {
-  /** By ticket. */
+  /** The streams, by ticket. */
   readonly streams: tree.Tree<WatchStream>;
   readonly watchCount: number;
   readonly pendingCount: number;

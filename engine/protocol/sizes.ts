@@ -1,7 +1,7 @@
 /** Estimates the sizes of messages without encoding them. */
 import type { KvPair, LockInfo } from "./gen/kvrpcpb.ts";
 
-/** For the tag and length of a field. */
+/** The allowance for the tag and length of a field. */
 const FIELD_BYTES = 4;
 
 /** The approximate encoded size of any response. */

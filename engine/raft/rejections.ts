@@ -32,7 +32,7 @@ const SENTENCES: Readonly<Record<RejectionReason, string>> = {
 };
 
 interface Window {
-  /** On the monotonic clock. */
+  /** This time is on the monotonic clock. */
   readonly startMs: number;
   readonly count: number;
 }

@@ -31,7 +31,7 @@ export interface RawScan {
   readonly range: KeyRange;
   readonly limit: number;
   readonly keyOnly: boolean;
-  /** From the end of the range downwards. */
+  /** The scan runs from the end of the range downwards. */
   readonly reverse: boolean;
   readonly withExpiry?: boolean;
   readonly skipTransactional?: boolean;

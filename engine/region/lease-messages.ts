@@ -42,7 +42,7 @@ export interface LeaseRequest {
 /** Asks for support (`support.ts`). A store's `start` is a random number that each start draws. */
 export interface SupportRequest {
   readonly start: number;
-  /** On the sender's monotonic clock. */
+  /** This time is on the sender's monotonic clock. */
   readonly sentAt: number;
   /** False if the receiver seems silent to the sender, whose leaders then do without it. */
   readonly isHeard: boolean;
@@ -66,7 +66,7 @@ export interface SupportResponse {
 export interface LeaseResponse {
   readonly type: "hibernate_response";
   readonly ts: Timestamp;
-  /** Those that hibernate on the sender. */
+  /** The regions that hibernate on the sender. */
   readonly regions: readonly IdleRegion[];
   /** With `support`, also those that have woken since they accepted. */
   readonly rejected: readonly RegionId[];

@@ -59,7 +59,7 @@ export interface Sleeping extends RecoveredGroup {
 /** A replica that was here and may not come back: this peer, or an older one of the region. */
 export interface Tombstone {
   readonly region: RegionId;
-  /** Only for region 0 (`store/leases/promises.ts`). */
+  /** This is set only for region 0 (`store/leases/promises.ts`). */
   readonly promiseMs?: number;
   readonly peer: number;
   readonly confVer: number;
@@ -292,7 +292,7 @@ export class Registry {
     return this.byId.size;
   }
 
-  /** In order of region. */
+  /** Returns the replicas in order of region id. */
   unsettled(): readonly Replica[] {
     return idMap.values(this.worklists.unsettled).map((region) => this.found(region));
   }

@@ -9,7 +9,7 @@ type Regions = idMap.IdMap<RegionId>;
 export interface Worklists {
   /** Those for which `isUnsettled` holds. The store heartbeat describes them. */
   readonly unsettled: Regions;
-  /** Those for which `isUnreported` holds. */
+  /** The regions for which `isUnreported` holds. */
   readonly unreported: Regions;
   /** Present and former leaders that have changed since the split checker last removed them. */
   readonly unmeasured: Regions;

@@ -12,7 +12,7 @@ export interface RpcCall {
     readonly serverStreaming: boolean;
   };
   readonly connection: { readonly outbox: { readonly unsentBytes: number } };
-  /** By the clock of the server's timers. */
+  /** This time is on the clock of the server's timers. */
   readonly startedAt: number;
   /** The encoded size of the latest request message. */
   readonly lastMessageBytes: number;

@@ -58,7 +58,7 @@ export interface KvCursor {
   readonly value: Uint8Array;
   /** Set when a budget has stopped the cursor before this key (`read-budget.ts`). */
   readonly stoppedAt?: Key | undefined;
-  /** To the first key >= `key` within the bounds. */
+  /** Moves to the first key >= `key` within the bounds. */
   seek(key: Key): void;
   /** To the last key < `key` within the bounds; an empty key is no bound. */
   seekBefore(key: Key): void;

@@ -90,7 +90,7 @@ function hasOtherWork(state: StoreState): boolean {
   );
 }
 
-/** On the monotonic clock. */
+/** Returns a time on the monotonic clock. */
 function nextTimerAt(state: StoreState): number {
   const { config, leases, resolver, pd, space, promises } = state;
   const { heartbeatMs, electionMs } = config.region.raft;

@@ -19,7 +19,7 @@ export interface Bundle {
   readonly rules: readonly { readonly id: string }[];
 }
 
-/** As in PD's HTTP API. */
+/** A label rule, as in PD's HTTP API. */
 export interface LabelRule {
   readonly id: string;
   readonly labels: readonly { readonly ttl?: string }[];
@@ -39,13 +39,13 @@ export interface PlacementState {
 }
 
 export interface SavedPermissions extends Pick<PermissionsJson, "users" | "roles"> {
-  /** By every store that reported its mode. */
+  /** Whether every store that reported its mode enforces permissions. */
   readonly enforced: boolean;
 }
 
 export interface ClusterFile extends PlacementState {
   readonly permissions?: SavedPermissions | undefined;
-  /** For people. */
+  /** These descriptions are for people to read. */
   readonly leftOut: readonly string[];
 }
 

@@ -32,7 +32,7 @@ export class BackupKey {
     this.#id = derived.subarray(64);
   }
 
-  /** For a store that writes files of the backup. */
+  /** Returns the secret for a store that writes files of the backup. */
   get secret(): Uint8Array {
     return this.#secret;
   }

@@ -21,7 +21,7 @@ export interface PointOptions {
 
 export interface Point {
   readonly chain: Chain;
-  /** For people. */
+  /** These descriptions are for people to read. */
   readonly inexact: readonly string[];
 }
 

@@ -17,7 +17,7 @@ export interface SaveRequest extends Omit<BackupRequest, "onPlanned"> {
   readonly warn: (text: string) => void;
 }
 
-/** For `BackupRequest.mark`. */
+/** Returns a random value for `BackupRequest.mark`. */
 export const newMark = (): bigint => randomBytes(8).readBigUInt64BE() | 1n;
 
 export function saveBackup(run: Run, request: SaveRequest): Promise<Chain> {

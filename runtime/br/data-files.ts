@@ -54,7 +54,7 @@ async function sha256(content: Content): Promise<Uint8Array> {
   return hash.digest();
 }
 
-/** For `Requests.intercept`. */
+/** The result is meant for `Requests.intercept`. */
 export function savingDataFiles(
   ports: DataFilePorts,
   maxBytes: number,

@@ -21,7 +21,7 @@ export function sampleConfig(): string {
   return `# An empty string selects the default.\n${stringify(nested(values)).trim()}\n`;
 }
 
-/** In the JSON shape of TiKV. */
+/** Formats the settings in the JSON shape of TiKV. */
 export function configInfo(settings: TikvSettings): string {
   const usual = defaults();
   const parameters = Object.entries(valuesOf(settings)).map(([key, value]) => ({

@@ -126,7 +126,7 @@ export function connectTxn(
   return disposable({ client: new TxnClient(cluster, watches), close: () => close(watches) });
 }
 
-/** For `using` and `await using`. */
+/** Makes a connection work with `using` and `await using`. */
 const disposable = <Client>(connected: {
   readonly client: Client;
   readonly close: () => Promise<void>;

@@ -15,7 +15,7 @@ export type AllowedStorage =
   | { readonly type: "local"; readonly path: string }
   | {
       readonly type: "s3";
-      /** As `endpointOf` gives it. */
+      /** The endpoint, as `endpointOf` gives it. */
       readonly endpoint: string;
       readonly bucket: string;
       readonly prefix: string;

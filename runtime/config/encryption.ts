@@ -36,7 +36,7 @@ export function encryptionSettings(file: File): EncryptionConfig | string {
   return { method, rotationMs, masterKey: usable(masterKey), previousMasterKey };
 }
 
-/** For settings that `encryptionSettings` accepts. */
+/** Returns the warnings for settings that `encryptionSettings` accepts. */
 export function encryptionWarnings(file: File): readonly string[] {
   const keys = [keyOf(file, "master-key"), keyOf(file, "previous-master-key")];
   const unusable = keys.flatMap((key) =>

@@ -9,7 +9,7 @@ import { DEFAULT_BASE } from "../../engine/store/defaults.ts";
 import type { Fields } from "../log.ts";
 import { cgroupMemoryBytes } from "./cgroup.ts";
 
-/** In bytes. */
+/** All shares are in bytes. */
 export interface MemoryShares {
   readonly limit: number;
   /** The size of the block cache. */
@@ -52,7 +52,7 @@ const AMPLE_GARBAGE_BYTES = 96 * MIB;
 const AMPLE_COUNTED_BYTES = 192 * MIB;
 /** With less, full collections would follow each other without a pause. */
 const LEAST_GARBAGE_BYTES = 32 * MIB;
-/** In percent. */
+/** These values are percentages. */
 const [MIN_GROWTH, MAX_GROWTH, GROWTH_STEP] = [50, 400, 25];
 const MIN_COUNTED_GROWTH = 10;
 

@@ -26,9 +26,9 @@ import type { Subspace } from "../client/typed/subspace.ts";
 export interface TransferOptions {
   /** Only the keys that begin with it, or those of a subspace. */
   readonly prefix?: string | Uint8Array | Pick<Subspace<unknown, unknown>, "unpack"> | undefined;
-  /** Only the keys from it on. */
+  /** Selects only the keys from this one on. */
   readonly start?: string | Uint8Array | undefined;
-  /** Only the keys before it. */
+  /** Selects only the keys before this one. */
   readonly end?: string | Uint8Array | undefined;
   /** The base of an incremental backup, or where bases have moved. */
   readonly base?: string | readonly string[] | undefined;

@@ -22,7 +22,7 @@ export function pinDirectory(directory: Directory): PinnedDirectory {
   return { path: nameOf(directory), fd, follows: existsSync(`/proc/self/fd/${fd}`) };
 }
 
-/** For messages. */
+/** Returns the name that messages show. */
 export const nameOf = (directory: Directory): string =>
   typeof directory === "string" ? directory : directory.path;
 

@@ -52,7 +52,7 @@ export class ServerSession implements Connection {
   backlog: Backlog | undefined = undefined;
   readonly #socket: Socket;
   readonly #options: SessionOptions;
-  /** By `numberOf` their id. */
+  /** The streams, by `numberOf` their id. */
   readonly #streams = new RecentMap<ServerStream>(256);
   readonly #reader = new frames.FrameReader();
   readonly #blocks: HeaderBlocks;

@@ -208,7 +208,7 @@ export class ServerStream {
     this.connection.outbox.frame(frames.HEADERS, flags, this.id, payload);
   }
 
-  /** At most `room` bytes from the head of the queue. */
+  /** Takes at most `room` bytes from the head of the queue. */
   #take(room: number): Uint8Array {
     const first = this.#waiting[0]!;
     const piece = first.length <= room ? first : first.subarray(0, room);

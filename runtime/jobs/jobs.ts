@@ -46,11 +46,11 @@ export type JobCounts = { readonly [T in Job["type"]]: JobCount };
 export interface JobCount {
   done: number;
   failed: number;
-  /** In progress. */
+  /** The number of jobs in progress. */
   running: number;
   readBytes: number;
   writtenBytes: number;
-  /** From submission to completion. */
+  /** The time from submission to completion. */
   milliseconds: number;
 }
 

@@ -8,7 +8,7 @@ import { connect as connectTls } from "node:tls";
 import type { PeerCertificate, TLSSocket } from "node:tls";
 import type { Address } from "./address.ts";
 
-/** In PEM. */
+/** The certificates and keys are in PEM format. */
 export interface Certificates {
   readonly ca: Buffer;
   /** This node's certificate, with its chain. */

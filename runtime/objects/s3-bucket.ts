@@ -17,7 +17,7 @@ import { elementsOf } from "./xml.ts";
 export interface BucketOptions {
   /** Such as `https://s3.eu-west-1.amazonaws.com`. */
   readonly endpoint: string;
-  /** By default `us-east-1`. */
+  /** The default is `us-east-1`. */
   readonly region?: string | undefined;
   readonly bucket: string;
   /** False puts the bucket into the host name instead of the path, if it fits there. */
@@ -237,7 +237,7 @@ const hasExpired = ({ code = "" }: S3Reply, { sessionToken }: S3Credentials): bo
 const isTransient = ({ status, code = "" }: S3Reply): boolean =>
   (status >= 500 && status !== 501) || status === 408 || status === 429 || TRANSIENT.test(code);
 
-/** As the signature encodes it (RFC 3986). */
+/** Encodes text as the signature encodes it (RFC 3986). */
 const encode = (text: string): string =>
   encodeURIComponent(text).replace(
     /[!'()*]/g,

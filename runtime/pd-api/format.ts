@@ -8,7 +8,7 @@ export function byteSize(bytes: number): string {
   return `${Number((bytes / 1024 ** unit).toPrecision(4))}${UNITS[unit] ?? ""}`;
 }
 
-/** For example `1h0m0s`. */
+/** Formats a duration, such as `1h0m0s`. */
 export function duration(milliseconds: number): string {
   const ms = Math.max(0, Math.round(milliseconds));
   if (ms > 0 && ms < 1000) return `${ms}ms`;

@@ -36,7 +36,7 @@ export interface GrantJson {
   readonly access: "read" | "write";
   readonly keyspace?: string | undefined;
   readonly mode: "both" | "raw" | "transactional";
-  /** In hex. */
+  /** The prefix, in hex. */
   readonly prefix: string;
 }
 

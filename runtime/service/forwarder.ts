@@ -23,7 +23,7 @@ export interface Forwarder {
 
 /** The allowed targets. */
 export interface Members {
-  /** With or without a scheme. */
+  /** An address may have a scheme. */
   addresses(): readonly string[];
   /** Updates a cached list if it is old. Never rejects. */
   refresh?(): Promise<void>;

@@ -119,7 +119,7 @@ export type Choices = Readonly<Record<string, Choice>>;
 
 /** Carried by the generator of an operation. */
 export interface Choosing {
-  /** By the schedule. */
+  /** The choices that the schedule gives. */
   readonly said: Choices;
   /** Mutable: what the operation does indeed. */
   readonly made: Record<string, Choice>;

@@ -48,7 +48,7 @@ export const convergenceGoal: PerRun<ConvergenceGoal> = perRun(() => ({
 
 /** Something that has not converged. */
 export interface Lack {
-  /** In words. */
+  /** A description for people to read. */
   readonly text: string;
   /** The part that has not converged. */
   readonly of:

@@ -17,7 +17,7 @@ import { archiveOf, type VersionArchive } from "./version-archive.ts";
 /** A round is judged by this many values, those that expired last. */
 const SAMPLES = 4;
 
-/** As the store had it when the round began. */
+/** An expired record, as the store had it when the round began. */
 interface ExpiredRecord {
   readonly userKey: Key;
   readonly key: Key;

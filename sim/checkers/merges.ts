@@ -32,7 +32,7 @@ import { isDetached } from "../../engine/region/detached.ts";
 import { isBackupMark } from "../../engine/protocol/request-source.ts";
 
 const mergeChecker = perRun(() => ({
-  /** By source. */
+  /** The merges, by the id of their source. */
   merged: new Map<number, { readonly target: number; readonly version: number }>(),
   /** By peer: the incarnation of the store that destroyed it. A crash may undo that. */
   destroyed: new Map<number, number>(),

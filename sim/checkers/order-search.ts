@@ -129,7 +129,7 @@ class Unordered {
     return first;
   }
 
-  /** In ascending order of index. */
+  /** The result is in ascending order of index. */
   startedBy(time: number): number[] {
     const head = this.#operations.length;
     const started: number[] = [];

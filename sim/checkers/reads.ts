@@ -56,7 +56,7 @@ interface PastRead extends Pick<Answer, "method" | "covers"> {
   readonly known: readonly bigint[];
 }
 
-/** By ascending timestamp. */
+/** The reads, in ascending order of timestamp. */
 const pastReads: PerRun<PastRead[]> = perRun(() => []);
 
 export function watchPastReads(world: World): void {
@@ -206,7 +206,7 @@ function agrees(
 export const describeValue = (value: Uint8Array | undefined): string =>
   value === undefined ? "nothing" : `"${escaped(value.subarray(0, 24)).trimEnd()}"`;
 
-/** With its last changes up to `ts`. */
+/** Describes a key with its last changes up to `ts`. */
 export function describeKey(world: World, key: Key, ts: bigint): string {
   const changes = archiveOf(world)
     .versionsOf(key)

@@ -26,7 +26,7 @@ import { PLACEMENT_CHANGED } from "../kernel/events.ts";
 export const allowedGc: PerRun<{ safePoint: bigint; keyspaceSafePoints: KeyspaceSafePoints }> =
   perRun(() => ({ safePoint: 0n, keyspaceSafePoints: new Map() }));
 
-/** By keyspace id. */
+/** The safe points, by keyspace id. */
 const transactionSafePoints: PerRun<Map<number | undefined, bigint>> = perRun(() => new Map());
 
 /** PD accepts no GC barrier below it. */

@@ -17,7 +17,7 @@ interface Claim extends KeyRange {
   readonly store: string;
 }
 
-/** By the archive's range of a region's version. */
+/** The claims, by the archive's range of a region's version. */
 const claimsOf: PerRun<Map<KeyRange, Claim>> = perRun(() => new Map());
 
 export function watchSafeTimestamps(world: World): void {

@@ -38,7 +38,7 @@ export type Change = Pick<ArchivedVersion, "value" | "expiresAtMs" | "commitTs">
 export interface KeyHistory {
   readonly key: Key;
   readonly encoded: Key;
-  /** By ascending commit timestamp. */
+  /** The versions, by ascending commit timestamp. */
   readonly versions: ArchivedVersion[];
 }
 
@@ -81,7 +81,7 @@ export const COMMIT_ARCHIVED: VersionEvent = eventType();
 export const IMPORT_ARCHIVED: VersionEvent = eventType();
 
 export class VersionArchive {
-  /** By user key. */
+  /** The history of each user key. */
   readonly keys: Map<string, KeyHistory> = new Map();
   readonly regions: Map<number, ArchivedRegion> = new Map();
   /** The puts and deletes of transactions, in the order in which they were applied. */
@@ -97,7 +97,7 @@ export class VersionArchive {
   /** The lock records that are certain to be there still, by encoded key. */
   readonly heldLocks: Map<Key, { readonly record: Uint8Array; readonly addedAt: OracleTime }> =
     new Map();
-  /** By their key in the default family. */
+  /** The long values, by their key in the default family. */
   readonly longValues: Map<Key, Uint8Array> = new Map();
   readonly #sorted: KeyHistory[] = [];
 

@@ -14,7 +14,7 @@ export interface Link {
 
 export class Directory {
   #files = new Map<FileName, Content>();
-  /** As the last sync left it. */
+  /** The directory, as the last sync left it. */
   #durable = new Map<FileName, Content>();
   #links: Link[] = [];
 

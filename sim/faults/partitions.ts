@@ -18,7 +18,7 @@ import { unreachable } from "../../engine/base/assert.ts";
 export interface CutFaultEvent {
   readonly type: "cut";
   readonly shape: Shape | "links";
-  /** In the order that gives the shape its meaning. */
+  /** The nodes, in the order that gives the shape its meaning. */
   readonly nodes: readonly string[];
   readonly links: readonly NamedLink[];
 }

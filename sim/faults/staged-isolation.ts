@@ -20,7 +20,7 @@ export interface StagedIsolation {
   readonly leader: string;
   readonly heirs: readonly string[];
   readonly friends: readonly { readonly machine: string; readonly downUs: number }[];
-  /** From the one cut to the other. */
+  /** The time between the two cuts. */
   readonly waitUs: number;
 }
 

@@ -42,7 +42,7 @@ export interface StoreTransition extends Transition<
   StoreInput,
   StoreEffect
 > {
-  /** In the units of `ReadBudget`. */
+  /** The work, in the units of `ReadBudget`. */
   readonly readWork: number;
   readonly changes: readonly ReplicaChange[];
 }
@@ -57,7 +57,7 @@ export type PlacementTransition = Transition<
 /** A replica before and after a step that has changed it. */
 export type ReplicaChange = readonly [before: Replica | undefined, after: Replica];
 
-/** After each event of the queue. */
+/** This is emitted after each event of the queue. */
 export const EVENT_HANDLED: EventType<[event: WorldEvent]> = eventType();
 
 /** A message or a part of a call enters the network. A lost packet has no arrivals. */
@@ -72,7 +72,7 @@ export const PACKET_SENT: EventType<
 /** A node sends a request or a stream message to a server. */
 export const REQUEST_SENT: EventType<[request: unknown]> = eventType();
 
-/** Before the caller gets the outcome. */
+/** This is emitted before the caller gets the outcome. */
 export const CALL_ENDED: EventType<[call: Call, outcome: Outcome]> = eventType();
 
 /** A Raft message is among the effects of a step. Region 0 is PD. */
@@ -80,10 +80,10 @@ export const RAFT_MESSAGE_PRODUCED: EventType<
   [machine: Machine, region: number, from: PeerId, to: PeerId, message: RaftMessage]
 > = eventType();
 
-/** After a start or a step. */
+/** This is emitted after a start or a step. */
 export const STORE_CHANGED: EventType<[machine: StoreMachine, state: StoreState]> = eventType();
 
-/** After a start or a step. */
+/** This is emitted after a start or a step. */
 export const PLACEMENT_CHANGED: EventType<[machine: PlacementMachine, state: PlacementState]> =
   eventType();
 
@@ -100,7 +100,7 @@ export const REPLICA_DETACHED: EventType<
   [machine: StoreMachine, before: Replica | undefined, replica: Replica]
 > = eventType();
 
-/** With the last state of the replica. */
+/** This is emitted with the last state of the replica. */
 export const REPLICA_REMOVED: EventType<[machine: StoreMachine, replica: Replica]> = eventType();
 
 /** A server has started. Its effects have not been performed yet. */
@@ -113,7 +113,7 @@ export const STORE_STEPPED: EventType<[step: StoreTransition]> = eventType();
 /** The effects of the step have not been performed yet. */
 export const PLACEMENT_STEPPED: EventType<[step: PlacementTransition]> = eventType();
 
-/** Before each effect. */
+/** This is emitted before each effect. */
 export const EFFECT_STARTING: EventType<[machine: Machine, effect: ServerEffect]> = eventType();
 
 /** A server sends a message to another one. */

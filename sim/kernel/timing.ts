@@ -46,7 +46,7 @@ export interface StepWork {
   readonly effects: readonly (StoreEffect | PlacementEffect)[];
   /** Replicas that it changed. */
   readonly replicas: number;
-  /** In the units of `ReadBudget`. */
+  /** The work, in the units of `ReadBudget`. */
   readonly readWork: number;
   /** The time of its timed reads (`reads.ts`). */
   readonly blockedUs?: number;

@@ -235,7 +235,7 @@ export interface Call {
   readonly owner: Owner;
   /** The caller no longer waits: answered, timed out, or gone. */
   over: boolean;
-  /** While the server works on it. */
+  /** This is set while the server works on the call. */
   ticket: Ticket | undefined;
 }
 

@@ -65,7 +65,7 @@ export async function awaitSpaceBound(world: World): Promise<void> {
   }
 }
 
-/** For a scenario that names the deviation. */
+/** This is called for a scenario that names the deviation. */
 function enableReclamation(store: StoreMachine): void {
   const { state } = store;
   if (state?.config.space.checkMs !== 0) return;

@@ -41,7 +41,7 @@ export interface Network {
 export interface MessageType {
   /** As in `append_request`, `call RawPut` or `answer RawPut`. */
   readonly name: string;
-  /** By link. */
+  /** The lane of each link. */
   readonly lanes: (Lane | undefined)[];
 }
 

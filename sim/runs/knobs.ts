@@ -36,7 +36,7 @@ const PRODUCTION_TIMERS: Partial<Knobs> = {
   hibernates: true,
 };
 
-/** In millionths. */
+/** The chance, in millionths. */
 const PRODUCTION_TIMERS_CHANCE = 150_000;
 
 /** The settings that are not drawn in this run. A scenario that fixes a timer keeps its own. */

@@ -19,7 +19,7 @@ export type FeatureUse = "off" | "unused" | "happened";
 export type FeatureUses = Readonly<Partial<Record<string, FeatureUse>>>;
 
 interface Definition {
-  /** In millionths. */
+  /** The chance, in millionths. */
   readonly chance: number;
   readonly enable?: (scenario: Scenario) => Scenario;
   /**

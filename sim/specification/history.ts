@@ -69,7 +69,7 @@ export interface Causes {
 
 /** The keys on which a call may conflict with others, in any of its attempts. Mutable. */
 export interface Claim {
-  /** Those that it writes or locks. */
+  /** The keys that it writes or locks. */
   readonly keys: Set<string>;
   /** Its serializable reads, or the range that it deletes. */
   readonly ranges: Selection[];
@@ -122,7 +122,7 @@ export interface Watch {
   readonly what: string;
   readonly from: Instant | undefined;
   readonly has: Selection;
-  /** Without the snapshot. */
+  /** The events, without the snapshot. */
   readonly events: readonly { readonly commitTs: bigint; readonly changes: readonly Change[] }[];
 }
 

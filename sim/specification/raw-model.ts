@@ -29,7 +29,7 @@ const PRECISION_MS = 1100;
 
 export class RawKeys {
   readonly host: RawHost;
-  /** In ascending order. */
+  /** The list is in ascending order. */
   readonly all: readonly string[];
   readonly #prefix: string;
   /** By column family and key, the last acknowledged write. */

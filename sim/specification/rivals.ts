@@ -46,7 +46,7 @@ function hasRival({ history, host }: Caller, claim: Claim, key?: string): boolea
   return (mayBeLeft || history.hasFlashback) && (claim.causes?.hasMetWrite(isShared) ?? true);
 }
 
-/** For a failure that names no key. */
+/** This judges a failure that names no key. */
 export const hasCause = (caller: Caller, claim: Claim): boolean =>
   hasRival(caller, claim) ||
   ((claim.isRepeated || !caller.host.isUndisturbed || caller.history.hasFlashback) &&

@@ -46,7 +46,7 @@ const accountKey = (account: number): string => `bank/${String(account).padStart
 const accountsOf = (world: World): string[] =>
   Array.from({ length: world.knobs.slots }, (_, account) => accountKey(account));
 
-/** As long as the values of this seed. */
+/** Formats an amount with the length of this seed's values. */
 const moneyOf = (world: World, amount: number): string =>
   String(amount).padStart(world.knobs.valueBytes);
 

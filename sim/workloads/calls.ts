@@ -51,7 +51,7 @@ export const send = <M extends Method>(
 ): Promise<ResponseOf<M>> =>
   cluster.send<M>(backoff, key, REPEATABLE, (context) => callOf(method, context, fields));
 
-/** To the leader of PD. */
+/** Sends a call to the leader of PD. */
 export function askPd<M extends PdCall["method"]>(
   cluster: Cluster,
   method: M,

@@ -20,7 +20,7 @@ import { RequestLog } from "../checkers/client/request-log.ts";
 
 /** One way of running a transaction. */
 export interface Mode {
-  /** In words. */
+  /** A description for people to read. */
   readonly how: string;
   readonly options: Required<TransactionOptions> &
     ReplicaOptions & { readonly pessimistic: boolean };
@@ -35,7 +35,7 @@ export const PATIENCE: { readonly timeoutMs: number; readonly attempts: number }
   attempts: 5,
 };
 
-/** For calls that take no `attempts`. */
+/** The options for calls that take no `attempts`. */
 export const TIMEOUT: { readonly timeoutMs: number } = { timeoutMs: PATIENCE.timeoutMs };
 
 /** From less than a message takes on a bad network to the library's own. */

@@ -6,7 +6,7 @@ import type { AnyNode } from "acorn";
 
 export type PlaceKind = "function" | "rule" | "error" | "limit";
 
-/** From the program down to the node in question. */
+/** The nodes from the program down to the node in question. */
 export type Path = readonly AnyNode[];
 
 /** Undefined if the node is no such place; `unknown` if it is one without a witness. */

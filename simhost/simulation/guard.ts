@@ -68,7 +68,7 @@ export class Guard implements Watch {
     if (guards.size === 0) restore();
   }
 
-  /** As in `Inside`. */
+  /** See `Inside.simulation`. */
   get simulation(): object {
     return this.#turns;
   }

@@ -18,14 +18,14 @@ const afterThisTurn = setImmediate;
 
 /** A real asynchronous operation started by simulated code. */
 export interface Begun {
-  /** As in `Inside`. */
+  /** See `Inside.simulation`. */
   readonly simulation: object;
   readonly call: Caller;
   /** True once a callback has run. */
   isBack: boolean;
 }
 
-/** By their ids in `async_hooks`. */
+/** The map's keys are the ids of `async_hooks`. */
 const begun = new Map<number, Begun>();
 /** The operation whose callback is running, if simulated code started it. */
 let back: Begun | undefined;

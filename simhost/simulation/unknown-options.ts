@@ -1,7 +1,9 @@
 /** Warns about misspelled options. They are not errors, because released programs may pass them. */
 const warned = new Set<string>();
 
-/** A default parameter replaces only `undefined`, and destructuring `null` gives no useful error. */
+/**
+ * A default parameter replaces only `undefined`, and destructuring `null` gives no useful error.
+ */
 export function refuseNullOptions(caller: string, options: object | null): void {
   if (options === null)
     throw new TypeError(`the options of ${caller} must be an object or undefined, not null`);

@@ -101,7 +101,7 @@ export class Site {
     }, keyspace);
   }
 
-  /** Without the prefix. */
+  /** The result omits the prefix. */
   async read(prefix: string, keyspace?: string): Promise<string[]> {
     const pairs = await this.txn(
       async (client) => pairsOf((await client.snapshot()).scan({ prefix })),

@@ -31,7 +31,7 @@ export async function entriesIn(bytes: Uint8Array, start?: Key): Promise<SstEntr
   return entries;
 }
 
-/** As `ldb` prints and reads entries. */
+/** Formats entries as `ldb` prints and reads them. */
 export const dumpOf = (entries: Iterable<SstEntry>): string =>
   Array.from(entries, ({ key, value }) => {
     return `0x${hex(key).toUpperCase()} ==> 0x${hex(value).toUpperCase()}\n`;

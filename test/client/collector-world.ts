@@ -45,7 +45,7 @@ export class World {
   readonly locks: Map<Key, LockInfo> = new Map();
   readonly fates: Map<bigint, Fate> = new Map();
   points: SafePoints = NO_SAFE_POINTS;
-  /** In the driver's form. */
+  /** The bounds, encoded as PD has them. */
   bounds: Key[];
   calls: string[] = [];
   /** Done once, before the next call to a store. */

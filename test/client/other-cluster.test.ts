@@ -28,7 +28,7 @@ interface Host {
 
 class Network {
   readonly hosts = new Map<string, Host>();
-  /** As `endpoint method`. */
+  /** Each call is recorded as `endpoint method`. */
   readonly calls: string[] = [];
   readonly timers: (() => void)[] = [];
   readonly logs: string[] = [];

@@ -14,7 +14,7 @@ interface Library {
   readonly unknown: () => any;
   readonly instance: (Class: any) => any;
   readonly transform: (schema: any, convert: (input: any) => unknown) => any;
-  /** Only as a field. */
+  /** The result can be used only as a field. */
   readonly withDefault: (schema: any, make: () => unknown) => any;
   readonly array: (item: any) => any;
   /** It removes unknown fields. */

@@ -42,7 +42,7 @@ type Message =
 class World {
   detector: Detector = noDetector();
   now = 0;
-  /** By number. */
+  /** The waits, by number. */
   readonly waits: Map<number, Wait> = new Map();
   readonly wires: Message[] = [];
   /** Numbers of waits that have stood in a circle at some moment. */

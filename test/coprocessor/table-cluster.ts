@@ -48,7 +48,7 @@ export class TableCluster extends RunningCluster {
     assert.is(said(this.send({ method: "KvCommit", request })), "done");
   }
 
-  /** By default a scan of all rows. */
+  /** The default query scans all rows. */
   queryCall(more: Partial<Request> = {}): TikvCall {
     const ranges = [{ start: keyOfRow(0), end: keyOfRow(1e6) }];
     const fields = { context: this.context(), tp: RequestType.Query, startTs: this.ts, ranges };

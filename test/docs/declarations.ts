@@ -10,7 +10,7 @@ export interface Declaration {
   readonly file: string;
   /** The doc comment as plain text. */
   readonly comment: string;
-  /** Without `export` and `declare`. */
+  /** The declaration, without `export` and `declare`. */
   readonly code: string;
 }
 

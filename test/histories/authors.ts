@@ -9,7 +9,7 @@ export interface Author {
 }
 
 export interface Authors {
-  /** By key and value. */
+  /** The authors, by key and value. */
   readonly of: ReadonlyMap<string, ReadonlyMap<Value, Author>>;
   /** Transactions that happened: acknowledged, or of unknown outcome and seen by others. */
   readonly committed: ReadonlySet<Transaction>;

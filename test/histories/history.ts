@@ -48,7 +48,7 @@ export interface Transaction {
   readonly serializable?: boolean;
   /** It reads a past that it was told, so real time binds it to nobody. */
   readonly stale: boolean;
-  /** In the order in which they were answered. */
+  /** The accesses, in the order in which they were answered. */
   readonly accesses: readonly Access[];
 }
 

@@ -13,7 +13,7 @@ export interface Version {
 export interface Timeline {
   readonly key: string;
   readonly elements: readonly Value[];
-  /** In ascending order. */
+  /** The versions, in ascending order. */
   readonly versions: readonly Version[];
 }
 

@@ -27,7 +27,7 @@ const HANG_SECONDS = 10;
 const GROUP_FACTOR = 3;
 
 export class Survey implements Hunter {
-  /** By index in the sample. */
+  /** The results, by index in the sample. */
   readonly results: Result[];
   /** The runs that fail without a mutant, and do not count. */
   readonly falseAlarms: (Run & Failure)[] = [];

@@ -9,7 +9,7 @@ import { Probes, PROBES } from "./probes.ts";
 
 /** The first message. */
 export interface Setup {
-  /** By URL. */
+  /** The sources, by URL. */
   readonly sources: ReadonlyMap<string, string>;
   /** The number of mutants or planted bugs. */
   readonly count: number;

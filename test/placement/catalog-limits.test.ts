@@ -24,7 +24,7 @@ import { key, regionOf, storeOf, voter } from "./region-kit.ts";
 
 const test = suite("placement/catalog limits");
 
-/** As if an earlier release had stored it. */
+/** Changes the catalog as if an earlier release had stored it. */
 function preload(cluster: Cluster, change: (catalog: Catalog) => Catalog): void {
   const state = cluster.stateOf(1);
   cluster.node(1).state = { ...state, catalog: change(state.catalog) };

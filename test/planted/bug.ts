@@ -22,7 +22,7 @@ export type Tier = 1 | 2 | 3;
 export const BUDGETS: Readonly<Record<Tier, number>> = { 1: 1000, 2: 50_000, 3: 50_000 };
 
 export interface Edit {
-  /** From the root of the repository. */
+  /** The path from the root of the repository. */
   readonly file: string;
   readonly find: string;
   readonly replace: string;

@@ -37,7 +37,7 @@ interface Kind {
 }
 interface Field {
   readonly name: string;
-  /** As in the file. */
+  /** The text, as in the file. */
   readonly source: string;
   readonly repeated: boolean;
   readonly optional: boolean;

@@ -28,7 +28,7 @@ const STORE_CONFIG = '[raftstore]\ncapacity = "1GiB"\n';
 
 export class Build {
   readonly cli: string;
-  /** For the files of this run. */
+  /** The directory for the files of this run. */
   readonly directory: string;
   #cluster: Cluster | undefined;
 

@@ -27,7 +27,7 @@ interface Flags {
 }
 
 const RECORD = fileURLToPath(new URL("record.js", import.meta.url));
-/** For one build at size 1. */
+/** The time limit for one build at size 1. */
 const TIME_LIMIT_MS = 600_000;
 const SHOWN_CALLS = 3;
 

@@ -21,7 +21,7 @@ interface Outcome {
 
 const run = (...args: readonly string[]): Promise<Outcome> => runIn({}, ...args);
 
-/** With some variables more in its environment. */
+/** Runs the command with additional environment variables. */
 function runIn(
   variables: Readonly<Record<string, string>>,
   ...args: readonly string[]

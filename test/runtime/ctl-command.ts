@@ -14,7 +14,7 @@ export interface Ctl {
 export interface Ended {
   readonly status: number;
   readonly stdout: string;
-  /** With standard error. */
+  /** This includes standard error. */
   readonly output: string;
 }
 

@@ -36,7 +36,7 @@ function clusterOf(zones: readonly string[], schedule: Partial<Settings>) {
     stores.addHost(zone, 2 ** 40);
     return id;
   });
-  /** On the hosts at these indexes. The first leads. */
+  /** Adds a region on the hosts at these indexes. The first leads. */
   const addRegion = (hosts: readonly number[], range = {}) => {
     const on = hosts.map((i) => ({ storeId: ids[i]! }));
     stores.addRegion({ ...range, regionEpoch: { version: 2, confVer: 1 } }, on, on[0]!.storeId, 1);

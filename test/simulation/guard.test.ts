@@ -112,7 +112,7 @@ test("a run that is broken off fails where it is, and not at the end of its time
       try {
         Date.now();
       } catch {
-        // And goes on.
+        // The program continues.
       }
     }
   });

@@ -41,7 +41,7 @@ export class Watcher {
   /** Undefined until a snapshot is complete. */
   #position: bigint | undefined;
   #failure: unknown;
-  /** Since the last check. */
+  /** The counts since the last check. */
   #seen = { resumptions: 0, gaps: 0 };
 
   constructor(plan: WatcherPlan, cluster: SoakCluster, recorder: Recorder) {

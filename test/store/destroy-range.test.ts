@@ -81,7 +81,7 @@ test("a store with an outdated view of the leader or the range returns an error"
     const known = node.state;
     if (change === "leader") cluster.moveLeader(other);
     else cluster.split(["d"]);
-    // As if it had been paused.
+    // The node behaves as if it had been paused.
     node.state = known;
     assert.match(cluster.errorOf(cluster.begin(node)) ?? "", "has changed its leader or range");
     assert.equal(cluster.values(), ["v", "v", "v"]);

@@ -122,7 +122,7 @@ export class MergeCluster extends Cluster {
   }
 }
 
-/** As in `-m m-`. */
+/** Lists the store's ranges, as in `-m m-`. */
 export const rangesOn = ({ state }: Node): string =>
   replicas(state!)
     .map(({ region }) => `${region.startKey}-${region.endKey}`)

@@ -44,7 +44,7 @@ const told = (page: Page, text: string): Promise<void> =>
     `(document.querySelector(".told li")?.textContent ?? "").includes(${JSON.stringify(text)})`,
   );
 
-/** As the page writes it. */
+/** Returns the address as the page writes it. */
 const addressOf = (play: string, atUs: number): string =>
   `at=${atUs}&play=${Buffer.from(play).toString("base64url")}`;
 

@@ -21,5 +21,5 @@ export function age(ms: number): string {
   return seconds < 7200 ? `${Math.floor(seconds / 60)} min` : `${Math.floor(seconds / 3600)} h`;
 }
 
-/** In the reader's time zone. */
+/** Formats a time in the reader's time zone. */
 export const clock = (ms: number): string => new Date(ms).toLocaleTimeString("en-GB");

@@ -17,7 +17,7 @@ function spanOf({ columns }: HeatMap): { readonly startMs: number; readonly endM
   return { startMs: Math.min(columns[0]?.startMs ?? 0, endMs - MIN_SPAN_MS), endMs };
 }
 
-/** From 0 at the left edge to 1 at the right. */
+/** The position ranges from 0 at the left edge to 1 at the right. */
 export function positionOf(map: HeatMap, ms: number): number {
   const { startMs, endMs } = spanOf(map);
   return (ms - startMs) / (endMs - startMs);
@@ -66,7 +66,7 @@ export function keyLabels({ rows }: HeatMap, length: number): HTMLElement[] {
   });
 }
 
-/** At round times. */
+/** Makes labels at round times. */
 export function timeLabels(map: HeatMap, most: number): HTMLElement[] {
   if (map.columns.length === 0) return [];
   const { startMs, endMs } = spanOf(map);

@@ -150,7 +150,7 @@ export class HeatSection {
     };
   }
 
-  /** In the newest column. */
+  /** Returns the highest cell in the newest column. */
   #highest(): Cell {
     const values = this.#map.columns.at(-1)?.values ?? [];
     return { row: values.indexOf(Math.max(...values)), column: this.#map.columns.length - 1 };

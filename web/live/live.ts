@@ -41,7 +41,7 @@ export interface Live {
   speed(perSecond: number): void;
   /** Shows the given time. */
   goTo(timeUs: number): void;
-  /** To the latest moment. */
+  /** Moves to the latest moment. */
   toEdge(): void;
   /** Replays a recording, then pauses or keeps running. */
   begin(play: Play, untilUs: number, running: boolean): void;

@@ -7,7 +7,7 @@ import type { UserAction } from "../../sim/frontends/live/user-action.ts";
 import type { Action, ClusterPlan, Play } from "../../sim/frontends/live/play.ts";
 import type { Recording } from "../../sim/base/trace/trace.ts";
 
-/** From the page. */
+/** The messages that the page sends to the worker. */
 export type WorkerRequest =
   /** Replays up to `untilUs`, then pauses or keeps running. */
   | {

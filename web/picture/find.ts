@@ -58,7 +58,7 @@ function arrowAt(place: Place, x: number, y: number): number | undefined {
   return best;
 }
 
-/** From a point to a line between two points. */
+/** Returns the distance from a point to a line between two points. */
 function distance(
   [x, y, endX, endY]: readonly [number, number, number, number],
   px: number,

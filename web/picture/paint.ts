@@ -181,7 +181,7 @@ function paintClocks({ context, pen, scene, view, layout }: Painting): void {
     const text = offText(worst.us);
     const left = worst.x - context.measureText(text).width - 5;
     context.fillStyle = pen.text;
-    // On the other side of the middle than the line.
+    // The label and the line are on opposite sides of the middle.
     context.fillText(text, Math.max(left, LABEL_WIDTH + 3), middle + (worst.us < 0 ? -3 : 10));
   }
 }

@@ -18,7 +18,7 @@ export interface Pen {
   readonly down: string;
   /** Text colour on leader bands. */
   readonly onBand: string;
-  /** By family of message. */
+  /** There is one entry for each family of messages. */
   readonly families: readonly string[];
   /** Group colours, used cyclically. */
   readonly groups: readonly string[];

@@ -49,7 +49,7 @@ export function listen(stage: Controls, hover: (x: number, y: number) => void): 
   canvas.addEventListener("pointermove", ({ pointerId, offsetX: x, offsetY: y }) => {
     const from = held.get(pointerId);
     if (from === undefined) {
-      // At most one hit test per frame.
+      // Each frame makes at most one hit test.
       if (!waiting) {
         requestAnimationFrame(() => {
           waiting = false;

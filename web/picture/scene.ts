@@ -38,7 +38,7 @@ export interface StatusSpan extends Span {
 
 export interface Bar extends Span {
   readonly kind: "call" | "operation";
-  /** In the timeline's columns. */
+  /** The row in the timeline's columns. */
   readonly row: number;
   readonly end: CallEnd;
   readonly text: string;

@@ -56,7 +56,7 @@ export async function readFileBytes(path: string, name: string): Promise<Uint8Ar
   return Buffer.concat(chunks);
 }
 
-/** In seconds. */
+/** Returns the TTL in seconds. */
 export function parseTtl(text: string): number {
   const duration = READERS.duration(text);
   const seconds = wholeNumber(text) ?? (duration.ok ? duration.value / 1000 : 0);

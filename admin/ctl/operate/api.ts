@@ -10,7 +10,7 @@ import { note, print } from "../live/output.ts";
 import { type Session, type SessionFlags, withSession } from "../live/session.ts";
 
 export interface OperateFlags extends SessionFlags {
-  /** In milliseconds. */
+  /** The time to wait, in milliseconds. */
   readonly wait?: number;
   readonly force?: true;
 }

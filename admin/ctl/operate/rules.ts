@@ -87,7 +87,7 @@ export async function listRules(flags: OperateFlags): Promise<void> {
 const groupIn = (bundles: readonly Bundle[], id: string): Bundle =>
   bundles.find((bundle) => bundle.id === id) ?? notFound(`rule group ${id}`);
 
-/** In the form that `rule set` reads. */
+/** Prints the rules in the form that `rule set` reads. */
 export async function showRules(group: string, flags: OperateFlags): Promise<void> {
   const bundle = bundleJson(groupIn(await withSession(flags, fetchBundles), group));
   print(flags, bundle, () => JSON.stringify(bundle, undefined, 2).split("\n"));

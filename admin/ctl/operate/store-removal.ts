@@ -31,7 +31,7 @@ export interface RemovalFlags extends OperateFlags {
 const isTombstone = ({ state }: Store): boolean => state === StoreState.Tombstone;
 const namesOf = (ids: readonly number[]): string => `store ${ids.join(", ")}`;
 
-/** By id or address. */
+/** Finds a store by its id or address. */
 export function findStore(stores: readonly Store[], name: string): Store {
   const found = stores.filter(
     (store) => String(store.id) === name || (store.address === name && !isTombstone(store)),

@@ -44,7 +44,7 @@ export async function allStores({ cluster, backoff }: Session): Promise<readonly
 
 export const isKept = ({ state }: Store): boolean => state === StoreState.Up;
 
-/** In key order. */
+/** Returns the regions in key order. */
 export async function allRegions({ cluster, backoff }: Session): Promise<readonly KnownRegion[]> {
   const found: KnownRegion[] = [];
   let startKey = EMPTY_KEY;

@@ -9,7 +9,7 @@ import { change, guard, type OperateFlags, poll, read, submit } from "./api.ts";
 
 export interface RecoveryFlags extends OperateFlags {
   readonly autoDetect?: true;
-  /** In seconds. */
+  /** The time limit, in seconds. */
   readonly timeLimit?: number;
 }
 

@@ -24,7 +24,7 @@ export class ClusterData {
   readonly run: Run;
   readonly cluster: Cluster;
   readonly isRaw: boolean;
-  /** As requests name it. */
+  /** The column family, as requests name it. */
   readonly cf: string;
 
   constructor(run: Run, { mode, keyspace, cf }: Scope) {

@@ -16,7 +16,7 @@ export interface LogComparison {
   readonly data: ClusterData;
   readonly chain: Chain;
   readonly last: Segment;
-  /** Where the log claims to be exact. */
+  /** The ranges in which the log claims to be exact. */
   readonly ranges: readonly KeyRange[];
   /** The caller empties it. */
   readonly scratch: Directory;

@@ -33,7 +33,7 @@ export interface Gap extends KeyRange {
 }
 
 export interface Segment {
-  /** From 1. */
+  /** Segments are numbered from 1. */
   readonly number: number;
   /** Exclusive: the end of the previous segment, or the timestamp of the snapshot. */
   readonly from: Timestamp;

@@ -9,7 +9,7 @@ export { type Digest, DIGEST_BYTES } from "../../storage/backup-file/format.ts";
 
 /** Failures are `BackupError`s. The host keeps other writers out. */
 export interface Directory {
-  /** For messages. */
+  /** The path that messages show. */
   readonly path: string;
   list(): Promise<readonly string[]>;
   /**

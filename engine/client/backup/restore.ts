@@ -45,11 +45,11 @@ const STORES_PER_RANGE = 3;
 
 export interface RestoreRequest {
   readonly chain: Chain;
-  /** In the backup's keys. */
+  /** The bounds are keys as the backup has them. */
   readonly range?: KeyRange | undefined;
   /** Put before every restored key. */
   readonly addPrefix: Key;
-  /** By default that of the backup. */
+  /** The default is the backup's keyspace. */
   readonly keyspace?: string | undefined;
   /** Makes a range of transactional keys equal to the backup, whatever it holds. */
   readonly replace?: boolean;
@@ -90,7 +90,7 @@ class Restore {
   readonly #run: Run;
   readonly #request: RestoreRequest;
   readonly #data: ClusterData;
-  /** In the backup's keys. */
+  /** The bounds are keys as the backup has them. */
   readonly #range: KeyRange;
   readonly #regions: readonly TargetRegion[];
   #uploads: FileUploads | undefined;

@@ -21,7 +21,7 @@ export interface FeedChange {
 /** Transactions whose commit timestamps were calculated may share one. */
 export interface FeedCommit {
   readonly commitTs: Timestamp;
-  /** In key order. */
+  /** The changes, in key order. */
   readonly changes: readonly FeedChange[];
 }
 

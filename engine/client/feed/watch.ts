@@ -52,7 +52,7 @@ export interface WatchOptions {
 export interface WatchEvent {
   /** As `from`, it resumes the watch after this event. */
   readonly commitTs: bigint;
-  /** In key order. */
+  /** The changes, in key order. */
   readonly changes: readonly Change[];
   /** Set in all pages of a snapshot but the last. A watch cannot resume after such an event. */
   readonly partial?: true;

@@ -27,7 +27,7 @@ export class TableRows implements ColumnSource {
   readonly #handleIds: readonly number[];
   readonly #cell = new Cell();
   readonly #batch: Batch;
-  /** For rows of format 1. */
+  /** These offsets are used for rows of format 1. */
   #offsets: (ReadonlyMap<number, number> | undefined)[] = [];
 
   /** `handleIds` are the columns of a common handle. */

@@ -16,7 +16,7 @@ export type Steps<Result = void> = Generator<undefined, Result, undefined>;
 class Overrun extends Error {}
 
 export class EvalBudget {
-  /** In this slice. */
+  /** The amount that this slice has spent. */
   spent = 0;
   /** The memory of the compiled patterns, and of what their searches have cached. */
   patternBytes = 0;

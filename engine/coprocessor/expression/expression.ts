@@ -40,5 +40,5 @@ export interface Signature {
   readonly build: (call: Call) => Evaluator;
 }
 
-/** By the names of `tipb.ScalarFuncSig`. */
+/** The signatures, by the names of `tipb.ScalarFuncSig`. */
 export type Signatures = Readonly<Record<string, Signature>>;

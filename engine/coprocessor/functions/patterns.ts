@@ -22,7 +22,7 @@ interface Search {
 }
 
 const MAX_PATTERN_BYTES = 64 * 1024;
-/** For all regular expressions of a request. */
+/** All regular expressions of a request share this limit. */
 const MAX_COMPILED_BYTES = 32 << 20;
 const MAX_CACHE_BYTES = 16 << 20;
 /** The work of appending one piece of a replacement. */

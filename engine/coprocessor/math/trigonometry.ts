@@ -27,7 +27,7 @@ const HALF_PI_REST = 6.123233995736766e-17;
 
 /** Enough fraction bits to reduce the largest double. */
 const BITS = 1280n;
-/** By Machin's formula. */
+/** Pi is computed by Machin's formula. */
 const FOUR_OVER_PI = (1n << (2n * BITS)) / (4n * arccotangent(5n) - arccotangent(239n));
 
 export const sin = (x: number): number =>

@@ -8,7 +8,7 @@ export const EPOCH_DAY_NUMBER = 719_528;
 export const MAX_YEAR = 9999;
 
 const DAYS_PER_400_YEARS = 146_097;
-/** From 0000-03-01 to 1970-01-01. */
+/** The number of days from 0000-03-01 to 1970-01-01. */
 const DAYS_BEFORE_EPOCH = 719_468;
 
 export const packDate = (year: number, month: number, day: number): number =>

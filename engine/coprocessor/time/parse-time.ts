@@ -88,7 +88,7 @@ export function timeFromInt(context: EvalContext, value: Int): Time | Rejection 
   return checkedTime(context, fields, form.type, 0);
 }
 
-/** From the digits of a decimal or a double. */
+/** Parses a time from the digits of a decimal or a double. */
 export function timeFromNumeral(
   context: EvalContext,
   numeral: string,

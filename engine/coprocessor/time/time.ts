@@ -16,7 +16,7 @@ export type TimeType = typeof TIMESTAMP | typeof DATE | typeof DATETIME;
 export interface Time {
   /** See `packDate`. */
   readonly ymd: number;
-  /** Since midnight. */
+  /** The microseconds since midnight. */
   readonly micros: number;
   readonly type: TimeType;
   /** Fractional digits shown. */

@@ -21,7 +21,7 @@ export interface ParsedDecimal {
   readonly status: "ok" | "truncated" | "overflow" | "invalid";
 }
 
-/** With all `scale` fraction digits. */
+/** Formats a decimal with all `scale` fraction digits. */
 export function formatDecimal(d: Decimal): string {
   if (d.scale === 0) return String(d.units);
   const digits = String(absInt(d.units)).padStart(d.scale + 1, "0");

@@ -20,7 +20,7 @@ export interface KeyMutation {
   readonly user: Key;
   /** Encoded. */
   readonly key: Key;
-  /** For a put or an insert. */
+  /** The value of a put or an insert. */
   readonly value: Uint8Array;
   /** When that value expires; 0 for never. */
   readonly expiresAtMs: number;

@@ -28,7 +28,7 @@ export interface ScanRange {
   /** The maximum number of items. */
   readonly limit: number;
   readonly keyOnly: boolean;
-  /** From `upper` downwards. */
+  /** The scan runs from `upper` downwards. */
   readonly reverse: boolean;
   /** Returns every n-th key found, starting with the first; 0 returns all. */
   readonly sampleStep: number;

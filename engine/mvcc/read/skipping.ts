@@ -13,7 +13,7 @@ import { type EmptyRange, indexAfter } from "./empty-ranges.ts";
 const MIN_WORK = 32 * ENTRY_WORK;
 
 export interface ScanRanges {
-  /** As of the scan's snapshot. */
+  /** The ranges that are known to be empty in the scan's snapshot. */
   readonly known: readonly EmptyRange[];
   /** Out: empty at the scan's timestamp. */
   readonly found: KeyRange[];

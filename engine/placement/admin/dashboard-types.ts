@@ -21,7 +21,7 @@ export interface MemberRow {
   readonly problem?: string | undefined;
 }
 
-/** As seen by the member `self`. */
+/** The members, as seen by the member `self`. */
 export interface Members {
   readonly self: string;
   readonly members: readonly MemberRow[];
@@ -36,7 +36,7 @@ export interface Repairs {
   readonly obstacle?: string;
 }
 
-/** Per second. */
+/** All rates are per second. */
 export interface Traffic {
   readonly reads: number;
   readonly readBytes: number;

@@ -30,9 +30,9 @@ export type Command =
   | {
       readonly type: "save_window";
       readonly end: number;
-      /** From level 5. Negative only with `known`. */
+      /** This exists from level 5. It is negative only if `known` is set. */
       readonly offsetMs?: number;
-      /** From level 6. */
+      /** This exists from level 6. */
       readonly known?: WindowFacts;
     }
   | { readonly type: "bootstrap"; readonly store: Store; readonly region: Region }

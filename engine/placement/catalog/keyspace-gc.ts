@@ -24,7 +24,7 @@ export const keyspaceScopes = ({ keyspaces, stores }: Catalog): readonly number[
       )
     : [];
 
-/** With the global barriers. */
+/** The result includes the global barriers. */
 export function safePointsOf({ keyspaces, safePoints }: Catalog, scope: Scope): SafePoints {
   const own = keyspaceById(keyspaces, scope)?.safePoints;
   if (own === undefined) return safePoints;

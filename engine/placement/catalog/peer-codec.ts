@@ -15,7 +15,7 @@ import {
 } from "../../base/wire.ts";
 import type { MemberAddress, MemberPeer } from "./peers.ts";
 
-/** By their numbers. */
+/** A role is encoded as its index in this list. */
 const ROLES: readonly MemberPeer["role"][] = ["voter", "learner", "removed"];
 
 export const peerTuple = ({ id, directory, role, address }: MemberPeer): readonly unknown[] => [

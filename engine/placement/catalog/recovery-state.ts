@@ -63,7 +63,7 @@ export interface RecoveryRound {
   readonly startedMs: number;
   readonly deadlineMs: number;
   readonly observations: Observations;
-  /** By surviving store. */
+  /** The plan for each surviving store. */
   readonly plans: ReadonlyMap<number, RecoveryPlan>;
   /** The pages received so far, joined. */
   readonly reports: ReadonlyMap<number, RecoveryReport>;

@@ -45,7 +45,7 @@ export interface Registry {
   readonly byStart: Tree<RegionInfo>;
   /** The same regions by id. */
   readonly ids: IdMap<RegionInfo>;
-  /** By store id. */
+  /** The loads, by store id. */
   readonly loads: IdMap<StoreLoad>;
   /** By store id: the ids of the regions that have a peer there. */
   readonly byStore: IdMap<IdMap<number>>;

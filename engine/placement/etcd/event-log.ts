@@ -12,7 +12,7 @@ import { type EtcdStore, eventBytes, eventsFrom, type KeyEvent } from "./store.t
 
 export interface Revision {
   readonly number: number;
-  /** In the order of the writes. */
+  /** The events, in the order of the writes. */
   readonly events: readonly KeyEvent[];
   /** The changed keys in ascending order, and the position of each in `events`. */
   readonly keys: readonly Key[];
@@ -24,7 +24,7 @@ export interface Revision {
 export interface EventLog {
   readonly first: number;
   readonly last: number;
-  /** By `idKey(number)`. */
+  /** The revisions, by `idKey(number)`. */
   readonly revisions: tree.Tree<Revision>;
   readonly bytes: number;
 }
@@ -77,7 +77,7 @@ export function hasKeyIn(keys: readonly Key[], { start, end }: KeyRange): boolea
   return key !== undefined && (end === EMPTY_KEY || key < end);
 }
 
-/** In the order of the writes. */
+/** Returns the events in the order of the writes. */
 export function eventsIn({ events, keys, positions }: Revision, range: KeyRange): KeyEvent[] {
   const end = range.end === EMPTY_KEY ? keys.length : lowerBound(keys, range.end);
   return positions

@@ -19,7 +19,7 @@ export interface EtcdStore {
   /** By revision, then key of the event's position in it. */
   readonly history: Tree<KeyEvent>;
   readonly historyBytes: number;
-  /** By `leaseKey`. */
+  /** The leases, by `leaseKey`. */
   readonly leases: Tree<Lease>;
   readonly lastSerial: number;
 }

@@ -92,7 +92,7 @@ export const keyspaceById = ({ byId }: Keyspaces, id: number | undefined): Keysp
 export const keyspaceByName = (keyspaces: Keyspaces, name: string): Keyspace | undefined =>
   keyspaceById(keyspaces, tree.get(keyspaces.idByName, name as Key));
 
-/** In ascending order of id. */
+/** Lists the keyspaces in ascending order of id. */
 export function listKeyspaces(
   { byId }: Keyspaces,
   from: number = 0,

@@ -28,7 +28,7 @@ export interface LabelRule {
 }
 
 export interface LabelRules {
-  /** In order of id. */
+  /** The rules, in order of id. */
   readonly rules: readonly LabelRule[];
   readonly index: RangeIndex<KeySpan & { readonly rule: LabelRule }>;
 }

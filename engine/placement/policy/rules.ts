@@ -69,7 +69,7 @@ export type RuleEdit =
   | { readonly type: "delete_all" };
 
 export interface RuleSet {
-  /** In the order in which they apply. */
+  /** The rules, in the order in which they apply. */
   readonly rules: readonly Rule[];
   readonly groups: ReadonlyMap<string, RuleGroup>;
   /** The rules in force, after overrides. */
@@ -116,7 +116,7 @@ export function editRules(before: RuleSet, edits: readonly RuleEdit[]): RuleSet 
   const base = cleared < 0 ? before : NO_RULES;
   const later = edits.slice(cleared + 1).filter((edit) => edit.type !== "delete_all");
   const groups = new Map(base.groups);
-  // Only the groups that an edit names.
+  // The map has only the groups that an edit names.
   const byGroup = new Map(later.map((edit) => [groupOf(edit), new Map<string, Rule>()]));
   const rules: Rule[] = [];
   for (const rule of base.rules) {

@@ -13,7 +13,7 @@ import type { Draft } from "./context.ts";
 import { runningOperator } from "./operators/controller.ts";
 import type { OperatorContext, OperatorState } from "./operators/state.ts";
 
-/** Per second. */
+/** All rates are per second. */
 export interface Rates {
   readonly bytes: number;
   readonly keys: number;

@@ -27,7 +27,7 @@ export interface LogState {
   /** The feature level of this node. The next batch starts a segment if the last one's is lower. */
   readonly level: FeatureLevel;
   readonly segmentLevel: FeatureLevel;
-  /** By region. */
+  /** The log of each region. */
   readonly groups: idMap.IdMap<GroupLog>;
 }
 

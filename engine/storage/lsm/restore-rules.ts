@@ -16,7 +16,7 @@ export interface RestoreRules extends KeyRange {
   readonly maxPairBytes: number;
 }
 
-/** As `RestoredRows` of the protocol. */
+/** This corresponds to `RestoredRows` of the protocol. */
 export interface RestoredCounts {
   readonly puts: number;
   readonly dataBytes: number;

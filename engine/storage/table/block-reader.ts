@@ -300,7 +300,7 @@ export class Group {
     let matched = 0;
     for (let i = 0; i < this.count; i++) {
       const shared = places[STRIDE * i + SHARED]!;
-      // As in `Block.find`.
+      // This is the same test as in `Block.find`.
       if (shared < matched) return i;
       if (shared > matched) continue;
       head.keyStart = places[STRIDE * i + KEY_START]!;

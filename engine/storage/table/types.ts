@@ -111,7 +111,7 @@ export interface EntryCursor {
   readonly entry: Entry;
   /** True if the cursor is invalid because a block read is pending. It cannot be used again. */
   readonly isPending?: boolean;
-  /** To the first key >= `key`. */
+  /** Moves to the first key >= `key`. */
   seek(key: Key): void;
   /** To the last key < `key`; an empty key is no bound. */
   seekBefore(key: Key): void;

@@ -41,7 +41,7 @@ export interface FileWrite {
 export interface IdleState {
   /** Bytes that had been logged since the last freeze. */
   readonly loggedBytes: number;
-  /** On the monotonic clock. */
+  /** This time is on the monotonic clock. */
   readonly since: number;
   /** True once storage has been notified. */
   readonly notified: boolean;

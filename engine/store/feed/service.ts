@@ -188,7 +188,7 @@ export function finishFeeds(turn: FeedTurn): void {
     turn.effects.push({ type: "yield" });
 }
 
-/** After a fatal disk error. */
+/** Fails the feeds after a fatal disk error. */
 export function failFeeds(turn: FeedTurn): void {
   for (const { ticket } of idMap.values(turn.feeds.streams))
     turn.effects.push(endStream(ticket, UNAVAILABLE, "the disk has failed"));

@@ -14,7 +14,7 @@ import type { FeedCall } from "../../protocol/services.ts";
 import type { TombstoneRuns } from "../../storage/read-budget.ts";
 
 export interface Feeds {
-  /** By ticket. */
+  /** The streams, by ticket. */
   readonly streams: IdMap<FeedStream>;
   /** The regions that have subscriptions. */
   readonly regions: IdMap<RegionFeed>;
@@ -82,7 +82,7 @@ export interface ResolveRequest extends SubscriptionRef {
 export interface FeedStream {
   readonly ticket: Ticket;
   readonly method: FeedCall["method"];
-  /** From the version in its first request. */
+  /** This follows from the version in the stream's first request. */
   readonly batchesResolvedTs: boolean;
   readonly checksClusterId: boolean;
   /** True if its client can request rounds. */

@@ -142,7 +142,7 @@ export function tickImports(turn: ImportTurn): void {
   }
 }
 
-/** After a fatal disk error. */
+/** Fails the imports after a fatal disk error. */
 export function failImports(turn: ImportTurn): void {
   for (const job of turn.imports.jobs)
     end(turn, job.stream, status.UNAVAILABLE, "the disk has failed");

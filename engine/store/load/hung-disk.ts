@@ -10,7 +10,7 @@ import type { Health, Wait } from "./state.ts";
 import type { LoadTurn } from "./turn.ts";
 
 export const DISK_HANGS = "the disk hangs";
-/** In election timeouts. */
+/** The unit is one election timeout. */
 const HUNG_TIMEOUTS = 3;
 
 export const isDiskHung = ({ read, write }: Health): boolean =>

@@ -52,7 +52,7 @@ export interface SplitCandidate {
 }
 
 export interface Health {
-  /** From 1 to 100. */
+  /** The score ranges from 1 to 100. */
   readonly slowScore: number;
   readonly inspections: number;
   readonly inspectedAt: number;

@@ -15,7 +15,7 @@ export interface Resolver {
   readonly askedAt: number;
   /** Monotonic time at which changes are reported to PD; infinity if there are none. */
   readonly reportAt: number;
-  /** By region. */
+  /** The resolved timestamps, by region. */
   readonly resolved: idMap.IdMap<readonly ResolvedTs[]>;
   /** By the store that leads the regions, which may be this one. */
   readonly shared: ReadonlyMap<StoreId, SharedTs>;

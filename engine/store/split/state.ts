@@ -4,7 +4,7 @@ import * as idMap from "../../base/id-map.ts";
 import type { UncompressedBytes } from "../../base/sizes.ts";
 
 export interface Sizes {
-  /** By region. */
+  /** The known size of each region. */
   readonly known: idMap.IdMap<RegionSize>;
   /** Monotonic time at which the last round began. */
   readonly begunAt: number;

@@ -6,7 +6,7 @@ import type { KeyPrefix } from "./tuple.ts";
 
 /** A range of a subspace; all of it by default. Each bound is a key or its leading elements. */
 export interface SubspaceRange<Key> {
-  /** Only keys that begin with these elements. */
+  /** Selects only keys that begin with these elements. */
   readonly prefix?: KeyPrefix<Key> | undefined;
   /** Inclusive. */
   readonly start?: KeyPrefix<Key> | undefined;
@@ -30,7 +30,7 @@ export interface SubspaceClearOptions<Key> extends SubspaceRange<Key>, RetryOpti
 
 /** A key of a subspace and its value. */
 export interface Entry<Key, Value> {
-  /** Without the subspace's prefix. */
+  /** The key, without the subspace's prefix. */
   readonly key: Key;
   /** Decoded. */
   readonly value: Value;
@@ -40,7 +40,7 @@ export interface Entry<Key, Value> {
 
 /** What a transaction did to one key of a subspace. */
 export interface SubspaceChange<Key, Value> {
-  /** Without the subspace's prefix. */
+  /** The key, without the subspace's prefix. */
   readonly key: Key;
   /** Undefined if the key was deleted. */
   readonly value: Value | undefined;
@@ -54,6 +54,6 @@ export interface SubspaceChange<Key, Value> {
 
 /** What was committed to a subspace at one timestamp. */
 export interface SubspaceEvent<Key, Value> extends Omit<WatchEvent, "changes"> {
-  /** In key order. */
+  /** The changes, in key order. */
   readonly changes: readonly SubspaceChange<Key, Value>[];
 }

@@ -45,7 +45,7 @@ export function narrate(trace: Trace, timeUs: number, topic: Topic, text: string
   trace.onLine?.(line);
 }
 
-/** At the time of `world`. */
+/** Logs a line at the current time of `world`. */
 export const narrateNow = (
   world: { readonly trace: Trace; readonly timeUs: number },
   topic: Topic,

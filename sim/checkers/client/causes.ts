@@ -53,9 +53,9 @@ export const keyErrorsOf = ({ error, errors = [], pairs = [] }: ResponseErrors):
 
 export class CauseLog {
   readonly #world: World;
-  /** By start timestamp. */
+  /** The holders, by start timestamp. */
   readonly #holders = new Map<bigint, Holder>();
-  /** By node. */
+  /** The clients, by node. */
   readonly #clients = new Map<number, ClientRecord>();
   /** The encoded ranges whose leader or region has changed, in order. */
   readonly #moves: KeyRange[] = [];

@@ -32,7 +32,7 @@ interface Ended {
   readonly closed: Ports["closed"];
 }
 
-/** By start timestamp. */
+/** The ended transactions, by start timestamp. */
 const endedOf: PerRun<Map<bigint, Ended>> = perRun(() => new Map());
 
 /** For a fault that the log of faults does not list. */

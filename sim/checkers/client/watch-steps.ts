@@ -54,7 +54,7 @@ export class WatchSteps {
     else fail(`advances to ${position}, which no store has resolved for "${escaped(key)}"`);
   }
 
-  /** Also when it resumes. */
+  /** This is also called when a watch resumes. */
   onStart(watch: Delivery): void {
     this.#holds.delete(watch);
   }

@@ -45,7 +45,7 @@ export function rawModel(keys: readonly Key[], hasTtl: boolean): Model<RawState,
 class Execution {
   state: RawState;
   readonly #attempt: StoreAttempt;
-  /** Those in the region. */
+  /** The keys that lie in the region. */
   readonly #keys: readonly Key[];
   readonly #now: number;
   readonly #hasTtl: boolean;

@@ -35,7 +35,7 @@ export interface Published {
 export interface GroupRecord {
   /** The highest commit index of any peer. */
   commit: number;
-  /** By peer and term. */
+  /** The responses, by peer and term. */
   readonly responses: Map<number, Map<number, Responses>>;
   /** `commit` when a follower asked for a read index, by peer, term and ticket. */
   readonly readFloors: Map<string, number>;

@@ -5,7 +5,7 @@
 import type { Delays } from "../../../engine/raft/delays.ts";
 import type { Step } from "../published/step.ts";
 
-/** In election timeouts. */
+/** The unit is one election timeout. */
 const LATE_TICK = 0.25;
 const OVERLOAD = 10;
 const MOST = 0.5;

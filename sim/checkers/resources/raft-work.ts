@@ -149,7 +149,7 @@ function leaderWaste(peer: PeerStep): Problem {
   return undefined;
 }
 
-/** For a step with a single input. */
+/** Checks a step that has a single input. */
 function transitionProblem(
   peer: PeerStep,
   old: Progress,

@@ -5,11 +5,11 @@ import { perRun, type PerRun } from "../../kernel/run-state.ts";
 import type { Machine } from "../../kernel/world.ts";
 
 export interface User {
-  /** By the server's current policy. */
+  /** Returns the rights under the server's current policy. */
   rightsAt(machine: Machine): Rights;
   /** Runs `authorize` and checks its verdict. */
   decide(machine: Machine, rights: Rights, path: string, request: unknown): Verdict;
 }
 
-/** By node. */
+/** The user of each node. */
 export const usersOf: PerRun<Map<number, User>> = perRun(() => new Map());

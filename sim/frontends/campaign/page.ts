@@ -21,7 +21,7 @@ export function pageBody(report: Report): string {
   ].join("\n");
 }
 
-/** For the window's title. */
+/** Returns the window's title. */
 export const pageTitle = ({ runs, failed }: Report): string =>
   `${failed === 0 ? "PASS" : "FAIL"}: campaign of ${runsText(runs)}`;
 

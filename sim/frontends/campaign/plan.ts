@@ -21,7 +21,7 @@ export interface Seeds {
 export interface Plan extends Seeds {
   readonly scenarios: readonly string[];
   readonly shard: Shard;
-  /** As on the command line. */
+  /** The strategy's name, as on the command line. */
   readonly strategy: string;
   readonly byReference: boolean;
 }

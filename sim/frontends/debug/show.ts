@@ -5,7 +5,7 @@ import { type Fields, type Look, NOTHING } from "./look.ts";
 /** What a region is, in a table of its own: these are longer than numbers. */
 const DESCRIBING = ["epoch", "members", "range"];
 
-/** Before what goes on in the next line. */
+/** A continued line begins with this. */
 const INDENT = "    ";
 
 /** The server's own fields, and under them the groups as rows, cut at `columns`. */

@@ -35,7 +35,7 @@ export async function go(session: Session, event: number): Promise<string> {
   return `${isThere ? "" : "interrupted\n"}${where(session)}`;
 }
 
-/** To a number or a time. */
+/** Goes to an event's number or to a time. */
 export async function goTo(session: Session, to: string): Promise<string> {
   const count = readCount(to);
   if (count !== undefined) return go(session, count);

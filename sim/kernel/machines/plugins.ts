@@ -20,7 +20,7 @@ import { PLUGIN_CALLED_STORE } from "../events.ts";
 import { serviceOf } from "../request-path.ts";
 import { regionErrorReply } from "../../../engine/region/errors.ts";
 
-/** From a worker to its store. */
+/** The delay from a worker to its store. */
 const HOP_US = 200;
 
 export type Plugins = ReadonlyMap<string, LoadedPlugin>;

@@ -93,7 +93,7 @@ const RESTORED = Key("restored/");
 
 const reading = (run: Phase["run"]): Phase => ({ needs: "sorted load", isReadOnly: true, run });
 
-/** In the order in which they run. */
+/** The phases, in the order in which they run. */
 export const PHASES: Readonly<Record<PhaseName, Phase>> = {
   "enclosed table": { run: enclosedTable },
   "sorted load": { run: (context) => load(context, "sorted") },

@@ -39,7 +39,7 @@ export const BACKUP_SIZES: Sizes = {
   regionBytes: scaled(DEFAULT_SIZES.regionBytes, MIN_FILE_BYTES),
 };
 
-/** For a store with so many simulated bytes. */
+/** Returns the settings of a store with `dataBytes` of simulated data. */
 export function scaledSettings(dataBytes: number): StoreSettings {
   const tableBytes = scaled(DEFAULT_STORE.storage.lsm.tableBytes);
   const settings = defaultStoreSettings({

@@ -20,7 +20,7 @@ export const contextOf = ({ region, peer }: Replica, more?: Partial<kv.Context>)
 /** A value is its start timestamp, so values grow in the order of their commits. */
 export class Register {
   readonly key: Key;
-  /** As in the boundaries of regions. */
+  /** The key, encoded as in the boundaries of regions. */
   readonly stored: Key;
   readonly #acknowledged: { readonly commitTs: bigint; readonly value: bigint }[] = [];
   /** The stale read with the greatest timestamp. */

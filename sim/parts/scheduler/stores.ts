@@ -105,7 +105,7 @@ export class Stores {
     return this.all[store - 1]!.downSinceMs === Infinity;
   }
 
-  /** In both halves of a joint configuration. */
+  /** A joint configuration needs a quorum in both halves. */
   hasQuorum({ meta }: ModelRegion, counts = (store: number): boolean => this.isUp(store)): boolean {
     return [IncomingVoter, DemotingVoter].every((role) => {
       const voters = meta.peers.filter((peer) => isVoter(peer) || peer.role === role);

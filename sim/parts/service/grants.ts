@@ -8,7 +8,7 @@ import { below, pick, type Random } from "../../base/random.ts";
 const USERS = ["ann", "bob"];
 /** An administrator by the node's configuration. */
 const ROOT = "root";
-/** By the number of a caller. */
+/** The names, by the number of a caller. */
 export const NAMES: readonly string[] = [...USERS, ROOT];
 const ROLES = ["red", "blue"];
 const PREFIXES = ["", "", "a", "ab", "a\xff", "b", "\xff"];

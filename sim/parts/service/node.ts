@@ -41,7 +41,7 @@ export class Node implements Server {
   readonly grants: Grants = new Grants();
   /** Carries forwarded calls, back to this node. */
   readonly proxy: Link;
-  /** By the context of the request. */
+  /** The map's key is the context of the request. */
   readonly asked: WeakMap<object, Asked> = new WeakMap();
   /** The store's responses that a client may get. */
   readonly responses: WeakMap<object, { asked: Asked; bytes: number }> = new WeakMap();

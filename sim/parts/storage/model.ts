@@ -39,7 +39,7 @@ export interface Region {
   readonly isRaw: boolean;
   readonly keys: readonly Key[];
   readonly range: { readonly startKey: Key; readonly endKey: Key };
-  /** In stored keys. */
+  /** The bounds are stored keys. */
   readonly bounds: KeyRange;
   readonly log: Entry[];
   rows: Rows;

@@ -23,7 +23,7 @@ import type { Region } from "./model.ts";
 
 interface Replica {
   readonly region: Region;
-  /** Also the last index of its log. */
+  /** This is also the last index of its log. */
   applied: number;
   truncated: number;
   flushed: number;

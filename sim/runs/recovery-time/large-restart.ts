@@ -39,7 +39,7 @@ export async function testLargeRestart(world: World): Promise<void> {
   // An upgrade may be unfinished. No store can keep so many regions awake.
   if (!levels.every((level) => allows(level, "hibernation"))) return;
   narrateNow(world, "phase", `recovery test: a split into ${REGIONS} regions`);
-  // After all keys of the workloads.
+  // These keys sort after all keys of the workloads.
   const keys = Array.from({ length: REGIONS }, (_, i) => `~${100 + i}` as Key);
   const wanted = placedReplicas(world).size + REGIONS;
   for (const store of world.stores) {

@@ -9,7 +9,7 @@ export interface Arrival {
   readonly from: number;
   readonly to: number;
   readonly sentUs: number;
-  /** Not before `sentUs`. */
+  /** This is never before `sentUs`. */
   readonly arrivedUs: number;
 }
 

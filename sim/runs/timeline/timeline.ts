@@ -40,7 +40,7 @@ export interface TimelineNode {
   readonly isApplication?: boolean;
 }
 
-/** In order of sending. */
+/** The messages, in the order in which they were sent. */
 export interface MessageColumns {
   readonly sentUs: readonly number[];
   readonly from: readonly number[];
@@ -65,7 +65,7 @@ export type CallEnd = (typeof CALL_ENDS)[number];
 
 export const CALL_ENDS = ["open", "answered", "error", "refused", "lost", "cancelled"] as const;
 
-/** In order of beginning. */
+/** The calls, in the order in which they began. */
 export interface CallColumns {
   readonly id: readonly number[];
   readonly beginUs: readonly number[];
@@ -145,7 +145,7 @@ export interface TimelineFault {
   /** When it was undone; equal to its start if instantaneous. */
   readonly endUs: number;
   readonly text: string;
-  /** Those it names. */
+  /** The nodes that it names. */
   readonly nodes: readonly number[];
 }
 

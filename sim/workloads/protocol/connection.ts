@@ -45,7 +45,7 @@ export class Connection {
   readonly cluster: Cluster;
   readonly ports: Ports;
   readonly keyspace: string | undefined;
-  /** By the context of the request. */
+  /** The map's key is the context of the request. */
   readonly recordings: Map<unknown, Recording> = new Map();
   splitsLeft: number;
   /** Replies of flow control so far. */

@@ -314,8 +314,8 @@ func conflict(ctx context.Context, client *txnkv.Client) error {
 		if !errors.As(err, &refused) {
 			return fmt.Errorf("%s: %v is no conflict", mode.name, err)
 		}
-		// Of a younger transaction whose lock is still there the client makes a conflict by itself,
-		// without asking what becomes of it.
+		// If the client meets the lock of a younger transaction, it reports a conflict itself,
+		// without asking for that transaction's status.
 		untold := mode.asyncCommit && refused.ConflictCommitTs == 0
 		if refused.ConflictTs != quick.StartTS() || refused.StartTs != slow.StartTS() ||
 			!untold && refused.ConflictCommitTs <= slow.StartTS() {

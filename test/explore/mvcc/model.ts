@@ -56,7 +56,7 @@ export class MvccModel implements Model<Database> {
   readonly #bounds: MvccBounds;
   readonly #regions = new Numbering<Region>();
   readonly #txns = new Numbering<Transaction>();
-  /** By the region's number and the request. */
+  /** The served requests, by the region's number and the request. */
   readonly #served: Map<string, Served>[] = [];
   /** By the number of a transaction and the timestamp that it gets. */
   readonly #stamped = new Map<number, Numbered<Transaction>>();

@@ -13,7 +13,7 @@ import { clockOf, type Peer } from "./peer.ts";
 
 /** What the checks remember of a run. A term has one leader, so index and term name an entry. */
 export interface History {
-  /** By term. */
+  /** The leader of each term. */
   readonly leaders: Readonly<Record<number, PeerId>>;
   readonly lastTerm: number;
   /** The term of each committed entry, and the term in which it was committed. */

@@ -28,7 +28,7 @@ export type Answer = (job: Job, before: readonly Job[]) => Summary;
 /** Mutable: what outlasts a process. */
 export interface Machine {
   build: string;
-  /** By path. */
+  /** The files, by path. */
   readonly files: Map<string, string>;
   /** What a run does, behind others in its process. */
   answer: Answer;

@@ -24,7 +24,7 @@ import type { Crash } from "../../../sim/disk/disk.ts";
 import type { Track } from "../../../sim/disk/tracks.ts";
 import { IDENTITY } from "../rig.ts";
 
-/** So small that a few entries fill a level. */
+/** The sizes are so small that a few entries fill a level. */
 export const SMALL: LsmConfig = {
   ...DEFAULT_LSM,
   table: { blockBytes: 120, restartInterval: 4, compression: "none", filterBits: 10 },

@@ -4,7 +4,7 @@
  */
 
 export interface Template {
-  /** As EXPLAIN prints it. */
+  /** The name, as EXPLAIN prints it. */
   readonly name: string;
   /** The sort of its result. No other function takes a `final` one. */
   readonly sort: string;

@@ -36,11 +36,11 @@ export interface KnownRegion {
 
 /** What the placement leader knows. */
 export interface Layout {
-  /** With tombstones. */
+  /** The stores, including tombstones. */
   readonly stores: readonly Store[];
-  /** Those in force. */
+  /** The rules that are in force. */
   readonly rules: RuleSet;
-  /** In key order. */
+  /** The regions, in key order. */
   readonly regions: readonly KnownRegion[];
   readonly members: readonly { readonly name: string; readonly isLearner: boolean }[];
   /** For the removal of stores: the bytes that each store can take, and those of each region. */
@@ -64,7 +64,7 @@ export interface RegionFinding {
   readonly region: Region;
   /** Whether a replica has confirmed this descriptor. */
   readonly isConfirmed: boolean;
-  /** By store. */
+  /** The findings, by store. */
   readonly replicas: Findings<number>;
 }
 

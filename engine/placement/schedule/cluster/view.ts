@@ -59,7 +59,7 @@ export interface ClusterView {
   readonly validUntilMs: number;
   readonly settings: Settings;
   readonly defaultRule: Rule;
-  /** In ascending order of id. */
+  /** The stores, in ascending order of id. */
   readonly stores: ReadonlyMap<number, StoreInfo>;
   readonly nodes: Nodes;
   /** The mean capacity of the stores that have reported one. */

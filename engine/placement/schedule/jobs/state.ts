@@ -29,7 +29,7 @@ export interface ScatterCount {
 export interface SplitRequest {
   readonly caller: "SplitRegions" | "SplitAndScatterRegions" | "admin";
   readonly keys: readonly Key[];
-  /** For scattering. */
+  /** The scatter group. */
   readonly group: string;
 }
 

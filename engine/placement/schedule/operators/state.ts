@@ -8,14 +8,14 @@ import type { Draft } from "../context.ts";
 import type { Influence, Operator, OperatorKind } from "./operator.ts";
 
 export interface OperatorState {
-  /** By region. */
+  /** The running operator of each region. */
   readonly running: IdMap<Operator>;
   /** Finished operators by region, in two generations. The older one is dropped whole. */
   readonly finished: readonly [newer: Tree<Operator>, older: Tree<Operator>];
   readonly runningCounts: Readonly<Record<OperatorKind, number>>;
   /** Finished operators by `description/status`. */
   readonly totals: Tree<number>;
-  /** By store. */
+  /** The activity of each store. */
   readonly activity: IdMap<StoreActivity>;
 }
 

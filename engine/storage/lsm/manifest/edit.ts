@@ -42,7 +42,7 @@ import type { Leaving, Placed } from "../version.ts";
 /** The state that results from replaying a manifest. */
 export interface Facts {
   readonly version: Version;
-  /** By `idKey` of the region. */
+  /** The apply states, by `idKey` of the region. */
   readonly applyStates: Tree<ApplyState>;
   readonly quarantined: ReadonlySet<RegionId>;
   readonly staged: readonly StagedTables[];

@@ -82,7 +82,7 @@ function readSummary(value: unknown): TableSummary {
   };
 }
 
-/** For use within `decodeWith`. */
+/** Call this only within `decodeWith`. */
 export function readFamily(value: unknown): ColumnFamily {
   return familyOf(expectCount(value, "family")) ?? malformed("family: unknown");
 }

@@ -41,7 +41,7 @@ type KeySpan = Pick<RangeRequest, "key" | "rangeEnd">;
 
 export const LEASE_SECONDS = 1000;
 const ABSENT = { value: "", createRevision: 0, modRevision: 0, version: 0, lease: 0n };
-/** By the numbers of the protocol's enums. */
+/** The indexes are the numbers of the protocol's enums. */
 const SORT_FIELDS = ["key", "version", "createRevision", "modRevision", "value"] as const;
 export const COMPARED_FIELDS = [
   "version",

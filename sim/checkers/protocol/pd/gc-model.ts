@@ -15,7 +15,7 @@ export interface SafePointState {
   readonly gc: bigint;
   readonly txn: bigint;
   readonly external: bigint;
-  /** By id. None expires during a history. */
+  /** The barriers, by id. None expires during a history. */
   readonly barriers: readonly Barrier[];
 }
 

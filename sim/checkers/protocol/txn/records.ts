@@ -46,7 +46,7 @@ export interface Row {
   readonly fallbacks: readonly (readonly LockRecord[])[];
 }
 
-/** In key order. */
+/** The rows, in key order. */
 export type Rows = ReadonlyMap<Key, Row>;
 
 export const EMPTY_ROW: Row = { locks: [], writes: [], fallbacks: [] };
