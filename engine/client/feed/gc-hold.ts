@@ -10,12 +10,15 @@ import type { Cluster } from "../cluster.ts";
 import { ClientError } from "../errors.ts";
 import { namingKeyspace } from "../keyspace-errors.ts";
 import type { Ports } from "../ports.ts";
+import { Heap } from "./heap.ts";
 
 const CALL_MS = 1000;
 const MAX_RENEWAL_MS = 10_000;
 
 /** Mutable: the claim of one watch. */
 export interface GcHold {
+  /** Ids ascend in the order in which holds are added. */
+  readonly id: number;
   readonly holdMs: number;
   position: Timestamp;
   expiresAtMs: number;
@@ -33,6 +36,12 @@ const NO_BARRIER: Barrier = { ts: MAX_TIMESTAMP, expiresAtMs: Number.NEGATIVE_IN
 export class GcHolds {
   readonly #cluster: Cluster;
   readonly #holds = new Set<GcHold>();
+  /** A hold enters both heaps when it moves, and leaves them when it is found not to count. */
+  readonly #byPosition = new Heap<GcHold>((hold, oldest) =>
+    hold.position === oldest.position ? hold.id < oldest.id : hold.position < oldest.position,
+  );
+  readonly #byLatestExpiry = new Heap<GcHold>((a, b) => a.expiresAtMs > b.expiresAtMs);
+  #lastId = 0;
   #barrierId = "";
   #sent = NO_BARRIER;
   #confirmed = NO_BARRIER;
@@ -54,7 +63,8 @@ export class GcHolds {
       const number = Math.floor(this.#cluster.ports.random.next() * 2 ** 52);
       this.#barrierId = `watch-${number.toString(36)}`;
     }
-    const hold = { holdMs, position: MAX_TIMESTAMP, expiresAtMs: Number.NEGATIVE_INFINITY };
+    const id = (this.#lastId += 1);
+    const hold = { id, holdMs, position: MAX_TIMESTAMP, expiresAtMs: Number.NEGATIVE_INFINITY };
     if (holdMs > 0 && !this.#isClosed) this.#holds.add(hold);
     return hold;
   }
@@ -66,6 +76,8 @@ export class GcHolds {
     const isFirst = hold.position === MAX_TIMESTAMP;
     hold.position = position;
     hold.expiresAtMs = nowMs + hold.holdMs;
+    this.#byPosition.set(hold);
+    this.#byLatestExpiry.set(hold);
     if (position < this.#safePoint) return;
     const isDue =
       position < this.#sent.ts ||
@@ -76,6 +88,7 @@ export class GcHolds {
   }
 
   async release(hold: GcHold): Promise<void> {
+    this.#removeFromHeaps(hold);
     if (this.#holds.delete(hold) && (this.#holds.size === 0 || this.#sent.oldest === hold))
       await this.#requestUpdate();
   }
@@ -83,6 +96,7 @@ export class GcHolds {
   /** Removes the barrier for good, also if the client is closed. Undefined if there is none. */
   close(): Promise<void> | undefined {
     this.#isClosed = true;
+    for (const hold of this.#holds) this.#removeFromHeaps(hold);
     this.#holds.clear();
     return this.#sent === NO_BARRIER ? this.#running : this.#requestUpdate();
   }
@@ -115,14 +129,19 @@ export class GcHolds {
   }
 
   #wanted(): Barrier {
-    let oldest: GcHold | undefined;
-    let expiresAtMs = this.#sentAtMs;
-    for (const hold of this.#holds) {
-      if (hold.expiresAtMs <= this.#sentAtMs || hold.position < this.#safePoint) continue;
-      if (oldest === undefined || hold.position < oldest.position) oldest = hold;
-      expiresAtMs = Math.max(expiresAtMs, hold.expiresAtMs);
+    for (;;) {
+      const oldest = this.#byPosition.first;
+      if (oldest === undefined) return NO_BARRIER;
+      const { expiresAtMs } = this.#byLatestExpiry.first!;
+      if (oldest.expiresAtMs > this.#sentAtMs && oldest.position >= this.#safePoint)
+        return { ts: oldest.position, expiresAtMs, oldest };
+      this.#removeFromHeaps(oldest);
     }
-    return oldest === undefined ? NO_BARRIER : { ts: oldest.position, expiresAtMs, oldest };
+  }
+
+  #removeFromHeaps(hold: GcHold): void {
+    this.#byPosition.delete(hold);
+    this.#byLatestExpiry.delete(hold);
   }
 
   /** False if the safe point has passed the barrier's position. */
