@@ -82,23 +82,49 @@ function lockScans(load: MockLoad): Handler {
   };
 }
 
+/** As in a real store, a subscription becomes idle in the round after its first resolved ts. */
+class Subscriptions {
+  /** The regions that have had no round yet, and one round, by request id. */
+  #added = new Map<bigint, number[]>();
+  #active = new Map<bigint, number[]>();
+  readonly #idle = new Set<number>();
+
+  add(requestId: bigint, regionId: number): void {
+    if (this.#added.get(requestId)?.push(regionId) === undefined)
+      this.#added.set(requestId, [regionId]);
+  }
+
+  resolve(call: ServerCall, ts: bigint): void {
+    const events: cdc.Event[] = [];
+    for (const [requestId, regions] of this.#active) {
+      for (const regionId of regions) {
+        events.push(cdc.Event.make({ regionId, requestId, idle: {} }));
+        this.#idle.add(regionId);
+      }
+    }
+    for (const regionId of this.#idle)
+      events.push(cdc.Event.make({ regionId, idleResolvedTs: ts }));
+    if (events.length > 0) call.send(cdc.ChangeDataEvent.make({ events }));
+    for (const [requestId, regions] of this.#added)
+      call.send(cdc.ChangeDataEvent.make({ resolvedTs: { regions, ts, requestId } }));
+    this.#active = this.#added;
+    this.#added = new Map();
+  }
+}
+
 function changeFeed(load: MockLoad): Handler {
-  const open = (call: ServerCall): Map<bigint, number[]> => {
-    const subscribed = new Map<bigint, number[]>();
-    load.feeds.push((ts) => {
-      for (const [requestId, regions] of subscribed)
-        call.send(cdc.ChangeDataEvent.make({ resolvedTs: { regions, ts, requestId } }));
-    });
+  const open = (call: ServerCall): Subscriptions => {
+    const subscribed = new Subscriptions();
+    load.feeds.push((ts) => subscribed.resolve(call, ts));
     return subscribed;
   };
   return {
     message(call, message) {
-      const subscribed = (call.context ??= open(call)) as Map<bigint, number[]>;
+      const subscribed = (call.context ??= open(call)) as Subscriptions;
       const { regionId, requestId, request } = message as cdc.ChangeDataRequest;
       if (request?.case === "deregister") return;
       load.subscriptions += 1;
-      if (subscribed.get(requestId)?.push(regionId) === undefined)
-        subscribed.set(requestId, [regionId]);
+      subscribed.add(requestId, regionId);
       const events = [cdc.Event.make({ regionId, requestId, event: INITIALIZED })];
       call.send(cdc.ChangeDataEvent.make({ events }));
     },
