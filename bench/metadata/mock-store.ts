@@ -115,12 +115,13 @@ class Subscriptions {
 function changeFeed(load: MockLoad): Handler {
   const open = (call: ServerCall): Subscriptions => {
     const subscribed = new Subscriptions();
+    call.context = subscribed;
     load.feeds.push((ts) => subscribed.resolve(call, ts));
     return subscribed;
   };
   return {
     message(call, message) {
-      const subscribed = (call.context ??= open(call)) as Subscriptions;
+      const subscribed = call.context instanceof Subscriptions ? call.context : open(call);
       const { regionId, requestId, request } = message as cdc.ChangeDataRequest;
       if (request?.case === "deregister") return;
       load.subscriptions += 1;

@@ -73,10 +73,10 @@ export class Cluster {
   readonly stores: StoreCache;
   readonly trace: Observer["trace"];
   readonly fencing: Fencing;
+  readonly searches: LeaderSearches;
   readonly #slowCalls: SlowCalls;
   readonly #lookups: RegionLookups;
   readonly #previousRegions = new SharedLookups<Key, RegionRoute | undefined>();
-  readonly #searches: LeaderSearches;
   readonly #errors: RouteErrors;
   readonly #swaps = new Permits(MAX_SWAPS_PER_STORE, "compare-and-swaps at the store");
 
@@ -93,8 +93,8 @@ export class Cluster {
     this.#slowCalls = new SlowCalls(this, space === "raw");
     this.#lookups = new RegionLookups(this.placement, this.regions);
     const read = emptyRead(space === "raw");
-    this.#searches = new LeaderSearches((backoff, route) => this.#probe(backoff, route, read));
-    this.#errors = new RouteErrors(this.regions, this.stores, this.#searches);
+    this.searches = new LeaderSearches((backoff, route) => this.#probe(backoff, route, read));
+    this.#errors = new RouteErrors(this.regions, this.stores, this.searches);
   }
 
   /** The region that holds `key`. */
@@ -259,7 +259,7 @@ export class Cluster {
   ): Promise<void> | undefined {
     const admission = write && this.fencing.admit(backoff, write, route.region.id);
     if (admission !== undefined || isProbe === true) return admission;
-    return this.#searches.isRunning(route) ? this.#searches.join(backoff, route) : undefined;
+    return this.searches.isRunning(route) ? this.searches.join(backoff, route) : undefined;
   }
 
   /** Sends a compare-and-swap in its turn. Undefined if the route has changed while it waited. */

@@ -35,6 +35,11 @@ export class LeaderSearches {
     return this.#searches.isRunning(region.id);
   }
 
+  /** Counts a feed, which times its own pauses, among the waiting calls. */
+  countWaiting(change: 1 | -1): void {
+    this.#waitingCalls += change;
+  }
+
   /** Waits until a call that did not reach the region's leader should be sent again. */
   async pause(backoff: Backoff, route: Route, kind: BackoffClass, because: string): Promise<void> {
     const { isBurst } = this;

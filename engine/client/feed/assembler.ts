@@ -110,7 +110,10 @@ export class Assembler {
     if (FINAL_CODES.includes(code)) throw new ClientError("refused", this.problem);
     const { stores, regions } = this.#cluster;
     stores.forgetAddress(connection.store);
-    for (const { route } of connection.subscriptions.values()) regions.turnTo(route, undefined);
+    for (const { route } of connection.subscriptions.values()) {
+      regions.turnTo(route, undefined);
+      this.#spans.leaderWait.begin(route);
+    }
     this.#spans.disconnect(connection);
   }
 
@@ -155,6 +158,7 @@ export class Assembler {
     this.problem = `region ${route.region.id}: ${cause ?? "its leader or range has changed"}`;
     if (error.notLeader !== undefined) this.#cluster.regions.turnTo(route, error.notLeader.leader);
     else if (cause === undefined) this.#cluster.regions.forget(route);
+    if (cause === undefined) this.#spans.leaderWait.begin(route);
     this.#spans.forget(subscription);
   }
 
@@ -196,7 +200,10 @@ export class Assembler {
     const isReplayed = ts <= checkpointTs && span.resolvedTs === checkpointTs;
     if (ts <= this.#from || isReplayed) return;
     const isLate = ts <= this.position;
-    if (change !== undefined && !isLate) return this.backlog.add(Timestamp(ts), change);
+    if (change !== undefined && !isLate) {
+      this.backlog.add(Timestamp(ts), change);
+      return;
+    }
     if (ts > this.backlog.horizon) return;
     if (!isLate && lacksPrewrites) {
       if (missedTs === undefined || ts < missedTs) subscription.missedTs = ts;

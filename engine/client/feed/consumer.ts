@@ -86,19 +86,20 @@ class Consumer {
   readonly #options: FeedOptions;
   readonly #spans: Spans;
   readonly #assembler: Assembler;
-  /** Aborted when a stream has received something. */
+  /** Aborted when a stream has received something, or a leader search has ended. */
   #arrival = new Ending();
 
   constructor(cluster: Cluster, options: FeedOptions) {
     const { from, previous, bufferBytes = BUFFER_BYTES, isLog = false } = options;
     this.#cluster = cluster;
     this.#options = options;
-    const onReceived = (): void => this.#arrival.abort();
-    this.#spans = new Spans(cluster, options, from, !previous, onReceived, options.link?.open);
+    const wake = (): void => this.#arrival.abort();
+    this.#spans = new Spans(cluster, options, from, !previous, wake, options.link?.open);
     this.#assembler = new Assembler(cluster, this.#spans, from, bufferBytes, isLog);
   }
 
   close(): void {
+    this.#spans.leaderWait.end();
     this.#spans.disconnectAll();
   }
 
@@ -121,6 +122,13 @@ class Consumer {
       if (event !== undefined) return event;
       const nowMs = ports.clock.nowMs();
       const { retryAtMs, hasUntriedKeys, outstanding } = spans.list;
+      link?.setStarting(hasUntriedKeys);
+      if (spans.leaderWait.isSearching) {
+        link?.endTurn();
+        await ports.clock.sleep(leftMs, eitherOf(this.#arrival, signal));
+        checkAtMs += ports.clock.nowMs() - nowMs;
+        continue;
+      }
       // A feed that is still subscribing, or works through very many spans, has not stalled.
       const isCatchingUp = outstanding > MAX_CHECKED_SPANS && outstanding < fewest;
       if (hasUntriedKeys || isCatchingUp) checkAtMs = nowMs + STALL_MS;
@@ -179,7 +187,7 @@ class Consumer {
   async #checkStalled(backoff: Backoff): Promise<void> {
     const cluster = this.#cluster;
     const { clock } = cluster.ports;
-    // A call that runs out of time counts as a failure of its store, whose stream is then closed.
+    // A call that runs out of time counts as a failure of its store, whose routes are then changed.
     const lastStartMs = clock.nowMs() + backoff.timeoutMs(CALLS_MS) / 2;
     const now = await cluster.placement.timestamp(backoff);
     const target = composeTimestamp(Math.max(0, physicalOf(now) - STALL_MS), 0);
@@ -207,16 +215,16 @@ class Consumer {
     const { region, peer } = subscription.route;
     const { activeTs } = subscription;
     subscription.activeTs = MAX_TIMESTAMP;
-    try {
-      const denial = await clearStalledLocks(cluster, target, backoff, span, activeTs);
-      if (denial !== undefined) this.#assembler.problem = denial;
-    } finally {
-      const route = cluster.regions.get(cluster.keys.regionKey(start));
-      const hasMoved =
-        route?.peer.id !== peer.id ||
-        route.region.regionEpoch?.version !== region.regionEpoch?.version;
-      if (hasMoved && span.subscription === subscription)
-        this.#spans.disconnect(subscription.connection);
-    }
+    // A timeout ends the check here. It may be due to a busy client, and shows no other leader.
+    const denial = await clearStalledLocks(cluster, target, backoff, span, activeTs);
+    if (denial !== undefined) this.#assembler.problem = denial;
+    const route = cluster.regions.get(cluster.keys.regionKey(start));
+    const hasMoved =
+      route?.peer.id !== peer.id ||
+      route.region.regionEpoch?.version !== region.regionEpoch?.version;
+    if (!hasMoved || span.subscription !== subscription) return;
+    // A store that still sends does not hang, so its other subscriptions stay.
+    if (subscription.connection.received?.ok === true) this.#spans.deregister(subscription);
+    else this.#spans.disconnect(subscription.connection);
   }
 }

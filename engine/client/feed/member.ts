@@ -1,17 +1,16 @@
-/**
- * The part of a shared stream that belongs to one watch. Its idle subscriptions get the resolved ts
- * of their regions as their own: each at once, or only the last one when the watch ends a rest.
- */
+/** The part of a shared stream that belongs to one watch. */
 import { ChangeDataEvent, ChangeDataRequest, Event_LogType } from "../../protocol/gen/cdcpb.ts";
 import type { Event, ResolvedTs } from "../../protocol/gen/cdcpb.ts";
 import type { Answer, CallFailure, FeedStream } from "../ports.ts";
+import { type IdleRegion, type IdleSubscription, IdleSubscriptions } from "./idle-subscriptions.ts";
 import { FeedInbox } from "./inbox.ts";
-import { nameOf } from "./spans.ts";
+import { type Name, nameOf } from "./spans.ts";
 
-/** After so many checks without a new resolved ts, the watches of a region look for the cause. */
-export const SILENT_CHECKS = 3;
+/** With more unread resolved timestamps of regions, those of idle subscriptions are deferred. */
+const MAX_UNREAD_REGIONS = 256;
 /** An estimate of the heap that a message or a row takes besides keys and values. */
 const ITEM_BYTES = 256;
+const REGION_ID_BYTES = 8;
 /** The lower bits of a request id are the member's own. */
 const ID_BITS = 32;
 
@@ -24,6 +23,8 @@ export interface Owner {
   group: number;
   /** The greatest that it has received. */
   commitTs: bigint;
+  /** True until it has tried to subscribe all of its range. */
+  isStarting: boolean;
   /** Limits the size of the unread messages on one stream. */
   readonly limitBytes: number;
   readonly members: Set<Member>;
@@ -36,27 +37,6 @@ interface Registration {
   readonly regionId: number;
   /** The last one that was not shared with other idle subscriptions. */
   resolvedTs: bigint;
-}
-
-/** Mutable: the idle subscriptions of one stream in one region. */
-export interface IdleRegion {
-  readonly id: number;
-  ts: bigint;
-  /** How many resolved timestamps have come. */
-  round: number;
-  /** Checks since `ts` last advanced. */
-  silentChecks: number;
-  readonly all: Set<IdleSubscription>;
-  /** Those whose watches do not rest. */
-  readonly awake: Set<IdleSubscription>;
-}
-
-export interface IdleSubscription {
-  readonly member: Member;
-  readonly requestId: bigint;
-  readonly region: IdleRegion;
-  /** Only the resolved ts of a later round is new to it, and valid for it. */
-  round: number;
 }
 
 export interface MemberPorts {
@@ -73,15 +53,14 @@ export class Member implements FeedStream {
   readonly requestIds: Set<bigint> = new Set();
   readonly #ports: MemberPorts;
   readonly #inbox = new FeedInbox();
-  /** Subscriptions by `nameOf`. */
-  readonly #registered = new Map<string, Registration>();
-  readonly #unacknowledged = new Set<string>();
-  readonly #idle = new Map<string, IdleSubscription>();
+  /** Subscriptions by `nameOf` the member's own request id. */
+  readonly #registered = new Map<Name, Registration>();
+  readonly #unacknowledged = new Set<Name>();
+  readonly #idle = new IdleSubscriptions<Member>();
   /** What the next `flush` delivers. */
-  readonly #resolved = new Map<string, ResolvedTs & { readonly regions: number[] }>();
   #events: Event[] = [];
   #unreadBytes = 0;
-  #isResting = false;
+  #unreadRegions = 0;
 
   constructor(id: number, owner: Owner, ports: MemberPorts) {
     this.id = id;
@@ -104,16 +83,19 @@ export class Member implements FeedStream {
 
   /** Whether all its subscriptions are idle, in regions whose resolved ts advances. */
   get mayRest(): boolean {
-    if (this.#idle.size < this.#registered.size) return false;
-    return [...this.#idle.values()].every(({ region }) => region.silentChecks < SILENT_CHECKS);
+    return this.#idle.size >= this.#registered.size && !this.#idle.hasSilentRegion();
+  }
+
+  get #isBusy(): boolean {
+    return this.owner.isStarting || this.#unreadRegions > MAX_UNREAD_REGIONS;
   }
 
   send(given: ChangeDataRequest): void {
     if (!this.owner.members.has(this)) return;
     const requestId = (BigInt(this.id) << BigInt(ID_BITS)) | given.requestId;
-    const name = nameOf(requestId, given.regionId);
+    const name = nameOf(given.requestId, given.regionId);
     if (given.request?.case === "deregister") {
-      this.#endIdle(name);
+      this.#idle.remove(name);
       this.#registered.delete(name);
       this.#unacknowledged.delete(name);
     } else {
@@ -138,6 +120,7 @@ export class Member implements FeedStream {
   }
 
   receive(): Promise<Answer<ChangeDataEvent>> {
+    this.deliverDeferred();
     return this.#inbox.receive();
   }
 
@@ -146,85 +129,67 @@ export class Member implements FeedStream {
   }
 
   onEvent(event: Event): void {
-    const name = nameOf(event.requestId, event.regionId);
+    const requestId = ownIdOf(event.requestId);
+    const name = nameOf(requestId, event.regionId);
     this.#unacknowledged.delete(name);
-    this.#endIdle(name);
+    this.#idle.remove(name);
     if (event.event?.case === "error") this.#registered.delete(name);
-    this.#events.push({ ...event, requestId: ownIdOf(event.requestId) });
+    this.#events.push({ ...event, requestId });
   }
 
-  onIdle(requestId: bigint, region: IdleRegion): void {
-    const name = nameOf(requestId, region.id);
-    if (!this.#registered.has(name)) return;
-    const idle = { member: this, requestId, region, round: region.round };
-    this.#idle.set(name, idle);
-    region.all.add(idle);
-    if (!this.#isResting) region.awake.add(idle);
+  onIdle(sharedId: bigint, region: IdleRegion<Member>): void {
+    const requestId = ownIdOf(sharedId);
+    if (this.#registered.has(nameOf(requestId, region.id))) this.#idle.add(this, requestId, region);
   }
 
-  /** Notes the last resolved ts of its region for the next `flush`. */
-  catchUp(idle: IdleSubscription): this {
-    const { id, ts, round } = idle.region;
-    if (idle.round === round) return this;
-    idle.round = round;
-    const requestId = ownIdOf(idle.requestId);
-    const name = `${requestId}/${ts}`;
-    if (this.#resolved.get(name)?.regions.push(id) === undefined)
-      this.#resolved.set(name, { regions: [id], ts, requestId });
+  /** The region of `idle` has a new resolved ts. */
+  onRound(idle: IdleSubscription<Member>): this {
+    if (this.#isBusy) this.#idle.defer(idle);
+    else this.#idle.catchUp(idle);
     return this;
+  }
+
+  deliverDeferred(): void {
+    if (!this.#isBusy && this.#idle.catchUpDeferred()) this.flush();
   }
 
   /** The rows below the resolved ts of an idle subscription have come in earlier messages. */
   flush(resolved?: ResolvedTs): void {
-    for (const resolvedTs of this.#resolved.values()) this.#push({ resolvedTs });
-    this.#resolved.clear();
+    for (const resolvedTs of this.#idle.takeResolved()) this.#push({ resolvedTs });
     if (this.#events.length > 0) this.#push({ events: this.#events });
     this.#events = [];
     if (resolved === undefined) return;
+    const requestId = ownIdOf(resolved.requestId);
     for (const region of resolved.regions) {
-      const registration = this.#registered.get(nameOf(resolved.requestId, region));
+      const registration = this.#registered.get(nameOf(requestId, region));
       if (registration !== undefined) registration.resolvedTs = resolved.ts;
     }
-    this.#push({ resolvedTs: { ...resolved, requestId: ownIdOf(resolved.requestId) } });
+    this.#push({ resolvedTs: { ...resolved, requestId } });
   }
 
   setResting(isResting: boolean): void {
-    this.#isResting = isResting;
-    for (const idle of this.#idle.values()) {
-      if (isResting) idle.region.awake.delete(idle);
-      else {
-        idle.region.awake.add(idle);
-        this.catchUp(idle);
-      }
-    }
+    this.#idle.setResting(isResting);
     this.flush();
   }
 
-  /** Any message ends a rest. */
-  wake(): void {
-    if (this.#isResting) this.#push({});
+  /** The region of `idle` does not advance. An empty message ends the watch's rest. */
+  onSilence(idle: IdleSubscription<Member>): void {
+    this.#idle.noteSilence(idle);
+    if (this.#idle.isResting && this.#inbox.size === 0) this.#push({});
   }
 
   /** Delivers what has come so far, and then `failure`. */
   end(failure: Pick<CallFailure, "code" | "message">): void {
-    for (const name of this.#idle.keys()) this.#endIdle(name);
+    this.#idle.removeAll();
     this.flush();
     this.#inbox.end(failure);
     this.owner.members.delete(this);
   }
 
-  #endIdle(name: string): void {
-    const idle = this.#idle.get(name);
-    if (idle === undefined) return;
-    this.catchUp(idle);
-    this.#idle.delete(name);
-    idle.region.all.delete(idle);
-    idle.region.awake.delete(idle);
-  }
-
   #push(fields: Partial<ChangeDataEvent>): void {
     const message = ChangeDataEvent.make(fields);
-    let bytes = ITEM_BYTES;
+    const regions = message.resolvedTs?.regions.length ?? 0;
+    let bytes = Math.max(ITEM_BYTES, regions * REGION_ID_BYTES);
     for (const { event } of message.events) {
       for (const row of event?.case === "entries" ? event.value.entries : []) {
         bytes += ITEM_BYTES + row.key.length + row.value.length + row.oldValue.length;
@@ -233,8 +198,10 @@ export class Member implements FeedStream {
       }
     }
     this.#unreadBytes += bytes;
+    this.#unreadRegions += regions;
     this.#inbox.push(message, () => {
       this.#unreadBytes -= bytes;
+      this.#unreadRegions -= regions;
       this.#ports.taken();
     });
   }

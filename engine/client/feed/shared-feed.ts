@@ -13,6 +13,8 @@ const MAX_STALL_CHECKS = 8;
 
 export interface FeedLink {
   readonly open: (address: string) => FeedStream;
+  /** A watch cannot advance before it has subscribed all keys, and needs no idle resolved ts. */
+  readonly setStarting: (isStarting: boolean) => void;
   /** Once at each position, if no commit awaits a resolved ts and all subscriptions are idle. */
   readonly mayRest: (position: Timestamp) => boolean;
   /** Sleeps without resolved timestamps, until the watch needs one or `signal` is aborted. */
@@ -41,11 +43,23 @@ export class SharedFeed {
   link(restMs: number, bufferBytes: number = Infinity): FeedLink {
     const limitBytes = Math.min(bufferBytes, MAX_UNREAD_BYTES);
     const onOutcome = (commitTs: bigint): void => this.#requests.note(owner, commitTs);
-    const owner: Owner = { group: 0, commitTs: 0n, limitBytes, members: new Set(), onOutcome };
+    const owner: Owner = {
+      group: 0,
+      commitTs: 0n,
+      isStarting: true,
+      limitBytes,
+      members: new Set(),
+      onOutcome,
+    };
     const { members } = owner;
     let restedAt = 0n;
     return {
       open: (address) => this.#streamOf(owner.group, address).join(owner),
+      setStarting: (isStarting) => {
+        if (owner.isStarting === isStarting) return;
+        owner.isStarting = isStarting;
+        for (const member of members) member.deliverDeferred();
+      },
       mayRest: (position) =>
         position > restedAt &&
         position >= owner.commitTs &&

@@ -7,9 +7,15 @@ import { type ChangeDataEvent, ChangeDataRequest, type Event } from "../../proto
 import { CANCELLED, PERMISSION_DENIED, UNAVAILABLE } from "../../protocol/status.ts";
 import type { CallFailure, FeedStream, Ports } from "../ports.ts";
 import { Ending } from "../signals.ts";
-import { type IdleRegion, Member, memberIdOf, type Owner, SILENT_CHECKS } from "./member.ts";
+import { type IdleRegion, SILENT_CHECKS } from "./idle-subscriptions.ts";
+import { Member, memberIdOf, type Owner } from "./member.ts";
 
 const CHECK_MS = 1000;
+/**
+ * After so many idle resolved timestamps, the stream lets other I/O run. A client that cannot keep
+ * up with the rounds would otherwise read ever more of them at once, until its calls time out.
+ */
+const IDLE_EVENTS_PER_TURN = 4096;
 
 export interface Sharing {
   readonly ports: Ports;
@@ -24,9 +30,10 @@ export class SharedStream {
   readonly #stream: FeedStream;
   readonly #sharing: Sharing;
   readonly #members = new Map<number, Member>();
-  readonly #regions = new Map<number, IdleRegion>();
+  readonly #regions = new Map<number, IdleRegion<Member>>();
   readonly #ended = new Ending();
   #joined = 0;
+  #idleEvents = 0;
   /** It stays false with TiKV, and below feature level 8. */
   #acceptsResolve = false;
   /** Set while the only member has too much unread. */
@@ -57,6 +64,10 @@ export class SharedStream {
       if (this.#ended.aborted) return;
       if (!answer.ok) return this.#onFailure(answer);
       this.#onMessage(answer.reply);
+      if (this.#idleEvents >= IDLE_EVENTS_PER_TURN) {
+        this.#idleEvents = 0;
+        await this.#sharing.ports.clock.sleep(0, this.#ended);
+      }
       while (this.#members.size === 1 && [...this.#members.values()][0]!.isFull)
         await new Promise<void>((resolve) => (this.#resume = resolve));
       this.#resume = undefined;
@@ -85,7 +96,8 @@ export class SharedStream {
       if (idleResolvedTs > region.ts) region.silentChecks = 0;
       region.ts = idleResolvedTs;
       region.round += 1;
-      for (const idle of region.awake) touched.add(idle.member.catchUp(idle));
+      this.#idleEvents += 1;
+      for (const idle of region.awake) touched.add(idle.member.onRound(idle));
       return;
     }
     const member = this.#members.get(memberIdOf(requestId));
@@ -95,7 +107,7 @@ export class SharedStream {
     else member.onEvent(given);
   }
 
-  #regionOf(id: number): IdleRegion {
+  #regionOf(id: number): IdleRegion<Member> {
     let region = this.#regions.get(id);
     if (region === undefined) {
       region = { id, ts: 0n, round: 0, silentChecks: 0, all: new Set(), awake: new Set() };
@@ -112,7 +124,7 @@ export class SharedStream {
       for (const region of this.#regions.values()) {
         if (region.all.size === 0) this.#regions.delete(region.id);
         if ((region.silentChecks += 1) !== SILENT_CHECKS) continue;
-        for (const { member } of region.all) member.wake();
+        for (const idle of region.all) idle.member.onSilence(idle);
       }
     }
   }
@@ -121,7 +133,10 @@ export class SharedStream {
     if (!this.#members.delete(member.id)) return;
     member.end(failure);
     this.#resume?.();
-    if (this.#members.size === 0) return this.#end();
+    if (this.#members.size === 0) {
+      this.#end();
+      return;
+    }
     const request = { case: "deregister", value: {} } as const;
     for (const requestId of member.requestIds)
       this.#stream.send(ChangeDataRequest.make({ requestId, request }));

@@ -5,6 +5,7 @@
 import { EMPTY_KEY } from "../../base/bytes.ts";
 import { type KeyRange, within } from "../../base/range.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
+import { Heap } from "./heap.ts";
 
 export interface ListedSpan<Subscription> extends KeyRange {
   /** Only `SpanList` may change this field and `retryAtMs`. */
@@ -22,16 +23,16 @@ export class SpanList<Subscription> {
   readonly #counts = new Map<Timestamp, number>();
   /** The least key of `#counts`, or undefined if it must be searched again. */
   #least: Timestamp | undefined;
-  /** The spans without a subscription. */
-  readonly #waiting = new Set<ListedSpan<Subscription>>();
-  /** The waiting spans that were last found due, in descending key order. */
+  /** The spans without a subscription, except those in `#due`. */
+  readonly #waiting = new Heap<ListedSpan<Subscription>>((a, b) => a.retryAtMs < b.retryAtMs);
+  /** The spans that were last found due, in descending key order. */
   #due: ListedSpan<Subscription>[] = [];
 
   constructor({ start, end }: KeyRange, resolvedTs: Timestamp) {
     const retryAtMs = Number.NEGATIVE_INFINITY;
     const span = { start, end, resolvedTs, subscription: undefined, failures: 0, retryAtMs };
     this.all = [span];
-    this.#waiting.add(span);
+    this.#waiting.set(span);
     this.#count(resolvedTs, 1);
   }
 
@@ -44,9 +45,7 @@ export class SpanList<Subscription> {
   /** The time from which `nextDue` returns a span. It is infinite if all are subscribed. */
   get retryAtMs(): number {
     if (this.#due.length > 0) return Number.NEGATIVE_INFINITY;
-    let atMs = Number.POSITIVE_INFINITY;
-    for (const { retryAtMs } of this.#waiting) atMs = Math.min(atMs, retryAtMs);
-    return atMs;
+    return this.#waiting.first?.retryAtMs ?? Number.POSITIVE_INFINITY;
   }
 
   /** The number of spans that are due or have the least resolved ts. A span may count twice. */
@@ -57,7 +56,7 @@ export class SpanList<Subscription> {
   /** True until the first subscription has been attempted for every part of the range. */
   get hasUntriedKeys(): boolean {
     const last = this.all.at(-1)!;
-    return last.retryAtMs === Number.NEGATIVE_INFINITY && this.#waiting.has(last);
+    return last.retryAtMs === Number.NEGATIVE_INFINITY && last.subscription === undefined;
   }
 
   setResolvedTs(span: ListedSpan<Subscription>, ts: Timestamp): void {
@@ -69,16 +68,25 @@ export class SpanList<Subscription> {
   /** Lets a span without a subscription wait for its next attempt. */
   retryAt(span: ListedSpan<Subscription>, atMs: number): void {
     span.retryAtMs = atMs;
-    this.#waiting.add(span);
+    this.#waiting.set(span);
   }
 
   /** Returns the next span to subscribe, and the same one again until it is passed to `fit`. */
   nextDue(nowMs: number): ListedSpan<Subscription> | undefined {
     if (this.#due.length === 0) {
-      const due = [...this.#waiting].filter(({ retryAtMs }) => retryAtMs <= nowMs);
-      this.#due = due.sort((a, b) => (a.start < b.start ? 1 : -1));
+      const waiting = this.#waiting;
+      for (let span = waiting.first; span && span.retryAtMs <= nowMs; span = waiting.first) {
+        waiting.delete(span);
+        this.#due.push(span);
+      }
+      this.#due.sort((a, b) => (a.start < b.start ? 1 : -1));
     }
     return this.#due.at(-1);
+  }
+
+  /** Returns the first `limit` of the spans that `nextDue` is going to return. */
+  peekDue(nowMs: number, limit: number): readonly ListedSpan<Subscription>[] {
+    return this.nextDue(nowMs) === undefined ? [] : this.#due.slice(-limit).reverse();
   }
 
   /**
@@ -100,14 +108,16 @@ export class SpanList<Subscription> {
     const span = { ...first, end, resolvedTs };
     const rest = end === tail.end || end === EMPTY_KEY ? [] : [{ ...tail, start: end }];
     for (const added of [span, ...rest]) this.#count(added.resolvedTs, 1);
-    for (const added of rest) this.#waiting.add(added);
+    let isTailDue = false;
     for (const replaced of all.splice(at, last - at + 1, span, ...rest)) {
       this.#count(replaced.resolvedTs, -1);
       this.#waiting.delete(replaced);
       if (this.#due.at(-1) !== replaced) continue;
       this.#due.pop();
-      if (replaced === tail) this.#due.push(...rest);
+      isTailDue = replaced === tail;
     }
+    if (isTailDue) this.#due.push(...rest);
+    else for (const added of rest) this.#waiting.set(added);
     return span;
   }
 

@@ -13,11 +13,14 @@ import type { Answer, FeedStream, Ports } from "../ports.ts";
 import { RegionReadAhead } from "../region-scan.ts";
 import type { Route } from "../regions.ts";
 import type { FeedChange } from "./backlog.ts";
+import { LeaderWait } from "./leader-wait.ts";
 import { type ListedSpan, SpanList } from "./span-list.ts";
 
 /** A version whose protocol has batched resolved timestamps and a checked cluster id. */
 const PROTOCOL_VERSION = "7.5.0";
 const SPANS_PER_PASS = 256;
+/** The regions of at least this many due spans are looked up together. */
+const MIN_BATCH_SPANS = 32;
 const FIRST_RETRY_MS = 5;
 const MAX_RETRY_MS = 500;
 
@@ -27,7 +30,7 @@ export interface Subscription {
   readonly span: Span;
   readonly connection: Connection;
   readonly route: Route;
-  readonly name: string;
+  readonly name: Name;
   /** By key: the prewrites that await their commit or rollback. */
   readonly prewrites: Map<Key, { readonly startTs: bigint; readonly change: FeedChange }>;
   prewriteBytes: number;
@@ -48,14 +51,18 @@ export interface Connection {
   readonly store: number;
   readonly stream: FeedStream;
   /** By `nameOf`. */
-  readonly subscriptions: Map<string, Subscription>;
+  readonly subscriptions: Map<Name, Subscription>;
   /** The stream is read on only when this has been taken. */
   received: Answer<ChangeDataEvent> | undefined;
   /** Lower ids may still get events of subscriptions that were deregistered. */
   firstRequestId: bigint;
 }
 
-export const nameOf = (requestId: bigint, region: number): string => `${requestId}/${region}`;
+export type Name = number | string;
+
+/** Nearly all subscriptions have the first request id, and a number is the cheaper key of a map. */
+export const nameOf = (requestId: bigint, region: number): Name =>
+  requestId === 1n ? region : `${requestId}/${region}`;
 
 export function openStream({ transport }: Ports, address: string): FeedStream {
   const stream = transport.feed?.(address);
@@ -65,6 +72,7 @@ export function openStream({ transport }: Ports, address: string): FeedStream {
 
 export class Spans {
   readonly list: SpanList<Subscription>;
+  readonly leaderWait: LeaderWait;
   /** By store. */
   readonly connections: Map<number, Connection> = new Map();
   /** The sum over all subscriptions. */
@@ -73,7 +81,7 @@ export class Spans {
   readonly #regions: RegionReadAhead;
   readonly #end: Key;
   readonly #omitsOldValues: boolean;
-  readonly #onReceived: () => void;
+  readonly #wake: () => void;
   readonly #open: (address: string) => FeedStream;
 
   constructor(
@@ -81,21 +89,26 @@ export class Spans {
     { start, end }: KeyRange,
     from: Timestamp,
     omitsOldValues: boolean,
-    onReceived: () => void,
+    wake: () => void,
     open: (address: string) => FeedStream = (address) => openStream(cluster.ports, address),
   ) {
     this.list = new SpanList({ start, end }, from);
     this.#regions = new RegionReadAhead(cluster);
+    this.leaderWait = new LeaderWait(cluster, wake);
     this.#end = end;
     this.#cluster = cluster;
     this.#omitsOldValues = omitsOldValues;
-    this.#onReceived = onReceived;
+    this.#wake = wake;
     this.#open = open;
   }
 
   /** Subscribes some of the spans that are due, for the commits up to `endTs`. */
   async subscribe(backoff: Backoff, endTs: Timestamp): Promise<void> {
     const cluster = this.#cluster;
+    this.leaderWait.end();
+    const batch = this.list.peekDue(cluster.ports.clock.nowMs(), SPANS_PER_PASS);
+    // The regions of a failed store are not consecutive, so reading ahead would not find them.
+    if (batch.length >= MIN_BATCH_SPANS) await cluster.group(backoff, batch, ({ start }) => start);
     for (let count = 0; count < SPANS_PER_PASS; count++) {
       const due = this.list.nextDue(cluster.ports.clock.nowMs());
       if (due === undefined) return;
@@ -106,6 +119,8 @@ export class Spans {
       if (address === undefined) this.#retryLater(span);
       else this.#register(span, located.route, address, clusterId, endTs);
     }
+    // With cached routes nothing above waits, and the process would do no I/O until the last span.
+    await cluster.ports.clock.sleep(0, backoff.signal);
   }
 
   /** The store has ended `subscription`. */
@@ -148,7 +163,7 @@ export class Spans {
   #read(connection: Connection): void {
     void connection.stream.receive().then((answer) => {
       connection.received = answer;
-      this.#onReceived();
+      this.#wake();
     });
   }
 

@@ -49,6 +49,8 @@ export class MockCluster {
   unknownRegion = 0;
   /** The greatest number of requests to stores that were in flight together. */
   mostInFlight = 0;
+  /** Replaces the streams of `mock-feed.ts`. */
+  openFeed: ((to: string) => FeedStream) | undefined;
   readonly #space: KeySpace;
   readonly #regions: readonly Region[];
   readonly #timers = new Map<number, Set<() => void>>();
@@ -74,7 +76,7 @@ export class MockCluster {
     const ports: Ports = {
       transport: {
         pd: (to, call, options) => this.#call(call, options, () => this.#pd(to, call)),
-        feed: (to) => this.#feed(to),
+        feed: (to) => this.openFeed?.(to) ?? this.#feed(to),
         tikv: (to, call, options) => {
           this.mostInFlight = Math.max(this.mostInFlight, ++this.#inFlight);
           return this.#call(call, options, () => this.#store(to, call)).finally(
@@ -188,6 +190,12 @@ export class MockCluster {
         return route(indexOf(request.regionKey));
       case "GetPrevRegion":
         return route(indexOf(request.regionKey) - 1);
+      case "ScanRegions": {
+        const first = indexOf(request.startKey);
+        const regionMetas = this.#regions.slice(first, first + request.limit);
+        const leaders = regionMetas.map(({ peers }) => peers[this.#leader("store") - 1]);
+        return { header, regionMetas, leaders };
+      }
       case "BatchScanRegions": {
         const found = new Set(request.ranges.map(({ startKey }) => indexOf(startKey)));
         return this.hasBatchScan ? { header, regions: [...found].map(route) } : UNIMPLEMENTED;

@@ -6,12 +6,14 @@
 import { Session } from "node:inspector/promises";
 import { parentPort, workerData } from "node:worker_threads";
 import type { Costs, Load } from "./measure.ts";
+import type { WatchLoad } from "./watch-loads.ts";
 
 const session = new Session();
 session.connect();
 await session.post("Profiler.enable");
 await session.post("Profiler.startPreciseCoverage", { callCount: true, detailed: true });
 const { measure } = await import("./measure.ts");
+const { measureWatch } = await import("./watch-loads.ts");
 
 async function takeWork(): Promise<number> {
   const { result } = await session.post("Profiler.takePreciseCoverage");
@@ -22,6 +24,7 @@ async function takeWork(): Promise<number> {
 }
 
 await takeWork();
-const costs: Costs[] = [];
-for (const load of workerData as readonly Load[]) costs.push(await measure(load, takeWork));
+const costs: (Costs | number)[] = [];
+for (const load of workerData as readonly (Load | WatchLoad)[])
+  costs.push(await ("name" in load ? measure(load, takeWork) : measureWatch(load, takeWork)));
 parentPort!.postMessage(costs, []);
