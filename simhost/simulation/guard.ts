@@ -8,7 +8,6 @@ import { type Asked, type Callable, type Matter, trapAmbience } from "./ambience
 import { type Caller, findCaller } from "./callers.ts";
 import { type Inside, inside, unlessCrashed } from "./context.ts";
 import { type Steps, Turns } from "./outside.ts";
-import { ensure } from "../../sim/base/collections.ts";
 import type { SimulatedProcess } from "../../sim/frontends/simulation/process.ts";
 import type { Simulation, Watch } from "../../sim/frontends/simulation/simulation.ts";
 import { lifeOf } from "../../sim/frontends/simulation/supervisor.ts";
@@ -48,8 +47,8 @@ export class Guard implements Watch {
   #caught: Error | undefined;
   #note: Simulation["note"] | undefined;
   readonly #processes: SimulatedProcess[] = [];
-  /** By process, the owners of the `sleep`s of other processes that it waits for. */
-  readonly #borrowed = new Map<SimulatedProcess, string[]>();
+  /** Describes the first sleep of another process that a crashed process has tried to begin. */
+  #stoppedSleep: string | undefined;
   /** The world runs a few milliseconds beyond the program. Errors of that time do not count. */
   #phase: "running" | "last turn" | "over" = "running";
 
@@ -102,10 +101,7 @@ export class Guard implements Watch {
 
   /** For a program that has not ended: a line if a crash may have stopped a shared mock. */
   stoppedMock(): readonly string[] {
-    const found = [...this.#borrowed].find(([one, [owner]]) => lifeOf(one)?.hasCrashed && owner);
-    if (found === undefined) return [];
-    const [{ name }, [owner]] = found;
-    return [`${name} has crashed, and so never returns from the sleep() of ${owner}. ${MOCK}`];
+    return this.#stoppedSleep === undefined ? [] : [`${this.#stoppedSleep}. ${MOCK}`];
   }
 
   whyIdle(): string {
@@ -138,13 +134,17 @@ export class Guard implements Watch {
     return this.within({ ...process, sleep }, body);
   }
 
+  /**
+   * A sleep of another process ends as usual, so that a shared mock finishes the request that it
+   * has received. A crashed process cannot begin one.
+   */
   #sleep(owner: SimulatedProcess, ms: number): Promise<void> {
     const caller = inside.getStore()?.process;
-    const sleeping = unlessCrashed(() => owner.sleep(ms));
-    if (caller === undefined || caller.name === owner.name) return sleeping;
-    const owners = ensure(this.#borrowed, caller, () => []);
-    owners.push(owner.name);
-    return sleeping.then(() => void owners.splice(owners.indexOf(owner.name), 1));
+    if (caller === undefined || caller.name === owner.name)
+      return unlessCrashed(() => owner.sleep(ms));
+    if (lifeOf(caller)?.hasCrashed !== true) return owner.sleep(ms);
+    this.#stoppedSleep ??= `${caller.name} has crashed, and so never returns from the sleep() of ${owner.name}`;
+    return new Promise(() => undefined);
   }
 
   /** Runs `body`, and everything that it starts, as code of `process`. */

@@ -81,11 +81,30 @@ test("an error in the last turn of the program or of its invariant fails the run
   assert.is((await failureOf(put, { ...SMALL, invariant: leave })).cause, cause);
 });
 
+test("a shared mock finishes the request of a caller that crashes", async () => {
+  await simulate(async ({ process, sleep }) => {
+    const served: string[] = [];
+    let last = Promise.resolve(0);
+    const send = (mail: string) =>
+      (last = last.then(() => sleep(50)).then(() => served.push(mail)));
+    const worker = process(() =>
+      send("first")
+        .then(() => sleep(1))
+        .then(() => send("never")),
+    );
+    await sleep(25);
+    worker.kill();
+    await process(() => send("second"));
+    await sleep(500);
+    assert.equal(served, ["first", "second"]);
+  }, SMALL);
+});
+
 test("a shared mock that a crash has stopped is named, with the remedy", async () => {
   const messageOf = async (killMs: number, waitMs: number): Promise<string> => {
     const body = async ({ process, sleep }: Simulation): Promise<void> => {
       let last = Promise.resolve();
-      const send = (): Promise<void> => (last = last.then(() => sleep(50)));
+      const send = (): Promise<void> => (last = last.then(() => sleep(25)).then(() => sleep(25)));
       const worker = process((own) => send().then(() => own.sleep(100)));
       await sleep(killMs);
       worker.kill();
@@ -119,7 +138,8 @@ test("a killed process does not go on with the clock or the clients of another",
   await simulate(async ({ process, sleep, txn, raw }) => {
     const locking = (): Promise<void> =>
       txn.transaction((t) => t.put("k", "v").then(() => sleep(50)), { pessimistic: true });
-    for (const mock of [() => sleep(50), () => txn.put("k", "v"), () => raw.get("r"), locking]) {
+    const sleeping = (): Promise<void> => sleep(50);
+    for (const mock of [sleeping, () => txn.put("k", "v"), () => raw.get("r"), locking]) {
       let calls = 0;
       const worker = process(async () => {
         for (; ; calls++) await mock();
@@ -128,7 +148,7 @@ test("a killed process does not go on with the clock or the clients of another",
       worker.kill();
       const before = calls;
       await sleep(200);
-      assert.equal([calls > 0, calls], [true, before]);
+      assert.equal([calls > 0, calls], [true, before + Number(mock === sleeping)]);
       await txn.put("k", "no lock is left");
     }
   }, SMALL);
