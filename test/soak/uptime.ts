@@ -16,12 +16,15 @@ import { growthOf } from "./growth.ts";
 const ROUND_MS = 60_000;
 const MAX_GROWTH = { mib: 16, descriptors: 10 } as const;
 const REGIONS = 10;
-/** The memtables and the cache fill, and GC and merges begin, within the first minutes. */
+/**
+ * The memtables and the cache fill, and GC and merges begin, within the first minutes. With a
+ * larger memory limit, this load would need most of an hour to cause one full collection of V8.
+ */
 const PLAN = {
   pds: 1,
   stores: 3,
   storeConfig: `
-memory-usage-limit = "512MiB"
+memory-usage-limit = "256MiB"
 storage.block-cache.capacity = "4MiB"
 rocksdb.defaultcf.write-buffer-size = "1MiB"`,
   pdConfig: `
