@@ -6,7 +6,7 @@ import fc from "fast-check";
 import {
   CALL_FAULT_NAMES,
   FAULT_NAMES,
-  type FaultName,
+  type AnyFaultName,
   isCallFault,
   isTimedFault,
 } from "../../sim/frontends/simulation/faults.ts";
@@ -18,7 +18,7 @@ import { reportLast, sources } from "./unreached.ts";
 
 export interface ScenarioConstraints {
   /** Allowed faults. Default: `FAULT_NAMES` and `CALL_FAULT_NAMES`. */
-  readonly faults?: readonly FaultName[] | undefined;
+  readonly faults?: readonly AnyFaultName[] | undefined;
   /** Maximum kinds of fault per run. Default: 3, because many faults mask each other. */
   readonly maxFaults?: number | undefined;
   /** Maximum number of stores. Default: 5. */
@@ -75,10 +75,14 @@ const SMALLEST = { stores: 1, members: 1, settings: "usual" } as const;
 
 class MixedScenarios extends fc.Arbitrary<Scenario> {
   readonly #clusters: fc.Arbitrary<Scenario>;
-  readonly #faults: readonly FaultName[];
+  readonly #faults: readonly AnyFaultName[];
   readonly #maxFaults: number;
 
-  constructor(clusters: fc.Arbitrary<Scenario>, faults: readonly FaultName[], maxFaults: number) {
+  constructor(
+    clusters: fc.Arbitrary<Scenario>,
+    faults: readonly AnyFaultName[],
+    maxFaults: number,
+  ) {
     super();
     this.#clusters = clusters;
     this.#faults = faults;
@@ -93,7 +97,7 @@ class MixedScenarios extends fc.Arbitrary<Scenario> {
     const seed = random.nextInt(0, 0x7fffffff);
     if (this.#faults.includes("interleavings") && oneIn(INTERLEAVINGS_ONE_IN))
       return new fc.Value({ seed, faults: ["interleavings"], ...SMALLEST }, SMALLEST);
-    const faults: FaultName[] = this.#faults.filter(isCallFault);
+    const faults: AnyFaultName[] = this.#faults.filter(isCallFault);
     const clocks = this.#faults.filter((name) => name === "clocks" && oneIn(CLOCKS_ONE_IN));
     const count = oneIn(FEWER_ONE_IN)
       ? random.nextInt(1, Math.min(this.#maxFaults, faults.length))
@@ -112,8 +116,8 @@ class MixedScenarios extends fc.Arbitrary<Scenario> {
 
   /** A larger cluster first tries the smallest one, on which the inputs shrink much faster. */
   shrink(scenario: Scenario, context: unknown): fc.Stream<fc.Value<Scenario>> {
-    const faults = scenario.faults as readonly FaultName[];
-    const smallest = (left: readonly FaultName[]): fc.Value<Scenario> =>
+    const faults = scenario.faults as readonly AnyFaultName[];
+    const smallest = (left: readonly AnyFaultName[]): fc.Value<Scenario> =>
       new fc.Value({ seed: scenario.seed, faults: left, ...SMALLEST }, SMALLEST);
     if (context !== SMALLEST)
       return fc.Stream.of(smallest(faults)).join(this.#clusters.shrink(scenario, context));

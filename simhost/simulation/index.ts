@@ -16,10 +16,10 @@ export { ClientError } from "../../engine/client/errors.ts";
 export { codecs, subspace } from "../../runtime/client/typed/index.ts";
 export {
   CALL_FAULT_NAMES,
+  type AnyFaultName,
   type CallFaultName,
   FAULT_NAMES,
   type FaultName,
-  type TimedFaultName,
 } from "../../sim/frontends/simulation/faults.ts";
 export type { Schedule } from "../../sim/base/decisions/schedule.ts";
 export type { Held, History } from "../../sim/frontends/simulation/history.ts";

@@ -1,6 +1,6 @@
 import * as assert from "uvu/assert";
 import fc from "fast-check";
-import { ClientError, type FaultName, simulate, type Simulation } from "rutile/sim";
+import { ClientError, FAULT_NAMES, type FaultName, simulate, type Simulation } from "rutile/sim";
 import { arbitraryScenario } from "rutile/sim/fast-check";
 import { suite } from "../harness.ts";
 import { CALM, count } from "./programs.ts";
@@ -158,6 +158,21 @@ test("a failing world shrinks to one without faults where they are not to blame"
   assert.equal(world?.faults, []);
   assert.is(world?.stores, 1);
   assert.is(world?.settings, "usual");
+});
+
+test("the type FaultName has only the names of FAULT_NAMES, as released programs assume", () => {
+  const weights: Record<FaultName, number> = {
+    partitions: 1,
+    "late-messages": 1,
+    crashes: 1,
+    "process-crashes": 1,
+    blackouts: 1,
+    pauses: 1,
+    elections: 1,
+    clocks: 1,
+    disks: 1,
+  };
+  assert.equal(Object.keys(weights).sort(), FAULT_NAMES.toSorted());
 });
 
 test.run();

@@ -1,15 +1,15 @@
 /** What may go wrong around a user's code, by names for people. */
 import type { Fault } from "../../faults/fault-event.ts";
 
-/** A kind of fault. */
-export type FaultName = TimedFaultName | CallFaultName;
+/** A fault of either kind. */
+export type AnyFaultName = FaultName | CallFaultName;
 
 /** The faults that are aimed at the program's calls. */
 export type CallFaultName =
   "call-failures" | "call-crashes" | "call-pauses" | "interleavings" | "old-snapshots";
 
 /** The faults that occur at drawn times, whatever the program does. */
-export type TimedFaultName =
+export type FaultName =
   | "partitions"
   | "late-messages"
   | "crashes"
@@ -23,7 +23,7 @@ export type TimedFaultName =
 type WithoutChance<F> = F extends Fault ? Omit<F, "chance"> : never;
 
 /** Each strikes again and again, after so many virtual milliseconds and for as long. */
-const FAULTS: Readonly<Record<TimedFaultName, readonly WithoutChance<Fault>[]>> = {
+const FAULTS: Readonly<Record<FaultName, readonly WithoutChance<Fault>[]>> = {
   /** Nodes, clients among them, are cut off from others, whole or in one direction. */
   partitions: [
     {
@@ -93,16 +93,16 @@ export const CALL_FAULT_NAMES: readonly CallFaultName[] = [
 
 export const ALL_CALL_FAULTS: readonly CallFaultName[] = [...CALL_FAULT_NAMES, "old-snapshots"];
 
-export const isCallFault = (name: FaultName): name is CallFaultName =>
+export const isCallFault = (name: AnyFaultName): name is CallFaultName =>
   ALL_CALL_FAULTS.includes(name as CallFaultName);
 
-export const isTimedFault = (name: FaultName): name is TimedFaultName => !isCallFault(name);
+export const isTimedFault = (name: AnyFaultName): name is FaultName => !isCallFault(name);
 
 /** The faults that occur at drawn times. `faults: "drawn"` chooses among these. */
-export const FAULT_NAMES: readonly FaultName[] = Object.keys(FAULTS) as TimedFaultName[];
+export const FAULT_NAMES: readonly FaultName[] = Object.keys(FAULTS) as FaultName[];
 
 /** The timed ones of these, each with this chance of being part of a seed, in millionths. */
-export const faultsOf = (names: readonly FaultName[], chance: number): readonly Fault[] =>
+export const faultsOf = (names: readonly AnyFaultName[], chance: number): readonly Fault[] =>
   names
     .filter(isTimedFault)
     .flatMap((name) => FAULTS[name].map((fault): Fault => ({ ...fault, chance, steady: true })));

@@ -6,7 +6,7 @@ import type { Scenario } from "../../runs/scenario.ts";
 import { CHECKERS } from "../../checkers/registry.ts";
 import { watchMessageVariants } from "../../checkers/variants/messages.ts";
 import { watchStepVariants } from "../../checkers/variants/steps.ts";
-import { ALL_CALL_FAULTS, FAULT_NAMES, type FaultName, faultsOf } from "./faults.ts";
+import { ALL_CALL_FAULTS, FAULT_NAMES, type AnyFaultName, faultsOf } from "./faults.ts";
 import { DATA_CHECKERS, testsOnlyProgram } from "./single-store.ts";
 import { isKeyspaceName, KEYSPACE_NAME_RULE } from "../../../engine/base/keyspace.ts";
 import { USER_KNOBS } from "../../runs/knobs.ts";
@@ -19,8 +19,8 @@ export interface SimulationOptions {
    * The faults of every run. With `drawn`, the default, each seed chooses some of `FAULT_NAMES`,
    * because many at once mask each other.
    */
-  readonly faults?: readonly FaultName[] | "drawn" | undefined;
-  /** The number of stores. With 1, there is one for each of `replicas`. Default: 3. */
+  readonly faults?: readonly AnyFaultName[] | "drawn" | undefined;
+  /** The number of stores. If it is 1, a greater `replicas` raises it. Default: 3. */
   readonly stores?: number | undefined;
   /** Members of the placement driver: 1 or 3. Default: 3. */
   readonly members?: 1 | 3 | undefined;
@@ -114,7 +114,7 @@ function problemOfFaults(faults: SimulationOptions["faults"]): string | undefine
   if (faults === "drawn") return undefined;
   if (!Array.isArray(faults)) return `faults must be "drawn" or a list, not ${String(faults)}`;
   const names = [...FAULT_NAMES, ...ALL_CALL_FAULTS];
-  const unknown = (faults as readonly FaultName[]).find((name) => !names.includes(name));
+  const unknown = (faults as readonly AnyFaultName[]).find((name) => !names.includes(name));
   if (unknown === undefined) return undefined;
   if (typeof unknown === "object")
     return `faults must be names, and ${JSON.stringify(unknown)} belongs in defineScenario(); the names are ${names.join(", ")}`;

@@ -13,10 +13,10 @@ import { composeTimestamp } from "../../../engine/base/timestamp.ts";
 import { PLACEMENT_STEPPED } from "../../kernel/events.ts";
 import { on } from "../../kernel/run-state.ts";
 import type { World } from "../../kernel/world.ts";
-import { type FaultName, isCallFault } from "./faults.ts";
+import { type AnyFaultName, isCallFault } from "./faults.ts";
 
 interface Shape {
-  readonly faults: readonly FaultName[] | "drawn";
+  readonly faults: readonly AnyFaultName[] | "drawn";
   readonly stores: number;
   readonly members: number;
 }
