@@ -150,7 +150,9 @@ export class PessimisticLocks {
       // A concurrent call may rely on one of these locks. A later call has a greater for-update ts,
       // so this rollback cannot remove its lock.
       const wanted = new Set([...this.#waiting.values()].filter((other) => other !== keys).flat());
-      const unwanted = added.filter((key) => !wanted.has(key));
+      // A batch whose reply was lost may hold its keys too.
+      const taken = backoff.uncertain ? keys : added;
+      const unwanted = taken.filter((key) => !this.#held.has(key) && !wanted.has(key));
       await unlock(this.#cluster, backoff, unwanted, holder.startTs, forUpdateTs);
       return false;
     }

@@ -1,12 +1,14 @@
 import * as assert from "uvu/assert";
 import { Key, keyFromBytes } from "../../engine/base/bytes.ts";
+import type { Cluster } from "../../engine/client/cluster.ts";
+import { connectionOf } from "../../engine/client/connection.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import type { TxnClient } from "../../engine/client/txn-client.ts";
 import { REFUSE } from "../../engine/mvcc/command/refuse.ts";
 import { KeyError } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvReply } from "../../engine/protocol/services.ts";
-import { DENIED } from "../../engine/protocol/status.ts";
-import { commit, withTikv } from "../../sim/workloads/calls.ts";
+import { DENIED, UNAVAILABLE } from "../../engine/protocol/status.ts";
+import { commit, splitAt, withTikv } from "../../sim/workloads/calls.ts";
 import { suite } from "../harness.ts";
 import { reasonOf } from "./scripted.ts";
 import { SimulatedCluster } from "./simulated.ts";
@@ -87,6 +89,31 @@ test("a call that waits for a key holds no later one, so a fixed order avoids de
     await waiting;
     assert.ok(await second.commit());
   }));
+
+test("a refused step also releases a batch whose reply was lost before a split", async () => {
+  const cluster = new SimulatedCluster("lost batch", 1);
+  await cluster.split("m");
+  await cluster.run(async (rival, ports) => {
+    let isLost = false;
+    const losing = withTikv(ports, async (address, call, options) => {
+      const answer = await ports.transport.tikv(address, call, options);
+      const mutations = call.method === "KvPessimisticLock" ? call.request.mutations : [];
+      if (isLost || mutations[0]?.key !== "x") return answer;
+      isLost = true;
+      await splitAt(connectionOf(rival) as Cluster, "y");
+      return { ok: false, reason: "lost", code: UNAVAILABLE, message: "connection reset" };
+    });
+    const first = await rival.begin(PESSIMISTIC);
+    const second = await cluster.clientOf(losing).begin(PESSIMISTIC);
+    await first.lockKeys(["b"]);
+    const waiting = reasonOf(second.lockKeys(["a", "b", "x", "y", "z"]));
+    await ports.clock.sleep(1500, undefined);
+    assert.is(await reasonOf(first.lockKeys(["z"])), "none");
+    await first.commit();
+    assert.equal([isLost, await waiting], [true, "none"]);
+    assert.ok(await second.commit());
+  });
+});
 
 test("a refused step does not release the lock of a concurrent put", () =>
   run(async (client) => {
