@@ -84,11 +84,18 @@ export class Backoff {
 
   /**
    * A backoff for a lookup that this operation runs for others too. It continues the operation's
-   * pauses, but its lost calls do not make the operation uncertain.
+   * pauses, but its lost calls do not make the operation uncertain. `stop` replaces its signal.
    */
-  forLookup(): Backoff {
+  forLookup(stop: Signal | undefined): Backoff {
     const leftMs = this.#deadlineMs - this.#ports.clock.nowMs();
-    const runner = new Backoff(this.#ports, leftMs, this.#signal, undefined, this.#siblings);
+    const [siblings, signal] = [this.#siblings, this.#signal];
+    // An abort fails the operation's other batches too, which must not end the lookup either.
+    const unlessAborted = siblings && {
+      get failed() {
+        return siblings.failed && signal?.aborted !== true;
+      },
+    };
+    const runner = new Backoff(this.#ports, leftMs, stop, undefined, unlessAborted);
     runner.#startMs = this.#startMs;
     runner.#attempts = this.#attempts ??= new Map();
     runner.#last = this.#last;
@@ -210,7 +217,11 @@ export class Backoff {
         const hurried = this.#hurried;
         await this.#sleep(kind, leftMs);
         // If a lookup was hurried, it has time for another attempt.
-        if (hurried?.aborted === true && this.#hasTimeLeft) return this.check();
+        if (hurried?.aborted === true) {
+          if (this.#hasTimeLeft) return this.check();
+          const restMs = this.#deadlineMs - this.#ports.clock.nowMs();
+          if (restMs > 0) await this.#ports.clock.sleep(restMs, this.#signal);
+        }
         this.giveUp();
       }
     }

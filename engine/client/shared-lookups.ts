@@ -1,17 +1,25 @@
 /**
  * Lets concurrent calls share a lookup with all its retries. The first caller runs it, and the
- * others wait, each with its own deadline and signal. If the running caller gives up, the waiter
- * with the most time left takes over. So no lookup outlives its callers.
+ * others wait, each with its own deadline and signal. If the running caller times out, the waiter
+ * with the most time left takes over. If it is aborted, the lookup goes on while others wait: a
+ * series of aborted calls could otherwise restart it for ever. No lookup outlives all its callers.
  */
 import type { Backoff } from "./backoff.ts";
 import { ClientError } from "./errors.ts";
-import { Ending } from "./signals.ts";
+import { Ending, endOrAbort } from "./signals.ts";
 
 type Work<T> = (backoff: Backoff) => Promise<T>;
 
-interface Lookup<T> {
+interface Run {
   /** The backoff with which the lookup runs now. */
   runner: Backoff;
+  /** Cancels `runner`. It exists only if the running caller has a signal. */
+  stop: Ending | undefined;
+  /** True once the running caller has been aborted. */
+  isAbandoned: boolean;
+}
+
+interface Lookup<T> extends Run {
   /** The signal that wakes each waiter, and the waiter's backoff. */
   readonly waiters: Map<Ending, Backoff>;
   outcome?: { readonly value: T } | { readonly error: unknown };
@@ -29,7 +37,7 @@ export class SharedLookups<Name, T> {
     backoff.check();
     let lookup = this.#running.get(name);
     if (lookup === undefined) {
-      lookup = { runner: backoff.forLookup(), waiters: new Map() };
+      lookup = { ...runFor(backoff), waiters: new Map() };
       this.#running.set(name, lookup);
     } else {
       const woken = new Ending();
@@ -37,13 +45,32 @@ export class SharedLookups<Name, T> {
       lookup.runner.hurry();
       await backoff.waitFor(woken, lookup);
       // A caller that is still listed was woken by its own deadline or signal.
-      if (lookup.waiters.delete(woken)) backoff.giveUp();
+      if (lookup.waiters.delete(woken)) leave(lookup, backoff);
       const { outcome } = lookup;
       if (outcome !== undefined) {
         if ("error" in outcome) throw copyOf(outcome.error);
         return outcome.value;
       }
     }
+    const { runner } = lookup;
+    const result = this.#execute(backoff, name, lookup, work);
+    if (backoff.signal !== undefined) {
+      await endOrAbort(result.then(ignore, ignore), backoff.signal);
+      if (backoff.signal.aborted) {
+        if (lookup.runner === runner) lookup.isAbandoned = true;
+        leave(lookup, backoff);
+      }
+    }
+    return result;
+  }
+
+  /** As `run`, but the result comes from a lookup that began after this call. */
+  async runFresh(backoff: Backoff, name: Name, work: Work<T>): Promise<T> {
+    if (this.isRunning(name)) await this.run(backoff, name, work);
+    return this.run(backoff, name, work);
+  }
+
+  async #execute(backoff: Backoff, name: Name, lookup: Lookup<T>, work: Work<T>): Promise<T> {
     try {
       lookup.runner.check();
       const value = await work(lookup.runner);
@@ -58,12 +85,19 @@ export class SharedLookups<Name, T> {
       if (!handOver(lookup)) this.#running.delete(name);
     }
   }
+}
 
-  /** As `run`, but the result comes from a lookup that began after this call. */
-  async runFresh(backoff: Backoff, name: Name, work: Work<T>): Promise<T> {
-    if (this.isRunning(name)) await this.run(backoff, name, work);
-    return this.run(backoff, name, work);
-  }
+const ignore = (): void => undefined;
+
+function runFor(backoff: Backoff): Run {
+  const stop = backoff.signal && new Ending();
+  return { runner: backoff.forLookup(stop), stop, isAbandoned: false };
+}
+
+/** Throws the caller's own timeout or abort. The last caller to leave cancels the lookup. */
+function leave<T>({ isAbandoned, waiters, stop }: Lookup<T>, backoff: Backoff): never {
+  if (isAbandoned && waiters.size === 0) stop?.abort();
+  return backoff.giveUp();
 }
 
 function wakeAll<T>({ waiters }: Lookup<T>): void {
@@ -85,7 +119,7 @@ function handOver<T>(lookup: Lookup<T>): boolean {
   if (next === undefined) return false;
   const [woken, backoff] = next;
   backoff.noteFailure(lookup.runner.lastFailure);
-  lookup.runner = backoff.forLookup();
+  Object.assign(lookup, runFor(backoff));
   lookup.waiters.delete(woken);
   woken.abort();
   return true;

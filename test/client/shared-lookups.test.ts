@@ -1,7 +1,10 @@
 import { getEventListeners } from "node:events";
 import fc from "fast-check";
 import * as assert from "uvu/assert";
+import { Backoff } from "../../engine/client/backoff.ts";
+import { mapConcurrently } from "../../engine/client/batches.ts";
 import { RawClient } from "../../engine/client/raw-client.ts";
+import { SharedLookups } from "../../engine/client/shared-lookups.ts";
 import { Ending } from "../../engine/client/signals.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
 import { MAX_WRITES_PER_REGION } from "../../engine/client/write-fence.ts";
@@ -69,6 +72,50 @@ test("calls that time out one after another make few lookups, and each names the
   assert.equal(distinct(await mock.run(burst(500, call))), ["timeout"]);
   assert.ok(mock.count(/./) < 40);
   assert.is(mock.nowMs, 2499, "no lookup outlives its callers");
+});
+
+test("a series of aborted calls does not delay a call that shares their lookups", async () => {
+  const durations: number[] = [];
+  for (const abortedCalls of [0, 100]) {
+    const mock = Object.assign(new MockCluster("raw", 1), { roundTripMs: 200 });
+    const client = new RawClient(mock.connect());
+    void burst(abortedCalls, async (_, i) => {
+      const signal = new Ending();
+      void mock.sleep(50 * i + 150).then(() => signal.abort());
+      if (i > 0) await mock.sleep(50 * i);
+      return client.get("a", { signal });
+    });
+    durations.push(await mock.run(client.get("a").then(() => mock.nowMs)));
+  }
+  assert.equal(durations, [800, 800]);
+});
+
+test("an abort of a batch does not restart the lookup that it runs", async () => {
+  const mock = new MockCluster("raw", 1);
+  const { ports } = mock.connect();
+  const [lookups, signal] = [new SharedLookups<"name", number>(), new Ending()];
+  const lookUp = (backoff: Backoff): Promise<number> =>
+    lookups.run(backoff, "name", async (own) => {
+      await mock.sleep(100, own.signal);
+      own.check();
+      return mock.nowMs;
+    });
+  void mock.sleep(50).then(() => signal.abort());
+  const aborted = reasonOf(mapConcurrently(new Backoff(ports, 1000, signal), [1, 2], lookUp));
+  const patient = lookUp(new Backoff(ports, 1000, undefined));
+  assert.equal(await mock.run(Promise.all([aborted, patient])), ["cancelled", 100]);
+});
+
+test("a lookup ends when the last of its callers is aborted", async () => {
+  const mock = new MockCluster("raw", 1);
+  mock.kill("pd", Infinity);
+  const client = new RawClient(mock.connect());
+  const calls = burst(3, (key, i) => {
+    const signal = new Ending();
+    void mock.sleep(1000 * (i + 1)).then(() => signal.abort());
+    return client.get(key, { signal });
+  });
+  assert.equal([distinct(await mock.run(calls)), mock.nowMs], [["cancelled"], 3000]);
 });
 
 test("a call after a long outage does not wait for the pause of an older call", async () => {
