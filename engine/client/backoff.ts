@@ -229,7 +229,7 @@ export class Backoff {
     const pause = this.#sleep(kind, ms);
     this.#ports.backsOff?.(pause);
     await pause;
-    this.check();
+    return this.check();
   }
 
   /**
@@ -246,7 +246,10 @@ export class Backoff {
       await clock.sleep(ms, signal);
       if (signal.aborted || closed?.aborted === true) return;
       // A closed clock does not sleep, but a watch still releases its GC barrier after the close.
-      if (this.#hasTimeLeft && clock.nowMs() - startMs < ms / 2) return whenAborted(signal);
+      if (this.#hasTimeLeft && clock.nowMs() - startMs < ms / 2) {
+        await whenAborted(signal);
+        return;
+      }
     } while (this.#hasTimeLeft);
   }
 
@@ -269,7 +272,10 @@ export class Backoff {
   async #sleep(kind: BackoffClass, ms: number): Promise<void> {
     const { clock } = this.#ports;
     const hurried = this.#hurried;
-    if (hurried === undefined || kind === "server_busy") return clock.sleep(ms, this.#signal);
+    if (hurried === undefined || kind === "server_busy") {
+      await clock.sleep(ms, this.#signal);
+      return;
+    }
     const earliestMs = clock.nowMs() + Math.min(ms, HURRIED_PAUSE_MS);
     await clock.sleep(ms, eitherOf(hurried, this.#signal));
     if (!hurried.aborted) return;
