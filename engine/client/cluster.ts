@@ -24,7 +24,7 @@ import { tracerOf } from "./keyspace-errors.ts";
 import { KeyFormat } from "./key-format.ts";
 import { LeaderSearches } from "./leader-searches.ts";
 import { FEW_KEYS, RegionLookups } from "./region-lookups.ts";
-import { Permits } from "./permits.ts";
+import { SwapPermits } from "./swap-permits.ts";
 import { RouteErrors } from "./route-errors.ts";
 import { SharedLookups } from "./shared-lookups.ts";
 import { Fencing } from "./write-fence.ts";
@@ -57,8 +57,6 @@ export { REPEATABLE, type SendOptions } from "./send-options.ts";
 const MOST_ATTEMPTS = 10;
 /** Longest wait for a replica that is asked instead of the leader. */
 const ASIDE_WITHIN_MS = 2000;
-/** Each takes an HTTP/2 stream, and is undetermined if it times out behind the others. */
-const MAX_SWAPS_PER_STORE = 512;
 const PROBE: SendOptions = { ...REPEATABLE, isProbe: true };
 
 /** Greater than all keys, unless a cluster allows keys longer than the default 8 KiB. */
@@ -78,7 +76,7 @@ export class Cluster {
   readonly #lookups: RegionLookups;
   readonly #previousRegions = new SharedLookups<Key, RegionRoute | undefined>();
   readonly #errors: RouteErrors;
-  readonly #swaps = new Permits(MAX_SWAPS_PER_STORE, "compare-and-swaps at the store");
+  readonly #swaps: SwapPermits;
 
   /** With the name of a `keyspace`, requests use API version 2. */
   constructor(ports: Ports, endpoints: Endpoints, space: KeySpace, keyspace?: string) {
@@ -91,6 +89,7 @@ export class Cluster {
     this.keys = new KeyFormat(space, this.placement, ports.keys);
     this.fencing = new Fencing(ports, (message) => this.options.warnOnce(message));
     this.#slowCalls = new SlowCalls(this, space === "raw");
+    this.#swaps = new SwapPermits(ports.clock);
     this.#lookups = new RegionLookups(this.placement, this.regions);
     const read = emptyRead(space === "raw");
     this.searches = new LeaderSearches((backoff, route) => this.#probe(backoff, route, read));
@@ -263,19 +262,10 @@ export class Cluster {
   }
 
   /** Sends a compare-and-swap in its turn. Undefined if the route has changed while it waited. */
-  async #swap<T>(
-    backoff: Backoff,
-    { region, peer }: Route,
-    send: () => Promise<T>,
-  ): Promise<T | undefined> {
-    const turn = this.#swaps.take(backoff, peer.storeId);
-    if (turn !== undefined) await turn;
-    try {
-      const hasMoved = turn !== undefined && this.regions.get(region.startKey)?.peer.id !== peer.id;
-      return hasMoved ? undefined : await send();
-    } finally {
-      this.#swaps.release(peer.storeId);
-    }
+  #swap<T>(backoff: Backoff, route: Route, send: () => Promise<T>): Promise<T | undefined> {
+    const { region, peer } = route;
+    const hasMoved = (): boolean => this.regions.get(region.startKey)?.peer.id !== peer.id;
+    return this.#swaps.run(backoff, route, hasMoved, send);
   }
 
   /**

@@ -37,6 +37,10 @@ export class Permits {
     return undefined;
   }
 
+  taken(id: number): number {
+    return this.#usages.get(id)?.taken ?? 0;
+  }
+
   /** Passes the permit to the oldest waiter, if there is one. */
   release(id: number): void {
     const usage = this.#usages.get(id)!;

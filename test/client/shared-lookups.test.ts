@@ -9,6 +9,7 @@ import { Ending } from "../../engine/client/signals.ts";
 import { TxnClient } from "../../engine/client/txn-client.ts";
 import { MAX_WRITES_PER_REGION } from "../../engine/client/write-fence.ts";
 import { observer } from "../../runtime/client/tracing.ts";
+import { withTikv } from "../../sim/workloads/calls.ts";
 import { suite } from "../harness.ts";
 import { MockCluster, rowKey, ROWS } from "./cost/mock-cluster.ts";
 import { reasonOf } from "./scripted.ts";
@@ -187,6 +188,21 @@ test("compare-and-swaps are bounded for each store, whatever their regions", asy
   const swaps = burst(2000, (key) => client.compareAndSwap(key, undefined, "v"));
   assert.equal(distinct(await mock.run(swaps)), ["none"]);
   assert.is(mock.mostInFlight, 512);
+});
+
+test("compare-and-swaps that get no reply do not block the store's other regions", async () => {
+  const mock = new MockCluster("raw", 2);
+  const { ports } = mock.connect();
+  const { transport } = withTikv(ports, async (address, call, options) => {
+    if (call.method === "RawCompareAndSwap" && call.request.key === "a") await mock.sleep(4000);
+    return ports.transport.tikv(address, call, options);
+  });
+  const client = new RawClient(mock.connect({ transport }));
+  const slow = burst(2000, () => client.compareAndSwap("a", undefined, "v"));
+  const other = mock
+    .sleep(1100)
+    .then(() => reasonOf(client.compareAndSwap("z", undefined, "v", { timeoutMs: 10 })));
+  assert.equal([await mock.run(other), distinct(await slow)], ["none", ["none"]]);
 });
 
 test("calls that share an AbortSignal give it one listener, and leave none", async () => {
