@@ -30,7 +30,7 @@ test("a schedule that names a state reaches it, and the stores recover from it",
   }
 });
 
-test("the cluster's checkers and the law of first attempts judge the runs", async () => {
+test("the cluster's checkers and the check of first attempts judge the runs", async () => {
   const left = new Set([
     "first attempts",
     "election safety",

@@ -1,5 +1,5 @@
 /**
- * The law of first attempts: without faults, each request and each job succeeds at once, unless a
+ * Checks first attempts. Without faults, each request and each job succeeds at once, unless a
  * rival explains its failure. Retries hide a breach from all other checks. So PD gives each order
  * only once here, beside one client in each range (`clients.ts` judges their requests).
  */
