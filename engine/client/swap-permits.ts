@@ -19,6 +19,7 @@ export class SwapPermits {
   readonly #clock: Clock;
   readonly #regions = new Permits(MAX_SWAPS, "compare-and-swaps in the region");
   readonly #stores = new Permits(MAX_SWAPS, "compare-and-swaps at the store");
+  readonly #queued = new Permits(1, "wait for the store's limit on compare-and-swaps");
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -35,7 +36,10 @@ export class SwapPermits {
     if (regionTurn !== undefined) await regionTurn;
     const ended = new Ending();
     try {
-      const storeTurn = this.#stores.take(backoff, storeId);
+      const storeTurn =
+        this.#stores.taken(storeId) < MAX_SWAPS
+          ? this.#stores.take(backoff, storeId)
+          : this.#waitForStore(backoff, region.id, storeId);
       if (storeTurn !== undefined) await storeTurn;
       const release = (): void => this.#stores.release(storeId);
       if (this.#stores.taken(storeId) <= UNTIMED_SWAPS) ended.addEventListener("abort", release);
@@ -44,6 +48,16 @@ export class SwapPermits {
     } finally {
       ended.abort();
       this.#regions.release(region.id);
+    }
+  }
+
+  /** Each region has one call in the store's queue, so none waits for another's whole backlog. */
+  async #waitForStore(backoff: Backoff, regionId: number, storeId: number): Promise<void> {
+    await this.#queued.take(backoff, regionId);
+    try {
+      await this.#stores.take(backoff, storeId);
+    } finally {
+      this.#queued.release(regionId);
     }
   }
 }

@@ -205,6 +205,21 @@ test("compare-and-swaps that get no reply do not block the store's other regions
   assert.equal([await mock.run(other), distinct(await slow)], ["none", ["none"]]);
 });
 
+test("a compare-and-swap does not wait for the backlog of many other regions", async () => {
+  const mock = new MockCluster("raw", 10);
+  const { ports } = mock.connect();
+  const { transport } = withTikv(ports, async (address, call, options) => {
+    if (call.method === "RawCompareAndSwap" && call.request.key !== "z") await mock.sleep(4000);
+    return ports.transport.tikv(address, call, options);
+  });
+  const client = new RawClient(mock.connect({ transport }));
+  const slow = burst(3000, (_, i) => client.compareAndSwap(rowKey(i * 30), undefined, "v"));
+  const other = mock
+    .sleep(100)
+    .then(() => reasonOf(client.compareAndSwap("z", undefined, "v", { timeoutMs: 1000 })));
+  assert.equal([await mock.run(other), distinct(await slow)], ["none", ["none"]]);
+});
+
 test("calls that share an AbortSignal give it one listener, and leave none", async () => {
   const mock = new MockCluster("transactional", 1);
   const client = new TxnClient(mock.connect({ observer }));
