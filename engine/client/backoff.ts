@@ -40,6 +40,8 @@ export interface Siblings {
 
 /** The waits of one operation. */
 export class Backoff {
+  /** Limits the pause after a store did not answer, also in the lookups that this one shares. */
+  maxStorePauseMs: number = Infinity;
   readonly #ports: Ports;
   readonly #deadlineMs: number;
   readonly #signal: Signal | undefined;
@@ -99,6 +101,7 @@ export class Backoff {
     runner.#startMs = this.#startMs;
     runner.#attempts = this.#attempts ??= new Map();
     runner.#last = this.#last;
+    runner.maxStorePauseMs = this.maxStorePauseMs;
     runner.#hurried = new Ending();
     this.#awaited = { runner };
     return runner;
@@ -209,6 +212,7 @@ export class Backoff {
     const attempt = this.#attempts.get(kind) ?? 0;
     this.#attempts.set(kind, attempt + 1);
     let ms = Math.max(atLeastMs, drawPauseMs(kind, attempt, this.#ports.random));
+    if (kind === "store_rpc") ms = Math.min(ms, this.maxStorePauseMs);
     const leftMs = this.#deadlineMs - this.#ports.clock.nowMs();
     if (ms >= leftMs) {
       // The caller has granted the time, so a shorter pause leaves room for another attempt.

@@ -42,6 +42,7 @@ export class SharedLookups<Name, T> {
     } else {
       const woken = new Ending();
       lookup.waiters.set(woken, backoff);
+      limitPauses(lookup, backoff);
       lookup.runner.hurry();
       await backoff.waitFor(woken, lookup);
       // A caller that is still listed was woken by its own deadline or signal.
@@ -94,6 +95,10 @@ function runFor(backoff: Backoff): Run {
   return { runner: backoff.forLookup(stop), stop, isAbandoned: false };
 }
 
+function limitPauses({ runner }: Run, waiter: Backoff): void {
+  runner.maxStorePauseMs = Math.min(runner.maxStorePauseMs, waiter.maxStorePauseMs);
+}
+
 /** Throws the caller's own timeout or abort. The last caller to leave cancels the lookup. */
 function leave<T>({ isAbandoned, waiters, stop }: Lookup<T>, backoff: Backoff): never {
   if (isAbandoned && waiters.size === 0) stop?.abort();
@@ -120,6 +125,7 @@ function handOver<T>(lookup: Lookup<T>): boolean {
   const [woken, backoff] = next;
   backoff.noteFailure(lookup.runner.lastFailure);
   Object.assign(lookup, runFor(backoff));
+  for (const waiter of lookup.waiters.values()) limitPauses(lookup, waiter);
   lookup.waiters.delete(woken);
   woken.abort();
   return true;

@@ -133,6 +133,28 @@ test("watches that end during a leader search fail no other, and leave no search
   }
 });
 
+test("watches in a leader search resume soon after the election, whoever runs it", async () => {
+  for (const gets of [0, 20]) {
+    for (const electionMs of [4000, 4500, 5800, 6300]) {
+      const mock = new MockCluster("transactional", 1);
+      const client = new TxnClient(mock.connect());
+      mock.kill("store", electionMs);
+      const reads = Array.from({ length: gets }, (_, i) => client.get(rowKey(i)));
+      const delays = Array.from({ length: 40 }, async (_, i) => {
+        await mock.sleep(50);
+        const events = client.watch({ start: rowKey(i), end: rowKey(i + 1) });
+        await events.next();
+        const delayMs = mock.nowMs - electionMs;
+        await events.return();
+        return delayMs;
+      });
+      const longestMs = Math.max(...(await mock.run(Promise.all(delays))));
+      assert.ok(longestMs < 700, `${longestMs} ms`);
+      await Promise.all(reads);
+    }
+  }
+});
+
 test("a heap returns its items in order after any moves and deletions", () => {
   const steps = fc.array(fc.tuple(fc.nat(30), fc.option(fc.nat(50))), { minLength: 60 });
   const property = fc.property(steps, (all) => {

@@ -9,6 +9,9 @@ import { ClientError } from "../errors.ts";
 import type { Route } from "../regions.ts";
 import { Ending } from "../signals.ts";
 
+/** The longest pause of a feed between two attempts to reach a leader. */
+export const MAX_RETRY_MS = 500;
+
 export class LeaderWait {
   readonly #cluster: Cluster;
   readonly #onSearched: () => void;
@@ -44,8 +47,10 @@ export class LeaderWait {
   async #join(route: Route): Promise<void> {
     const { ports, searches } = this.#cluster;
     this.#search = new Ending();
+    const backoff = new Backoff(ports, TIMEOUT_MS, this.#search);
+    backoff.maxStorePauseMs = MAX_RETRY_MS;
     try {
-      await searches.join(new Backoff(ports, TIMEOUT_MS, this.#search), route);
+      await searches.join(backoff, route);
     } catch (error) {
       // The feed subscribes anyway, and gets an answer of its own.
       if (!(error instanceof ClientError)) throw error;

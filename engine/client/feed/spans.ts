@@ -13,7 +13,7 @@ import type { Answer, FeedStream, Ports } from "../ports.ts";
 import { RegionReadAhead } from "../region-scan.ts";
 import type { Route } from "../regions.ts";
 import type { FeedChange } from "./backlog.ts";
-import { LeaderWait } from "./leader-wait.ts";
+import { LeaderWait, MAX_RETRY_MS } from "./leader-wait.ts";
 import { type ListedSpan, SpanList } from "./span-list.ts";
 
 /** A version whose protocol has batched resolved timestamps and a checked cluster id. */
@@ -22,7 +22,6 @@ const SPANS_PER_PASS = 256;
 /** The regions of at least this many due spans are looked up together. */
 const MIN_BATCH_SPANS = 32;
 const FIRST_RETRY_MS = 5;
-const MAX_RETRY_MS = 500;
 
 export type Span = ListedSpan<Subscription>;
 
