@@ -41,18 +41,37 @@ interface Applier {
 
 export function watchAppliedEntries(world: World): void {
   on(world, REPLICA_CHANGED, (_, machine, before, replica) => {
-    // A damaged replica may count an entry as applied whose data it lacks.
-    if (replica.damaged !== undefined || !isInitialized(replica.region)) return;
-    if (replica.applied !== before?.applied || before.damaged !== undefined)
+    if (!isInitialized(replica.region)) return;
+    if (replica.damaged !== undefined) archiveFromLog({ world, machine, replica });
+    else if (replica.applied !== before?.applied || before.damaged !== undefined)
       archiveEntries({ world, machine, replica });
   });
   // Unsafe recovery loses some commits, and applies entries that were never committed.
   on(world, REPLICA_DETACHED, () => void archiveOf(world).unknown.splice(0, Infinity, EVERYWHERE));
 }
 
-function archiveEntries(applier: Applier): void {
+/**
+ * A leader can acknowledge a write in the step in which it finds damage. Its data cannot be trusted
+ * then, so only those entries are archived whose effect follows from the log.
+ */
+function archiveFromLog(applier: Applier): void {
   const { world, replica } = applier;
-  const { region, raft, applied } = replica;
+  const { log } = replica.raft;
+  const known = archiveOf(world).regions.get(replica.region.id);
+  if (known?.version !== epochOf(replica.region).version || known.applied < log.base) return;
+  let last = known.applied;
+  for (; last < Math.min(replica.applied, log.last); last++) {
+    const { type, data } = entryAt(log, (last + 1) as LogIndex);
+    if (type !== "normal" || data.length === 0 || RAW_ENTRIES.has(data[0]!)) continue;
+    const entry = decodeEntry(data, world.wire);
+    if (entry.type !== "write" || entry.version !== known.version) break;
+  }
+  archiveEntries(applier, last);
+}
+
+function archiveEntries(applier: Applier, applied: number = applier.replica.applied): void {
+  const { world, replica } = applier;
+  const { region, raft } = replica;
   const { regions, commits, unknown } = archiveOf(world);
   const { version } = epochOf(region);
   const range = { start: region.startKey, end: region.endKey };

@@ -176,6 +176,11 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
     find: ".slice(0, sent.indexOf(response))",
     replace: ".slice(0, 0)",
   }),
+  found("quarantined-commit", "false alarm: a leader finds damage as it commits", "rare-states", {
+    file: "sim/checkers/archiving.ts",
+    find: "archiveEntries(applier, last);",
+    replace: "",
+  }),
   found("probed-commit", "a poll is not recorded for a peer that is probed", "raft-groups", {
     file: "engine/raft/quiescence.ts",
     find: "({ commitSent }) => commitSent >= state.commit",

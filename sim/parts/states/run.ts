@@ -73,9 +73,9 @@ export const CLIENT_WEIGHTS: readonly (readonly [number, ClientKind])[] = [
 export function startClient(
   { cluster, random, range, node }: Run,
   kind: ClientKind,
-  law?: Pick<Client, "isAlone" | "hasRivalJob">,
+  conditions?: Pick<Client, "isAlone" | "hasRivalJob">,
 ): Client {
-  const client = Object.assign(new Client(cluster, kind, range, random), law);
+  const client = Object.assign(new Client(cluster, kind, range, random), conditions);
   client.run(SCRIPTS[kind](client, node));
   return client;
 }
