@@ -45,6 +45,17 @@ testWide("a watch whose checks time out keeps its subscriptions", async (watch) 
   assert.is(await next, 3n);
 });
 
+test("a narrow watch whose check times out subscribes again", async () => {
+  const watch = new WideWatch(2);
+  await watch.run(async () => {
+    await watch.start();
+    void watch.next();
+    watch.mock.roundTripMs = 1600;
+    await watch.mock.sleep(30_000);
+    assert.ok(watch.registrations > 2, `${watch.registrations} registrations`);
+  });
+});
+
 testWide("a watch leaves a silent store once another one leads", async (watch) => {
   await watch.start();
   void watch.next();

@@ -17,7 +17,7 @@ import { eitherOf, Ending } from "../signals.ts";
 import { Assembler, type GapEvent, type OverflowEvent } from "./assembler.ts";
 import type { FeedCommit } from "./backlog.ts";
 import type { FeedLink } from "./shared-feed.ts";
-import { type Span, Spans } from "./spans.ts";
+import { type Span, Spans, type Subscription } from "./spans.ts";
 import { clearStalledLocks } from "./stalled-locks.ts";
 
 export type { FeedChange, FeedCommit } from "./backlog.ts";
@@ -210,15 +210,25 @@ class Consumer {
 
   async #checkSpan(span: Span, target: Timestamp, backoff: Backoff): Promise<void> {
     const cluster = this.#cluster;
-    const { subscription, start } = span;
+    const { subscription } = span;
     if (subscription === undefined) return;
-    const { region, peer } = subscription.route;
     const { activeTs } = subscription;
     subscription.activeTs = MAX_TIMESTAMP;
-    // A timeout ends the check here. It may be due to a busy client, and shows no other leader.
-    const denial = await clearStalledLocks(cluster, target, backoff, span, activeTs);
-    if (denial !== undefined) this.#assembler.problem = denial;
-    const route = cluster.regions.get(cluster.keys.regionKey(start));
+    try {
+      const denial = await clearStalledLocks(cluster, target, backoff, span, activeTs);
+      if (denial !== undefined) this.#assembler.problem = denial;
+    } catch (error) {
+      // A timeout may be due to a busy client, so only a narrow feed tries another peer at once.
+      if (this.#spans.list.all.length <= SPANS_PER_WORKER) this.#leaveIfMoved(span, subscription);
+      throw error;
+    }
+    this.#leaveIfMoved(span, subscription);
+  }
+
+  #leaveIfMoved(span: Span, subscription: Subscription): void {
+    const cluster = this.#cluster;
+    const { region, peer } = subscription.route;
+    const route = cluster.regions.get(cluster.keys.regionKey(span.start));
     const hasMoved =
       route?.peer.id !== peer.id ||
       route.region.regionEpoch?.version !== region.regionEpoch?.version;
