@@ -28,7 +28,7 @@ const HINTS: Readonly<Record<Exclude<Matter, "clearing" | "microtask">, string>>
 
 const EARLIER_SLEEP = "uses the sleep() of an earlier simulation; make mocks anew in each one";
 const MOCK =
-  "If other processes wait for that code, as for a shared mock, run it in a loop of the first process.";
+  "If that code must finish, as that of a shared mock may, run it in a loop of the first process.";
 const REAL = "the real world is not part of the simulation";
 
 /** Simulated code used a source of nondeterminism. */
@@ -99,7 +99,7 @@ export class Guard implements Watch {
     }
   }
 
-  /** For a program that has not ended: a line if a crash may have stopped a shared mock. */
+  /** Returns a line for the report of a failure, if a crash may have stopped a shared mock. */
   stoppedMock(): readonly string[] {
     return this.#stoppedSleep === undefined ? [] : [`${this.#stoppedSleep}. ${MOCK}`];
   }

@@ -196,7 +196,7 @@ export async function simulateOnce<T>(
   const { end, violation, trace, events, virtualMs } = run;
   const { caught } = guard;
   const problems = caught === undefined ? problemsOf(end, whole.limitMs) : [caught.message];
-  if (end.type === "late" || end.type === "idle") problems.push(...guard.stoppedMock());
+  if (problems.length > 0) problems.push(...guard.stoppedMock());
   const thrown = caught ?? (end.type === "threw" ? end.error : undefined);
   if (isSkip(thrown) && violation === undefined) throw thrown;
   const { failure } = reviewer;

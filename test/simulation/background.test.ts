@@ -116,6 +116,13 @@ test("a shared mock that a crash has stopped is named, with the remedy", async (
   assert.match(await messageOf(10, 1), hint);
   assert.match(await messageOf(10, 1000), hint);
   assert.not.match(await messageOf(60, 1000), hint);
+  const asserting = async ({ process, sleep }: Simulation): Promise<void> => {
+    const worker = process(() => sleep(25).then(() => sleep(25)));
+    await sleep(10);
+    worker.kill();
+    await sleep(100).then(fail);
+  };
+  assert.match((await failureOf(asserting, SMALL)).message, hint);
 });
 
 test("an error that the program catches does not fail the run", async () => {
