@@ -240,7 +240,11 @@ export class Transaction {
     await this.#write(keyOf(key), { type: "delete" }, options);
   }
 
-  /** Makes the commit fail if another transaction changes these keys before it. */
+  /**
+   * Makes the commit fail if another transaction changes these keys before it. A pessimistic
+   * transaction locks them now instead, and other writers wait. An earlier change then conflicts
+   * only if the transaction reads the key without `getForUpdate`.
+   */
   async lockKeys(keys: readonly BytesLike[], options: ReadOptions = {}): Promise<void> {
     const backoff = this.#backoff(options);
     const all = listOf("keys", keys).map(keyOf);
