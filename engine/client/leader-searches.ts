@@ -20,6 +20,8 @@ export class LeaderSearches {
   readonly #probe: Probe;
   /** The running searches, by region id. */
   readonly #searches = new SharedLookups<number, void>();
+  /** How many of the calls that were sent by a route were redirected to a silent store. */
+  readonly #redirects = new WeakMap<Route, number>();
   #waitingCalls = 0;
 
   constructor(probe: Probe) {
@@ -51,6 +53,18 @@ export class LeaderSearches {
     } finally {
       this.#waitingCalls -= 1;
     }
+  }
+
+  /**
+   * Followers name a dead leader until the election. A few calls follow such a hint at once, and
+   * further ones wait for the search.
+   */
+  async onDoubtfulHint(backoff: Backoff, route: Route): Promise<void> {
+    const count = (this.#redirects.get(route) ?? 0) + 1;
+    this.#redirects.set(route, count);
+    if (count <= MAX_SEPARATE_RETRIES) return;
+    this.#waitingCalls += 1;
+    await this.join(backoff, route).finally(() => (this.#waitingCalls -= 1));
   }
 
   /** Waits for the region's search. If this caller has to run it, it calls `pause` first. */

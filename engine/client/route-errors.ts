@@ -77,6 +77,8 @@ export class RouteErrors {
       this.#regions.turnTo(route, leader);
       if (leader === undefined)
         await this.#awaitLeader(backoff, route, options, "region_scheduling", because);
+      else if (options.isProbe !== true && this.#stores.isSilent(leader.storeId))
+        await this.#searches.onDoubtfulHint(backoff, route);
       return false;
     }
     if (error.epochNotMatch !== undefined) {

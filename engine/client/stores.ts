@@ -88,6 +88,11 @@ export class StoreCache {
     this.#silences.delete(id);
   }
 
+  /** Whether a call to the store was lost since its last reply. */
+  isSilent(id: number): boolean {
+    return this.#silences.has(id);
+  }
+
   /** True if the store seems unreachable: calls for two regions are lost with no reply between. */
   noteLoss(id: number, region: number): boolean {
     const silence = this.#silences.get(id) ?? { region, reportedMs: -Infinity };

@@ -53,6 +53,9 @@ test("300 concurrent calls of each kind share their lookups and searches", async
   for (const name of CALL_NAMES) await checkBurst(name, 300, 3);
 });
 
+test("a burst does not follow a hint to a leader that has just failed", () =>
+  checkBurst("client.transaction, in a subspace", 1000, 1));
+
 // `large-bursts.test.ts` tries every kind.
 test("so do 10,000 calls of a drawn kind, in any number of regions", async () => {
   const [names, regions] = [fc.constantFrom(...CALL_NAMES), fc.integer({ min: 1, max: 300 })];
