@@ -22,10 +22,10 @@ export class Permits {
   /** The regions or stores with calls in progress, by id. */
   readonly #usages = new Map<number, Usage>();
 
-  /** `calls` describes the bounded calls in the message of a timeout. */
-  constructor(limit: number, calls: string) {
+  /** The message of a timeout says that `count` such `calls` were in progress. */
+  constructor(limit: number, calls: string, count: number = limit) {
     this.#limit = limit;
-    this.#cause = `the call waited because the client had ${limit} ${calls} in progress`;
+    this.#cause = `the call waited because the client had ${count} ${calls} in progress`;
   }
 
   /** Takes a permit. Returns a promise only if the caller has to wait for it. */

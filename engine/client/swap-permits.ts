@@ -19,7 +19,7 @@ export class SwapPermits {
   readonly #clock: Clock;
   readonly #regions = new Permits(MAX_SWAPS, "compare-and-swaps in the region");
   readonly #stores = new Permits(MAX_SWAPS, "compare-and-swaps at the store");
-  readonly #queued = new Permits(1, "wait for the store's limit on compare-and-swaps");
+  readonly #queued = new Permits(1, "compare-and-swaps at the store", MAX_SWAPS);
 
   constructor(clock: Clock) {
     this.#clock = clock;

@@ -220,6 +220,23 @@ test("a compare-and-swap does not wait for the backlog of many other regions", a
   assert.equal([await mock.run(other), distinct(await slow)], ["none", ["none"]]);
 });
 
+test("each compare-and-swap that times out in a store's queue names the limit", async () => {
+  const mock = new MockCluster("raw", 10);
+  const { ports } = mock.connect();
+  const { transport } = withTikv(ports, async (address, call, options) => {
+    if (call.method === "RawCompareAndSwap") await mock.sleep(4000);
+    return ports.transport.tikv(address, call, options);
+  });
+  const client = new RawClient(mock.connect({ transport }));
+  const slow = burst(3000, (key) => client.compareAndSwap(key, undefined, "v"));
+  const late = mock
+    .sleep(100)
+    .then(() => client.compareAndSwap("z", undefined, "v", { timeoutMs: 200 }))
+    .then(() => "no error", String);
+  assert.match(await mock.run(late), /timed out .* had 512 compare-and-swaps at the store/);
+  await slow;
+});
+
 test("calls that share an AbortSignal give it one listener, and leave none", async () => {
   const mock = new MockCluster("transactional", 1);
   const client = new TxnClient(mock.connect({ observer }));
