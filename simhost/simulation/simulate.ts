@@ -196,11 +196,11 @@ export async function simulateOnce<T>(
   const { end, violation, trace, events, virtualMs } = run;
   const { caught } = guard;
   const problems = caught === undefined ? problemsOf(end, whole.limitMs) : [caught.message];
-  if (problems.length > 0) problems.push(...guard.stoppedMock());
   const thrown = caught ?? (end.type === "threw" ? end.error : undefined);
   if (isSkip(thrown) && violation === undefined) throw thrown;
   const { failure } = reviewer;
   if (failure !== undefined) problems.unshift(failure.problem);
+  if (problems.length > 0) problems.push(...guard.stoppedMock());
   if (violation !== undefined) {
     const { check, text } = violation;
     problems.push(`a bug in Rutile: ${displayName(check)} is violated: ${text}`);

@@ -123,6 +123,9 @@ test("a shared mock that a crash has stopped is named, with the remedy", async (
     await sleep(100).then(fail);
   };
   assert.match((await failureOf(asserting, SMALL)).message, hint);
+  const writing = (simulation: Simulation): Promise<unknown> =>
+    asserting(simulation).catch(() => simulation.txn.put("a", "1"));
+  assert.match((await failureOf(writing, { ...SMALL, invariant: fail })).message, hint);
 });
 
 test("an error that the program catches does not fail the run", async () => {
