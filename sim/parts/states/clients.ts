@@ -1,7 +1,7 @@
 /**
  * A client of the short runs is a generator that waits for one reply at a time. Each of its
- * requests is a pending input, so a run can stop it between any two. The check of first attempts
- * for requests is checked here.
+ * requests is a pending input, so a run can stop it between any two. The first attempts of
+ * requests are checked here.
  */
 import type { Context, GetResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvUnaryMethods } from "../../../engine/protocol/services.ts";
