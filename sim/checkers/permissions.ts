@@ -48,15 +48,7 @@ export class PermissionChecker {
   ): void {
     const needs = needsOf(call);
     if (needs === undefined) return;
-    const roles = policy.users.find(({ name }) => name === user)?.roles ?? [];
-    const grants = policy.roles
-      .flatMap((role) => (roles.includes(role.name) ? role.grants : []))
-      .filter(({ write }) => write || !needs.write);
-    const isGranted = needs.ranges.every(([start, end]) =>
-      grants.some(
-        ({ prefix }) => start.startsWith(prefix) && end !== "" && end <= prefixEnd(prefix),
-      ),
-    );
+    const isGranted = grantsAll(policy, user, needs);
     const what = `${call.method} of ${needs.ranges.map((range) => range.map((key) => escaped(key)).join("..")).join(" ")} by ${user}`;
     const text = isGranted ? `refuses ${what}` : `allows ${what}`;
     this.expect(isGranted === (verdict.type === "allowed"), store.name, text);
@@ -72,6 +64,18 @@ interface Needs {
   readonly write: boolean;
   /** Each must lie within one grant. That is exact, as no two granted prefixes adjoin. */
   readonly ranges: readonly (readonly [start: Key, end: Key])[];
+}
+
+/** A user without an entry in the policy is refused even a request of no keys. */
+export function grantsAll(policy: AccessPolicy, user: string, needs: Needs): boolean {
+  const roles = policy.users.find(({ name }) => name === user)?.roles;
+  if (roles === undefined) return false;
+  const grants = policy.roles
+    .flatMap((role) => (roles.includes(role.name) ? role.grants : []))
+    .filter(({ write }) => write || !needs.write);
+  return needs.ranges.every(([start, end]) =>
+    grants.some(({ prefix }) => start.startsWith(prefix) && end !== "" && end <= prefixEnd(prefix)),
+  );
 }
 
 const forKeys = (write: boolean, keys: readonly Key[]): Needs => ({
