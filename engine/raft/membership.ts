@@ -163,14 +163,17 @@ export function resignIfRemoved(turn: Turn): boolean {
   return true;
 }
 
+/**
+ * The voters that have the committed entries are a quorum. The one that was sent the most will
+ * have the longest log among them, and so gets their votes.
+ */
 function successorOf(turn: Turn, configuration: Configuration): PeerId {
   const { peers, commit } = turn.draft;
   let successor = NOBODY;
-  let best = commit - 1;
-  for (const { peer, matched } of peers) {
-    if (matched <= best || !configuration.voters.includes(peer)) continue;
-    successor = peer;
-    best = matched;
+  let best = 0;
+  for (const { peer, matched, next } of peers) {
+    if (matched < commit || !configuration.voters.includes(peer)) continue;
+    if (next > best) [successor, best] = [peer, next];
   }
   return successor;
 }

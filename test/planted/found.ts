@@ -181,6 +181,11 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
     find: "archiveEntries(applier, last);",
     replace: "",
   }),
+  found("lagging-successor", "a demoted leader ignores the entries in flight", "rare-states", {
+    file: "engine/raft/membership.ts",
+    find: "for (const { peer, matched, next } of peers)",
+    replace: "for (const { peer, matched, matched: next } of peers)",
+  }),
   found("probed-commit", "a poll is not recorded for a peer that is probed", "raft-groups", {
     file: "engine/raft/quiescence.ts",
     find: "({ commitSent }) => commitSent >= state.commit",
