@@ -53,8 +53,11 @@ export interface CallStack {
   readonly stack?: string;
 }
 
-/** The frames of the recorder and of a subspace come before those of the user. */
-const CAPTURED_FRAMES = 10;
+/**
+ * The frames of the recorder and of a subspace come before those of the user. Node's event loop
+ * adds a varying number before an asynchronous caller, which must not change a report.
+ */
+const CAPTURED_FRAMES = 24;
 const SHOWN_FRAMES = 2;
 
 export function captureStack(): CallStack {

@@ -1,5 +1,5 @@
 import * as assert from "uvu/assert";
-import { sourceOf } from "../../simhost/simulation/callers.ts";
+import { captureStack, sourceOf } from "../../simhost/simulation/callers.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("simulation/callers");
@@ -9,6 +9,13 @@ test("a report does not take Rutile's frames in a bundle for the user's", () => 
   assert.is(sourceOf({ stack: bundled }), undefined);
   const stack = `${bundled}\n at buy (/shop/test.js:3:1)`;
   assert.is(sourceOf({ stack }), "buy (/shop/test.js:3)");
+});
+
+test("a call's source is found behind many frames that are not the user's", () => {
+  let capture: () => unknown = captureStack;
+  for (let i = 0; i < 14; i++) capture = Array.prototype.flatMap.bind([0], capture);
+  const [stack] = capture() as [Error];
+  assert.match(String(sourceOf(stack)), /test.simulation/);
 });
 
 test.run();
