@@ -34,6 +34,17 @@ const isTraced = (): boolean =>
 /** Errors that have the stack of the innermost operation's caller. */
 const restacked = new WeakSet<Error>();
 
+/** The frames of the client, a simulation and Node's event loop come before the caller's. */
+const INTERNAL_FRAMES = 16;
+
+function captureCaller(error: Error): void {
+  const limit = Error.stackTraceLimit;
+  // An assignment would throw with `--frozen-intrinsics`.
+  if (limit > 0) Reflect.set(Error, "stackTraceLimit", limit + INTERNAL_FRAMES);
+  Error.captureStackTrace(error);
+  Reflect.set(Error, "stackTraceLimit", limit);
+}
+
 async function trace<T>(
   operation: string,
   key: BytesLike | undefined,
@@ -45,7 +56,7 @@ async function trace<T>(
   } catch (error) {
     if (error instanceof ClientError && !restacked.has(error)) {
       restacked.add(error);
-      Error.captureStackTrace(error);
+      captureCaller(error);
     }
     throw error;
   }
