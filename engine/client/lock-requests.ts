@@ -2,6 +2,7 @@
 import type { Key } from "../base/bytes.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../base/timestamp.ts";
 import {
+  BatchRollbackRequest,
   type Context,
   Mutation,
   Op,
@@ -75,6 +76,23 @@ export async function lockBatches(
     return [];
   });
   return granted;
+}
+
+/**
+ * Makes every lock request that was sent for `keys` fail if it arrives from now on. It writes
+ * rollback records at an unused timestamp, which conflict with any earlier for-update ts.
+ */
+export async function fenceLocks(
+  cluster: Cluster,
+  backoff: Backoff,
+  keys: readonly Key[],
+): Promise<void> {
+  const startVersion = await cluster.placement.timestamp(backoff);
+  // If a store refuses a key here, the caller's own lock of that key reports the error.
+  await sendAll<"KvBatchRollback">(cluster, backoff, keys, (context, batch) => ({
+    method: "KvBatchRollback",
+    request: BatchRollbackRequest.make({ context, startVersion, keys: batch }),
+  }));
 }
 
 /**

@@ -6,7 +6,7 @@ import { type Timestamp, maxTimestamp, ZERO_TIMESTAMP } from "../base/timestamp.
 import { Backoff } from "./backoff.ts";
 import { type Cluster, REPEATABLE } from "./cluster.ts";
 import { describeLock, keyFailure } from "./key-errors.ts";
-import { type Holder, lockBatches, lockRequest, unlock } from "./lock-requests.ts";
+import { fenceLocks, type Holder, lockBatches, lockRequest, unlock } from "./lock-requests.ts";
 import { queueTimeMs } from "./lock-waits.ts";
 import type { Signal } from "./ports.ts";
 import type { LockResolver } from "./resolver.ts";
@@ -23,6 +23,12 @@ export interface LockedValue {
   readonly unreadAt?: Timestamp;
 }
 
+/** A failed step of `lockKeys` whose batches may hold keys, or may still reach their stores. */
+interface AbandonedStep {
+  readonly keys: ReadonlySet<Key>;
+  readonly forUpdateTs: Timestamp;
+}
+
 export class PessimisticLocks {
   readonly #cluster: Cluster;
   readonly #resolver: LockResolver;
@@ -32,6 +38,7 @@ export class PessimisticLocks {
   readonly #doubtful = new Set<Key>();
   /** The calls that are asking for locks, with their keys. */
   readonly #waiting = new Map<Promise<unknown>, readonly Key[]>();
+  readonly #abandoned = new Set<AbandonedStep>();
   readonly #ending = new Ending();
   /** The timestamp of the newest lock. Reads under a lock see the data as of this time. */
   #forUpdateTs: Timestamp = ZERO_TIMESTAMP;
@@ -144,24 +151,54 @@ export class PessimisticLocks {
     for (const key of keys) this.#doubtful.add(key);
     const forUpdateTs = await this.#cluster.placement.timestamp(backoff);
     this.#askedTs = maxTimestamp(this.#askedTs, forUpdateTs);
-    const granted = await lockBatches(this.#cluster, backoff, holder, keys, forUpdateTs);
-    const added = [...granted.keys()].filter((key) => !this.#held.has(key));
-    if (granted.size < keys.length) {
-      // A concurrent call may rely on one of these locks. A later call has a greater for-update ts,
-      // so this rollback cannot remove its lock.
-      const wanted = new Set([...this.#waiting.values()].filter((other) => other !== keys).flat());
-      // A batch whose reply was lost may hold its keys too.
-      const taken = backoff.uncertain ? keys : added;
-      const unwanted = taken.filter((key) => !this.#held.has(key) && !wanted.has(key));
+    const abandon = (): void => void this.#abandoned.add({ keys: new Set(keys), forUpdateTs });
+    try {
+      const granted = await lockBatches(this.#cluster, backoff, holder, keys, forUpdateTs);
+      if (granted.size === keys.length) {
+        this.#hold(granted, forUpdateTs);
+        return true;
+      }
+      const hasLostBatch = backoff.uncertain;
+      const unwanted = this.#unwanted([...granted.keys()], keys);
       await unlock(this.#cluster, backoff, unwanted, holder.startTs, forUpdateTs);
+      if (hasLostBatch) abandon();
       return false;
+    } catch (error) {
+      abandon();
+      throw error;
     }
+  }
+
+  #hold(granted: ReadonlyMap<Key, boolean>, forUpdateTs: Timestamp): void {
     const absent = { value: undefined, expiresAtMs: 0 };
     const unread = { ...absent, unreadAt: forUpdateTs };
-    for (const key of added) this.#held.set(key, granted.get(key) === true ? unread : absent);
-    for (const key of keys) this.#doubtful.delete(key);
+    for (const [key, exists] of granted) {
+      if (!this.#held.has(key)) this.#held.set(key, exists ? unread : absent);
+      this.#doubtful.delete(key);
+    }
     this.#forUpdateTs = maxTimestamp(this.#forUpdateTs, forUpdateTs);
-    return true;
+  }
+
+  /**
+   * Those of `keys` that no other call has locked or asks for. A later call has a greater
+   * for-update ts, so a rollback of these cannot remove its lock.
+   */
+  #unwanted(keys: readonly Key[], own?: readonly Key[]): readonly Key[] {
+    const wanted = new Set([...this.#waiting.values()].filter((other) => other !== own).flat());
+    return keys.filter((key) => !this.#held.has(key) && !wanted.has(key));
+  }
+
+  /** A call that waits for a key of `step` must neither hold nor gain its later keys. */
+  async #releaseStep(backoff: Backoff, startTs: Timestamp, step: AbandonedStep): Promise<void> {
+    this.#abandoned.delete(step);
+    try {
+      const keys = this.#unwanted([...step.keys]);
+      await fenceLocks(this.#cluster, backoff, keys);
+      await unlock(this.#cluster, backoff, keys, startTs, step.forUpdateTs);
+    } catch (error) {
+      this.#abandoned.add(step);
+      throw error;
+    }
   }
 
   async #ask(backoff: Backoff, holder: Holder, key: Key): Promise<LockedValue> {
@@ -201,6 +238,9 @@ export class PessimisticLocks {
       const presumedMs = waitMs > 0 ? 0 : this.#resolver.presumedLifeMs(error.locked, now);
       const lifeMs = presumedMs || (await this.#resolver.resolve(backoff, [error.locked], startTs));
       backoff.noteFailure(describeLock(error.locked));
+      for (const step of lifeMs > 0 ? this.#abandoned : [])
+        if (step.keys.has(key) && step.forUpdateTs < forUpdateTs)
+          await this.#releaseStep(backoff, startTs, step);
       waitMs = queueTimeMs(backoff, lifeMs);
       // Without time for the queue, or at a store that allows only short waits.
       if (lifeMs > 0 && (waitMs === 0 || isCutShort))

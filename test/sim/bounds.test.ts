@@ -131,18 +131,20 @@ test("a commit across splits repeats nothing and leaves no lock", async () => {
 });
 
 test("a rollback that leaves a lock is rejected, also after a fault", async () => {
-  const simulated = disturbed();
   const forgetting = (call: TikvCall): TikvCall =>
     call.method === "KVPessimisticRollback"
       ? { ...call, request: { ...call.request, keys: call.request.keys.slice(0, 1) } }
       : call;
-  const running = simulated.run(async (_, ports) => {
-    const t = await simulated.clientOf(withCalls(ports, forgetting)).begin({ pessimistic: true });
-    await t.lockKeys(["a", "b"]);
-    await t.rollback();
-    await ports.clock.sleep(500, undefined);
-  });
-  assert.match(await running.then(() => "accepted", String), /released locks: .* lock on "b"/);
+  for (const calls of [["ab"], ["abcde"], ["abcde", "f"]]) {
+    const simulated = disturbed();
+    const running = simulated.run(async (_, ports) => {
+      const t = await simulated.clientOf(withCalls(ports, forgetting)).begin({ pessimistic: true });
+      for (const keys of calls) await t.lockKeys(keys.split(""));
+      await t.rollback();
+      await ports.clock.sleep(500, undefined);
+    });
+    assert.match(await running.then(() => "accepted", String), /released locks: .* lock on "b"/);
+  }
 });
 
 test("a rollback that leaves a lock is rejected also after a refused batch of locks", async () => {

@@ -36,6 +36,8 @@ interface Transaction {
   isResolved?: true;
   /** The for-update ts of a refused step of `lockKeys`, whose release does not end it. */
   refusedTs?: bigint;
+  /** Each for-update ts that it has sent, and whether that was for a step of `lockKeys`. */
+  readonly asked: Map<bigint, boolean>;
   excuse?: string;
   endedUs?: number;
   /** Its own is one of those that its client had at its end. */
@@ -89,15 +91,24 @@ export function withReleaseChecks(world: World, ports: Ports): Ports {
       if (asked !== undefined) asked.isResolved = true;
     }
     if (startTs !== undefined) {
-      const { keys } = ensure(transactions, startTs, (): Transaction => {
-        return { startTs, ports, keys: new Set(), acknowledged: new Set(), cleanUps: [] };
+      const { keys, asked } = ensure(transactions, startTs, (): Transaction => {
+        return {
+          startTs,
+          ports,
+          keys: new Set(),
+          acknowledged: new Set(),
+          asked: new Map(),
+          cleanUps: [],
+        };
       });
       for (const { key } of "mutations" in request ? request.mutations : []) keys.add(key);
+      if (method === "KvPessimisticLock") asked.set(request.forUpdateTs, request.checkExistence);
     }
     const one = "startVersion" in request ? transactions.get(request.startVersion) : undefined;
     // A rollback is not logged, but shows in the release of a lock.
-    const isRollback = method === "KVPessimisticRollback" && request.forUpdateTs !== one?.refusedTs;
-    if (isRollback && running.size > 0 && !one?.isResolved) end(one);
+    const isRollback =
+      method === "KVPessimisticRollback" && one && !isStepRelease(one, request.forUpdateTs);
+    if (isRollback && running.size > 0 && !one.isResolved) end(one);
     for (const name of writesOf(call)) if (one?.acknowledged.has(name)) one.repeated = name;
     return one;
   };
@@ -139,6 +150,10 @@ export function withReleaseChecks(world: World, ports: Ports): Ports {
     },
   };
 }
+
+/** A step is released when it is refused, or before a later request waits for one of its keys. */
+const isStepRelease = ({ refusedTs, asked }: Transaction, ts: bigint): boolean =>
+  ts === refusedTs || (asked.get(ts) === true && [...asked.keys()].some((later) => later > ts));
 
 function writesOf({ method, request }: TikvCall): string[] {
   if (method === "KvPrewrite") return request.mutations.map(({ key }) => `${method} ${key}`);
