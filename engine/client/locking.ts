@@ -6,6 +6,7 @@ import { type Timestamp, maxTimestamp, ZERO_TIMESTAMP } from "../base/timestamp.
 import { Backoff } from "./backoff.ts";
 import { type Cluster, REPEATABLE } from "./cluster.ts";
 import { describeLock, keyFailure } from "./key-errors.ts";
+import { type AbandonedStep, LockOrder } from "./lock-order.ts";
 import { fenceLocks, type Holder, lockBatches, lockRequest, unlock } from "./lock-requests.ts";
 import { queueTimeMs } from "./lock-waits.ts";
 import type { Signal } from "./ports.ts";
@@ -23,12 +24,6 @@ export interface LockedValue {
   readonly unreadAt?: Timestamp;
 }
 
-/** A failed step of `lockKeys` whose batches may hold keys, or may still reach their stores. */
-interface AbandonedStep {
-  readonly keys: ReadonlySet<Key>;
-  readonly forUpdateTs: Timestamp;
-}
-
 export class PessimisticLocks {
   readonly #cluster: Cluster;
   readonly #resolver: LockResolver;
@@ -38,7 +33,7 @@ export class PessimisticLocks {
   readonly #doubtful = new Set<Key>();
   /** The calls that are asking for locks, with their keys. */
   readonly #waiting = new Map<Promise<unknown>, readonly Key[]>();
-  readonly #abandoned = new Set<AbandonedStep>();
+  readonly #order = new LockOrder();
   readonly #ending = new Ending();
   /** The timestamp of the newest lock. Reads under a lock see the data as of this time. */
   #forUpdateTs: Timestamp = ZERO_TIMESTAMP;
@@ -117,9 +112,10 @@ export class PessimisticLocks {
   ): Promise<boolean> {
     const missing = keys.filter((key) => !this.#held.has(key));
     if (missing.length === 0) return Promise.resolve(true);
+    if (!this.#order.beginStep(missing)) return Promise.resolve(false);
     return this.#untilEnd(missing, timeoutMs, signal, (backoff) =>
       this.#askAll(backoff, holder, missing),
-    );
+    ).finally(() => this.#order.endStep(missing));
   }
 
   /** Runs `work` so that `end` cancels and awaits it. */
@@ -151,7 +147,6 @@ export class PessimisticLocks {
     for (const key of keys) this.#doubtful.add(key);
     const forUpdateTs = await this.#cluster.placement.timestamp(backoff);
     this.#askedTs = maxTimestamp(this.#askedTs, forUpdateTs);
-    const abandon = (): void => void this.#abandoned.add({ keys: new Set(keys), forUpdateTs });
     try {
       const granted = await lockBatches(this.#cluster, backoff, holder, keys, forUpdateTs);
       if (granted.size === keys.length) {
@@ -161,10 +156,10 @@ export class PessimisticLocks {
       const hasLostBatch = backoff.uncertain;
       const unwanted = this.#unwanted([...granted.keys()], keys);
       await unlock(this.#cluster, backoff, unwanted, holder.startTs, forUpdateTs);
-      if (hasLostBatch) abandon();
+      if (hasLostBatch) this.#order.abandon(keys, forUpdateTs);
       return false;
     } catch (error) {
-      abandon();
+      this.#order.abandon(keys, forUpdateTs);
       throw error;
     }
   }
@@ -190,15 +185,9 @@ export class PessimisticLocks {
 
   /** A call that waits for a key of `step` must neither hold nor gain its later keys. */
   async #releaseStep(backoff: Backoff, startTs: Timestamp, step: AbandonedStep): Promise<void> {
-    this.#abandoned.delete(step);
-    try {
-      const keys = this.#unwanted([...step.keys]);
-      await fenceLocks(this.#cluster, backoff, keys);
-      await unlock(this.#cluster, backoff, keys, startTs, step.forUpdateTs);
-    } catch (error) {
-      this.#abandoned.add(step);
-      throw error;
-    }
+    const keys = this.#unwanted([...step.keys]);
+    await fenceLocks(this.#cluster, backoff, keys);
+    await unlock(this.#cluster, backoff, keys, startTs, step.forUpdateTs);
   }
 
   async #ask(backoff: Backoff, holder: Holder, key: Key): Promise<LockedValue> {
@@ -238,11 +227,10 @@ export class PessimisticLocks {
       const presumedMs = waitMs > 0 ? 0 : this.#resolver.presumedLifeMs(error.locked, now);
       const lifeMs = presumedMs || (await this.#resolver.resolve(backoff, [error.locked], startTs));
       backoff.noteFailure(describeLock(error.locked));
-      for (const step of lifeMs > 0 ? this.#abandoned : [])
-        if (step.keys.has(key) && step.forUpdateTs < forUpdateTs)
-          await this.#releaseStep(backoff, startTs, step);
-      waitMs = queueTimeMs(backoff, lifeMs);
-      // Without time for the queue, or at a store that allows only short waits.
+      const release = (step: AbandonedStep) => this.#releaseStep(backoff, startTs, step);
+      const mayQueue = lifeMs > 0 && (await this.#order.prepareWait(key, forUpdateTs, release));
+      waitMs = mayQueue ? queueTimeMs(backoff, lifeMs) : 0;
+      // The client pauses if it cannot use the queue, or if the store allows only short waits.
       if (lifeMs > 0 && (waitMs === 0 || isCutShort))
         await backoff.wait("lock_fast", describeLock(error.locked));
     }

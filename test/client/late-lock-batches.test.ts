@@ -1,7 +1,8 @@
 /** Transactions that lock in one order do not deadlock, whenever a lost batch reaches its store. */
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import { Ending } from "../../engine/client/signals.ts";
+import { CANCELLED } from "../../engine/client/call-failures.ts";
+import { Ending, whenAborted } from "../../engine/client/signals.ts";
 import { UNAVAILABLE } from "../../engine/protocol/status.ts";
 import { withTikv } from "../../sim/workloads/calls.ts";
 import { suite } from "../harness.ts";
@@ -66,6 +67,51 @@ test("both transactions commit, for any contended key and any delay", () =>
 
 test("opposite orders are still reported as a deadlock", async () => {
   assert.equal((await race("c", "b", 800, false)).toSorted(), ["deadlock", "none"]);
+});
+
+/**
+ * A rival holds "b". A transaction locks all keys, and again after `againMs`. Its releases are
+ * slow, and the rival asks for "z" meanwhile. Returns the outcomes of the rival and of both calls.
+ */
+async function repeat(againMs: number, aborts: boolean) {
+  const cluster = new SimulatedCluster("repeated call", 1);
+  await cluster.split("m");
+  let outcomes: string[] = [];
+  await cluster.run(async (client, ports) => {
+    const sleep = (ms: number) => ports.clock.sleep(ms, undefined);
+    const slow = withTikv(ports, async (address, call, options) => {
+      if (call.method === "KVPessimisticRollback") await sleep(200);
+      // A store does not learn that a request in a stream was aborted.
+      const answer = ports.transport.tikv(address, call, { ...options, signal: undefined });
+      if (options.signal === undefined) return answer;
+      return Promise.race([answer, whenAborted(options.signal).then(() => CANCELLED)]);
+    });
+    const rival = await client.begin(PESSIMISTIC);
+    const t = await cluster.clientOf(slow).begin(PESSIMISTIC);
+    await rival.lockKeys(["b"]);
+    await t.lockKeys(["a"]);
+    const signal = new Ending();
+    const first = reasonOf(t.lockKeys(KEYS, { signal }));
+    if (againMs > 0) await sleep(againMs);
+    if (aborts) signal.abort();
+    if (aborts) assert.is(await first, "cancelled");
+    const second = reasonOf(t.lockKeys(KEYS));
+    await sleep(100);
+    const outcome = await reasonOf(rival.lockKeys(["z"]));
+    await rival.rollback();
+    outcomes = [outcome, await first, await second];
+    await t.rollback();
+  });
+  return outcomes;
+}
+
+test("a call takes no later key while an aborted request is in a store's queue", async () => {
+  assert.equal(await repeat(400, true), ["none", "cancelled", "none"]);
+});
+
+test("concurrent calls of one transaction keep their common order", async () => {
+  for (const againMs of [0, 50, 150, 400])
+    assert.equal(await repeat(againMs, false), ["none", "none", "none"], `after ${againMs} ms`);
 });
 
 test.run();
