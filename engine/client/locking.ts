@@ -227,7 +227,8 @@ export class PessimisticLocks {
       const presumedMs = waitMs > 0 ? 0 : this.#resolver.presumedLifeMs(error.locked, now);
       const lifeMs = presumedMs || (await this.#resolver.resolve(backoff, [error.locked], startTs));
       backoff.noteFailure(describeLock(error.locked));
-      const release = (step: AbandonedStep) => this.#releaseStep(backoff, startTs, step);
+      const release = (step: AbandonedStep): Promise<void> =>
+        this.#releaseStep(backoff, startTs, step);
       const mayQueue = lifeMs > 0 && (await this.#order.prepareWait(key, forUpdateTs, release));
       waitMs = mayQueue ? queueTimeMs(backoff, lifeMs) : 0;
       // The client pauses if it cannot use the queue, or if the store allows only short waits.
