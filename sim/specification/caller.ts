@@ -3,6 +3,7 @@ import type { Feature } from "../../engine/base/features.ts";
 import type { ClientError, FailureReason } from "../../engine/client/errors.ts";
 import type { Signal } from "../../engine/client/ports.ts";
 import type { TxnClient } from "../../engine/client/txn-client.ts";
+import { NEEDS_LEVEL } from "../../engine/mvcc/expiry.ts";
 import type { Drawn } from "./arguments.ts";
 import { type Arbitrary, oneof, record } from "./fast-check.ts";
 import type { Causes, History, Span } from "./history.ts";
@@ -214,11 +215,18 @@ export class Caller {
       else if (!this.#judged.has(error)) {
         this.#judged.add(error);
         const ms = host.nowMs() - startMs;
+        // A refusal that follows a lost attempt does not tell what that attempt has done.
+        const lacksLevel =
+          !host.isUndisturbed &&
+          rule.errors?.includes("refused") === true &&
+          error.message.includes(NEEDS_LEVEL);
         const causes: Partial<Record<FailureReason, boolean>> = {
           timeout: ms + PRECISION_MS >= allowedMs,
           cancelled: controller?.signal.aborted === true || rule.outer?.aborted === true,
           expired: host.safePoint() > readTs,
-          refused: this.history.hasFlashback && error.message.includes("in flashback progress"),
+          refused:
+            lacksLevel ||
+            (this.history.hasFlashback && error.message.includes("in flashback progress")),
         };
         const isRolledBack =
           rule.takesLock === true &&

@@ -4,6 +4,7 @@ import { allows } from "../../engine/base/features.ts";
 import { ClientError, type FailureReason } from "../../engine/client/errors.ts";
 import type { Transaction } from "../../engine/client/transaction.ts";
 import type { TxnClient } from "../../engine/client/txn-client.ts";
+import { NEEDS_LEVEL } from "../../engine/mvcc/expiry.ts";
 import { Caller, type Host, ignore, type Rule } from "../../sim/specification/caller.ts";
 import { deleteRange } from "../../sim/specification/client-calls.ts";
 import { type Attempt, History } from "../../sim/specification/history.ts";
@@ -117,6 +118,21 @@ test("only a call that is sent once is undetermined before its time runs out", a
   assert.match(await verdict(commit, "undetermined"), "with undetermined");
   assert.match(await verdict({ isSentOnce: false }, "undetermined", 1), "with undetermined");
   assert.match(await verdict({ isSentOnce: true }, "timeout"), "with timeout");
+});
+
+test("a low feature level leaves a commit undetermined only during faults", async () => {
+  const verdict = (errors: FailureReason[], message: string, isUndisturbed = false) =>
+    verdictOf(
+      (caller) => caller.call("put", {}, { errors }, () => failing("undetermined", message)),
+      {},
+      3,
+      { isUndisturbed },
+    );
+  assert.is(await verdict(["undetermined", "refused"], NEEDS_LEVEL), "accepted");
+  assert.match(await verdict(["undetermined", "refused"], NEEDS_LEVEL, true), "with undetermined");
+  assert.match(await verdict(["undetermined", "refused"], "lost"), "with undetermined");
+  assert.match(await verdict(["undetermined"], NEEDS_LEVEL), "with undetermined");
+  assert.match(await verdict(["refused"], NEEDS_LEVEL), "with undetermined");
 });
 
 test("a lock request may find itself rolled back, but only during faults", async () => {
