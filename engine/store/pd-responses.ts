@@ -5,7 +5,9 @@ import { ErrorType } from "../protocol/gen/pdpb.ts";
 import { onSafePoints, onAllSafePoints } from "./gc/safe-points.ts";
 import { onRecoveryNotice, onRecoveryPlan } from "./recovery/rounds.ts";
 import { onRegistrationAnswer } from "./pd/registration.ts";
-import { askMembership, onMembership } from "./replicas/membership.ts";
+import { discardIfRemoved } from "./import/absent-replicas.ts";
+import { askMembership } from "./pd/membership.ts";
+import { onMembership } from "./replicas/membership.ts";
 import { onRegionOrders } from "./heartbeats/operators.ts";
 import { reportRequested } from "./heartbeats/send.ts";
 import { onSplitIds } from "./split/propose.ts";
@@ -81,7 +83,9 @@ export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, given: Placem
       }
       return;
     case "check_membership":
-      if (reply?.method === "GetRegionByID") onMembership(turn, purpose.region, reply.response);
+      if (reply?.method !== "GetRegionByID") return;
+      discardIfRemoved(turn, purpose.region, reply.response);
+      onMembership(turn, purpose.region, reply.response);
       return;
     case "check_stale":
       if (reply?.method === "ScanRegions") onStaleCheck(turn, purpose, reply.response);

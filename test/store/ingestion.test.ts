@@ -9,7 +9,7 @@ import type { ImportCall } from "../../engine/protocol/services.ts";
 import type { StreamInput } from "../../engine/protocol/stream.ts";
 import { decodeEntry } from "../../engine/region/command.ts";
 import { tableFile } from "../../engine/storage/table/file.ts";
-import { view } from "../../engine/store/query.ts";
+import { storeId as idOf, view } from "../../engine/store/query.ts";
 import { suite } from "../harness.ts";
 import { bytes, getCall, prewriteCall, said } from "./calls.ts";
 import { numberedKeys, RunningCluster } from "./clients.ts";
@@ -193,6 +193,29 @@ test("a replica that has not received the tables gets their data with a snapshot
   );
   store.run(5000);
   assert.equal(store.copies("k0600"), [true, true, true]);
+});
+
+test("a restarted store keeps the tables of a new peer until PD no longer lists it", () => {
+  const store = withTables(3);
+  const follower = store.nodes.find((node) => node !== store.leaderAt("").node)!;
+  const { shunned } = store.placement;
+  const staged = (): number => follower.state!.storage.tree.staged.length;
+  shunned.set(store.context().regionId, idOf(follower.state!)!);
+  store.run(15_000);
+  follower.misses = ({ type }) => type === "snapshot_chunk";
+  shunned.clear();
+  store.run(15_000);
+  assert.is(store.write(numberedKeys(1200)) + store.ingest(), "");
+  follower.misses = () => true;
+  store.crash(follower);
+  store.start(follower);
+  store.run(40_000);
+  assert.equal([follower.state!.replicas.byId.size, staged()], [0, 1]);
+  const { region } = store.leaderAt("").replica;
+  const peers = region.peers.filter(({ storeId }) => storeId !== idOf(follower.state!));
+  store.placement.newer.set(region.id, { ...region, peers });
+  store.run(5000);
+  assert.is(staged(), 0);
 });
 
 test("an upload takes the log without a quorum for its tables, and below a newer version", () => {

@@ -28,7 +28,8 @@ import { checkStalls } from "./stalls.ts";
 import { changedRegions } from "../../region/events.ts";
 import type { HeartbeatsTurn } from "./turn.ts";
 import { takeDueHeartbeat, heartbeatWithin } from "../pd/heartbeat-timer.ts";
-import { checkMembership, askMembership } from "../replicas/membership.ts";
+import { askMembership } from "../pd/membership.ts";
+import { checkMembership } from "../replicas/membership.ts";
 import { assert } from "../../base/assert.ts";
 import { withoutGaps } from "../../region/feed-gaps.ts";
 

@@ -1,7 +1,7 @@
 /**
  * A follower stages the tables that its leader sends. It counts towards the quorum that has them,
  * so it deletes them only when no entry can name them any more: it has applied an entry of a later
- * term, the leader has released them, or the replica is gone.
+ * term, the leader has released them, or the replica was removed.
  */
 import { allows } from "../../base/features.ts";
 import type { StoreId, Ticket } from "../../base/ids.ts";
@@ -28,6 +28,7 @@ import type { IngestionId, StagedTables } from "../../storage/lsm/types.ts";
 import { totalBytes } from "../../storage/lsm/version.ts";
 import { takeTicket } from "../context.ts";
 import { stepDisk } from "../disk/io.ts";
+import { askIfRemoved } from "./absent-replicas.ts";
 import { isSettled, jobOf } from "./send.ts";
 import type { IncomingTables } from "./state.ts";
 import type { ImportTurn } from "./turn.ts";
@@ -130,8 +131,9 @@ export function tickReceiving(turn: ImportTurn): void {
     if (jobOf(turn, staged) !== undefined) continue;
     const incoming = incomingOf(turn, staged) ?? waiting(turn, staged);
     const replica = turn.replicas.get(staged.region);
-    if (isObsolete(turn, incoming, replica)) stepDisk(turn, { type: "unstage", staged });
-    else setIncoming(turn, replica === undefined ? incoming : remind(turn, incoming, replica));
+    if (replica === undefined) setIncoming(turn, askIfRemoved(turn, incoming));
+    else if (isObsolete(turn, incoming, replica)) stepDisk(turn, { type: "unstage", staged });
+    else setIncoming(turn, remind(turn, incoming, replica));
   }
 }
 
@@ -165,12 +167,9 @@ function mayContinue(turn: ImportTurn, { staged, releaseAt }: IncomingTables): b
 
 function isObsolete(
   turn: ImportTurn,
-  { staged, releaseAt, activeAt }: IncomingTables,
-  replica: Replica | undefined,
+  { staged, releaseAt }: IncomingTables,
+  replica: Replica,
 ): boolean {
-  // After a restart, a split may create the replica again.
-  if (replica === undefined)
-    return turn.now.monotonicMs - activeAt > turn.regionConfig.snapshotGiveUpMs;
   // A snapshot counts once it is durable.
   if (replica.raft.restoring !== undefined) return false;
   if (replica.appliedTerm > staged.term || isSettled(turn, replica, staged)) return true;

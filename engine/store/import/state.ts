@@ -133,7 +133,7 @@ export interface IncomingTables {
   readonly writing: Ticket | undefined;
   /** When the last piece came or was written, or the leader was last reminded. */
   readonly activeAt: number;
-  /** When the leader was last sent `writing` or `waiting`. */
+  /** When the leader was last sent `writing` or `waiting`, or PD was last asked. */
   readonly noticeAt?: number;
   /** They can be deleted once this entry is applied. */
   readonly releaseAt: LogIndex | undefined;

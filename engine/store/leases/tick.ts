@@ -8,7 +8,7 @@ import { isLeader } from "../../raft/query.ts";
 import { regionId, type Replica } from "../../region/replica.ts";
 import { isHibernating } from "../../region/wake.ts";
 import { reportRegion } from "../heartbeats/send.ts";
-import { askMembership } from "../replicas/membership.ts";
+import { askMembership } from "../pd/membership.ts";
 import { hasLease, queueLockScans } from "../resolved-ts/rounds.ts";
 import { safeTsOf } from "../resolved-ts/safe-ts.ts";
 import { isIdle, mustWake, requiredFollowers } from "./idleness.ts";

@@ -1,11 +1,10 @@
 /** Removes replicas that have missed their removal, by asking PD. */
 import type { PeerId, RegionId } from "../../base/ids.ts";
-import { GetRegionByIDRequest, type GetRegionResponse } from "../../protocol/gen/pdpb.ts";
+import type { GetRegionResponse } from "../../protocol/gen/pdpb.ts";
 import { epochOf, isInitialized, peerById } from "../../region/descriptor.ts";
 import { canLeave, destroy } from "../../region/destroy.ts";
 import { type Replica, regionId, withReplica } from "../../region/replica.ts";
-import { header } from "../pd/header.ts";
-import { callPd } from "../pd/calls.ts";
+import { askMembership } from "../pd/membership.ts";
 import { checkStaleReplica } from "./stale.ts";
 import { allows } from "../../base/features.ts";
 import { withoutIncoming } from "../../region/snapshot/receive.ts";
@@ -24,17 +23,6 @@ export function checkMembership(turn: ReplicasTurn, replica: Replica): void {
   if (isJustDequeued(turn, replica)) return;
   turn.replicas.put(withReplica(replica, { reportedAt: now }));
   askMembership(turn, region);
-}
-
-export function askMembership(turn: ReplicasTurn, region: RegionId): void {
-  callPd(
-    turn,
-    { type: "check_membership", region },
-    {
-      method: "GetRegionByID",
-      request: GetRegionByIDRequest.make({ header: header(turn), regionId: region }),
-    },
-  );
 }
 
 export function onMembership(
