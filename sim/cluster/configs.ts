@@ -139,7 +139,11 @@ const throttleConfig = (knobs: Knobs): StoreConfig["throttle"] => ({
 });
 
 /** An entry has about so many bytes that now one limit is reached first, now the other. */
-const splitConfig = ({ regionEntries, valueBytes, rawBorders }: Knobs): StoreConfig["split"] => ({
+export const splitConfig = ({
+  regionEntries,
+  valueBytes,
+  rawBorders,
+}: Knobs): StoreConfig["split"] => ({
   ...DEFAULT_STORE.split,
   bytes: splitLimit(regionEntries * (valueBytes + 60)),
   keys: splitLimit(regionEntries),

@@ -48,6 +48,22 @@ test("the cluster's checkers and the check of first attempts judge the runs", as
   assert.equal([...left], []);
 });
 
+test("a store's own split size does not divide the ranges of clients", async () => {
+  const sizes = { drawn: new Set<string>(), used: new Set<string>() };
+  const part: typeof scenario.part = (world) => {
+    const note = (found: Set<string>): void => {
+      for (const { config } of world.stores)
+        found.add(JSON.stringify([config.split.keys, config.split.bytes]));
+    };
+    note(sizes.drawn);
+    const run = scenario.part!(world);
+    note(sizes.used);
+    return run;
+  };
+  const { violation } = await runSeed({ ...scenario, part }, "1044800140", drain);
+  assert.equal([violation?.text, sizes.drawn.size, sizes.used.size], [undefined, 2, 1]);
+});
+
 test("a schedule replays its seed, and runs with steps left out", async () => {
   const decisionLog = createDecisionLog();
   const { trace } = await runSeed(scenario, "4", drain, { ...DEFAULT_OPTIONS, decisionLog });

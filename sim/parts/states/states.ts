@@ -13,6 +13,7 @@ import { countOutcome } from "../../checkers/history.ts";
 import { CHECKERS } from "../../checkers/registry.ts";
 import { watchMessageVariants } from "../../checkers/variants/messages.ts";
 import { watchStepVariants } from "../../checkers/variants/steps.ts";
+import { splitConfig } from "../../cluster/configs.ts";
 import { RUN_CONVERGED } from "../../cluster/phases.ts";
 import { emit } from "../../kernel/run-state.ts";
 import type { World } from "../../kernel/world.ts";
@@ -155,9 +156,11 @@ function drawConfig(usual: StoreConfig, random: Random): StoreConfig {
 }
 
 function startCluster(world: World): Cluster {
+  // With a smaller split size of its own, a store could divide the range of a client.
+  const { bytes, keys } = splitConfig(world.knobs);
   const nodes = world.stores.map((machine): Node => {
     machine.config = drawConfig(
-      machine.config,
+      { ...machine.config, split: { ...machine.config.split, bytes, keys } },
       seededDraws(world.decisions, `settings/${machine.name}`),
     );
     // The first store bootstraps the cluster.
