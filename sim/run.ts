@@ -19,7 +19,7 @@ import { drawsRestore, startFaultsWithRestore } from "./runs/disasters/swarm-res
 import { startFaults } from "./faults/nemesis.ts";
 import { drawLeftOut } from "./liveness/core.ts";
 import { drawLatecomer } from "./liveness/latecomer.ts";
-import { recover } from "./liveness/phase.ts";
+import { converge, recover } from "./liveness/phase.ts";
 import { startLater } from "./kernel/machines/process.ts";
 import { between } from "./base/random.ts";
 import { type CoveragePoint, coverageOf } from "./cluster/coverage-points.ts";
@@ -143,6 +143,7 @@ async function runPhases(
     const latecomer = isScripted ? undefined : drawLatecomer(world, leftOut);
     await recover(world, built.audit, scenario.livenessMs, leftOut, latecomer);
   }
+  const recoveredUs = world.timeUs;
   await built.finish("afterRecovery");
   const balances = world.knobs.balances && allows(world.knobs.featureLevel, "scheduling");
   // Waiting for the schedulers to rest would cost more than a short run itself.
@@ -151,6 +152,9 @@ async function runPhases(
     if (!isOver(world)) admin?.finish();
   }
   await built.finish("afterBalance");
+  // The final checks read the data of leaders, and PD may have begun to transfer one meanwhile.
+  if (!isOver(world) && world.timeUs > recoveredUs)
+    await converge(world, scenario.livenessMs, "the workloads had finished");
   options.onChecks?.();
   let undecided = 0;
   if (!isOver(world)) checkInserts(world, built.audit, built.inserts);
