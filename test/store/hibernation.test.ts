@@ -1,6 +1,7 @@
 import * as assert from "uvu/assert";
 import { composeTimestamp, physicalOf, Timestamp } from "../../engine/base/timestamp.ts";
 import { replicas } from "../../engine/store/index.ts";
+import { storeId } from "../../engine/store/query.ts";
 import { suite } from "../harness.ts";
 import { contextOf, getCall, LATE, prewriteCall, said } from "./calls.ts";
 import { numberedKeys, RunningCluster } from "./clients.ts";
@@ -45,6 +46,23 @@ test("idle regions send no Raft messages, and a twentieth of their heartbeats", 
   assert.not(types.has("raft"));
   assert.is(cluster.pdCalls.filter((method) => method === "RegionHeartbeat").length, REGIONS);
   assert.not(cluster.pdCalls.includes("GetRegionByID"));
+});
+
+test("a leader does not hibernate while its appends to a live follower are paused", () => {
+  const cluster = new RunningCluster(3, { hibernation: { idleMs: 1000, checkMs: 3000 } }, 2);
+  cluster.run(12_000);
+  cluster.put(["a"]);
+  cluster.run(300);
+  const { node } = cluster.leaderAt("a");
+  const follower = followerOf(cluster);
+  follower.misses = ({ type }) => type === "raft";
+  node.inbox.push({ type: "unreachable", store: storeId(follower.state!)! });
+  cluster.run(1000);
+  follower.misses = () => false;
+  cluster.run(10_000);
+  const states = cluster.leaderAt("a").replica.raft.peers.map(({ state }) => state);
+  assert.equal(states, ["replicate", "replicate"]);
+  assert.equal(awake(cluster), [0, 0, 0]);
 });
 
 test("a follower that misses a leader check asks PD about its membership, and stays asleep", () => {

@@ -33,7 +33,8 @@ export function requiredFollowers(
 }
 
 /**
- * Undefined if one of them lacks the entry at `index`, or if they form no quorum with the leader.
+ * Undefined if one of them lacks the entry at `index` or is being probed, or if they form no quorum
+ * with the leader.
  */
 export function liveFollowers(
   turn: LeasesTurn,
@@ -45,6 +46,8 @@ export function liveFollowers(
   for (const follower of raft.peers) {
     if (!isAlive(turn, replica, follower)) continue;
     if (follower.matched < index) return undefined;
+    // Only the response to a heartbeat resumes the appends to a follower that was unreachable.
+    if (follower.state === "probe") return undefined;
     alive.push(follower.peer);
   }
   if (alive.length === raft.peers.length) return alive;
