@@ -16,7 +16,7 @@ import { backUp, backUpLog, type User } from "./copies.ts";
 import type { ClientContext, WorkloadDefinition } from "./definition.ts";
 import { OwnRange } from "./own-range.ts";
 import { libraryOf, PATIENCE } from "./library.ts";
-import { withSharedLocks } from "./shared-locks.ts";
+import { acceptsSharedLocks, withSharedLocks } from "./shared-locks.ts";
 
 type Run = (user: User, random: Random) => Promise<unknown>;
 
@@ -46,7 +46,8 @@ const lock: Run = async ({ world, cluster, caller, context }, random) => {
   if (key === primary) return;
   const { history, host } = caller;
   if (![...history.roots].some((root) => key.startsWith(root))) history.foreign.add(key);
-  const ports = withSharedLocks(cluster.ports, (one) => isShared && one === key);
+  const shares = isShared && acceptsSharedLocks(world);
+  const ports = withSharedLocks(cluster.ports, (one) => shares && one === key);
   const mode = { pessimistic: true, asyncCommit: false, onePC: false, lockTtlMs: 300, ...PATIENCE };
   const holder = callerOf(context, libraryOf(world, ports), history);
   await transaction(holder, "transaction", mode, [

@@ -24,6 +24,7 @@ import { takeLog } from "../../sim/workloads/backup/keyspace-client.ts";
 import { flashbackRange, flashBackTo } from "../../sim/workloads/flashback.ts";
 import { pdTerm } from "../../sim/workloads/protocol/pd/topology.ts";
 import type { Round } from "../../sim/workloads/protocol/round.ts";
+import { acceptsSharedLocks } from "../../sim/workloads/shared-locks.ts";
 import { SimulatedCluster } from "../client/simulated.ts";
 import { suite } from "../harness.ts";
 import { bytes, commitCall, prewriteCall } from "../store/calls.ts";
@@ -162,6 +163,16 @@ test("a new PD leader is noticed in a candidate's term, but a follower's crash e
   const before = termOf(["leader", 3], ["follower", 3], ["candidate", 4]);
   assert.is.not(termOf(["follower", 4], ["leader", 4], ["follower", 4]), before);
   assert.is(termOf(["leader", 3], undefined, ["follower", 4]), before);
+});
+
+test("the specification's callers take shared locks only from feature level 2 on", async () => {
+  for (const maxLevel of [1, 2]) {
+    const simulated = new SimulatedCluster("shared locks", 1);
+    for (const server of simulated.world.servers) server.config = { ...server.config, maxLevel };
+    assert.not(acceptsSharedLocks(simulated.world));
+    await simulated.run((txn, { clock }) => txn.get("k").then(() => clock.sleep(3000, undefined)));
+    assert.is(acceptsSharedLocks(simulated.world), maxLevel === 2);
+  }
 });
 
 test.run();
