@@ -15,6 +15,7 @@ export const RELEASES = {
   "0.5.0": { commit: "398b4445", level: 5, variable: "RUTILE_RELEASED_0_5_0" },
   "0.6.0": { commit: "5c99a400", level: 6, variable: "RUTILE_RELEASED_0_6_0" },
   "0.7.0": { commit: "3dd1d455", level: 7, variable: "RUTILE_RELEASED_0_7_0" },
+  "0.8.0": { commit: "114a27f8", level: 8, variable: "RUTILE_RELEASED_0_8_0" },
 } as const;
 
 export type Release = keyof typeof RELEASES;

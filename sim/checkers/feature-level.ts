@@ -15,6 +15,7 @@ import { LEVEL_4_FORMATS } from "./level-4-formats.ts";
 import { LEVEL_5_FORMATS } from "./level-5-formats.ts";
 import { LEVEL_6_FORMATS } from "./level-6-formats.ts";
 import { LEVEL_7_FORMATS } from "./level-7-formats.ts";
+import { LEVEL_8_FORMATS } from "./level-8-formats.ts";
 import type { LevelFormats, Shape } from "./shapes.ts";
 import { runCodec } from "./failures.ts";
 import { passed, violated } from "./verdict.ts";
@@ -31,6 +32,7 @@ const RELEASED: ReadonlyMap<FeatureLevel, LevelFormats> = new Map([
   [5, LEVEL_5_FORMATS],
   [6, LEVEL_6_FORMATS],
   [7, LEVEL_7_FORMATS],
+  [8, LEVEL_8_FORMATS],
 ]);
 
 export const isOldBuild = ({ knobs }: World, { config }: Machine): boolean =>

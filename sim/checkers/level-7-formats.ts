@@ -33,6 +33,7 @@ import {
   is,
   type LevelFormats,
   list,
+  type Shape,
   tuple,
 } from "./shapes.ts";
 
@@ -65,17 +66,22 @@ const BUSY_ACK = either(tuple(is(2), ...atoms(6), is(3)), tuple(is(31), ...atoms
 
 const UNCHECKED_GC_ADVANCE = either(tuple(is(22), atom), tuple(is(23), ...atoms(2)));
 /** The safe points may end with the first timestamp whose locks PD has not checked. */
-const SAFE_POINTS_7 = endingWith([...atoms(3), BARRIERS], atom);
+export const SAFE_POINTS_7: Shape = endingWith([...atoms(3), BARRIERS], atom);
+export const COMMAND_7: Shape = either(
+  COMMAND_6,
+  tuple(is(17), is(7)),
+  UNCHECKED_GC_ADVANCE,
+  tuple(is(27), atom, UNCHECKED_GC_ADVANCE),
+);
+export const PAGE_7: Shape = either(
+  PAGE_6,
+  tuple(is("keyspaces"), list(tuple(atom, atom, either(is(null), SAFE_POINTS_7)))),
+);
 
 const { store, magic } = LEVEL_6_FORMATS;
 const { placement, catalogChunk } = placementFormats(
-  either(
-    COMMAND_6,
-    tuple(is(17), is(7)),
-    UNCHECKED_GC_ADVANCE,
-    tuple(is(27), atom, UNCHECKED_GC_ADVANCE),
-  ),
-  either(PAGE_6, tuple(is("keyspaces"), list(tuple(atom, atom, either(is(null), SAFE_POINTS_7))))),
+  COMMAND_7,
+  PAGE_7,
   is(2, 3, 4, 5, 6, 7),
   SAFE_POINTS_7,
 );

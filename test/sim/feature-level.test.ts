@@ -156,7 +156,7 @@ test("level 7 has the marks, applied writes and safe points of release 0.7.0, an
   }
 });
 
-for (const firstLevel of [1, 2, 3, 4, 5, 7]) {
+for (const firstLevel of [1, 2, 3, 4, 5, 8]) {
   test(`a store that takes the new level beside a node of level ${firstLevel} is caught`, async () => {
     const scenario = { ...THREE, faults: rollingUpgrade.faults };
     const schedule = { ...QUICK.schedule, settings: { firstLevel } };
