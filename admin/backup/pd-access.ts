@@ -1,7 +1,7 @@
 /** PD's HTTP API and etcd store for a backup or restore, with retries across the members. */
 import type { Key } from "../../engine/base/bytes.ts";
 import { backoffOf, type Run } from "../../engine/client/backup/ports.ts";
-import type { Cluster } from "../../engine/client/cluster.ts";
+import type { Cluster } from "../../engine/client/routing/cluster.ts";
 import {
   PutRequest,
   RangeRequest,

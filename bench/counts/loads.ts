@@ -1,9 +1,9 @@
 /** Runs the client library against a cluster in virtual time, and records the stores' steps. */
 import { assert } from "../../engine/base/assert.ts";
 import { Key } from "../../engine/base/bytes.ts";
-import { Cluster } from "../../engine/client/cluster.ts";
-import { RawClient } from "../../engine/client/raw-client.ts";
-import { TxnClient } from "../../engine/client/txn-client.ts";
+import { Cluster } from "../../engine/client/routing/cluster.ts";
+import { RawClient } from "../../engine/client/raw/raw-client.ts";
+import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { Context, SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { isLeader } from "../../engine/raft/query.ts";
 import { type IoCounts, sumOfIo } from "../../engine/storage/io-counts.ts";

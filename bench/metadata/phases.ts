@@ -6,8 +6,8 @@ import { EVERYWHERE } from "../../engine/base/range.ts";
 import { ClusterData } from "../../engine/client/backup/cluster-data.ts";
 import { callPd } from "../../engine/client/backup/pd-calls.ts";
 import { DEFAULT_SIZES, type Run } from "../../engine/client/backup/ports.ts";
-import { Ending } from "../../engine/client/signals.ts";
-import { TxnClient } from "../../engine/client/txn-client.ts";
+import { Ending } from "../../engine/client/calls/signals.ts";
+import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import type { Node } from "../cluster/node.ts";
 import { type Site, WITHIN_MS } from "./site.ts";
 

@@ -2,9 +2,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { EMPTY_KEY } from "../../engine/base/bytes.ts";
 import { buildTag, LATEST_LEVEL } from "../../engine/base/features.ts";
-import { Backoff } from "../../engine/client/backoff.ts";
+import { Backoff } from "../../engine/client/calls/backoff.ts";
 import { callPd } from "../../engine/client/backup/pd-calls.ts";
-import { Cluster } from "../../engine/client/cluster.ts";
+import { Cluster } from "../../engine/client/routing/cluster.ts";
 import { Store } from "../../engine/protocol/gen/metapb.ts";
 import * as pdpb from "../../engine/protocol/gen/pdpb.ts";
 import { chance, GrpcTransport, MonotonicClock } from "../../runtime/client/transport.ts";

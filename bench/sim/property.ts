@@ -5,7 +5,7 @@
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import fc from "fast-check";
-import type { Transaction } from "../../engine/client/transaction.ts";
+import type { Transaction } from "../../engine/client/txn/transaction.ts";
 import type { SimulatedProcess, Simulation } from "../../simhost/simulation/index.ts";
 
 const [root = "", runs] = process.argv.slice(2);

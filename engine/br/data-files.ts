@@ -5,7 +5,7 @@
 import { equalBytes, hex, keyFromBytes } from "../base/bytes.ts";
 import { DATA_FILE } from "../client/backup/data-file.ts";
 import { PLAN } from "../client/backup/manifest.ts";
-import { Ending } from "../client/signals.ts";
+import { Ending } from "../client/calls/signals.ts";
 import { type BackupLocation, DataFile, type DataFileRequest } from "../protocol/gen/kvrpcpb.ts";
 import { FAILED_PRECONDITION, INVALID_ARGUMENT } from "../protocol/status.ts";
 import { type Content, lengthOf } from "../storage/backup-file/format.ts";

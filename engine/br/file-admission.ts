@@ -5,7 +5,7 @@
  */
 import { crc32 } from "../base/checksum.ts";
 import type { Clock, Signal } from "../client/ports.ts";
-import { eitherOf, Ending } from "../client/signals.ts";
+import { eitherOf, Ending } from "../client/calls/signals.ts";
 import type { TikvCall } from "../protocol/services.ts";
 import { type RegionError, serverIsBusy } from "../region/errors.ts";
 import { LEAST_COUNTED_BYTES } from "./data-files.ts";

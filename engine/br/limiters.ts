@@ -1,6 +1,6 @@
 /** Limits on how much work runs at once, and on its bytes a second. */
 import type { Clock, Signal } from "../client/ports.ts";
-import { endOrAbort } from "../client/signals.ts";
+import { endOrAbort } from "../client/calls/signals.ts";
 import { RESOURCE_EXHAUSTED } from "../protocol/status.ts";
 import { BrError, checkSignal } from "./ports.ts";
 

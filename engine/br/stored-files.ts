@@ -6,7 +6,7 @@
 import { hex } from "../base/bytes.ts";
 import { DATA_FILE } from "../client/backup/data-file.ts";
 import { descriptionOf, MAX_UPLOADED_FILE_BYTES } from "../client/backup/file-uploads.ts";
-import { Ending } from "../client/signals.ts";
+import { Ending } from "../client/calls/signals.ts";
 import {
   type ImportRequest,
   ImportResponse,

@@ -1,7 +1,7 @@
 /** What the client library tells of itself: for a debug log, and to be counted. */
 import type { Key } from "../base/bytes.ts";
 import type { Timestamp } from "../base/timestamp.ts";
-import type { BackoffClass } from "./backoff.ts";
+import type { BackoffClass } from "./calls/backoff.ts";
 import type { FailureReason } from "./errors.ts";
 
 /**

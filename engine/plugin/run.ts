@@ -9,7 +9,7 @@ import {
 import { undetermined } from "../region/errors.ts";
 import { RegionStorage, type StoragePort } from "./storage.ts";
 import type { LoadedPlugin } from "./types.ts";
-import { KeyspaceCodec } from "../client/keyspace-codec.ts";
+import { KeyspaceCodec } from "../client/keyspaces/keyspace-codec.ts";
 import { mapRequestKeys } from "../protocol/message-keys.ts";
 import { MAX_ERROR_LENGTH, MAX_RESULT_BYTES } from "./limits.ts";
 

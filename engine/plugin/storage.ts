@@ -10,9 +10,9 @@ import {
   type KeyValue,
   keyValue,
 } from "../client/bytes.ts";
-import type { ResponseOf } from "../client/cluster.ts";
+import type { ResponseOf } from "../client/routing/cluster.ts";
 import { refuseIgnored } from "../client/delete-options.ts";
-import { keyFailure } from "../client/key-errors.ts";
+import { keyFailure } from "../client/locks/key-errors.ts";
 import type { Error as RegionError } from "../protocol/gen/errorpb.ts";
 import * as rpc from "../protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../protocol/services.ts";

@@ -5,7 +5,7 @@ import { FileAdmission, fileOf, type HeldFile } from "../../engine/br/file-admis
 import type { Release, Slots } from "../../engine/br/limiters.ts";
 import { DataFileLoader } from "../../engine/br/stored-files.ts";
 import type { Signal } from "../../engine/client/ports.ts";
-import { whenAborted } from "../../engine/client/signals.ts";
+import { whenAborted } from "../../engine/client/calls/signals.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { regionErrorReply } from "../../engine/region/errors.ts";
 import type { StoreState } from "../../engine/store/index.ts";

@@ -2,13 +2,13 @@
  * `rutile/client`: the client library over real sockets. See docs/build/client.md.
  */
 /// <reference lib="esnext.disposable" preserve="true" />
-import { CleanUps } from "../../engine/client/clean-ups.ts";
-import { Cluster, type KeySpace } from "../../engine/client/cluster.ts";
+import { CleanUps } from "../../engine/client/commit/clean-ups.ts";
+import { Cluster, type KeySpace } from "../../engine/client/routing/cluster.ts";
 import type { ClientEvent } from "../../engine/client/events.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import { Watches } from "../../engine/client/feed/watch.ts";
-import { TxnClient } from "../../engine/client/txn-client.ts";
-import { RawClient } from "../../engine/client/raw-client.ts";
+import { TxnClient } from "../../engine/client/txn/txn-client.ts";
+import { RawClient } from "../../engine/client/raw/raw-client.ts";
 import type { Clock, Ports } from "../../engine/client/ports.ts";
 import { isObject, listOf, misuse } from "../../engine/client/arguments.ts";
 import { isRecord, OptionChecker, type OptionRules, rule } from "../../engine/client/options.ts";
@@ -31,15 +31,18 @@ export type {
   RawPutOptions,
   RawScanOptions,
   Swap,
-} from "../../engine/client/raw-client.ts";
+} from "../../engine/client/raw/raw-client.ts";
 
-export type { Committed, RetryOptions } from "../../engine/client/txn-client.ts";
-export type { DeleteRangeOptions } from "../../engine/client/delete-range.ts";
+export type { Committed, RetryOptions } from "../../engine/client/txn/txn-client.ts";
+export type { DeleteRangeOptions } from "../../engine/client/txn/delete-range.ts";
 export type { Timestamp } from "../../engine/base/timestamp.ts";
 export type { TraceMessage } from "./tracing.ts";
 export type { Change, WatchEvent, WatchOptions } from "../../engine/client/feed/watch.ts";
-export type { Transaction } from "../../engine/client/transaction.ts";
-export type { PutOptions, TransactionOptions } from "../../engine/client/transaction-options.ts";
+export type { Transaction } from "../../engine/client/txn/transaction.ts";
+export type {
+  PutOptions,
+  TransactionOptions,
+} from "../../engine/client/txn/transaction-options.ts";
 export { codecs } from "./typed/codecs.ts";
 export type { Codec, Codecs } from "./typed/codecs.ts";
 export type { StandardSchema } from "./typed/schema.ts";
@@ -62,7 +65,7 @@ export type {
   Snapshot,
   SnapshotOptions,
   Versioned,
-} from "../../engine/client/snapshot.ts";
+} from "../../engine/client/txn/snapshot.ts";
 export type { CoprocessorOptions, RegionResult } from "../../engine/client/coprocessor.ts";
 export type {
   CoprocessorPlugin,
@@ -70,9 +73,9 @@ export type {
   PluginRange,
   PluginStorage,
 } from "../../engine/plugin/types.ts";
-export type { RangeOptions } from "../../engine/client/paging.ts";
+export type { RangeOptions } from "../../engine/client/routing/paging.ts";
 export type { Bytes } from "../../engine/client/bytes.ts";
-export type { ReplicaOptions } from "../../engine/client/reading.ts";
+export type { ReplicaOptions } from "../../engine/client/routing/reading.ts";
 
 /** Options of `connectRaw` and `connectTxn`. */
 export interface ConnectOptions {

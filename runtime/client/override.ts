@@ -2,7 +2,7 @@
  * Lets a host supply the connections of `connectRaw`, `connectTxn` and `open`. `rutile/sim` uses it
  * to connect code that runs in a simulation to the simulated cluster.
  */
-import type { Cluster } from "../../engine/client/cluster.ts";
+import type { Cluster } from "../../engine/client/routing/cluster.ts";
 import type {
   Answer,
   CallOptions,
@@ -10,7 +10,7 @@ import type {
   Ports,
   Transport,
 } from "../../engine/client/ports.ts";
-import { Ending, eitherOf } from "../../engine/client/signals.ts";
+import { Ending, eitherOf } from "../../engine/client/calls/signals.ts";
 
 /** A process of a simulation. */
 export interface SimulatedHost {

@@ -1,10 +1,13 @@
 /** Carries the calls of the engine's `TimestampBatcher` over one `Tso` stream. */
 import type { Answer, CallOptions, Clock } from "../../engine/client/ports.ts";
-import { TimestampBatcher, TSO_TIMED_OUT } from "../../engine/client/timestamp-batcher.ts";
+import {
+  TimestampBatcher,
+  TSO_TIMED_OUT,
+} from "../../engine/client/transport/timestamp-batcher.ts";
 import type { TsoRequest, TsoResponse } from "../../engine/protocol/gen/pdpb.ts";
 import { PD_SERVICE } from "../../engine/protocol/services.ts";
 import type { ClientStream, GrpcClient } from "../grpc/client.ts";
-import { CANCELLED, failed } from "../../engine/client/call-failures.ts";
+import { CANCELLED, failed } from "../../engine/client/transport/call-failures.ts";
 
 export class TimestampStream {
   readonly #client: GrpcClient;

@@ -1,6 +1,6 @@
 /** The client library's transport: gRPC to stores and to the placement driver. */
-import { CommandStream } from "../../engine/client/command-stream.ts";
-import { ENCODING_FAILED } from "../../engine/client/call-errors.ts";
+import { CommandStream } from "../../engine/client/transport/command-stream.ts";
+import { ENCODING_FAILED } from "../../engine/client/calls/call-errors.ts";
 import type { CallOptions, FeedStream, Transport } from "../../engine/client/ports.ts";
 import type { Answer } from "../../engine/client/ports.ts";
 import { PD_METHODS, TIKV_SERVICE } from "../../engine/protocol/services.ts";
@@ -13,8 +13,8 @@ import { withLookupDelay } from "../network/lookup.ts";
 import { MonotonicClock } from "./clock.ts";
 import { TIMERS } from "../timers.ts";
 import { TimestampStream } from "./timestamps.ts";
-import { CANCELLED, failed } from "../../engine/client/call-failures.ts";
-import { endOrAbort } from "../../engine/client/signals.ts";
+import { CANCELLED, failed } from "../../engine/client/transport/call-failures.ts";
+import { endOrAbort } from "../../engine/client/calls/signals.ts";
 import { openFeedStream } from "./feed-stream.ts";
 
 export { chance, MonotonicClock } from "./clock.ts";

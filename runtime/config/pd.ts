@@ -1,8 +1,8 @@
 /**
  * The settings of a placement member: its flags, its file and the defaults, in that order.
  */
-import { DEFAULT_PLAN } from "../../engine/client/collector.ts";
-import type { CollectionPlan } from "../../engine/client/collector.ts";
+import { DEFAULT_PLAN } from "../../engine/client/gc/collector.ts";
+import type { CollectionPlan } from "../../engine/client/gc/collector.ts";
 import { DEFAULT_CONFIG } from "../../engine/placement/index.ts";
 import type { Member, PlacementConfig } from "../../engine/placement/index.ts";
 import { formatAddress, isUnspecified, parseAddress } from "../network/address.ts";

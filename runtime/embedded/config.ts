@@ -1,6 +1,6 @@
 /** How the two nodes of an embedded database differ from servers with default settings. */
 import { randomBytes, randomInt } from "node:crypto";
-import { type CollectionPlan, DEFAULT_PLAN } from "../../engine/client/collector.ts";
+import { type CollectionPlan, DEFAULT_PLAN } from "../../engine/client/gc/collector.ts";
 import { DEFAULT_CONFIG, type PlacementConfig } from "../../engine/placement/config.ts";
 import type { StoreConfig } from "../../engine/store/types.ts";
 import { DEFAULT_NAME, memberId } from "../config/member-id.ts";

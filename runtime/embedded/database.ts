@@ -3,12 +3,12 @@
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { misuse, whole } from "../../engine/client/arguments.ts";
-import { Cluster } from "../../engine/client/cluster.ts";
+import { Cluster } from "../../engine/client/routing/cluster.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import { Watches } from "../../engine/client/feed/watch.ts";
 import { OptionChecker, type OptionRules, rule } from "../../engine/client/options.ts";
 import type { Signal } from "../../engine/client/ports.ts";
-import { TxnClient } from "../../engine/client/txn-client.ts";
+import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { chance } from "../client/clock.ts";
 import {
   type ClosablePorts,

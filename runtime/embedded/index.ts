@@ -4,7 +4,7 @@
  */
 /// <reference lib="esnext.disposable" preserve="true" />
 import { ClientError } from "../../engine/client/errors.ts";
-import { TxnClient } from "../../engine/client/txn-client.ts";
+import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { simulatedHost } from "../client/override.ts";
 import type { BackupOptions, RestoreOptions, TransferOptions } from "./backup-options.ts";
 import type { BackupSummary } from "./backup.ts";

@@ -1,6 +1,6 @@
 /** Keeps the client and the store of a read-only database from writing. */
 import { METHOD_CLASSES } from "../../engine/access/methods.ts";
-import { failed } from "../../engine/client/call-failures.ts";
+import { failed } from "../../engine/client/transport/call-failures.ts";
 import type { PdReply } from "../../engine/protocol/services.ts";
 import { DENIED, PERMISSION_DENIED } from "../../engine/protocol/status.ts";
 import type { ClosablePorts } from "../client/override.ts";

@@ -4,7 +4,7 @@ import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { openChain } from "../../engine/client/backup/chain.ts";
 import { keyOf } from "../../engine/client/bytes.ts";
-import type { Cluster } from "../../engine/client/cluster.ts";
+import type { Cluster } from "../../engine/client/routing/cluster.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import { type BackupDirectory, sha256 } from "../backup/directory.ts";
 import { checkLoadOptions, loadBackup } from "../backup/load.ts";

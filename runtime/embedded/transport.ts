@@ -1,5 +1,5 @@
 /** The client library's transport to nodes in the same process. */
-import { ENCODING_FAILED } from "../../engine/client/call-errors.ts";
+import { ENCODING_FAILED } from "../../engine/client/calls/call-errors.ts";
 import { FeedInbox } from "../../engine/client/feed/inbox.ts";
 import type { Answer, CallOptions, FeedStream, Transport } from "../../engine/client/ports.ts";
 import type { ChangeDataEvent } from "../../engine/protocol/gen/cdcpb.ts";
@@ -8,7 +8,7 @@ import type { PdCall, PdReply, TikvCall, TikvReply } from "../../engine/protocol
 import * as status from "../../engine/protocol/status.ts";
 import { AdmissionQueue, type AdmittedWaiter } from "../../engine/service/admission.ts";
 import { localGate } from "../../engine/service/gates.ts";
-import { CANCELLED, failed } from "../../engine/client/call-failures.ts";
+import { CANCELLED, failed } from "../../engine/client/transport/call-failures.ts";
 import type { StoreHost } from "../node/store-host.ts";
 import type { Requests } from "../service/requests.ts";
 import type { StreamCall } from "../service/streams.ts";

@@ -1,7 +1,7 @@
 /** Gives the engine's garbage collection worker its connections, clock and log. */
-import { Cluster } from "../../engine/client/cluster.ts";
-import { type GcWorker, roundName, runGcWorker } from "../../engine/client/gc-worker.ts";
-import type { CollectionPlan, GcScope, Round } from "../../engine/client/collector.ts";
+import { Cluster } from "../../engine/client/routing/cluster.ts";
+import { type GcWorker, roundName, runGcWorker } from "../../engine/client/gc/gc-worker.ts";
+import type { CollectionPlan, GcScope, Round } from "../../engine/client/gc/collector.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import type { Transport } from "../../engine/client/ports.ts";
 import type { Findings } from "../../engine/placement/admin/dashboard-types.ts";

@@ -1,6 +1,6 @@
 /** Tells `ctl health` and the dashboard whether the leader's GC fails or falls behind. */
 import { physicalOf } from "../../engine/base/timestamp.ts";
-import type { GcScope, Round } from "../../engine/client/collector.ts";
+import type { GcScope, Round } from "../../engine/client/gc/collector.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import type { Findings } from "../../engine/placement/admin/dashboard-types.ts";
 

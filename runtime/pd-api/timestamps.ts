@@ -3,9 +3,9 @@
  */
 import { MAX_TIMESTAMP, physicalOf, Timestamp } from "../../engine/base/timestamp.ts";
 import { earlyExpiry } from "../../engine/client/backup/early-expiry.ts";
-import { Cluster, type KeySpace } from "../../engine/client/cluster.ts";
+import { Cluster, type KeySpace } from "../../engine/client/routing/cluster.ts";
 import { ClientError } from "../../engine/client/errors.ts";
-import { Ending } from "../../engine/client/signals.ts";
+import { Ending } from "../../engine/client/calls/signals.ts";
 import { membersOf } from "../../engine/placement/index.ts";
 import * as pdpb from "../../engine/protocol/gen/pdpb.ts";
 import { chance, MonotonicClock } from "../client/clock.ts";

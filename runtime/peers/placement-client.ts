@@ -2,9 +2,9 @@
  * gRPC for the engine's `LeaderClient`. Region heartbeats share one stream, on which responses come
  * in the order of the requests; every other call is unary.
  */
-import { LeaderClient } from "../../engine/client/leader-client.ts";
+import { LeaderClient } from "../../engine/client/pd/leader-client.ts";
 import type { Answer } from "../../engine/client/ports.ts";
-import { CANCELLED, failed } from "../../engine/client/call-failures.ts";
+import { CANCELLED, failed } from "../../engine/client/transport/call-failures.ts";
 import type {
   RegionHeartbeatRequest,
   RegionHeartbeatResponse,

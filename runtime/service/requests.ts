@@ -4,7 +4,7 @@
  */
 import { Ticket, nextTicket } from "../../engine/base/ids.ts";
 import type { Signal } from "../../engine/client/ports.ts";
-import { Ending } from "../../engine/client/signals.ts";
+import { Ending } from "../../engine/client/calls/signals.ts";
 import { INTERNAL } from "../../engine/protocol/status.ts";
 import type { Server, Waiter } from "../../engine/service/ports.ts";
 import { RecentMap } from "../recent-map.ts";

@@ -1,6 +1,6 @@
 /** A client that has been given a region never calls another cluster, or uses its timestamps. */
 import { physicalOf, Timestamp } from "../../engine/base/timestamp.ts";
-import { startTsOf } from "../../engine/client/leader-finder.ts";
+import { startTsOf } from "../../engine/client/pd/leader-finder.ts";
 import type { RequestHeader } from "../../engine/protocol/gen/pdpb.ts";
 import type { PdCall, TikvCall } from "../../engine/protocol/services.ts";
 import type { Outcome, World } from "../kernel/world.ts";

@@ -29,7 +29,7 @@ import type { Track } from "../disk/tracks.ts";
 import type { Due, EventQueue } from "./event-queue.ts";
 import type { Trace } from "../base/trace/trace.ts";
 import type { PeerLevels } from "../../engine/base/features.ts";
-import type { LeaderClient } from "../../engine/client/leader-client.ts";
+import type { LeaderClient } from "../../engine/client/pd/leader-client.ts";
 import type { StreamEffect } from "../../engine/protocol/stream.ts";
 import type { LoadedPlugin } from "../../engine/plugin/types.ts";
 import type { DiskOperation } from "../../engine/storage/disk.ts";

@@ -2,7 +2,7 @@
 import type { Feature } from "../../engine/base/features.ts";
 import type { ClientError, FailureReason } from "../../engine/client/errors.ts";
 import type { Signal } from "../../engine/client/ports.ts";
-import type { TxnClient } from "../../engine/client/txn-client.ts";
+import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { NEEDS_LEVEL } from "../../engine/mvcc/expiry.ts";
 import type { Drawn } from "./arguments.ts";
 import { type Arbitrary, oneof, record } from "./fast-check.ts";

@@ -1,7 +1,7 @@
 /** A generator for each method of a client and of a snapshot. */
 import type { Feature } from "../../engine/base/features.ts";
-import type { Snapshot } from "../../engine/client/snapshot.ts";
-import type { TxnClient } from "../../engine/client/txn-client.ts";
+import type { Snapshot } from "../../engine/client/txn/snapshot.ts";
+import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import {
   anyKey,
   anyMoment,

@@ -1,5 +1,5 @@
 /** What the raw keys of one caller may hold. Its calls run one after another. */
-import type { RawClient } from "../../engine/client/raw-client.ts";
+import type { RawClient } from "../../engine/client/raw/raw-client.ts";
 import { KEYS, ROOT } from "./arguments.ts";
 import type { Span } from "./history.ts";
 

@@ -4,11 +4,11 @@
  */
 import { keyFromBytes } from "../../engine/base/bytes.ts";
 import type { Ports } from "../../engine/client/ports.ts";
-import { RawClient } from "../../engine/client/raw-client.ts";
-import { Ending } from "../../engine/client/signals.ts";
-import type { ReadOptions } from "../../engine/client/snapshot.ts";
-import type { Transaction } from "../../engine/client/transaction.ts";
-import type { TxnClient } from "../../engine/client/txn-client.ts";
+import { RawClient } from "../../engine/client/raw/raw-client.ts";
+import { Ending } from "../../engine/client/calls/signals.ts";
+import type { ReadOptions } from "../../engine/client/txn/snapshot.ts";
+import type { Transaction } from "../../engine/client/txn/transaction.ts";
+import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { below, pick, type Random, sample } from "../base/random.ts";
 import { checkOwnFailure, withLookupChecks } from "../checkers/client/shared-lookups.ts";
 import { countOutcome } from "../checkers/history.ts";

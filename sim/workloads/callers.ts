@@ -1,7 +1,7 @@
 /** Gives workloads a `Caller`, whose calls the specification (`specification/`) judges. */
 import { keyFromBytes } from "../../engine/base/bytes.ts";
 import { allows } from "../../engine/base/features.ts";
-import { Ending } from "../../engine/client/signals.ts";
+import { Ending } from "../../engine/client/calls/signals.ts";
 import { causeLog } from "../checkers/client/causes.ts";
 import { isQuietSince } from "../checkers/client/ended-transactions.ts";
 import { watchExpiredGarbage } from "../checkers/expired-garbage.ts";

@@ -6,8 +6,8 @@
  */
 import type { Key } from "../../engine/base/bytes.ts";
 import type { Ports } from "../../engine/client/ports.ts";
-import { Ending } from "../../engine/client/signals.ts";
-import type { Transaction } from "../../engine/client/transaction.ts";
+import { Ending } from "../../engine/client/calls/signals.ts";
+import type { Transaction } from "../../engine/client/txn/transaction.ts";
 import { below, between, pick, type Random } from "../base/random.ts";
 import {
   ENDED_TRANSACTIONS,

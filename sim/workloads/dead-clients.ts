@@ -4,7 +4,7 @@
  */
 import { type Key, keyAfter } from "../../engine/base/bytes.ts";
 import type { Ports } from "../../engine/client/ports.ts";
-import { Ending } from "../../engine/client/signals.ts";
+import { Ending } from "../../engine/client/calls/signals.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { UNAVAILABLE } from "../../engine/protocol/status.ts";
 import { below, between, pick, type Random, sample } from "../base/random.ts";

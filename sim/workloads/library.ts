@@ -1,11 +1,11 @@
 /** What all clients of the client library share: how they use it, and the ways of committing. */
-import { Cluster } from "../../engine/client/cluster.ts";
+import { Cluster } from "../../engine/client/routing/cluster.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import type { Ports } from "../../engine/client/ports.ts";
-import type { ReplicaOptions } from "../../engine/client/reading.ts";
-import { Ending } from "../../engine/client/signals.ts";
-import type { TransactionOptions } from "../../engine/client/transaction-options.ts";
-import { TxnClient } from "../../engine/client/txn-client.ts";
+import type { ReplicaOptions } from "../../engine/client/routing/reading.ts";
+import { Ending } from "../../engine/client/calls/signals.ts";
+import type { TransactionOptions } from "../../engine/client/txn/transaction-options.ts";
+import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { pickNamed } from "../base/decisions/choices.ts";
 import type { World } from "../kernel/world.ts";

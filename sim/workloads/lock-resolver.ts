@@ -3,9 +3,9 @@
  * in batches.
  */
 import type { Timestamp } from "../../engine/base/timestamp.ts";
-import { Backoff } from "../../engine/client/backoff.ts";
-import type { Cluster } from "../../engine/client/cluster.ts";
-import { keyFailure } from "../../engine/client/key-errors.ts";
+import { Backoff } from "../../engine/client/calls/backoff.ts";
+import type { Cluster } from "../../engine/client/routing/cluster.ts";
+import { keyFailure } from "../../engine/client/locks/key-errors.ts";
 import { Action, type LockInfo, TxnInfo } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { seededDraws } from "../base/decisions/decisions.ts";
 import { pick } from "../base/random.ts";

@@ -4,7 +4,7 @@
  */
 import { type Key, keyFromBytes } from "../../engine/base/bytes.ts";
 import type { Ports } from "../../engine/client/ports.ts";
-import { RawClient } from "../../engine/client/raw-client.ts";
+import { RawClient } from "../../engine/client/raw/raw-client.ts";
 import type { Context } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { below, pick } from "../base/random.ts";
 import { emptyHistory, explain, freshValue, invoke, type Record } from "../checkers/history.ts";

@@ -6,7 +6,7 @@
 import { keyFromBytes } from "../../engine/base/bytes.ts";
 import { allows } from "../../engine/base/features.ts";
 import type { Ports } from "../../engine/client/ports.ts";
-import type { TxnClient } from "../../engine/client/txn-client.ts";
+import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { Op } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { seededDraws } from "../base/decisions/decisions.ts";

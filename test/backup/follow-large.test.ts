@@ -2,7 +2,7 @@
 import * as assert from "uvu/assert";
 import { Key, keyToBytes } from "../../engine/base/bytes.ts";
 import { BackupError } from "../../engine/client/backup/ports.ts";
-import { REPEATABLE } from "../../engine/client/cluster.ts";
+import { REPEATABLE } from "../../engine/client/routing/cluster.ts";
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import { suite } from "../harness.ts";
 import { messageOf } from "./fixtures.ts";

@@ -5,7 +5,7 @@ import { EVERYWHERE } from "../../engine/base/range.ts";
 import { ZERO_TIMESTAMP } from "../../engine/base/timestamp.ts";
 import { keysLeftOut } from "../../engine/client/backup/left-out.ts";
 import type { Manifest } from "../../engine/client/backup/manifest.ts";
-import { RawClient } from "../../engine/client/raw-client.ts";
+import { RawClient } from "../../engine/client/raw/raw-client.ts";
 import { suite } from "../harness.ts";
 import { type Followed, withFollowed } from "./followed.ts";
 

@@ -10,7 +10,7 @@ import { DataFileWriter, type FileInfo } from "../../engine/client/backup/data-f
 import { type Gap, timestampKey, writeSegment } from "../../engine/client/backup/log-segment.ts";
 import { chainAt, checkLog, logExtent } from "../../engine/client/backup/point-in-time.ts";
 import { DEFAULT_SIZES, type Run } from "../../engine/client/backup/ports.ts";
-import { Ending } from "../../engine/client/signals.ts";
+import { Ending } from "../../engine/client/calls/signals.ts";
 import { readChain, Volume } from "../../sim/workloads/backup/directory.ts";
 import { suite } from "../harness.ts";
 import { messageOf } from "./fixtures.ts";

@@ -10,9 +10,9 @@ import {
   type RestoreRequest,
   type RestoreResult,
 } from "../../engine/client/backup/restore.ts";
-import { REPEATABLE, type ResponseOf } from "../../engine/client/cluster.ts";
-import { RawClient } from "../../engine/client/raw-client.ts";
-import { TxnClient } from "../../engine/client/txn-client.ts";
+import { REPEATABLE, type ResponseOf } from "../../engine/client/routing/cluster.ts";
+import { RawClient } from "../../engine/client/raw/raw-client.ts";
+import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { TIKV_SERVICE, type TikvCall } from "../../engine/protocol/services.ts";
 import { withRun } from "../../admin/backup/host.ts";
 import { newMark } from "../../runtime/backup/save.ts";

@@ -9,7 +9,7 @@ import { ADMIT_WITHIN_MS, FILE_COPIES, FileAdmission } from "../../engine/br/fil
 import { inTurns, Slots } from "../../engine/br/limiters.ts";
 import { dataFileName } from "../../engine/client/backup/data-file.ts";
 import type { Signal } from "../../engine/client/ports.ts";
-import { Ending } from "../../engine/client/signals.ts";
+import { Ending } from "../../engine/client/calls/signals.ts";
 import * as rpc from "../../engine/protocol/gen/kvrpcpb.ts";
 import { DIGEST_BYTES } from "../../engine/storage/backup-file/format.ts";
 import { savingDataFiles } from "../../runtime/br/data-files.ts";

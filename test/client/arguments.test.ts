@@ -1,10 +1,10 @@
 /** Calls from untyped programs: which are refused, which get a warning, and which work. */
 import * as assert from "uvu/assert";
-import { Cluster } from "../../engine/client/cluster.ts";
-import { RawClient } from "../../engine/client/raw-client.ts";
-import { TxnClient } from "../../engine/client/txn-client.ts";
+import { Cluster } from "../../engine/client/routing/cluster.ts";
+import { RawClient } from "../../engine/client/raw/raw-client.ts";
+import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import type { Ports } from "../../engine/client/ports.ts";
-import { Backoff } from "../../engine/client/backoff.ts";
+import { Backoff } from "../../engine/client/calls/backoff.ts";
 import { GetStoreResponse } from "../../engine/protocol/gen/pdpb.ts";
 import { Store, StoreState } from "../../engine/protocol/gen/metapb.ts";
 import { ClientError, connectRaw } from "../../runtime/client/index.ts";

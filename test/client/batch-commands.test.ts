@@ -1,8 +1,8 @@
 /** Which calls share a stream, and which are sent again when it fails. */
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
-import { afterStreamFailure, commandOf } from "../../engine/client/batch-commands.ts";
-import { failureReason } from "../../engine/client/call-errors.ts";
+import { afterStreamFailure, commandOf } from "../../engine/client/transport/batch-commands.ts";
+import { failureReason } from "../../engine/client/calls/call-errors.ts";
 import { isMvccWrite } from "../../engine/mvcc/calls.ts";
 import {
   RawBatchPutRequest,

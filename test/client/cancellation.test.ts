@@ -1,10 +1,10 @@
 /** A signal ends what it was given to, whatever that is waiting for. */
 import { setImmediate as turn } from "node:timers/promises";
 import * as assert from "uvu/assert";
-import { Cluster } from "../../engine/client/cluster.ts";
+import { Cluster } from "../../engine/client/routing/cluster.ts";
 import type { Answer, Transport } from "../../engine/client/ports.ts";
-import type { Transaction } from "../../engine/client/transaction.ts";
-import { TxnClient } from "../../engine/client/txn-client.ts";
+import type { Transaction } from "../../engine/client/txn/transaction.ts";
+import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { PessimisticLockResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvReply } from "../../engine/protocol/services.ts";
 import { suite } from "../harness.ts";

@@ -4,14 +4,14 @@ import * as assert from "uvu/assert";
 import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
 import { composeTimestamp, type Timestamp } from "../../engine/base/timestamp.ts";
-import { Cluster } from "../../engine/client/cluster.ts";
+import { Cluster } from "../../engine/client/routing/cluster.ts";
 import {
   collect,
   type CollectionPlan,
   type GcProgress,
   type GcScope,
   type Round,
-} from "../../engine/client/collector.ts";
+} from "../../engine/client/gc/collector.ts";
 import type { Answer, Ports } from "../../engine/client/ports.ts";
 import {
   applySafePoint,

@@ -2,9 +2,9 @@
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
-import { type GcProgress, targetOf } from "../../engine/client/collector.ts";
+import { type GcProgress, targetOf } from "../../engine/client/gc/collector.ts";
 import { ClientError } from "../../engine/client/errors.ts";
-import { GcClock } from "../../engine/client/gc-clock.ts";
+import { GcClock } from "../../engine/client/gc/gc-clock.ts";
 import { applySafePoint } from "../../engine/placement/safe-point.ts";
 import { suite } from "../harness.ts";
 import { at, NOW, PLAN, SECOND, World } from "./collector-world.ts";

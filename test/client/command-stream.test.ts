@@ -2,7 +2,7 @@
 import { setImmediate as turn } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
-import { type CommandPorts, CommandStream } from "../../engine/client/command-stream.ts";
+import { type CommandPorts, CommandStream } from "../../engine/client/transport/command-stream.ts";
 import { RawGetRequest, RawGetResponse, RawPutRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { BatchCommandsResponse } from "../../engine/protocol/gen/tikvpb.ts";
 import type {

@@ -1,7 +1,7 @@
 /** Range deletion, commit timestamps and disposal. */
 import * as assert from "uvu/assert";
-import type { DeleteRangeOptions } from "../../engine/client/delete-range.ts";
-import type { TxnClient } from "../../engine/client/txn-client.ts";
+import type { DeleteRangeOptions } from "../../engine/client/txn/delete-range.ts";
+import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { codecs, subspace } from "../../runtime/client/typed/index.ts";
 import { suite } from "../harness.ts";
 import { SimulatedCluster } from "./simulated.ts";

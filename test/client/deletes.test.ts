@@ -2,9 +2,9 @@
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import { commitEntries } from "../../engine/client/backup/transactions.ts";
-import { Cluster } from "../../engine/client/cluster.ts";
-import { RawClient } from "../../engine/client/raw-client.ts";
-import type { TxnClient } from "../../engine/client/txn-client.ts";
+import { Cluster } from "../../engine/client/routing/cluster.ts";
+import { RawClient } from "../../engine/client/raw/raw-client.ts";
+import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { codecs, subspace } from "../../runtime/client/typed/index.ts";
 import { suite } from "../harness.ts";
 import { SimulatedCluster } from "./simulated.ts";

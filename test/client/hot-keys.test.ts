@@ -1,9 +1,9 @@
 /** Many transactions on the same keys, from one client and from several. */
 import * as assert from "uvu/assert";
 import { ClientError } from "../../engine/client/errors.ts";
-import { Ending } from "../../engine/client/signals.ts";
-import type { Transaction } from "../../engine/client/transaction.ts";
-import type { TxnClient } from "../../engine/client/txn-client.ts";
+import { Ending } from "../../engine/client/calls/signals.ts";
+import type { Transaction } from "../../engine/client/txn/transaction.ts";
+import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { suite } from "../harness.ts";
 import { SimulatedCluster } from "./simulated.ts";
 

@@ -1,10 +1,10 @@
 /** Reads of large values from a store that bounds its replies. */
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
-import { Cluster } from "../../engine/client/cluster.ts";
+import { Cluster } from "../../engine/client/routing/cluster.ts";
 import type { Transport } from "../../engine/client/ports.ts";
-import { RawClient } from "../../engine/client/raw-client.ts";
-import { TxnClient } from "../../engine/client/txn-client.ts";
+import { RawClient } from "../../engine/client/raw/raw-client.ts";
+import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { KvPair } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import { suite } from "../harness.ts";

@@ -1,8 +1,8 @@
 /** Transactions that lock in one order do not deadlock, whenever a lost batch reaches its store. */
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import { CANCELLED } from "../../engine/client/call-failures.ts";
-import { Ending, whenAborted } from "../../engine/client/signals.ts";
+import { CANCELLED } from "../../engine/client/transport/call-failures.ts";
+import { Ending, whenAborted } from "../../engine/client/calls/signals.ts";
 import { UNAVAILABLE } from "../../engine/protocol/status.ts";
 import { withTikv } from "../../sim/workloads/calls.ts";
 import { suite } from "../harness.ts";

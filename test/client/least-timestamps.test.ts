@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { MAX_TIMESTAMP, Timestamp } from "../../engine/base/timestamp.ts";
-import { LeastTimestamps } from "../../engine/client/least-timestamps.ts";
+import { LeastTimestamps } from "../../engine/client/pd/least-timestamps.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("client: least timestamps");

@@ -1,9 +1,9 @@
 import * as assert from "uvu/assert";
 import { Key, keyFromBytes } from "../../engine/base/bytes.ts";
-import type { Cluster } from "../../engine/client/cluster.ts";
+import type { Cluster } from "../../engine/client/routing/cluster.ts";
 import { connectionOf } from "../../engine/client/connection.ts";
 import type { Ports } from "../../engine/client/ports.ts";
-import type { TxnClient } from "../../engine/client/txn-client.ts";
+import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { REFUSE } from "../../engine/mvcc/command/refuse.ts";
 import { KeyError } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvReply } from "../../engine/protocol/services.ts";

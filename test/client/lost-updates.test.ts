@@ -2,9 +2,9 @@
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { type Key, keyAfter } from "../../engine/base/bytes.ts";
-import { ReadSet } from "../../engine/client/read-set.ts";
-import type { Transaction } from "../../engine/client/transaction.ts";
-import type { TxnClient } from "../../engine/client/txn-client.ts";
+import { ReadSet } from "../../engine/client/commit/read-set.ts";
+import type { Transaction } from "../../engine/client/txn/transaction.ts";
+import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { suite } from "../harness.ts";
 import { SimulatedCluster } from "./simulated.ts";
 import { fails } from "./table.ts";

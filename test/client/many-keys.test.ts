@@ -3,10 +3,10 @@ import { setImmediate as turn } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
-import { Cluster } from "../../engine/client/cluster.ts";
+import { Cluster } from "../../engine/client/routing/cluster.ts";
 import type { Answer, Clock, Transport } from "../../engine/client/ports.ts";
-import { endOrAbort } from "../../engine/client/signals.ts";
-import { TxnClient } from "../../engine/client/txn-client.ts";
+import { endOrAbort } from "../../engine/client/calls/signals.ts";
+import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import {
   BatchGetResponse,
   BatchRollbackResponse,

@@ -1,6 +1,6 @@
 /** Reads by store labels on a simulated cluster, whose stores have the labels host1 to host3. */
 import * as assert from "uvu/assert";
-import type { ReplicaOptions } from "../../engine/client/reading.ts";
+import type { ReplicaOptions } from "../../engine/client/routing/reading.ts";
 import { suite } from "../harness.ts";
 import { SimulatedCluster } from "./simulated.ts";
 

@@ -5,10 +5,10 @@
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
 import { buildTag, LATEST_LEVEL } from "../../engine/base/features.ts";
-import { Cluster } from "../../engine/client/cluster.ts";
+import { Cluster } from "../../engine/client/routing/cluster.ts";
 import type { Ports, Transport } from "../../engine/client/ports.ts";
-import type { Snapshot } from "../../engine/client/snapshot.ts";
-import { TxnClient } from "../../engine/client/txn-client.ts";
+import type { Snapshot } from "../../engine/client/txn/snapshot.ts";
+import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import {
   BatchGetResponse,
   GetResponse,

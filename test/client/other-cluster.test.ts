@@ -1,13 +1,13 @@
 /** Clients and stores stay with their cluster when addresses are reused, and follow its members. */
 import { equal, is, match, ok, throws } from "uvu/assert";
-import { Backoff } from "../../engine/client/backoff.ts";
-import { Cluster } from "../../engine/client/cluster.ts";
-import { LeaderClient } from "../../engine/client/leader-client.ts";
-import { LeaderFinder } from "../../engine/client/leader-finder.ts";
-import { Placement } from "../../engine/client/placement.ts";
+import { Backoff } from "../../engine/client/calls/backoff.ts";
+import { Cluster } from "../../engine/client/routing/cluster.ts";
+import { LeaderClient } from "../../engine/client/pd/leader-client.ts";
+import { LeaderFinder } from "../../engine/client/pd/leader-finder.ts";
+import { Placement } from "../../engine/client/pd/placement.ts";
 import type { Answer, FeedStream, Ports } from "../../engine/client/ports.ts";
-import { RawClient } from "../../engine/client/raw-client.ts";
-import { TxnClient } from "../../engine/client/txn-client.ts";
+import { RawClient } from "../../engine/client/raw/raw-client.ts";
+import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { GetRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { ErrorType, Member, RequestHeader } from "../../engine/protocol/gen/pdpb.ts";
 import { PD_METHODS, type PdCall, type PdReply } from "../../engine/protocol/services.ts";

@@ -2,10 +2,10 @@
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { MAX_TIMESTAMP } from "../../engine/base/timestamp.ts";
-import { Backoff } from "../../engine/client/backoff.ts";
+import { Backoff } from "../../engine/client/calls/backoff.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import type { Ports } from "../../engine/client/ports.ts";
-import type { RetryOptions, TxnClient } from "../../engine/client/txn-client.ts";
+import type { RetryOptions, TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { unloggedFaults } from "../../sim/checkers/client/ended-transactions.ts";
 import { ALL_KEYS, backoffOf, sendToEach, withTikv } from "../../sim/workloads/calls.ts";
 import { boundedCommits, failureOf, libraryOf } from "../../sim/workloads/library.ts";

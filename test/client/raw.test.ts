@@ -1,7 +1,7 @@
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
-import { Cluster } from "../../engine/client/cluster.ts";
-import { RawClient } from "../../engine/client/raw-client.ts";
+import { Cluster } from "../../engine/client/routing/cluster.ts";
+import { RawClient } from "../../engine/client/raw/raw-client.ts";
 import { suite } from "../harness.ts";
 import { reasonOf, regionOf, ScriptedCluster } from "./scripted.ts";
 

@@ -1,11 +1,11 @@
 /** What the client does about each error that a store may answer with, as TiKV's clients do it. */
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
-import type { BackoffClass } from "../../engine/client/backoff.ts";
-import { Cluster } from "../../engine/client/cluster.ts";
+import type { BackoffClass } from "../../engine/client/calls/backoff.ts";
+import { Cluster } from "../../engine/client/routing/cluster.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import type { Ports } from "../../engine/client/ports.ts";
-import { RawClient } from "../../engine/client/raw-client.ts";
+import { RawClient } from "../../engine/client/raw/raw-client.ts";
 import { Error as RegionError } from "../../engine/protocol/gen/errorpb.ts";
 import { suite } from "../harness.ts";
 import { regionOf, ScriptedCluster } from "./scripted.ts";

@@ -1,10 +1,10 @@
 /** A raw write whose answer is lost takes effect once, whatever happens before it is repeated. */
 import * as assert from "uvu/assert";
 import { inRange, type Key, keyFromBytes } from "../../engine/base/bytes.ts";
-import { Backoff } from "../../engine/client/backoff.ts";
-import type { Cluster } from "../../engine/client/cluster.ts";
+import { Backoff } from "../../engine/client/calls/backoff.ts";
+import type { Cluster } from "../../engine/client/routing/cluster.ts";
 import type { Ports } from "../../engine/client/ports.ts";
-import { RawClient } from "../../engine/client/raw-client.ts";
+import { RawClient } from "../../engine/client/raw/raw-client.ts";
 import { PERIOD_SECONDS } from "../../engine/region/applied-writes.ts";
 import { DEADLINE_EXCEEDED } from "../../engine/protocol/status.ts";
 import { stepWall } from "../../sim/clock/clock.ts";

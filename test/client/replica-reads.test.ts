@@ -1,8 +1,8 @@
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
-import { Cluster } from "../../engine/client/cluster.ts";
-import type { ReplicaOptions } from "../../engine/client/reading.ts";
-import { TxnClient } from "../../engine/client/txn-client.ts";
+import { Cluster } from "../../engine/client/routing/cluster.ts";
+import type { ReplicaOptions } from "../../engine/client/routing/reading.ts";
+import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { DataIsNotReady, ReadIndexNotReady } from "../../engine/protocol/gen/errorpb.ts";
 import { suite } from "../harness.ts";
 import { ScriptedCluster, type Trouble } from "./scripted.ts";

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import { TxnClient } from "../../engine/client/txn-client.ts";
+import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { valuesOf } from "../../sim/workloads/calls.ts";
 import { suite } from "../harness.ts";
 import { MockCluster, rowKey } from "./cost/mock-cluster.ts";

@@ -4,7 +4,7 @@
  */
 import { setImmediate as turn } from "node:timers/promises";
 import { ClientError, type FailureReason } from "../../engine/client/errors.ts";
-import { endOrAbort, Ending } from "../../engine/client/signals.ts";
+import { endOrAbort, Ending } from "../../engine/client/calls/signals.ts";
 import type { Answer, Ports, Transport } from "../../engine/client/ports.ts";
 import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
 import { Error as RegionError } from "../../engine/protocol/gen/errorpb.ts";

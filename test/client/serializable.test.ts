@@ -1,11 +1,11 @@
 /** Interleavings that snapshot isolation allows and serializable isolation does not. */
 import * as assert from "uvu/assert";
-import { Cluster } from "../../engine/client/cluster.ts";
+import { Cluster } from "../../engine/client/routing/cluster.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import type { Ports } from "../../engine/client/ports.ts";
-import type { ScanOptions } from "../../engine/client/snapshot.ts";
-import type { Transaction } from "../../engine/client/transaction.ts";
-import { TxnClient } from "../../engine/client/txn-client.ts";
+import type { ScanOptions } from "../../engine/client/txn/snapshot.ts";
+import type { Transaction } from "../../engine/client/txn/transaction.ts";
+import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { suite } from "../harness.ts";
 import { ScriptedCluster } from "./scripted.ts";

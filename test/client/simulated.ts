@@ -1,10 +1,10 @@
 /** A healthy simulated cluster for the client library, with which tests talk as users do. */
 import { setImmediate as drain } from "node:timers/promises";
 import type { Key } from "../../engine/base/bytes.ts";
-import { Backoff } from "../../engine/client/backoff.ts";
-import { Cluster } from "../../engine/client/cluster.ts";
+import { Backoff } from "../../engine/client/calls/backoff.ts";
+import { Cluster } from "../../engine/client/routing/cluster.ts";
 import type { Ports } from "../../engine/client/ports.ts";
-import type { TxnClient } from "../../engine/client/txn-client.ts";
+import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { calm } from "../../scenarios/calm.ts";
 import { build } from "../../sim/build.ts";

@@ -1,10 +1,10 @@
 /** A slow call ends when another store leads its region, and only then. */
 import * as assert from "uvu/assert";
-import { CANCELLED } from "../../engine/client/call-failures.ts";
-import { Cluster } from "../../engine/client/cluster.ts";
+import { CANCELLED } from "../../engine/client/transport/call-failures.ts";
+import { Cluster } from "../../engine/client/routing/cluster.ts";
 import type { ClientError } from "../../engine/client/errors.ts";
 import type { Transport } from "../../engine/client/ports.ts";
-import { RawClient } from "../../engine/client/raw-client.ts";
+import { RawClient } from "../../engine/client/raw/raw-client.ts";
 import { suite } from "../harness.ts";
 import { ScriptedCluster } from "./scripted.ts";
 

@@ -1,9 +1,9 @@
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
-import { Cluster } from "../../engine/client/cluster.ts";
+import { Cluster } from "../../engine/client/routing/cluster.ts";
 import type { Transport } from "../../engine/client/ports.ts";
-import { TxnClient } from "../../engine/client/txn-client.ts";
+import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import {
   Action,
   BatchRollbackResponse,

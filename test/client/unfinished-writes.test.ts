@@ -1,7 +1,7 @@
 /** Pessimistic writes that still wait for their locks when their transaction is over. */
 import * as assert from "uvu/assert";
 import type { Ports } from "../../engine/client/ports.ts";
-import type { TxnClient } from "../../engine/client/txn-client.ts";
+import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { suite } from "../harness.ts";
 import { SimulatedCluster } from "./simulated.ts";
 import { fails } from "./table.ts";

@@ -1,7 +1,7 @@
 /** The client does not wait for an unreachable store once for each of its regions. */
 import * as assert from "uvu/assert";
-import { Cluster } from "../../engine/client/cluster.ts";
-import { RawClient } from "../../engine/client/raw-client.ts";
+import { Cluster } from "../../engine/client/routing/cluster.ts";
+import { RawClient } from "../../engine/client/raw/raw-client.ts";
 import { suite } from "../harness.ts";
 import { ScriptedCluster } from "./scripted.ts";
 

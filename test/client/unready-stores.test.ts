@@ -1,8 +1,8 @@
 import * as assert from "uvu/assert";
 import { refusalReply } from "../../engine/access/verdict.ts";
 import { Key } from "../../engine/base/bytes.ts";
-import { Backoff } from "../../engine/client/backoff.ts";
-import { Cluster, REPEATABLE } from "../../engine/client/cluster.ts";
+import { Backoff } from "../../engine/client/calls/backoff.ts";
+import { Cluster, REPEATABLE } from "../../engine/client/routing/cluster.ts";
 import type { Transport } from "../../engine/client/ports.ts";
 import { DeleteRangeRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { suite } from "../harness.ts";

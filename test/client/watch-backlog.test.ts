@@ -1,8 +1,8 @@
 /** A watch whose backlog, or whose open transactions, exceed its buffer. */
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
-import { Backoff } from "../../engine/client/backoff.ts";
-import { Cluster, REPEATABLE } from "../../engine/client/cluster.ts";
+import { Backoff } from "../../engine/client/calls/backoff.ts";
+import { Cluster, REPEATABLE } from "../../engine/client/routing/cluster.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import { CommitRequest, Mutation, PrewriteRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { suite } from "../harness.ts";

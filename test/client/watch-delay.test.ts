@@ -1,7 +1,7 @@
 /** The rounds that watches request: how soon they deliver, and what they cost. Time is virtual. */
 import * as assert from "uvu/assert";
 import type { Ports } from "../../engine/client/ports.ts";
-import type { TxnClient } from "../../engine/client/txn-client.ts";
+import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import type { ChangeDataRequest } from "../../engine/protocol/gen/cdcpb.ts";
 import { watchDelay } from "../../scenarios/change-feed.ts";
 import { STORE_STEPPED } from "../../sim/kernel/events.ts";

@@ -1,7 +1,7 @@
 /** Ending the iterator of a watch ends the watch, whatever it is waiting for. */
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import { Backoff } from "../../engine/client/backoff.ts";
+import { Backoff } from "../../engine/client/calls/backoff.ts";
 import type { Transport } from "../../engine/client/ports.ts";
 import { codecs, subspace } from "../../runtime/client/index.ts";
 import { failureOf, libraryOf } from "../../sim/workloads/library.ts";

@@ -2,8 +2,8 @@
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";
-import { Backoff } from "../../engine/client/backoff.ts";
-import { Cluster, REPEATABLE } from "../../engine/client/cluster.ts";
+import { Backoff } from "../../engine/client/calls/backoff.ts";
+import { Cluster, REPEATABLE } from "../../engine/client/routing/cluster.ts";
 import { followChanges } from "../../engine/client/feed/consumer.ts";
 import { FeedInbox } from "../../engine/client/feed/inbox.ts";
 import type { Ports, Transport } from "../../engine/client/ports.ts";

@@ -3,7 +3,7 @@ import { Worker } from "node:worker_threads";
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { Heap } from "../../engine/client/feed/heap.ts";
-import { TxnClient } from "../../engine/client/txn-client.ts";
+import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { Event_LogType, Event_Row } from "../../engine/protocol/gen/cdcpb.ts";
 import { suite } from "../harness.ts";
 import { MockCluster, rowKey } from "./cost/mock-cluster.ts";

@@ -1,11 +1,11 @@
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";
-import { Backoff } from "../../engine/client/backoff.ts";
-import { Cluster } from "../../engine/client/cluster.ts";
+import { Backoff } from "../../engine/client/calls/backoff.ts";
+import { Cluster } from "../../engine/client/routing/cluster.ts";
 import { type WatchEvent, Watches } from "../../engine/client/feed/watch.ts";
 import type { Ports, Transport } from "../../engine/client/ports.ts";
-import { TxnClient } from "../../engine/client/txn-client.ts";
+import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { withGrants } from "../../sim/workloads/feed/grants.ts";
 import { abandonLock } from "../../sim/workloads/feed/writer.ts";
 import { failureOf } from "../../sim/workloads/library.ts";

@@ -1,8 +1,8 @@
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";
-import { Backoff } from "../../engine/client/backoff.ts";
-import { Cluster, REPEATABLE } from "../../engine/client/cluster.ts";
+import { Backoff } from "../../engine/client/calls/backoff.ts";
+import { Cluster, REPEATABLE } from "../../engine/client/routing/cluster.ts";
 import { DeleteRangeRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { ClientError, type TxnClient, type WatchEvent } from "../../runtime/client/index.ts";
 import type { WatchOptions } from "../../runtime/client/index.ts";

@@ -1,11 +1,11 @@
 /** No attempt of a raw write takes effect after its client's next acknowledged write. */
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
-import { Backoff } from "../../engine/client/backoff.ts";
-import type { Cluster } from "../../engine/client/cluster.ts";
+import { Backoff } from "../../engine/client/calls/backoff.ts";
+import type { Cluster } from "../../engine/client/routing/cluster.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import type { Ports } from "../../engine/client/ports.ts";
-import { RawClient } from "../../engine/client/raw-client.ts";
+import { RawClient } from "../../engine/client/raw/raw-client.ts";
 import { WriteFence } from "../../engine/protocol/gen/errorpb.ts";
 import * as fences from "../../engine/store/scheduler/fences.ts";
 import { splitAt, withTikv } from "../../sim/workloads/calls.ts";

@@ -9,7 +9,7 @@ import { type Cluster, startCluster } from "../../bench/cluster/rutile.ts";
 import { Key } from "../../engine/base/bytes.ts";
 import { composeTimestamp, physicalOf, type Timestamp } from "../../engine/base/timestamp.ts";
 import { ClusterData } from "../../engine/client/backup/cluster-data.ts";
-import { REPEATABLE } from "../../engine/client/cluster.ts";
+import { REPEATABLE } from "../../engine/client/routing/cluster.ts";
 import { DeleteRangeRequest, SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { withRun } from "../../admin/backup/host.ts";
 import { connectTxn, type TxnClient } from "../../runtime/client/index.ts";

@@ -29,12 +29,12 @@ export const BOUND_BUGS: readonly PlantedBug[] = [
   if (isSynced(turn, replica)) return;`,
   }),
   bug("I44", "secondary keys stay locked if their region has changed", "bank", {
-    file: "engine/client/commit.ts",
+    file: "engine/client/commit/commit.ts",
     find: 'return sent.type === "moved" ? items : [];',
     replace: 'return sent.type === "moved" ? items.slice(0, 0) : [];',
   }),
   bug("I45", "all keys are prewritten again if one region has changed", "bank", {
-    file: "engine/client/commit.ts",
+    file: "engine/client/commit/commit.ts",
     find: "batches.filter((_, i) => done[i] !== true).flatMap",
     replace: "batches.flatMap",
   }),

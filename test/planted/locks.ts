@@ -20,7 +20,7 @@ export const LOCK_BUGS: readonly PlantedBug[] = [
   bug(
     "T50",
     "a client keeps asking for a primary whose transaction has released all its locks",
-    "client/resolver",
+    "client/locks/resolver",
     "if (rollbackIfNotExist) continue;",
     `if (!rollbackIfNotExist) await backoff.wait("transaction_not_found", "no primary");
         if (lock.lockVersion > 0n) continue;`,
@@ -28,21 +28,21 @@ export const LOCK_BUGS: readonly PlantedBug[] = [
   bug(
     "T51",
     "a lock request waits in the store before it has seen that the lock has expired",
-    "client/locking",
+    "client/locks/locking",
     "for (let waitMs = 0; ;)",
     "for (let waitMs = 1000; ;)",
   ),
   bug(
     "T52",
     "the deadlock detector does not know of prewrites and reads that wait",
-    "client/lock-waits",
+    "client/locks/lock-waits",
     "if (waitMs > 0 && cluster.stores.areRutile) {",
     "if (waitMs < 0 && cluster.stores.areRutile) {",
   ),
   bug(
     "T56",
     "a commit that is cancelled on its way leaves its locks until they expire",
-    "client/transaction-end",
+    "client/txn/transaction-end",
     "await UndeterminedCommit.settle(error, later);",
     "if (startTs < 0n) await UndeterminedCommit.settle(error, later);",
   ),

@@ -70,7 +70,7 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/client/leader-finder.ts",
+        file: "engine/client/pd/leader-finder.ts",
         find: "this.#isBootstrapped === false && cluster !== 0n",
         replace: "cluster !== 0n",
       },

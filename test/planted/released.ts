@@ -22,7 +22,7 @@ export const RELEASED_BUGS: readonly PlantedBug[] = [
     "deleteRange deletes although it has an option that it ignores",
     "specification",
     edit(
-      "client/delete-range",
+      "client/txn/delete-range",
       'refuseIgnored("deleteRange", options, DELETE_RANGE_RULES);',
       "void refuseIgnored;",
     ),
@@ -32,12 +32,12 @@ export const RELEASED_BUGS: readonly PlantedBug[] = [
     "deleteRange repeats a whole batch after a conflict, so steady writers starve it",
     "specification",
     edit(
-      "client/delete-range",
+      "client/txn/delete-range",
       "transact(listAndDelete, { ...options, attempts: 1 })",
       "transact(listAndDelete, options)",
     ),
     edit(
-      "client/delete-range",
+      "client/txn/delete-range",
       "if (!mayPass(error)) throw error;",
       "if (!mayPass(error) || listed !== undefined) throw error;",
     ),
@@ -46,7 +46,7 @@ export const RELEASED_BUGS: readonly PlantedBug[] = [
     "I03",
     "a serializable transaction commits after a value that it scanned alone has expired",
     "outages",
-    edit("client/serializable", "if (isOneKey(range)) this.#scanned.add(range.start);", ""),
+    edit("client/commit/serializable", "if (isOneKey(range)) this.#scanned.add(range.start);", ""),
   ),
   bug(
     "I04",
@@ -83,7 +83,11 @@ export const RELEASED_BUGS: readonly PlantedBug[] = [
     "I07",
     "the client waits for a frozen store although another one leads",
     "outages",
-    edit("client/slow-calls", "if (direct !== undefined) return", "if (direct !== null) return"),
+    edit(
+      "client/routing/slow-calls",
+      "if (direct !== undefined) return",
+      "if (direct !== null) return",
+    ),
   ),
   bug(
     "I08",

@@ -11,7 +11,7 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/client/command-stream.ts",
+        file: "engine/client/transport/command-stream.ts",
         find: 'if (next === "resend_alone")',
         replace: 'if (next === "resend_alone" || code === status.INTERNAL)',
       },
@@ -152,7 +152,7 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/client/outcome.ts",
+        file: "engine/client/commit/outcome.ts",
         find: "      if (lockInfo === undefined) return Timestamp(commitVersion);",
         replace: "      if (lockInfo?.useAsyncCommit !== false) return Timestamp(commitVersion);",
       },
@@ -166,7 +166,7 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
     tier: 3,
     edits: [
       {
-        file: "engine/client/outcome.ts",
+        file: "engine/client/commit/outcome.ts",
         find: "return this.#startTs < transaction;",
         replace: "return this.#startTs < transaction && false;",
       },
@@ -180,7 +180,7 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/client/gc-scan.ts",
+        file: "engine/client/gc/gc-scan.ts",
         find: 'if (result === "moved") continue;',
         replace: 'backoff = this.#newBackoff(); if (result === "moved") continue;',
       },
@@ -194,7 +194,7 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/client/backoff.ts",
+        file: "engine/client/calls/backoff.ts",
         find: "if (this.#ports.closed?.aborted === true) {",
         replace: "if (this.#ports.closed?.aborted === true && this.#startMs < 0) {",
       },
@@ -208,7 +208,7 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/client/snapshot.ts",
+        file: "engine/client/txn/snapshot.ts",
         find: "if (response.error === undefined) {",
         replace: "if (response.error?.locked === undefined) {",
       },

@@ -9,7 +9,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/client/commit.ts",
+        file: "engine/client/commit/commit.ts",
         find: `    const floor = calculated
       ? toTimestamp((await this.#cluster.placement.timestamp(backoff)) + 1n)
       : ZERO_TIMESTAMP;`,
@@ -59,7 +59,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/client/commit.ts",
+        file: "engine/client/commit/commit.ts",
         find: "state.minCommitTs = maxTimestamp(state.minCommitTs, minCommitTs as Timestamp);",
         replace: "state.minCommitTs = minCommitTs as Timestamp;",
       },
@@ -177,7 +177,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     tier: 2,
     edits: [
       {
-        file: "engine/client/resolver.ts",
+        file: "engine/client/locks/resolver.ts",
         find: "        if (!lock.useAsyncCommit) return undefined;\n",
         replace: "",
       },
@@ -235,7 +235,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/client/route-errors.ts",
+        file: "engine/client/routing/route-errors.ts",
         find: '    if (reason === "lost") backoff.uncertain = true;\n',
         replace: "",
       },
@@ -249,13 +249,13 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/client/resolver.ts",
+        file: "engine/client/locks/resolver.ts",
         find: "  readonly #statuses = new Map<bigint, Ended>();\n",
         replace:
           "  readonly #statuses = new Map<bigint, Ended>();\n  readonly passed: Set<bigint> = new Set<bigint>();\n",
       },
       {
-        file: "engine/client/snapshot.ts",
+        file: "engine/client/txn/snapshot.ts",
         find: "    this.#resolver = resolver;\n",
         replace: "    this.#resolver = resolver;\n    this.#resolved = resolver.passed;\n",
       },
@@ -297,7 +297,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/client/heartbeat.ts",
+        file: "engine/client/locks/heartbeat.ts",
         find: '      log?.({ message: "heartbeat failed", because: String(error) });\n',
         replace:
           '      log?.({ message: "heartbeat failed", because: String(error) });\n      return;\n',
@@ -360,7 +360,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/client/read-validation.ts",
+        file: "engine/client/commit/read-validation.ts",
         find: "if (commitTs > 0n) return commitTs > this.#snapshot.timestamp;",
         replace: "if (commitTs > 0n) return commitTs > this.#locks.forUpdateTs;",
       },

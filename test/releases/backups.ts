@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { boolean, constantFrom, record, subarray } from "fast-check";
 import { splitAt } from "../../bench/cluster/split.ts";
 import { Key } from "../../engine/base/bytes.ts";
-import { Cluster } from "../../engine/client/cluster.ts";
+import { Cluster } from "../../engine/client/routing/cluster.ts";
 import type { RawClient, TxnClient } from "../../runtime/client/index.ts";
 import { chance, GrpcTransport, MonotonicClock } from "../../runtime/client/transport.ts";
 import { anySize, confined, KEYS, RANGE, ROOT } from "../../sim/specification/arguments.ts";

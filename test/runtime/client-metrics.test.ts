@@ -1,8 +1,8 @@
 import { Registry } from "prom-client";
 import * as assert from "uvu/assert";
-import { Cluster } from "../../engine/client/cluster.ts";
+import { Cluster } from "../../engine/client/routing/cluster.ts";
 import type { Ports } from "../../engine/client/ports.ts";
-import { RawClient } from "../../engine/client/raw-client.ts";
+import { RawClient } from "../../engine/client/raw/raw-client.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";
 import { ClientMetrics } from "../../runtime/client/metrics.ts";
 import { ScriptedCluster } from "../client/scripted.ts";

@@ -1,7 +1,7 @@
 /** What `ctl health` learns about the leader's GC. */
 import * as assert from "uvu/assert";
 import { composeTimestamp, Timestamp } from "../../engine/base/timestamp.ts";
-import type { GcScope, Round } from "../../engine/client/collector.ts";
+import type { GcScope, Round } from "../../engine/client/gc/collector.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import { GcHealth } from "../../runtime/node/gc-health.ts";
 import { suite } from "../harness.ts";

@@ -1,8 +1,8 @@
 /** Situations of a correct engine that a workload or a checker must accept. */
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
-import { Backoff } from "../../engine/client/backoff.ts";
-import { Cluster, REPEATABLE } from "../../engine/client/cluster.ts";
+import { Backoff } from "../../engine/client/calls/backoff.ts";
+import { Cluster, REPEATABLE } from "../../engine/client/routing/cluster.ts";
 import {
   Assertion,
   DeleteRangeRequest,

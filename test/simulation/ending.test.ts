@@ -1,7 +1,7 @@
 import * as assert from "uvu/assert";
 import { simulate } from "rutile/sim";
 import { nextTimestamp } from "../../engine/base/timestamp.ts";
-import { type Committed, Committer } from "../../engine/client/commit.ts";
+import { type Committed, Committer } from "../../engine/client/commit/commit.ts";
 import { suite } from "../harness.ts";
 import { CALM, failureOf } from "./programs.ts";
 

@@ -3,7 +3,7 @@ import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import { waitFor } from "../../bench/cluster/processes.ts";
 import { Key } from "../../engine/base/bytes.ts";
-import { REPEATABLE } from "../../engine/client/cluster.ts";
+import { REPEATABLE } from "../../engine/client/routing/cluster.ts";
 import { DeleteRangeRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TxnClient } from "../../runtime/client/index.ts";
 import { S3Storage } from "../../runtime/objects/s3.ts";

@@ -2,8 +2,8 @@
 import * as assert from "uvu/assert";
 import { allows } from "../../engine/base/features.ts";
 import { ClientError, type FailureReason } from "../../engine/client/errors.ts";
-import type { Transaction } from "../../engine/client/transaction.ts";
-import type { TxnClient } from "../../engine/client/txn-client.ts";
+import type { Transaction } from "../../engine/client/txn/transaction.ts";
+import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { NEEDS_LEVEL } from "../../engine/mvcc/expiry.ts";
 import { Caller, type Host, ignore, type Rule } from "../../sim/specification/caller.ts";
 import { deleteRange } from "../../sim/specification/client-calls.ts";

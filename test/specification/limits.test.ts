@@ -2,7 +2,7 @@
 import * as assert from "uvu/assert";
 import { Key, keyToBytes } from "../../engine/base/bytes.ts";
 import { ClientError, type FailureReason } from "../../engine/client/errors.ts";
-import type { TxnClient } from "../../engine/client/txn-client.ts";
+import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { Caller, type Host, ignore, type Step } from "../../sim/specification/caller.ts";
 import { begin, deleteRange, end, writeAlone } from "../../sim/specification/client-calls.ts";
 import { History } from "../../sim/specification/history.ts";

@@ -2,10 +2,10 @@
 import { keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
 import { physicalOf } from "../../../engine/base/timestamp.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
-import { RawClient } from "../../../engine/client/raw-client.ts";
-import type { Snapshot } from "../../../engine/client/snapshot.ts";
-import type { Transaction } from "../../../engine/client/transaction.ts";
-import { TxnClient } from "../../../engine/client/txn-client.ts";
+import { RawClient } from "../../../engine/client/raw/raw-client.ts";
+import type { Snapshot } from "../../../engine/client/txn/snapshot.ts";
+import type { Transaction } from "../../../engine/client/txn/transaction.ts";
+import { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import { parseBytes } from "../../cli/bytes.ts";
 import { CommandError, EXIT } from "../../cli/failure.ts";
 import { formatKey, subspaceHint } from "../../cli/keys.ts";

@@ -3,8 +3,8 @@ import { EMPTY_KEY, keyAfter, keyFromBytes } from "../../../engine/base/bytes.ts
 import { isEmptyRange, within } from "../../../engine/base/range.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
 import { MAX_TIMESTAMP, physicalOf, Timestamp } from "../../../engine/base/timestamp.ts";
-import { REPEATABLE } from "../../../engine/client/cluster.ts";
-import { keyFailure } from "../../../engine/client/key-errors.ts";
+import { REPEATABLE } from "../../../engine/client/routing/cluster.ts";
+import { keyFailure } from "../../../engine/client/locks/key-errors.ts";
 import { MvccGetByKeyRequest, Op, ScanLockRequest } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { LockInfo, MvccWrite } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { CommandError, EXIT } from "../../cli/failure.ts";

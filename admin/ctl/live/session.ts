@@ -2,10 +2,10 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { STORE_DIRECTORY } from "../../../runtime/embedded/directory.ts";
-import { Backoff } from "../../../engine/client/backoff.ts";
+import { Backoff } from "../../../engine/client/calls/backoff.ts";
 import { MANIFEST } from "../../../engine/client/backup/manifest.ts";
-import { Cluster } from "../../../engine/client/cluster.ts";
-import { withKeyspaceName } from "../../../engine/client/keyspace-errors.ts";
+import { Cluster } from "../../../engine/client/routing/cluster.ts";
+import { withKeyspaceName } from "../../../engine/client/keyspaces/keyspace-errors.ts";
 import type { EncodingFlags } from "../../cli/bytes.ts";
 import { connectionOf } from "../../cli/connection.ts";
 import type { Connection, ConnectionFlags } from "../../cli/connection.ts";

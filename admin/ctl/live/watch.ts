@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { keyToBytes } from "../../../engine/base/bytes.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import type { WatchEvent } from "../../../engine/client/feed/watch.ts";
-import { TxnClient } from "../../../engine/client/txn-client.ts";
+import { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import { formatKey } from "../../cli/keys.ts";
 import { type RangeFlags, readRange } from "./input.ts";
 import { note, print, shown } from "./output.ts";

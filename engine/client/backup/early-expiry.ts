@@ -2,12 +2,12 @@
 import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import { physicalOf, type Timestamp } from "../../base/timestamp.ts";
 import { GetAllKeyspacesRequest, KeyspaceState } from "../../protocol/gen/keyspacepb.ts";
-import type { Cluster } from "../cluster.ts";
+import type { Cluster } from "../routing/cluster.ts";
 import { ClientError } from "../errors.ts";
-import type { Page } from "../paging.ts";
-import { ReplySizer } from "../reply-size.ts";
-import { LockResolver } from "../resolver.ts";
-import { Snapshot } from "../snapshot.ts";
+import type { Page } from "../routing/paging.ts";
+import { ReplySizer } from "../routing/reply-size.ts";
+import { LockResolver } from "../locks/resolver.ts";
+import { Snapshot } from "../txn/snapshot.ts";
 import { quoted } from "./entries.ts";
 import { callPd, clusterInfo } from "./pd-calls.ts";
 import { backoffOf, type Calling } from "./ports.ts";

@@ -11,10 +11,10 @@ import {
   ScanRequest,
   type ScanResponse,
 } from "../../protocol/gen/kvrpcpb.ts";
-import type { Backoff } from "../backoff.ts";
-import { REPEATABLE } from "../cluster.ts";
-import { describeLock, keyFailure } from "../key-errors.ts";
-import { LockResolver } from "../resolver.ts";
+import type { Backoff } from "../calls/backoff.ts";
+import { REPEATABLE } from "../routing/cluster.ts";
+import { describeLock, keyFailure } from "../locks/key-errors.ts";
+import { LockResolver } from "../locks/resolver.ts";
 import type { ClusterData } from "./cluster-data.ts";
 import { withoutPrefix, withPrefix } from "./entries.ts";
 

@@ -8,7 +8,7 @@
  */
 import { hullOf, isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import { physicalOf, type Timestamp } from "../../base/timestamp.ts";
-import { Backoff } from "../backoff.ts";
+import { Backoff } from "../calls/backoff.ts";
 import { ClientError } from "../errors.ts";
 import { awaitChangeFeed } from "../feed/availability.ts";
 import { type FeedCommit, followChanges, isTemporary } from "../feed/consumer.ts";

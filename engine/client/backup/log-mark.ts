@@ -5,8 +5,8 @@
 import { type Key, keyAfter } from "../../base/bytes.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import { DataFileRequest, ScanRequest } from "../../protocol/gen/kvrpcpb.ts";
-import type { Backoff } from "../backoff.ts";
-import { type Cluster, REPEATABLE } from "../cluster.ts";
+import type { Backoff } from "../calls/backoff.ts";
+import { type Cluster, REPEATABLE } from "../routing/cluster.ts";
 import type { Segment } from "./log-segment.ts";
 
 const MAX_ID = 2n ** 64n - 1n;

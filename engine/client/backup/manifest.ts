@@ -6,7 +6,7 @@ import { EMPTY_KEY, hex, type Key } from "../../base/bytes.ts";
 import { isEmptyRange, type KeyRange } from "../../base/range.ts";
 import { MAX_TIMESTAMP, Timestamp } from "../../base/timestamp.ts";
 import { readUtf8, utf8Size, writeUtf8 } from "../../protocol/utf8.ts";
-import type { KeySpace } from "../cluster.ts";
+import type { KeySpace } from "../routing/cluster.ts";
 import { DATA_FILE, type FileInfo, MAX_FILE_BYTES } from "./data-file.ts";
 import { damaged, type Digest, type Directory, refuse } from "./ports.ts";
 

@@ -5,8 +5,8 @@
 import type { Key } from "../../base/bytes.ts";
 import { type KeyRange, within } from "../../base/range.ts";
 import { DataFileRequest, ScanRequest } from "../../protocol/gen/kvrpcpb.ts";
-import { Backoff } from "../backoff.ts";
-import { REPEATABLE } from "../cluster.ts";
+import { Backoff } from "../calls/backoff.ts";
+import { REPEATABLE } from "../routing/cluster.ts";
 import { ClientError } from "../errors.ts";
 import { needsRows } from "./file-requests.ts";
 import { forEachConcurrently } from "./phase.ts";

@@ -5,11 +5,11 @@ import { physicalOf, type Timestamp } from "../../base/timestamp.ts";
 import * as pdpb from "../../protocol/gen/pdpb.ts";
 import type { PdCall } from "../../protocol/services.ts";
 import { INVALID_ARGUMENT, UNIMPLEMENTED } from "../../protocol/status.ts";
-import { Backoff } from "../backoff.ts";
-import type { Cluster } from "../cluster.ts";
+import { Backoff } from "../calls/backoff.ts";
+import type { Cluster } from "../routing/cluster.ts";
 import { ClientError } from "../errors.ts";
-import type { ReplyTo } from "../placement.ts";
-import { eitherOf, Ending } from "../signals.ts";
+import type { ReplyTo } from "../pd/placement.ts";
+import { eitherOf, Ending } from "../calls/signals.ts";
 import type { Scope } from "./manifest.ts";
 import { BackupError, backoffOf, type Calling, refuse, type Run } from "./ports.ts";
 

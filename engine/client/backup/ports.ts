@@ -1,9 +1,9 @@
 /** What backup and restore need from their host: the runtime or the simulator. */
 import type { BackupLocation } from "../../protocol/gen/kvrpcpb.ts";
 import type { Content, Digest } from "../../storage/backup-file/format.ts";
-import { Backoff } from "../backoff.ts";
-import type { Cluster, KeySpace } from "../cluster.ts";
-import type { Ending } from "../signals.ts";
+import { Backoff } from "../calls/backoff.ts";
+import type { Cluster, KeySpace } from "../routing/cluster.ts";
+import type { Ending } from "../calls/signals.ts";
 
 export { type Digest, DIGEST_BYTES } from "../../storage/backup-file/format.ts";
 

@@ -8,7 +8,7 @@ import type { Key } from "../../base/bytes.ts";
 import { EVERYWHERE, hullOf, isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import { physicalOf, type Timestamp } from "../../base/timestamp.ts";
 import { NEEDS_LEVEL } from "../../mvcc/expiry.ts";
-import { TxnClient } from "../txn-client.ts";
+import { TxnClient } from "../txn/txn-client.ts";
 import { type ChainFiles, chainFiles, entriesIn } from "./chain-files.ts";
 import { type Chain, checkFiles, filesIn } from "./chain.ts";
 import { ClusterData } from "./cluster-data.ts";

@@ -3,10 +3,10 @@
  * locks and grants, and watches and the log of a backup see them.
  */
 import { keyToBytes } from "../../base/bytes.ts";
-import { commitInBatches } from "../bulk-writes.ts";
-import type { RetryOptions } from "../retries.ts";
-import { Transaction } from "../transaction.ts";
-import type { TxnClient } from "../txn-client.ts";
+import { commitInBatches } from "../txn/bulk-writes.ts";
+import type { RetryOptions } from "../txn/retries.ts";
+import { Transaction } from "../txn/transaction.ts";
+import type { TxnClient } from "../txn/txn-client.ts";
 import type { Entry } from "./entries.ts";
 
 /**

@@ -11,7 +11,7 @@ import {
   UNIMPLEMENTED,
 } from "../../protocol/status.ts";
 import { keyText } from "../bytes.ts";
-import type { Cluster } from "../cluster.ts";
+import type { Cluster } from "../routing/cluster.ts";
 import { ClientError } from "../errors.ts";
 import type { CallFailure } from "../ports.ts";
 import { Backlog, bytesOfChange, type FeedChange, type FeedCommit } from "./backlog.ts";

@@ -2,8 +2,8 @@
  * Below feature level 3 a range deletion leaves no gap. It removes all versions, so a snapshot that
  * is read once the stores serve the change feed reflects every such deletion.
  */
-import { Backoff, TIMEOUT_MS } from "../backoff.ts";
-import type { Cluster } from "../cluster.ts";
+import { Backoff, TIMEOUT_MS } from "../calls/backoff.ts";
+import type { Cluster } from "../routing/cluster.ts";
 import { type FeedOptions, followChanges } from "./consumer.ts";
 
 /** Call before reading a snapshot that the feed will continue. It fails as the feed would. */

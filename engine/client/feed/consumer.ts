@@ -9,11 +9,11 @@ import {
   physicalOf,
   type Timestamp,
 } from "../../base/timestamp.ts";
-import { Backoff, TIMEOUT_MS } from "../backoff.ts";
-import type { Cluster } from "../cluster.ts";
+import { Backoff, TIMEOUT_MS } from "../calls/backoff.ts";
+import type { Cluster } from "../routing/cluster.ts";
 import { ClientError } from "../errors.ts";
 import type { Signal } from "../ports.ts";
-import { eitherOf, Ending } from "../signals.ts";
+import { eitherOf, Ending } from "../calls/signals.ts";
 import { Assembler, type GapEvent, type OverflowEvent } from "./assembler.ts";
 import type { FeedCommit } from "./backlog.ts";
 import type { FeedLink } from "./shared-feed.ts";

@@ -6,8 +6,8 @@ import {
   physicalOf,
   Timestamp,
 } from "../../base/timestamp.ts";
-import { Backoff, TIMEOUT_MS } from "../backoff.ts";
-import type { Cluster } from "../cluster.ts";
+import { Backoff, TIMEOUT_MS } from "../calls/backoff.ts";
+import type { Cluster } from "../routing/cluster.ts";
 import type { Clock, Signal } from "../ports.ts";
 
 interface Limits {

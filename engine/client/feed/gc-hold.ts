@@ -5,10 +5,10 @@
  */
 import { MAX_TIMESTAMP, type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { DeleteGCBarrierRequest, SetGCBarrierRequest } from "../../protocol/gen/pdpb.ts";
-import { Backoff } from "../backoff.ts";
-import type { Cluster } from "../cluster.ts";
+import { Backoff } from "../calls/backoff.ts";
+import type { Cluster } from "../routing/cluster.ts";
 import { ClientError } from "../errors.ts";
-import { namingKeyspace } from "../keyspace-errors.ts";
+import { namingKeyspace } from "../keyspaces/keyspace-errors.ts";
 import type { Ports } from "../ports.ts";
 import { Heap } from "./heap.ts";
 

@@ -3,11 +3,11 @@
  * as one waiting call. In a burst it waits for the search of the first such region, and subscribes
  * nothing meanwhile, because it cannot advance without that region. It goes on reading its streams.
  */
-import { Backoff, TIMEOUT_MS } from "../backoff.ts";
-import type { Cluster } from "../cluster.ts";
+import { Backoff, TIMEOUT_MS } from "../calls/backoff.ts";
+import type { Cluster } from "../routing/cluster.ts";
 import { ClientError } from "../errors.ts";
-import type { Route } from "../regions.ts";
-import { Ending } from "../signals.ts";
+import type { Route } from "../routing/regions.ts";
+import { Ending } from "../calls/signals.ts";
 
 /** The longest pause of a feed between two attempts to reach a leader. */
 export const MAX_RETRY_MS = 500;

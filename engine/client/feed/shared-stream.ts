@@ -6,7 +6,7 @@
 import { type ChangeDataEvent, ChangeDataRequest, type Event } from "../../protocol/gen/cdcpb.ts";
 import { CANCELLED, PERMISSION_DENIED, UNAVAILABLE } from "../../protocol/status.ts";
 import type { CallFailure, FeedStream, Ports } from "../ports.ts";
-import { Ending } from "../signals.ts";
+import { Ending } from "../calls/signals.ts";
 import { type IdleRegion, SILENT_CHECKS } from "./idle-subscriptions.ts";
 import { Member, memberIdOf, type Owner } from "./member.ts";
 

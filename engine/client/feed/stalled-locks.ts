@@ -6,11 +6,11 @@ import { inRange } from "../../base/bytes.ts";
 import { Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { type LockInfo, Op } from "../../protocol/gen/kvrpcpb.ts";
 import { DENIED } from "../../protocol/status.ts";
-import type { Backoff } from "../backoff.ts";
-import type { Cluster } from "../cluster.ts";
-import { clearLocks } from "../gc-locks.ts";
+import type { Backoff } from "../calls/backoff.ts";
+import type { Cluster } from "../routing/cluster.ts";
+import { clearLocks } from "../gc/gc-locks.ts";
 import { ClientError } from "../errors.ts";
-import { LockResolver } from "../resolver.ts";
+import { LockResolver } from "../locks/resolver.ts";
 import type { Span } from "./spans.ts";
 
 /**

@@ -1,7 +1,7 @@
 /** The options and results of a subspace's calls. */
 import type { WatchEvent, WatchOptions } from "../../../engine/client/feed/watch.ts";
-import type { ScanOptions } from "../../../engine/client/snapshot.ts";
-import type { RetryOptions } from "../../../engine/client/txn-client.ts";
+import type { ScanOptions } from "../../../engine/client/txn/snapshot.ts";
+import type { RetryOptions } from "../../../engine/client/txn/txn-client.ts";
 import type { KeyPrefix } from "./tuple.ts";
 
 /** A range of a subspace; all of it by default. Each bound is a key or its leading elements. */

@@ -24,10 +24,10 @@ import type {
   Snapshot,
   SnapshotOptions,
   Versioned,
-} from "../../../engine/client/snapshot.ts";
-import type { Transaction } from "../../../engine/client/transaction.ts";
-import type { PutOptions } from "../../../engine/client/transaction-options.ts";
-import type { RetryOptions, TxnClient } from "../../../engine/client/txn-client.ts";
+} from "../../../engine/client/txn/snapshot.ts";
+import type { Transaction } from "../../../engine/client/txn/transaction.ts";
+import type { PutOptions } from "../../../engine/client/txn/transaction-options.ts";
+import type { RetryOptions, TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import { checkedOutput } from "./checked-codec.ts";
 import { type CodecCall, during, type Side } from "./codec-call.ts";
 import { type Codec, codecs } from "./codecs.ts";

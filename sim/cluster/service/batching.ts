@@ -1,6 +1,6 @@
 /** Half of the links from clients to stores carry batches, as the client library sends them. */
-import { commandOf } from "../../../engine/client/batch-commands.ts";
-import { CommandStream } from "../../../engine/client/command-stream.ts";
+import { commandOf } from "../../../engine/client/transport/batch-commands.ts";
+import { CommandStream } from "../../../engine/client/transport/command-stream.ts";
 import type { CallOptions } from "../../../engine/client/ports.ts";
 import { TIKV_SERVICE, type TikvCall } from "../../../engine/protocol/services.ts";
 import type { StreamEvents } from "../../../engine/service/rpc.ts";

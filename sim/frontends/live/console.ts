@@ -4,11 +4,11 @@
  */
 import { keyToBytes, prefixEnd } from "../../../engine/base/bytes.ts";
 import { type BytesLike, keyOf } from "../../../engine/client/bytes.ts";
-import { Cluster } from "../../../engine/client/cluster.ts";
+import { Cluster } from "../../../engine/client/routing/cluster.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
-import { RawClient } from "../../../engine/client/raw-client.ts";
-import type { Transaction } from "../../../engine/client/transaction.ts";
-import { TxnClient } from "../../../engine/client/txn-client.ts";
+import { RawClient } from "../../../engine/client/raw/raw-client.ts";
+import type { Transaction } from "../../../engine/client/txn/transaction.ts";
+import { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import { readUtf8 } from "../../../engine/protocol/utf8.ts";
 import type { World } from "../../kernel/world.ts";
 import { join } from "../../workloads/async-client.ts";

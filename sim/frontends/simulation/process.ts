@@ -2,12 +2,12 @@
  * One process of a user's program: a node of the simulated network with clocks of its own, and with
  * clients, which learn by themselves where regions are.
  */
-import { Backoff } from "../../../engine/client/backoff.ts";
+import { Backoff } from "../../../engine/client/calls/backoff.ts";
 import { type BytesLike, keyOf } from "../../../engine/client/bytes.ts";
-import { Cluster } from "../../../engine/client/cluster.ts";
+import { Cluster } from "../../../engine/client/routing/cluster.ts";
 import type { Answer, Observer, Ports } from "../../../engine/client/ports.ts";
-import { RawClient } from "../../../engine/client/raw-client.ts";
-import { TxnClient } from "../../../engine/client/txn-client.ts";
+import { RawClient } from "../../../engine/client/raw/raw-client.ts";
+import { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import type { PdCall, TikvCall } from "../../../engine/protocol/services.ts";
 import { readClock } from "../../clock/clock.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";

@@ -4,7 +4,7 @@
  */
 import type { ClientError } from "../../../engine/client/errors.ts";
 import type { CallOptions, Ports } from "../../../engine/client/ports.ts";
-import { Ending } from "../../../engine/client/signals.ts";
+import { Ending } from "../../../engine/client/calls/signals.ts";
 import type { PdCall, TikvCall } from "../../../engine/protocol/services.ts";
 import { narrate } from "../../base/trace/trace.ts";
 import { unloggedFaults } from "../../checkers/client/ended-transactions.ts";

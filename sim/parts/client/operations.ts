@@ -2,10 +2,10 @@
 import { Key, keyFromBytes } from "../../../engine/base/bytes.ts";
 import { keysLeftOut } from "../../../engine/client/backup/left-out.ts";
 import { restoreBackup } from "../../../engine/client/backup/restore.ts";
-import { collect } from "../../../engine/client/collector.ts";
-import type { RawClient } from "../../../engine/client/raw-client.ts";
-import type { Transaction } from "../../../engine/client/transaction.ts";
-import type { TxnClient } from "../../../engine/client/txn-client.ts";
+import { collect } from "../../../engine/client/gc/collector.ts";
+import type { RawClient } from "../../../engine/client/raw/raw-client.ts";
+import type { Transaction } from "../../../engine/client/txn/transaction.ts";
+import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import { Mutation, Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { libraryOf } from "../../workloads/library.ts";
 import { bytesOf } from "../../workloads/protocol/round.ts";

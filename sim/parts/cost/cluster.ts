@@ -1,11 +1,11 @@
 /** The cluster of the cost scenario, with its client and the storage of its backups. */
 import { assert } from "../../../engine/base/assert.ts";
 import type { Directory, Run } from "../../../engine/client/backup/ports.ts";
-import { Cluster } from "../../../engine/client/cluster.ts";
+import { Cluster } from "../../../engine/client/routing/cluster.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
-import { RawClient } from "../../../engine/client/raw-client.ts";
-import { Ending } from "../../../engine/client/signals.ts";
-import { TxnClient } from "../../../engine/client/txn-client.ts";
+import { RawClient } from "../../../engine/client/raw/raw-client.ts";
+import { Ending } from "../../../engine/client/calls/signals.ts";
+import { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import { DEFAULT_CONFIG } from "../../../engine/placement/config.ts";
 import { BACKUP_SOURCE } from "../../../engine/protocol/request-source.ts";
 import { ioOfAllCauses } from "../../../engine/storage/io-counts.ts";

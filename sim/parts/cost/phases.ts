@@ -3,7 +3,7 @@ import { Key, keyFromBytes, prefixEnd } from "../../../engine/base/bytes.ts";
 import { takeBackup } from "../../../engine/client/backup/backup.ts";
 import { openChain } from "../../../engine/client/backup/chain.ts";
 import { restoreBackup } from "../../../engine/client/backup/restore.ts";
-import { collect, DEFAULT_PLAN } from "../../../engine/client/collector.ts";
+import { collect, DEFAULT_PLAN } from "../../../engine/client/gc/collector.ts";
 import { isJoined, replicas } from "../../../engine/store/index.ts";
 import { below, type Random, shuffled } from "../../base/random.ts";
 import { orderLeader } from "../../cluster/admin.ts";

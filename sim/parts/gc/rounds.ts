@@ -3,8 +3,8 @@
  * regions. Each step changes the faults, locks and barriers, and then starts or continues a round.
  */
 import { composeTimestamp } from "../../../engine/base/timestamp.ts";
-import { Cluster } from "../../../engine/client/cluster.ts";
-import { collect, DEFAULT_PLAN, type GcProgress } from "../../../engine/client/collector.ts";
+import { Cluster } from "../../../engine/client/routing/cluster.ts";
+import { collect, DEFAULT_PLAN, type GcProgress } from "../../../engine/client/gc/collector.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
 import { below, between, pick, type Random } from "../../base/random.ts";

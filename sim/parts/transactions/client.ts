@@ -2,8 +2,8 @@
 import { type Key, keyToBytes } from "../../../engine/base/bytes.ts";
 import { physicalOf, Timestamp } from "../../../engine/base/timestamp.ts";
 import type { Transport } from "../../../engine/client/ports.ts";
-import { Ending } from "../../../engine/client/signals.ts";
-import type { TxnClient } from "../../../engine/client/txn-client.ts";
+import { Ending } from "../../../engine/client/calls/signals.ts";
+import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import {
   GetResponse,
   KeyError,

@@ -13,7 +13,7 @@ import { timestampAbove } from "../../../engine/client/backup/pd-calls.ts";
 import { BackupError, type Directory, type Run } from "../../../engine/client/backup/ports.ts";
 import { restoreBackup } from "../../../engine/client/backup/restore.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
-import { RawClient } from "../../../engine/client/raw-client.ts";
+import { RawClient } from "../../../engine/client/raw/raw-client.ts";
 import { pickNamed } from "../../base/decisions/choices.ts";
 import { below, pick, type Random } from "../../base/random.ts";
 import { RESTORED_PREFIX } from "../../checkers/backups.ts";

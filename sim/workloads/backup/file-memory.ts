@@ -6,7 +6,7 @@
 import { FileAdmission, fileOf, type HeldFile } from "../../../engine/br/file-admission.ts";
 import { Slots } from "../../../engine/br/limiters.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
-import { Ending } from "../../../engine/client/signals.ts";
+import { Ending } from "../../../engine/client/calls/signals.ts";
 import { regionErrorReply } from "../../../engine/region/errors.ts";
 import { seededDraws, settle } from "../../base/decisions/decisions.ts";
 import { pick } from "../../base/random.ts";

@@ -5,10 +5,10 @@ import {
   type Run,
   type Sizes,
 } from "../../../engine/client/backup/ports.ts";
-import { Cluster } from "../../../engine/client/cluster.ts";
+import { Cluster } from "../../../engine/client/routing/cluster.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
-import { Ending } from "../../../engine/client/signals.ts";
+import { Ending } from "../../../engine/client/calls/signals.ts";
 import { BACKUP_SOURCE } from "../../../engine/protocol/request-source.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
 import { type PerRun, perRun } from "../../kernel/run-state.ts";

@@ -2,9 +2,9 @@
 import { Key, keyAfter, keyToBytes } from "../../../engine/base/bytes.ts";
 import { allows } from "../../../engine/base/features.ts";
 import type { Timestamp } from "../../../engine/base/timestamp.ts";
-import { Cluster } from "../../../engine/client/cluster.ts";
+import { Cluster } from "../../../engine/client/routing/cluster.ts";
 import type { Ports, Signal } from "../../../engine/client/ports.ts";
-import type { TxnClient } from "../../../engine/client/txn-client.ts";
+import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import { Mutation } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { pick, type Random } from "../../base/random.ts";
 import { endpointsOf } from "../../kernel/endpoints.ts";

@@ -6,7 +6,7 @@ import { EMPTY_KEY, Key, prefixEnd } from "../../../engine/base/bytes.ts";
 import { takeBackup } from "../../../engine/client/backup/backup.ts";
 import type { Chain } from "../../../engine/client/backup/chain.ts";
 import { restoreBackup } from "../../../engine/client/backup/restore.ts";
-import type { TxnClient } from "../../../engine/client/txn-client.ts";
+import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import { below, type Random } from "../../base/random.ts";
 import { RESTORED_PREFIX } from "../../checkers/backups.ts";
 import { asynchronous } from "../async-client.ts";

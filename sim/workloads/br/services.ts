@@ -8,7 +8,7 @@ import { META_NAME } from "../../../engine/br/preflight.ts";
 import { Slots } from "../../../engine/br/limiters.ts";
 import { RestoreService } from "../../../engine/br/restore.ts";
 import type { Ports, Signal } from "../../../engine/client/ports.ts";
-import { Ending } from "../../../engine/client/signals.ts";
+import { Ending } from "../../../engine/client/calls/signals.ts";
 import type { ImportCall, ImportReply } from "../../../engine/protocol/services.ts";
 import { FAILED_PRECONDITION, UNAVAILABLE } from "../../../engine/protocol/status.ts";
 import { endStream, readStream, sendStream } from "../../../engine/protocol/stream.ts";

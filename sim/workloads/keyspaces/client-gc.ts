@@ -4,7 +4,7 @@
  */
 import { type Key, keyToBytes } from "../../../engine/base/bytes.ts";
 import { allows, BASE_LEVEL } from "../../../engine/base/features.ts";
-import type { Cluster } from "../../../engine/client/cluster.ts";
+import type { Cluster } from "../../../engine/client/routing/cluster.ts";
 import { Mutation, Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { pick } from "../../base/random.ts";
 import { leaderOf } from "../../cluster/admin.ts";

@@ -3,7 +3,7 @@
  * attempt.
  */
 import type { KeyRange } from "../../../engine/base/range.ts";
-import { Cluster } from "../../../engine/client/cluster.ts";
+import { Cluster } from "../../../engine/client/routing/cluster.ts";
 import type { Answer, Ports, Transport } from "../../../engine/client/ports.ts";
 import type { GetResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";

@@ -4,7 +4,7 @@ import { takeBackup } from "../../../engine/client/backup/backup.ts";
 import { BackupError, type Run } from "../../../engine/client/backup/ports.ts";
 import { restoreBackup } from "../../../engine/client/backup/restore.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
-import { RawClient } from "../../../engine/client/raw-client.ts";
+import { RawClient } from "../../../engine/client/raw/raw-client.ts";
 import { Volume } from "../backup/directory.ts";
 import { simulatedRun } from "../backup/host.ts";
 import type { StoreRound } from "./store-round.ts";

@@ -1,6 +1,6 @@
 /** A round is a short history that is checked on its own. This is what all kinds of round share. */
 import { type Key, keyToBytes } from "../../../engine/base/bytes.ts";
-import { Backoff } from "../../../engine/client/backoff.ts";
+import { Backoff } from "../../../engine/client/calls/backoff.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import { matches, show } from "../../checkers/protocol/match.ts";
 import { type Attempt, mismatch, type SearchResult } from "../../checkers/protocol/search.ts";

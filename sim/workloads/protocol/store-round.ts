@@ -1,8 +1,12 @@
 /** A round of requests to stores, on keys that no other round uses. */
 import { EMPTY_BYTES, Key, prefixEnd } from "../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
-import type { Backoff } from "../../../engine/client/backoff.ts";
-import { type Located, REPEATABLE, type SendOptions } from "../../../engine/client/cluster.ts";
+import type { Backoff } from "../../../engine/client/calls/backoff.ts";
+import {
+  type Located,
+  REPEATABLE,
+  type SendOptions,
+} from "../../../engine/client/routing/cluster.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import { CommandPri, Context, DiskFullOpt } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { TIKV_SERVICE } from "../../../engine/protocol/gen/tikvpb.ts";

@@ -3,11 +3,15 @@ import { assert } from "../../../engine/base/assert.ts";
 import { EMPTY_KEY } from "../../../engine/base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../../../engine/base/range.ts";
 import type { Timestamp } from "../../../engine/base/timestamp.ts";
-import { Backoff } from "../../../engine/client/backoff.ts";
-import { type Cluster, REPEATABLE, type SendOptions } from "../../../engine/client/cluster.ts";
-import { keyFailure } from "../../../engine/client/key-errors.ts";
-import { readFromOf, type ReplicaOptions } from "../../../engine/client/reading.ts";
-import { LockResolver } from "../../../engine/client/resolver.ts";
+import { Backoff } from "../../../engine/client/calls/backoff.ts";
+import {
+  type Cluster,
+  REPEATABLE,
+  type SendOptions,
+} from "../../../engine/client/routing/cluster.ts";
+import { keyFailure } from "../../../engine/client/locks/key-errors.ts";
+import { readFromOf, type ReplicaOptions } from "../../../engine/client/routing/reading.ts";
+import { LockResolver } from "../../../engine/client/locks/resolver.ts";
 import { KeyError } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { callOf } from "../calls.ts";
 import type { Page, ScanRequest } from "./checks.ts";

@@ -1,7 +1,7 @@
 /** What a program has asked of its clients and what it got, as data. Only a report formats it. */
 import type { Key } from "../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
-import type { Cluster } from "../../../engine/client/cluster.ts";
+import type { Cluster } from "../../../engine/client/routing/cluster.ts";
 import type { CallStack } from "../callers.ts";
 
 /** The most steps of an activity, pairs of a scan, and bytes of a value that are kept. */

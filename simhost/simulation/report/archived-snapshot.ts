@@ -2,12 +2,12 @@
 import type { Key } from "../../../engine/base/bytes.ts";
 import type { Timestamp } from "../../../engine/base/timestamp.ts";
 import { misuse } from "../../../engine/client/arguments.ts";
-import type { Backoff } from "../../../engine/client/backoff.ts";
+import type { Backoff } from "../../../engine/client/calls/backoff.ts";
 import type { Pair } from "../../../engine/client/bytes.ts";
-import type { Cluster } from "../../../engine/client/cluster.ts";
-import type { Page, PageRequest } from "../../../engine/client/paging.ts";
-import { LockResolver } from "../../../engine/client/resolver.ts";
-import { checkedTimestamp, Snapshot } from "../../../engine/client/snapshot.ts";
+import type { Cluster } from "../../../engine/client/routing/cluster.ts";
+import type { Page, PageRequest } from "../../../engine/client/routing/paging.ts";
+import { LockResolver } from "../../../engine/client/locks/resolver.ts";
+import { checkedTimestamp, Snapshot } from "../../../engine/client/txn/snapshot.ts";
 import { GetResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import {
   countUpTo,

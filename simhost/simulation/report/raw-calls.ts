@@ -1,5 +1,5 @@
 /** Records the calls of a raw client. A write is recorded when it begins, as it may never end. */
-import type { RawClient, Swap } from "../../../engine/client/raw-client.ts";
+import type { RawClient, Swap } from "../../../engine/client/raw/raw-client.ts";
 import { captureStack } from "../callers.ts";
 import { type Activity, copyOf } from "./activity.ts";
 import { noting, recordReads } from "./reads.ts";

@@ -1,5 +1,5 @@
 /** The activities of one run, and the wrapper through which a method's calls become steps. */
-import type { Cluster } from "../../../engine/client/cluster.ts";
+import type { Cluster } from "../../../engine/client/routing/cluster.ts";
 import { connectionOf } from "../../../engine/client/connection.ts";
 import { publishedOf } from "../../../sim/checkers/published/state.ts";
 import type { World } from "../../../sim/kernel/world.ts";

@@ -1,8 +1,8 @@
 /** Records a program's calls, checks its invariant afterwards, and explains a failure. */
-import { RawClient } from "../../../engine/client/raw-client.ts";
-import type { Snapshot } from "../../../engine/client/snapshot.ts";
-import type { Transaction } from "../../../engine/client/transaction.ts";
-import type { TxnClient } from "../../../engine/client/txn-client.ts";
+import { RawClient } from "../../../engine/client/raw/raw-client.ts";
+import type { Snapshot } from "../../../engine/client/txn/snapshot.ts";
+import type { Transaction } from "../../../engine/client/txn/transaction.ts";
+import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import type { Line } from "../../../sim/base/trace/trace.ts";
 import { transactionAuthors } from "../../../sim/checkers/authors.ts";
 import type { Reviewer } from "../../../sim/frontends/simulation/ending.ts";

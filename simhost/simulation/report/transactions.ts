@@ -5,11 +5,11 @@
 import { type BytesLike, bytesOf, keyOf } from "../../../engine/client/bytes.ts";
 import type { WatchEvent } from "../../../engine/client/feed/watch.ts";
 import type { TransactionFacts } from "../../../engine/client/ports.ts";
-import type { Body } from "../../../engine/client/retries.ts";
-import type { Snapshot } from "../../../engine/client/snapshot.ts";
-import type { Transaction } from "../../../engine/client/transaction.ts";
-import type { PutOptions } from "../../../engine/client/transaction-options.ts";
-import type { TxnClient } from "../../../engine/client/txn-client.ts";
+import type { Body } from "../../../engine/client/txn/retries.ts";
+import type { Snapshot } from "../../../engine/client/txn/snapshot.ts";
+import type { Transaction } from "../../../engine/client/txn/transaction.ts";
+import type { PutOptions } from "../../../engine/client/txn/transaction-options.ts";
+import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import { lifeOf } from "../../../sim/frontends/simulation/supervisor.ts";
 import { captureStack } from "../callers.ts";
 import { inside } from "../context.ts";

@@ -1,10 +1,10 @@
 /** One use of each public call. The build fails if a class gets a method that is missing here. */
 import * as assert from "uvu/assert";
 import { Timestamp } from "../../../engine/base/timestamp.ts";
-import type { RawClient } from "../../../engine/client/raw-client.ts";
-import type { Snapshot } from "../../../engine/client/snapshot.ts";
-import type { Transaction } from "../../../engine/client/transaction.ts";
-import type { TxnClient } from "../../../engine/client/txn-client.ts";
+import type { RawClient } from "../../../engine/client/raw/raw-client.ts";
+import type { Snapshot } from "../../../engine/client/txn/snapshot.ts";
+import type { Transaction } from "../../../engine/client/txn/transaction.ts";
+import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import { codecs, subspace } from "../../../runtime/client/index.ts";
 
 /** The rows of one call. The size of the call is their number, and the length of its value. */

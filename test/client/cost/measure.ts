@@ -1,8 +1,8 @@
 /** Runs a public call on a new client, again on the warm client, and then across two failovers. */
-import type { Cluster, KeySpace } from "../../../engine/client/cluster.ts";
+import type { Cluster, KeySpace } from "../../../engine/client/routing/cluster.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
-import { RawClient } from "../../../engine/client/raw-client.ts";
-import { TxnClient } from "../../../engine/client/txn-client.ts";
+import { RawClient } from "../../../engine/client/raw/raw-client.ts";
+import { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import { RAW_USES, type Rows, TXN_USES, type Use } from "./calls.ts";
 import { MockCluster, rowKey, ROWS } from "./mock-cluster.ts";
 import { COMMIT_AFTER_MS } from "./mock-feed.ts";

@@ -6,7 +6,7 @@ import { setImmediate as turn } from "node:timers/promises";
 import { EMPTY_KEY, type Key } from "../../../engine/base/bytes.ts";
 import { buildTag, LATEST_LEVEL } from "../../../engine/base/features.ts";
 import { encodeMemcomparable } from "../../../engine/base/memcomparable.ts";
-import { Cluster, type KeySpace } from "../../../engine/client/cluster.ts";
+import { Cluster, type KeySpace } from "../../../engine/client/routing/cluster.ts";
 import type {
   Answer,
   CallOptions,

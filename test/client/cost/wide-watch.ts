@@ -1,10 +1,10 @@
 /** A watch of all regions of the mock cluster. Its stores send only what the test tells them to. */
 import * as assert from "uvu/assert";
-import type { Cluster } from "../../../engine/client/cluster.ts";
+import type { Cluster } from "../../../engine/client/routing/cluster.ts";
 import { FeedInbox } from "../../../engine/client/feed/inbox.ts";
 import type { WatchEvent } from "../../../engine/client/feed/watch.ts";
 import type { FeedStream } from "../../../engine/client/ports.ts";
-import { TxnClient } from "../../../engine/client/txn-client.ts";
+import { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import {
   ChangeDataEvent,
   type ChangeDataRequest,

@@ -5,10 +5,10 @@
 import { equal, ok } from "uvu/assert";
 import type { Key } from "../../../engine/base/bytes.ts";
 import { describeProblems } from "../../../engine/base/problems.ts";
-import { Backoff } from "../../../engine/client/backoff.ts";
-import { Cluster, REPEATABLE } from "../../../engine/client/cluster.ts";
+import { Backoff } from "../../../engine/client/calls/backoff.ts";
+import { Cluster, REPEATABLE } from "../../../engine/client/routing/cluster.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
-import { RawClient } from "../../../engine/client/raw-client.ts";
+import { RawClient } from "../../../engine/client/raw/raw-client.ts";
 import { SplitRegionRequest } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { hasHungDisk } from "../../../engine/store/index.ts";
 import { readClock } from "../../../sim/clock/clock.ts";

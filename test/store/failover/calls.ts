@@ -1,14 +1,14 @@
 /** The kinds of call that must survive the fault of one node. Each has its own keys and clients. */
 import { equal, is, ok } from "uvu/assert";
 import type { Key } from "../../../engine/base/bytes.ts";
-import { Backoff } from "../../../engine/client/backoff.ts";
+import { Backoff } from "../../../engine/client/calls/backoff.ts";
 import { bytesOf } from "../../../engine/client/bytes.ts";
-import type { Cluster } from "../../../engine/client/cluster.ts";
+import type { Cluster } from "../../../engine/client/routing/cluster.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
-import type { RawClient } from "../../../engine/client/raw-client.ts";
-import { contextOf } from "../../../engine/client/regions.ts";
-import type { TransactionOptions } from "../../../engine/client/transaction-options.ts";
-import type { TxnClient } from "../../../engine/client/txn-client.ts";
+import type { RawClient } from "../../../engine/client/raw/raw-client.ts";
+import { contextOf } from "../../../engine/client/routing/regions.ts";
+import type { TransactionOptions } from "../../../engine/client/txn/transaction-options.ts";
+import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import type { Error as RegionError } from "../../../engine/protocol/gen/errorpb.ts";
 import {
   type Context,

@@ -1,5 +1,5 @@
 /** Runs the round of garbage collection that a real cluster runs during a very long pause. */
-import { collect, DEFAULT_PLAN } from "../../../../engine/client/collector.ts";
+import { collect, DEFAULT_PLAN } from "../../../../engine/client/gc/collector.ts";
 import { later } from "../../../cluster/later.ts";
 import { AUDITOR } from "../../../kernel/names.ts";
 import type { World } from "../../../kernel/world.ts";

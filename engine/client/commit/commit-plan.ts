@@ -1,0 +1,63 @@
+/** Decides under which start ts, primary and locks a transaction's writes are committed. */
+import { assert } from "../../base/assert.ts";
+import type { Key } from "../../base/bytes.ts";
+import type { Timestamp } from "../../base/timestamp.ts";
+import type { Buffer } from "../txn/buffer.ts";
+import type { CommitPlan } from "./commit.ts";
+import type { Heartbeat } from "../locks/heartbeat.ts";
+import type { PessimisticLocks } from "../locks/locking.ts";
+import { bytesOfWrites } from "./mutations.ts";
+import type { ReadValidation } from "./read-validation.ts";
+import type { RetryLocks } from "../txn/retry-locks.ts";
+import type { SerializableReads } from "./serializable.ts";
+import type { TransactionOptions } from "../txn/transaction-options.ts";
+
+/** The dependencies of a transaction that has writes. */
+export interface Committing {
+  readonly startTs: Timestamp;
+  readonly options: TransactionOptions;
+  readonly buffer: Buffer;
+  readonly locks: PessimisticLocks;
+  readonly heartbeat: Heartbeat;
+  readonly reads: ReadValidation | undefined;
+  readonly serializable: SerializableReads | undefined;
+}
+
+/**
+ * Starts the heartbeats of the commit. `lockedPrimary` is that of a pessimistic transaction. `held`
+ * is undefined also if those locks have expired: the commit is then an ordinary optimistic one.
+ */
+export function planOf(
+  dependencies: Committing,
+  lockedPrimary: Key | undefined,
+  held: RetryLocks | undefined,
+): CommitPlan {
+  const { options, buffer, reads, serializable } = dependencies;
+  const { startTs, locks, heartbeat } = held ?? dependencies;
+  for (const key of held?.keys ?? []) buffer.set(key, { type: "lock" });
+  const writes = [...buffer.entries()];
+  const primary = held?.keys[0] ?? lockedPrimary ?? writes[0]?.[0];
+  assert(primary !== undefined && buffer.get(primary) !== undefined, "the primary is written");
+  // Undefined if the prewrite itself fails on any change of what was read.
+  const validate = serializable?.validation(
+    startTs,
+    (key) => reads?.isCurrent(key) ?? buffer.get(key) !== undefined,
+  );
+  return {
+    startTs,
+    primary,
+    writes,
+    ttlMs: heartbeat.startCommit(primary, writes.length, bytesOfWrites(writes)),
+    asyncCommit: options.asyncCommit ?? true,
+    onePhase: options.onePC ?? true,
+    forUpdateTs: locks.forUpdateTs,
+    isLocked: (key) => locks.has(key),
+    primaryLocked: () => heartbeat.onPrimaryLocked(),
+    validate:
+      validate &&
+      ((backoff, commitTs) => {
+        heartbeat.start(primary);
+        return validate(backoff, commitTs);
+      }),
+  };
+}

@@ -1,0 +1,114 @@
+/**
+ * Prevents lost updates in pessimistic transactions. A pessimistic lock succeeds on the newest
+ * version of a key, so the stores do not notice that a write rests on an older one. The client
+ * therefore records what it reads from its snapshot, and checks those keys once they are locked.
+ */
+import { equalBytes, type Key, keyAfter } from "../../base/bytes.ts";
+import type { KeyRange } from "../../base/range.ts";
+import type { Backoff } from "../calls/backoff.ts";
+import { mapConcurrently, sizeOfKey, splitBySize } from "../routing/batches.ts";
+import type { Buffer } from "../txn/buffer.ts";
+import { changedError } from "../locks/key-errors.ts";
+import { MIN_STEP_KEYS } from "../locks/lock-batches.ts";
+import type { PessimisticLocks } from "../locks/locking.ts";
+import { ReadSet } from "./read-set.ts";
+import type { Snapshot } from "../txn/snapshot.ts";
+
+export class ReadValidation {
+  readonly #snapshot: Snapshot;
+  readonly #locks: PessimisticLocks;
+  readonly #buffer: Buffer;
+  readonly #read = new ReadSet();
+  /** Keys of `lockKeys` that had not been read when they were locked. */
+  readonly #lockedUnread = new Set<Key>();
+  /** Keys that a scan has read from the snapshot after they were written. */
+  readonly #readAfterWrite = new Set<Key>();
+  readonly #unchanged = new Set<Key>();
+
+  constructor(snapshot: Snapshot, locks: PessimisticLocks, buffer: Buffer) {
+    this.#snapshot = snapshot;
+    this.#locks = locks;
+    this.#buffer = buffer;
+  }
+
+  addKey(key: Key): void {
+    this.#read.add({ start: key, end: keyAfter(key) });
+  }
+
+  /** A page of a scan that sees only the writes in `seen`. */
+  addRange({ start, end }: KeyRange, seen: Buffer): void {
+    this.#read.add({ start, end });
+    for (const [key, { type }] of this.#buffer.entries({ start, end }))
+      if (type !== "lock" && !seen.overrides(key)) this.#readAfterWrite.add(key);
+  }
+
+  /** Throws `conflict` if the locked `key` was read from the snapshot and has changed since. */
+  async checkWrite(backoff: Backoff, key: Key, isLockOnly: boolean): Promise<void> {
+    if (!this.#needsCheck(key)) return;
+    if (!this.#read.has(key)) {
+      if (isLockOnly) this.#lockedUnread.add(key);
+      return;
+    }
+    await this.#checkUnchanged(backoff, key);
+  }
+
+  /** As `checkWrite`, for keys that `lockKeys` has locked together. */
+  async checkLocks(backoff: Backoff, keys: readonly Key[]): Promise<void> {
+    await this.#findUnchanged(backoff, keys);
+    for (const key of keys) await this.checkWrite(backoff, key, true);
+  }
+
+  /** Finds unchanged keys with batch gets, so that only the others need a request each. */
+  async #findUnchanged(backoff: Backoff, keys: readonly Key[]): Promise<void> {
+    const unchecked = keys.filter((key) => this.#needsCheck(key) && this.#read.has(key));
+    if (unchecked.length < MIN_STEP_KEYS) return;
+    const newest = this.#snapshot.at(this.#locks.forUpdateTs);
+    for (const batch of splitBySize(unchecked, sizeOfKey)) {
+      const present = batch.filter((key) => this.#locks.exists(key));
+      for (const [key, { commitTs = 0n }] of await newest.getKeys(backoff, present, true))
+        if (commitTs > 0n && commitTs <= this.#snapshot.timestamp) this.#unchanged.add(key);
+      const absent = batch.filter((key) => !this.#locks.exists(key));
+      const deleted = await this.#snapshot.getKeys(backoff, absent);
+      for (const key of absent) if (!deleted.has(key)) this.#unchanged.add(key);
+    }
+  }
+
+  /** After its first write, a key is read from the buffer, or checked by the commit. */
+  #needsCheck(key: Key): boolean {
+    return this.#buffer.get(key)?.type === "lock" && !this.#unchanged.has(key);
+  }
+
+  async #checkUnchanged(backoff: Backoff, key: Key): Promise<void> {
+    if (await this.#hasChanged(backoff, key))
+      throw changedError("write", key, this.#snapshot.timestamp);
+    this.#unchanged.add(key);
+  }
+
+  /** True if `key` is locked and its newest version is known to be the snapshot's. */
+  isCurrent(key: Key): boolean {
+    return this.#unchanged.has(key) && this.#locks.exists(key);
+  }
+
+  /** The same check for keys that were read after `lockKeys` or a write had locked them. */
+  async checkCommit(backoff: Backoff): Promise<void> {
+    const keys = [...this.#lockedUnread].filter((key) => this.#read.has(key));
+    if (keys.length > 0) await this.#findUnchanged(backoff, keys);
+    await mapConcurrently(backoff, keys, (own, key) => this.checkWrite(own, key, true));
+    const written = [...this.#readAfterWrite].filter((key) => !this.#unchanged.has(key));
+    await mapConcurrently(backoff, written, (own, key) => this.#checkUnchanged(own, key));
+  }
+
+  /** Locks and rollbacks of others are no change. Nor is a key that was and is absent. */
+  async #hasChanged(backoff: Backoff, key: Key): Promise<boolean> {
+    if (this.#locks.exists(key)) {
+      const newest = this.#snapshot.at(this.#locks.forUpdateTs);
+      const { commitTs } = await newest.getVersion(backoff, key, true);
+      if (commitTs > 0n) return commitTs > this.#snapshot.timestamp;
+    }
+    // A store returns no commit timestamp for an absent key, and an older TiKV for none at all.
+    await this.#locks.loadValue(backoff, this.#snapshot, key);
+    const locked = this.#locks.lockedValue(key);
+    const read = await this.#snapshot.getKey(backoff, key);
+    return read === undefined || locked === undefined ? read !== locked : !equalBytes(read, locked);
+  }
+}

@@ -1,0 +1,239 @@
+/**
+ * Serializable isolation. When its writes are prewritten, a transaction checks that nothing that it
+ * read has a version between its start and commit timestamps. It has then read and written at the
+ * commit timestamp, and commit timestamps give the serial order. An expiry counts as a delete.
+ *
+ * The check is a read at the commit timestamp. It meets the lock of any transaction that may still
+ * commit at or below it, and raises the stores' `max_ts`, so later prewrites commit above it.
+ */
+import { EMPTY_KEY, type Key, keyAfter } from "../../base/bytes.ts";
+import { type KeyRange, within } from "../../base/range.ts";
+import type { Timestamp } from "../../base/timestamp.ts";
+import { isExpiredAt } from "../../mvcc/expiry.ts";
+import {
+  BatchGetRequest,
+  type Context,
+  type LockInfo,
+  ScanRequest,
+} from "../../protocol/gen/kvrpcpb.ts";
+import type { Backoff } from "../calls/backoff.ts";
+import { forEachBatch, itself, mapConcurrently, sizeOfKey } from "../routing/batches.ts";
+import { type Cluster, type Located, REPEATABLE } from "../routing/cluster.ts";
+import type { Validate } from "./commit.ts";
+import { ClientError } from "../errors.ts";
+import {
+  changedError,
+  describeLock,
+  expiredReadError,
+  keyFailure,
+  lockConflict,
+} from "../locks/key-errors.ts";
+import { ReadSet } from "./read-set.ts";
+import { readInPages } from "../routing/reply-size.ts";
+import type { LockResolver } from "../locks/resolver.ts";
+
+/** From this many single keys on, a batch get checks those that exist before any is scanned. */
+const BATCH_KEYS = 4;
+/** Changes and locks in one reply. One change is enough to fail. */
+const SCAN_LIMIT = 256;
+/** Pauses for the locks in one range, about a second in all. */
+const MAX_WAITS = 7;
+
+/** What a serializable transaction has read from its snapshot. */
+export class SerializableReads {
+  readonly #cluster: Cluster;
+  readonly #resolver: LockResolver;
+  readonly #startTs: Timestamp;
+  readonly #read = new ReadSet();
+  /** Ranges of one key. A scan reports no expiry, so these are checked even if they are locked. */
+  readonly #scanned = new Set<Key>();
+  /** The earliest expiry among the values read by key. No lock keeps a value from expiring. */
+  #firstExpiry: { readonly key: Key; readonly expiresAtMs: number } | undefined;
+
+  constructor(cluster: Cluster, resolver: LockResolver, startTs: Timestamp) {
+    this.#cluster = cluster;
+    this.#resolver = resolver;
+    this.#startTs = startTs;
+  }
+
+  addKey(key: Key): void {
+    this.#read.add({ start: key, end: keyAfter(key) });
+  }
+
+  readonly addRange = (range: KeyRange): void => {
+    this.#read.add(range);
+    if (isOneKey(range)) this.#scanned.add(range.start);
+  };
+
+  readonly addExpiry = (key: Key, expiresAtMs: number): void => {
+    if (expiresAtMs !== 0 && expiresAtMs < (this.#firstExpiry?.expiresAtMs ?? Infinity))
+      this.#firstExpiry = { key, expiresAtMs };
+  };
+
+  /** The first key of the read range that holds `key`, or else `key`. */
+  startOfRange(key: Key): Key {
+    const start = this.#read.rangeOf(key)?.start ?? key;
+    return start === EMPTY_KEY ? keyAfter(start) : start;
+  }
+
+  /**
+   * Undefined if nothing but keys that are `protectedByLock` was read, and none expires. `lockTs`
+   * is the start ts in the transaction's own locks.
+   */
+  validation(lockTs: Timestamp, protectedByLock: (key: Key) => boolean): Validate | undefined {
+    const all = this.#read.ranges();
+    const keys = all
+      .filter(isOneKey)
+      .map(({ start }) => start)
+      .filter((key) => this.#scanned.has(key) || !protectedByLock(key));
+    const ranges = all.filter((range) => !isOneKey(range));
+    const first = this.#firstExpiry;
+    if (keys.length + ranges.length === 0 && first === undefined) return undefined;
+    return (backoff, commitTs) => {
+      if (first !== undefined && isExpiredAt(first, commitTs)) throw expiredReadError(first.key);
+      const validator = new Validator(
+        this.#cluster,
+        this.#resolver,
+        this.#startTs,
+        lockTs,
+        commitTs,
+      );
+      return validator.check(backoff, keys, ranges);
+    };
+  }
+}
+
+const isOneKey = ({ start, end }: KeyRange): boolean => end === keyAfter(start);
+
+/** Looks for versions above `startTs` and at or below `commitTs`, on the regions' leaders. */
+class Validator {
+  readonly #cluster: Cluster;
+  readonly #resolver: LockResolver;
+  readonly #startTs: Timestamp;
+  readonly #lockTs: Timestamp;
+  readonly #commitTs: Timestamp;
+  /** The transaction itself, and those that were pushed above its commit timestamp. */
+  readonly #ignored: Set<bigint>;
+
+  constructor(
+    cluster: Cluster,
+    resolver: LockResolver,
+    startTs: Timestamp,
+    lockTs: Timestamp,
+    commitTs: Timestamp,
+  ) {
+    this.#cluster = cluster;
+    this.#resolver = resolver;
+    this.#startTs = startTs;
+    this.#commitTs = commitTs;
+    this.#lockTs = lockTs;
+    this.#ignored = new Set([lockTs]);
+  }
+
+  /** Throws `conflict` if there is such a version, or a lock that may become one. */
+  async check(backoff: Backoff, keys: readonly Key[], ranges: readonly KeyRange[]): Promise<void> {
+    const left = keys.length < BATCH_KEYS ? keys : await this.#checkExisting(backoff, keys);
+    const all = [...left.map((key) => ({ start: key, end: keyAfter(key) })), ...ranges];
+    await mapConcurrently(backoff, all, (own, range) => this.#checkRange(own, range));
+  }
+
+  /** Returns the keys that are absent or locked: a get has no commit timestamp for them. */
+  async #checkExisting(backoff: Backoff, keys: readonly Key[]): Promise<readonly Key[]> {
+    const left = new Set(keys);
+    const fields = { version: this.#commitTs, needCommitTs: true };
+    await forEachBatch(this.#cluster, backoff, keys, itself, sizeOfKey, (own, { located, items }) =>
+      readInPages(items, async (page) => {
+        const sent = await this.#cluster.sendTo(own, located, REPEATABLE, (context) => ({
+          method: "KvBatchGet",
+          request: BatchGetRequest.make({ context: this.#context(context), keys: page, ...fields }),
+        }));
+        if (sent.type === "moved") return undefined;
+        for (const { key, commitTs } of sent.response.pairs) {
+          if (commitTs > this.#startTs) throw changedError("read", key, this.#startTs);
+          if (commitTs > 0n) left.delete(key);
+        }
+        return sent.response.pairs;
+      }),
+    );
+    return [...left];
+  }
+
+  async #checkRange(backoff: Backoff, { start, end }: KeyRange): Promise<void> {
+    for (let from = start, waits = 0; ;) {
+      const located = await this.#cluster.locate(backoff, from);
+      const subrange = within({ start: from, end }, located);
+      const locks = await this.#scan(backoff, located, subrange);
+      if (locks === undefined) continue;
+      if (locks.length === 0) {
+        if (subrange.end === end) return;
+        from = subrange.end;
+        continue;
+      }
+      const blocking = await this.#blocking(backoff, locks);
+      if (blocking === undefined) continue;
+      // Wait-die: only the older of two waits. The wait is bounded all the same, because a holder
+      // that does not validate may be waiting for this transaction in its prewrite.
+      if (blocking.lockVersion < this.#lockTs || waits === MAX_WAITS) throw lockConflict(blocking);
+      waits += 1;
+      await backoff.wait("lock_fast", describeLock(blocking));
+    }
+  }
+
+  /** Throws for a change in `subrange`, and returns its locks. Undefined: ask again. */
+  async #scan(
+    backoff: Backoff,
+    located: Located,
+    subrange: KeyRange,
+  ): Promise<readonly LockInfo[] | undefined> {
+    const versions = { withTimestamps: true, changedAfter: this.#startTs, version: this.#commitTs };
+    const fields = {
+      startKey: subrange.start,
+      endKey: subrange.end,
+      limit: SCAN_LIMIT,
+      keyOnly: true,
+    };
+    let storeId = 0;
+    const sent = await this.#cluster.sendTo(backoff, located, REPEATABLE, (context) => {
+      storeId = context.peer?.storeId ?? 0;
+      const request = ScanRequest.make({ context: this.#context(context), ...fields, ...versions });
+      return { method: "KvScan", request };
+    });
+    if (sent.type === "moved" || !(await this.#hasUnderstood(backoff, storeId))) return undefined;
+    const { pairs, error } = sent.response;
+    const changed = pairs.find((pair) => pair.error === undefined);
+    if (changed !== undefined) throw changedError("read", changed.key, this.#startTs);
+    const errors = error === undefined ? pairs.flatMap((pair) => pair.error ?? []) : [error];
+    return errors.map((one) => {
+      if (one.locked === undefined) throw keyFailure(one);
+      return one.locked;
+    });
+  }
+
+  /**
+   * An older store ignores `changed_after`, and its reply would hide deletes. False if the store
+   * was upgraded since the client last looked it up.
+   */
+  async #hasUnderstood(backoff: Backoff, storeId: number): Promise<boolean> {
+    const { stores } = this.#cluster;
+    if (stores.supports(storeId, "change_scans")) return true;
+    stores.forgetAddress(storeId);
+    await stores.addressOf(backoff, storeId);
+    if (stores.supports(storeId, "change_scans")) return false;
+    const text = `serializable isolation needs stores of feature level 3: upgrade store ${storeId}`;
+    throw new ClientError("refused", text);
+  }
+
+  /** Resolves or pushes `locks`, and returns the oldest that is still in the way. */
+  async #blocking(backoff: Backoff, locks: readonly LockInfo[]): Promise<LockInfo | undefined> {
+    let oldest: LockInfo | undefined;
+    for (const { lock, pushed } of await this.#resolver.liveLocks(backoff, locks, this.#commitTs)) {
+      if (pushed) this.#ignored.add(lock.lockVersion);
+      else if (oldest === undefined || lock.lockVersion < oldest.lockVersion) oldest = lock;
+    }
+    return oldest;
+  }
+
+  #context(context: Context): Context {
+    return { ...context, resolvedLocks: [...this.#ignored] };
+  }
+}

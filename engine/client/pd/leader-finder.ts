@@ -1,0 +1,159 @@
+/**
+ * Finds the leader of the placement driver for the client library. The client stays with the first
+ * cluster that it reaches, and follows the changes of its members.
+ */
+import { GetMembersRequest } from "../../protocol/gen/pdpb.ts";
+import type { PdCall, TikvCall } from "../../protocol/services.ts";
+import { UNAUTHENTICATED, UNIMPLEMENTED } from "../../protocol/status.ts";
+import type { Backoff } from "../calls/backoff.ts";
+import { ClientError } from "../errors.ts";
+import { describeFailures, type Lookup, Members, REFRESH_MEMBERS_MS } from "./members.ts";
+import type { CallOptions, Ports } from "../ports.ts";
+import { SharedLookups } from "../calls/shared-lookups.ts";
+
+export const NOT_PD = "not a PD endpoint, perhaps a store: GetMembers is unimplemented";
+const LOOKUP_TIMEOUT_MS = 1000;
+
+type TimestampRange = readonly [least: bigint, greatest: bigint];
+
+const widened = (range: TimestampRange | undefined, ts: bigint): TimestampRange => [
+  range !== undefined && range[0] < ts ? range[0] : ts,
+  range !== undefined && range[1] > ts ? range[1] : ts,
+];
+
+/** The timestamp at which a call reads or locks. Calls that only end a transaction have none. */
+export function startTsOf({ method, request }: TikvCall): bigint | undefined {
+  if (method === "KvGet" || method === "KvBatchGet" || method === "KvScan") return request.version;
+  if (method === "KvPrewrite" || method === "KvPessimisticLock") return request.startVersion;
+  return method === "Coprocessor" ? request.startTs : undefined;
+}
+
+/** Clients of one transport may share one, and then stay with the same cluster. */
+export class LeaderFinder {
+  readonly #ports: Ports;
+  readonly #members: Members;
+  readonly #searches = new SharedLookups<"leader", string>();
+  #leader: string | undefined;
+  #isRefreshing = false;
+  #isBootstrapped: boolean | undefined;
+  /** The timestamps from a cluster that the client may still leave, and from those it has left. */
+  #provisional: TimestampRange | undefined;
+  #void: TimestampRange | undefined;
+
+  constructor(ports: Ports, endpoints: readonly string[]) {
+    this.#ports = ports;
+    this.#members = new Members(endpoints);
+  }
+
+  /** 0 until a leader has been found. */
+  get cluster(): bigint {
+    return this.#members.cluster;
+  }
+
+  /** The last leader found, unless a call to it has failed since. */
+  get leader(): string | undefined {
+    return this.#leader;
+  }
+
+  forgetLeader(): void {
+    this.#leader = undefined;
+  }
+
+  /**
+   * A cluster that has only ever said that it has no store holds nothing of the client's, and
+   * `recover-pd` may replace its id. The client may leave it for another.
+   */
+  noteBootstrapped(isBootstrapped: boolean): void {
+    this.#isBootstrapped ||= isBootstrapped;
+  }
+
+  noteTimestamp(ts: bigint): void {
+    if (this.#isBootstrapped !== true) this.#provisional = widened(this.#provisional, ts);
+  }
+
+  /** A timestamp of a cluster that the client has left may lie before this one's last commits. */
+  checkTimestamp(call: TikvCall): void {
+    if (this.#void === undefined) return;
+    const ts = startTsOf(call);
+    if (ts === undefined || ts < this.#void[0] || ts > this.#void[1]) return;
+    throw new ClientError("expired", `timestamp ${ts} is from before the recovery of PD`);
+  }
+
+  /** Why an answer with this cluster id does not count, if so. */
+  mismatch(cluster: bigint): string | undefined {
+    return this.#members.mismatch(cluster);
+  }
+
+  /** Returns the leader's address. Concurrent callers share one search. */
+  find(backoff: Backoff): Promise<string> {
+    return this.#searches.run(backoff, "leader", (own) => this.#search(own));
+  }
+
+  /** Asks the members, one after another, until one names the leader. */
+  async #search(backoff: Backoff): Promise<string> {
+    if (this.#members.endpoints().length === 0)
+      throw new ClientError("misuse", "the list of PD endpoints is empty");
+    const failures = new Map<string, string>();
+    const problem = (): string => `cannot find the PD leader (${describeFailures(failures)})`;
+    for (;;) {
+      for (const endpoint of this.#eachEndpoint()) {
+        const timeoutMs = backoff.timeoutMs(LOOKUP_TIMEOUT_MS);
+        const found = await this.#ask(endpoint, { timeoutMs, signal: backoff.signal });
+        if (found.type === "leader") return found.leader;
+        // The other callers must not get this one's abort as the cause of their timeouts.
+        if (backoff.signal?.aborted === true) backoff.giveUp();
+        failures.set(endpoint, found.problem);
+        backoff.noteFailure(problem());
+      }
+      await backoff.wait("placement_rpc", problem());
+    }
+  }
+
+  /** Includes the endpoints that are learned meanwhile. */
+  *#eachEndpoint(first?: string): Generator<string> {
+    const asked = new Set<string>();
+    const next = (): string | undefined => this.#members.endpoints().find((one) => !asked.has(one));
+    for (let endpoint = first ?? next(); endpoint !== undefined; endpoint = next()) {
+      asked.add(endpoint);
+      yield endpoint;
+    }
+  }
+
+  async #ask(endpoint: string, options: CallOptions): Promise<Lookup> {
+    const { transport } = this.#ports;
+    const call: PdCall = { method: "GetMembers", request: GetMembersRequest.make() };
+    const answer = await transport.pd(endpoint, call, options);
+    // The client's TLS options are wrong, which no retry changes.
+    if (!answer.ok && answer.code === UNAUTHENTICATED && this.cluster === 0n)
+      throw new ClientError("refused", answer.message);
+    if (!answer.ok)
+      return { type: "failed", problem: answer.code === UNIMPLEMENTED ? NOT_PD : answer.message };
+    if (answer.reply.method !== "GetMembers") return { type: "failed", problem: NOT_PD };
+    const { response } = answer.reply;
+    const isFirst = this.cluster === 0n;
+    const cluster = response.header?.clusterId ?? 0n;
+    if (this.#isBootstrapped === false && cluster !== 0n && cluster !== this.cluster) {
+      this.#members.cluster = cluster;
+      this.#isBootstrapped = undefined;
+      this.#void = this.#provisional;
+    }
+    const found = this.#members.read(response);
+    if (found.type !== "leader") return found;
+    this.#members.cluster = found.cluster;
+    this.#leader = found.leader;
+    if (isFirst) transport.repeat?.(REFRESH_MEMBERS_MS, () => void this.#refresh());
+    return found;
+  }
+
+  /** An idle client must know the new members before the last of the old ones leaves. */
+  async #refresh(): Promise<void> {
+    if (this.#isRefreshing) return;
+    this.#isRefreshing = true;
+    for (const endpoint of this.#eachEndpoint(this.#leader)) {
+      const found = await this.#ask(endpoint, { timeoutMs: LOOKUP_TIMEOUT_MS, signal: undefined });
+      if (found.type === "leader") break;
+      if (endpoint === this.#leader) this.forgetLeader();
+    }
+    this.#isRefreshing = false;
+  }
+}

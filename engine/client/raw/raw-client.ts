@@ -1,0 +1,334 @@
+/**
+ * The raw API: single keys and ranges without transactions. Each call on one key is
+ * linearizable, also if it is repeated (`write-fence.ts`).
+ * Operations on several keys are atomic within a region only.
+ */
+import { EMPTY_BYTES, EMPTY_KEY, type Key } from "../../base/bytes.ts";
+import {
+  type Context,
+  KvPair,
+  RawBatchDeleteRequest,
+  RawBatchGetRequest,
+  RawBatchPutRequest,
+  RawCASRequest,
+  RawDeleteRangeRequest,
+  RawDeleteRequest,
+  RawGetKeyTTLRequest,
+  RawGetRequest,
+  RawPutRequest,
+  RawScanRequest,
+} from "../../protocol/gen/kvrpcpb.ts";
+import type { TikvCall } from "../../protocol/services.ts";
+import { listOf, pairsOf, whole } from "../arguments.ts";
+import { Backoff, TIMEOUT_MS } from "../calls/backoff.ts";
+import { type Bytes, type BytesLike, bytesOf, type KeyValue, keyOf, keyValue } from "../bytes.ts";
+import { type Cluster, type ResponseOf, REPEATABLE, type SendOptions } from "../routing/cluster.ts";
+import { refuseIgnored } from "../delete-options.ts";
+import { ClientError } from "../errors.ts";
+import { keyFailure } from "../locks/key-errors.ts";
+import { RAW_PUT_RULES, RAW_RULES, RAW_SCAN_RULES } from "../options.ts";
+import { pageOf, type RangeOptions, scan } from "../routing/paging.ts";
+import { forEachBatch, itself, sizeOfKey } from "../routing/batches.ts";
+import type { Signal } from "../ports.ts";
+import { readInPages, TARGET_BYTES, withLargestPair } from "../routing/reply-size.ts";
+import { type CoprocessorOptions, mapRegions, type RegionResult } from "../coprocessor.ts";
+import { throwIfRefused, writeBatches, writeKey, writeRange } from "./raw-writes.ts";
+
+/** The options of one operation. */
+export interface RawOptions {
+  /** Default: `default`. */
+  readonly columnFamily?: "default" | "lock" | "write" | undefined;
+  /** The time for all attempts together. Default: 20,000. */
+  readonly timeoutMs?: number | undefined;
+  /** An `AbortSignal`: ends the operation as `cancelled`. */
+  readonly signal?: Signal | undefined;
+}
+
+/** The options of an operation that writes values. */
+export interface RawPutOptions extends RawOptions {
+  /** Seconds after which the key is gone, 0 for never; the cluster must have TTL enabled. */
+  readonly ttlSeconds?: number | undefined;
+}
+
+/** For a scan; each of its pages has `timeoutMs` of its own. */
+export interface RawScanOptions extends RawOptions, RangeOptions {}
+
+/** What became of a compare-and-swap. */
+export interface Swap {
+  /** Whether the new value is there now. */
+  readonly swapped: boolean;
+  /** What was there before; undefined where nothing was. */
+  readonly previous: Uint8Array | undefined;
+}
+
+/** Keys as they are, without transactions: do not use one key both ways. Made by `connectRaw`. */
+export class RawClient {
+  readonly #cluster: Cluster;
+
+  /** `cluster` must be one of raw keys. */
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+    cluster.ports.instrument?.(this);
+  }
+
+  /** The value, or undefined where there is none. */
+  get(key: BytesLike, options: RawOptions = {}): Promise<Bytes | undefined> {
+    return this.#cluster.trace("get", key, async () => {
+      const at = keyOf(key);
+      const response = await this.#one(at, options, (context) => ({
+        method: "RawGet",
+        request: RawGetRequest.make({ context, key: at, cf: cfOf(options) }),
+      }));
+      throwIfRefused(response.error);
+      return response.notFound ? undefined : response.value;
+    }) as Promise<Bytes | undefined>;
+  }
+
+  /** The pairs that there are of these keys, in no particular order. */
+  batchGet(keys: readonly BytesLike[], options: RawOptions = {}): Promise<readonly KeyValue[]> {
+    return this.#cluster.trace("batchGet", undefined, async () => {
+      const found: KeyValue[] = [];
+      const [all, shared] = [uniqueKeys(keys), this.#backoff(options)];
+      await forEachBatch(
+        this.#cluster,
+        shared,
+        all,
+        itself,
+        sizeOfKey,
+        (backoff, { located, items }) =>
+          readInPages(items, async (page) => {
+            const sent = await this.#cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
+              method: "RawBatchGet",
+              request: RawBatchGetRequest.make({ context, keys: page, cf: cfOf(options) }),
+            }));
+            if (sent.type === "moved") return undefined;
+            for (const { key, value } of readable(sent.response.pairs))
+              found.push(keyValue(key, value));
+            return sent.response.pairs;
+          }),
+      );
+      return found;
+    });
+  }
+
+  /**
+   * Puts the value, whatever was there. Repeated until time runs out: one that ends in `timeout`
+   * may have happened, or may happen until this client's next write of the key is acknowledged.
+   */
+  put(key: BytesLike, value: BytesLike, options: RawPutOptions = {}): Promise<void> {
+    return this.#cluster.trace("put", key, async () => {
+      const at = keyOf(key);
+      const bytes = bytesOf(value);
+      const ttl = this.#ttlOf(options);
+      await writeKey(this.#cluster, this.#backoff(options), at, (context) => ({
+        method: "RawPut",
+        request: RawPutRequest.make({
+          context,
+          key: at,
+          value: bytes,
+          ...ATOMIC,
+          cf: cfOf(options),
+          ttl,
+        }),
+      })).catch(naming([{ key: at, value: bytes }]));
+    });
+  }
+
+  /** If a key occurs twice, its last value is stored. */
+  batchPut(
+    pairs: readonly (readonly [BytesLike, BytesLike])[] | ReadonlyMap<BytesLike, BytesLike>,
+    options: RawPutOptions = {},
+  ): Promise<void> {
+    return this.#cluster.trace("batchPut", undefined, async () => {
+      const unique = new Map(pairsOf(pairs).map(([key, value]) => [keyOf(key), bytesOf(value)]));
+      const ttls = [this.#ttlOf(options)];
+      const all = [...unique].map(([key, value]) => KvPair.make({ key, value }));
+      const sizeOf = ({ key, value }: KvPair): number => key.length + value.length;
+      const keyOfPair = ({ key }: KvPair): Key => key;
+      const backoff = this.#backoff(options);
+      await writeBatches(this.#cluster, backoff, all, keyOfPair, sizeOf, (context, items) => ({
+        method: "RawBatchPut",
+        request: RawBatchPutRequest.make({
+          context,
+          pairs: items,
+          cf: cfOf(options),
+          ttls,
+          ...ATOMIC,
+        }),
+      })).catch(naming(all));
+    });
+  }
+
+  /** Removes the key; one that is not there is no error. As `put` it is repeated. */
+  delete(key: BytesLike, options: RawOptions = {}): Promise<void> {
+    return this.#cluster.trace("delete", key, async () => {
+      refuseIgnored("delete", options, RAW_RULES);
+      const at = keyOf(key);
+      await writeKey(this.#cluster, this.#backoff(options), at, (context) => ({
+        method: "RawDelete",
+        request: RawDeleteRequest.make({ context, ...ATOMIC, key: at, cf: cfOf(options) }),
+      }));
+    });
+  }
+
+  /** Removes these keys; atomic within a region only. */
+  batchDelete(keys: readonly BytesLike[], options: RawOptions = {}): Promise<void> {
+    return this.#cluster.trace("batchDelete", undefined, async () => {
+      refuseIgnored("batchDelete", options, RAW_RULES);
+      const [all, backoff] = [uniqueKeys(keys), this.#backoff(options)];
+      await writeBatches(this.#cluster, backoff, all, itself, sizeOfKey, (context, items) => ({
+        method: "RawBatchDelete",
+        request: RawBatchDeleteRequest.make({ context, ...ATOMIC, keys: items, cf: cfOf(options) }),
+      }));
+    });
+  }
+
+  /** Removes [start, end); with `undefined` as the end, everything from `start` on. */
+  deleteRange(
+    start: BytesLike,
+    end: BytesLike | undefined,
+    options: RawOptions = {},
+  ): Promise<void> {
+    return this.#cluster.trace("deleteRange", undefined, async () => {
+      refuseIgnored("deleteRange", options, RAW_RULES);
+      const backoff = this.#backoff(options);
+      if (arguments.length < 2) {
+        throw new ClientError(
+          "misuse",
+          "deleteRange needs an end; pass undefined to delete all keys from the start on",
+        );
+      }
+      const range = { start: keyOf(start), end: end === undefined ? EMPTY_KEY : keyOf(end) };
+      await writeRange(this.#cluster, backoff, range, (context, subrange) => ({
+        method: "RawDeleteRange",
+        request: RawDeleteRangeRequest.make({
+          context,
+          startKey: subrange.start,
+          endKey: subrange.end,
+          cf: cfOf(options),
+        }),
+      }));
+    });
+  }
+
+  /**
+   * Puts `value` where `expected` is now; undefined expects that there is nothing. Ends
+   * `undetermined` where the answer was lost.
+   */
+  compareAndSwap(
+    key: BytesLike,
+    expected: BytesLike | undefined,
+    value: BytesLike,
+    options: RawPutOptions = {},
+  ): Promise<Swap> {
+    return this.#cluster.trace("compareAndSwap", key, async () => {
+      const at = keyOf(key);
+      const bytes = bytesOf(value);
+      const previousValue = expected === undefined ? EMPTY_BYTES : bytesOf(expected);
+      const ttl = this.#ttlOf(options);
+      const backoff = this.#backoff(options);
+      const response = await this.#cluster
+        .send(backoff, at, FENCED_ONCE, (context) => ({
+          method: "RawCompareAndSwap",
+          request: RawCASRequest.make({
+            context,
+            key: at,
+            value: bytes,
+            previousNotExist: expected === undefined,
+            previousValue,
+            cf: cfOf(options),
+            ttl,
+          }),
+        }))
+        .catch(naming([{ key: at, value: bytes }]));
+      throwIfRefused(response.error);
+      const previous = response.previousNotExist ? undefined : response.previousValue;
+      return { swapped: response.succeed, previous };
+    });
+  }
+
+  /** Seconds that the key has left, 0 for no end; undefined where there is no such key. */
+  ttl(key: BytesLike, options: RawOptions = {}): Promise<number | undefined> {
+    return this.#cluster.trace("ttl", key, async () => {
+      const at = keyOf(key);
+      const response = await this.#one(at, options, (context) => ({
+        method: "RawGetKeyTTL",
+        request: RawGetKeyTTLRequest.make({ context, key: at, cf: cfOf(options) }),
+      }));
+      throwIfRefused(response.error);
+      return response.notFound ? undefined : Number(response.ttl);
+    });
+  }
+
+  /**
+   * Live pairs of a range, a page at a time: `for await (const { key, value } of raw.scan(…))`.
+   * Each page is linearizable, the whole is not one instant.
+   */
+  scan(options: RawScanOptions = {}): AsyncGenerator<KeyValue, void, undefined> {
+    return scan(this.#cluster, RAW_SCAN_RULES, options, (request) => {
+      const backoff = this.#backoff(options);
+      const { reverse, keysOnly: keyOnly } = request;
+      return pageOf(this.#cluster, backoff, request, async (located, startKey, endKey, limit) => {
+        const fields = { startKey, endKey, limit, reverse, keyOnly, cf: cfOf(options) };
+        const sent = await this.#cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
+          method: "RawScan",
+          request: RawScanRequest.make({ context, ...fields, pageBytes: TARGET_BYTES }),
+        }));
+        if (sent.type === "moved") return undefined;
+        return { pairs: readable(sent.response.kvs), hasMore: sent.response.hasMore };
+      });
+    });
+  }
+
+  /** Runs a plugin on each region of a range, and yields the results in key order. */
+  coprocessor(
+    name: string,
+    options: CoprocessorOptions = {},
+  ): AsyncGenerator<RegionResult, void, undefined> {
+    return mapRegions(this.#cluster, name, options);
+  }
+
+  #ttlOf(options: RawPutOptions): bigint {
+    this.#cluster.options.check(options, RAW_PUT_RULES);
+    const { ttlSeconds = 0 } = options;
+    return BigInt(whole("ttlSeconds", ttlSeconds, 0));
+  }
+
+  #backoff(options: RawOptions): Backoff {
+    this.#cluster.options.check(options, RAW_RULES);
+    return new Backoff(this.#cluster.ports, options.timeoutMs ?? TIMEOUT_MS, options.signal);
+  }
+
+  #one<M extends TikvCall["method"]>(
+    key: Key,
+    options: RawOptions,
+    make: (context: Context) => Extract<TikvCall, { readonly method: M }>,
+  ): Promise<ResponseOf<M>> {
+    return this.#cluster.send(this.#backoff(options), key, REPEATABLE, make);
+  }
+}
+
+const uniqueKeys = (keys: readonly BytesLike[]): readonly Key[] => [
+  ...new Set(listOf("keys", keys).map(keyOf)),
+];
+
+/** A lost answer leaves it unknown whether the call took effect. */
+const FENCED_ONCE: SendOptions = { ...REPEATABLE, isFenced: true, repeatable: false };
+
+/** TiKV serializes a write with `compareAndSwap` only if it has this flag. */
+const ATOMIC = { forCas: true } as const;
+
+const naming =
+  (pairs: readonly Pick<KvPair, "key" | "value">[]) =>
+  (error: unknown): never => {
+    throw withLargestPair(error, () => pairs);
+  };
+
+const cfOf = ({ columnFamily }: RawOptions): string => columnFamily ?? "";
+
+/** A store names what it could not read among the pairs. */
+function readable(pairs: readonly KvPair[]): readonly KvPair[] {
+  const error = pairs.find((pair) => pair.error !== undefined)?.error;
+  if (error === undefined) return pairs;
+  throw new ClientError("refused", `cannot read a key: ${keyFailure(error).message}`);
+}

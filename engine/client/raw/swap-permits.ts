@@ -1,0 +1,63 @@
+/**
+ * Bounds a client's compare-and-swaps. Each takes an HTTP/2 stream, and is undetermined if it times
+ * out behind the others. Those of a region without a quorum get no reply, so they must not keep the
+ * permits that the store's other regions need.
+ */
+import type { Backoff } from "../calls/backoff.ts";
+import { Permits } from "../calls/permits.ts";
+import type { Clock } from "../ports.ts";
+import type { Route } from "../routing/regions.ts";
+import { Ending } from "../calls/signals.ts";
+
+const MAX_SWAPS = 512;
+/** A call returns its store's permit after this time. It keeps its region's until it ends. */
+const STORE_PERMIT_MS = 1000;
+/** So many calls at a store cannot hold up the others, and need no timer. */
+const UNTIMED_SWAPS = 64;
+
+export class SwapPermits {
+  readonly #clock: Clock;
+  readonly #regions = new Permits(MAX_SWAPS, "compare-and-swaps in the region");
+  readonly #stores = new Permits(MAX_SWAPS, "compare-and-swaps at the store");
+  readonly #queued = new Permits(1, "compare-and-swaps at the store", MAX_SWAPS);
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Calls `send` in its turn. Returns undefined instead if it has waited and `hasMoved`. */
+  async run<T>(
+    backoff: Backoff,
+    { region, peer: { storeId } }: Route,
+    hasMoved: () => boolean,
+    send: () => Promise<T>,
+  ): Promise<T | undefined> {
+    const regionTurn = this.#regions.take(backoff, region.id);
+    if (regionTurn !== undefined) await regionTurn;
+    const ended = new Ending();
+    try {
+      const storeTurn =
+        this.#stores.taken(storeId) < MAX_SWAPS
+          ? this.#stores.take(backoff, storeId)
+          : this.#waitForStore(backoff, region.id, storeId);
+      if (storeTurn !== undefined) await storeTurn;
+      const release = (): void => this.#stores.release(storeId);
+      if (this.#stores.taken(storeId) <= UNTIMED_SWAPS) ended.addEventListener("abort", release);
+      else void this.#clock.sleep(STORE_PERMIT_MS, ended).then(release);
+      return (regionTurn ?? storeTurn) !== undefined && hasMoved() ? undefined : await send();
+    } finally {
+      ended.abort();
+      this.#regions.release(region.id);
+    }
+  }
+
+  /** Each region has one call in the store's queue, so none waits for another's whole backlog. */
+  async #waitForStore(backoff: Backoff, regionId: number, storeId: number): Promise<void> {
+    await this.#queued.take(backoff, regionId);
+    try {
+      await this.#stores.take(backoff, storeId);
+    } finally {
+      this.#queued.release(regionId);
+    }
+  }
+}

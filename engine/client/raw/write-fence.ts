@@ -1,0 +1,188 @@
+/**
+ * Fences the raw writes of one client. Once a write is acknowledged, no attempt that the client had
+ * given up before can take effect on its keys, and a repeated write takes effect only once. The
+ * store's side is `store/scheduler/fences.ts` and `region/applied-writes.ts`, and the argument is
+ * in docs/design/008-regions-and-stores.md.
+ */
+import {
+  type Error as RegionError,
+  type WriteAttempt,
+  WriteFence,
+} from "../../protocol/gen/errorpb.ts";
+import type { Context } from "../../protocol/gen/kvrpcpb.ts";
+import type { TikvCall, TikvReply } from "../../protocol/services.ts";
+import type { Backoff } from "../calls/backoff.ts";
+import { ClientError } from "../errors.ts";
+import type { Answer, Ports } from "../ports.ts";
+import { Permits } from "../calls/permits.ts";
+
+/** A region that was forgotten costs one more round trip. */
+const MAX_REGIONS = 65_536;
+/** A region remembers no more slots than this. */
+const MAX_FREE_SLOTS = 4096;
+/** Each write takes a slot, and a full record forgets the writes of other clients too. */
+export const MAX_WRITES_PER_REGION = 512;
+
+const FORGOTTEN =
+  "the answer to a raw write was lost, and its region no longer knows whether it was applied: read the keys to find out";
+const UNRECORDED =
+  "has repeated a raw write, which may take effect twice below feature level 7: upgrade all nodes";
+
+type Send = (call: TikvCall) => Promise<Answer<TikvReply>>;
+
+/** The attempts that write one set of keys. Only `Fencing` changes it. */
+export interface FencedWrite {
+  /** The first lost attempt of this write, and of each write that it is a part of. */
+  lost: readonly WriteAttempt[];
+  /** Whether an attempt without a slot was lost. Only an older store applies such a one. */
+  hasUnrecordedLoss: boolean;
+  slot: { readonly id: number; readonly freeSlots: number[] } | undefined;
+  /** A part of a divided write uses the permit of the whole, which waits for it. */
+  readonly isPart: boolean;
+  /** The id of the region whose permit it holds. */
+  admittedTo: number | undefined;
+}
+
+interface Leader {
+  /** The one that it has last returned. */
+  readonly fence: WriteFence;
+  /** Each region has its own, so it records only as many as it had concurrent writes. */
+  readonly freeSlots: number[];
+}
+
+export class Fencing {
+  readonly #ports: Pick<Ports, "random" | "clock">;
+  readonly #warn: (message: string) => void;
+  #writer: number | undefined;
+  #generation = 0;
+  #lastSlot: number | undefined;
+  #lastTimeUs = 0;
+  /** The offset from this client's clock to the leaders' time. */
+  #offsetUs = Number.NEGATIVE_INFINITY;
+  /** The leaders, by region id. */
+  readonly #leaders = new Map<number, Leader>();
+  readonly #permits = new Permits(MAX_WRITES_PER_REGION, "raw writes to the region");
+
+  constructor(ports: Pick<Ports, "random" | "clock">, warn: (message: string) => void) {
+    this.#ports = ports;
+    this.#warn = warn;
+  }
+
+  /**
+   * At most one of the attempts that `run` sends takes effect. All must have the same keys. If
+   * these are some of the keys of `whole`, none takes effect after an attempt of that.
+   */
+  async once<T>(run: (write: FencedWrite) => Promise<T>, whole?: FencedWrite): Promise<T> {
+    const { lost = [], hasUnrecordedLoss = false } = whole ?? {};
+    const write: FencedWrite = {
+      lost,
+      hasUnrecordedLoss,
+      slot: undefined,
+      isPart: whole !== undefined,
+      admittedTo: undefined,
+    };
+    try {
+      return await run(write);
+    } finally {
+      const { slot } = write;
+      if (slot !== undefined && slot.freeSlots.length < MAX_FREE_SLOTS)
+        slot.freeSlots.push(slot.id);
+      if (write.admittedTo !== undefined) this.#permits.release(write.admittedTo);
+    }
+  }
+
+  /**
+   * Call this before each attempt. It returns a promise if the write must wait for a permit. A
+   * write keeps its permit between attempts at one region, because it also keeps its slot.
+   */
+  admit(backoff: Backoff, write: FencedWrite, region: number): Promise<void> | undefined {
+    if (write.isPart || write.admittedTo === region) return undefined;
+    if (write.admittedTo !== undefined) this.#permits.release(write.admittedTo);
+    const waiting = this.#permits.take(backoff, region);
+    write.admittedTo = waiting === undefined ? region : undefined;
+    return waiting?.then(() => void (write.admittedTo = region));
+  }
+
+  /** One attempt. If the leader refuses it and names its fence, it is sent once more at once. */
+  async send(call: TikvCall, send: Send, write?: FencedWrite): Promise<Answer<TikvReply>> {
+    const answer = await this.#sendOnce(call, send, write);
+    return fenceOf(answer) === undefined ? answer : this.#sendOnce(call, send, write);
+  }
+
+  /** Gives up all attempts that have been sent so far. */
+  advance(): void {
+    this.#generation += 1;
+  }
+
+  async #sendOnce(
+    { method, request }: TikvCall,
+    send: Send,
+    write: FencedWrite | undefined,
+  ): Promise<Answer<TikvReply>> {
+    const { context } = request as { readonly context: Context };
+    const { random } = this.#ports;
+    const writer = (this.#writer ??= Math.floor(random.next() * Number.MAX_SAFE_INTEGER));
+    const leader = this.#leaders.get(context.regionId);
+    const { term = 0, epoch = 0 } = leader?.fence ?? {};
+    const generation = this.#generation;
+    const attempt = write && this.#nextAttempt(write, writer, leader);
+    const lost = write?.lost ?? [];
+    const fence = WriteFence.make({ term, epoch, writer, generation, attempt, lost });
+    const fenced = { ...request, context: { ...context, fence } };
+    const answer = await send({ method, request: fenced } as TikvCall);
+    // A store that answers will do no more with the attempt than is in its log already.
+    if (!answer.ok && generation === this.#generation) this.advance();
+    if (write !== undefined) this.#noteAnswer(write, attempt!, answer);
+    const current = fenceOf(answer);
+    if (current?.isForgotten === true) throw new ClientError("undetermined", FORGOTTEN);
+    if (current !== undefined) this.#learn(context.regionId, current);
+    return answer;
+  }
+
+  #nextAttempt(write: FencedWrite, writer: number, leader: Leader | undefined): WriteAttempt {
+    // A leader that records writes refuses this, and tells its time.
+    if (leader === undefined || leader.fence.timeUs === 0) return { slot: 0, timeUs: 0 };
+    const { freeSlots } = leader;
+    this.#lastTimeUs = Math.max(this.#lastTimeUs + 1, this.#clockUs() + this.#offsetUs);
+    write.slot ??= { id: freeSlots.pop() ?? this.#newSlot(writer), freeSlots };
+    return { slot: write.slot.id, timeUs: this.#lastTimeUs };
+  }
+
+  #newSlot(writer: number): number {
+    // The time separates clients whose random numbers repeat, such as seeded ones.
+    this.#lastSlot ??= Math.abs(writer - this.#lastTimeUs);
+    this.#lastSlot = (this.#lastSlot + 1) % Number.MAX_SAFE_INTEGER;
+    return this.#lastSlot;
+  }
+
+  #noteAnswer(write: FencedWrite, attempt: WriteAttempt, answer: Answer<TikvReply>): void {
+    const error = errorOf(answer);
+    const isLost = answer.ok ? error?.undeterminedResult !== undefined : answer.reason === "lost";
+    if (attempt.timeUs === 0) {
+      write.hasUnrecordedLoss ||= isLost;
+      if (write.hasUnrecordedLoss && answer.ok && error === undefined) this.#warn(UNRECORDED);
+    } else if (isLost && write.lost.at(-1)?.slot !== attempt.slot) {
+      write.lost = [...write.lost, attempt];
+    }
+  }
+
+  #clockUs(): number {
+    return Math.floor(this.#ports.clock.nowMs() * 1000);
+  }
+
+  #learn(region: number, fence: WriteFence): void {
+    // Greater only if another client has drawn the same id.
+    this.#generation = Math.max(this.#generation, fence.generation);
+    this.#offsetUs = Math.max(this.#offsetUs, fence.timeUs - this.#clockUs());
+    this.#leaders.set(region, { fence, freeSlots: this.#leaders.get(region)?.freeSlots ?? [] });
+    if (this.#leaders.size > MAX_REGIONS) this.#leaders.delete(this.#leaders.keys().next().value!);
+  }
+}
+
+const errorOf = (answer: Answer<TikvReply>): RegionError | undefined =>
+  answer.ok
+    ? (answer.reply.response as { readonly regionError?: RegionError }).regionError
+    : undefined;
+
+const fenceOf = (answer: Answer<TikvReply>): WriteFence | undefined =>
+  errorOf(answer)?.staleCommand?.fence;

@@ -1,0 +1,349 @@
+/**
+ * Routes a key to the store that serves it, and repeats a call until that store replies.
+ */
+import { assert } from "../../base/assert.ts";
+import { EMPTY_KEY, inRange, type Key } from "../../base/bytes.ts";
+import type { KeyRange } from "../../base/range.ts";
+import type { Error as RegionError } from "../../protocol/gen/errorpb.ts";
+import type { Context } from "../../protocol/gen/kvrpcpb.ts";
+import type { TikvCall, TikvReply } from "../../protocol/services.ts";
+import { DEADLINE_EXCEEDED } from "../../protocol/status.ts";
+import type { Backoff } from "../calls/backoff.ts";
+import { finalFailure, tooLargeFailure } from "../calls/call-errors.ts";
+import { causedBy, ClientError } from "../errors.ts";
+import { OptionChecker, RAW_CLIENT_RULES, TXN_CLIENT_RULES } from "../options.ts";
+import { type Endpoints, Placement, type RegionRoute } from "../pd/placement.ts";
+import type { Answer, Observer, Ports } from "../ports.ts";
+import { nearestReader, type ReadFrom, readerOf } from "./reading.ts";
+import { contextOf, RegionCache, type Route } from "./regions.ts";
+import { MessageTooLarge } from "./reply-size.ts";
+import { CALL_WITHIN_MS, REPEATABLE, type SendOptions } from "./send-options.ts";
+import { emptyRead, SlowCalls } from "./slow-calls.ts";
+import { StoreCache } from "./stores.ts";
+import { tracerOf } from "../keyspaces/keyspace-errors.ts";
+import { KeyFormat } from "../keyspaces/key-format.ts";
+import { LeaderSearches } from "./leader-searches.ts";
+import { FEW_KEYS, RegionLookups } from "./region-lookups.ts";
+import { SwapPermits } from "../raw/swap-permits.ts";
+import { RouteErrors } from "./route-errors.ts";
+import { SharedLookups } from "../calls/shared-lookups.ts";
+import { Fencing } from "../raw/write-fence.ts";
+
+/**
+ * The encoding of keys in PD's region bounds: raw keys are unchanged, transactional ones are
+ * memcomparable.
+ */
+export type KeySpace = "raw" | "transactional";
+
+/** A region and its range, in the user's keys. */
+export interface Located extends KeyRange {
+  readonly route: Route;
+}
+
+/** The outcome of a call to one region. */
+export type Sent<M extends TikvCall["method"]> =
+  | { readonly type: "reply"; readonly response: ResponseOf<M> }
+  /** The region has changed, so the caller must group its keys by region again. */
+  | { readonly type: "moved" };
+
+export type ResponseOf<M extends TikvCall["method"]> = Extract<
+  TikvReply,
+  { readonly method: M }
+>["response"];
+
+export { REPEATABLE, type SendOptions } from "./send-options.ts";
+
+/** Attempts at one peer before the next peer is tried, as in the Go client. */
+const MOST_ATTEMPTS = 10;
+/** Longest wait for a replica that is asked instead of the leader. */
+const ASIDE_WITHIN_MS = 2000;
+const PROBE: SendOptions = { ...REPEATABLE, isProbe: true };
+
+/** Greater than all keys, unless a cluster allows keys longer than the default 8 KiB. */
+export const LAST_KEY: Key = "\u00ff".repeat((8 << 10) + 1) as Key;
+
+export class Cluster {
+  readonly ports: Ports;
+  readonly placement: Placement;
+  readonly options: OptionChecker;
+  readonly keys: KeyFormat;
+  readonly regions: RegionCache = new RegionCache();
+  readonly stores: StoreCache;
+  readonly trace: Observer["trace"];
+  readonly fencing: Fencing;
+  readonly searches: LeaderSearches;
+  readonly #slowCalls: SlowCalls;
+  readonly #lookups: RegionLookups;
+  readonly #previousRegions = new SharedLookups<Key, RegionRoute | undefined>();
+  readonly #errors: RouteErrors;
+  readonly #swaps: SwapPermits;
+
+  /** With the name of a `keyspace`, requests use API version 2. */
+  constructor(ports: Ports, endpoints: Endpoints, space: KeySpace, keyspace?: string) {
+    this.ports = ports;
+    this.placement = new Placement(ports, endpoints, keyspace);
+    const rules = space === "raw" ? RAW_CLIENT_RULES : TXN_CLIENT_RULES;
+    this.options = new OptionChecker(rules, ports.warn, ports.observer?.useSignal);
+    this.trace = tracerOf(ports, keyspace);
+    this.stores = new StoreCache(ports, this.placement);
+    this.keys = new KeyFormat(space, this.placement, ports.keys);
+    this.fencing = new Fencing(ports, (message) => this.options.warnOnce(message));
+    this.#slowCalls = new SlowCalls(this, space === "raw");
+    this.#swaps = new SwapPermits(ports.clock);
+    this.#lookups = new RegionLookups(this.placement, this.regions);
+    const read = emptyRead(space === "raw");
+    this.searches = new LeaderSearches((backoff, route) => this.#probe(backoff, route, read));
+    this.#errors = new RouteErrors(this.regions, this.stores, this.searches);
+  }
+
+  /** The region that holds `key`. */
+  async locate(backoff: Backoff, key: Key): Promise<Located> {
+    if (!this.keys.isLoaded) await this.keys.load(backoff);
+    return this.locatePlace(backoff, this.keys.regionKey(key));
+  }
+
+  /** The region that holds `place`: a key, or a bound, as the placement driver knows it. */
+  async locatePlace(backoff: Backoff, place: Key): Promise<Located> {
+    if (!this.keys.isLoaded) await this.keys.load(backoff);
+    return this.#located(this.regions.get(place) ?? (await this.#lookups.find(backoff, place)));
+  }
+
+  /** The region that holds the keys just before `end`. An empty `end` is unbounded. */
+  async locateBefore(backoff: Backoff, end: Key): Promise<Located> {
+    if (end === EMPTY_KEY) return this.#locateLast(backoff);
+    for (;;) {
+      const located = await this.locate(backoff, end);
+      if (located.start < end) return located;
+      const { startKey } = located.route.region;
+      const cached = this.regions.endingAt(startKey);
+      if (cached !== undefined) return this.#located(cached);
+      const found = await this.#previousRegions.run(backoff, startKey, (own) =>
+        this.placement.previousRegion(own, startKey),
+      );
+      // It may have been merged or split meanwhile, so check that it ends at `startKey`.
+      const route = found?.region.endKey === startKey ? this.regions.put(found) : undefined;
+      if (route !== undefined) return this.#located(route);
+      this.regions.forget(located.route);
+      await backoff.wait("region_miss", "PD has no region before the key");
+    }
+  }
+
+  async #locateLast(backoff: Backoff): Promise<Located> {
+    let located = await this.locate(backoff, LAST_KEY);
+    while (located.end !== EMPTY_KEY) located = await this.locate(backoff, located.end);
+    return located;
+  }
+
+  /** Undefined if the route's store was removed. */
+  async addressOf(backoff: Backoff, route: Route): Promise<string | undefined> {
+    const address = await this.stores.addressOf(backoff, route.peer.storeId);
+    if (address === undefined) this.regions.forget(route);
+    return address;
+  }
+
+  /** Groups `items` by region, in the order of each region's first item. */
+  async group<T>(
+    backoff: Backoff,
+    items: readonly T[],
+    keyOf: (item: T) => Key,
+  ): Promise<readonly { readonly located: Located; readonly items: readonly T[] }[]> {
+    const groups = new Map<number, { located: Located; items: T[] }>();
+    let located: Located | undefined;
+    let misses = 0;
+    for (const item of items) {
+      const key = keyOf(item);
+      if (located === undefined || !inRange(key, located.start, located.end)) {
+        if (!this.keys.isLoaded) await this.keys.load(backoff);
+        const place = this.keys.regionKey(key);
+        // The keys lie in many unknown regions, so the others are looked up together.
+        if (this.regions.get(place) === undefined && ++misses === FEW_KEYS)
+          await this.#lookups.load(
+            backoff,
+            items.map((one) => this.keys.regionKey(keyOf(one))),
+          );
+        located = await this.locatePlace(backoff, place);
+      }
+      const { id } = located.route.region;
+      const group = groups.get(id);
+      if (group === undefined) groups.set(id, { located, items: [item] });
+      else group.items.push(item);
+    }
+    return [...groups.values()];
+  }
+
+  /** Sends the call to the region that holds `key`, and retries until it has a reply. */
+  async send<M extends TikvCall["method"]>(
+    backoff: Backoff,
+    key: Key,
+    options: SendOptions,
+    make: (context: Context) => Extract<TikvCall, { readonly method: M }>,
+  ): Promise<ResponseOf<M>> {
+    for (;;) {
+      const located = await this.locate(backoff, key);
+      const sent = await this.sendTo(backoff, located, options, make);
+      if (sent.type === "reply") return sent.response;
+    }
+  }
+
+  /** Sends the call to this region, and retries until it has a reply or the region changes. */
+  async sendTo<M extends TikvCall["method"]>(
+    backoff: Backoff,
+    located: Located,
+    options: SendOptions,
+    make: (context: Context) => Extract<TikvCall, { readonly method: M }>,
+  ): Promise<Sent<M>> {
+    let { route } = located;
+    let { readFrom } = options;
+    let attempts = 1;
+    for (;;) {
+      if (readFrom !== undefined) {
+        const sent = await this.#readAside(backoff, route, readFrom, options, make);
+        if (sent !== undefined) return sent;
+        readFrom = undefined;
+      }
+      const turn = this.#turnOf(backoff, route, options);
+      if (turn !== undefined) {
+        await turn;
+        const current = this.regions.get(route.region.startKey);
+        if (current?.region !== route.region) return { type: "moved" };
+        route = current;
+      }
+      const address = await this.addressOf(backoff, route);
+      if (address === undefined) {
+        await backoff.wait("region_miss", `store ${route.peer.storeId} was removed`);
+        return { type: "moved" };
+      }
+      const call = this.keys.call(make, await this.#context(backoff, route));
+      this.placement.checkTimestamp(call);
+      let timeoutMs = 0;
+      const send = (one: TikvCall): Promise<Answer<TikvReply>> => {
+        timeoutMs = backoff.growingTimeoutMs(options.timeoutMs);
+        return this.#slowCalls.send(route, address, one, { timeoutMs, signal: backoff.signal });
+      };
+      const { isFenced = false, write } = options;
+      const answer =
+        call.method === "RawCompareAndSwap" && isFenced
+          ? await this.#swap(backoff, route, () => this.fencing.send(call, send))
+          : await (isFenced ? this.fencing.send(call, send, write) : send(call));
+      if (answer === undefined) return { type: "moved" };
+      backoff.reached = true;
+      if (answer.ok) {
+        this.stores.noteReply(route.peer.storeId);
+        assert(answer.reply.method === call.method, "an answer is to the call that was made");
+        const response = this.keys.response(answer.reply) as ResponseOf<M>;
+        const { regionError } = response as { readonly regionError?: RegionError | undefined };
+        if (regionError === undefined) return { type: "reply", response };
+        if (await this.#errors.onRegionError(backoff, route, regionError, options))
+          return { type: "moved" };
+      } else {
+        // A caller that sets a shorter timeout prefers to try another peer.
+        if (answer.code === DEADLINE_EXCEEDED && timeoutMs >= CALL_WITHIN_MS)
+          backoff.noteExpired(timeoutMs);
+        await this.#errors.onFailure(backoff, route, answer, options);
+      }
+      const next = this.regions.get(route.region.startKey);
+      if (next === undefined || next.region !== route.region) return { type: "moved" };
+      attempts = next.peer.id === route.peer.id ? attempts + 1 : 1;
+      // A peer that keeps failing may be a deposed leader that does not know it. Try the others.
+      if (attempts % MOST_ATTEMPTS === 0) this.regions.turnTo(next, undefined);
+      route = next;
+    }
+  }
+
+  /** Returns a promise if the call must wait for earlier raw writes, or for a leader search. */
+  #turnOf(
+    backoff: Backoff,
+    route: Route,
+    { write, isProbe }: SendOptions,
+  ): Promise<void> | undefined {
+    const admission = write && this.fencing.admit(backoff, write, route.region.id);
+    if (admission !== undefined || isProbe === true) return admission;
+    return this.searches.isRunning(route) ? this.searches.join(backoff, route) : undefined;
+  }
+
+  /** Sends a compare-and-swap in its turn. Undefined if the route has changed while it waited. */
+  #swap<T>(backoff: Backoff, route: Route, send: () => Promise<T>): Promise<T | undefined> {
+    const { region, peer } = route;
+    const hasMoved = (): boolean => this.regions.get(region.startKey)?.peer.id !== peer.id;
+    return this.#swaps.run(backoff, route, hasMoved, send);
+  }
+
+  /**
+   * Tries a replica read or a stale read once. Undefined if the caller should fall back to the
+   * leader.
+   */
+  async #readAside<M extends TikvCall["method"]>(
+    backoff: Backoff,
+    route: Route,
+    readFrom: ReadFrom,
+    options: SendOptions,
+    make: (context: Context) => Extract<TikvCall, { readonly method: M }>,
+  ): Promise<Sent<M> | undefined> {
+    const { labels } = readFrom;
+    const { random } = this.ports;
+    const near =
+      labels === undefined
+        ? undefined
+        : await this.stores.matching(backoff, route.region.peers, labels);
+    const peer =
+      near === undefined
+        ? readerOf(route, readFrom, random)
+        : nearestReader(near, route.peer, readFrom, random);
+    if (peer === undefined) return undefined;
+    const address = await this.stores.addressOf(backoff, peer.storeId);
+    if (address === undefined) return undefined;
+    const context = await this.#context(backoff, { region: route.region, peer });
+    const { stale } = readFrom;
+    const call = this.keys.call(make, {
+      ...context,
+      staleRead: stale,
+      replicaRead: !stale && peer.id !== route.peer.id,
+    });
+    this.placement.checkTimestamp(call);
+    const timeoutMs = backoff.timeoutMs(Math.min(options.timeoutMs, ASIDE_WITHIN_MS));
+    const { signal } = backoff;
+    const answer = await this.ports.transport.tikv(address, call, { timeoutMs, signal });
+    if (!answer.ok) {
+      if (answer.reason === "cancelled")
+        throw causedBy(signal, new ClientError("cancelled", "cancelled"));
+      const final = finalFailure(answer);
+      if (final instanceof MessageTooLarge) throw final;
+      this.stores.avoid(peer.storeId);
+      return undefined;
+    }
+    assert(answer.reply.method === call.method, "an answer is to the call that was made");
+    const response = this.keys.response(answer.reply) as ResponseOf<M>;
+    const { regionError } = response as { readonly regionError?: RegionError | undefined };
+    if (regionError?.raftEntryTooLarge !== undefined) throw tooLargeFailure(regionError.message);
+    // The nearby replica has moved away: without a new route every read would try it first.
+    if (near !== undefined && regionError?.regionNotFound !== undefined) this.regions.forget(route);
+    return regionError === undefined ? { type: "reply", response } : undefined;
+  }
+
+  #located(route: Route): Located {
+    const { startKey, endKey } = route.region;
+    return { route, start: this.keys.userKey(startKey), end: this.keys.userKey(endKey) };
+  }
+
+  async #context(
+    backoff: Backoff,
+    { region, peer }: Pick<Route, "region" | "peer">,
+  ): Promise<Context> {
+    const context = contextOf(region, peer, await this.placement.clusterId(backoff));
+    const { requestSource } = this.ports;
+    return requestSource === undefined ? context : { ...context, requestSource };
+  }
+
+  /** Sends `read` until the region's leader replies, or the region has split or merged. */
+  async #probe(
+    backoff: Backoff,
+    { region }: Route,
+    read: (context: Context) => TikvCall,
+  ): Promise<void> {
+    for (;;) {
+      const located = await this.locatePlace(backoff, region.startKey);
+      if (located.route.region.regionEpoch?.version !== region.regionEpoch?.version) return;
+      if ((await this.sendTo(backoff, located, PROBE, read)).type === "reply") return;
+    }
+  }
+}

@@ -1,0 +1,160 @@
+/** Scans of a range in pages, region after region, both ways. */
+import { EMPTY_KEY, type Key, keyAfter, prefixEnd } from "../../base/bytes.ts";
+import { hullOf, isEmptyRange, type KeyRange, within } from "../../base/range.ts";
+import type { KvPair } from "../../protocol/gen/kvrpcpb.ts";
+import { isAbsent, whole } from "../arguments.ts";
+import type { Backoff } from "../calls/backoff.ts";
+import { type BytesLike, type KeyValue, keyOf, type Pair, userPair } from "../bytes.ts";
+import { type Cluster, LAST_KEY, type Located } from "./cluster.ts";
+import type { OptionRules } from "../options.ts";
+import { ReplySizer } from "./reply-size.ts";
+
+/** What a scan goes through, and how. */
+export interface RangeOptions {
+  /** Only keys that begin with it; `start` and `end` narrow the range further. */
+  readonly prefix?: BytesLike | undefined;
+  /** Inclusive; without it from the first key. */
+  readonly start?: BytesLike | undefined;
+  /** Exclusive; without it to the last key. */
+  readonly end?: BytesLike | undefined;
+  /**
+   * Continues after this key, the last one of the previous page: with greater keys, or with lesser
+   * ones in a reverse scan. Undefined for the first page.
+   */
+  readonly after?: BytesLike | undefined;
+  /** Most pairs that are given; without it all. */
+  readonly limit?: number | undefined;
+  /** Scans from `end` down to `start`. */
+  readonly reverse?: boolean | undefined;
+  /** Values are empty then. */
+  readonly keysOnly?: boolean | undefined;
+  /** Most pairs of one request, 256 by default; pages of large values have fewer. */
+  readonly pageSize?: number | undefined;
+}
+
+/** What is left of a scan. */
+export interface PageRequest extends KeyRange {
+  readonly reverse: boolean;
+  /** Most pairs of the next page. */
+  readonly limit: number;
+  readonly keysOnly: boolean;
+  /** Shared by the pages of one scan. */
+  readonly sizer?: ReplySizer;
+}
+
+export interface Page {
+  readonly pairs: readonly Pair[];
+  /** Where the next page begins (forwards) or ends (in reverse); undefined after the last. */
+  readonly next: Key | undefined;
+}
+
+interface ScanReply {
+  readonly pairs: readonly KvPair[];
+  /** The store ended the page early because of its size. */
+  readonly hasMore: boolean;
+}
+
+/** Pairs of a page where nobody says otherwise. */
+export const PAGE = 256;
+const MAX_PAGE = 2 ** 32 - 1;
+
+/**
+ * The pairs of a range, of which `ask` gives a page at a time. `observe` is told the part of the
+ * range whose content the caller has learned: up to the pair that it is about to get, or all of it.
+ */
+export async function* scan(
+  cluster: Cluster,
+  rules: OptionRules,
+  options: RangeOptions,
+  ask: (request: PageRequest) => Promise<Page>,
+  observe?: (range: KeyRange) => void,
+): AsyncGenerator<KeyValue, void, undefined> {
+  cluster.options.check(options, rules);
+  const { limit = Number.POSITIVE_INFINITY, pageSize = PAGE } = options;
+  let left = limit === Number.POSITIVE_INFINITY ? limit : whole("limit", limit, 0);
+  const page = whole("pageSize", pageSize, 1, MAX_PAGE);
+  const range = rangeOf(cluster, options);
+  if (isEmptyRange(range)) return;
+  const reverse = options.reverse === true;
+  const keysOnly = options.keysOnly === true;
+  const sizer = new ReplySizer();
+  let rest = range;
+  while (left > 0 && !isEmptyRange(rest)) {
+    const { start, end } = rest;
+    const request = { start, end, sizer, reverse, keysOnly, limit: Math.min(left, page) };
+    const { pairs, next } = await cluster.trace("scan", undefined, () => ask(request));
+    for (const pair of pairs.slice(0, left)) {
+      const { key } = pair;
+      observe?.(reverse ? { ...range, start: key } : { ...range, end: keyAfter(key) });
+      yield userPair(pair);
+    }
+    left -= pairs.length;
+    if (next === undefined) break;
+    rest = reverse ? { start, end: next } : { start: next, end };
+  }
+  if (left > 0) observe?.(range);
+}
+
+const NO_KEYS = hullOf([]);
+
+export function rangeOf(cluster: Cluster, options: RangeOptions): KeyRange {
+  const { start = "", end = "", prefix = "", after } = options;
+  const bounds = { start: keyOf(start), end: keyOf(end) };
+  if (bounds.end !== EMPTY_KEY && bounds.start > bounds.end) {
+    cluster.options.warnOnce(
+      "scans nothing, because start is above end: start is the lower bound, also in a reverse scan",
+    );
+  }
+  const first = keyOf(prefix);
+  const range = within(bounds, { start: first, end: prefixEnd(first) });
+  if (after === undefined || isAbsent(after)) return range;
+  const last = keyOf(after);
+  if (options.reverse !== true) return within(range, { start: keyAfter(last), end: EMPTY_KEY });
+  return last === EMPTY_KEY ? NO_KEYS : within(range, { start: EMPTY_KEY, end: last });
+}
+
+/**
+ * One page, of one region. `ask` gives the pairs between two keys of the region, which stand as the
+ * protocol has them: in reverse, the start is the upper one. Where it gives undefined, the region
+ * is looked up again.
+ */
+export async function pageOf(
+  cluster: Cluster,
+  backoff: Backoff,
+  request: PageRequest,
+  ask: (
+    located: Located,
+    startKey: Key,
+    endKey: Key,
+    limit: number,
+  ) => Promise<ScanReply | undefined>,
+): Promise<Page> {
+  const { reverse, sizer = new ReplySizer() } = request;
+  for (;;) {
+    const located = reverse
+      ? await cluster.locateBefore(backoff, request.end)
+      : await cluster.locate(backoff, request.start);
+    const { start, end } = within(request, located);
+    const limit = Math.min(request.limit, sizer.maxPairs);
+    let reply: ScanReply | undefined;
+    try {
+      // TiKV takes an empty start for the smallest key in reverse, too.
+      reply = reverse
+        ? await ask(located, end === EMPTY_KEY ? LAST_KEY : end, start, limit)
+        : await ask(located, start, end, limit);
+    } catch (error) {
+      sizer.shrinkOrThrow(error, limit);
+    }
+    if (reply === undefined) continue;
+    const { pairs, hasMore } = reply;
+    sizer.observe(pairs);
+    const last = pairs.at(-1);
+    if (last !== undefined && (hasMore || pairs.length >= limit)) {
+      if (!reverse) return { pairs, next: keyAfter(last.key) };
+      // Below the start there is nothing; an empty one must not come to mean "no bound".
+      return { pairs, next: last.key === request.start ? undefined : last.key };
+    }
+    const isLast = reverse ? start === request.start : end === request.end;
+    return { pairs, next: isLast ? undefined : reverse ? start : end };
+  }
+}

@@ -1,0 +1,73 @@
+/**
+ * Which replicas of a region are asked to read: its leader, or others that spare it the work. What
+ * others cannot answer the leader is asked for.
+ */
+import type { Peer, Region } from "../../protocol/gen/metapb.ts";
+import { PeerRole } from "../../protocol/gen/metapb.ts";
+import type { Random } from "../ports.ts";
+import type { Route } from "./regions.ts";
+
+/** Options of a snapshot. */
+export interface ReplicaOptions {
+  /**
+   * Which replica answers. A follower first gets a read index from its leader. Default: `leader`,
+   * or `any` with `staleRead`.
+   */
+  readonly replicaRead?: "leader" | "follower" | "any" | undefined;
+  /**
+   * Replicas answer from what they have, without asking the leader, if they know that nothing at or
+   * below the snapshot's timestamp can change any more. Of use for timestamps some time past.
+   */
+  readonly staleRead?: boolean | undefined;
+  /**
+   * Reads from the nearest replica: one whose store has all these labels, such as `{ zone: "a" }`.
+   * The leader answers if none matches. Changes the default of `replicaRead` to `any`.
+   */
+  readonly matchLabels?: Readonly<Record<string, string>> | undefined;
+}
+
+/** The same, decided. */
+export interface ReadFrom {
+  readonly replica: "leader" | "follower" | "any";
+  readonly stale: boolean;
+  readonly labels: ReplicaOptions["matchLabels"];
+}
+
+/** Undefined where the leader reads as it always does. */
+export function readFromOf({
+  replicaRead,
+  staleRead,
+  matchLabels,
+}: ReplicaOptions): ReadFrom | undefined {
+  const stale = staleRead === true;
+  const hasLabels = replicaRead !== "leader" && Object.keys(matchLabels ?? {}).length > 0;
+  const labels = hasLabels ? { ...matchLabels } : undefined;
+  const replica = replicaRead ?? (stale || hasLabels ? "any" : "leader");
+  return replica === "leader" && !stale ? undefined : { replica, stale, labels };
+}
+
+/** The member of the region that is asked. */
+export function readerOf({ region, peer }: Route, { replica }: ReadFrom, random: Random): Peer {
+  if (replica === "leader") return peer;
+  const readers = membersOf(region).filter(({ id }) => replica === "any" || id !== peer.id);
+  return readers[Math.floor(random.next() * readers.length)] ?? peer;
+}
+
+/**
+ * Chooses among the peers whose labels match, learners included; undefined for an ordinary leader
+ * read. A matching leader is preferred, as it needs no ReadIndex round trip.
+ */
+export function nearestReader(
+  matching: readonly Peer[],
+  leader: Peer,
+  { replica }: ReadFrom,
+  random: Random,
+): Peer | undefined {
+  const followers = matching.filter(({ id }) => id !== leader.id);
+  if (replica === "any" && followers.length < matching.length) return undefined;
+  return followers[Math.floor(random.next() * followers.length)];
+}
+
+/** A learner may have next to nothing yet; a witness never has anything. */
+const membersOf = ({ peers }: Region): readonly Peer[] =>
+  peers.filter(({ role, isWitness }) => role !== PeerRole.Learner && !isWitness);

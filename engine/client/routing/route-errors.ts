@@ -1,0 +1,155 @@
+/**
+ * Handles each region error and each failed call to a store, as TiKV's clients do: it corrects the
+ * caches, and then pauses or throws.
+ */
+import type { Error as RegionError } from "../../protocol/gen/errorpb.ts";
+import type { Backoff, BackoffClass } from "../calls/backoff.ts";
+import { finalFailure, isFinal, tooLargeFailure } from "../calls/call-errors.ts";
+import { causedBy, ClientError } from "../errors.ts";
+import type { LeaderSearches } from "./leader-searches.ts";
+import type { CallFailure } from "../ports.ts";
+import { isEarlier, type RegionCache, type Route } from "./regions.ts";
+import type { SendOptions } from "./send-options.ts";
+import type { StoreCache } from "./stores.ts";
+
+export class RouteErrors {
+  readonly #regions: RegionCache;
+  readonly #stores: StoreCache;
+  readonly #searches: LeaderSearches;
+
+  constructor(regions: RegionCache, stores: StoreCache, searches: LeaderSearches) {
+    this.#regions = regions;
+    this.#stores = stores;
+    this.#searches = searches;
+  }
+
+  /** Handles a call that got no reply, or a gRPC error. */
+  async onFailure(
+    backoff: Backoff,
+    route: Route,
+    { reason, code, message }: CallFailure,
+    options: SendOptions,
+  ): Promise<void> {
+    if (reason === "cancelled") {
+      // The store may still execute the call.
+      backoff.uncertain = true;
+      const error = options.repeatable
+        ? new ClientError("cancelled", "cancelled")
+        : new ClientError("undetermined", "cancelled after the request was sent");
+      throw causedBy(backoff.signal, error);
+    }
+    const final = finalFailure({ reason, code, message });
+    if (final !== undefined) throw final;
+    // Otherwise each region on a store that hangs would cost a timeout of its own.
+    if (reason === "lost" && this.#stores.noteLoss(route.peer.storeId, route.region.id)) {
+      this.#regions.turnFrom(route.peer.storeId);
+    }
+    // The store may be down or have a new address, so try another peer.
+    if (this.#searches.isBurst) this.#stores.forgetOldAddress(route.peer.storeId);
+    else this.#stores.forgetAddress(route.peer.storeId);
+    this.#regions.turnTo(route, undefined);
+    if (reason === "lost" && !options.repeatable) {
+      throw new ClientError(
+        "undetermined",
+        `no reply from store ${route.peer.storeId}: ${message}`,
+      );
+    }
+    if (reason === "lost") backoff.uncertain = true;
+    await this.#awaitLeader(
+      backoff,
+      route,
+      options,
+      "store_rpc",
+      `store ${route.peer.storeId}: ${message}`,
+    );
+  }
+
+  /** Updates the caches from the error, and backs off. True if the region has changed. */
+  async onRegionError(
+    backoff: Backoff,
+    route: Route,
+    error: RegionError,
+    options: SendOptions,
+  ): Promise<boolean> {
+    const because = error.message;
+    if (error.notLeader !== undefined) {
+      const { leader } = error.notLeader;
+      this.#regions.turnTo(route, leader);
+      if (leader === undefined)
+        await this.#awaitLeader(backoff, route, options, "region_scheduling", because);
+      else if (options.isProbe !== true && this.#stores.isSilent(leader.storeId))
+        await this.#searches.onDoubtfulHint(backoff, route);
+      return false;
+    }
+    if (error.epochNotMatch !== undefined) {
+      return this.#onNewEpoch(backoff, route, error.epochNotMatch.currentRegions, because);
+    }
+    if (error.undeterminedResult !== undefined) {
+      if (!options.repeatable) throw new ClientError("undetermined", because);
+      backoff.uncertain = true;
+    }
+    if (error.raftEntryTooLarge !== undefined) throw tooLargeFailure(because);
+    if (isFinal(error)) throw new ClientError("refused", because);
+    if (error.serverIsBusy !== undefined) {
+      const { backoffMs, reason } = error.serverIsBusy;
+      await backoff.wait("server_busy", `the store is busy: ${reason}`, backoffMs);
+      return false;
+    }
+    if (error.diskFull !== undefined) {
+      await backoff.wait("disk_full", because);
+      return false;
+    }
+    if (error.maxTimestampNotSynced !== undefined) {
+      await backoff.wait("max_timestamp_not_synced", because);
+      return false;
+    }
+    if (error.readIndexNotReady !== undefined || error.proposalInMergingMode !== undefined) {
+      await backoff.wait("not_ready", because);
+      return false;
+    }
+    if (error.staleCommand !== undefined || error.undeterminedResult !== undefined) {
+      await backoff.wait("stale_command", because);
+      return false;
+    }
+    if (error.storeNotMatch !== undefined) this.#stores.forgetAddress(route.peer.storeId);
+    this.#regions.forget(route);
+    await this.#awaitLeader(backoff, route, options, "region_miss", because);
+    return true;
+  }
+
+  #awaitLeader(
+    backoff: Backoff,
+    route: Route,
+    { isProbe }: SendOptions,
+    kind: BackoffClass,
+    because: string,
+  ): Promise<void> {
+    return isProbe === true
+      ? backoff.wait(kind, because)
+      : this.#searches.pause(backoff, route, kind, because);
+  }
+
+  /** Either the store has newer regions for the range, or its epoch is older than the client's. */
+  async #onNewEpoch(
+    backoff: Backoff,
+    route: Route,
+    regions: readonly Route["region"][],
+    because: string,
+  ): Promise<boolean> {
+    if (regions.some((other) => isEarlier(other, route.region))) {
+      await backoff.wait("region_miss", because);
+      return false;
+    }
+    // Another call of the same burst may have entered the new regions already.
+    const cached = this.#regions.get(route.region.startKey)?.region.regionEpoch?.version ?? 0;
+    if (cached > (route.region.regionEpoch?.version ?? 0)) return true;
+    this.#regions.forget(route);
+    for (const region of regions) {
+      // They were one region until recently, so the replying store probably leads all of them.
+      const leader = region.peers.find(({ storeId }) => storeId === route.peer.storeId);
+      this.#regions.put({ region, leader });
+    }
+    if (regions.length === 0) await backoff.wait("region_miss", because);
+    return true;
+  }
+}

@@ -1,0 +1,20 @@
+/** gRPC statuses as failures of the client's transport port. */
+import { failureReason } from "../calls/call-errors.ts";
+import type { CallFailure, Signal } from "../ports.ts";
+import * as status from "../../protocol/status.ts";
+import type { Status } from "../../protocol/status.ts";
+
+export const CANCELLED: { readonly ok: false } & CallFailure = {
+  ok: false,
+  reason: "cancelled",
+  code: status.CANCELLED,
+  message: "cancelled",
+};
+
+export function failed(
+  { code, message }: Status,
+  signal: Signal | undefined,
+): { readonly ok: false } & CallFailure {
+  if (signal?.aborted === true) return CANCELLED;
+  return { ok: false, reason: failureReason(code), code, message };
+}

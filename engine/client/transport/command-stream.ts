@@ -1,0 +1,160 @@
+/**
+ * The calls to one store, over one `BatchCommands` stream where possible: the calls of a turn of
+ * the event loop leave as one message. A call alone costs both sides an HTTP/2 stream with its
+ * headers, several times the work of a point read. The rules are in `batch-commands.ts`.
+ */
+import { BatchCommandsRequest } from "../../protocol/gen/tikvpb.ts";
+import type {
+  BatchCommandsRequest_Request,
+  BatchCommandsResponse,
+} from "../../protocol/gen/tikvpb.ts";
+import { replyOfBatchResponse, type TikvCall, type TikvReply } from "../../protocol/services.ts";
+import * as status from "../../protocol/status.ts";
+import type { Status } from "../../protocol/status.ts";
+import type { Timers } from "../../service/ports.ts";
+import type { ClientStream, StreamEvents } from "../../service/rpc.ts";
+import { afterStreamFailure, commandOf } from "./batch-commands.ts";
+import { CANCELLED, failed } from "./call-failures.ts";
+import type { Answer, CallOptions } from "../ports.ts";
+
+/** One message holds at most this many commands, as in TiKV's Go client. */
+const MAX_COMMANDS = 128;
+
+const LATE: Status = { code: status.DEADLINE_EXCEEDED, message: "deadline exceeded" };
+const ENDED: Status = { code: status.UNAVAILABLE, message: "the stream has ended" };
+
+type Done = (answer: Answer<TikvReply>) => void;
+
+export interface CommandPorts<Options extends CallOptions = CallOptions> {
+  readonly timers: Timers;
+  /** Runs after the replies of this turn have been handled, which lead to the next calls. */
+  afterTurn(run: () => void): void;
+  /** The stream's `send` throws if the message cannot be encoded. */
+  open(events: StreamEvents<BatchCommandsResponse>): ClientStream<BatchCommandsRequest>;
+  sendAlone(call: TikvCall, options: Options, done: Done): void;
+  /** Adds what the driver knows of a failure's cause to its message. */
+  explain?(message: string): string;
+}
+
+interface Command<Options> {
+  readonly call: TikvCall;
+  readonly options: Options;
+  readonly done: Done;
+  readonly timer: unknown;
+  /** This is called when the deadline passes or the signal aborts. */
+  readonly giveUp: () => void;
+}
+
+export class CommandStream<Options extends CallOptions = CallOptions> {
+  readonly #ports: CommandPorts<Options>;
+  /** The commands that await a reply, by request id. */
+  readonly #waiting = new Map<number, Command<Options>>();
+  #stream: ClientStream<BatchCommandsRequest> | undefined;
+  #lastId = 0;
+  #requests: BatchCommandsRequest_Request[] = [];
+  #requestIds: number[] = [];
+  #isFlushDue = false;
+
+  constructor(ports: CommandPorts<Options>) {
+    this.#ports = ports;
+  }
+
+  /** Calls `done` once. */
+  call(call: TikvCall, options: Options, done: Done): void {
+    if (options.signal?.aborted === true) return done(CANCELLED);
+    const command = commandOf(call);
+    if (command === undefined) return this.#ports.sendAlone(call, options, done);
+    this.#lastId += 1;
+    const id = this.#lastId;
+    const giveUp = (): void => this.#fail(id, LATE);
+    const timer = this.#ports.timers.set(options.timeoutMs, giveUp);
+    options.signal?.addEventListener("abort", giveUp, { once: true });
+    this.#waiting.set(id, { call, options, done, timer, giveUp });
+    this.#requests.push(command);
+    this.#requestIds.push(id);
+    if (this.#requests.length >= MAX_COMMANDS) this.#flush();
+    else this.#flushSoon();
+  }
+
+  close(): void {
+    const stream = this.#stream;
+    this.#requests = [];
+    this.#requestIds = [];
+    this.#end({ code: status.CANCELLED, message: "the client was closed" });
+    stream?.cancel();
+  }
+
+  #flushSoon(): void {
+    if (this.#isFlushDue) return;
+    this.#isFlushDue = true;
+    this.#ports.afterTurn(() => {
+      this.#isFlushDue = false;
+      this.#flush();
+    });
+  }
+
+  #flush(): void {
+    if (this.#requests.length === 0) return;
+    const message = BatchCommandsRequest.make({
+      requests: this.#requests,
+      requestIds: this.#requestIds,
+    });
+    this.#requests = [];
+    this.#requestIds = [];
+    this.#stream ??= this.#open();
+    try {
+      this.#stream.send(message);
+    } catch {
+      // One command cannot be encoded. Each is retried alone, so that only that one fails.
+      for (const id of message.requestIds) this.#answer(id, undefined);
+    }
+  }
+
+  #open(): ClientStream<BatchCommandsRequest> {
+    const stream: ClientStream<BatchCommandsRequest> = this.#ports.open({
+      message: ({ responses, requestIds }) => {
+        if (this.#stream !== stream) return;
+        for (let i = 0; i < responses.length; i++)
+          this.#answer(requestIds[i] ?? 0, replyOfBatchResponse(responses[i]!));
+      },
+      ended: (end) => {
+        if (this.#stream === stream) this.#end(end.code === status.OK ? ENDED : end);
+      },
+    });
+    return stream;
+  }
+
+  /** Without a reply the command was refused. Sent alone, it learns why. */
+  #answer(id: number, reply: TikvReply | undefined): void {
+    const command = this.#take(id);
+    if (command === undefined) return;
+    if (reply === undefined) this.#ports.sendAlone(command.call, command.options, command.done);
+    else command.done({ ok: true, reply });
+  }
+
+  #fail(id: number, { code, message }: Status): void {
+    const command = this.#take(id);
+    if (command === undefined) return;
+    const { call, options, done } = command;
+    const next = afterStreamFailure(call.method, code);
+    if (next === "resend_alone") this.#ports.sendAlone(call, options, done);
+    else if (next === "undetermined") done({ ok: false, reason: "lost", code, message });
+    else done(failed({ code, message: this.#ports.explain?.(message) ?? message }, options.signal));
+  }
+
+  #take(id: number): Command<Options> | undefined {
+    const command = this.#waiting.get(id);
+    if (command === undefined) return undefined;
+    this.#waiting.delete(id);
+    this.#ports.timers.clear(command.timer);
+    command.options.signal?.removeEventListener("abort", command.giveUp);
+    return command;
+  }
+
+  /** Commands that have not left yet go out on the next stream. */
+  #end(end: Status): void {
+    this.#stream = undefined;
+    const firstUnsent = this.#requestIds[0] ?? this.#lastId + 1;
+    for (const id of this.#waiting.keys()) if (id < firstUnsent) this.#fail(id, end);
+  }
+}

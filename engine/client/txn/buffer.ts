@@ -1,0 +1,138 @@
+/** A transaction's uncommitted writes, which overlay its snapshot. */
+import { type Key, keyAfter } from "../../base/bytes.ts";
+import { EVERYWHERE, type KeyRange } from "../../base/range.ts";
+import * as tree from "../../base/tree.ts";
+import type { Tree } from "../../base/tree.ts";
+import { type KeyValue, type Pair, userPair } from "../bytes.ts";
+import { PAGE, type Page, type PageRequest } from "../routing/paging.ts";
+
+export type Write =
+  | { readonly type: "put"; readonly value: Uint8Array; readonly expiresAtMs: number }
+  /** A put that fails the transaction where the key exists. */
+  | { readonly type: "insert"; readonly value: Uint8Array; readonly expiresAtMs: number }
+  | { readonly type: "delete" }
+  /** Inserted and then deleted: nothing is written, but the key must still not exist. */
+  | { readonly type: "absent" }
+  /** Writes nothing, but conflicts with other transactions' writes. */
+  | { readonly type: "lock" };
+
+export class Buffer {
+  #writes: Tree<Write> = tree.empty();
+  /** The changes since `#writes` was last needed. */
+  #edit: tree.Edit<Write> | undefined;
+  #size = 0;
+
+  get size(): number {
+    return this.#size;
+  }
+
+  set(key: Key, write: Write): void {
+    const edit = (this.#edit ??= tree.edit(this.#writes));
+    const before = edit.set(key, write);
+    if (before === undefined) this.#size += 1;
+    else edit.set(key, write.type === "lock" ? before : after(before, write));
+  }
+
+  get(key: Key): Write | undefined {
+    return this.#edit === undefined ? tree.get(this.#writes, key) : this.#edit.get(key);
+  }
+
+  /** The buffered pairs, and the `rest` of the keys, which must be read from the snapshot. */
+  lookUp(keys: Iterable<Key>): { readonly pairs: KeyValue[]; readonly rest: readonly Key[] } {
+    const pairs: KeyValue[] = [];
+    const rest: Key[] = [];
+    for (const key of keys) {
+      const own = this.get(key);
+      const value = own && valueOf(own);
+      if (value !== undefined) pairs.push(userPair({ key, value, expiresAtMs: expiryOf(own) }));
+      else if (own === undefined || own.type === "lock") rest.push(key);
+    }
+    return { pairs, rest };
+  }
+
+  /** Yields the writes in ascending order of keys. */
+  entries({ start, end }: KeyRange = EVERYWHERE): IterableIterator<readonly [Key, Write]> {
+    return tree.entries(this.#current(), start, end);
+  }
+
+  /** The writes so far. The copy shares their tree, and later writes do not change it. */
+  copy(): Buffer {
+    const copy = new Buffer();
+    copy.#writes = this.#current();
+    copy.#size = this.#size;
+    return copy;
+  }
+
+  /** Whether a read of `key` is answered from the buffer. */
+  overrides(key: Key): boolean {
+    return (this.get(key)?.type ?? "lock") !== "lock";
+  }
+
+  /**
+   * Applies the buffered writes to a page of the snapshot. The result ends early once it has
+   * `maxPairs`, or has grown by a page, so that a short scan does not pay for all writes.
+   */
+  over(page: Page, request: PageRequest, maxPairs: number): Page {
+    const { reverse, keysOnly } = request;
+    const limit = Math.min(maxPairs, page.pairs.length + Math.max(PAGE, request.limit));
+    const pairs: Pair[] = [];
+    let at = 0;
+    for (const [key, write] of this.#inScanOrder(coveredBy(request, page.next))) {
+      const isEarlier = (pair: Pair): boolean => (reverse ? pair.key > key : pair.key < key);
+      while (at < page.pairs.length && isEarlier(page.pairs[at]!)) pairs.push(page.pairs[at++]!);
+      if (pairs.length >= limit) return { pairs, next: reverse ? keyAfter(key) : key };
+      if (write.type === "lock") continue;
+      if (page.pairs[at]?.key === key) at += 1;
+      if (!("value" in write)) continue;
+      const value = keysOnly ? EMPTY : write.value.slice();
+      pairs.push({ key, value, expiresAtMs: write.expiresAtMs });
+    }
+    return { pairs: pairs.concat(page.pairs.slice(at)), next: page.next };
+  }
+
+  *#inScanOrder({ start, end, reverse }: PageRequest): Generator<readonly [Key, Write], void> {
+    if (!reverse) {
+      yield* this.entries({ start, end });
+      return;
+    }
+    const cursor = tree.seekBefore(this.#current(), end);
+    for (; cursor.valid && cursor.key >= start; cursor.previous()) yield [cursor.key, cursor.value];
+  }
+
+  #current(): Tree<Write> {
+    this.#writes = this.#edit?.done() ?? this.#writes;
+    this.#edit = undefined;
+    return this.#writes;
+  }
+}
+
+const EMPTY = new Uint8Array(0);
+
+/**
+ * Combines `write` with the earlier write `before`. After an insert, the check that the key did not
+ * exist remains. After a delete, an insert needs no check.
+ */
+function after(before: Write, write: Write): Write {
+  const isNew = before.type === "insert" || before.type === "absent";
+  if (isNew && write.type === "put") return { ...write, type: "insert" };
+  if (isNew && write.type === "delete") return { type: "absent" };
+  const isFree = before.type === "delete" && write.type === "insert";
+  return isFree ? { ...write, type: "put" } : write;
+}
+
+/**
+ * The key's value after `write`, which must not be a lock. It is a copy, because callers may change
+ * it.
+ */
+export const valueOf = (write: Write): Uint8Array | undefined =>
+  write.type === "put" || write.type === "insert" ? write.value.slice() : undefined;
+
+/** When the value of `write` expires; 0 for never. */
+export const expiryOf = (write: Write | undefined): number =>
+  write?.type === "put" || write?.type === "insert" ? write.expiresAtMs : 0;
+
+/** The range that a page of a scan has looked at. */
+export function coveredBy(request: PageRequest, next: Key | undefined): PageRequest {
+  if (next === undefined) return request;
+  return request.reverse ? { ...request, start: next } : { ...request, end: next };
+}

@@ -1,0 +1,39 @@
+/** One `timeoutMs` for all the steps and attempts of a `put` or `delete`. */
+import { TIMEOUT_MS } from "../calls/backoff.ts";
+import { ClientError } from "../errors.ts";
+import type { Clock } from "../ports.ts";
+import type { ReadOptions } from "./snapshot.ts";
+
+/** The default times of a beginning and of a commit together. */
+const WRITE_TIMEOUT_MS = 60_000;
+
+export class Deadline {
+  /** Why the last attempt has failed. */
+  lastFailure: ClientError | undefined;
+  readonly #clock: Clock;
+  readonly #startMs: number;
+  readonly #timeoutMs: number | undefined;
+
+  constructor(clock: Clock, { timeoutMs }: ReadOptions) {
+    this.#clock = clock;
+    this.#startMs = clock.nowMs();
+    this.#timeoutMs = timeoutMs ?? undefined;
+  }
+
+  leftMs(): number {
+    return (this.#timeoutMs ?? WRITE_TIMEOUT_MS) - (this.#clock.nowMs() - this.#startMs);
+  }
+
+  /** The options of the next step. Throws `timeout` if no time is left. */
+  limit<Options extends ReadOptions>(options: Options): Options {
+    const leftMs = this.leftMs();
+    // Any step's own default still ends in time.
+    if (this.#timeoutMs === undefined && leftMs >= WRITE_TIMEOUT_MS - TIMEOUT_MS) return options;
+    if (leftMs <= 0) {
+      const why = this.lastFailure === undefined ? "" : `: ${this.lastFailure.message}`;
+      const ms = Math.round(this.#clock.nowMs() - this.#startMs);
+      throw new ClientError("timeout", `timed out after ${ms} ms${why}`);
+    }
+    return { ...options, timeoutMs: leftMs };
+  }
+}

@@ -1,0 +1,391 @@
+/**
+ * One transaction: reads of its snapshot through its own writes, which go to the stores when it
+ * commits. A pessimistic one locks what it writes at once.
+ */
+/// <reference lib="esnext.disposable" preserve="true" />
+import { type Key, keyToBytes } from "../../base/bytes.ts";
+import type { Timestamp } from "../../base/timestamp.ts";
+import { isAbsent, isObject, listOf, whole } from "../arguments.ts";
+import { Backoff, TIMEOUT_MS } from "../calls/backoff.ts";
+import { Buffer, coveredBy, expiryOf, valueOf, type Write } from "./buffer.ts";
+import {
+  type Bytes,
+  type BytesLike,
+  ValueCopies,
+  type KeyValue,
+  keyOf,
+  userPair,
+  withExpiry,
+} from "../bytes.ts";
+import type { Cluster } from "../routing/cluster.ts";
+import { setConnection } from "../connection.ts";
+import { refuseIgnored } from "../delete-options.ts";
+import { ClientError } from "../errors.ts";
+import { correctExpiry, timeIn } from "./expiry.ts";
+import { Heartbeat } from "../locks/heartbeat.ts";
+import { existsError } from "../locks/key-errors.ts";
+import { lockInSteps } from "../locks/lock-batches.ts";
+import { PessimisticLocks } from "../locks/locking.ts";
+import { CALL_RULES, isSignal, PUT_RULES, RETRY_RULES, SCAN_RULES } from "../options.ts";
+import { PAGE, type Page, type PageRequest, scan } from "../routing/paging.ts";
+import type { Signal } from "../ports.ts";
+import { ReadValidation } from "../commit/read-validation.ts";
+import type { ReplicaOptions } from "../routing/reading.ts";
+import type { LockResolver } from "../locks/resolver.ts";
+import type { RetryLocks } from "./retry-locks.ts";
+import { SerializableReads } from "../commit/serializable.ts";
+import { endOrAbort, relayOf } from "../calls/signals.ts";
+import {
+  type ReadOptions,
+  type ScanOptions,
+  Snapshot,
+  type Versioned,
+  versionedOf,
+} from "./snapshot.ts";
+import { COMMIT_TIMEOUT_MS, TransactionEnd } from "./transaction-end.ts";
+import type { PutOptions, TransactionOptions } from "./transaction-options.ts";
+import { WriteLocks } from "../locks/write-locks.ts";
+
+const NEEDS_PESSIMISTIC = "getForUpdate needs a transaction begun with { pessimistic: true }";
+
+/**
+ * A transaction under way. Made by `TxnClient.begin` or given to the body of
+ * `TxnClient.transaction`; over after `commit` or `rollback`, and then refuses as `misuse`, also
+ * what waits for a lock at that moment.
+ */
+export class Transaction {
+  /** It reads what was committed at or below this. */
+  readonly startTs: Timestamp;
+  readonly #cluster: Cluster;
+  readonly #resolver: LockResolver;
+  readonly #snapshot: Snapshot;
+  readonly #options: TransactionOptions & ReplicaOptions;
+  /** Ends operations that are given none of their own. */
+  readonly #signal: Signal | undefined;
+  readonly #buffer = new Buffer();
+  readonly #values = new ValueCopies();
+  readonly #locks: PessimisticLocks;
+  /** Only in a pessimistic transaction that reads from one snapshot. */
+  readonly #reads: ReadValidation | undefined;
+  readonly #serializable: SerializableReads | undefined;
+  readonly #heartbeat: Heartbeat;
+  /** Only a pessimistic transaction has these. */
+  readonly #writeLocks: WriteLocks | undefined;
+  /** Only in an optimistic transaction that is run again after a conflict. */
+  readonly #retryLocks: RetryLocks | undefined;
+  /** Undefined while the transaction is open. */
+  #end: TransactionEnd | undefined;
+
+  constructor(
+    cluster: Cluster,
+    resolver: LockResolver,
+    snapshot: Snapshot,
+    options: TransactionOptions & ReplicaOptions,
+    signal?: Signal,
+    retryLocks?: RetryLocks,
+  ) {
+    this.#cluster = cluster;
+    setConnection(this, cluster);
+    this.#resolver = resolver;
+    this.#snapshot = snapshot;
+    this.#options = options;
+    this.#signal = signal ?? undefined;
+    if (options.lockTtlMs !== undefined) whole("lockTtlMs", options.lockTtlMs, 1);
+    this.startTs = snapshot.timestamp;
+    cluster.ports.instrument?.(this, { options, lockTs: retryLocks?.startTs });
+    this.#locks = new PessimisticLocks(cluster, resolver);
+    if (options.pessimistic === true && this.#isFixed)
+      this.#reads = new ReadValidation(snapshot, this.#locks, this.#buffer);
+    if (options.isolation === "serializable") {
+      this.#serializable = new SerializableReads(cluster, resolver, this.startTs);
+      Snapshot.reportExpiries(snapshot, this.#serializable.addExpiry);
+    }
+    this.#heartbeat = new Heartbeat(cluster, this.startTs, options);
+    this.#retryLocks = retryLocks;
+    if (retryLocks !== undefined || options.pessimistic === true) this.#asHolder(snapshot);
+    if (options.pessimistic !== true) return;
+    this.#writeLocks = new WriteLocks({
+      startTs: this.startTs,
+      locks: this.#locks,
+      heartbeat: this.#heartbeat,
+      buffer: this.#buffer,
+      isPushable: this.#serializable === undefined,
+      signal: this.#signal,
+      checkOpen: () => this.#check(),
+    });
+  }
+
+  /** The result of the transaction's commit, if one was begun. For `TxnClient.transaction`. */
+  static commitOf(transaction: Transaction): Promise<Timestamp | undefined> | undefined {
+    return transaction.#end?.result;
+  }
+
+  /** A put that keeps the time of expiry of a copied value; 0 for never. */
+  static putUntil(t: Transaction, key: Key, value: Uint8Array, expiresAtMs: number): Promise<void> {
+    return t.#write(key, { type: "put", value, expiresAtMs }, {});
+  }
+
+  /** The key to lock after a conflict on `key`. All readers of a range agree on its first key. */
+  static contendedKey(transaction: Transaction, key: Key): Key {
+    if (transaction.#buffer.get(key) !== undefined) return key;
+    return transaction.#serializable?.startOfRange(key) ?? key;
+  }
+
+  /** The value as the transaction sees it: its own write, or the snapshot's. */
+  get(key: BytesLike, options: ReadOptions = {}): Promise<Bytes | undefined> {
+    return this.#cluster.trace("get", key, async () => {
+      this.#check();
+      const at = keyOf(key);
+      const own = this.#buffer.get(at);
+      if (own !== undefined && own.type !== "lock") return valueOf(own);
+      const backoff = this.#backoff(options);
+      const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff);
+      this.#noteRead(at);
+      return snapshot.getKey(backoff, at);
+    }) as Promise<Bytes | undefined>;
+  }
+
+  /** As `get`, with the timestamp of the commit that wrote the value. */
+  getWithCommitTs(key: BytesLike, options: ReadOptions = {}): Promise<Versioned | undefined> {
+    return this.#cluster.trace("get", key, async () => {
+      this.#check();
+      const at = keyOf(key);
+      const own = this.#buffer.get(at);
+      if (own !== undefined && own.type !== "lock") {
+        const value = valueOf(own) as Bytes | undefined;
+        return value && withExpiry({ value, commitTs: 0n }, expiryOf(own));
+      }
+      const backoff = this.#backoff(options);
+      const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff);
+      this.#noteRead(at);
+      return versionedOf(await snapshot.getVersion(backoff, at, true));
+    });
+  }
+
+  /**
+   * Locks the key and returns its newest value. No other transaction can change it until this one
+   * ends. Requires a pessimistic transaction.
+   */
+  async getForUpdate(key: BytesLike, options: ReadOptions = {}): Promise<Bytes | undefined> {
+    this.#check();
+    const at = keyOf(key);
+    this.#cluster.options.check(options, CALL_RULES);
+    await this.#lock(at, options);
+    if (this.#locks.lacksValue(at))
+      await this.#locks.loadValue(this.#backoff(options), this.#snapshot, at);
+    const value = this.#locks.lockedValue(at);
+    const own = this.#buffer.get(at);
+    if (own !== undefined && own.type !== "lock") return valueOf(own) as Bytes | undefined;
+    this.#serializable?.addExpiry(at, this.#locks.lockedExpiry(at));
+    return value?.slice();
+  }
+
+  /** The pairs that there are of these keys, as the transaction sees them, in no order. */
+  batchGet(keys: readonly BytesLike[], options: ReadOptions = {}): Promise<readonly KeyValue[]> {
+    return this.#cluster.trace("batchGet", undefined, async () => {
+      this.#check();
+      const { pairs, rest } = this.#buffer.lookUp(new Set(listOf("keys", keys).map(keyOf)));
+      const backoff = this.#backoff(options);
+      const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff);
+      for (const key of rest) this.#noteRead(key);
+      const found = await snapshot.getKeys(backoff, rest);
+      for (const pair of found.values()) pairs.push(userPair(pair));
+      return pairs;
+    });
+  }
+
+  /** The pairs of a range, with the writes that the transaction made before the loop began. */
+  scan(options: ScanOptions = {}): AsyncGenerator<KeyValue, void, undefined> {
+    let snapshot = this.#isFixed ? this.#snapshot : undefined;
+    let writes: Buffer | undefined;
+    const ask = async (request: PageRequest): Promise<Page> => {
+      this.#check();
+      writes ??= this.#buffer.copy();
+      const backoff = this.#backoff(options);
+      snapshot ??= await this.#snapshotNow(backoff);
+      // So many of the pairs may be deleted here.
+      const limit = Math.min(request.limit + writes.size, options.pageSize ?? PAGE);
+      const page = await snapshot.page(backoff, { ...request, limit });
+      const merged = writes.over(page, request, options.limit ?? Infinity);
+      this.#reads?.addRange(coveredBy(request, merged.next), writes);
+      return merged;
+    };
+    return scan(this.#cluster, SCAN_RULES, options, ask, this.#serializable?.addRange);
+  }
+
+  /** Writes when it commits. A pessimistic one locks now: `deadlock`, `timeout`, `conflict`. */
+  async put(key: BytesLike, value: BytesLike, options: PutOptions = {}): Promise<void> {
+    await this.#write(
+      keyOf(key),
+      { type: "put", value: this.#values.of(value), expiresAtMs: 0 },
+      options,
+    );
+  }
+
+  /**
+   * A put of a key that must not exist as the transaction sees it. Ends with `exists` where it
+   * does: at once where the transaction has put it or is pessimistic, otherwise when it commits.
+   */
+  async insert(key: BytesLike, value: BytesLike, options: PutOptions = {}): Promise<void> {
+    await this.#write(
+      keyOf(key),
+      { type: "insert", value: this.#values.of(value), expiresAtMs: 0 },
+      options,
+    );
+  }
+
+  /** As `put`; a key that is not there is no error. */
+  async delete(key: BytesLike, options: ReadOptions = {}): Promise<void> {
+    refuseIgnored("delete", options, RETRY_RULES);
+    await this.#write(keyOf(key), { type: "delete" }, options);
+  }
+
+  /**
+   * Makes the commit fail if another transaction changes these keys before it. A pessimistic
+   * transaction locks them now instead, and other writers wait. An earlier change then conflicts
+   * only if the transaction reads the key without `getForUpdate`.
+   */
+  async lockKeys(keys: readonly BytesLike[], options: ReadOptions = {}): Promise<void> {
+    const backoff = this.#backoff(options);
+    const all = listOf("keys", keys).map(keyOf);
+    const lockOne = (key: Key): Promise<void> =>
+      this.#write(key, { type: "lock" }, options, backoff);
+    const locks = this.#writeLocks;
+    if (locks === undefined) {
+      for (const key of all) await lockOne(key);
+      return;
+    }
+    const tryLockAll = async (step: readonly Key[]): Promise<boolean> => {
+      const rest = { ...options, timeoutMs: backoff.timeoutMs(Infinity) };
+      const isLocked = await this.#cluster.trace("lock", undefined, () =>
+        locks.tryLockAll(step, rest),
+      );
+      if (isLocked) await this.#reads?.checkLocks(backoff, step);
+      this.#check();
+      return isLocked;
+    };
+    await lockInSteps([...new Set(all)], { lockOne, tryLockAll });
+  }
+
+  /**
+   * Commits all writes atomically. Returns the commit timestamp, or undefined if there were no
+   * writes. Rejects with `undetermined` if the outcome is unknown. After any other error, such as
+   * `conflict` or `exists`, nothing was written.
+   */
+  commit(options: ReadOptions = {}): Promise<Timestamp | undefined> {
+    return this.#cluster.trace("commit", undefined, async () => {
+      this.#check();
+      const backoff = this.#backoff(options, COMMIT_TIMEOUT_MS);
+      return await this.#close().commit(backoff);
+    });
+  }
+
+  /**
+   * Discards the writes. Resolves when the locks are removed, or at the `signal`; the removal then
+   * continues in the background. Never rejects.
+   */
+  async rollback(options: Pick<ReadOptions, "signal"> = {}): Promise<void> {
+    if (this.#end !== undefined) return;
+    const removal = this.#close().rollback();
+    const signal =
+      isObject(options) && isSignal(options.signal)
+        ? relayOf(this.#cluster.ports, options.signal)
+        : undefined;
+    if (signal === undefined) await removal;
+    else await endOrAbort(removal, signal);
+  }
+
+  /** For `await using`: rolls back unless the transaction has ended. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.rollback();
+  }
+
+  /** Resolves when nothing goes on in the background any more. */
+  settled(): Promise<void> {
+    return this.#end?.background ?? Promise.resolve();
+  }
+
+  #check(): void {
+    if (this.#end !== undefined)
+      throw new ClientError("misuse", "the transaction has already ended");
+  }
+
+  #noteRead(key: Key): void {
+    this.#reads?.addKey(key);
+    this.#serializable?.addKey(key);
+  }
+
+  /** All steps of one call share its `backoff`. */
+  async #write(key: Key, given: Write, options: PutOptions, backoff?: Backoff): Promise<void> {
+    const rules = "value" in given ? PUT_RULES : CALL_RULES;
+    this.#cluster.options.check(options, rules);
+    const isPessimistic = this.#options.pessimistic === true;
+    if (isPessimistic) {
+      this.#check();
+      backoff ??= this.#backoff(options, TIMEOUT_MS, rules);
+      await this.#lock(key, { ...options, timeoutMs: backoff.timeoutMs(Infinity) });
+      await this.#reads?.checkWrite(backoff, key, given.type === "lock");
+    }
+    this.#check();
+    const { placement } = this.#cluster;
+    const ms = "value" in given && !isAbsent(options.expireInMs) ? options.expireInMs : undefined;
+    const write = ms === undefined ? given : { ...given, expiresAtMs: timeIn(placement, ms) };
+    if (write.type === "insert") {
+      const own = this.#buffer.get(key);
+      const exists =
+        own === undefined || own.type === "lock" ? this.#locks.exists(key) : "value" in own;
+      if (exists) throw existsError(key);
+    }
+    // What is locked cannot change any more: whether it exists is known now.
+    const isPut = isPessimistic && write.type === "insert";
+    this.#buffer.set(key, isPut ? { ...write, type: "put" } : write);
+    if (ms === undefined) return;
+    backoff ??= this.#backoff(options, TIMEOUT_MS, rules);
+    await correctExpiry(placement, backoff, this.#buffer, key, ms);
+  }
+
+  #lock(key: Key, options: ReadOptions): Promise<Uint8Array | undefined> {
+    const locks = this.#writeLocks;
+    if (locks === undefined) throw new ClientError("misuse", NEEDS_PESSIMISTIC);
+    return this.#cluster.trace("lock", keyToBytes(key), () => locks.lock(key, options));
+  }
+
+  #close(): TransactionEnd {
+    this.#end = new TransactionEnd(this.#cluster, this.#resolver, {
+      startTs: this.startTs,
+      options: this.#options,
+      buffer: this.#buffer,
+      locks: this.#locks,
+      heartbeat: this.#heartbeat,
+      reads: this.#reads,
+      serializable: this.#serializable,
+      writeLocks: this.#writeLocks,
+      retryLocks: this.#retryLocks,
+    });
+    return this.#end;
+  }
+
+  #backoff(options: ReadOptions, budgetMs: number = TIMEOUT_MS, rules = CALL_RULES): Backoff {
+    this.#cluster.options.check(options, rules);
+    const { timeoutMs, signal } = options;
+    return new Backoff(this.#cluster.ports, timeoutMs ?? budgetMs, signal ?? this.#signal);
+  }
+
+  /** Whether all reads are of one instant. */
+  get #isFixed(): boolean {
+    return this.#options.isolation !== "read_committed";
+  }
+
+  async #snapshotNow(backoff: Backoff): Promise<Snapshot> {
+    const now = await this.#cluster.placement.timestamp(backoff);
+    const options = { ...this.#options, isolation: "snapshot" } as const;
+    return this.#asHolder(new Snapshot(this.#cluster, this.#resolver, now, options));
+  }
+
+  /** A commit that a read waits for may itself be waiting for a lock of this transaction. */
+  #asHolder(snapshot: Snapshot): Snapshot {
+    return Snapshot.readAs(snapshot, () =>
+      this.#writeLocks?.primary === undefined ? this.#retryLocks?.startTs : this.startTs,
+    );
+  }
+}

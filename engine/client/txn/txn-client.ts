@@ -1,0 +1,277 @@
+/**
+ * The transactional API: snapshots of any instant, and transactions.
+ */
+import type { Timestamp } from "../../base/timestamp.ts";
+import { isAbsent, listOf, misuse } from "../arguments.ts";
+import { Backoff, TIMEOUT_MS } from "../calls/backoff.ts";
+import { type Bytes, type BytesLike, bytesOf, type KeyValue, keyOf, userPair } from "../bytes.ts";
+import type { Cluster } from "../routing/cluster.ts";
+import { setConnection } from "../connection.ts";
+import { refuseIgnored } from "../delete-options.ts";
+import { deleteRange, type DeleteRangeOptions } from "./delete-range.ts";
+import { type WatchEvent, Watches, type WatchOptions } from "../feed/watch.ts";
+import {
+  BEGIN_RULES,
+  CALL_RULES,
+  isRecord,
+  RETRY_RULES,
+  SCAN_RULES,
+  SNAPSHOT_RULES,
+} from "../options.ts";
+import { scan } from "../routing/paging.ts";
+import type { Signal } from "../ports.ts";
+import type { ReplicaOptions } from "../routing/reading.ts";
+import { LockResolver } from "../locks/resolver.ts";
+import { type Body, Retrier, type RetryOptions } from "./retries.ts";
+import {
+  checkedTimestamp,
+  mayBeFuture,
+  type ReadOptions,
+  type ScanOptions,
+  Snapshot,
+  type SnapshotOptions,
+  type Versioned,
+  versionedOf,
+} from "./snapshot.ts";
+import { Transaction } from "./transaction.ts";
+import type { PutOptions, TransactionOptions } from "./transaction-options.ts";
+
+export type { RetryOptions };
+
+/** The result of a transaction's body, and when the transaction took effect. */
+export interface Committed<T> {
+  /** What the body has returned. */
+  readonly result: T;
+  /** Undefined if the transaction wrote nothing. */
+  readonly commitTs: Timestamp | undefined;
+}
+
+const NESTED =
+  "apart from the transaction whose body calls it, so they share neither reads, writes nor a rollback, and may conflict: use the body's transaction instead of the client";
+
+const resultOf = <T>(result: T): T => result;
+
+/** A transaction would warn that it ignores the option. */
+const withoutExpiry = (options: RetryOptions & PutOptions): RetryOptions & PutOptions =>
+  isRecord(options) && "expireInMs" in options ? { ...options, expireInMs: undefined } : options;
+
+/** Snapshots and transactions. Made by `connectTxn`. */
+export class TxnClient {
+  readonly #cluster: Cluster;
+  readonly #resolver: LockResolver;
+  readonly #watches: Watches;
+  readonly #retrier: Retrier;
+
+  /** `cluster` must be one of transactional keys. */
+  constructor(cluster: Cluster, watches: Watches = new Watches(cluster)) {
+    this.#watches = watches;
+    this.#cluster = cluster;
+    setConnection(this, cluster);
+    cluster.ports.instrument?.(this);
+    this.#resolver = new LockResolver(cluster);
+    this.#retrier = new Retrier(cluster, this.#resolver, (options) =>
+      this.#begin(options, options.signal),
+    );
+  }
+
+  /** A timestamp greater than every one that was given before it was asked for. */
+  timestamp(options: ReadOptions = {}): Promise<Timestamp> {
+    return this.#cluster.trace("timestamp", undefined, () => this.#timestamp(options));
+  }
+
+  /** Begins a transaction at the current time. `replicaRead` applies to reads that take no lock. */
+  begin(options: TransactionOptions & ReadOptions & ReplicaOptions = {}): Promise<Transaction> {
+    this.#warnIfNested("begin");
+    return this.#cluster.trace("begin", undefined, () => this.#begin(options, undefined));
+  }
+
+  /**
+   * The data as of `timestamp`, or as of now. `replicaRead` and `staleRead` move work from leaders
+   * to followers, and do not change the result. Reads fail while `timestamp` is in the future.
+   */
+  snapshot(timestamp?: bigint, options: ReadOptions & SnapshotOptions = {}): Promise<Snapshot> {
+    return this.#cluster.trace("snapshot", undefined, () => this.#snapshot(timestamp, options));
+  }
+
+  /** The newest committed value, or undefined if there is none. */
+  get(key: BytesLike, options: ReadOptions & SnapshotOptions = {}): Promise<Bytes | undefined> {
+    this.#warnIfNested("get");
+    return this.#cluster.trace("get", key, async () => {
+      const at = keyOf(key);
+      const backoff = this.#readBackoff(options);
+      return (await this.#snapshotNow(backoff, options)).getKey(backoff, at);
+    }) as Promise<Bytes | undefined>;
+  }
+
+  /** As `get`, with the timestamp of the commit that wrote the value. */
+  getWithCommitTs(
+    key: BytesLike,
+    options: ReadOptions & SnapshotOptions = {},
+  ): Promise<Versioned | undefined> {
+    this.#warnIfNested("getWithCommitTs");
+    return this.#cluster.trace("get", key, async () => {
+      const at = keyOf(key);
+      const backoff = this.#readBackoff(options);
+      const snapshot = await this.#snapshotNow(backoff, options);
+      return versionedOf(await snapshot.getVersion(backoff, at, true));
+    });
+  }
+
+  /** The pairs that exist of these keys, from one new snapshot and in no particular order. */
+  batchGet(
+    keys: readonly BytesLike[],
+    options: ReadOptions & SnapshotOptions = {},
+  ): Promise<readonly KeyValue[]> {
+    this.#warnIfNested("batchGet");
+    return this.#cluster.trace("batchGet", undefined, async () => {
+      const unique = [...new Set(listOf("keys", keys).map(keyOf))];
+      const backoff = this.#readBackoff(options);
+      const snapshot = await this.#snapshotNow(backoff, options);
+      const found = await snapshot.getKeys(backoff, unique);
+      return Array.from(found.values(), userPair);
+    });
+  }
+
+  /** The pairs of a range, from one snapshot that is taken when the loop begins. */
+  scan(options: ScanOptions & SnapshotOptions = {}): AsyncGenerator<KeyValue, void, undefined> {
+    this.#warnIfNested("scan");
+    let snapshot: Snapshot | undefined;
+    return scan(this.#cluster, SCAN_RULES, options, async (request) => {
+      const backoff = this.#readBackoff(options);
+      snapshot ??= await this.#snapshotNow(backoff, options);
+      return snapshot.page(backoff, request);
+    });
+  }
+
+  /** Writes one key in a transaction of its own. */
+  put(key: BytesLike, value: BytesLike, options: RetryOptions & PutOptions = {}): Promise<void> {
+    this.#warnIfNested("put");
+    return this.#cluster.trace("put", key, async () => {
+      const pair = [bytesOf(key), bytesOf(value)] as const;
+      const retry = withoutExpiry(options);
+      await this.#retrier.runWrite((t, deadline) => t.put(...pair, deadline.limit(options)), retry);
+    });
+  }
+
+  /** Deletes one key in a transaction of its own. A key that does not exist is no error. */
+  delete(key: BytesLike, options: RetryOptions = {}): Promise<void> {
+    this.#warnIfNested("delete");
+    return this.#cluster.trace("delete", key, async () => {
+      refuseIgnored("delete", options, RETRY_RULES);
+      const fixed = bytesOf(key);
+      await this.#retrier.runWrite(
+        (t, deadline) => t.delete(fixed, deadline.limit(options)),
+        options,
+      );
+    });
+  }
+
+  /**
+   * Deletes the keys of a range in ascending order, in transactions of at most 256 keys, and
+   * returns their number. A conflict halves the transaction, and `attempts` applies to single keys.
+   * `timeoutMs` applies to each step of each transaction. After an error, the earlier transactions
+   * stay committed: call it again.
+   */
+  deleteRange(options: DeleteRangeOptions): Promise<number> {
+    this.#warnIfNested("deleteRange");
+    return this.#cluster.trace("deleteRange", undefined, async () => {
+      const second: unknown = arguments[1];
+      if (isRecord(second) && !Object.values(second).every(isAbsent))
+        misuse("the options of deleteRange", "in its first argument", second);
+      return await deleteRange(this.#cluster.options, options, (body, retry) =>
+        this.#retrier.run(body, retry, resultOf, retry.timeoutMs ?? undefined),
+      );
+    });
+  }
+
+  /**
+   * The transactions that change a range, each once and in commit order:
+   * `for await (const { commitTs, changes } of client.watch({ prefix }))`.
+   */
+  watch(options: WatchOptions = {}): AsyncGenerator<WatchEvent, void, undefined> {
+    return this.#watches.watch(this.#resolver, options);
+  }
+
+  /**
+   * Runs `body` in a transaction and commits it; after a conflict, runs it again. Returns the
+   * result of `body`. An error of `body` rolls back and is passed on.
+   */
+  transaction<T>(
+    body: (transaction: Transaction) => Promise<T>,
+    options: RetryOptions = {},
+  ): Promise<T> {
+    this.#warnIfNested("transaction");
+    return this.#cluster.trace("transaction", undefined, () =>
+      this.#retrier.run(this.#tracked(body), options, resultOf),
+    );
+  }
+
+  /** As `transaction`, and also returns the commit timestamp. */
+  transactionWithCommitTs<T>(
+    body: (transaction: Transaction) => Promise<T>,
+    options: RetryOptions = {},
+  ): Promise<Committed<T>> {
+    this.#warnIfNested("transactionWithCommitTs");
+    return this.#cluster.trace("transaction", undefined, () =>
+      this.#retrier.run(this.#tracked(body), options, (result, commitTs) => ({ result, commitTs })),
+    );
+  }
+
+  #tracked<T>(body: Body<T>): Body<T> {
+    const { observer, warn } = this.#cluster.ports;
+    const bodies = warn && observer?.bodies;
+    if (bodies === undefined || typeof body !== "function") return body;
+    return (transaction) => bodies.run(this, () => body(transaction));
+  }
+
+  #warnIfNested(method: string): void {
+    if (this.#cluster.ports.observer?.bodies?.isInside(this) !== true) return;
+    this.#cluster.options.warnOnce(`runs client.${method}() ${NESTED}`);
+  }
+
+  async #timestamp(options: ReadOptions): Promise<Timestamp> {
+    return this.#cluster.placement.timestamp(this.#backoff(options));
+  }
+
+  async #snapshot(
+    timestamp: bigint | undefined,
+    options: ReadOptions & SnapshotOptions,
+  ): Promise<Snapshot> {
+    this.#cluster.options.check(options, SNAPSHOT_RULES);
+    const at =
+      timestamp === undefined ? await this.#timestamp(options) : checkedTimestamp(timestamp);
+    // A stale read needs no PD: a replica serves it only up to its safe timestamp.
+    const isUnconfirmed = options.staleRead !== true && mayBeFuture(this.#cluster, at);
+    return new Snapshot(this.#cluster, this.#resolver, at, options, isUnconfirmed);
+  }
+
+  /** The timestamp and the read share one `timeoutMs`. */
+  async #snapshotNow(backoff: Backoff, options: SnapshotOptions): Promise<Snapshot> {
+    const now = await this.#cluster.placement.timestamp(backoff);
+    return new Snapshot(this.#cluster, this.#resolver, now, options);
+  }
+
+  #readBackoff(options: ReadOptions & SnapshotOptions): Backoff {
+    this.#cluster.options.check(options, SNAPSHOT_RULES);
+    return this.#backoff(options);
+  }
+
+  /** `signal` ends what the transaction does, and not only its beginning. */
+  async #begin(
+    options: TransactionOptions & ReadOptions & ReplicaOptions,
+    signal: Signal | undefined,
+  ): Promise<Transaction> {
+    this.#cluster.options.check(options, BEGIN_RULES);
+    // Whatever its isolation, no read of a transaction passes by locks.
+    const passes = options.isolation === "read_committed";
+    const reading = passes ? ({ ...options, isolation: "snapshot" } as const) : options;
+    const snapshot = await this.#snapshot(undefined, reading);
+    return new Transaction(this.#cluster, this.#resolver, snapshot, options, signal);
+  }
+
+  #backoff(options: ReadOptions): Backoff {
+    this.#cluster.options.check(options, CALL_RULES);
+    const { timeoutMs, signal } = options;
+    return new Backoff(this.#cluster.ports, timeoutMs ?? TIMEOUT_MS, signal);
+  }
+}
