@@ -28,7 +28,7 @@ import { syncMaxTs } from "./timestamps/max-ts.ts";
 import { tickMemoryLocks } from "./locks/memory.ts";
 import { tickResolvedTs } from "./resolved-ts/rounds.ts";
 import { tickDetector } from "./deadlock/reporting.ts";
-import { expireDestructions } from "./scheduler/destroying.ts";
+import { tickDestructions } from "./scheduler/destroying.ts";
 import { tickOracle } from "./timestamps/oracle.ts";
 import { tickWaiters } from "./scheduler/lock-manager.ts";
 import { redirectDiskWaiters } from "./scheduler/hung-reads.ts";
@@ -74,7 +74,7 @@ export function onTick(turn: StoreTurn, skipped: number, isBusy: boolean): void 
   tickWaiters(turn, (woken) => retry(turn, woken));
   tickMemoryLocks(turn);
   tickDetector(turn);
-  expireDestructions(turn, turn.now.monotonicMs);
+  tickDestructions(turn);
   tickResolvedTs(turn);
   if (turn.pd.registration.type === "joined") {
     tickOracle(turn);

@@ -73,7 +73,7 @@ test("one store's success covers the regions that it leads and those that it fol
   for (const { state } of cluster.nodes) assert.is(state?.scheduler.destroying.size, 0);
 });
 
-test("a store with an outdated view of the leader or the range returns an error", () => {
+test("a store with an outdated view of the leader or the range tries again", () => {
   for (const change of ["leader", "range"]) {
     const cluster = new Destroyer();
     const [node, other] = cluster.followers;
@@ -83,9 +83,41 @@ test("a store with an outdated view of the leader or the range returns an error"
     else cluster.split(["d"]);
     // The node behaves as if it had been paused.
     node.state = known;
-    assert.match(cluster.errorOf(cluster.begin(node)) ?? "", "has changed its leader or range");
+    const ticket = cluster.begin(node);
+    assert.is(cluster.errorOf(ticket), undefined);
     assert.equal(cluster.values(), ["v", "v", "v"]);
+    node.misses = () => false;
+    cluster.run(3000);
+    assert.is(cluster.errorOf(ticket), "");
+    assert.equal(cluster.values(), ["v", "none", "none"]);
   }
+});
+
+test("a call waits for a leader for 10 s", () => {
+  const cluster = new Destroyer();
+  for (const node of cluster.nodes) node.misses = () => true;
+  cluster.run(5000);
+  const early = cluster.begin(cluster.leader);
+  cluster.run(9000);
+  assert.is(cluster.errorOf(early), undefined);
+  const late = cluster.nodes.map((node) => cluster.begin(node));
+  cluster.run(1100);
+  assert.match(cluster.errorOf(early) ?? "", "has no leader");
+  for (const node of cluster.nodes) node.misses = () => false;
+  cluster.run(6000);
+  for (const ticket of late) assert.is(cluster.errorOf(ticket), "");
+  assert.equal(cluster.values(), ["v", "none", "none"]);
+});
+
+test("the success of a repeated call ends the first, so that it deletes nothing later", () => {
+  const cluster = new Destroyer();
+  const [node] = cluster.followers;
+  cluster.leader.misses = ({ type }) => type === "destroy_range_request";
+  const first = cluster.begin(node);
+  cluster.run(500);
+  cluster.leader.misses = () => false;
+  assert.equal([cluster.errorOf(cluster.begin(node)), cluster.errorOf(first)], ["", ""]);
+  assert.is(node.state?.scheduler.destroying.size, 0);
 });
 
 test("a call ends with an error if the leader does not confirm it, or the disk fails", () => {

@@ -109,7 +109,7 @@ test("a region's failure to destroy a range is reported, and the call leaves no 
     if (other !== node) other.misses = () => false;
   }
   story.cluster.nodes.splice(story.cluster.nodes.indexOf(node), 1);
-  story.cluster.run(4000);
+  story.cluster.run(10_000);
   story.cluster.nodes.push(node);
   node.misses = () => false;
   story.cluster.run(4000);
@@ -133,7 +133,7 @@ test("a region without a leader is reported, and the other regions carry out the
   story.cluster.run(4000);
   for (const node of story.cluster.nodes) {
     assert.is(
-      story.destroy(node, "", ""),
+      story.destroy(node, "", "", 11_000),
       `region ${replica.region.id} has no leader, or its leader is quarantined`,
     );
   }

@@ -3,7 +3,8 @@
  * store and ensures that the range is unused. TiKV bypasses Raft, so a lagging replica may restore
  * data. Here the deletion goes through the log of each region, which keeps replicas equal and
  * survives crashes. A store proposes it where it leads and forwards it to the other leaders, so its
- * success covers all its replicas however leaders move. After an error the caller retries.
+ * success covers all its replicas however leaders move. It repeats a failed attempt until its
+ * deadline, because some of TiKV's clients do not.
  */
 import { assert } from "../../base/assert.ts";
 import { idKey } from "../../base/big-endian.ts";
@@ -22,6 +23,7 @@ import { UNAVAILABLE } from "../../protocol/status.ts";
 import { isLeader, leader } from "../../raft/query.ts";
 import { epochOf } from "../../region/descriptor.ts";
 import type {
+  DestroyRangeCall,
   DestroyRangeMessage,
   DestroyRangeRequest,
   RegionVersion,
@@ -36,10 +38,14 @@ import { endDeletion } from "./running.ts";
 import type { SchedulerTurn } from "./turn.ts";
 import type { Destruction } from "./state.ts";
 
-/** How long a store waits for the stores to which it has forwarded a call. */
-const FORWARD_TIMEOUT_MS = 10_000;
-/** Tickets of forwarded calls lie above those of any driver, and below those of import batches. */
-const FIRST_FORWARDED_TICKET = 2 ** 51;
+/** How long a call waits for leaders, and for the stores to which it was forwarded. */
+const TIMEOUT_MS = 10_000;
+/** The pause before the next attempt is as long as the call has lasted, up to this. */
+const MAX_PAUSE_MS = 2000;
+/** The store's own tickets lie above those of any driver, and below those of import batches. */
+const FIRST_OWN_TICKET = 2 ** 51;
+
+const ownTicket = (turn: SchedulerTurn): Ticket => (FIRST_OWN_TICKET + takeTicket(turn)) as Ticket;
 
 export function onUnsafeDestroyRange(
   turn: SchedulerTurn,
@@ -54,16 +60,34 @@ export function onUnsafeDestroyRange(
     answerClient(turn, ticket, `the disk has failed at ${turn.disk.failure.file}`);
     return;
   }
-  const call = { id: ticket, startKey, endKey };
+  attempt(turn, ticket, { id: ticket, startKey, endKey }, turn.now.monotonicMs + TIMEOUT_MS);
+}
+
+function replicasOf(turn: SchedulerTurn, call: DestroyRangeCall): readonly Replica[] {
   const { start, end } = rangeOf(call);
+  return [...turn.replicas.overlapping(start, end)];
+}
+
+/** The store of the region's leader, if that is known and is another one. */
+function remoteLeader(turn: SchedulerTurn, replica: Replica): StoreId | undefined {
+  const peer = leader(replica.raft);
+  const store = peer === undefined ? undefined : storeOf(replica, peer);
+  return store === turn.store ? undefined : store;
+}
+
+function attempt(
+  turn: SchedulerTurn,
+  ticket: Ticket,
+  call: DestroyRangeCall,
+  deadlineAt: number,
+): void {
   const led: Replica[] = [];
   const byLeader = new Map<StoreId, RegionVersion[]>();
   let problem = "";
-  for (const replica of turn.replicas.overlapping(start, end)) {
-    const peer = leader(replica.raft);
-    const store = peer === undefined ? undefined : storeOf(replica, peer);
+  for (const replica of replicasOf(turn, call)) {
+    const store = remoteLeader(turn, replica);
     if (canPropose(replica)) led.push(replica);
-    else if (store === undefined || store === turn.store) {
+    else if (store === undefined) {
       problem = `region ${replica.region.id} has no leader, or its leader is quarantined`;
     } else if (allows(turn.level, "destroy_range_forwarding")) {
       const regions = byLeader.get(store) ?? [];
@@ -75,7 +99,8 @@ export function onUnsafeDestroyRange(
     const message = { type: "destroy_range_request", ...call, regions } as const;
     turn.effects.push({ type: "send", to, message });
   }
-  begin(turn, { ticket, call, from: undefined, awaited: [...byLeader.keys()], problem }, led);
+  const awaited = [...byLeader.keys()];
+  begin(turn, { ticket, call, from: undefined, awaited, deadlineAt, problem }, led);
 }
 
 export function onDestroyRangeMessage(
@@ -84,12 +109,17 @@ export function onDestroyRangeMessage(
   message: DestroyRangeMessage,
 ): void {
   if (message.type === "destroy_range_request") return onForwarded(turn, from, message);
-  const under = tree.get(turn.scheduler.destroying, idKey(message.id));
-  if (under?.call.startKey !== message.startKey || under.call.endKey !== message.endKey) return;
-  if (!under.awaited.includes(from)) return;
+  const under = clientCalls(turn, message).find(({ call }) => call.id === message.id);
+  if (under === undefined || !under.awaited.includes(from)) return;
   const awaited = under.awaited.filter((store) => store !== from);
   update(turn, { ...under, awaited, problem: under.problem || message.error });
 }
+
+/** The clients' calls that are in progress for exactly this range. */
+const clientCalls = (turn: SchedulerTurn, { startKey, endKey }: DestroyRangeCall): Destruction[] =>
+  Array.from(tree.entries(turn.scheduler.destroying), ([, under]) => under).filter(
+    ({ call, from }) => from === undefined && call.startKey === startKey && call.endKey === endKey,
+  );
 
 function onForwarded(turn: SchedulerTurn, from: StoreId, request: DestroyRangeRequest): void {
   const { id, startKey, endKey, regions } = request;
@@ -101,8 +131,9 @@ function onForwarded(turn: SchedulerTurn, from: StoreId, request: DestroyRangeRe
       led.push(replica);
     else problem = `region ${region} has changed its leader or range, or its leader is quarantined`;
   }
-  const ticket = (FIRST_FORWARDED_TICKET + takeTicket(turn)) as Ticket;
-  begin(turn, { ticket, call: { id, startKey, endKey }, from, awaited: [], problem }, led);
+  const [ticket, call] = [ownTicket(turn), { id, startKey, endKey }];
+  // Only the store that the client has called repeats attempts.
+  begin(turn, { ticket, call, from, awaited: [], deadlineAt: -Infinity, problem }, led);
 }
 
 const canPropose = ({ raft, damaged }: Replica): boolean => isLeader(raft) && damaged === undefined;
@@ -110,7 +141,7 @@ const canPropose = ({ raft, damaged }: Replica): boolean => isLeader(raft) && da
 /** Proposes the deletion in the regions of `led`. Unlike `KvDeleteRange` it keeps no record. */
 function begin(
   turn: SchedulerTurn,
-  under: Omit<Destruction, "left" | "deadlineAt">,
+  under: Omit<Destruction, "left">,
   led: readonly Replica[],
 ): void {
   const { ticket, call } = under;
@@ -124,8 +155,7 @@ function begin(
     noteDeletion(turn, ticket, operations);
     left += 1;
   }
-  const deadlineAt = turn.now.monotonicMs + FORWARD_TIMEOUT_MS;
-  update(turn, { ...under, left, deadlineAt });
+  update(turn, { ...under, left });
 }
 
 /** Handles one region's apply result, unless the ticket belongs to another method. */
@@ -138,24 +168,59 @@ export function onDestroyed(turn: SchedulerTurn, { ticket, error }: ApplyResult)
   update(turn, { ...under, left, problem: under.problem || (error?.message ?? "") });
 }
 
-/** Stops waiting for other stores in the calls whose deadline is at or before `nowMs`. */
+/** Repeats the failed attempts that are due, once every region has a leader. */
+export function tickDestructions(turn: SchedulerTurn): void {
+  const nowMs = turn.now.monotonicMs;
+  expireDestructions(turn, nowMs);
+  for (const [key] of tree.entries(turn.scheduler.destroying)) {
+    // The success of another call may have ended this one.
+    const under = tree.get(turn.scheduler.destroying, key);
+    if (under?.retryAt === undefined || nowMs < under.retryAt) continue;
+    const { ticket, call, deadlineAt } = under;
+    const isLed = (one: Replica): boolean =>
+      canPropose(one) || remoteLeader(turn, one) !== undefined;
+    // With a new id, a duplicate of an earlier response cannot confirm this attempt.
+    if (replicasOf(turn, call).every(isLed))
+      attempt(turn, ticket, { ...call, id: ownTicket(turn) }, deadlineAt);
+  }
+}
+
+/** Ends the waits and attempts of the calls whose deadline is at or before `nowMs`. */
 export function expireDestructions(turn: SchedulerTurn, nowMs: number): void {
   for (const [, under] of tree.entries(turn.scheduler.destroying)) {
-    if (under.awaited.length === 0 || nowMs < under.deadlineAt) continue;
-    const problem = under.problem || `store ${under.awaited[0]} has not confirmed the deletion`;
-    update(turn, { ...under, awaited: [], problem });
+    if (nowMs < under.deadlineAt) continue;
+    const [silent] = under.awaited;
+    const unconfirmed =
+      silent === undefined ? "" : `store ${silent} has not confirmed the deletion`;
+    const problem = under.problem || unconfirmed;
+    update(turn, { ...under, awaited: [], deadlineAt: -Infinity, problem });
   }
 }
 
 /** Keeps the call, or answers it if it waits for nothing more. */
 function update(turn: SchedulerTurn, under: Destruction): void {
-  const { destroying } = turn.scheduler;
-  const { ticket, call, from, problem } = under;
+  const { scheduler } = turn;
+  const { ticket, call, from, deadlineAt, problem } = under;
+  const nowMs = turn.now.monotonicMs;
   if (under.left + under.awaited.length > 0) {
-    turn.scheduler.destroying = tree.set(destroying, idKey(ticket), under);
-    return;
+    scheduler.destroying = tree.set(scheduler.destroying, idKey(ticket), under);
+  } else if (problem !== "" && nowMs < deadlineAt) {
+    const retryAt = nowMs + Math.min(nowMs - (deadlineAt - TIMEOUT_MS), MAX_PAUSE_MS);
+    scheduler.destroying = tree.set(scheduler.destroying, idKey(ticket), { ...under, retryAt });
+  } else {
+    answer(turn, under);
+    if (problem !== "" || from !== undefined) return;
+    // The client may have given up an earlier call, which must not delete again after this success.
+    for (const earlier of clientCalls(turn, call)) {
+      if (earlier.deadlineAt > deadlineAt || earlier.deadlineAt <= nowMs) continue;
+      if (earlier.left === 0) answer(turn, { ...earlier, problem });
+      else update(turn, { ...earlier, awaited: [], deadlineAt: -Infinity, problem });
+    }
   }
-  turn.scheduler.destroying = tree.remove(destroying, idKey(ticket));
+}
+
+function answer(turn: SchedulerTurn, { ticket, call, from, problem }: Destruction): void {
+  turn.scheduler.destroying = tree.remove(turn.scheduler.destroying, idKey(ticket));
   if (from === undefined) return answerClient(turn, ticket, problem);
   const message = { type: "destroy_range_response", ...call, error: problem } as const;
   turn.effects.push({ type: "send", to: from, message });

@@ -110,6 +110,8 @@ export interface Destruction {
   /** The stores that have not responded yet, and the monotonic time until which they may. */
   readonly awaited: readonly StoreId[];
   readonly deadlineAt: number;
+  /** Set between a failed attempt and the next. */
+  readonly retryAt?: number;
   /** The first error of any region, or empty. */
   readonly problem: string;
 }
