@@ -10,6 +10,8 @@ export interface MemberClocks {
   readonly steppedAtMs: number;
   /** The last wall clock of each other member, with the monotonic clock at its receipt. */
   readonly heard: ReadonlyMap<PeerId, Now>;
+  /** When each member's last reading arrived, whether or not it counted. */
+  readonly receivedAtMs: ReadonlyMap<PeerId, number>;
 }
 
 export interface Discovery {

@@ -12,7 +12,12 @@ import { type AgreedNow, believed } from "./oracle/time-estimate.ts";
 import type { PlacementState } from "./state.ts";
 import type { Turn } from "./turn.ts";
 
-const NO_CLOCKS: MemberClocks = { sent: undefined, steppedAtMs: -Infinity, heard: new Map() };
+const NO_CLOCKS: MemberClocks = {
+  sent: undefined,
+  steppedAtMs: -Infinity,
+  heard: new Map(),
+  receivedAtMs: new Map(),
+};
 
 const SEND_EVERY_MS = 500;
 /** Clocks that differ by less agree. It covers the delay of a message. */
@@ -42,11 +47,25 @@ export function sendClock({ draft, now, effects }: Turn): void {
   }
 }
 
+/**
+ * A delayed reading looks like a slow clock. After a pause or a partition, one reading arrives late
+ * and the others right behind it. So only a reading that arrives at the usual interval after the
+ * last one can show that a member's clock has fallen behind the receiver's.
+ */
 export function onClock({ draft, now }: Turn, member: PeerId, wallMs: number): void {
+  const { monotonicMs } = now;
   const clocks = draft.discovery.clocks ?? NO_CLOCKS;
   const heard = new Map([...clocks.heard].filter(([id]) => isMember(draft, id)));
-  heard.set(member, { monotonicMs: now.monotonicMs, wallMs });
-  draft.discovery = { ...draft.discovery, clocks: { ...clocks, heard } };
+  const last = heard.get(member);
+  const intervalMs = monotonicMs - (clocks.receivedAtMs.get(member) ?? -Infinity);
+  const isUsual = intervalMs >= SEND_EVERY_MS / 2 && intervalMs <= SEND_EVERY_MS + TOLERANCE_MS;
+  if (isUsual || wallMs >= now.wallMs - TOLERANCE_MS) heard.set(member, { monotonicMs, wallMs });
+  else if (last !== undefined) {
+    const leastMs = Math.min(wallAt(last, now), now.wallMs);
+    heard.set(member, { monotonicMs, wallMs: Math.max(wallMs, leastMs) });
+  }
+  const receivedAtMs = new Map(clocks.receivedAtMs).set(member, monotonicMs);
+  draft.discovery = { ...draft.discovery, clocks: { ...clocks, heard, receivedAtMs } };
 }
 
 const isMember = ({ catalog }: PlacementState, id: PeerId): boolean =>

@@ -221,4 +221,36 @@ test("many quick crashes leave the oracle at most a second ahead, and timestamps
   }
 });
 
+test("readings that were delayed do not count as slow clocks", () => {
+  for (const count of [1, 3]) {
+    const cluster = withExpiry(bootstrapped(3));
+    cluster.run(2000);
+    const fromMs = cluster.nowMs;
+    cluster.holds = (_, { type }) => type === "clock";
+    cluster.run(5000);
+    // Only the oldest arrive, as when the leader was cut off during a pause.
+    cluster.holds = ({ at }, { type }) => type === "clock" && at > fromMs + count * 550;
+    for (let i = 0; i < 8; i++) {
+      cluster.run(250);
+      assert.ok(Math.abs(leadMs(cluster)) < 100);
+      assert.is(cluster.stateOf(cluster.leader()).leadership?.oracle.estimate.offsetMs, 0);
+    }
+  }
+});
+
+test("a new leader does not follow a first reading that was delayed", () => {
+  const cluster = withExpiry(bootstrapped(3));
+  cluster.run(2000);
+  const fromMs = cluster.nowMs;
+  cluster.holds = (_, { type }) => type === "clock";
+  restart(cluster, 0);
+  cluster.crash(3);
+  cluster.run(8000);
+  cluster.holds = ({ at }, { type }) => type === "clock" && at > fromMs + 3000;
+  cluster.run(100);
+  cluster.holds = () => false;
+  cluster.run(2000);
+  assert.ok(Math.abs(leadMs(cluster)) < 100);
+});
+
 test.run();
