@@ -107,6 +107,8 @@ const FEATURES = {
   applied_writes: 7,
   /** A watch may ask a store for a round of resolved timestamps. */
   requested_rounds: 8,
+  /** PD's catalog records the new URLs of a member that has moved. */
+  member_moves: 9,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

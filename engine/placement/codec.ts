@@ -4,7 +4,7 @@
  *   raft      [0, message]                        the message as `raft/codec.ts` lays it out
  *   snapshot  [1, term, metadata, bytes]
  *   hello     [2, directory, founder, [peer, …]]  peers as in the catalog
- *             then its address, if the sender asks to join
+ *             then its address, if the sender asks to join or has moved
  *   chunk     [3, term, metadata, sequence, last, bytes]
  *   ack       [4, term, index, next]
  *   clock     [5, wall clock in milliseconds]

@@ -45,6 +45,7 @@ import type { Joining } from "./state.ts";
 import type { Draft, Turn } from "./turn.ts";
 import type { PlacementMessage } from "./types.ts";
 import { otherMembers } from "./discovery.ts";
+import { recordAddress, unrecordedAddress } from "./moved-members.ts";
 
 type Hello = Extract<PlacementMessage, { readonly type: "hello" }>;
 
@@ -129,7 +130,10 @@ export function announcePeers(turn: Turn): void {
   const { draft, now } = turn;
   const { catalog, config, discovery } = draft;
   if (now.monotonicMs < discovery.announceAtMs || !hasAddresses(catalog.peers)) return;
-  draft.discovery = { ...discovery, announceAtMs: now.monotonicMs + config.raft.electionMs };
+  const address = unrecordedAddress(draft);
+  if (address !== undefined) recordAddress(turn, config.id, draft.directory, address);
+  const intervalMs = address === undefined ? config.raft.electionMs : config.raft.heartbeatMs;
+  draft.discovery = { ...discovery, announceAtMs: now.monotonicMs + intervalMs };
   for (const { id, role } of catalog.peers) {
     if (role !== "removed" && memberOf(id) !== config.id) greet(turn, memberOf(id));
   }
@@ -141,9 +145,16 @@ export function greet(turn: Turn, to: PeerId): void {
   // An empty list would read as a request for a peer.
   if (draft.joining === undefined && draft.catalog.peers.length === 0) return;
   const joins = config.joins === true && { address: addressOf(config.members[0]!, true) };
+  const address = unrecordedAddress(draft);
   const message: Hello =
     draft.joining === undefined
-      ? { type: "hello", directory, founder, peers: draft.catalog.peers }
+      ? {
+          type: "hello",
+          directory,
+          founder,
+          peers: draft.catalog.peers,
+          ...(address && { address }),
+        }
       : { type: "hello", directory: hasLog(draft) ? 0 : directory, founder, peers: [], ...joins };
   turn.effects.push({ type: "send", to, message });
 }

@@ -121,6 +121,8 @@ export function admitJoining(
   const peers = catalog.peers
     .filter((peer) => peer !== previous)
     .map((peer): MemberPeer => {
+      // The record is more recent than this member's flags.
+      if (peer.address !== undefined && allows(catalog.level, "member_moves")) return peer;
       const known = describePeer(peer, config.members);
       return known === undefined
         ? peer

@@ -7,6 +7,7 @@ import { checkRemoved, findMember, learnAddresses } from "./discovery.ts";
 import { greet, onHello } from "./joining.ts";
 import { onClock } from "./member-clocks.ts";
 import { admit, admitJoining } from "./membership.ts";
+import { recordAddress } from "./moved-members.ts";
 import { onChunk, onSnapshot } from "./snapshot/receive.ts";
 import { onAck } from "./snapshot/send.ts";
 import type { Turn } from "./turn.ts";
@@ -48,7 +49,8 @@ function receiveHello(
 ): void {
   const { address, directory, peers } = hello;
   learnAddresses(turn, peers);
-  if (address !== undefined) {
+  if (address !== undefined && peers.length > 0) recordAddress(turn, member, directory, address);
+  else if (address !== undefined) {
     // A joining member has no part in founding a cluster.
     if (!isJoined(turn)) return;
     admitJoining(turn, member, directory, address);

@@ -51,7 +51,7 @@ export type PlacementMessage =
       readonly founder: number;
       /** The group, as far as the sender has applied its log; empty where the sender is in none. */
       readonly peers: readonly MemberPeer[];
-      /** Set by a member that asks to join a running cluster. */
+      /** Set by a member that asks to join a running cluster, or that has moved. */
       readonly address?: MemberAddress;
     };
 

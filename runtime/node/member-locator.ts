@@ -1,6 +1,6 @@
 /**
  * Finds PD members whose peer URLs have changed. After a `--join` the catalog records the members'
- * URLs, but only a quorum could correct them, and a quorum needs them. So a member that misses
+ * URLs, but only a quorum can correct them, and a quorum needs them. So a member that misses
  * another tries the URLs from its flags and from the other members, and tells them its own.
  *
  * Such a URL is only a hint. It is used once the member's own data directory answers there.
@@ -21,7 +21,9 @@ export interface LocatorPorts {
   readonly state: () => PlacementState;
   /** The client URLs of `--join`. */
   readonly join: readonly string[];
-  /** Whether the member answers at the URL that is used for it. */
+  /**
+   * Whether the member answers at the URL that is used for it, and no problem is reported of it.
+   */
   readonly answers: (name: string) => boolean;
   readonly fetch: (url: string, path: string) => Promise<string>;
   readonly onMoved: (name: string, url: string) => void;
@@ -68,6 +70,9 @@ export class MemberLocator {
     const known = [...state().config.members, ...this.#others()];
     const urls = new Set([
       ...known.flatMap((member) => [...member.peerUrls, ...this.peerUrls(member)]),
+      ...state().catalog.peers.flatMap(({ role, address }) =>
+        role === "removed" ? [] : (address?.peerUrls ?? []),
+      ),
       ...this.#hints,
     ]);
     for (const url of own) urls.delete(url);
@@ -91,10 +96,13 @@ export class MemberLocator {
   #isNeeded(): boolean {
     const { catalog, config, discovery } = this.#ports.state();
     if (discovery.removed || !hasAddresses([...catalog.peers, ...discovery.peers])) return false;
-    // A member that has moved keeps telling the others, because they forget it when they restart.
+    // Until a move is recorded, the others forget it when they restart.
     const recorded = findPeer(catalog.peers, config.id)?.address?.peerUrls[0];
     const hasMoved = recorded !== this.#self().peerUrls[0];
-    return hasMoved || this.#others().some(({ name }) => !this.#ports.answers(name));
+    // A member that was down during a move must be told too.
+    return (
+      hasMoved || [this.#self(), ...this.#others()].some(({ name }) => !this.#ports.answers(name))
+    );
   }
 
   /** Fetches a page that lists members, and keeps their URLs for the next search. */

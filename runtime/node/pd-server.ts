@@ -152,7 +152,7 @@ class Member {
     this.#locator = new MemberLocator({
       state: () => this.#driver.state,
       join: settings.join,
-      answers: (member) => this.#members.answers(member),
+      answers: (member) => this.#members.problem(member) === undefined,
       fetch: (url, path) => pageAt(url, path, tls),
       onMoved: (member, url) => logger.log("info", "a member has a new peer URL", { member, url }),
     });

@@ -2,12 +2,15 @@
 import { setImmediate as drain } from "node:timers/promises";
 import fc from "fast-check";
 import * as assert from "uvu/assert";
+import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import { PeerId } from "../../engine/base/ids.ts";
 import { Backoff } from "../../engine/client/calls/backoff.ts";
 import { LeaderClient } from "../../engine/client/pd/leader-client.ts";
 import { LeaderFinder } from "../../engine/client/pd/leader-finder.ts";
 import type { Answer, Ports } from "../../engine/client/ports.ts";
 import { membersOf } from "../../engine/placement/index.ts";
+import { recordAddress } from "../../engine/placement/moved-members.ts";
+import { turnOf } from "../../engine/placement/turn.ts";
 import type { PdCall, PdReply } from "../../engine/protocol/services.ts";
 import { UNAVAILABLE } from "../../engine/protocol/status.ts";
 import { suite } from "../harness.ts";
@@ -16,8 +19,8 @@ import { Cluster } from "./cluster.ts";
 const test = suite("placement/new members");
 
 /** Member 1 has founded the cluster alone, and member 2 has not started yet. */
-function founded(): Cluster {
-  const cluster = new Cluster(2, 1);
+function founded(maxLevel: number): Cluster {
+  const cluster = new Cluster(2, 1, { maxLevel });
   const { members } = cluster.config(1);
   cluster.settings.set(1, { members: members.slice(0, 1) });
   cluster.settings.set(2, { members: members.slice(1), joins: true });
@@ -29,13 +32,14 @@ function founded(): Cluster {
 
 /** Runs the cluster, a store that calls PD every 3 s, and an idle client. */
 class Site {
-  readonly cluster: Cluster = founded();
+  readonly cluster: Cluster;
   storeWasAnswered = false;
   readonly finder: LeaderFinder;
   readonly ports: Ports;
   #waiting: (() => boolean)[] = [];
 
-  constructor() {
+  constructor(maxLevel: number = LATEST_LEVEL) {
+    this.cluster = founded(maxLevel);
     const { cluster } = this;
     const nowMs = (): number => cluster.nowMs;
     const after = (ms: number, run: () => void): void => {
@@ -154,6 +158,45 @@ test("one removal waits at a time, and it is refused when its leader steps down"
   await site.run(10_000);
   assert.is(first(), "not leader");
   assert.is(site.cluster.stateOf(2).catalog.peers[0]?.role, "voter");
+});
+
+test("from level 9, all catalogs record the URLs of members that move, whichever leads", async () => {
+  for (const maxLevel of [8, 9]) {
+    const site = new Site(maxLevel);
+    const { cluster } = site;
+    await site.join();
+    const before = membersOf(cluster.stateOf(1));
+    const moved = before.map((one) => ({
+      ...one,
+      peerUrls: [`http://new-${one.id}:1`],
+      clientUrls: [`http://new-${one.id}:2`],
+    }));
+    for (const one of moved) cluster.settings.set(one.id, { members: [one], joins: one.id === 2 });
+    const restart = (): void => {
+      for (const id of [1, 2]) cluster.crash(id);
+      for (const id of [1, 2]) cluster.start(id);
+      cluster.run(6000);
+    };
+    restart();
+    cluster.isolated.add(1);
+    restart();
+    const known = [membersOf(cluster.stateOf(2))[0], membersOf(cluster.stateOf(1))[1]];
+    assert.equal(known, maxLevel === 9 ? moved : before);
+  }
+});
+
+test("another directory cannot move a member", async () => {
+  const site = new Site();
+  const { cluster } = site;
+  await site.join();
+  const { catalog, directory } = cluster.stateOf(2);
+  const address = { ...catalog.peers[1]!.address!, peerUrls: ["http://other:1"] };
+  const proposals = [directory + 1, directory].map((number) => {
+    const turn = turnOf(cluster.stateOf(1), cluster.clock(cluster.node(1)));
+    recordAddress(turn, PeerId(2), number, address);
+    return turn.proposals.length;
+  });
+  assert.equal(proposals, [0, 1]);
 });
 
 test.run();

@@ -207,6 +207,11 @@ function applied(catalog: Catalog, command: Command): Applied {
         outcome: command.command.type === "rebuild" ? { type: "rebuilt" } : DONE,
       };
     }
+    case "move_member": {
+      const { peer: id, address } = command;
+      const peers = catalog.peers.map((peer) => (peer.id === id ? { ...peer, address } : peer));
+      return done({ ...catalog, peers });
+    }
     case "set_max_peers":
       return done({ ...catalog, maxPeerCount: command.count });
     case "set_external_timestamp":

@@ -24,6 +24,7 @@
  *   safe_point, keyspace    [27, id, one of 9 to 15, 22 or 23]
  *   advance_gc, unchecked   [22, target]            advance_both, unchecked [23, target, now]
  *   access                  [36, change]            an `accesspb.AccessChange`
+ *   move_member             [39, peer id, address]  see `peer-codec.ts`
  */
 import { unreachable } from "../../base/assert.ts";
 import {
@@ -39,6 +40,7 @@ import {
 import type { Decoded, Wire } from "../../base/wire.ts";
 import type { MessageCodec } from "../../protocol/codec.ts";
 import { Region, Store } from "../../protocol/gen/metapb.ts";
+import { addressTuple, readAddress } from "./peer-codec.ts";
 import { readRecoveryCommand, recoveryTuple } from "./recovery-codec.ts";
 import type { Command, WindowFacts } from "./command.ts";
 import type { SafePointCommand } from "../safe-point.ts";
@@ -61,6 +63,8 @@ function commandTuple(command: Command): readonly unknown[] {
       return [0, command.clusterId];
     case "raise_level":
       return [17, command.level];
+    case "move_member":
+      return [39, command.peer, addressTuple(command.address)];
     case "reserve_ids":
       return [1, command.count];
     case "save_window": {
@@ -156,6 +160,10 @@ function readCommand(value: unknown): Command {
   if (tag === 38) {
     const [, end, ...rest] = expectTuple(value, 6, "command");
     return { type: "save_window", end: expectCount(end, "window"), ...readWindow(rest) };
+  }
+  if (tag === 39) {
+    const [, peer, address] = expectTuple(value, 3, "command");
+    return { type: "move_member", peer: expectCount(peer, "peer"), address: readAddress(address) };
   }
   if (tag === 27) return readKeyspaceSafePoint(value);
   const [, a, b, c, d] = expectTuple(value, LENGTHS[tag] ?? 0, "command");

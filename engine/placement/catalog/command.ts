@@ -2,6 +2,7 @@
  * What members propose to change the catalog, and what comes of it. Encoded by `command-codec.ts`.
  */
 import type { Region, Store, StoreState } from "../../protocol/gen/metapb.ts";
+import type { MemberAddress } from "./peers.ts";
 import type { RecoveryCommand } from "./recovery-state.ts";
 import type { Barrier, SafePointCommand } from "../safe-point.ts";
 import type { PolicyChange } from "../policy/policy.ts";
@@ -26,6 +27,7 @@ export type Command =
   /** The first one wins. */
   | { readonly type: "draw_cluster"; readonly clusterId: bigint }
   | { readonly type: "raise_level"; readonly level: number }
+  | { readonly type: "move_member"; readonly peer: number; readonly address: MemberAddress }
   | { readonly type: "reserve_ids"; readonly count: number }
   | {
       readonly type: "save_window";
