@@ -43,7 +43,13 @@ const CORRECTIONS: readonly Correction[] = [
   {
     releases: ["0.5.0", "0.6.0", "0.7.0"],
     text: "a read computed a stored field again, or left out a new default",
-    matches: ({ newer }) => newer.call.startsWith("read after a change ") && isPromised(newer),
+    matches: ({ newer }) =>
+      /^(read after a change|migrate by) /.test(newer.call) && isPromised(newer),
+  },
+  {
+    releases: ["0.8.0"],
+    text: "a read dropped a field that the input schema converts",
+    matches: ({ newer }) => newer.call.startsWith("migrate by conversion ") && isPromised(newer),
   },
   {
     releases: ["0.5.0", "0.6.0", "0.7.0"],

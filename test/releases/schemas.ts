@@ -5,6 +5,7 @@ import { z } from "zod";
 import type { StandardSchema, Subspace } from "../../runtime/client/index.ts";
 import type { Program } from "./build.ts";
 import { generatedSchemas, shown } from "./generated-schemas.ts";
+import { anyMigration } from "./migrations.ts";
 import { failureOf } from "./recording-client.ts";
 import { REFUSED } from "./transcript.ts";
 
@@ -140,8 +141,36 @@ const FIXED: readonly FixedCase[] = [
   ]),
 ];
 
+const MIGRATIONS = 100;
+
+/** Reads a value after a change of its schemas, and again after a backfill. */
+const migrations: Program = async (build, begin, size) => {
+  const { codecs, subspace } = await build.client();
+  const { client, close } = await (await build.embedded()).open(":memory:");
+  try {
+    for (let i = 0; i < MIGRATIONS * size; i++) {
+      const { draw, observed } = begin(`migration ${i}`);
+      const { title, codec, before, after, input, expected } = draw(anyMigration);
+      const spaceOf = ([schema, output]: typeof before): Space =>
+        subspace("items", { key: ["integer"], value: codecs[codec](schema), output });
+      const [old, items] = [spaceOf(before), spaceOf(after)];
+      const migrate = async (): Promise<unknown> => {
+        await old["putInput" in old ? "putInput" : "put"](client, [i], input);
+        const read: unknown = await items.get(client, [i]);
+        await items["putOutput" in items ? "putOutput" : "put"](client, [i], read);
+        return [read, await items.get(client, [i])];
+      };
+      const result = await migrate().then(shown, failureOf);
+      observed.push({ call: title, result, promised: shown([expected, expected]) });
+    }
+  } finally {
+    await close();
+  }
+};
+
 export const schemas: Program = async (build, begin, size) => {
   await generatedSchemas(build, begin, size);
+  await migrations(build, begin, size);
   const { codecs, subspace } = await build.client();
   const { open } = await build.embedded();
   const [first, second] = [await open(":memory:"), await open(":memory:")];

@@ -1,5 +1,5 @@
 /** Turns the built-in classes of a schema's output into what JSON can hold, and back. */
-import { childrenOf, contentOf, isPlain, fieldAt, type Path, tagOf } from "./fields.ts";
+import { contentOf, define, isPlain, fieldAt, type Path, tagOf } from "./fields.ts";
 
 /** Where a packed value stands for a built-in type. Inner fields come first. */
 export type Types = readonly (readonly [Path, string])[];
@@ -22,6 +22,7 @@ const TYPES = new Map<string, readonly [(value: never) => unknown, (packed: neve
 
 function typeOf(value: unknown): string | undefined {
   if (typeof value === "number" && Number.isFinite(value)) return undefined;
+  if (typeof value === "string" || typeof value === "boolean" || isPlain(value)) return undefined;
   const name = Buffer.isBuffer(value) ? "Buffer" : tagOf(value);
   return TYPES.has(name) ? name : undefined;
 }
@@ -29,36 +30,47 @@ function typeOf(value: unknown): string | undefined {
 /** True if `unpack` gives the value back, classes included. */
 export function isPackable(value: unknown): boolean {
   if (typeof value !== "object") return typeof value !== "function" && typeof value !== "symbol";
+  if (isPlain(value)) return Object.values(value).every(isPackable);
   const type = typeOf(value);
   if (type === "Set" || type === "Map") return isPackable([...(value as [])]);
   if (value === null || type !== undefined) return true;
-  if (!Array.isArray(value) && !isPlain(value)) return false;
-  return childrenOf(value).every(([, child]) => isPackable(child));
+  return Array.isArray(value) && value.every(isPackable);
 }
 
 /** An instance of another class becomes its `toJSON()` or its own properties. */
 export function pack(whole: unknown): { readonly value: unknown; readonly types: Types } {
   const types: (readonly [Path, string])[] = [];
-  function packed(value: unknown, path: Path): unknown {
+  const path: Path[number][] = [];
+  function packedChild(child: unknown, name: Path[number]): unknown {
+    path.push(name);
+    const result = packed(child);
+    path.pop();
+    return result;
+  }
+  function packed(value: unknown): unknown {
     const type = typeOf(value);
     if (type !== undefined) {
-      const content = packed(TYPES.get(type)![0](value as never), path);
-      types.push([path, type]);
+      const content = packed(TYPES.get(type)![0](value as never));
+      types.push([[...path], type]);
       return content;
     }
     if (typeof value === "function" || typeof value === "symbol") return null;
     if (typeof value !== "object" || value === null) return value;
-    if (Array.isArray(value)) return Array.from(value, (item, i) => packed(item, [...path, i]));
-    // The format refuses an object whose content is not in its properties.
-    const isOpaque = tagOf(value) !== "Object" || Object.keys(value).length === 0;
-    if (!isPlain(value))
-      return isOpaque && !("toJSON" in value) ? value : packed(contentOf(value), path);
-    const fields = Object.entries(value).filter(
-      ([, field]) => field !== undefined && typeof field !== "function",
-    );
-    return Object.fromEntries(fields.map(([name, one]) => [name, packed(one, [...path, name])]));
+    if (Array.isArray(value)) return Array.from(value, packedChild);
+    if (!isPlain(value)) {
+      // The format refuses an object whose content is not in its properties.
+      const isOpaque = tagOf(value) !== "Object" || Object.keys(value).length === 0;
+      return isOpaque && !("toJSON" in value) ? value : packed(contentOf(value));
+    }
+    const copy = {};
+    for (const name of Object.keys(value)) {
+      const field = value[name];
+      if (field !== undefined && typeof field !== "function")
+        define(copy, name, packedChild(field, name));
+    }
+    return copy;
   }
-  return { value: packed(whole, []), types };
+  return { value: packed(whole), types };
 }
 
 /** Changes `value`, which must have just been decoded. */

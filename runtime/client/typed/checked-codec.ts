@@ -15,6 +15,7 @@ import {
   unrecordedWarning,
   withRecord,
 } from "./recorded-output.ts";
+import { readRemovedFields } from "./removed-fields.ts";
 import {
   errorOf,
   isSchema,
@@ -57,9 +58,10 @@ class CheckedCodec {
 
   encode(value: unknown, call: CodecCall | undefined): Uint8Array {
     const write = this.#validate(value, call);
-    const { bytes, inputs } = storeWithInstances(this.#schema, this.#format, write);
+    const { bytes, read, inputs } = storeWithInstances(this.#schema, this.#format, write);
     const output = call?.side === undefined ? undefined : call.output;
-    if (output !== undefined && inputs.length === 0) return this.#record(write, bytes, output);
+    if (output !== undefined && inputs.length === 0)
+      return this.#record(write, bytes, read(), output);
     if (hasInstances(write.output))
       this.#checkTypes(write, this.#read(bytes.slice()).output, output);
     if (inputs.length > 0) this.#warnOnce("inputs", inputsWarning(inputs));
@@ -79,6 +81,14 @@ class CheckedCodec {
     } catch (rejection) {
       return this.#convert(bytes, call, call.output, rejection);
     }
+    const isWrapped = call.codec !== this.#codec;
+    const reader = { schema: this.#schema, output: call.output, isWrapped };
+    const migrated = readRemovedFields(reader, stored.notes, read);
+    if (migrated !== undefined) {
+      const { value, warning } = migrated;
+      if (warning !== undefined) this.#warnOnce("removed", warning);
+      read = { ...read, output: value, changed: differences(read.stored, value) };
+    }
     this.#plainPut.rememberRecorded(read, call);
     return read.output;
   }
@@ -92,8 +102,7 @@ class CheckedCodec {
   }
 
   /** Adds the record of an output to `bytes`, or warns that `output` cannot read them. */
-  #record(write: Write, bytes: Uint8Array, output: StandardSchema): Uint8Array {
-    const read = this.#read(bytes.slice());
+  #record(write: Write, bytes: Uint8Array, read: Read, output: StandardSchema): Uint8Array {
     const fields = this.#plainPut.fieldsOf(read);
     let result: Encoded = { bytes, read: read.output };
     try {

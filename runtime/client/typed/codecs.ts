@@ -3,7 +3,7 @@ import { misuse } from "../../../engine/client/arguments.ts";
 import { decodeMsgpack, encodeMsgpack } from "./msgpack.ts";
 import { checkedCodec } from "./checked-codec.ts";
 import type { Format } from "./envelope.ts";
-import { tagOf } from "./fields.ts";
+import { isPlainData, tagOf } from "./fields.ts";
 import { isSchema, type StandardSchema } from "./schema.ts";
 import { uncheckedCodec } from "./unchecked-codec.ts";
 
@@ -84,7 +84,9 @@ function jsonFormat(warns: boolean): Format {
     warned.add(how);
   };
   return {
-    encode: (value) => encoder.encode(jsonOf(value, changed)),
+    // A write with a schema encodes several times, and the checks of `jsonOf` cost the most.
+    encode: (value) =>
+      encoder.encode(!warns && isPlainData(value) ? JSON.stringify(value) : jsonOf(value, changed)),
     decode: (bytes) => JSON.parse(decoder.decode(bytes)) as unknown,
     envelopeHeader: encoder.encode("[ "),
   };

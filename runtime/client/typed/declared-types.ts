@@ -4,7 +4,7 @@
  * read would return another type than the schema declares.
  */
 import { isPackable } from "./built-ins.ts";
-import { childrenOf, differences, fieldAt, isPlain, type Path, pathText, tagOf } from "./fields.ts";
+import { differences, fieldAt, findFields, isPlain, type Path, pathText, tagOf } from "./fields.ts";
 import { revalidate, withFinal } from "./revalidation.ts";
 import { passes, type StandardSchema } from "./schema.ts";
 import type { Write } from "./stored-output.ts";
@@ -49,15 +49,13 @@ export function checkInputTypes(
 }
 
 /** The instances of subclasses of built-in classes. A set or map stands for those that it holds. */
-function subclassesIn(value: unknown, path: Path = []): readonly Path[] {
-  if (typeof value !== "object" || value === null) return [];
+const subclassesIn = (value: unknown): readonly Path[] => findFields(value, isOrHoldsSubclass);
+
+function isOrHoldsSubclass(value: unknown): boolean {
+  if (typeof value !== "object" || value === null || isPlain(value)) return false;
   const tag = tagOf(value);
-  if (BUILT_INS.has(tag) && classOf(value) !== tag) return [path];
-  if (tag === "Set" || tag === "Map")
-    return subclassesIn([...(value as [])]).length > 0 ? [path] : [];
-  return childrenOf(value).flatMap(([name, child]) =>
-    typeof child === "object" ? subclassesIn(child, [...path, name]) : [],
-  );
+  if (BUILT_INS.has(tag) && classOf(value) !== tag) return true;
+  return (tag === "Set" || tag === "Map") && subclassesIn([...(value as [])]).length > 0;
 }
 
 /** A `Buffer` and the `Date` of a mocked clock count as the built-in classes that they extend. */

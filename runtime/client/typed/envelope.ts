@@ -56,9 +56,12 @@ export function encodeEnvelope(format: Format, value: unknown, notes: Notes): Ui
   return bytes;
 }
 
+export const hasEnvelopeHeader = (format: Format, bytes: Uint8Array): boolean =>
+  format.envelopeHeader.every((byte, at) => bytes[at] === byte);
+
 export function decodeStored(format: Format, bytes: Uint8Array): Stored {
   const value = format.decode(bytes);
-  const hasHeader = format.envelopeHeader.every((byte, at) => bytes[at] === byte);
-  if (!hasHeader || !Array.isArray(value) || value[0] !== TAG) return { value };
+  if (!hasEnvelopeHeader(format, bytes) || !Array.isArray(value) || value[0] !== TAG)
+    return { value };
   return { value: value[1], notes: value[2] as Notes };
 }

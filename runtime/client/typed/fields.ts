@@ -12,8 +12,30 @@ export const tagOf = (value: unknown): string =>
 export function isPlain(value: unknown): value is Fields {
   if (typeof value !== "object" || value === null) return false;
   const prototype: unknown = Object.getPrototypeOf(value);
+  // The usual case needs no tag. An `arguments` object has `callee`.
+  if (prototype === Object.prototype && !(Symbol.toStringTag in value) && !("callee" in value))
+    return true;
   if (prototype !== null && Object.getPrototypeOf(prototype) !== null) return false;
   return Object.prototype.toString.call(value) === "[object Object]";
+}
+
+/** Deeper values count as not plain, which also ends the walk of a cycle. */
+const MAX_PLAIN_DEPTH = 32;
+
+/** Whether `value` consists only of what JSON holds as it is. */
+export function isPlainData(value: unknown, depth: number = 0): boolean {
+  if (typeof value !== "object")
+    return typeof value === "string" || typeof value === "boolean" || Number.isFinite(value);
+  if (value === null) return true;
+  if (depth === MAX_PLAIN_DEPTH || "toJSON" in value) return false;
+  const prototype: unknown = Object.getPrototypeOf(value);
+  if (Array.isArray(value)) {
+    for (const item of value) if (!isPlainData(item, depth + 1)) return false;
+    return prototype === Array.prototype;
+  }
+  if (prototype !== Object.prototype || !isPlain(value)) return false;
+  for (const name in value) if (!isPlainData(value[name], depth + 1)) return false;
+  return true;
 }
 
 /** The fields of a plain object or the items of an array. Other values have none. */
@@ -27,7 +49,33 @@ const childOf = (value: unknown, name: string | number): unknown =>
     ? (value as Fields)[name]
     : undefined;
 
-export const fieldAt = (value: unknown, path: Path): unknown => path.reduce(childOf, value);
+export function fieldAt(value: unknown, path: Path): unknown {
+  let field = value;
+  for (const name of path) field = childOf(field, name);
+  return field;
+}
+
+/** The outermost fields that match, with `prefix` before their paths. */
+export function findFields(
+  value: unknown,
+  matches: (field: unknown) => boolean,
+  prefix: Path = [],
+): Path[] {
+  const found: Path[] = [];
+  const path = [...prefix];
+  function visitChild(name: Path[number], child: unknown): void {
+    path.push(name);
+    visit(child);
+    path.pop();
+  }
+  function visit(field: unknown): void {
+    if (matches(field)) found.push([...path]);
+    else if (Array.isArray(field)) for (let i = 0; i < field.length; i++) visitChild(i, field[i]);
+    else if (isPlain(field)) for (const name of Object.keys(field)) visitChild(name, field[name]);
+  }
+  visit(value);
+  return found;
+}
 
 /** For a call of a transform, which may change its argument. Other instances are shared. */
 export function copyOf(value: unknown): unknown {
@@ -35,7 +83,8 @@ export function copyOf(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(copyOf);
   if (isPlain(value)) {
     const copy = { ...value };
-    for (const name of Object.keys(copy)) copy[name] = copyOf(copy[name]);
+    for (const name of Object.keys(copy))
+      if (typeof copy[name] === "object") copy[name] = copyOf(copy[name]);
     return copy;
   }
   const type: unknown = value.constructor;
@@ -55,6 +104,17 @@ export function withFields(
   const whole = fields.find(([path]) => path.length === depth);
   if (whole !== undefined) return whole[1];
   if (fields.length === 0 || !(Array.isArray(value) || isPlain(value))) return value;
+  if (fields.length === 1 && !Array.isArray(value)) {
+    // One field in each item of a list is the usual case, and needs no grouping.
+    const name = fields[0]![0][depth]!;
+    const one = withFields(childOf(value, name), fields, depth + 1);
+    if (one !== undefined) {
+      const copy: Record<string | number, unknown> = {};
+      for (const key of Object.keys(value)) define(copy, key, key === name ? one : value[key]);
+      if (typeof name === "number" || !Object.hasOwn(copy, name)) define(copy, name, one);
+      return copy;
+    }
+  }
   const groups = new Map<string | number, (readonly [Path, unknown])[]>();
   for (const field of fields) {
     const name = field[0][depth]!;
@@ -75,7 +135,7 @@ export function withFields(
 }
 
 /** An assignment to an inherited name, such as `__proto__`, may not define a property. */
-function define(
+export function define(
   object: Record<string | number, unknown>,
   name: Path[number],
   value: unknown,
@@ -87,28 +147,49 @@ function define(
 }
 
 /** The smallest fields in which two values differ. An undefined field equals a missing one. */
-export function differences(a: unknown, b: unknown, path: Path = [], found: Path[] = []): Path[] {
-  if (a === b) return found;
-  if (Array.isArray(a) && Array.isArray(b) && a.length === b.length) {
-    for (let i = 0; i < a.length; i++)
-      if (a[i] !== b[i]) differences(a[i], b[i], [...path, i], found);
-  } else if (isPlain(a) && isPlain(b)) {
-    for (const name of Object.keys(a))
-      if (a[name] !== b[name]) differences(a[name], childOf(b, name), [...path, name], found);
-    for (const name of Object.keys(b))
-      if (!Object.hasOwn(a, name) && b[name] !== undefined) found.push([...path, name]);
-  } else if (!isSameLeaf(a, b)) found.push(path);
+export function differences(a: unknown, b: unknown, prefix: Path = []): Path[] {
+  const found: Path[] = [];
+  compare(a, b, [...prefix], found, Infinity);
   return found;
 }
 
-export const isSame = (a: unknown, b: unknown): boolean => differences(a, b).length === 0;
+export function isSame(a: unknown, b: unknown): boolean {
+  const found: Path[] = [];
+  compare(a, b, [], found, 1);
+  return found.length === 0;
+}
+
+/** Stops soon after `found` has reached `limit`. `path` is a stack. */
+function compare(a: unknown, b: unknown, path: Path[number][], found: Path[], limit: number): void {
+  if (a === b || found.length >= limit) return;
+  if (Array.isArray(a) && Array.isArray(b) && a.length === b.length) {
+    for (let i = 0; i < a.length; i++) {
+      path.push(i);
+      compare(a[i], b[i], path, found, limit);
+      path.pop();
+    }
+  } else if (isPlain(a) && isPlain(b)) {
+    const names = Object.keys(a);
+    for (const name of names) {
+      if (a[name] === b[name]) continue;
+      path.push(name);
+      compare(a[name], childOf(b, name), path, found, limit);
+      path.pop();
+    }
+    Object.keys(b).forEach((name, i) => {
+      if (name !== names[i] && !Object.hasOwn(a, name) && b[name] !== undefined)
+        found.push([...path, name]);
+    });
+  } else if (!isSameLeaf(a, b)) found.push(path.slice());
+}
 
 function isSameLeaf(a: unknown, b: unknown): boolean {
   if (typeof a !== typeof b) return false;
+  if (typeof a !== "object" && typeof a !== "function") return Object.is(a, b);
   const tag = tagOf(a);
   if (tag !== tagOf(b) || Array.isArray(a)) return false;
   // A transform makes its functions anew at each call.
-  if (typeof a !== "object") return typeof a === "function" || Object.is(a, b);
+  if (typeof a === "function") return true;
   if (tag === "Date") return Object.is(Number(a), Number(b));
   if (tag === "Uint8Array") return Buffer.compare(a as Uint8Array, b as Uint8Array) === 0;
   if (tag === "Set" || tag === "Map") return isSame([...(a as [])], [...(b as [])]);
@@ -125,14 +206,18 @@ export function contentOf(instance: object): unknown {
 
 /** A set of paths, each of which also stands for everything below it. */
 export class PathSet {
-  readonly #indexes = new Map<string, number>();
+  readonly #paths: readonly Path[];
+  /** Built at the first lookup, because most sets of a write get none. */
+  #indexes: Map<string, number> | undefined;
 
   constructor(paths: readonly Path[]) {
-    paths.forEach((path, index) => this.#indexes.set(JSON.stringify(path), index));
+    this.#paths = [...paths];
   }
 
   /** The index of the outermost path that is `path` or contains it. */
   indexOf(path: Path): number | undefined {
+    if (this.#paths.length === 0) return undefined;
+    this.#indexes ??= new Map(this.#paths.map((one, index) => [JSON.stringify(one), index]));
     for (let length = 0; length <= path.length; length++) {
       const index = this.#indexes.get(JSON.stringify(path.slice(0, length)));
       if (index !== undefined) return index;

@@ -6,7 +6,7 @@ import { isPackable } from "./built-ins.ts";
 import type { Format } from "./envelope.ts";
 import { childrenOf, isPlain, fieldAt, type Path, pathText, tagOf } from "./fields.ts";
 import type { StandardSchema } from "./schema.ts";
-import { storeOutput, type Write } from "./stored-output.ts";
+import { type StoredOutput, storeOutput, type Write } from "./stored-output.ts";
 
 type Fields = readonly (readonly [Path, unknown])[];
 
@@ -15,13 +15,13 @@ export function storeWithInstances(
   schema: StandardSchema,
   format: Format,
   write: Write,
-): { readonly bytes: Uint8Array; readonly inputs: readonly Path[] } {
+): StoredOutput & { readonly inputs: readonly Path[] } {
   let refusal: unknown;
   for (const fields of inputsToTry(write)) {
     try {
-      const bytes = storeOutput(schema, format, write, fields);
+      const result = storeOutput(schema, format, write, fields);
       const stored = fields.filter(([, field]) => field !== undefined);
-      if (bytes !== undefined) return { bytes, inputs: stored.map(([path]) => path) };
+      if (result !== undefined) return { ...result, inputs: stored.map(([path]) => path) };
     } catch (error) {
       refusal ??= error;
     }

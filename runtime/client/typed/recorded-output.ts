@@ -11,12 +11,15 @@ import {
   encodeEnvelope,
   type FinalFields,
   type Format,
+  hasEnvelopeHeader,
   type Stored,
 } from "./envelope.ts";
 import {
-  childrenOf,
+  copyOf,
   differences,
   fieldAt,
+  findFields,
+  isPlainData,
   isSame,
   type Path,
   PathSet,
@@ -24,12 +27,21 @@ import {
   withFields,
 } from "./fields.ts";
 import { withFinal } from "./revalidation.ts";
-import { errorOf, passes, resultOf, type StandardSchema, validated } from "./schema.ts";
+import {
+  errorOf,
+  passes,
+  resultKeepingInput,
+  resultOf,
+  type StandardSchema,
+  validated,
+} from "./schema.ts";
 
 export interface RecordedRead extends FinalFields {
   readonly stored: unknown;
   /** What `output` has made of `stored`. */
   readonly output: unknown;
+  /** Where the two differ. */
+  readonly changed: readonly Path[];
 }
 
 /** A value that has been encoded without the record. */
@@ -62,7 +74,8 @@ export function readRecorded(output: StandardSchema, decoded: Stored): RecordedR
   const stored = recordedValue(decoded);
   const { issues, value } = resultOf(output, stored);
   if (issues !== undefined) throw errorOf(issues);
-  return { stored, output: withFinal(value, stored, kept), transformed, derived, times };
+  const read = withFinal(value, stored, kept);
+  return { stored, output: read, changed: differences(stored, read), transformed, derived, times };
 }
 
 /**
@@ -99,15 +112,33 @@ export function withRecord(
   unrecorded: Unrecorded,
 ): Encoded {
   const { written, fields } = unrecorded;
-  const { value, notes = {} } = decodeStored(format, unrecorded.bytes);
+  const isPlain = isPlainData(written);
+  const { value, notes = {} }: Stored =
+    isPlain && !hasEnvelopeHeader(format, unrecorded.bytes)
+      ? { value: written }
+      : decodeStored(format, unrecorded.bytes);
+  const recordOf = (lists: object): object =>
+    Object.fromEntries(
+      Object.entries(lists).filter(([name, list]) => !isSame(list, fieldAt(notes, [name]) ?? [])),
+    );
+  // For plain data, one validation of the stored form also shows what a read returns.
+  const isStoredAsItIs = isPlain && isSame(written, value);
+  const { issues, value: checked } = isStoredAsItIs
+    ? resultOf(output, copyOf(value))
+    : resultKeepingInput(output, written);
+  if (issues !== undefined) throw errorOf(issues);
+  const changed = differences(written, checked);
+  if (isStoredAsItIs && changed.length === 0) {
+    const bytes = encodeEnvelope(format, value, { ...notes, output: recordOf({ ...fields }) });
+    return { bytes, read: checked };
+  }
   // Defaults are stored, because one such as a random id would otherwise change at each read.
-  const checked = validated(output, written);
-  const added = differences(written, checked)
+  const added = changed
     .filter((path) => fieldAt(written, path) === undefined)
     .map((path) => [path, fieldAt(checked, path)] as const);
   const expected = withFields(written, added);
   // The formats leave out a field that is undefined, but a schema may demand that it is present.
-  const absent = undefinedFieldsIn(expected, []).map((path) => [path, undefined] as const);
+  const absent = undefinedFieldsIn(expected).map((path) => [path, undefined] as const);
   const demanded =
     absent.length === 0 || passes(output, withFields(expected, absent)) ? [] : absent;
   // Plain JSON has null for NaN and the infinities, from which no note can restore them.
@@ -119,13 +150,11 @@ export function withRecord(
     defaults: [...added, ...demanded].map(([path, field]) => [path, pack(field).value]),
     types: [...demanded.map(([path]) => [path, "Undefined"]), ...types],
   };
-  const record = Object.fromEntries(
-    Object.entries(lists).filter(([name, list]) => !isSame(list, fieldAt(notes, [name]) ?? [])),
-  );
+  const record = recordOf(lists);
   let bytes = encodeEnvelope(format, value, { ...notes, output: record });
   const trial = readRecorded(output, decodeStored(format, bytes.slice()));
   // A change that gives the written field back, such as the creation of an instance, is wanted.
-  const kept = differences(trial.stored, trial.output).filter(
+  const kept = trial.changed.filter(
     (path) =>
       fieldAt(trial.stored, path) !== undefined &&
       !isSame(fieldAt(expected, path), fieldAt(trial.output, path)),
@@ -134,8 +163,9 @@ export function withRecord(
     bytes = encodeEnvelope(format, value, { ...notes, output: { ...record, kept } });
   const read = withFinal(trial.output, trial.stored, kept);
   // An instance may lose its class only if it also does so without the record.
-  const lostAnyway = new PathSet(lostFields(written, unrecorded.read));
-  for (const path of lostFields(expected, read)) {
+  const lost = lostFields(expected, read);
+  const lostAnyway = new PathSet(lost.length === 0 ? [] : lostFields(written, unrecorded.read));
+  for (const path of lost) {
     const field = fieldAt(expected, path);
     const losesOnlyClass = !isPackable(field) || isSame(field, fieldAt(read, path));
     if (!losesOnlyClass || lostAnyway.indexOf(path) === undefined)
@@ -144,12 +174,8 @@ export function withRecord(
   return { bytes, read, warning: kept[0] && keptWarning(kept[0]) };
 }
 
-const undefinedFieldsIn = (value: unknown, path: Path): readonly Path[] =>
-  childrenOf(value).flatMap(([name, child]) =>
-    child === undefined && typeof name === "string"
-      ? [[...path, name]]
-      : undefinedFieldsIn(child, [...path, name]),
-  );
+const undefinedFieldsIn = (value: unknown): readonly Path[] =>
+  findFields(value, (field) => field === undefined).filter((at) => typeof at.at(-1) === "string");
 
 const messageOf = (error: unknown): string =>
   error instanceof Error ? error.message : String(error);

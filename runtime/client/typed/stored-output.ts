@@ -4,7 +4,13 @@
  * others, so that a changed schema can reject or complete old values.
  */
 import { isPackable, pack, unpack } from "./built-ins.ts";
-import { encodeEnvelope, type FinalFields, type Format, type Stored } from "./envelope.ts";
+import {
+  decodeStored,
+  encodeEnvelope,
+  type FinalFields,
+  type Format,
+  type Stored,
+} from "./envelope.ts";
 import {
   copyOf,
   differences,
@@ -64,7 +70,15 @@ export function readOutput(schema: StandardSchema, stored: Stored): Read {
   const { value: packed, notes = {} } = stored;
   const { types = [], transformed = [], derived = [], times = [] } = notes;
   const value = unpack(packed, types);
-  const result = reread(schema, value, { transformed, derived, times });
+  const final = { transformed, derived, times };
+  return readOf(value, final, reread(schema, value, final));
+}
+
+function readOf(
+  value: unknown,
+  { transformed, derived, times }: FinalFields,
+  result: ReturnType<typeof reread>,
+): Read {
   if ("issues" in result) throw errorOf(result.issues);
   const output = result.value;
   // Release 0.5.0 stored inputs, and a changed schema may have new transforms.
@@ -110,6 +124,14 @@ export const replacedAmong = (changed: readonly Path[], input: unknown, output: 
     return fieldAt(input, path) !== undefined && field !== undefined && isPackable(field);
   });
 
+export interface StoredOutput {
+  readonly bytes: Uint8Array;
+  /** What a read of `bytes` gives. It reuses the read with which the write was checked. */
+  readonly read: () => Read;
+}
+
+const NO_FINAL_FIELDS: FinalFields = { transformed: [], derived: [], times: [] };
+
 /**
  * Undefined if no read would give the output back. `inputs` are stored in place of the output's
  * fields, for each read to transform.
@@ -119,7 +141,7 @@ export function storeOutput(
   format: Format,
   { input, output, hasInput, isReproduced, kept }: Write,
   inputs: readonly (readonly [Path, unknown])[] = [],
-): Uint8Array | undefined {
+): StoredOutput | undefined {
   const content = withFields(output, inputs);
   const changed = differences(input, content);
   const replaced = isReproduced ? [] : [...kept, ...replacedAmong(changed, input, content)];
@@ -140,15 +162,19 @@ export function storeOutput(
     (!isPackable(fieldAt(read, path)) || isSame(fieldAt(stored, path), fieldAt(read, path)));
   const lostIn = (stored: unknown, read: unknown): Path[] =>
     differences(output, read).filter((path) => !isExcused(path, stored, read));
-  function withoutEnvelope(value: unknown): Uint8Array | undefined {
+  function withoutEnvelope(value: unknown): StoredOutput | undefined {
     if (clocks !== undefined && clocks.length > 0) return undefined;
     try {
       const bytes = format.encode(value);
       // MessagePack decodes to views of its bytes, which a transform may change.
-      const { issues, value: read } = resultOf(schema, format.decode(bytes.slice()));
+      const stored = format.decode(bytes.slice());
+      const { issues, value: read } = resultOf(schema, stored);
       if (issues !== undefined) return undefined;
-      return isSame(output, read) || lostIn(format.decode(bytes), read).length === 0
-        ? bytes
+      const isKept =
+        isSame(output, read) ||
+        (!isPackable(output) && lostIn(format.decode(bytes), read).length === 0);
+      return isKept
+        ? { bytes, read: () => readOf(stored, NO_FINAL_FIELDS, { value: read }) }
         : undefined;
     } catch {
       // The format or the schema needs the notes of an envelope.
@@ -166,8 +192,11 @@ export function storeOutput(
   const transformed = replaced.filter((path) => setTimes.indexOf(path) === undefined);
   const covered = new PathSet(transformed);
   const times = clocks ?? anyTimes.filter((path) => covered.indexOf(path) === undefined);
+  const reads = new Map<FinalFields, () => Read>();
   const wrongWith = (final: FinalFields): readonly Path[] => {
-    const result = tried(() => reread(schema, copyOf(value), final));
+    const copy = copyOf(value);
+    const result = tried(() => reread(schema, copy, final));
+    reads.set(final, () => readOf(copy, final, result));
     return "issues" in result ? Array.from(result.issues, pathOf) : lostIn(value, result.value);
   };
   const derived: Path[] = [];
@@ -177,10 +206,10 @@ export function storeOutput(
     if (wrong.length === 0) {
       const sorted = hasInput ? found : withTransformed(schema, value, found);
       const final = sorted === found || wrongWith(sorted).length > 0 ? found : sorted;
-      return encodeEnvelope(format, packed, {
-        types,
-        ...safeInOlderReleases(schema, value, final),
-      });
+      const safe = safeInOlderReleases(schema, value, final);
+      const bytes = encodeEnvelope(format, packed, { types, ...safe });
+      const readAgain = (): Read => readOutput(schema, decodeStored(format, bytes.slice()));
+      return { bytes, read: reads.get(safe) ?? readAgain };
     }
     for (const path of round < MAX_ROUNDS ? wrong : [[]]) derived.push(path);
   }

@@ -1,5 +1,5 @@
 /** Finds the fields of a schema's output that it has taken from the clock. */
-import { childrenOf, fieldAt, type Path, tagOf, withFields } from "./fields.ts";
+import { fieldAt, findFields, type Path, tagOf, withFields } from "./fields.ts";
 import { revalidate } from "./revalidation.ts";
 import type { StandardSchema } from "./schema.ts";
 
@@ -9,9 +9,7 @@ const SHIFT = 1e8;
 
 /** The fields that look like times. */
 export const timesIn = (field: unknown, path: Path): readonly Path[] =>
-  timeOf(field) >= MIN_TIME
-    ? [path]
-    : childrenOf(field).flatMap(([name, child]) => timesIn(child, [...path, name]));
+  findFields(field, (one) => timeOf(one) >= MIN_TIME, path);
 
 /** Whether the schema has only changed the type of a time. */
 export const isSameTime = (input: unknown, output: unknown): boolean =>

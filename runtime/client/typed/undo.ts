@@ -80,22 +80,26 @@ const BUILT_INS: Readonly<Record<string, Kind>> = {
  * a copy that still has them. Changes within an instance of an application's class are not undone.
  */
 export function undoingChanges<Result>(value: unknown, run: () => Result): Result {
-  const saved = new Map<unknown, { readonly kind: Kind; readonly content: Content }>();
+  const saved = [] as { readonly object: object; readonly kind: Kind; readonly content: Content }[];
+  const seen = new Set<object>();
   function save(object: unknown): void {
-    if (typeof object !== "object" || object === null || saved.has(object)) return;
+    if (typeof object !== "object" || object === null || seen.has(object)) return;
+    seen.add(object);
     const kind = Array.isArray(object)
       ? ARRAY
       : isPlain(object)
         ? OBJECT
         : BUILT_INS[tagOf(object)];
-    if (kind !== undefined) saved.set(object, { kind, content: kind.read(object as never) });
+    if (kind !== undefined) saved.push({ object, kind, content: kind.read(object as never) });
   }
   save(value);
   // The loop also visits the entries that it adds.
-  for (const { content } of saved.values()) content.forEach(save);
+  for (const { content } of saved) content.forEach(save);
   const findChanged = () =>
-    [...saved].filter(
-      ([object, { kind, content }]) => !isEqual(kind.read(object as never), content),
+    saved.filter(
+      ({ object, kind, content }) =>
+        !(kind === OBJECT && hasContent(object, content)) &&
+        !isEqual(kind.read(object as never), content),
     );
   let changed: ReturnType<typeof findChanged> | undefined;
   try {
@@ -103,9 +107,19 @@ export function undoingChanges<Result>(value: unknown, run: () => Result): Resul
     changed = findChanged();
     return changed.length === 0 ? result : (copyOf(result) as Result);
   } finally {
-    for (const [object, { kind, content }] of changed ?? findChanged())
+    for (const { object, kind, content } of changed ?? findChanged())
       kind.restore(object as never, content as never);
   }
+}
+
+/** A quick test for an unchanged object. A getter has no name in `content`, so it is not called. */
+function hasContent(object: object, content: Content): boolean {
+  let at = 0;
+  for (const name in object) {
+    if (content[at] !== name || !Object.is(content[at + 1], object[name as never])) return false;
+    at += 2;
+  }
+  return at === content.length;
 }
 
 const isEqual = (a: Content, b: Content): boolean =>

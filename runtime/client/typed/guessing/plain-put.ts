@@ -12,7 +12,7 @@ import { keyText } from "../../../../engine/client/bytes.ts";
 import { isPackable } from "../built-ins.ts";
 import type { CodecCall } from "../codec-call.ts";
 import type { FinalFields } from "../envelope.ts";
-import { differences, fieldAt, isSame, type Path, PathSet, pathText } from "../fields.ts";
+import { fieldAt, isSame, type Path, PathSet, pathText } from "../fields.ts";
 import type { RecordedRead } from "../recorded-output.ts";
 import { revalidate, withFinal } from "../revalidation.ts";
 import { errorOf, reproduces, type StandardSchema } from "../schema.ts";
@@ -79,9 +79,9 @@ export class PlainPut {
    * that `output` has gained since then is an output too.
    */
   rememberRecorded(read: RecordedRead, call: CodecCall | undefined): void {
-    const { stored, output } = read;
+    const { changed, output } = read;
     const transformsAt = transformsIn(this.#schema, output);
-    const added = differences(stored, output).filter((path) => {
+    const added = changed.filter((path) => {
       const field = fieldAt(output, path);
       if (field === undefined || !isPackable(field)) return false;
       return read.transformed.length > 0 || transformsAt(path).length > 0;

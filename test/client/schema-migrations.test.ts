@@ -1,0 +1,133 @@
+/** A read loses no stored field that the input schema converts, and computes no other again. */
+import { deepStrictEqual } from "node:assert/strict";
+import fc from "fast-check";
+import * as assert from "uvu/assert";
+import * as v from "valibot";
+import { z } from "zod";
+import { codecs, type StandardSchema, subspace } from "../../runtime/client/index.ts";
+import { suite } from "../harness.ts";
+import { anyMigration } from "../releases/migrations.ts";
+import { clientOf, warningsOf } from "./schema-support.ts";
+
+const test = suite("client: migrations of recorded outputs");
+
+type Schemas = readonly [input: StandardSchema, output: StandardSchema];
+
+const spaceOf = ([schema, output]: Schemas, codec = codecs.json) =>
+  subspace("any", { key: ["integer"], value: codec<any>(schema), output });
+
+/** What a read returns after the change, and the number of warnings of two reads. */
+async function migrate(
+  before: Schemas,
+  input: unknown,
+  after: Schemas,
+  codec = codecs.json,
+): Promise<[unknown, number]> {
+  const [client, space] = [clientOf({}), spaceOf(after, codec)];
+  await spaceOf(before).putInput(client, [1], input);
+  let value: unknown;
+  const warnings = await warningsOf(async () => {
+    for (let i = 0; i < 2; i++) value = await space.get(client, [1]);
+  });
+  return [value, warnings.length];
+}
+
+const text = z.string();
+const cents = z.number().transform((euros) => euros * 100);
+const [v1, v2] = [z.object({ tag: text }), z.object({ tags: z.array(text) })];
+const listed = z.object({ tags: z.array(text).default([]) });
+const toList = ({ tag, ...rest }: { tag: string }) => ({ ...rest, tags: [tag] });
+const either = z.union([v2, v1.transform(toList)]);
+const gold = { tag: "gold" };
+
+test("generated migrations give exact values before and after a backfill, without a warning", async () => {
+  const property = fc.asyncProperty(
+    anyMigration,
+    async ({ before, after, codec, input, expected }) => {
+      const [client, space] = [clientOf({}), spaceOf(after, codecs[codec])];
+      await spaceOf(before, codecs[codec]).putInput(client, [1], input);
+      const warnings = await warningsOf(async () => {
+        const read = await space.get(client, [1]);
+        deepStrictEqual(read, expected);
+        await space.putOutput(client, [1], read);
+        deepStrictEqual(await space.get(client, [1]), expected);
+      });
+      assert.equal(warnings, []);
+    },
+  );
+  await fc.assert(property, {
+    numRuns: Number(process.env["RUNS"] ?? 100),
+    includeErrorInReport: true,
+  });
+});
+
+test("a schema of Valibot converts a field too", async () => {
+  const [old, tags] = [v.object({ tag: v.string() }), v.array(v.string())];
+  const schema = v.union([v.object({ tags }), v.pipe(old, v.transform(toList))]);
+  const output = v.object({ tags: v.optional(tags, []) });
+  deepStrictEqual(await migrate([old, old], gold, [schema, output]), [{ tags: ["gold"] }, 0]);
+});
+
+test("a conversion replaces a stored default, and leaves the others", async () => {
+  const withId = (id: number) => listed.extend({ id: z.int().default(id) });
+  const after = [either.pipe(withId(2) as never), withId(2)] as const;
+  deepStrictEqual(await migrate([v1, withId(1).extend(v1.shape)], gold, after), [
+    { tags: ["gold"], id: 1 },
+    0,
+  ]);
+  const unstored = z.object({ id: z.int().default(2) });
+  const before = [v1, v1.extend({ id: z.int().default(1) })] as const;
+  deepStrictEqual(await migrate(before, gold, [v1.pipe(unstored as never), unstored]), [
+    { id: 1 },
+    0,
+  ]);
+});
+
+test("a removed field is gone also if the input schema forbids it or passes it on", async () => {
+  for (const schema of [z.strictObject({}), z.looseObject({})])
+    deepStrictEqual(await migrate([v1, v1], gold, [schema, listed]), [{ tags: [] }, 0]);
+});
+
+test("if the input schema cannot run, a field that it uses is kept with one warning", async () => {
+  const [form, item] = [{ size: z.enum(["low"]).transform(() => 3) }, { size: z.int() }];
+  const read = (schema: StandardSchema) =>
+    migrate([v1.extend(form), v1.extend(item)], { ...gold, size: "low" }, [
+      schema,
+      listed.extend(item),
+    ]);
+  const converting = z.union([v2.extend(form), v1.extend(form).transform(toList)]);
+  deepStrictEqual(await read(converting), [{ ...gold, size: 3, tags: [] }, 1]);
+  deepStrictEqual(await read(z.object(form)), [{ size: 3, tags: [] }, 0]);
+});
+
+test("a transformed field is kept with a warning, unless its conversion keeps its value", async () => {
+  const [form, item] = [z.object({ price: cents }), z.object({ price: z.int() })];
+  const read = (old: z.ZodType<{ price: number }>) => {
+    const schema = z.union([
+      z.object({ cost: cents }),
+      old.transform(({ price }) => ({ cost: price })),
+    ]);
+    return migrate([form, item], { price: 3 }, [schema, z.object({ cost: z.int().optional() })]);
+  };
+  deepStrictEqual(await read(item), [{ cost: 300 }, 0]);
+  const [value, warnings] = await read(form);
+  assert.equal([(value as { price: number }).price, warnings], [300, 1]);
+});
+
+test("a field from which the schema would overwrite a stored one is kept with a warning", async () => {
+  const [old, named] = [v1.extend({ name: text }), z.object({ name: text })];
+  const schema = z.union([v1.transform(({ tag }) => ({ name: tag })), named]);
+  const input = { ...gold, name: "ring" };
+  deepStrictEqual(await migrate([old, old], input, [schema, named]), [input, 1]);
+});
+
+test("an application's codec gets the field that it converts", async () => {
+  const wrap = (schema: StandardSchema) => {
+    const { encode, decode } = codecs.json<any>(schema);
+    return { encode, decode: (bytes: Uint8Array) => toList(decode(bytes)) };
+  };
+  const [value] = await migrate([v1, v1], gold, [z.union([v2, v1]), listed], wrap as never);
+  deepStrictEqual(value, { tags: ["gold"] });
+});
+
+test.run();
