@@ -17,7 +17,7 @@ import { RUTILE_VERSION } from "../version.ts";
 import { healthOf, storeProblems } from "./health.ts";
 import { problemsOf, regionBatches, regionRow } from "./regions.ts";
 import { blockedRepairs } from "./repairs.ts";
-import { MIB, reportedProblems, storeRows } from "./stores.ts";
+import { clockWarnings, MIB, reportedProblems, storeRows } from "./stores.ts";
 import { borderText, shortText } from "./text.ts";
 
 const MAX_STORES = 200;
@@ -47,6 +47,7 @@ export async function overviewOf(
   const total = (field: keyof Traffic): number => stores.reduce((sum, row) => sum + row[field], 0);
   const running = runningOperators(context).toSorted((a, b) => a.createdMs - b.createdMs);
   const row = (operator: Operator): OperatorRow => operatorRow(operator, context.now.monotonicMs);
+  const warnings = [...gc.warnings, ...clockWarnings(context)];
   return {
     clusterId: String(context.catalog.clusterId ?? 0n),
     version: RUTILE_VERSION,
@@ -56,7 +57,7 @@ export async function overviewOf(
       ...(await blockedRepairs(context)),
       ...reportedProblems(context),
     ]),
-    ...(gc.warnings.length > 0 && { warnings: gc.warnings }),
+    ...(warnings.length > 0 && { warnings }),
     members,
     stores: {
       count: stores.length,

@@ -4,10 +4,13 @@ import type { StoreRow } from "../../engine/placement/admin/dashboard-types.ts";
 import { storeStatuses } from "../../engine/placement/admin/queries.ts";
 import type { CallContext } from "../../engine/placement/answer.ts";
 import { viewOf } from "../../engine/placement/schedule/cluster/view.ts";
-import { describeProblems, SILENT_STORE } from "../../engine/base/problems.ts";
+import { describeProblems, SILENT_STORE, WRONG_CLOCK } from "../../engine/base/problems.ts";
 import { StoredBytes, UncompressedBytes } from "../../engine/base/sizes.ts";
+import { plural } from "../text.ts";
 
 export const MIB: number = 2 ** 20;
+const CLOCK_TOLERANCE_SECONDS = 5;
+const MAX_CLOCK_WARNINGS = 8;
 
 /** A store that is being removed stays `Offline` whether or not it sends heartbeats. */
 export function isStoreLive(context: CallContext, id: number): boolean {
@@ -50,6 +53,27 @@ export function storeRows(context: CallContext): StoreRow[] {
     writes: Math.round(flow?.write.queries ?? 0),
     writeBytes: Math.round(flow?.write.bytes ?? 0),
   }));
+}
+
+/**
+ * Names the live stores whose last heartbeat showed another time than PD's clock. A store with raw
+ * TTLs reports that as a problem by itself, because its results depend on its clock.
+ */
+export function clockWarnings(context: CallContext): readonly string[] {
+  const { lastContact, oracle } = context.leadership;
+  const warnings = context.catalog.stores.flatMap(({ id }) => {
+    const contact = idMap.get(lastContact, id);
+    const seconds = contact?.stats.interval?.endTimestamp ?? 0;
+    if (contact === undefined || seconds === 0 || !isStoreLive(context, id)) return [];
+    if (contact.problems?.some((line) => line.startsWith(WRONG_CLOCK)) === true) return [];
+    const { wallMs, monotonicMs } = oracle.estimate.followed;
+    const off = seconds - Math.floor((wallMs - (monotonicMs - contact.atMs)) / 1000);
+    if (Math.abs(off) <= CLOCK_TOLERANCE_SECONDS) return [];
+    const difference = `${Math.abs(off)} s ${off > 0 ? "ahead of" : "behind"}`;
+    return [`the clock of store ${id} is ${difference} PD's, by its last heartbeat`];
+  });
+  const more = warnings.splice(MAX_CLOCK_WARNINGS).length;
+  return more === 0 ? warnings : [...warnings, `${plural(more, "more store")} with a wrong clock`];
 }
 
 /** The problems in the last heartbeats of the live stores. */

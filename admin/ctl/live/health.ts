@@ -20,7 +20,7 @@ import type { Session, SessionFlags } from "./session.ts";
 import { fetchStores } from "./topology.ts";
 
 interface Report extends Health {
-  /** Expiring certificates, and what holds back GC. Absent if there are none. */
+  /** Expiring certificates, wrong clocks, and what holds back GC. Absent if there are none. */
   readonly warnings?: readonly string[];
   /** Absent without a reply from a leader. */
   readonly cluster?: Pick<Overview, "members" | "regions"> & {

@@ -4,6 +4,7 @@
  * is rejected if a response to a later request has still not reached it.
  */
 import type { Ticket } from "../../base/ids.ts";
+import { WRONG_CLOCK } from "../../base/problems.ts";
 import { enqueue, itemsOf, queueOf } from "../../base/queue.ts";
 import {
   composeTimestamp,
@@ -84,8 +85,7 @@ function checkClock(turn: TimestampsTurn, oracleMs: number, askedAt: number): vo
   const offMs = Math.max(oracleMs - wallMs, wallMs - (monotonicMs - askedAt) - oracleMs);
   if (offMs <= CLOCK_TOLERANCE_MS) return;
   const cause = `it is ${Math.round(offMs / 1000)} s ${wallMs > oracleMs ? "ahead" : "behind"}. If it is the one that is wrong, raw values expire at the wrong time`;
-  const message = "the store's clock differs from the timestamps";
-  noteProblem(turn, { message, subject: "raw TTL", cause, graceMs: 0 });
+  noteProblem(turn, { message: WRONG_CLOCK, subject: "raw TTL", cause, graceMs: 0 });
 }
 
 /** Keeps later commits of `footprint` above `ts`, if the oracle has issued it. */
