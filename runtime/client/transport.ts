@@ -1,6 +1,6 @@
 /** The client library's transport: gRPC to stores and to the placement driver. */
 import { CommandStream } from "../../engine/client/transport/command-stream.ts";
-import { ENCODING_FAILED } from "../../engine/client/calls/call-errors.ts";
+import { ENCODING_FAILED } from "../../engine/client/calls/error-texts.ts";
 import type { CallOptions, FeedStream, Transport } from "../../engine/client/ports.ts";
 import type { Answer } from "../../engine/client/ports.ts";
 import { PD_METHODS, TIKV_SERVICE } from "../../engine/protocol/services.ts";

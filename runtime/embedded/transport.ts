@@ -1,5 +1,5 @@
 /** The client library's transport to nodes in the same process. */
-import { ENCODING_FAILED } from "../../engine/client/calls/call-errors.ts";
+import { ENCODING_FAILED } from "../../engine/client/calls/error-texts.ts";
 import { FeedInbox } from "../../engine/client/feed/inbox.ts";
 import type { Answer, CallOptions, FeedStream, Transport } from "../../engine/client/ports.ts";
 import type { ChangeDataEvent } from "../../engine/protocol/gen/cdcpb.ts";

@@ -12,6 +12,7 @@ import type { ReplyTo } from "../pd/placement.ts";
 import { eitherOf, Ending } from "../calls/signals.ts";
 import type { Scope } from "./manifest.ts";
 import { BackupError, backoffOf, type Calling, refuse, type Run } from "./ports.ts";
+import { isBarrierTooOld, isTooFarAhead } from "../calls/error-texts.ts";
 
 const RELEASE_WITHIN_MS = 3000;
 const MAX_RENEWAL_MS = 60_000;
@@ -82,7 +83,7 @@ export async function timestampAbove(
       pdpb.SyncMaxTSRequest.make({ header, maxTs, skipCheck: true, allowFarAhead }),
     );
   } catch (error) {
-    if (!(error instanceof BackupError) || !error.message.includes("hours ahead")) throw error;
+    if (!(error instanceof BackupError) || !isTooFarAhead(error.message)) throw error;
     const remedy = allowFarAhead
       ? "Upgrade the placement members: up to release 0.5.0, they cannot move that far"
       : "The cluster's time cannot be moved back: accept that with --allow-early-expiry";
@@ -185,8 +186,7 @@ export async function callPd<M extends PdCall["method"]>(
     );
     if (attempt.ok) return attempt.response;
     const { code, problem } = attempt;
-    // PD has no error type for this.
-    if (problem.includes("BarrierTSBehindTxnSafePoint")) throw new BackupError("expired", problem);
+    if (isBarrierTooOld(problem)) throw new BackupError("expired", problem);
     if (code === INVALID_ARGUMENT || code === UNIMPLEMENTED) refuse(problem);
     await backoff.wait("placement_rpc", problem);
   }

@@ -4,20 +4,18 @@ import * as status from "../../protocol/status.ts";
 import { ClientError } from "../errors.ts";
 import type { CallFailure } from "../ports.ts";
 import { MessageTooLarge } from "../routing/reply-size.ts";
-
-/** How a transport's message begins if the request never left the process. */
-export const ENCODING_FAILED = "cannot encode the request";
+import {
+  isEncodingFailure,
+  isPermissionDenied,
+  isSizeLimit,
+  isUnissuedTimestamp,
+} from "./error-texts.ts";
 
 const FINAL_STATUS: ReadonlySet<number> = new Set([
   status.PERMISSION_DENIED,
   status.UNIMPLEMENTED,
   status.UNAUTHENTICATED,
 ]);
-
-/**
- * RESOURCE_EXHAUSTED also reports overload. These are Rutile's and gRPC's words for a size limit.
- */
-const SIZE_LIMIT = /too large|bytes, the limit is|larger than max/;
 
 /**
  * An unreachable server has done nothing, but a broken connection has the same status. So only a
@@ -31,8 +29,8 @@ export const failureReason = (code: number): "lost" | "refused" =>
 export function finalFailure({ reason, code, message }: CallFailure): ClientError | undefined {
   if (FINAL_STATUS.has(code)) return new ClientError("refused", message);
   if (reason !== "refused") return undefined;
-  if (message.startsWith(ENCODING_FAILED)) return new ClientError("misuse", message);
-  return code === status.RESOURCE_EXHAUSTED && SIZE_LIMIT.test(message)
+  if (isEncodingFailure(message)) return new ClientError("misuse", message);
+  return code === status.RESOURCE_EXHAUSTED && isSizeLimit(message)
     ? new MessageTooLarge(message)
     : undefined;
 }
@@ -40,13 +38,10 @@ export function finalFailure({ reason, code, message }: CallFailure): ClientErro
 export const isFinal = (error: RegionError): boolean =>
   error.flashbackInProgress !== undefined ||
   error.flashbackNotPrepared !== undefined ||
-  // A timestamp that the oracle never issued; the protocol has no field for it.
-  error.message.includes("invalid max_ts update");
+  isUnissuedTimestamp(error.message);
 
 /**
  * `RaftEntryTooLarge` also carries a refusal for lack of a right, which no smaller request avoids.
  */
 export const tooLargeFailure = (message: string): ClientError =>
-  message.startsWith(status.DENIED)
-    ? new ClientError("refused", message)
-    : new MessageTooLarge(message);
+  isPermissionDenied(message) ? new ClientError("refused", message) : new MessageTooLarge(message);

@@ -42,6 +42,7 @@ import { isOneRequest, isSmall, mutationOf, sizeOf } from "./mutations.ts";
 import { withLargestPair } from "../routing/reply-size.ts";
 import type { LockResolver } from "../locks/resolver.ts";
 import { Verdict } from "./verdict.ts";
+import { lacksLevelForExpiry } from "../calls/error-texts.ts";
 
 /** Pauses of a partly locked transaction for the locks of others. */
 const MAX_WAITS = 2;
@@ -264,7 +265,7 @@ export class Committer {
 
   async #onErrors(backoff: Backoff, errors: readonly KeyError[]): Promise<void> {
     // A store learns a new feature level from its next heartbeat, also in a new cluster.
-    const lacksLevel = errors.some(({ abort }) => abort.includes(NEEDS_LEVEL));
+    const lacksLevel = errors.some(({ abort }) => lacksLevelForExpiry(abort));
     if (lacksLevel && (await this.#cluster.placement.allows(backoff, "expiry")))
       return backoff.wait("not_ready", "a store has not yet learned the cluster's feature level");
     const locks: LockInfo[] = [];

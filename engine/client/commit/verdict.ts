@@ -5,8 +5,7 @@ import { Backoff } from "../calls/backoff.ts";
 import { type Cluster, REPEATABLE } from "../routing/cluster.ts";
 import { causedBy, ClientError, type FailureReason } from "../errors.ts";
 import { type SentCommit, UndeterminedCommit } from "./outcome.ts";
-import { API_MISMATCH } from "../../base/keyspace.ts";
-import { DENIED } from "../../protocol/status.ts";
+import { isApiMismatch, isPermissionDenied } from "../calls/error-texts.ts";
 
 /** How long the placement driver is asked what may have been collected. */
 const SAFE_POINT_WITHIN_MS = 5000;
@@ -37,9 +36,9 @@ export class Verdict {
   async of(backoff: Backoff, error: unknown): Promise<Timestamp> {
     if (!(error instanceof ClientError)) throw error;
     // No store has accepted this request, and none would accept a rollback.
-    if (error.reason === "refused" && error.message.includes(API_MISMATCH)) throw error;
+    if (error.reason === "refused" && isApiMismatch(error.message)) throw error;
     // The request lacked a right, and so would a rollback. An earlier one may have had it.
-    if (error.message.startsWith(DENIED) && !backoff.uncertain) throw error;
+    if (isPermissionDenied(error.message) && !backoff.uncertain) throw error;
     const isDenied = !UNTOLD.has(error.reason);
     if (isDenied && !(backoff.uncertain && (await this.#mayBeForgotten()))) throw error;
     if (!isDenied && !backoff.reached) throw error;

@@ -19,6 +19,7 @@ import type { FeedCommit } from "./backlog.ts";
 import type { FeedLink } from "./shared-feed.ts";
 import { type Span, Spans, type Subscription } from "./spans.ts";
 import { clearStalledLocks } from "./stalled-locks.ts";
+import { causeOfTimeout, isInFlashback, lacksLevelForFeed } from "../calls/error-texts.ts";
 
 export type { FeedChange, FeedCommit } from "./backlog.ts";
 
@@ -79,7 +80,7 @@ export async function* followChanges(
 }
 
 export const isTemporary = ({ reason, message }: ClientError): boolean =>
-  reason === "timeout" || (reason === "refused" && message.includes("in flashback progress"));
+  reason === "timeout" || (reason === "refused" && isInFlashback(message));
 
 class Consumer {
   readonly #cluster: Cluster;
@@ -112,7 +113,7 @@ class Consumer {
     let checkAtMs = ports.clock.nowMs() + STALL_MS;
     let fewest = Infinity;
     for (;;) {
-      const waits = outlastsOutage === true && !assembler.problem.includes("needs feature level");
+      const waits = outlastsOutage === true && !lacksLevelForFeed(assembler.problem);
       const backoff = assembler.hasConnected || waits ? patience : first;
       backoff.noteFailure(assembler.problem || `the feed stands at ${assembler.position}`);
       const leftMs = backoff.timeoutMs(STALL_MS);
@@ -175,7 +176,7 @@ class Consumer {
       await work(new Backoff(ports, Math.min(CALLS_MS, timeoutMs), signal));
     } catch (error) {
       if (!(error instanceof ClientError) || !isTemporary(error)) throw error;
-      this.#assembler.problem = error.message.replace(/^timed out after [^:]*: /, "");
+      this.#assembler.problem = causeOfTimeout(error.message);
       await ports.clock.sleep(STALL_MS / 10, signal);
     }
   }

@@ -11,6 +11,7 @@ import { ClientError } from "../errors.ts";
 import { namingKeyspace } from "../keyspaces/keyspace-errors.ts";
 import type { Ports } from "../ports.ts";
 import { Heap } from "./heap.ts";
+import { isBarrierTooOld } from "../calls/error-texts.ts";
 
 const CALL_MS = 1000;
 const MAX_RENEWAL_MS = 10_000;
@@ -160,7 +161,7 @@ export class GcHolds {
     }));
     if (attempt.ok) this.#confirmed = barrier;
     else {
-      if (attempt.problem.includes("BehindTxnSafePoint"))
+      if (isBarrierTooOld(attempt.problem))
         this.#safePoint = (await placement.safePoints(backoff)).transaction;
       if (barrier.ts < this.#safePoint) return false;
       this.#warnIfUnprotected(attempt.problem);

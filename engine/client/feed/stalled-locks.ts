@@ -5,13 +5,13 @@
 import { inRange } from "../../base/bytes.ts";
 import { Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { type LockInfo, Op } from "../../protocol/gen/kvrpcpb.ts";
-import { DENIED } from "../../protocol/status.ts";
 import type { Backoff } from "../calls/backoff.ts";
 import type { Cluster } from "../routing/cluster.ts";
 import { clearLocks } from "../gc/gc-locks.ts";
 import { ClientError } from "../errors.ts";
 import { LockResolver } from "../locks/resolver.ts";
 import type { Span } from "./spans.ts";
+import { isPermissionDenied } from "../calls/error-texts.ts";
 
 /**
  * Heartbeats extend only the primary lock. While that is missing, the others count as alive for
@@ -44,7 +44,7 @@ export async function clearStalledLocks(
         if (live.length > 0 && own.some(holdsFeed) && lockVersion < runningTs)
           runningTs = lockVersion;
       } catch (error) {
-        if (!(error instanceof ClientError) || !error.message.startsWith(DENIED)) throw error;
+        if (!(error instanceof ClientError) || !isPermissionDenied(error.message)) throw error;
         denial = `cannot clear a lock of transaction ${own[0]!.lockVersion}: ${error.message}`;
       }
     }

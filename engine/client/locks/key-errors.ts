@@ -3,7 +3,7 @@ import { type Key, keyToBytes } from "../../base/bytes.ts";
 import { type KeyError, type LockInfo, WriteConflict_Reason } from "../../protocol/gen/kvrpcpb.ts";
 import { keyText } from "../bytes.ts";
 import { ClientError, type FailureReason } from "../errors.ts";
-import { DENIED } from "../../protocol/status.ts";
+import { isBelowSafePoint, isFinalAbort, keyOfLostLock } from "../calls/error-texts.ts";
 
 const ROLLED_BACK = "the transaction was rolled back, as others do once its locks have expired";
 
@@ -38,10 +38,9 @@ export function keyFailure(error: KeyError): ClientError {
 
 /** As `keyFailure`, with the key that a store names only in its text. That key has its prefix. */
 export function prewriteFailure(error: KeyError, withoutPrefix: (key: Key) => Key): ClientError {
-  const digits = /^PessimisticLockNotFound .* key: ([\da-f]+),/i.exec(error.abort)?.[1];
-  if (digits === undefined) return keyFailure(error);
-  const key = digits.replaceAll(/../g, (byte) => String.fromCharCode(Number.parseInt(byte, 16)));
-  return errorAt(withoutPrefix(key as Key), "conflict", error.abort);
+  const key = keyOfLostLock(error.abort);
+  if (key === undefined) return keyFailure(error);
+  return errorAt(withoutPrefix(key), "conflict", error.abort);
 }
 
 const errorAt = (key: Key, reason: FailureReason, message: string): ClientError =>
@@ -69,7 +68,6 @@ export const describeLock = (lock: LockInfo | undefined): string =>
 
 /** What a text means that has no field of its own. */
 function reasonOf(abort: string): FailureReason {
-  if (abort.startsWith("GC life time is shorter")) return "expired";
-  const isFinal = ["damaged record", "invalid request", DENIED].some((s) => abort.startsWith(s));
-  return isFinal ? "refused" : "conflict";
+  if (isBelowSafePoint(abort)) return "expired";
+  return isFinalAbort(abort) ? "refused" : "conflict";
 }

@@ -12,6 +12,7 @@ import { UNAVAILABLE, UNIMPLEMENTED } from "../../protocol/status.ts";
 import { NOT_PD } from "./leader-finder.ts";
 import { describeFailures, type Lookup, Members, REFRESH_MEMBERS_MS } from "./members.ts";
 import type { Answer, CallFailure } from "../ports.ts";
+import { isClusterMismatch, isNotPdLeader } from "../calls/error-texts.ts";
 
 export interface LeaderPorts {
   nowMs(): number;
@@ -91,8 +92,7 @@ export class LeaderClient {
           return retry();
         }
         const { code, message } = answer;
-        if (this.#leader === leader && message.includes("mismatch cluster id"))
-          this.#leader = undefined;
+        if (this.#leader === leader && isClusterMismatch(message)) this.#leader = undefined;
         ports.log("error", "the placement driver refused a call", {
           method: call.method,
           code,
@@ -167,4 +167,4 @@ export class LeaderClient {
 }
 
 const mayHaveMoved = ({ reason, code, message }: CallFailure): boolean =>
-  reason !== "refused" || code === UNAVAILABLE || /not? leader/.test(message);
+  reason !== "refused" || code === UNAVAILABLE || isNotPdLeader(message);

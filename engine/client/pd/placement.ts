@@ -31,6 +31,7 @@ import { OracleClock } from "./oracle-clock.ts";
 import type { Ports } from "../ports.ts";
 import { SharedLookups } from "../calls/shared-lookups.ts";
 import { KeyspaceState, KeyspaceStateName } from "../../protocol/gen/keyspacepb.ts";
+import { isUnknownStore } from "../calls/error-texts.ts";
 
 const CALL_WITHIN_MS = 3000;
 /** TiDB keeps versions for at least ten minutes. Stores that keep them for less refuse the read. */
@@ -181,8 +182,7 @@ export class Placement {
         const { store } = attempt.response;
         return store?.state === StoreState.Tombstone ? undefined : store;
       }
-      // PD has no error type for this.
-      if (/invalid store ID \d+, not found/.test(attempt.problem)) return undefined;
+      if (isUnknownStore(attempt.problem)) return undefined;
       await backoff.wait("placement_rpc", attempt.problem);
     }
   }

@@ -1,0 +1,48 @@
+/**
+ * The errors that the protocol has no field or status for, by the texts of Rutile, TiKV, PD and
+ * gRPC. No other file of the client decides anything by the text of an error.
+ */
+import type { Key } from "../../base/bytes.ts";
+import { API_MISMATCH } from "../../base/keyspace.ts";
+import { NEEDS_LEVEL } from "../../mvcc/expiry.ts";
+import { DENIED } from "../../protocol/status.ts";
+
+/** How a transport's message begins if the request never left the process. */
+export const ENCODING_FAILED = "cannot encode the request";
+
+type Test = (text: string) => boolean;
+
+export const isEncodingFailure: Test = (text) => text.startsWith(ENCODING_FAILED);
+/** Tells a size limit from overload, which has the same status. */
+export const isSizeLimit: Test = (text) =>
+  /too large|bytes, the limit is|larger than max/.test(text);
+export const isPermissionDenied: Test = (text) => text.startsWith(DENIED);
+
+// The texts of stores.
+export const isApiMismatch: Test = (text) => text.includes(API_MISMATCH);
+export const isUnissuedTimestamp: Test = (text) => text.includes("invalid max_ts update");
+export const isInFlashback: Test = (text) => text.includes("in flashback progress");
+export const isBelowSafePoint: Test = (text) => text.startsWith("GC life time is shorter");
+export const lacksLevelForExpiry: Test = (text) => text.includes(NEEDS_LEVEL);
+export const lacksLevelForFeed: Test = (text) => text.includes("needs feature level");
+/** A new transaction would be aborted in the same way. */
+export const isFinalAbort: Test = (text) =>
+  /^(?:damaged record|invalid request)/.test(text) || isPermissionDenied(text);
+
+/** The key, with its keyspace's prefix, whose pessimistic lock a prewrite did not find. */
+export function keyOfLostLock(text: string): Key | undefined {
+  const digits = /^PessimisticLockNotFound .* key: ([\da-f]+),/i.exec(text)?.[1];
+  const key = digits?.replaceAll(/../g, (byte) => String.fromCharCode(Number.parseInt(byte, 16)));
+  return key as Key | undefined;
+}
+
+// The texts of PD.
+export const isNotPdLeader: Test = (text) => /not? leader/.test(text);
+export const isClusterMismatch: Test = (text) => text.includes("mismatch cluster id");
+export const isUnknownStore: Test = (text) => /invalid store ID \d+, not found/.test(text);
+export const isBarrierTooOld: Test = (text) => text.includes("BehindTxnSafePoint");
+export const isTooFarAhead: Test = (text) => text.includes("hours ahead");
+
+/** The message of the client's own timeout, without the time. */
+export const causeOfTimeout = (text: string): string =>
+  text.replace(/^timed out after [^:]*: /, "");
