@@ -9,10 +9,13 @@ import type { Cluster, Located } from "../routing/cluster.ts";
 import { ClientError } from "../errors.ts";
 import { clearRegion, endsRange, NO_LOCKS, sumOf } from "./gc-locks.ts";
 import type { ClearedLocks, LockQuery } from "./gc-locks.ts";
-import { StoreSlots } from "./gc-slots.ts";
+import { Limiter } from "../calls/limiter.ts";
+import { whenAborted } from "../calls/signals.ts";
 import type { RegionRoute } from "../pd/placement.ts";
 import { scanRegions } from "../routing/region-scan.ts";
 
+/** The regions that are scanned on one store at the same time. */
+export const SCANS_PER_STORE = 16;
 /** The scan runs in the thread that issues timestamps, so it works in small, spaced batches. */
 const REGIONS_PER_BATCH = 128;
 const BATCH_INTERVAL_MS = 25;
@@ -45,7 +48,7 @@ class ParallelScan {
   readonly #cluster: Cluster;
   readonly #query: LockQuery;
   readonly #newBackoff: () => Backoff;
-  readonly #slots = new StoreSlots();
+  readonly #slots = new Limiter(SCANS_PER_STORE);
   readonly #postponed: KeyRange[] = [];
   readonly #failed: KeyRange[] = [];
   readonly #errors: unknown[] = [];
@@ -107,13 +110,18 @@ class ParallelScan {
     }
   }
 
+  async #takeSlot(storeId: number, place: "first" | "last"): Promise<void> {
+    const waiter = this.#slots.enter(storeId, place);
+    if (waiter !== undefined) await whenAborted(waiter);
+  }
+
   /** Scans a range that PD lists as one region, although it may have split. Never rejects. */
   async #scan(range: KeyRange, listed: RegionRoute): Promise<void> {
     const cluster = this.#cluster;
     let { start } = range;
     let storeId = (listed.leader ?? listed.region.peers[0])?.storeId ?? 0;
     this.#pending += 1;
-    await this.#slots.acquire(storeId, false);
+    await this.#takeSlot(storeId, "last");
     try {
       if (this.#isStopped) {
         this.#postponed.push(range);
@@ -127,7 +135,7 @@ class ParallelScan {
         if (peer.storeId !== storeId) {
           this.#slots.release(storeId);
           ({ storeId } = peer);
-          await this.#slots.acquire(storeId, true);
+          await this.#takeSlot(storeId, "first");
         }
         const result = await this.#clearOnStore(located, backoff);
         if (result === "moved") continue;

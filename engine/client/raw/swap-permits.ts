@@ -4,7 +4,7 @@
  * permits that the store's other regions need.
  */
 import type { Backoff } from "../calls/backoff.ts";
-import { Permits } from "../calls/permits.ts";
+import { Limiter, waitedBehind } from "../calls/limiter.ts";
 import type { Clock } from "../ports.ts";
 import type { Route } from "../routing/regions.ts";
 import { Ending } from "../calls/signals.ts";
@@ -15,11 +15,14 @@ const STORE_PERMIT_MS = 1000;
 /** So many calls at a store cannot hold up the others, and need no timer. */
 const UNTIMED_SWAPS = 64;
 
+const REGION_FULL = waitedBehind(MAX_SWAPS, "compare-and-swaps in the region");
+const STORE_FULL = waitedBehind(MAX_SWAPS, "compare-and-swaps at the store");
+
 export class SwapPermits {
   readonly #clock: Clock;
-  readonly #regions = new Permits(MAX_SWAPS, "compare-and-swaps in the region");
-  readonly #stores = new Permits(MAX_SWAPS, "compare-and-swaps at the store");
-  readonly #queued = new Permits(1, "compare-and-swaps at the store", MAX_SWAPS);
+  readonly #regions = new Limiter(MAX_SWAPS);
+  readonly #stores = new Limiter(MAX_SWAPS);
+  readonly #queued = new Limiter(1);
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -32,13 +35,13 @@ export class SwapPermits {
     hasMoved: () => boolean,
     send: () => Promise<T>,
   ): Promise<T | undefined> {
-    const regionTurn = this.#regions.take(backoff, region.id);
+    const regionTurn = this.#regions.take(backoff, region.id, REGION_FULL);
     if (regionTurn !== undefined) await regionTurn;
     const ended = new Ending();
     try {
       const storeTurn =
         this.#stores.taken(storeId) < MAX_SWAPS
-          ? this.#stores.take(backoff, storeId)
+          ? this.#stores.take(backoff, storeId, STORE_FULL)
           : this.#waitForStore(backoff, region.id, storeId);
       if (storeTurn !== undefined) await storeTurn;
       const release = (): void => this.#stores.release(storeId);
@@ -53,9 +56,9 @@ export class SwapPermits {
 
   /** Each region has one call in the store's queue, so none waits for another's whole backlog. */
   async #waitForStore(backoff: Backoff, regionId: number, storeId: number): Promise<void> {
-    await this.#queued.take(backoff, regionId);
+    await this.#queued.take(backoff, regionId, STORE_FULL);
     try {
-      await this.#stores.take(backoff, storeId);
+      await this.#stores.take(backoff, storeId, STORE_FULL);
     } finally {
       this.#queued.release(regionId);
     }

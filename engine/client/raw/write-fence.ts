@@ -14,7 +14,7 @@ import type { TikvCall, TikvReply } from "../../protocol/services.ts";
 import type { Backoff } from "../calls/backoff.ts";
 import { ClientError } from "../errors.ts";
 import type { Answer, Ports } from "../ports.ts";
-import { Permits } from "../calls/permits.ts";
+import { Limiter, waitedBehind } from "../calls/limiter.ts";
 
 /** A region that was forgotten costs one more round trip. */
 const MAX_REGIONS = 65_536;
@@ -23,6 +23,7 @@ const MAX_FREE_SLOTS = 4096;
 /** Each write takes a slot, and a full record forgets the writes of other clients too. */
 export const MAX_WRITES_PER_REGION = 512;
 
+const WAITED = waitedBehind(MAX_WRITES_PER_REGION, "raw writes to the region");
 const FORGOTTEN =
   "the answer to a raw write was lost, and its region no longer knows whether it was applied: read the keys to find out";
 const UNRECORDED =
@@ -61,7 +62,7 @@ export class Fencing {
   #offsetUs = Number.NEGATIVE_INFINITY;
   /** The leaders, by region id. */
   readonly #leaders = new Map<number, Leader>();
-  readonly #permits = new Permits(MAX_WRITES_PER_REGION, "raw writes to the region");
+  readonly #permits = new Limiter(MAX_WRITES_PER_REGION);
 
   constructor(ports: Pick<Ports, "random" | "clock">, warn: (message: string) => void) {
     this.#ports = ports;
@@ -98,7 +99,7 @@ export class Fencing {
   admit(backoff: Backoff, write: FencedWrite, region: number): Promise<void> | undefined {
     if (write.isPart || write.admittedTo === region) return undefined;
     if (write.admittedTo !== undefined) this.#permits.release(write.admittedTo);
-    const waiting = this.#permits.take(backoff, region);
+    const waiting = this.#permits.take(backoff, region, WAITED);
     write.admittedTo = waiting === undefined ? region : undefined;
     return waiting?.then(() => void (write.admittedTo = region));
   }
