@@ -4,15 +4,14 @@
  * It uses callbacks, not promises, so that the
  * simulator can run it within one event.
  */
-import { assert } from "../../base/assert.ts";
 import type { LogEffect } from "../../base/log.ts";
-import { GetMembersRequest, type RequestHeader } from "../../protocol/gen/pdpb.ts";
+import type { RequestHeader } from "../../protocol/gen/pdpb.ts";
 import type { PdCall, PdReply } from "../../protocol/services.ts";
-import { UNAVAILABLE, UNIMPLEMENTED } from "../../protocol/status.ts";
-import { NOT_PD } from "./leader-finder.ts";
+import { UNAVAILABLE } from "../../protocol/status.ts";
 import { describeFailures, type Lookup, Members, REFRESH_MEMBERS_MS } from "./members.ts";
 import type { Answer, CallFailure } from "../ports.ts";
 import { isClusterMismatch, isNotPdLeader } from "../calls/error-texts.ts";
+import { getMembers, LOOKUP_TIMEOUT_MS, lookupOf, searchLeader } from "./leader-search.ts";
 
 export interface LeaderPorts {
   nowMs(): number;
@@ -30,7 +29,6 @@ export interface LeaderPorts {
 /** Undefined if no leader answered. The call may have been carried out. */
 type Done = (reply: PdReply | undefined) => void;
 
-const LOOKUP_TIMEOUT_MS = 1000;
 const ATTEMPT_TIMEOUT_MS = 3000;
 const CALL_TIMEOUT_MS = 5000;
 const RETRY_MS = 100;
@@ -108,17 +106,10 @@ export class LeaderClient {
     if (this.#leader !== undefined) return run(this.#leader);
     if (this.#waiting.push(run) > 1) return;
     const endpoints = this.#members.endpoints();
-    const lookups = new Map<string, Lookup>();
-    let isDecided = false;
-    if (endpoints.length === 0) this.#found(undefined, lookups);
-    for (const endpoint of endpoints) {
-      this.#getMembers(endpoint, (lookup) => {
-        if (isDecided) return;
-        lookups.set(endpoint, lookup);
-        isDecided = lookup.type === "leader" || lookups.size === endpoints.length;
-        if (isDecided) this.#found(lookup.type === "leader" ? lookup.leader : undefined, lookups);
-      });
-    }
+    const ask = this.#getMembers.bind(this);
+    searchLeader({ endpoints: () => endpoints, concurrency: Infinity, ask }, (leader, lookups) =>
+      this.#found(leader, lookups),
+    );
   }
 
   #found(leader: string | undefined, lookups: ReadonlyMap<string, Lookup>): void {
@@ -154,15 +145,9 @@ export class LeaderClient {
 
   #getMembers(endpoint: string, done: (lookup: Lookup) => void): void {
     this.#refreshAtMs = this.#ports.nowMs() + REFRESH_MEMBERS_MS;
-    const call: PdCall = { method: "GetMembers", request: GetMembersRequest.make() };
-    this.#ports.call(endpoint, call, LOOKUP_TIMEOUT_MS, (answer) => {
-      if (!answer.ok) {
-        const problem = answer.code === UNIMPLEMENTED ? NOT_PD : answer.message;
-        return done({ type: "failed", problem });
-      }
-      assert(answer.reply.method === "GetMembers", "an answer is to the call that was made");
-      done(this.#members.read(answer.reply.response));
-    });
+    this.#ports.call(endpoint, getMembers(), LOOKUP_TIMEOUT_MS, (answer) =>
+      done(lookupOf(answer, this.#members)),
+    );
   }
 }
 

@@ -2,17 +2,14 @@
  * Finds the leader of the placement driver for the client library. The client stays with the first
  * cluster that it reaches, and follows the changes of its members.
  */
-import { GetMembersRequest } from "../../protocol/gen/pdpb.ts";
-import type { PdCall, TikvCall } from "../../protocol/services.ts";
-import { UNAUTHENTICATED, UNIMPLEMENTED } from "../../protocol/status.ts";
+import type { TikvCall } from "../../protocol/services.ts";
+import { UNAUTHENTICATED } from "../../protocol/status.ts";
 import type { Backoff } from "../calls/backoff.ts";
 import { ClientError } from "../errors.ts";
 import { describeFailures, type Lookup, Members, REFRESH_MEMBERS_MS } from "./members.ts";
 import type { CallOptions, Ports } from "../ports.ts";
 import { SharedLookups } from "../calls/shared-lookups.ts";
-
-export const NOT_PD = "not a PD endpoint, perhaps a store: GetMembers is unimplemented";
-const LOOKUP_TIMEOUT_MS = 1000;
+import { getMembers, LOOKUP_TIMEOUT_MS, lookupOf, searchLeader } from "./leader-search.ts";
 
 type TimestampRange = readonly [least: bigint, greatest: bigint];
 
@@ -96,39 +93,42 @@ export class LeaderFinder {
     const failures = new Map<string, string>();
     const problem = (): string => `cannot find the PD leader (${describeFailures(failures)})`;
     for (;;) {
-      for (const endpoint of this.#eachEndpoint()) {
+      const leader = await this.#round(undefined, async (endpoint) => {
         const timeoutMs = backoff.timeoutMs(LOOKUP_TIMEOUT_MS);
         const found = await this.#ask(endpoint, { timeoutMs, signal: backoff.signal });
-        if (found.type === "leader") return found.leader;
+        if (found.type === "leader") return found;
         // The other callers must not get this one's abort as the cause of their timeouts.
         if (backoff.signal?.aborted === true) backoff.giveUp();
         failures.set(endpoint, found.problem);
         backoff.noteFailure(problem());
-      }
+        return found;
+      });
+      if (leader !== undefined) return leader;
       await backoff.wait("placement_rpc", problem());
     }
   }
 
-  /** Includes the endpoints that are learned meanwhile. */
-  *#eachEndpoint(first?: string): Generator<string> {
-    const asked = new Set<string>();
-    const next = (): string | undefined => this.#members.endpoints().find((one) => !asked.has(one));
-    for (let endpoint = first ?? next(); endpoint !== undefined; endpoint = next()) {
-      asked.add(endpoint);
-      yield endpoint;
-    }
+  /** Members are asked in turn, so the order of the endpoints decides which cluster is reached. */
+  #round(
+    first: string | undefined,
+    ask: (endpoint: string) => Promise<Lookup>,
+  ): Promise<string | undefined> {
+    const endpoints = (): string[] => [first ?? [], this.#members.endpoints()].flat();
+    return new Promise((resolve, reject) => {
+      searchLeader(
+        { endpoints, concurrency: 1, ask: (one, done) => void ask(one).then(done, reject) },
+        resolve,
+      );
+    });
   }
 
   async #ask(endpoint: string, options: CallOptions): Promise<Lookup> {
     const { transport } = this.#ports;
-    const call: PdCall = { method: "GetMembers", request: GetMembersRequest.make() };
-    const answer = await transport.pd(endpoint, call, options);
+    const answer = await transport.pd(endpoint, getMembers(), options);
     // The client's TLS options are wrong, which no retry changes.
     if (!answer.ok && answer.code === UNAUTHENTICATED && this.cluster === 0n)
       throw new ClientError("refused", answer.message);
-    if (!answer.ok)
-      return { type: "failed", problem: answer.code === UNIMPLEMENTED ? NOT_PD : answer.message };
-    if (answer.reply.method !== "GetMembers") return { type: "failed", problem: NOT_PD };
+    if (!answer.ok || answer.reply.method !== "GetMembers") return lookupOf(answer, this.#members);
     const { response } = answer.reply;
     const isFirst = this.cluster === 0n;
     const cluster = response.header?.clusterId ?? 0n;
@@ -149,11 +149,11 @@ export class LeaderFinder {
   async #refresh(): Promise<void> {
     if (this.#isRefreshing) return;
     this.#isRefreshing = true;
-    for (const endpoint of this.#eachEndpoint(this.#leader)) {
+    await this.#round(this.#leader, async (endpoint) => {
       const found = await this.#ask(endpoint, { timeoutMs: LOOKUP_TIMEOUT_MS, signal: undefined });
-      if (found.type === "leader") break;
-      if (endpoint === this.#leader) this.forgetLeader();
-    }
+      if (found.type !== "leader" && endpoint === this.#leader) this.forgetLeader();
+      return found;
+    });
     this.#isRefreshing = false;
   }
 }
