@@ -194,9 +194,9 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/client/calls/backoff.ts",
-        find: "if (this.#ports.closed?.aborted === true) {",
-        replace: "if (this.#ports.closed?.aborted === true && this.#startMs < 0) {",
+        file: "engine/client/calls/budget.ts",
+        find: "if (this.ports.closed?.aborted === true) {",
+        replace: "if (this.ports.closed?.aborted === true && this.startMs < 0) {",
       },
     ],
     scenarios: ["client-errors"],

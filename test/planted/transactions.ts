@@ -236,7 +236,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/client/routing/route-errors.ts",
-        find: '    if (reason === "lost") backoff.uncertain = true;\n',
+        find: '    if (reason === "lost") backoff.sent.uncertain = true;\n',
         replace: "",
       },
     ],

@@ -7,12 +7,13 @@
 import type { Backoff } from "./backoff.ts";
 import { ClientError } from "../errors.ts";
 import { Ending, endOrAbort } from "./signals.ts";
+import { LookupBackoff } from "./lookup-backoff.ts";
 
 type Work<T> = (backoff: Backoff) => Promise<T>;
 
 interface Run {
   /** The backoff with which the lookup runs now. */
-  runner: Backoff;
+  runner: LookupBackoff;
   /** Cancels `runner`. It exists only if the running caller has a signal. */
   stop: Ending | undefined;
   /** True once the running caller has been aborted. */
@@ -92,7 +93,7 @@ const ignore = (): void => undefined;
 
 function runFor(backoff: Backoff): Run {
   const stop = backoff.signal && new Ending();
-  return { runner: backoff.forLookup(stop), stop, isAbandoned: false };
+  return { runner: new LookupBackoff(backoff, stop), stop, isAbandoned: false };
 }
 
 function limitPauses({ runner }: Run, waiter: Backoff): void {

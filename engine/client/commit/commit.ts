@@ -166,7 +166,7 @@ export class Committer {
       while (rest.length > 0) {
         const groups = await this.#cluster.group(backoff, rest, ([key]) => key);
         if (onePhase && groups.length > 1) {
-          state.triedOnePhase = backoff.uncertain;
+          state.triedOnePhase = backoff.sent.uncertain;
           onePhase = false;
         }
         // One phase needs all keys in one request.
@@ -308,7 +308,7 @@ export class Committer {
     try {
       const before = mayBeCommitted ? await this.#verdict.committedAt(backoff) : ZERO_TIMESTAMP;
       if (before > 0n) return before;
-      backoff.uncertain = false;
+      backoff.sent.uncertain = false;
       for (;;) {
         const commitTs = await this.#cluster.placement.timestamp(backoff);
         const committedAt = await this.#commitAt(backoff, commitTs);
@@ -324,7 +324,7 @@ export class Committer {
     for (;;) {
       const commitTs = await this.#cluster.placement.timestamp(backoff);
       await validate(backoff, commitTs);
-      backoff.uncertain = false;
+      backoff.sent.uncertain = false;
       try {
         const committedAt = await this.#commitAt(backoff, commitTs);
         if (committedAt > 0n) return committedAt;

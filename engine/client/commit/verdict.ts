@@ -38,11 +38,11 @@ export class Verdict {
     // No store has accepted this request, and none would accept a rollback.
     if (error.reason === "refused" && isApiMismatch(error.message)) throw error;
     // The request lacked a right, and so would a rollback. An earlier one may have had it.
-    if (isPermissionDenied(error.message) && !backoff.uncertain) throw error;
+    if (isPermissionDenied(error.message) && !backoff.sent.uncertain) throw error;
     const isDenied = !UNTOLD.has(error.reason);
-    if (isDenied && !(backoff.uncertain && (await this.#mayBeForgotten()))) throw error;
-    if (!isDenied && !backoff.reached) throw error;
-    const isOpen = isDenied || backoff.uncertain || error.reason === "cancelled";
+    if (isDenied && !(backoff.sent.uncertain && (await this.#mayBeForgotten()))) throw error;
+    if (!isDenied && !backoff.sent.reached) throw error;
+    const isOpen = isDenied || backoff.sent.uncertain || error.reason === "cancelled";
     const committedAt = isOpen ? undefined : await this.#revoke();
     if (committedAt === undefined) {
       const text = `the result of the commit is unknown: ${error.message}`;

@@ -153,7 +153,7 @@ export class PessimisticLocks {
         this.#hold(granted, forUpdateTs);
         return true;
       }
-      const hasLostBatch = backoff.uncertain;
+      const hasLostBatch = backoff.sent.uncertain;
       const unwanted = this.#unwanted([...granted.keys()], keys);
       await unlock(this.#cluster, backoff, unwanted, holder.startTs, forUpdateTs);
       if (hasLostBatch) this.#order.abandon(keys, forUpdateTs);

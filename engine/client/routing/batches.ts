@@ -4,7 +4,8 @@
 import type { Key } from "../../base/bytes.ts";
 import type { Context } from "../../protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../protocol/services.ts";
-import type { Backoff, Siblings } from "../calls/backoff.ts";
+import type { Backoff } from "../calls/backoff.ts";
+import type { Siblings } from "../calls/budget.ts";
 import { type Cluster, type Located, REPEATABLE, type ResponseOf } from "./cluster.ts";
 
 const BATCH_BYTES = 16 * 1024;

@@ -217,7 +217,7 @@ export class Cluster {
       this.placement.checkTimestamp(call);
       let timeoutMs = 0;
       const send = (one: TikvCall): Promise<Answer<TikvReply>> => {
-        timeoutMs = backoff.growingTimeoutMs(options.timeoutMs);
+        timeoutMs = backoff.timeoutMs(backoff.sent.nextTimeoutMs(options.timeoutMs));
         return this.#slowCalls.send(route, address, one, { timeoutMs, signal: backoff.signal });
       };
       const { isFenced = false, write } = options;
@@ -226,7 +226,7 @@ export class Cluster {
           ? await this.#swap(backoff, route, () => this.fencing.send(call, send))
           : await (isFenced ? this.fencing.send(call, send, write) : send(call));
       if (answer === undefined) return { type: "moved" };
-      backoff.reached = true;
+      backoff.sent.reached = true;
       if (answer.ok) {
         this.stores.noteReply(route.peer.storeId);
         assert(answer.reply.method === call.method, "an answer is to the call that was made");
@@ -238,7 +238,7 @@ export class Cluster {
       } else {
         // A caller that sets a shorter timeout prefers to try another peer.
         if (answer.code === DEADLINE_EXCEEDED && timeoutMs >= CALL_WITHIN_MS)
-          backoff.noteExpired(timeoutMs);
+          backoff.sent.noteExpired(timeoutMs);
         await this.#errors.onFailure(backoff, route, answer, options);
       }
       const next = this.regions.get(route.region.startKey);

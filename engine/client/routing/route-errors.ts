@@ -32,7 +32,7 @@ export class RouteErrors {
   ): Promise<void> {
     if (reason === "cancelled") {
       // The store may still execute the call.
-      backoff.uncertain = true;
+      backoff.sent.uncertain = true;
       const error = options.repeatable
         ? new ClientError("cancelled", "cancelled")
         : new ClientError("undetermined", "cancelled after the request was sent");
@@ -54,7 +54,7 @@ export class RouteErrors {
         `no reply from store ${route.peer.storeId}: ${message}`,
       );
     }
-    if (reason === "lost") backoff.uncertain = true;
+    if (reason === "lost") backoff.sent.uncertain = true;
     await this.#awaitLeader(
       backoff,
       route,
@@ -86,7 +86,7 @@ export class RouteErrors {
     }
     if (error.undeterminedResult !== undefined) {
       if (!options.repeatable) throw new ClientError("undetermined", because);
-      backoff.uncertain = true;
+      backoff.sent.uncertain = true;
     }
     if (error.raftEntryTooLarge !== undefined) throw tooLargeFailure(because);
     if (isFinal(error)) throw new ClientError("refused", because);
