@@ -14,13 +14,16 @@ import { unavailableOf } from "../cluster/unavailable.ts";
 
 /** Longer than any pause of a scheduler, and than flow statistics last. */
 const QUIET_US = 10_000_000;
+/** Counted from the last progress, because the time for all moves grows with the regions. */
 const WITHIN_US = 180_000_000;
+/** The schedulers leave stores alone whose scores differ by at most this share. */
+const TOLERANCE = 0.02;
 
 export async function awaitBalance(world: World, livenessMs: number): Promise<void> {
   if (leftOutOf(world).size > 0 || unavailableOf(world).exemptions.size > 0) return;
   // The schedulers do not run before the last node is upgraded.
   if (isUpgrading(world) || hasLostOldStore(world)) return;
-  const deadlineUs = world.timeUs + WITHIN_US;
+  let progress: BalanceProgress | undefined;
   let totals: unknown;
   for (let quietSinceUs = world.timeUs; world.timeUs - quietSinceUs < QUIET_US;) {
     await runUntil(world, world.timeUs + 1_000_000);
@@ -29,11 +32,16 @@ export async function awaitBalance(world: World, livenessMs: number): Promise<vo
     if (scheduling?.running.size !== 0 || scheduling.totals !== totals) quietSinceUs = world.timeUs;
     if (hasBusyStore(world)) quietSinceUs = world.timeUs;
     totals = scheduling?.totals;
-    if (quietSinceUs > deadlineUs)
+    progress = progressAt(
+      progress,
+      world.timeUs,
+      world.stores.flatMap((store) => [replicasOf(store).length, led(store).length]),
+    );
+    if (quietSinceUs > progress.deadlineUs)
       return violated(
         world,
         "balance",
-        `an idle cluster still runs operators or reports an overload after ${WITHIN_US / 1e6} s`,
+        `an idle cluster still runs operators or reports an overload after ${WITHIN_US / 1e6} s without progress`,
         {},
       );
   }
@@ -44,6 +52,30 @@ export async function awaitBalance(world: World, livenessMs: number): Promise<vo
   if (problem === undefined) passed(world, "balance");
   else violated(world, "balance", problem, {});
 }
+
+export interface BalanceProgress {
+  /** The least sum of squares of the stores' counts so far. A move towards balance lowers it. */
+  readonly least: number;
+  readonly deadlineUs: number;
+}
+
+/** Only a new minimum moves the deadline, so moves back and forth do not. */
+export function progressAt(
+  before: BalanceProgress | undefined,
+  timeUs: number,
+  counts: readonly number[],
+): BalanceProgress {
+  const sum = counts.reduce((total, count) => total + count * count, 0);
+  return before !== undefined && sum >= before.least
+    ? before
+    : { least: sum, deadlineUs: timeUs + WITHIN_US };
+}
+
+export const isUneven = (more: number, fewer: number): boolean =>
+  more > fewer + 1 && more * (1 - TOLERANCE) > fewer;
+
+const led = (store: StoreMachine): ReturnType<typeof replicasOf> =>
+  replicasOf(store).filter(({ raft }) => raft.role === "leader");
 
 /** Balancing pauses for some time after an overload. */
 function hasBusyStore(world: World): boolean {
@@ -71,8 +103,6 @@ function comparableStores(world: World): readonly StoreMachine[] {
 
 /** Judged from the stores' own replicas. */
 function imbalance(world: World, stores: readonly StoreMachine[]): string | undefined {
-  const led = (store: StoreMachine): ReturnType<typeof replicasOf> =>
-    replicasOf(store).filter(({ raft }) => raft.role === "leader");
   // A region with a peer on a lost store is not moved.
   const isWhole = (store: StoreMachine): boolean =>
     replicasOf(store).every(({ region }) =>
@@ -83,7 +113,7 @@ function imbalance(world: World, stores: readonly StoreMachine[]): string | unde
       const canTransfer = led(from).some(({ region }) =>
         region.peers.some(({ storeId }) => storeId === to.id),
       );
-      if (canTransfer && led(from).length > led(to).length + 1)
+      if (canTransfer && isUneven(led(from).length, led(to).length))
         return `${from.name} leads ${led(from).length} regions, ${to.name} ${led(to).length}`;
       const [more, fewer] = [replicasOf(from).length, replicasOf(to).length];
       const { knobs } = world;
@@ -91,7 +121,7 @@ function imbalance(world: World, stores: readonly StoreMachine[]): string | unde
         knobs.hosts === 0
           ? !knobs.spreadsReplicas
           : hostOf(knobs, from.node) === hostOf(knobs, to.node);
-      if (canMove && isWhole(from) && more > fewer + 1)
+      if (canMove && isWhole(from) && isUneven(more, fewer))
         return `${from.name} has ${more} replicas, ${to.name} ${fewer}`;
     }
   }
