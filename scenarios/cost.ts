@@ -5,6 +5,7 @@ import { watchReadWork } from "../sim/checkers/read-work.ts";
 import { costPart } from "../sim/parts/cost/cost.ts";
 import type { Scenario } from "../sim/runs/scenario.ts";
 import { partScenario } from "./parts.ts";
+import { MAX_STORES } from "../sim/runs/supported-options.ts";
 
 const costScenario = (name: string, gigabytes: number): Scenario => ({
   ...partScenario(
@@ -14,7 +15,7 @@ const costScenario = (name: string, gigabytes: number): Scenario => ({
   ),
   cluster: { stores: [4], members: [1], replicas: [3] },
   // The phase `move` replaces the third store with the fourth.
-  minStores: 4,
+  supports: { stores: [4, MAX_STORES] },
   knobs: { productionTimers: true, byReference: false },
   timing: { cpuFactor: 1, readUs: 100, pageCachePercent: 0 },
   checkers: [watchFailures, watchReadWork, watchIoCounts],

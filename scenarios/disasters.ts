@@ -2,6 +2,7 @@
 import type { Scenario } from "../sim/runs/scenario.ts";
 import { NO_WORKLOAD } from "../sim/workloads/spec.ts";
 import type { Fault } from "../sim/faults/fault-event.ts";
+import { MAX_STORES } from "../sim/runs/supported-options.ts";
 
 const FAULTS: readonly Fault[] = [
   { type: "merge_region", chance: 800_000, every: [500, 2500], lasts: [1, 1], steady: true },
@@ -49,11 +50,14 @@ export const unsafeRecovery: Scenario = {
   livenessMs: 90_000,
   settings: "drawn",
   extreme: [],
+  // At least two stores fail, and one must survive.
+  supports: { stores: [3, MAX_STORES] },
 };
 
 export const lostPlacement: Scenario = {
   ...unsafeRecovery,
   name: "lost-placement",
+  supports: {},
   summary:
     "the placement driver loses all its disks under a bank load, and is rebuilt from the stores",
   cluster: { stores: [3, 3, 4], members: [1, 3], replicas: [3] },

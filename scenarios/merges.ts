@@ -4,6 +4,7 @@ import type { Scenario } from "../sim/runs/scenario.ts";
 import { ANY_CLUSTER, WORKLOAD, CHANCE } from "./common.ts";
 import { isolation } from "./isolation.ts";
 import type { Fault } from "../sim/faults/fault-event.ts";
+import { MAX_STORES } from "../sim/runs/supported-options.ts";
 
 const FAULTS: readonly Fault[] = [
   { type: "merge_region", chance: CHANCE, every: [300, 2000], lasts: [1, 1], steady: true },
@@ -116,4 +117,6 @@ export const missedMerges: Scenario = {
   network: "calm",
   safetyMs: 18_000,
   settings: "usual",
+  // The learner needs a store beside those of three voters.
+  supports: { stores: [4, MAX_STORES] },
 };

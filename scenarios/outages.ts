@@ -2,6 +2,7 @@
 import type { OracleOutage } from "../sim/faults/oracle-outages.ts";
 import type { Scenario, Variant } from "../sim/runs/scenario.ts";
 import { CHANCE } from "./common.ts";
+import { MAX_STORES } from "../sim/runs/supported-options.ts";
 
 /** Nothing but a listed fault delays a call. */
 export const BOUNDED = {
@@ -74,4 +75,6 @@ export const outages: Scenario = {
   summary: "one server fails for 24 s, and calls must succeed within the documented bound",
   ...outageOf("leader", 1),
   variants: OUTAGES,
+  // The bounds hold only while a quorum of stores is left.
+  supports: { stores: [3, MAX_STORES] },
 };

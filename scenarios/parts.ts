@@ -58,11 +58,14 @@ export const PART_SCENARIOS: readonly Scenario[] = [
     "the request path alone, with full batches, changing grants, cancellation and exhausted limits",
     servicePart,
   ),
-  partScenario(
-    "mvcc-storage",
-    "MVCC and raw keys on the storage engine, with GC, snapshots, encryption and power loss",
-    storageLife,
-  ),
+  {
+    ...partScenario(
+      "mvcc-storage",
+      "MVCC and raw keys on the storage engine, with GC, snapshots, encryption and power loss",
+      storageLife,
+    ),
+    supports: { debugger: false },
+  },
   {
     ...partScenario(
       "scheduler",
@@ -77,11 +80,14 @@ export const PART_SCENARIOS: readonly Scenario[] = [
     gcRounds,
   ),
   transactionStoriesScenario,
-  partScenario(
-    "sql-functions",
-    "the coprocessor's scalar functions, against definitions and examples of MySQL's rules",
-    (world) => functionsPart(world, EXAMPLES),
-  ),
+  {
+    ...partScenario(
+      "sql-functions",
+      "the coprocessor's scalar functions, against definitions and examples of MySQL's rules",
+      (world) => functionsPart(world, EXAMPLES),
+    ),
+    supports: { debugger: false },
+  },
   {
     ...partScenario(
       "client-errors",
@@ -109,5 +115,6 @@ export const PART_SCENARIOS: readonly Scenario[] = [
       freezesEagerly: false,
     },
     checkers: STATE_CHECKERS,
+    supports: { debugger: false },
   },
 ];

@@ -4,6 +4,7 @@ import type { Scenario } from "../sim/runs/scenario.ts";
 import { NO_WORKLOAD } from "../sim/workloads/spec.ts";
 import type { Fault } from "../sim/faults/fault-event.ts";
 import { keyspaces } from "./keyspaces.ts";
+import { MAX_STORES } from "../sim/runs/supported-options.ts";
 
 /**
  * No fault duplicates calls: the workloads do that themselves, so that the history has each copy.
@@ -86,6 +87,8 @@ const protocolScheduler: Scenario = {
   settings: "usual",
   knobs: { ...NO_MERGES, regionHeartbeatMs: 200, resolveMs: 200, schedulers: false },
   deviations: { "placement.schedulers": "the rounds place the leaders, and time the replies" },
+  // Rounds move leaders to another store.
+  supports: { stores: [2, MAX_STORES] },
 };
 
 const withoutFaults = (scenario: Scenario): Scenario => ({

@@ -1,6 +1,7 @@
 import type { Scenario } from "../sim/runs/scenario.ts";
 import { bank } from "./bank.ts";
 import { NO_WORKLOAD } from "../sim/workloads/spec.ts";
+import { MAX_STORES } from "../sim/runs/supported-options.ts";
 
 export const balancing: Scenario = {
   ...bank,
@@ -35,6 +36,8 @@ export const dataCentres: Scenario = {
   settings: "usual",
   extreme: ["spreadsReplicas"],
   scheduling: "data-centres",
+  // Each data centre needs a store.
+  supports: { stores: [3, MAX_STORES] },
 };
 
 export const administration: Scenario = {
@@ -70,4 +73,6 @@ export const administration: Scenario = {
   extreme: ["spreadsReplicas", "placementCheckpointEntries"],
   knobs: { tickMs: 100, heartbeatMs: 300, storeLimit: 60 },
   scheduling: "checked-administrator",
+  // The administrator's rules ask for a store in each of three racks.
+  supports: { stores: [3, MAX_STORES] },
 };

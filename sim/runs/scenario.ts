@@ -97,10 +97,19 @@ export interface Scenario {
   readonly checkers?: readonly ((world: World) => void)[];
   /** A run is so long that `all` leaves the scenario out. */
   readonly runsOnlyByName?: boolean;
-  /** `--stores` must give at least this many stores. The default is 1. */
-  readonly minStores?: number;
+  /** Where it differs from the defaults of `supportedOptions`. */
+  readonly supports?: Partial<SupportedOptions>;
   /** Creates the driver of a user's workload, once per run. */
   readonly driver?: () => WorkloadDriver;
+}
+
+export interface SupportedOptions {
+  /** The range of `--stores`, or false if the flag has no effect. */
+  readonly stores: readonly [least: number, greatest: number] | false;
+  /** Whether `--duration` has an effect. */
+  readonly duration: boolean;
+  /** The debugger steps through the events of the kernel's queue, which some parts do not use. */
+  readonly debugger: boolean;
 }
 
 export interface Variant {

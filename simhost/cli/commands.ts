@@ -6,6 +6,7 @@ import { commandLine, statusOf } from "../../runtime/cli/command-line.ts";
 import { whole } from "../../runtime/cli/numbers.ts";
 import { addRuns } from "./runs.ts";
 import { addSchedules } from "./schedules.ts";
+import { supportedOptions } from "../../sim/runs/supported-options.ts";
 
 /** Dependencies of the commands. */
 export interface Simulator {
@@ -37,9 +38,21 @@ function addList(program: Command, { scenarios, host }: Simulator): void {
   program
     .command("list")
     .description("print what each scenario does")
-    .action(() => {
-      for (const { name, summary } of scenarios) host.write(`${name.padEnd(22)} ${summary}\n`);
+    .option("--options", "print the options that each supports instead")
+    .action(({ options }: { readonly options?: true }) => {
+      for (const one of scenarios)
+        host.write(`${one.name.padEnd(22)} ${options ? optionsText(one) : one.summary}\n`);
     });
+}
+
+function optionsText(scenario: Scenario): string {
+  const { stores, duration, debugger: canDebug } = supportedOptions(scenario);
+  const texts = [
+    stores && `--stores ${stores.join(" to ")}`,
+    duration && "--duration",
+    canDebug && "debug",
+  ];
+  return texts.filter(Boolean).join(", ") || "none";
 }
 
 function addMerge(program: Command, { host, end }: Simulator): void {

@@ -17,7 +17,7 @@ import { DEFAULT_BATCH } from "../../scenarios/index.ts";
 import { TIMED_ONLY, yieldOf } from "../../scenarios/timed.ts";
 import { hostFor } from "../scenarios/load.ts";
 import { formatReference, isScenarioFile, type Overrides } from "../scenarios/reference.ts";
-import { addOverrides, loadScenarios } from "./selection.ts";
+import { addOverrides, selectScenarios, sourceOf } from "./selection.ts";
 
 const ALL = "all";
 /** Unless all are asked for, this fraction of the time goes to scenarios that have had no run. */
@@ -115,13 +115,11 @@ export function addRuns(program: Command, { scenarios, host, end }: Simulator): 
       those.find((flag) => command.getOptionValueSource(flag) === "cli");
     if (name === undefined && given([...MANY, ...CAMPAIGN]) === undefined)
       return refuse(`missing scenario; ${LIST}. With --seeds or --minutes, none is needed`);
-    // The phases and budgets of `cost` need its own number of stores.
-    const added = flags.stores === undefined ? TIMED_ONLY : [];
-    const timed = [...defaults, ...added.filter((one) => known.includes(one))];
+    const timed = [...defaults, ...TIMED_ONLY.filter((one) => known.includes(one))];
     const unnamed = given(TIME) === undefined ? defaults : [...new Set([...timed, ...names])];
-    const sources = name === undefined ? unnamed : name === ALL ? names : [name];
-    const chosen = sources.map((source) => formatReference(source, flags));
-    const loaded = await loadScenarios(chosen, scenarios, command);
+    const asked = name === undefined ? unnamed : name === ALL ? names : [name];
+    const loaded = await selectScenarios(asked, flags, { scenarios, host }, command);
+    const [chosen, sources] = [loaded.map((one) => one.name), loaded.map(sourceOf)];
     const one = given(ONE);
     if (name === ALL && one !== undefined) return refuse(`--${one} needs a single scenario`);
     if (given(CAMPAIGN) !== undefined) {

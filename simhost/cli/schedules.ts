@@ -19,7 +19,7 @@ import {
   type Overrides,
   parseReference,
 } from "../scenarios/reference.ts";
-import { addOverrides, loadScenarios } from "./selection.ts";
+import { addOverrides, loadScenarios, selectScenarios } from "./selection.ts";
 
 interface SeedFlags extends Overrides {
   readonly seed?: number;
@@ -120,7 +120,9 @@ async function scenariosFor(
   const reference = file === undefined ? scenario : referenceIn(file, simulator);
   if (reference === undefined || !isScenario(parseReference(reference).source, simulator))
     return [];
-  return loadScenarios([reference], simulator.scenarios, command);
+  if (file !== undefined) return loadScenarios([reference], simulator.scenarios, command);
+  const { source, ...overrides } = parseReference(reference);
+  return selectScenarios([source], overrides, simulator, command);
 }
 
 /** A schedule is recognised by its content, since it may have been saved under any name. */

@@ -19,8 +19,8 @@ import type { Plugins } from "../../sim/kernel/machines/plugins.ts";
 import { validatePlugin } from "../../runtime/plugins/validate.ts";
 import { USER_KNOBS } from "../../sim/runs/knobs.ts";
 import { NO_WORKLOAD, type Workload } from "../../sim/workloads/spec.ts";
+import { MAX_STORES } from "../../sim/runs/supported-options.ts";
 
-export const MAX_STORES = 9;
 const MAX_CLIENTS = 100;
 
 const FIELDS = [

@@ -5,9 +5,10 @@ import { readFileSync, statSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import { problemOf } from "../../runtime/problem.ts";
 import type { Host } from "../../sim/frontends/cli.ts";
-import { readDuration, readInteger } from "../../sim/frontends/custom/fields.ts";
+import { readDuration } from "../../sim/frontends/custom/fields.ts";
 import type { Scenario } from "../../sim/runs/scenario.ts";
-import { compileScenario, MAX_STORES } from "./compile.ts";
+import { supportedOptions } from "../../sim/runs/supported-options.ts";
+import { compileScenario } from "./compile.ts";
 import { providePackage } from "./own-package.ts";
 import { isScenarioFile, type Overrides, parseReference } from "./reference.ts";
 
@@ -32,33 +33,30 @@ export async function loadScenario(
   }
 }
 
+/** The command line checks the range of `stores`. A saved schedule may be outside it. */
 function withOverrides(scenario: Scenario, { stores, duration }: Overrides): Scenario {
-  const safetyMs =
-    duration === undefined ? scenario.safetyMs : readDuration("--duration", duration);
-  // A variant with a length or a cluster of its own would undo the override.
-  const variants = scenario.variants?.filter(({ change }) => {
+  const overridden = (one: Scenario): Scenario => ({
+    ...one,
+    ...(duration !== undefined && {
+      safetyMs: readDuration("--duration", duration),
+      hasFixedDuration: true,
+    }),
+    ...(stores !== undefined &&
+      supportedOptions(one).stores !== false && { cluster: { ...one.cluster, stores: [stores] } }),
+  });
+  // A variant with a length or a cluster of its own is left out, unless all have one.
+  const fitting = scenario.variants?.filter(({ change }) => {
     const changed = change(scenario);
     return (
       (duration === undefined || changed.safetyMs === scenario.safetyMs) &&
       (stores === undefined || changed.cluster === scenario.cluster)
     );
   });
-  const timed: Scenario = {
-    ...scenario,
-    variants,
-    safetyMs,
-    hasFixedDuration: duration !== undefined,
-  };
-  if (stores === undefined) return timed;
-  const { cluster, workload, faultRules = [], minStores = 1 } = scenario;
-  const targeted = faultRules.flatMap(({ targets }) =>
-    targets.map((target) => Number(/^store (\d+)$/.exec(target)?.[1] ?? 1)),
-  );
-  const { replicaCounts = [] } = workload;
-  const replicas = replicaCounts.length === 0 ? 1 : Math.min(...replicaCounts);
-  const least = Math.max(minStores, replicas, ...targeted);
-  readInteger("--stores for this scenario", stores, least, MAX_STORES);
-  return { ...timed, cluster: { ...cluster, stores: [stores] } };
+  const variants = (fitting?.length === 0 ? scenario.variants : fitting)?.map((variant) => ({
+    ...variant,
+    change: (one: Scenario) => overridden(variant.change(one)),
+  }));
+  return { ...overridden(scenario), variants };
 }
 
 async function loadFile(path: string): Promise<Scenario> {

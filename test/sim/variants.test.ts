@@ -16,7 +16,7 @@ async function runsOf(reference: string) {
 }
 
 test("no variant undoes --stores or --duration", async () => {
-  for (const name of ["swarm", "swarm-transactions", "transitions"]) {
+  for (const name of ["swarm", "swarm-transactions", "transitions", "outages"]) {
     for (const { world } of await runsOf(`${name} --stores 6`)) assert.is(world.stores.length, 6);
     for (const { scenario } of await runsOf(`${name} --duration 7s`))
       assert.is(scenario.safetyMs, 7000);

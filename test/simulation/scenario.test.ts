@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
-import { NAMED_SCENARIOS, SCENARIOS } from "../../scenarios/index.ts";
+import { SCENARIOS } from "../../scenarios/index.ts";
 import { DEFAULT_OPTIONS, type Options } from "../../sim/build.ts";
 import { type RunResult, runSeed } from "../../sim/run.ts";
 import { recorderOf } from "../../sim/runs/timeline/recorder.ts";
@@ -143,13 +143,6 @@ test("overrides change a built-in scenario, and a reference keeps any path", asy
   assert.equal([cluster.stores, safetyMs], [[5], 1500]);
   const reference = { source: "it's $(my) --stores 2.mjs", stores: 4, duration: "2s" };
   assert.equal(parseReference(formatReference(reference.source, reference)), reference);
-});
-
-test("an override is refused if the scenario needs more stores", async () => {
-  const storesOf = (reference: string): Promise<string> =>
-    loadScenario(reference, NAMED_SCENARIOS).then(({ cluster }) => cluster.stores.join(), String);
-  assert.match(await storesOf("cost --stores 3"), /cost: --stores for this scenario .*from 4 to/);
-  assert.is(await storesOf("cost --stores 4"), "4");
 });
 
 test("simulate warns once about an unknown option, and runs", async () => {

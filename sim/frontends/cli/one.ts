@@ -27,6 +27,7 @@ import {
 } from "./story.ts";
 import { commandsOf } from "../batch/summary.ts";
 import { formatNumber } from "../batch/table.ts";
+import { supportedOptions } from "../../runs/supported-options.ts";
 
 /** What is run beside the scenario and seed, and what to type where it fails. */
 export interface Source {
@@ -58,7 +59,9 @@ export interface One extends OutputOptions {
 
 /** Runs a seed, tells of it and writes what is asked for; gives the exit status. */
 export function runOne(one: One, scenarios: readonly Scenario[], host: Host): Promise<number> {
-  const next = commandsOf({ ...one, strategy: RANDOM }, "");
+  const commands = Object.entries(commandsOf({ ...one, strategy: RANDOM }, ""));
+  const canDebug = supportedOptions(byName(scenarios, one.scenario)).debugger;
+  const next = Object.fromEntries(commands.filter(([name]) => canDebug || name !== "debug"));
   const source = { schedule: wholeRun(one.byReference), next };
   return tellRun(one, byName(scenarios, one.scenario), source, host);
 }

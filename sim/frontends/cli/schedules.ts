@@ -14,6 +14,7 @@ import { counted, displayName } from "../../base/labels.ts";
 import { describeFault } from "../../faults/fault-event.ts";
 import type { LineNumbers } from "../../runs/schedule-text/read.ts";
 import { unusedLines } from "../../runs/schedule-text/unused-lines.ts";
+import { conflictIn, untestedSettings } from "./schedule-settings.ts";
 
 const MOST_WARNINGS = 10;
 
@@ -57,8 +58,12 @@ export function readSchedule(
     const which = `${leftOut} of its faults ${leftOut === 1 ? "is" : "are"}`;
     host.writeError(`sim: ${path}: ${which} of an unknown type and ignored\n`);
   }
-  if (scenarios === "any" || scenarios.some(({ name }) => name === file.scenario))
-    return { ...file, lines };
+  if (scenarios === "any") return { ...file, lines };
+  const scenario = scenarios.find(({ name }) => name === file.scenario);
+  if (scenario !== undefined) {
+    const conflict = lines && conflictIn(file, lines, scenario);
+    return conflict === undefined ? { ...file, lines } : refuse(conflict[1], conflict[0]);
+  }
   return refuse(
     `there is no scenario "${file.scenario}"${lines === undefined ? " any more" : '; "npm run sim -- list" shows them'}`,
     lines?.get("scenario"),
@@ -103,7 +108,10 @@ export async function replay(
   const onReplayed: Source["onReplayed"] = (log, result) => {
     const unused = lines === undefined ? [] : unusedLines(schedule, lines, log, result);
     const shown = verbose ? unused : unused.slice(0, MOST_WARNINGS);
-    for (const [line, problem] of shown)
+    const isNewFailure = result.violation !== undefined && result.violation.check !== check;
+    const untested =
+      lines && isNewFailure ? untestedSettings(file, lines, byName(scenarios, scenario)) : [];
+    for (const [line, problem] of [...untested, ...shown])
       host.writeError(`sim: ${path}:${line}: warning: ${problem}\n`);
     const left = unused.length - shown.length;
     if (left > 0)

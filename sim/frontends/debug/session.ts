@@ -32,6 +32,9 @@ export interface SessionOptions {
   readonly isInterrupted?: () => boolean;
 }
 
+/** The run has ended without an event of the kernel's queue. */
+export class NoEventsError extends Error {}
+
 /** Events between two checks for an interrupt: about 40 ms. */
 const PIECE = 1000;
 
@@ -57,7 +60,7 @@ export async function sessionOf(
   const options = { ...DEFAULT_OPTIONS, eventLog, schedule, onLine };
   const run = runSeed(scenario, seed, drain, options);
   await Promise.race([arrived, run]);
-  if (world === undefined) throw new Error("a run has events");
+  if (world === undefined) throw new NoEventsError();
   takeStock(eventLog, world);
   const session: Session = { eventLog, world, at: 0, result: undefined, reach };
   const over = run.then((result) => void (session.result = result));

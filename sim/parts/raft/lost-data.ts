@@ -38,6 +38,7 @@ export function loseData(
   };
   const loseSeveral = (node: Node): string => [node, pick(random, nodes)].map(lose).join(", and ");
   const disconnect = ({ machine }: Node): string => {
+    if (nodes.length === 1) return "of nothing";
     const other = pick(
       random,
       nodes.filter((node) => node.machine !== machine),

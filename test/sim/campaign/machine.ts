@@ -123,7 +123,10 @@ export async function onMachine(machine: Machine, line: string): Promise<Ended> 
       },
       onInterrupt: (act) => void (interrupt = act),
     },
-    readFile: () => ({ ok: false, problem: "no such file" }),
+    readFile: (path) =>
+      machine.files.has(path)
+        ? { ok: true, bytes: Buffer.from(machine.files.get(path)!) }
+        : { ok: false, problem: "no such file" },
     writeFile: () => undefined,
     writePicture: () => ({ ok: false, problem: "no disk" }),
     writeWeb: () => ({ ok: false, problem: "no disk" }),

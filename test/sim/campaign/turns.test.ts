@@ -104,7 +104,7 @@ test("a timed batch runs cost early, and gives the short runs the largest share"
   assert.ok(ran.filter((name) => name === "rare-states").length > 270 / 8);
 });
 
-test("a timed batch with another number of stores leaves out cost", async () => {
+test("a timed batch with too few stores leaves out cost", async () => {
   for (const flag of ["", "--stores 3"]) {
     const { ran, status, err } = await onMachine(machine(), `--seconds 200 ${flag}`);
     assert.is(status, 0, err);

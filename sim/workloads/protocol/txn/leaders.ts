@@ -57,7 +57,12 @@ export function peersOf({ world }: Round, key: Key): [Leader, ...Leader[]] {
 export async function moveLeader(round: TxnRound, key: Key): Promise<void> {
   const { world } = round;
   const [{ machine, replica }] = peersOf(round, key);
-  const target = round.oneOf(world.stores.filter((store) => store !== machine));
+  const others = world.stores.filter((store) => store !== machine);
+  const followers = others.filter(({ id }) =>
+    replica.region.peers.some(({ storeId }) => storeId === id),
+  );
+  // A single replica moves with its leadership. Otherwise only a follower can take over.
+  const target = round.oneOf(world.knobs.replicas > 1 && followers.length > 0 ? followers : others);
   const region = replica.region.id;
   let orderedMs = -Infinity;
   await round.until("a leader transfer", 20_000, () => {
