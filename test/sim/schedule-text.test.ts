@@ -11,7 +11,8 @@ const test = suite("sim/schedule text");
 
 const root = new URL("../../../", import.meta.url);
 const manual = readFileSync(new URL("docs/simulate/debugging.md", root), "utf8");
-const EXAMPLE = /```text\n(rutile schedule.*?)```/s.exec(manual)![1]!;
+/** Without its empty line. */
+const EXAMPLE = /```text\n(rutile schedule.*?)```/s.exec(manual)![1]!.replace("\n\n", "\n");
 
 const sim = (command: string, text: string): Promise<Said> =>
   said([command, "a.schedule"], undefined, false, new Map([["a.schedule", Buffer.from(text)]]));

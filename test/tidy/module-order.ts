@@ -116,6 +116,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "snapshot/",
       "feature-level.ts",
       "grace.ts",
+      "moved-members.ts",
       "joining.ts",
       "new-members.ts",
       "membership.ts",
