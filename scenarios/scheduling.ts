@@ -36,8 +36,8 @@ export const dataCentres: Scenario = {
   settings: "usual",
   extreme: ["spreadsReplicas"],
   scheduling: "data-centres",
-  // Each data centre needs a store.
-  supports: { stores: [3, MAX_STORES] },
+  // The third data centre needs two stores, for a follower and a learner.
+  supports: { stores: [6, MAX_STORES] },
 };
 
 export const administration: Scenario = {
