@@ -109,6 +109,8 @@ const FEATURES = {
   requested_rounds: 8,
   /** PD's catalog records the new URLs of a member that has moved. */
   member_moves: 9,
+  /** A follower appends an ingest entry only with its tables, and asks its leader for them. */
+  required_tables: 9,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -93,6 +93,10 @@ export function describeInput(input: RaftInput): string {
       return `${input.type} index=${input.index}`;
     case "snapshot_received":
       return `${input.type} at=${input.metadata.index}/${input.metadata.term}`;
+    case "snapshot_needed":
+      return `snapshot_needed by=${input.peer} index=${input.atLeast}`;
+    case "committed":
+      return `committed at=${input.index}/${input.term}`;
     case "snapshot_sent":
       return `snapshot_sent to=${input.peer} index=${input.index} ${input.ok ? "ok" : "failed"}`;
     case "unreachable":

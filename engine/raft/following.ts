@@ -1,5 +1,5 @@
 /** The follower's side of replication (section 5.3 and Figure 2, AppendEntries, receiver). */
-import type { LogIndex, PeerId } from "../base/ids.ts";
+import type { LogIndex, PeerId, Term } from "../base/ids.ts";
 import type { Turn } from "./turn.ts";
 import type { AppendRequest, Entry, HeartbeatRequest, RaftMessage } from "./types.ts";
 import { assert, unreachable } from "../base/assert.ts";
@@ -107,6 +107,11 @@ export function onLeaderIdle(turn: Turn, sentAt: number): void {
   assert(leader !== 0 && log.lastTerm === term, "the follower has its leader's last entry");
   heardLeader(turn, leader, sentAt);
   commitTo(turn, log.last);
+}
+
+export function onCommitted(turn: Turn, index: LogIndex, term: Term): void {
+  const { role, log } = turn.draft;
+  if (role !== "leader" && logs.termAt(log, index) === term) commitTo(turn, index);
 }
 
 /**

@@ -162,7 +162,9 @@ function onAccepted(turn: Turn, peer: MutableProgress, index: LogIndex): void {
   if (index > peer.matched) peer.hasJustMatched = true;
   if (progress.acknowledged(peer, index)) turn.recount = true;
   const canStream =
-    peer.state === "snapshot" ? peer.matched >= draft.log.base : index >= peer.matched;
+    peer.state === "snapshot"
+      ? peer.matched >= Math.max(draft.log.base, peer.pendingSnapshot)
+      : index >= peer.matched;
   if (peer.state !== "replicate" && canStream) progress.becomeReplicate(peer);
   if (draft.transfer?.to === peer.peer && peer.matched === draft.log.last) sendTimeoutNow(turn);
 }

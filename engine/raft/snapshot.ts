@@ -111,6 +111,17 @@ export function onSnapshotRequest(turn: Turn, from: PeerId, m: SnapshotRequest):
   turn.effects.push({ type: "send_snapshot", to: from, atLeast: m.index });
 }
 
+/** Replication to a follower pauses until it has a snapshot at or above `atLeast`. */
+export function onSnapshotNeeded(turn: Turn, to: PeerId, atLeast: LogIndex): void {
+  const { draft } = turn;
+  const at = placeOf(turn, to);
+  if (draft.role !== "leader" || at < 0) return;
+  const { state, matched } = draft.peers[at]!;
+  if (state === "snapshot" || matched >= atLeast) return;
+  progress.becomeSnapshot(editPeer(turn, at), atLeast);
+  turn.effects.push({ type: "send_snapshot", to, atLeast });
+}
+
 /** Sending a snapshot has ended. The leader probes to learn what the peer now has. */
 export function onSnapshotSent(turn: Turn, from: PeerId, index: LogIndex, ok: boolean): void {
   const { draft } = turn;

@@ -22,6 +22,7 @@ import {
 import {
   answerEarlierTerm,
   onAppendRequest,
+  onCommitted,
   onHeartbeatRequest,
   onLeaderIdle,
 } from "./following.ts";
@@ -55,6 +56,7 @@ import {
   onCompact,
   onRequestSnapshot,
   onSnapshot,
+  onSnapshotNeeded,
   onSnapshotReceived,
   onSnapshotRequest,
   onSnapshotSent,
@@ -124,6 +126,10 @@ function handle(turn: Turn, input: RaftInput): void {
       return onRequestSnapshot(turn);
     case "snapshot_received":
       return onSnapshotReceived(turn, input.metadata);
+    case "snapshot_needed":
+      return onSnapshotNeeded(turn, input.peer, input.atLeast);
+    case "committed":
+      return onCommitted(turn, input.index, input.term);
     case "compact":
       return onCompact(turn, input.index);
     case "snapshot_sent":

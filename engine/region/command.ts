@@ -166,11 +166,11 @@ const FORGET_WRITES = 11;
 const isRaw = (data: Uint8Array): boolean => data[0] === RAW || data[0] === RECORDED_RAW;
 const isWrite = (data: Uint8Array): boolean => data[0] === WRITE || data[0] === WRITE_WITH_GAPS;
 
-/** Undefined for any other entry, also a malformed one. */
-export function mergeEntryIn(data: Uint8Array, wire: Wire): MergeEntry | undefined {
+/** Undefined for an empty entry, a malformed one, and writes, which are not decoded. */
+export function tupleEntryIn(data: Uint8Array, wire: Wire): RegionEntry | undefined {
   if (data.length === 0 || isRaw(data) || isWrite(data)) return undefined;
   const read = wire.decodeWith(data, readTupleEntry);
-  return read.ok && read.value.type === "merge" ? read.value : undefined;
+  return read.ok ? read.value : undefined;
 }
 
 export function encodeEntry(entry: RegionEntry, wire: Wire): Uint8Array {

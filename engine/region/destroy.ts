@@ -1,4 +1,5 @@
 /** The end of a replica on this store: its data goes, a tombstone stays. */
+import { assert } from "../base/assert.ts";
 import { COLUMN_FAMILIES } from "../storage/types.ts";
 import type { Key } from "../base/bytes.ts";
 import { isInitialized } from "./descriptor.ts";
@@ -7,6 +8,8 @@ import { type RegionError, regionNotFound, undetermined } from "./errors.ts";
 import { stageRecord } from "./records.ts";
 import { cancelGeneration } from "./snapshot/generation.ts";
 import { encodeTombstone } from "./meta.ts";
+import { isMergeSource } from "./merge/state.ts";
+import { pendingSplit } from "./pending-split.ts";
 import { refuseReads } from "./reads.ts";
 import { fail } from "./propose.ts";
 import { withoutIncoming } from "./snapshot/receive.ts";
@@ -15,13 +18,17 @@ import type { Turn } from "./turn.ts";
 import type { RegionId } from "../base/ids.ts";
 
 /**
- * Whether the replica's log may be forgotten. The regions split from it have their data from its
- * log until the split is flushed; before that it may neither be destroyed nor replaced by a
- * snapshot. Asks for the flush where it may not.
+ * Whether the replica may be destroyed, or replaced by a snapshot. The regions of a split in its
+ * log depend on its data and log until that split is applied and flushed.
  */
 export function canLeave(turn: Turn, replica: Replica): boolean {
   // Only unsafe recovery knows whether its data is still needed.
   if (isDetached(replica)) return false;
+  return ensureSplitFlushed(turn, replica) && pendingSplit(turn, replica) === undefined;
+}
+
+/** True if the last applied split or merge is flushed. Otherwise requests that flush. */
+export function ensureSplitFlushed(turn: Turn, replica: Replica): boolean {
   if (replica.splitAt === 0) return true;
   turn.wantsFreeze = true;
   return false;
@@ -37,6 +44,10 @@ export function destroy(
   epoch: { readonly confVer: number; readonly version: number },
   mergedInto?: RegionId,
 ): void {
+  if (!isDetached(replica) && !isMergeSource(replica)) {
+    assert(replica.splitAt === 0, "a destroyed replica has flushed its splits");
+    assert(pendingSplit(turn, replica) === undefined, "a destroyed replica has no pending split");
+  }
   const region = regionId(replica);
   const tombstone = {
     region,

@@ -1,9 +1,11 @@
 /**
  * Messages with which a leader stages the tables of an ingestion on its followers.
  *
- *   ingest_chunk    [30, region, from, to, term, id, sequence, last, bytes]    piece 0: [table, …]
+ *   ingest_chunk    [30, region, from, to, term, id, sequence, last, bytes, required?]
  *   ingest_ack      [31, region, from, to, term, id, next, status]    status: a place in `STATUSES`
  *   ingest_release  [32, region, from, to, term, id, index]
+ *
+ * Piece 0 is `[table, …]`.
  */
 import type { LogIndex, PeerId, RegionId, Term } from "../base/ids.ts";
 import {
@@ -28,12 +30,14 @@ export interface IngestAddress extends IngestionId {
 
 export interface IngestChunk extends IngestAddress, Piece {
   readonly type: "ingest_chunk";
+  /** Their entry is in the leader's log already, and the receiver has asked for the tables. */
+  readonly isRequired?: true;
 }
 
 /**
  * `staged` promises that the tables survive a restart. It is repeated until they are released, and
  * so is `waiting`, for partial tables whose next piece is overdue. `writing` says that the disk is
- * busy with pieces that have arrived.
+ * busy with pieces that have arrived. `missing` asks for the tables of the entry at index `next`.
  */
 export interface IngestAck extends IngestAddress {
   readonly type: "ingest_ack";
@@ -48,14 +52,15 @@ export interface IngestRelease extends IngestAddress {
 }
 
 const [CHUNK, ACK, RELEASE] = [30, 31, 32];
-const STATUSES = ["more", "staged", "refused", "writing", "waiting"] as const;
+const STATUSES = ["more", "staged", "refused", "writing", "waiting", "missing"] as const;
 
 export const isIngestTag = (tag: unknown): boolean =>
   tag === CHUNK || tag === ACK || tag === RELEASE;
 
 export function ingestToTuple(m: IngestMessage): readonly unknown[] {
   const address = [m.region, m.from, m.to, m.term, m.id];
-  if (m.type === "ingest_chunk") return [CHUNK, ...address, m.sequence, m.last, m.bytes];
+  if (m.type === "ingest_chunk")
+    return [CHUNK, ...address, m.sequence, m.last, m.bytes, ...(m.isRequired ? [true] : [])];
   if (m.type === "ingest_ack") return [ACK, ...address, m.next, STATUSES.indexOf(m.status)];
   return [RELEASE, ...address, m.index];
 }
@@ -71,11 +76,12 @@ export function ingestFromTuple(t: readonly unknown[]): IngestMessage {
   const position = expectCount(t[6], "position");
   if (t[0] === RELEASE) return { type: "ingest_release", ...address, index: position as LogIndex };
   if (t[0] === ACK) {
-    const status = STATUSES[expectChoice(t[7], [0, 1, 2, 3, 4], "status")];
+    const status = STATUSES[expectChoice(t[7], [0, 1, 2, 3, 4, 5], "status")];
     return { type: "ingest_ack", ...address, next: position, status };
   }
   const [last, bytes] = [expectBoolean(t[7], "last"), expectBytes(t[8], "piece")];
-  return { type: "ingest_chunk", ...address, sequence: position, last, bytes };
+  const chunk = { type: "ingest_chunk", ...address, sequence: position, last, bytes } as const;
+  return t[9] === true ? { ...chunk, isRequired: true } : chunk;
 }
 
 export const encodeTables = (tables: readonly TableMeta[], wire: Wire): Uint8Array =>

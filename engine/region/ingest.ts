@@ -1,14 +1,35 @@
 /**
- * Applies an ingest entry (docs/design/026-ingestion.md). A quorum had staged its tables before it
- * was proposed. A replica that lacks them gets their data with a snapshot.
+ * Finds and applies ingest entries (docs/design/026-ingestion.md). A replica has the tables of each
+ * such entry in its log, unless it has appended the entry below feature level 9.
  */
+import { nextIndex, type RegionId } from "../base/ids.ts";
+import type { Wire } from "../base/wire.ts";
 import { FeedGap_Cause } from "../protocol/gen/metapb.ts";
-import type { IngestEntry } from "./command.ts";
+import { entryAt } from "../raft/log.ts";
+import type { Entry } from "../raft/types.ts";
+import { isSameIngestion } from "../storage/lsm/staged.ts";
+import type { IngestionId } from "../storage/lsm/types.ts";
+import { type IngestEntry, tupleEntryIn } from "./command.ts";
 import { recordGap } from "./feed-gaps.ts";
 import { takeOutOfService } from "./quarantine.ts";
 import { regionId, type Replica } from "./replica.ts";
 import { applyStateOf } from "./snapshot/restore.ts";
 import type { Turn } from "./turn.ts";
+
+/** The tables that `entry` ingests, if any. */
+export function ingestionIn(region: RegionId, entry: Entry, wire: Wire): IngestionId | undefined {
+  const command = entry.type === "normal" ? tupleEntryIn(entry.data, wire) : undefined;
+  return command?.type === "ingest" ? { region, term: entry.term, id: command.id } : undefined;
+}
+
+/** True if an entry that the replica has logged and not applied names these tables. */
+export function needsTables({ raft, applied }: Replica, tables: IngestionId, wire: Wire): boolean {
+  for (let index = nextIndex(applied); index <= raft.log.last; index = nextIndex(index)) {
+    const named = ingestionIn(tables.region, entryAt(raft.log, index), wire);
+    if (named !== undefined && isSameIngestion(named, tables)) return true;
+  }
+  return false;
+}
 
 /** `before` and `after` are the replica without and with the entry. */
 export function applyIngest(

@@ -42,6 +42,8 @@ export interface Replica {
   readonly damaged: Damaged | undefined;
   /** The last split or merge that no flush has made durable yet; 0 for none. See `canLeave`. */
   readonly splitAt: LogIndex;
+  /** No region needs the uncommitted splits up to this entry. See `pending-split.ts`. */
+  readonly dismissedSplit: { readonly index: LogIndex; readonly term: Term } | undefined;
   /** Set while the region is the source or the target of a merge. */
   readonly merge: Merging | undefined;
   /** The last merge that this process has applied; 0 for none. `max_ts` is synced after each. */
@@ -186,6 +188,7 @@ export const newReplica = (
   incoming: undefined,
   damaged: undefined,
   splitAt: 0 as LogIndex,
+  dismissedSplit: undefined,
   merge: undefined,
   mergedAt: 0 as LogIndex,
   flushed: 0 as LogIndex,
@@ -213,6 +216,7 @@ export function withRaft(replica: Replica, raft: RaftState): Replica {
     incoming: replica.incoming,
     damaged: replica.damaged,
     splitAt: replica.splitAt,
+    dismissedSplit: replica.dismissedSplit,
     merge: replica.merge,
     mergedAt: replica.mergedAt,
     flushed: replica.flushed,
@@ -244,6 +248,7 @@ export function withApplied(
     incoming: replica.incoming,
     damaged: replica.damaged,
     splitAt: replica.splitAt,
+    dismissedSplit: replica.dismissedSplit,
     merge: replica.merge,
     mergedAt: replica.mergedAt,
     flushed: replica.flushed,

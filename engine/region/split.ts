@@ -20,6 +20,7 @@ import {
   peerIdOf,
 } from "./descriptor.ts";
 import { clearRange } from "./destroy.ts";
+import { recordedSplits } from "./pending-split.ts";
 import type { Outcome } from "./propose.ts";
 import { raftConfig } from "./raft-config.ts";
 import { logCommit, stageRecord } from "./records.ts";
@@ -80,7 +81,8 @@ export function applySplit(
     return { replica, outcome: { type: "void", currentRegions: [parent] } };
   }
   const feedGaps = gapsWithin(parent.feedGaps, { start: startKey, end: parent.endKey });
-  const derived = Region.make({ ...parent, startKey, regionEpoch: newEpoch, feedGaps });
+  const lastSplits = recordedSplits(replica);
+  const derived = Region.make({ ...parent, startKey, regionEpoch: newEpoch, feedGaps, lastSplits });
   const changed = withReplica(replica, { region: derived, splitAt: replica.applied });
   // The parent first: its start key passes to a new region.
   turn.replicas.put(changed);

@@ -15,6 +15,7 @@ import { lacksSpaceFor, onDiskFull } from "./flow/disk-full.ts";
 import { wake } from "../region/wake.ts";
 import { onLeaseMessage } from "./leases/polls.ts";
 import { onIngestChunk, onIngestRelease } from "./import/receive.ts";
+import { withAppendableEntries } from "./import/missing-tables.ts";
 import { onIngestAck } from "./import/send.ts";
 import { onEnvelope, onRemoved } from "./replicas/raft-messages.ts";
 
@@ -50,7 +51,9 @@ export function onMessage(turn: StoreTurn, from: StoreId, message: StoreMessage)
   if (replica !== undefined && isDetached(replica)) return;
   if (replica !== undefined && lacksSpaceFor(turn, from, message, replica)) return;
   if (message.type === "raft") {
-    onEnvelope(turn, from, message, replica);
+    const isReceiver = replica?.peer.id === message.to;
+    const envelope = isReceiver ? withAppendableEntries(turn, from, message, replica) : message;
+    if (envelope !== undefined) onEnvelope(turn, from, envelope, replica);
     return;
   }
   if (replica === undefined || replica.peer.id !== message.to) return;

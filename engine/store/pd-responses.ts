@@ -5,7 +5,7 @@ import { ErrorType } from "../protocol/gen/pdpb.ts";
 import { onSafePoints, onAllSafePoints } from "./gc/safe-points.ts";
 import { onRecoveryNotice, onRecoveryPlan } from "./recovery/rounds.ts";
 import { onRegistrationAnswer } from "./pd/registration.ts";
-import { discardIfRemoved } from "./import/absent-replicas.ts";
+import { onSplitCheck } from "./replicas/pending-splits.ts";
 import { askMembership } from "./pd/membership.ts";
 import { onMembership } from "./replicas/membership.ts";
 import { onRegionOrders } from "./heartbeats/operators.ts";
@@ -83,9 +83,10 @@ export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, given: Placem
       }
       return;
     case "check_membership":
-      if (reply?.method !== "GetRegionByID") return;
-      discardIfRemoved(turn, purpose.region, reply.response);
-      onMembership(turn, purpose.region, reply.response);
+      if (reply?.method === "GetRegionByID") onMembership(turn, purpose.region, reply.response);
+      return;
+    case "check_split":
+      if (reply?.method === "ScanRegions") onSplitCheck(turn, purpose, reply.response);
       return;
     case "check_stale":
       if (reply?.method === "ScanRegions") onStaleCheck(turn, purpose, reply.response);

@@ -35,6 +35,7 @@ import { redirectDiskWaiters } from "./scheduler/hung-reads.ts";
 import { retry } from "./scheduler/writes.ts";
 import type { StoreTurn } from "./turn.ts";
 import { tickMerge } from "./replicas/merges.ts";
+import { decideBySnapshot } from "./replicas/pending-splits.ts";
 import { limitSnapshots } from "./reads/pool.ts";
 import { tickDrain } from "./drain/transfers.ts";
 import { pollSettledLeaders, tickLeases } from "./leases/tick.ts";
@@ -134,7 +135,8 @@ function tickReplica(turn: StoreTurn, replica: Replica): void {
   if (current === undefined) return;
   current = tickReceiving(turn, current);
   turn.replicas.put(current);
-  current = useReceived(turn, current);
+  current = decideBySnapshot(turn, current);
+  if (current !== undefined) current = useReceived(turn, current);
   if (current === undefined) return;
   syncMaxTs(turn, current);
   requestGapTimestamp(turn, current);

@@ -6,8 +6,7 @@ import { type LogIndex, nextIndex, type PeerId } from "../../engine/base/ids.ts"
 import { entryAt } from "../../engine/raft/log.ts";
 import { configuration } from "../../engine/raft/query.ts";
 import { quorumValue } from "../../engine/raft/quorum.ts";
-import { readEntry } from "../../engine/region/command.ts";
-import { LACKS_TABLES } from "../../engine/region/ingest.ts";
+import { ingestionIn, LACKS_TABLES } from "../../engine/region/ingest.ts";
 import type { IngestAck } from "../../engine/region/ingest-messages.ts";
 import { regionId, type Replica } from "../../engine/region/replica.ts";
 import { isSameIngestion } from "../../engine/storage/lsm/staged.ts";
@@ -27,9 +26,6 @@ const stagingChecker = perRun(() => ({
 
 const promiseOf = ({ region, term, id }: IngestionId, peer: number): string =>
   `${region}/${term}/${id}/${peer}`;
-
-/** The first byte of a msgpack tuple of five. */
-const FIVE_FIELDS = 0x95;
 
 export function checkIngestAck(step: StoreStep, ack: IngestAck): void {
   if (ack.status !== "staged") return;
@@ -93,8 +89,5 @@ function isDurable({ after, machine: { disk } }: StoreStep, ingestion: Ingestion
 function ingestionAt({ wire }: World, replica: Replica, index: LogIndex): IngestionId | undefined {
   const { log } = replica.raft;
   if (index <= log.base || index > log.last) return undefined;
-  const { type, term, data } = entryAt(log, index);
-  const read = type === "normal" && data[0] === FIVE_FIELDS ? readEntry(data, wire) : undefined;
-  if (read?.ok !== true || read.value.type !== "ingest") return undefined;
-  return { region: regionId(replica), term, id: read.value.id };
+  return ingestionIn(regionId(replica), entryAt(log, index), wire);
 }

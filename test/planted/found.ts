@@ -186,11 +186,6 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
     find: "for (const { peer, matched, next } of peers)",
     replace: "for (const { peer, matched, matched: next } of peers)",
   }),
-  found("expired-staging", "the staged tables of an absent replica expire", "rare-states", {
-    file: "engine/store/import/absent-replicas.ts",
-    find: "storeId === turn.store",
-    replace: "storeId === 0",
-  }),
   found("probed-commit", "a poll is not recorded for a peer that is probed", "raft-groups", {
     file: "engine/raft/quiescence.ts",
     find: "({ commitSent }) => commitSent >= state.commit",

@@ -1,5 +1,6 @@
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
+import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import { Ticket } from "../../engine/base/ids.ts";
 import { createWire } from "../../engine/base/wire.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
@@ -8,11 +9,13 @@ import { ScanRequest, type ScanResponse } from "../../engine/protocol/gen/kvrpcp
 import type { ImportCall } from "../../engine/protocol/services.ts";
 import type { StreamInput } from "../../engine/protocol/stream.ts";
 import { decodeEntry } from "../../engine/region/command.ts";
+import type { StoreMessage } from "../../engine/region/types.ts";
 import { tableFile } from "../../engine/storage/table/file.ts";
 import { storeId as idOf, view } from "../../engine/store/query.ts";
 import { suite } from "../harness.ts";
 import { bytes, getCall, prewriteCall, said } from "./calls.ts";
 import { numberedKeys, RunningCluster } from "./clients.ts";
+import type { Node } from "./harness.ts";
 
 const test = suite("store: ingestion");
 
@@ -195,28 +198,110 @@ test("a replica that has not received the tables gets their data with a snapshot
   assert.equal(store.copies("k0600"), [true, true, true]);
 });
 
-test("a restarted store keeps the tables of a new peer until PD no longer lists it", () => {
-  const store = withTables(3);
-  const follower = store.nodes.find((node) => node !== store.leaderAt("").node)!;
-  const { shunned } = store.placement;
-  const staged = (): number => follower.state!.storage.tree.staged.length;
-  shunned.set(store.context().regionId, idOf(follower.state!)!);
-  store.run(15_000);
-  follower.misses = ({ type }) => type === "snapshot_chunk";
-  shunned.clear();
-  store.run(15_000);
-  assert.is(store.write(numberedKeys(1200)) + store.ingest(), "");
-  follower.misses = () => true;
-  store.crash(follower);
-  store.start(follower);
-  store.run(40_000);
-  assert.equal([follower.state!.replicas.byId.size, staged()], [0, 1]);
-  const { region } = store.leaderAt("").replica;
-  const peers = region.peers.filter(({ storeId }) => storeId !== idOf(follower.state!));
-  store.placement.newer.set(region.id, { ...region, peers });
-  store.run(5000);
-  assert.is(staged(), 0);
+const stagedOn = ({ state }: Node): number => state!.storage.tree.staged.length;
+
+/** Of the two followers, `holder` gets the tables and `lacking` does not. */
+function withLackingFollower() {
+  const store = new Store(3, { ingestBytes: 1 }, LATEST_LEVEL);
+  const leader = store.leaderAt("").node;
+  const [holder, lacking] = store.nodes.filter((node) => node !== leader) as [Node, Node];
+  lacking.misses = ({ type }) => type === "ingest_chunk" || type === "snapshot_chunk";
+  store.write(numberedKeys(1200));
+  return { store, leader, holder, lacking };
+}
+
+/** Runs until the entry is proposed, and then for longer than any timeout of a transfer. */
+function beginIngestion(store: Store): void {
+  const request = { context: store.context(), sst: SSTMeta.make({ uuid }) };
+  const call = { method: "Ingest", request } as const;
+  store.leaderAt("").node.inbox.push({ ...STREAM, event: "opened", call });
+  store.run(20_000);
+  const { raft } = store.leaderAt("").replica;
+  assert.is(raft.log.last, raft.commit + 1);
+  assert.equal(store.copies("k0600"), [false, false, false]);
+}
+
+const isRaft = (sent: StoreMessage, type: string): boolean =>
+  sent.type === "raft" && sent.message.type === type;
+
+test("a follower without the tables keeps its data, and gets a snapshot from the next leader", () => {
+  const { store, leader, lacking } = withLackingFollower();
+  const { applied } = store.leaderAt("").replica;
+  assert.is(store.ingest(), "");
+  const { damaged, raft } = store.replicaAt(lacking, "");
+  assert.equal([damaged, raft.log.last], [undefined, applied]);
+  assert.is(store.leaderAt("").replica.outgoing.length, 1);
+  store.crash(leader);
+  lacking.misses = () => false;
+  store.run(8000);
+  assert.is(store.get("k1199"), "v10");
 });
+
+test("an entry commits only on a quorum with its tables, which the leader sends again", () => {
+  const { store, leader, holder, lacking } = withLackingFollower();
+  holder.misses = (sent) => isRaft(sent, "append_request");
+  beginIngestion(store);
+  assert.equal([leader, holder, lacking].map(stagedOn), [1, 1, 0]);
+  store.crash(holder);
+  lacking.misses = ({ type }) => type === "snapshot_chunk";
+  assert.is(store.stream(), "");
+  assert.is(store.get("k1199"), "v10");
+  assert.equal([leader, lacking].map(stagedOn), [0, 0]);
+  assert.equal(leader.state!.imports.resends, []);
+});
+
+test("a new leader completes a partial transfer of an earlier term's tables", () => {
+  const { store, leader, holder, lacking } = withLackingFollower();
+  leader.misses = (sent) => isRaft(sent, "append_response");
+  lacking.misses = (sent) => sent.type === "ingest_chunk" && sent.sequence > 3;
+  beginIngestion(store);
+  store.crash(leader);
+  store.crash(holder);
+  store.start(holder);
+  lacking.misses = ({ type }) => type === "snapshot_chunk";
+  store.run(8000);
+  assert.is(store.get("k1199"), "v10");
+});
+
+test("a dead follower blocks no ingestion, and catches up after its return", () => {
+  const { store, lacking } = withLackingFollower();
+  store.crash(lacking);
+  assert.is(store.ingest(), "");
+  lacking.misses = () => false;
+  store.start(lacking);
+  store.run(5000);
+  assert.equal(store.copies("k0600"), [true, true, true]);
+});
+
+for (const level of [8, LATEST_LEVEL]) {
+  test(`level ${level}: no commit rests on the tables of a peer without a log`, () => {
+    const store = new Store(3, { ingestBytes: 1 }, level);
+    const leader = store.leaderAt("").node;
+    const follower = store.nodes.find((node) => node !== leader)!;
+    const { shunned } = store.placement;
+    shunned.set(store.context().regionId, idOf(follower.state!)!);
+    store.run(15_000);
+    follower.misses = ({ type }) => type === "snapshot_chunk";
+    shunned.clear();
+    store.run(15_000);
+    const holders = new Set<number>();
+    leader.misses = (sent) => {
+      if (sent.type === "ingest_ack" && sent.status === "staged") holders.add(sent.from);
+      return false;
+    };
+    assert.is(store.write(numberedKeys(1200)) + store.ingest(), "");
+    // From level 9 on, only the acknowledgement of the entry counts for its commit.
+    assert.equal([holders.size, stagedOn(follower)], [level === 8 ? 1 : 2, 1]);
+    follower.misses = () => true;
+    store.crash(follower);
+    store.start(follower);
+    store.run(1000);
+    assert.equal([follower.state!.replicas.byId.size, stagedOn(follower)], [0, 0]);
+    follower.misses = () => false;
+    store.run(20_000);
+    assert.equal(store.copies("k0600"), [true, true, true]);
+  });
+}
 
 test("an upload takes the log without a quorum for its tables, and below a newer version", () => {
   const store = withTables(3);

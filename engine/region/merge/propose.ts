@@ -4,7 +4,7 @@ import type { Region } from "../../protocol/gen/metapb.ts";
 import type { TikvCall } from "../../protocol/services.ts";
 import { entryAt } from "../../raft/log.ts";
 import { isLeader } from "../../raft/query.ts";
-import { encodeEntry, type MergeEntry, mergeEntryIn } from "../command.ts";
+import { encodeEntry, type MergeEntry, tupleEntryIn } from "../command.ts";
 import { epochOf, idOf } from "../descriptor.ts";
 import { propose } from "../drive.ts";
 import { proposalInMergingMode, type RegionError } from "../errors.ts";
@@ -40,7 +40,7 @@ export const isInMerge = (turn: Turn, replica: Replica): boolean =>
 function hasUnappliedStep({ wire }: Turn, { raft: { log }, applied }: Replica): boolean {
   for (let index = nextIndex(applied); index <= log.last; index = nextIndex(index)) {
     const { type, data } = entryAt(log, index);
-    if (type === "normal" && mergeEntryIn(data, wire) !== undefined) return true;
+    if (type === "normal" && tupleEntryIn(data, wire)?.type === "merge") return true;
   }
   return false;
 }

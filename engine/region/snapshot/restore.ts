@@ -41,6 +41,8 @@ export function install(
   const { hardState, metadata, entries } = effect;
   assert(incoming?.complete === true, "a snapshot is restored when all of it is here");
   assert(incoming.index === metadata.index, "the snapshot here is the one ordered");
+  assert(replica.splitAt === 0, "a replaced replica has flushed its splits");
+  assert(metadata.index >= replica.applied, "a snapshot has all that its replica has applied");
   const region = regionId(replica);
   const { region: descriptor, tables } = incoming.head;
   // What was applied until now may be what others on this store rest on, a split above all.

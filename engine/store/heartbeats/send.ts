@@ -179,7 +179,8 @@ function slowSnapshotMs({ now, regionConfig }: HeartbeatsTurn, { outgoing }: Rep
  */
 function pendingPeersOf({ now, regionConfig }: HeartbeatsTurn, replica: Replica): readonly Peer[] {
   const behind = progress(replica.raft).filter(
-    ({ matched, dataLostMs }) =>
+    ({ matched, dataLostMs, pendingSnapshot }) =>
+      pendingSnapshot !== undefined ||
       matched + 1 < firstIndex(replica.raft) ||
       now.monotonicMs - dataLostMs < regionConfig.raft.electionMs,
   );

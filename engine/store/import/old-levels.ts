@@ -9,3 +9,10 @@ export const ingestionProblem = ({ level }: ImportTurn): string | undefined =>
   allows(level, "ingestion") ? undefined : "ingestion needs feature level 2: upgrade all nodes";
 
 export const isLimitedToLog = ({ level }: ImportTurn): boolean => !allows(level, "table_ingestion");
+
+/**
+ * An older leader sends no tables after their entry, so a follower that waited for them could block
+ * its region. It appends the entry, and is quarantined when it cannot apply it.
+ */
+export const appendsWithoutTables = ({ level }: ImportTurn): boolean =>
+  !allows(level, "required_tables");

@@ -1,12 +1,14 @@
 /**
- * A follower stages the tables that its leader sends. It counts towards the quorum that has them,
- * so it deletes them only when no entry can name them any more: it has applied an entry of a later
- * term, the leader has released them, or the replica was removed.
+ * A follower stages the tables that its leader sends. It deletes them only when no entry can name
+ * them any more: it has applied an entry of a later term, the leader has released them, or the
+ * store has no log of the region. Elapsed time releases nothing.
  */
+import { assert } from "../../base/assert.ts";
 import { allows } from "../../base/features.ts";
-import type { StoreId, Ticket } from "../../base/ids.ts";
+import type { LogIndex, StoreId, Ticket } from "../../base/ids.ts";
 import { leader, term } from "../../raft/query.ts";
-import { peerIdOf } from "../../region/descriptor.ts";
+import { isInitialized, peerIdOf } from "../../region/descriptor.ts";
+import { needsTables } from "../../region/ingest.ts";
 import {
   decodeTables,
   type IngestAck,
@@ -27,15 +29,15 @@ import { isSameIngestion, waitingTables } from "../../storage/lsm/staged.ts";
 import type { IngestionId, StagedTables } from "../../storage/lsm/types.ts";
 import { totalBytes } from "../../storage/lsm/version.ts";
 import { takeTicket } from "../context.ts";
-import { stepDisk } from "../disk/io.ts";
-import { askIfRemoved } from "./absent-replicas.ts";
+import { logRecords, stepDisk } from "../disk/io.ts";
+import { appendsWithoutTables } from "./old-levels.ts";
 import { isSettled, jobOf } from "./send.ts";
 import type { IncomingTables } from "./state.ts";
 import type { ImportTurn } from "./turn.ts";
 
 /**
  * Ingestions whose tables a store receives or keeps. The leader repeats its head until there is
- * room.
+ * room. For required tables only transfers count, because staged tables may wait for their entry.
  */
 const MAX_INCOMING = 64;
 /** The leader is reminded of staged tables after so many `chunkRetryMs`. */
@@ -61,16 +63,34 @@ export function onIngestChunk(turn: ImportTurn, store: StoreId, chunk: IngestChu
   if (writing === undefined && chunk.sequence < receipt.wanted) {
     return answer(turn, chunk, sender, { status: "more", next: receipt.wanted });
   }
-  const next = { ...incoming, activeAt: turn.now.monotonicMs };
+  const next = { ...incoming, sender, activeAt: turn.now.monotonicMs };
   writePieces(turn, next, withPiece(receipt, chunk));
+}
+
+/** Asks the leader for the tables of the entry at `index`. A partial transfer is kept meanwhile. */
+export function requestTables(
+  turn: ImportTurn,
+  ingestion: IngestionId,
+  sender: IncomingTables["sender"],
+  index: LogIndex,
+): void {
+  answer(turn, ingestion, sender, { status: "missing", next: index });
+  const incoming = incomingOf(turn, ingestion);
+  if (incoming?.receipt !== undefined && incoming.writing === undefined)
+    setIncoming(turn, { ...incoming, activeAt: turn.now.monotonicMs });
 }
 
 function begin(turn: ImportTurn, chunk: IngestChunk, sender: IncomingTables["sender"]): void {
   const { staging } = turn.storage.tree;
-  if (turn.imports.incoming.length >= MAX_INCOMING) return;
+  const { incoming } = turn.imports;
+  const counted = chunk.isRequired ? incoming.filter(({ receipt }) => receipt) : incoming;
+  if (counted.length >= MAX_INCOMING) return;
   if (staging.some((other) => isSameIngestion(other, chunk))) return;
   const described = decodeTables(chunk.bytes, turn.wire) ?? [];
-  const roomBytes = turn.disk.freeBytes - turn.storeConfig.throttle.reserveBytes;
+  const { freeBytes } = turn.disk;
+  const spareBytes = freeBytes - turn.storeConfig.throttle.reserveBytes;
+  // Like a snapshot, required tables may use the reserve: the region's deletes wait for them too.
+  const roomBytes = chunk.isRequired ? Math.max(spareBytes, freeBytes / 2) : spareBytes;
   if (described.length === 0 || totalBytes(described) > roomBytes) {
     return answer(turn, chunk, sender, REFUSED);
   }
@@ -131,10 +151,25 @@ export function tickReceiving(turn: ImportTurn): void {
     if (jobOf(turn, staged) !== undefined) continue;
     const incoming = incomingOf(turn, staged) ?? waiting(turn, staged);
     const replica = turn.replicas.get(staged.region);
-    if (replica === undefined) setIncoming(turn, askIfRemoved(turn, incoming));
-    else if (isObsolete(turn, incoming, replica)) stepDisk(turn, { type: "unstage", staged });
-    else setIncoming(turn, remind(turn, incoming, replica));
+    if (replica === undefined) releaseWithoutReplica(turn, incoming);
+    else if (isObsolete(turn, incoming, replica)) {
+      assert(!needsTables(replica, staged, turn.wire), "no entry names released tables");
+      stepDisk(turn, { type: "unstage", staged });
+    } else setIncoming(turn, { ...remind(turn, incoming, replica), absentAt: undefined });
   }
+}
+
+/** A later epoch has removed the replica, or a restart has unloaded one that had no log yet. */
+function releaseWithoutReplica(turn: ImportTurn, incoming: IncomingTables): void {
+  const { staged, absentAt } = incoming;
+  // A split may create the replica again, with the log that it had or with the tables' entry.
+  if ((turn.replicas.sleeping(staged.region)?.entries.length ?? 0) > 0) return;
+  if (appendsWithoutTables(turn) && turn.replicas.tombstone(staged.region) === undefined) return;
+  if (absentAt === undefined) {
+    logRecords(turn);
+    setIncoming(turn, { ...incoming, absentAt: takeTicket(turn) });
+  } else if (turn.disk.unsynced.every(({ ticket }) => ticket > absentAt))
+    stepDisk(turn, { type: "unstage", staged });
 }
 
 /** Reports a slow write, and ends a transfer whose write hangs or whose leader has given it up. */
@@ -197,10 +232,13 @@ function answer(
   turn: ImportTurn,
   { region, term: at, id }: IngestionId,
   sender: IncomingTables["sender"],
-  { status, next }: Answer,
+  given: Answer,
 ): void {
   const replica = turn.replicas.get(region);
   if (sender === undefined || replica === undefined) return;
+  // Below level 9 a commit rests on this answer, and a replica without data cannot apply entries.
+  const isUnusable = appendsWithoutTables(turn) && !isInitialized(replica.region);
+  const { status, next } = given === STAGED && isUnusable ? REFUSED : given;
   const address = { region, from: peerIdOf(replica.peer), to: sender.peer, term: at, id };
   const message = { type: "ingest_ack", ...address, status, next } as const;
   turn.effects.push({ type: "send", to: sender.store, message });

@@ -1,27 +1,24 @@
 /** A leader sends the tables of an ingestion to its followers (`region/transfer.ts`). */
-import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { PeerId, StoreId } from "../../base/ids.ts";
 import { quorumValue } from "../../raft/quorum.ts";
 import { configuration, isLeader, term } from "../../raft/query.ts";
 import { peerIdOf, storeIdOf } from "../../region/descriptor.ts";
-import { encodeTables, type IngestAck, type IngestAddress } from "../../region/ingest-messages.ts";
+import { needsTables } from "../../region/ingest.ts";
+import type { IngestAck, IngestAddress } from "../../region/ingest-messages.ts";
 import type { Replica } from "../../region/replica.ts";
 import {
-  MAX_WINDOW,
-  type Moved,
   openWindow,
-  pieceAt,
   pieceCount,
   postponed,
-  rangeOfPiece,
   repeatPiece,
   slideWindow,
-  windowShare,
 } from "../../region/transfer.ts";
 import { markBusy, wake } from "../../region/wake.ts";
 import { isSameIngestion } from "../../storage/lsm/staged.ts";
 import type { IngestionId, StagedTables } from "../../storage/lsm/types.ts";
 import { setJob } from "./jobs.ts";
+import { isSilent, sendPieces, windowOf } from "./pieces.ts";
+import { continueResend, onTablesMissing, postponeResend } from "./resend.ts";
 import type { Follower, IngestJob, Sending } from "./state.ts";
 import type { ImportTurn } from "./turn.ts";
 
@@ -41,7 +38,7 @@ export function beginSending(
     .filter(({ id }) => id !== replica.peer.id)
     .map((peer): Follower => {
       const to = { peer: peerIdOf(peer), store: storeIdOf(peer), status: "sending" } as const;
-      return send(turn, replica, staged, { ...to, ...moved.window }, moved);
+      return sendPieces(turn, replica, staged, { ...to, ...moved.window }, moved);
     });
   setJob(turn, { ...job, tables: { phase: "sending", staged, followers } });
 }
@@ -61,13 +58,16 @@ export const isSettled = (turn: ImportTurn, replica: Replica, ingestion: Ingesti
   isLeader(replica.raft) &&
   term(replica.raft) === ingestion.term &&
   replica.damaged === undefined &&
-  jobOf(turn, ingestion) === undefined;
+  jobOf(turn, ingestion) === undefined &&
+  !needsTables(replica, ingestion, turn.wire);
 
 export function onIngestAck(turn: ImportTurn, store: StoreId, ack: IngestAck): void {
   const { region, from, to, id, status } = ack;
   const replica = turn.replicas.get(region);
   if (replica?.peer.id !== to) return;
   if (status === "writing") return postponeIngestion(turn, { ...ack, from: to, to: from });
+  if (status === "missing") return onTablesMissing(turn, store, ack, replica);
+  continueResend(turn, ack, replica);
   if ((status === "staged" || status === "waiting") && isSettled(turn, replica, ack)) {
     const address = { region, from: to, to: from, term: ack.term, id };
     const message = { type: "ingest_release", ...address, index: replica.applied } as const;
@@ -84,7 +84,7 @@ export function onIngestAck(turn: ImportTurn, store: StoreId, ack: IngestAck): v
     if (status === "refused") return { ...follower, status: "failed" };
     const last = pieceCount(staged.tables, turn.regionConfig.chunkBytes);
     const moved = slideWindow(follower, ack.next, last, windowOf(turn), turn.now.monotonicMs);
-    return moved === undefined ? follower : send(turn, replica, staged, follower, moved);
+    return moved === undefined ? follower : sendPieces(turn, replica, staged, follower, moved);
   });
 }
 
@@ -93,6 +93,7 @@ export function onIngestAck(turn: ImportTurn, store: StoreId, ack: IngestAck): v
  * time does count against a follower's patience: one slow store must not hold up the ingestion.
  */
 export function postponeIngestion(turn: ImportTurn, piece: IngestAddress): void {
+  postponeResend(turn, piece);
   const job = jobOf(turn, piece);
   const replica = turn.replicas.get(piece.region);
   if (job?.tables?.phase !== "sending" || replica === undefined) return;
@@ -121,25 +122,16 @@ export function tickSending(turn: ImportTurn): void {
     // Heartbeats show which followers are alive.
     const replica = wake(turn, found);
     markBusy(turn, replica);
-    const isSilent = (follower: PeerId): boolean =>
-      !replica.raft.peers.some(
-        ({ peer, heardMs }) => peer === follower && now - heardMs < raft.electionMs,
-      );
     update(turn, job, job.tables, (follower) => {
       if (follower.status !== "sending") return follower;
-      const patienceMs = isSilent(follower.peer) ? raft.heartbeatMs : PATIENCE * snapshotGiveUpMs;
+      const patienceMs = isSilent(turn, replica, follower.peer)
+        ? raft.heartbeatMs
+        : PATIENCE * snapshotGiveUpMs;
       if (now - follower.cutAt > patienceMs) return { ...follower, status: "failed" };
       if (now - follower.sentAt <= chunkRetryMs) return follower;
-      return send(turn, replica, staged, follower, repeatPiece(follower, now));
+      return sendPieces(turn, replica, staged, follower, repeatPiece(follower, now));
     });
   }
-}
-
-function windowOf({ imports }: ImportTurn): number {
-  const all = imports.jobs.filter(
-    (job) => job.type === "ingest" && job.tables?.phase === "sending",
-  );
-  return windowShare(MAX_WINDOW, all.length);
 }
 
 function update(
@@ -149,24 +141,4 @@ function update(
   change: (follower: Follower) => Follower,
 ): void {
   setJob(turn, { ...job, tables: { ...sending, followers: sending.followers.map(change) } });
-}
-
-function send(
-  turn: ImportTurn,
-  replica: Replica,
-  { tables, ...ingestion }: StagedTables,
-  follower: Follower,
-  { window, pieces }: Moved,
-): Follower {
-  const { chunkBytes } = turn.regionConfig;
-  const address = { ...ingestion, from: peerIdOf(replica.peer), to: follower.peer };
-  for (const sequence of pieces) {
-    const place = sequence === 0 ? undefined : pieceAt(tables, sequence, chunkBytes);
-    const bytes = sequence === 0 ? encodeTables(tables, turn.wire) : EMPTY_BYTES;
-    const last = sequence === pieceCount(tables, chunkBytes);
-    const message = { type: "ingest_chunk", ...address, sequence, last, bytes } as const;
-    const range = place && { range: rangeOfPiece(place) };
-    turn.effects.push({ type: "send", to: follower.store, message, ...range });
-  }
-  return { ...follower, ...window };
 }

@@ -13,6 +13,7 @@ import { beginIngest, ingestNext, onBatchIngested } from "./ingest.ts";
 import { abort, discard, end, finish, FIRST_BATCH_TICKET, setJob, takeUploads } from "./jobs.ts";
 import type { ImportJob } from "./state.ts";
 import { tickReceiving } from "./receive.ts";
+import { tickResends } from "./resend.ts";
 import { tickSending } from "./send.ts";
 import { canAdvanceTables } from "./tables.ts";
 import { beginWrite, finishWrite, onWriteMessage } from "./write.ts";
@@ -130,6 +131,7 @@ export function collectBatchReplies(turn: ImportTurn): void {
 
 export function tickImports(turn: ImportTurn): void {
   tickSending(turn);
+  tickResends(turn);
   tickReceiving(turn);
   const { jobs, uploads } = turn.imports;
   if (jobs.length + uploads.length === 0) return;

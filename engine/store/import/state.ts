@@ -18,9 +18,11 @@ export interface Imports {
   readonly uploads: readonly Upload[];
   /** Tables that are being received, and staged ones that no job of this store has made. */
   readonly incoming: readonly IncomingTables[];
+  /** At most one for each staged ingestion and follower. */
+  readonly resends: readonly Resend[];
 }
 
-export const NO_IMPORTS: Imports = { jobs: [], uploads: [], incoming: [] };
+export const NO_IMPORTS: Imports = { jobs: [], uploads: [], incoming: [], resends: [] };
 
 export type ImportJob = WriteJob | IngestJob | DetectJob;
 
@@ -109,6 +111,14 @@ export interface Follower extends Window {
   readonly status: "sending" | "staged" | "failed";
 }
 
+/** A transfer of tables whose entry is in the log, at `index`. */
+export interface Resend extends Window {
+  readonly staged: StagedTables;
+  readonly index: LogIndex;
+  readonly peer: PeerId;
+  readonly store: StoreId;
+}
+
 export interface Checking {
   readonly phase: "checking";
   readonly staged: StagedTables;
@@ -133,10 +143,12 @@ export interface IncomingTables {
   readonly writing: Ticket | undefined;
   /** When the last piece came or was written, or the leader was last reminded. */
   readonly activeAt: number;
-  /** When the leader was last sent `writing` or `waiting`, or PD was last asked. */
+  /** When the leader was last sent `writing` or `waiting`. */
   readonly noticeAt?: number;
   /** They can be deleted once this entry is applied. */
   readonly releaseAt: LogIndex | undefined;
+  /** Set while their replica is absent. Its removal is in a log batch before this ticket. */
+  readonly absentAt?: Ticket | undefined;
 }
 
 export interface DetectJob extends JobBase {

@@ -84,6 +84,7 @@ export interface PendingPdCall {
 /** Why PD was called. */
 export type Purpose =
   | StaleCheck
+  | SplitCheck
   | TombstoneCheck
   | PeerCheck
   | { readonly type: "registration" }
@@ -124,6 +125,16 @@ export type Purpose =
       readonly version: number;
       readonly confVer: number;
     };
+
+/** Does a region need the split that is logged at this index and term? */
+export interface SplitCheck {
+  readonly type: "check_split";
+  readonly region: RegionId;
+  readonly index: LogIndex;
+  readonly term: Term;
+  /** The regions before this key do not. */
+  readonly from: Key;
+}
 
 export interface StaleCheck {
   readonly type: "check_stale";

@@ -6,8 +6,8 @@ import { NOBODY } from "../../raft/roles.ts";
 import { restore } from "../../raft/start.ts";
 import type { HardState } from "../../raft/types.ts";
 import { applyEntries } from "../../region/apply.ts";
-import { mergeEntryIn } from "../../region/command.ts";
-import { abandon, canLeave } from "../../region/destroy.ts";
+import { tupleEntryIn } from "../../region/command.ts";
+import { abandon, ensureSplitFlushed } from "../../region/destroy.ts";
 import { DETACHED_TERM, isDetached } from "../../region/detached.ts";
 import { regionNotFound } from "../../region/errors.ts";
 import { isStranger } from "../../region/members.ts";
@@ -31,7 +31,7 @@ import type { TreePort, Turn } from "../../region/turn.ts";
 
 /** Does nothing before the replica's last split is flushed: a restart replays no detached log. */
 export function detach(turn: RecoveryTurn, found: Replica): void {
-  if (!canLeave(turn, found)) return;
+  if (isDetached(found) || !ensureSplitFlushed(turn, found)) return;
   const source = absorbedSource(turn, found);
   if (source !== undefined && !isDetached(source)) return detach(turn, source);
   const replica = withoutIncoming(turn, cancelGeneration(turn, wake(turn, found)).replica);
@@ -106,8 +106,8 @@ export function absorbedSource(turn: RecoveryTurn, target: Replica): Replica | u
   if (source === undefined || source.damaged !== undefined) return undefined;
   const { log } = target.raft;
   const hasCommit = slice(log, nextIndex(log.base), log.last).some(({ type, data }) => {
-    const entry = type === "normal" ? mergeEntryIn(data, turn.wire) : undefined;
-    return entry?.step === "commit" && isReservedFor(target, entry.other);
+    const entry = type === "normal" ? tupleEntryIn(data, turn.wire) : undefined;
+    return entry?.type === "merge" && entry.step === "commit" && isReservedFor(target, entry.other);
   });
   return hasCommit ? source : undefined;
 }

@@ -5,6 +5,7 @@ import { epochOf, isInitialized, peerById } from "../../region/descriptor.ts";
 import { canLeave, destroy } from "../../region/destroy.ts";
 import { type Replica, regionId, withReplica } from "../../region/replica.ts";
 import { askMembership } from "../pd/membership.ts";
+import { decideByDescriptor } from "./pending-splits.ts";
 import { checkStaleReplica } from "./stale.ts";
 import { allows } from "../../base/features.ts";
 import { withoutIncoming } from "../../region/snapshot/receive.ts";
@@ -42,7 +43,8 @@ export function onMembership(
   const newer = epochOf(current).confVer > epochOf(replica.region).confVer;
   if (!removed) return;
   if (newer) {
-    if (canLeave(turn, replica)) destroy(turn, replica, epochOf(current));
+    const decided = decideByDescriptor(turn, replica, current);
+    if (decided !== undefined && canLeave(turn, decided)) destroy(turn, decided, epochOf(current));
   } else if (isEmptyPlaceholder(replica)) {
     // The entry that added it may have been lost. If not, the next message creates the replica
     // again, with its vote.

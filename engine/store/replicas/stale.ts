@@ -5,19 +5,17 @@
  * later versions hold the last keys of a replica and of its source, the replica is not a member.
  */
 import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
-import { ScanRegionsRequest, type ScanRegionsResponse } from "../../protocol/gen/pdpb.ts";
+import type { ScanRegionsResponse } from "../../protocol/gen/pdpb.ts";
 import { epochOf, idOf, overlaps } from "../../region/descriptor.ts";
 import { canLeave, destroy } from "../../region/destroy.ts";
 import { proposeMergeStep } from "../../region/merge/propose.ts";
 import { isReservedFor } from "../../region/merge/state.ts";
 import { regionId, type Replica } from "../../region/replica.ts";
 import type { RaftEnvelope } from "../../region/types.ts";
-import { header } from "../pd/header.ts";
-import { callPdOnce } from "../pd/calls.ts";
+import { askRegions } from "../pd/membership.ts";
+import { decideByPd } from "./pending-splits.ts";
 import type { ReplicasTurn } from "./turn.ts";
 import type { StaleCheck } from "../pd/state.ts";
-
-const REGIONS_PER_SCAN = 128;
 
 /** Begins the check of an initialized replica. */
 export function checkStaleReplica(turn: ReplicasTurn, replica: Replica): void {
@@ -25,13 +23,7 @@ export function checkStaleReplica(turn: ReplicasTurn, replica: Replica): void {
   const { region, merge, applied } = replica;
   const remaining = merge?.phase === "reserved" ? [region, merge.other] : [region];
   const check: StaleCheck = { type: "check_stale", region: regionId(replica), applied, remaining };
-  scan(turn, check, region.startKey, region.endKey);
-}
-
-function scan(turn: ReplicasTurn, check: StaleCheck, startKey: Key, endKey: Key): void {
-  const limit = REGIONS_PER_SCAN;
-  const request = ScanRegionsRequest.make({ header: header(turn), startKey, endKey, limit });
-  callPdOnce(turn, check, { method: "ScanRegions", request });
+  askRegions(turn, check, region.startKey, region.endKey);
 }
 
 export function onStaleCheck(
@@ -44,11 +36,11 @@ export function onStaleCheck(
   const last = found.regionMetas.at(-1);
   if (replica?.applied !== check.applied || old === undefined) return;
   if (last === undefined || !overlaps(last, old)) return;
-  if (endsBefore(last.endKey, old.endKey)) return scan(turn, check, last.endKey, old.endKey);
+  if (endsBefore(last.endKey, old.endKey)) return askRegions(turn, check, last.endKey, old.endKey);
   if (last.id === check.region || epochOf(last).version <= epochOf(old).version) return;
   const [next] = remaining;
   if (next === undefined) removeStale(turn, replica);
-  else scan(turn, { ...check, remaining }, next.startKey, next.endKey);
+  else askRegions(turn, { ...check, remaining }, next.startKey, next.endKey);
 }
 
 /**
@@ -76,5 +68,7 @@ function removeStale(turn: ReplicasTurn, replica: Replica): void {
     proposeMergeStep(turn, target, "release", region);
   } else if (canLeave(turn, replica)) {
     destroy(turn, replica, epochOf(region));
+  } else {
+    decideByPd(turn, replica);
   }
 }

@@ -45,6 +45,7 @@ function* storeItems(world: World, machine: StoreMachine, state: StoreState): It
   for (const { stream } of imports.jobs) yield `import stream ${stream}`;
   if (state.feeds.count + state.feeds.scans + state.feeds.bytes > 0) yield "feed subscriptions";
   for (const { staged } of imports.incoming) yield `incoming tables ${staged.id}`;
+  for (const { staged } of imports.resends) yield `resent tables ${staged.id}`;
   for (const { id } of storage.tree.staged) yield `staged tables ${id}`;
   for (const { ticket } of scheduler.ingesting) yield `the closed range of ingestion ${ticket}`;
   for (const { ticket } of scheduler.deleting) yield `the range of deletion ${ticket}`;
