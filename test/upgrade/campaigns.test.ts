@@ -8,15 +8,17 @@ import { fixtureOf } from "./fixture.ts";
 
 const test = suite("upgrade/campaigns");
 
-test("a campaign of 0.7.0 is reported with all its runs and operations", async () => {
-  const host = machine();
-  const journal = readFileSync(join(fixtureOf("0.7.0", "campaign"), "runs.jsonl"), "utf8");
-  host.files.set("old/runs.jsonl", journal);
-  const { status, err } = await onMachine(host, "merge old --out merged");
-  assert.is(status, 0, err);
-  const report = reportIn(host, "merged");
-  assert.is(report["runs"], 3);
-  assert.match(JSON.stringify(report), '"operations":307');
-});
+for (const release of ["0.7.0", "0.8.0"] as const) {
+  test(`a campaign of ${release} is reported with all its runs and operations`, async () => {
+    const host = machine();
+    const journal = readFileSync(join(fixtureOf(release, "campaign"), "runs.jsonl"), "utf8");
+    host.files.set("old/runs.jsonl", journal);
+    const { status, err } = await onMachine(host, "merge old --out merged");
+    assert.is(status, 0, err);
+    const report = reportIn(host, "merged");
+    assert.is(report["runs"], 3);
+    assert.match(JSON.stringify(report), '"operations":307');
+  });
+}
 
 test.run();

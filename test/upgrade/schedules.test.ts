@@ -28,6 +28,15 @@ const namesOf = ({ strikes, operations }: Schedule): string[] =>
     ...operations.map((one) => `${one.client} ${one.number}`),
   ].sort();
 
+/** Reads the names without the simulator's loader. Schedules are text from 0.8.0 on. */
+function savedNames(bytes: Buffer): string[] {
+  const text = bytes.toString();
+  if (!text.startsWith("rutile schedule")) return namesOf((decode(bytes) as ScheduleFile).schedule);
+  const faults = [...text.matchAll(/s {2}fault .* named "(.*)"/g)].map(([, name]) => name!);
+  const operations = [...text.matchAll(/s {2}client(\d+) operation (\d+)/g)];
+  return [...faults, ...operations.map(([, id, number]) => `client ${id} ${number}`)].sort();
+}
+
 /** The faults before the end, and the clients. A busy client may not reach its last operations. */
 const startedIn = ({ strikes, operations, safetyUs = Infinity }: Schedule): string[] =>
   [
@@ -56,14 +65,13 @@ for (const release of Object.keys(RELEASES)) {
   test(`a schedule of ${release} runs whole at the latest level`, async () => {
     const path = new URL(`../../../test/upgrade/schedules/${release}.schedule`, import.meta.url);
     const bytes = readFileSync(path);
-    const saved = namesOf((decode(bytes) as ScheduleFile).schedule);
     const { scenario, seed, schedule } = scheduleIn(bytes);
-    assert.equal(namesOf(schedule), saved);
+    assert.equal(namesOf(schedule), savedNames(bytes));
     const decisionLog = createDecisionLog();
     const options = { ...DEFAULT_OPTIONS, schedule, decisionLog };
     const lacking = new Set<unknown>();
     const { violation, knobs } = await noteLacking(lacking, () =>
-      runSeed(byName(SCENARIOS, scenario), seed, drain, options),
+      runSeed(byName(SCENARIOS, scenario.split(" --")[0]!), seed, drain, options),
     );
     assert.is(violation?.text, undefined);
     assert.is(knobs.featureLevel, LATEST_LEVEL);
