@@ -15,7 +15,7 @@ import { isRecord, OptionChecker, type OptionRules, rule } from "../../engine/cl
 import { formatAddress, parseAddress } from "../network/address.ts";
 import type { TlsOptions } from "../grpc/client.ts";
 import { ClientMetrics } from "./metrics.ts";
-import { simulatedHost, simulatedPorts } from "./override.ts";
+import { share, simulatedHost, simulatedPorts } from "./override.ts";
 import { TlsTransport } from "./tls-checks.ts";
 import { observer } from "./tracing.ts";
 import { chance, GrpcTransport, MonotonicClock } from "./transport.ts";
@@ -115,8 +115,10 @@ export function connectRaw(
   endpoints: string | readonly string[],
   options: ConnectOptions = {},
 ): Connected<RawClient> & Disposable & AsyncDisposable {
-  const { cluster, close } = connect(endpoints, "raw", options);
-  return disposable({ client: new RawClient(cluster), close: () => close(undefined) });
+  return disposable(() => {
+    const { cluster, close } = connect(endpoints, "raw", options);
+    return { client: new RawClient(cluster), close: () => close(undefined) };
+  });
 }
 
 /** A transactional client of the cluster, as `connectRaw`. */
@@ -124,20 +126,21 @@ export function connectTxn(
   endpoints: string | readonly string[],
   options: ConnectOptions = {},
 ): Connected<TxnClient> & Disposable & AsyncDisposable {
-  const { cluster, close } = connect(endpoints, "transactional", options);
-  const watches = new Watches(cluster);
-  return disposable({ client: new TxnClient(cluster, watches), close: () => close(watches) });
+  return disposable(() => {
+    const { cluster, close } = connect(endpoints, "transactional", options);
+    const watches = new Watches(cluster);
+    return { client: new TxnClient(cluster, watches), close: () => close(watches) };
+  });
 }
 
 /** Makes a connection work with `using` and `await using`. */
-const disposable = <Client>(connected: {
-  readonly client: Client;
-  readonly close: () => Promise<void>;
-}): Connected<Client> & Disposable & AsyncDisposable => ({
-  ...connected,
-  [Symbol.dispose]: () => void connected.close(),
-  [Symbol.asyncDispose]: connected.close,
-});
+function disposable<Client extends object>(
+  open: () => { readonly client: Client; readonly close: () => Promise<void> },
+): Connected<Client> & Disposable & AsyncDisposable {
+  const { ofCaller, close } = share(open);
+  const connected = { client: ofCaller().client, close };
+  return { ...connected, [Symbol.dispose]: () => void close(), [Symbol.asyncDispose]: close };
+}
 
 const keyspaceOf = (options: ConnectOptions | undefined): string | undefined =>
   options?.keyspace ?? undefined;
@@ -164,7 +167,7 @@ function connect(
   const cleanUps = new CleanUps();
   const host = simulatedHost();
   if (host !== undefined) {
-    const ports = { ...simulatedPorts(host), closed: ending.signal, cleanUps };
+    const ports = { ...simulatedPorts(host.ports), closed: ending.signal, cleanUps };
     const cluster = new Cluster(ports, host.endpoints, space, keyspaceOf(options) ?? host.keyspace);
     return { cluster, close: closerOf(ending, cleanUps, ports.transport, ports.clock) };
   }

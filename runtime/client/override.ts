@@ -3,13 +3,7 @@
  * to connect code that runs in a simulation to the simulated cluster.
  */
 import type { Cluster } from "../../engine/client/routing/cluster.ts";
-import type {
-  Answer,
-  CallOptions,
-  KeyTranslation,
-  Ports,
-  Transport,
-} from "../../engine/client/ports.ts";
+import type { Answer, CallOptions, Ports, Transport } from "../../engine/client/ports.ts";
 import { Ending, eitherOf } from "../../engine/client/calls/signals.ts";
 
 /** A process of a simulation. */
@@ -18,8 +12,10 @@ export interface SimulatedHost {
   readonly endpoints: readonly string[];
   /** The keyspace of a client that names none. */
   readonly keyspace: string | undefined;
-  /** The keys of the embedded database of this name, or of a new one without a name. */
-  readonly keysOfDatabase: (name: string | undefined) => KeyTranslation;
+  /** The ports of the embedded database with this path, or this identity in memory. */
+  readonly portsOfDatabase: (name: string | symbol) => Ports;
+  /** The ports of the running processes that this one supervises. */
+  readonly supervised: () => readonly Ports[];
   /** Backs up an embedded database. The host supplies it, because simulated code cannot import. */
   readonly backUp: (
     source: Cluster,
@@ -40,6 +36,37 @@ export function overrideHost(provide: Provider): void {
 
 export const simulatedHost: Provider = () => provider?.();
 
+const routes = new WeakMap<object, () => { readonly client: object }>();
+
+/** The client that serves the running code in place of `client`. */
+export const clientOfCaller = (client: object): object => routes.get(client)?.().client ?? client;
+
+/** A connection that all processes of all simulations may use, as one in a module's variable. */
+export interface Shared<Connection> {
+  readonly ofCaller: () => Connection;
+  /** Closes the caller's connection, and those of the processes that it supervises. */
+  readonly close: () => Promise<void>;
+}
+
+/** Connects now, and again in each other simulated process that uses the client. */
+export function share<
+  Connection extends { readonly client: object; readonly close?: () => Promise<void> },
+>(connect: () => Connection): Shared<Connection> {
+  const first = connect();
+  const byProcess = new WeakMap<object, Connection>([[simulatedHost()?.ports ?? first, first]]);
+  const ofCaller = (): Connection => {
+    const ports = simulatedHost()?.ports ?? first;
+    if (!byProcess.has(ports)) byProcess.set(ports, ports === first ? first : connect());
+    return byProcess.get(ports)!;
+  };
+  routes.set(first.client, ofCaller);
+  const close = (): Promise<void> => {
+    for (const ports of simulatedHost()?.supervised() ?? []) void byProcess.get(ports)?.close?.();
+    return ofCaller().close?.() ?? Promise.resolve();
+  };
+  return { ofCaller, close };
+}
+
 /** The ports of one client, which counts its calls. */
 export interface ClosablePorts extends Ports {
   readonly transport: Transport & {
@@ -50,7 +77,7 @@ export interface ClosablePorts extends Ports {
 }
 
 /** One client's share of the ports of a simulated process. */
-export function simulatedPorts({ ports }: SimulatedHost): ClosablePorts {
+export function simulatedPorts(ports: Ports): ClosablePorts {
   const { transport, clock } = ports;
   const [disconnected, stopped] = [new Ending(), new Ending()];
   const calls = { made: 0, pending: 0 };

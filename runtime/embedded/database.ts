@@ -13,6 +13,7 @@ import { chance } from "../client/clock.ts";
 import {
   type ClosablePorts,
   type SimulatedHost,
+  share,
   simulatedHost,
   simulatedPorts,
 } from "../client/override.ts";
@@ -105,17 +106,9 @@ export async function openDatabase(
   const readOnly = options.readOnly === true;
   if (readOnly && inMemory) misuse("the directory of a read-only database", "a path", directory);
   const path = inMemory ? directory : resolve(directory);
+  if (simulatedHost() !== undefined) return openSimulated(inMemory ? Symbol(path) : path, readOnly);
+
   const ending = new AbortController();
-
-  const host = simulatedHost();
-  if (host !== undefined) {
-    const keys = host.keysOfDatabase(inMemory ? undefined : path);
-    const ports = { ...simulatedPorts(host), keys };
-    const stop = (): Promise<void> => Promise.resolve(ports.transport.close());
-    const { endpoints, keyspace, backUp } = host;
-    return databaseOf({ ports, readOnly, endpoints, keyspace, ending, backUp, stop });
-  }
-
   const clock = realClock();
   const nodes = await startNodes({
     directory: path,
@@ -142,6 +135,20 @@ export async function openDatabase(
     (await import("./backup.ts")).backUp(source, addresses, location, nodes.storedTs, given);
   const backend = { readOnly, endpoints, keyspace: undefined, ending, backUp, stop };
   return databaseOf({ ...backend, ports: { ...ports, isOnlyClient: true } });
+}
+
+function openSimulated(name: string | symbol, readOnly: boolean): OpenDatabase {
+  const { ofCaller, close } = share(() => {
+    const { portsOfDatabase, endpoints, keyspace, backUp } = simulatedHost()!;
+    const ports = simulatedPorts(portsOfDatabase(name));
+    const stop = (): Promise<void> => Promise.resolve(ports.transport.close());
+    const ending = new AbortController();
+    const opened = databaseOf({ ports, readOnly, endpoints, keyspace, ending, backUp, stop });
+    return { ...opened.database, cluster: opened.cluster };
+  });
+  const { client, cluster } = ofCaller();
+  const backup: Database["backup"] = (...given) => ofCaller().backup(...given);
+  return { database: { client, backup, close, [Symbol.asyncDispose]: close }, cluster };
 }
 
 /** Real nodes or simulated ones. */

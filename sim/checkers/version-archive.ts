@@ -133,6 +133,13 @@ export class VersionArchive {
     return this.#sorted.slice(this.#keysBefore(start), last);
   }
 
+  /** As `within`, for a reader that may stop early. */
+  *scan({ start, end }: KeyRange, reverse: boolean): Generator<KeyHistory> {
+    const first = this.#keysBefore(start);
+    const last = (end === EMPTY_KEY ? this.#sorted.length : this.#keysBefore(end)) - 1;
+    for (let i = 0; i <= last - first; i++) yield this.#sorted[reverse ? last - i : first + i]!;
+  }
+
   isUnknown(key: Key): boolean {
     return this.unknown.some(({ start, end }) => inRange(encodeKey(key), start, end));
   }

@@ -2,10 +2,11 @@
  * Intercepts sources of nondeterminism (clocks, timers, randomness, network) by replacing globals
  * and functions of Node's modules.
  */
-import nodeCrypto from "node:crypto";
+import nodeCrypto, * as cryptoExports from "node:crypto";
 import { syncBuiltinESMExports } from "node:module";
-import timers from "node:timers";
-import promised from "node:timers/promises";
+import * as processExports from "node:process";
+import timers, * as timersExports from "node:timers";
+import promised, * as promisedExports from "node:timers/promises";
 
 /** A kind of intercepted call. */
 export type Matter = "clock" | "timer" | "clearing" | "chance" | "network" | "microtask";
@@ -16,7 +17,7 @@ export type Callable = (...args: never[]) => unknown;
  * Called before an intercepted call. It may throw to block the call, or return a replacement. A
  * replacement for a date returns milliseconds like `Date.now()`.
  */
-export type Asked = (name: string, matter: Matter) => Callable | undefined;
+export type Asked = (name: string, matter: Matter, original?: Callable) => Callable | undefined;
 
 const TIMERS = ["setTimeout", "setInterval", "setImmediate"];
 const CLEARS = ["clearTimeout", "clearInterval", "clearImmediate"];
@@ -44,7 +45,7 @@ const CALLS: readonly (readonly [Matter, prefix: string, owner: object, keys: st
 /**
  * Installs the traps and returns a function that removes them. `new Date(time)` and `instanceof
  * Date` (used by msgpack) still work. Globals in `untouchable` trap on any read. References taken
- * earlier are not trapped.
+ * earlier are not trapped, and neither are named imports.
  */
 export function trapAmbience(asked: Asked, untouchable: readonly string[] = []): () => void {
   const undo: (() => void)[] = [];
@@ -53,16 +54,15 @@ export function trapAmbience(asked: Asked, untouchable: readonly string[] = []):
     const enumerable = original?.enumerable ?? false;
     Object.defineProperty(owner, key, { configurable: true, enumerable, ...trap });
     undo.push(() => {
+      // The test has installed or removed a mock meanwhile.
+      if ("value" in trap && Reflect.get(owner, key) !== trap.value) return;
       if (original === undefined) Reflect.deleteProperty(owner, key);
       else Object.defineProperty(owner, key, original);
     });
   };
   for (const [matter, prefix, owner, keys] of CALLS) {
     for (const key of keys) {
-      const value = new Proxy(Reflect.get(owner, key) as Callable, {
-        apply: (original, self, args: never[]) =>
-          Reflect.apply(asked(`${prefix}${key}()`, matter) ?? original, self, args),
-      });
+      const value = trapped(Reflect.get(owner, key) as Callable, prefix + key, matter, asked);
       replace(owner, key, { writable: true, value });
     }
   }
@@ -76,12 +76,57 @@ export function trapAmbience(asked: Asked, untouchable: readonly string[] = []):
     };
     replace(globalThis, key, { get });
   }
-  syncBuiltinESMExports();
   return () => {
     for (const one of undo.toReversed()) one();
-    syncBuiltinESMExports();
   };
 }
+
+const traps = new WeakSet<Callable>();
+
+function trapped(target: Callable, name: string, matter: Matter, asked: Asked): Callable {
+  const trap = new Proxy(target, {
+    apply: (original, self, args: never[]) =>
+      Reflect.apply(asked(`${name}()`, matter, original) ?? original, self, args),
+  });
+  traps.add(trap);
+  return trap;
+}
+
+const NAMED_EXPORTS = new Map<object, object>([
+  [nodeCrypto, cryptoExports],
+  [process, processExports],
+  [timers, timersExports],
+  [promised, promisedExports],
+]);
+
+/**
+ * Traps the named imports of Node's modules for good. Node can only update those of all modules at
+ * once, so doing that in each run would publish a test's mocks. It is repeated only after other
+ * code has updated them.
+ */
+export function trapNamedImports(asked: Asked): void {
+  const undo: (() => void)[] = [];
+  let isComplete = true;
+  for (const [matter, prefix, owner, keys] of CALLS) {
+    const named = NAMED_EXPORTS.get(owner);
+    for (const key of named === undefined ? [] : keys) {
+      const found = Reflect.get(named!, key) as Callable;
+      const original = Object.getOwnPropertyDescriptor(owner, key)!;
+      isComplete &&= traps.has(found);
+      const value = traps.has(found) ? found : trapped(found, prefix + key, matter, asked);
+      Object.defineProperty(owner, key, { value });
+      undo.push(() => Object.defineProperty(owner, key, original));
+    }
+  }
+  if (!isComplete) syncBuiltinESMExports();
+  for (const one of undo) one();
+}
+
+/** Node's own `fetch` only loads its copy of undici. Any other function is a test's replacement. */
+export const isRealFetch = (fetch: Callable): boolean =>
+  /internal\/deps\/undici|lazyUndici\(\)|^(?:async )?function fetch\(\) \{ \[native/.test(
+    Function.prototype.toString.call(fetch),
+  );
 
 type Replace = (owner: object, key: string, trap: PropertyDescriptor) => void;
 

@@ -7,12 +7,14 @@ import {
   CALL_FAULT_NAMES,
   FAULT_NAMES,
   type AnyFaultName,
+  type FaultName,
   isCallFault,
   isTimedFault,
 } from "../../sim/frontends/simulation/faults.ts";
 import type { CompleteOptions } from "../../sim/frontends/simulation/options.ts";
 import { findCaller } from "./callers.ts";
-import { SimulationError } from "./simulate.ts";
+// Through the index, so that the bundle keeps `callers.ts` in one file with the traps.
+import { SimulationError } from "./index.ts";
 import { refuseNullOptions, warnUnknownOptions } from "./unknown-options.ts";
 import { reportLast, sources } from "./unreached.ts";
 
@@ -26,6 +28,8 @@ export interface ScenarioConstraints {
 }
 
 type Drawn = "seed" | "faults" | "stores" | "members" | "settings";
+/** Its methods still accept the name of any fault. */
+type TimedFaults = readonly AnyFaultName[] & readonly FaultName[];
 type Scenario = Pick<CompleteOptions, Drawn>;
 
 /**
@@ -33,6 +37,12 @@ type Scenario = Pick<CompleteOptions, Drawn>;
  * others have faults of a larger cluster. It shrinks to fewer faults, a smaller cluster and default
  * settings. The seed is not shrunk: a smaller seed is not a simpler run.
  */
+export function arbitraryScenario(
+  constraints: ScenarioConstraints & { readonly faults: readonly FaultName[] },
+): fc.Arbitrary<Omit<Scenario, "faults"> & { readonly faults: TimedFaults | "drawn" }>;
+export function arbitraryScenario(
+  constraints?: ScenarioConstraints,
+): fc.Arbitrary<Pick<CompleteOptions, Drawn>>;
 export function arbitraryScenario(
   constraints: ScenarioConstraints = {},
 ): fc.Arbitrary<Pick<CompleteOptions, Drawn>> {
@@ -46,7 +56,7 @@ export function arbitraryScenario(
   warnUnknownOptions("arbitraryScenario()", unknown, ["faults", "maxFaults", "maxStores"]);
   const timed = faults.filter(isTimedFault);
   const clusters: fc.Arbitrary<Scenario> = fc.record({
-    seed: fc.noShrink(fc.nat()),
+    seed: noShrink(fc.nat()),
     faults: fc.subarray(timed, { maxLength: Math.min(maxFaults, timed.length) }),
     stores: fc.integer({ min: Math.min(3, maxStores), max: maxStores }),
     members: fc.constantFrom(1, 3),
@@ -54,12 +64,29 @@ export function arbitraryScenario(
   });
   const isAimed = maxFaults > 0 && faults.some(isCallFault);
   const source = { line: findCaller().line };
-  const register = (scenario: Scenario): Scenario => {
+  const register = (drawn: Scenario): Scenario => {
+    const scenario = faults.includes("process-crashes") ? namingCrashes(drawn, constraints) : drawn;
     if (Array.isArray(scenario.faults)) sources.set(scenario.faults, source);
     return scenario;
   };
   const all = isAimed ? new MixedScenarios(clusters, faults, maxFaults) : clusters;
   return all.map(register, (scenario) => scenario as Scenario);
+}
+
+/** Before fast-check 3.20, this was only a method. */
+const noShrink = <T>(
+  arbitrary: fc.Arbitrary<T> & { noShrink?: () => fc.Arbitrary<T> },
+): fc.Arbitrary<T> => arbitrary.noShrink?.() ?? fc.noShrink(arbitrary);
+
+/** Tests ask for `process-crashes` to learn whether a process may crash. */
+function namingCrashes(
+  scenario: Scenario,
+  { maxFaults = Infinity }: ScenarioConstraints,
+): Scenario {
+  const faults = scenario.faults as readonly AnyFaultName[];
+  if (!faults.includes("call-crashes") || maxFaults < 2) return scenario;
+  const others = faults.filter((name) => name !== "call-crashes").slice(0, maxFaults - 2);
+  return { ...scenario, faults: [...others, "call-crashes", "process-crashes"] };
 }
 
 /** One run in so many has a larger cluster, which costs ten times as much. */
@@ -135,5 +162,7 @@ export async function shrinkFaults<Ts>(run: fc.RunDetails<Ts>): Promise<void> {
   if (!run.failed) return;
   const { errorInstance: error } = run;
   const cause = error instanceof SimulationError ? await error.shrink() : error;
-  throw new Error(await fc.asyncDefaultReportMessage(run), { cause });
+  // fast-check 3 prints `error`, which is the report from before this shrinking.
+  const shrunk = { ...run, error: String(cause).split("\n")[0] };
+  throw new Error(await fc.asyncDefaultReportMessage<Ts>(shrunk), { cause });
 }

@@ -1,6 +1,7 @@
 /** Finds the user's call site in a stack trace. */
-import { isAbsolute, relative } from "node:path";
+import { isAbsolute, normalize, relative } from "node:path";
 import { fileURLToPath } from "node:url";
+import { ensure } from "../../sim/base/collections.ts";
 
 export interface Caller {
   /** The Node function that was called, such as `readFile()`. */
@@ -19,7 +20,8 @@ interface Frame {
   readonly place: string;
 }
 
-const FRAME = /^ *at (?:async )?(?:(.*?) \()?((?:file:\/\/|node:|\/|[A-Za-z]:\\).*?)(:\d+:\d+)\)?$/;
+const FRAME =
+  /^ *at (?:async )?(?:(.*?) \()?((?:file:\/\/|node:|\/|[A-Za-z]:[\\/]|\\\\).*?)(:\d+:\d+)\)?$/;
 
 const LIBRARY = /.*[\\/]node_modules[\\/]((?:@[^\\/]+[\\/])?[^\\/]+)/;
 
@@ -28,7 +30,7 @@ const PACKAGE = fileURLToPath(new URL("../../../", import.meta.url));
 
 /** A file's path within this package. Some test runners report source paths. */
 const ownPath = (file: string): string =>
-  file.startsWith(PACKAGE) ? file.slice(PACKAGE.length).replace(/^dist[\\/]/, "") : "";
+  normalize(file).startsWith(PACKAGE) ? file.slice(PACKAGE.length).replace(/^dist[\\/]/, "") : "";
 
 const isOurs = (file: string): boolean =>
   /^(?:engine|runtime|sim|simhost|scenarios)\b/.test(ownPath(file));
@@ -57,7 +59,7 @@ export interface CallStack {
  * The frames of the recorder and of a subspace come before those of the user. Node's event loop
  * adds a varying number before an asynchronous caller, which must not change a report.
  */
-const CAPTURED_FRAMES = 24;
+const CAPTURED_FRAMES = 32;
 const SHOWN_FRAMES = 2;
 
 export function captureStack(): CallStack {
@@ -83,11 +85,34 @@ export function sourceOf({ stack = "" }: CallStack): string | undefined {
   return places.length === 0 ? undefined : places.join(", called from ");
 }
 
+const usersFiles = new Map<string, boolean>();
+
+/** The user's lines in the current stack, each once. It is not formatted, which would be slow. */
+export function callPath(): string {
+  const { stackTraceLimit } = Error;
+  const prepare: unknown = Reflect.get(Error, "prepareStackTrace");
+  Error.stackTraceLimit = Number.POSITIVE_INFINITY;
+  Error.prepareStackTrace = (_, sites) => {
+    const lines = new Set<string>();
+    for (const site of sites) {
+      const url = site.getFileName() ?? "node:";
+      if (ensure(usersFiles, url, () => isUsers(pathOf(url))))
+        lines.add(`${url}:${site.getLineNumber()}:${site.getColumnNumber()}`);
+    }
+    return [...lines].join();
+  };
+  const { stack = "" } = new Error("a call of a client");
+  Error.stackTraceLimit = stackTraceLimit;
+  Reflect.set(Error, "prepareStackTrace", prepare);
+  return stack;
+}
+
+const pathOf = (url: string): string => (url.startsWith("file://") ? fileURLToPath(url) : url);
+
 function frameOf(line: string): Frame[] {
   const [, name = "", url, place = ""] = FRAME.exec(line) ?? [];
   if (url === undefined) return [];
-  const file = url.startsWith("file://") ? fileURLToPath(url) : url;
-  return [{ name, file, place }];
+  return [{ name, file: pathOf(url), place }];
 }
 
 function callerIn(frames: readonly Frame[]): Caller {

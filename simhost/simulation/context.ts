@@ -3,7 +3,7 @@
  * same process.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
-import type { KeyTranslation } from "../../engine/client/ports.ts";
+import type { Ports } from "../../engine/client/ports.ts";
 import { overrideHost } from "../../runtime/client/override.ts";
 import { backUpToNowhere } from "../../runtime/embedded/backup.ts";
 import {
@@ -29,10 +29,24 @@ export interface Inside {
   readonly refuse: (problem: string) => Error | undefined;
   /** Where the program has made the client's call that is running. */
   readonly stack?: CallStack;
+  /** Identifies the lines through which the program has made that call. */
+  readonly source?: string;
+  /** Set while the client of an embedded database sends a request. */
+  readonly isEmbedded?: boolean;
+  /** Set within a test's replacement of `fetch`. */
+  readonly isInMock?: boolean;
+  /** Each life of each process of the simulation. */
+  readonly processes: readonly SimulatedProcess[];
 }
 
 /** Holds nothing outside of simulations. */
 export const inside: AsyncLocalStorage<Inside> = new AsyncLocalStorage();
+
+/** Runs `act`, and everything that it starts, with these additions to the current context. */
+export function withContext<T>(added: Partial<Inside>, act: () => T): T {
+  const here = inside.getStore();
+  return here === undefined ? act() : inside.run({ ...here, ...added }, act);
+}
 
 /**
  * Runs `act` for the calling process, and never settles once that has crashed. Otherwise the code
@@ -50,17 +64,30 @@ export async function unlessCrashed<T>(act: () => Promise<T>): Promise<T> {
 }
 
 /** For each simulation, the embedded databases in the order in which they were first opened. */
-const databases = new WeakMap<object, (string | undefined)[]>();
+const databases = new WeakMap<object, (string | symbol)[]>();
 
 overrideHost(() => {
   const here = inside.getStore();
   if (here === undefined) return undefined;
   const { ports, endpoints, keyspaces } = (here.process as ConnectedProcess)[CONNECTION];
-  const keysOfDatabase = (name: string | undefined): KeyTranslation => {
+  const portsOfDatabase = (name: string | symbol): Ports => {
     const opened = databases.get(here.simulation) ?? [];
     databases.set(here.simulation, opened);
-    const isKnown = name !== undefined && opened.includes(name);
-    return databaseKeys(isKnown ? opened.indexOf(name) : opened.push(name) - 1);
+    if (!opened.includes(name)) opened.push(name);
+    return { ...ports, transport: embedded(ports), keys: databaseKeys(opened.indexOf(name)) };
   };
-  return { ports, endpoints, keyspace: keyspaces[0], keysOfDatabase, backUp: backUpToNowhere };
+  const supervised = (): Ports[] =>
+    (lifeOf(here.process) === undefined ? here.processes : [])
+      .filter((one) => lifeOf(one)?.hasCrashed === false)
+      .map((one) => (one as ConnectedProcess)[CONNECTION].ports);
+  const [keyspace] = keyspaces;
+  return { ports, endpoints, keyspace, portsOfDatabase, supervised, backUp: backUpToNowhere };
+});
+
+const EMBEDDED = { isEmbedded: true };
+
+const embedded = ({ transport }: Ports): Ports["transport"] => ({
+  tikv: (...given) => withContext(EMBEDDED, () => transport.tikv(...given)),
+  pd: (...given) => withContext(EMBEDDED, () => transport.pd(...given)),
+  feed: (address) => withContext(EMBEDDED, () => transport.feed!(address)),
 });

@@ -11,8 +11,10 @@ import {
 import type { Simulation } from "../../sim/frontends/simulation/simulation.ts";
 import { createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
 import { Coverage } from "./coverage.ts";
+import { SimulationError, withRemark } from "./error.ts";
+import { OUTLIVED, repeats as isRepeatable, rerun, type Run } from "./reruns.ts";
 import { isSkip } from "./skips.ts";
-import { simulate, simulateOnce, type SimulationOptions } from "./simulate.ts";
+import { simulateOnce, type SimulationOptions } from "./simulate.ts";
 import { refuseNullOptions } from "./unknown-options.ts";
 
 /** As for `simulate`, but the defaults are one store, one member and the usual settings. */
@@ -29,7 +31,10 @@ export interface EachFaultResult {
   readonly requests: number;
   /** The number of runs with a fault. */
   readonly runs: number;
-  /** The number of faults that `maxRuns` has left out. 0 if every fault was tried. */
+  /**
+   * The number of faults that `maxRuns` has left out, or whose request did not come again. 0 if
+   * every fault was tried.
+   */
   readonly untried: number;
   /** The outcomes and conditions that the runs have reached. */
   readonly coverage: Coverage;
@@ -60,29 +65,46 @@ export async function simulateEachFault(
   const common = { ...given, faults, coverage, stores, members, settings };
   const targets: Target[] = [];
   const log = createDecisionLog();
-  await simulateOnce(body, { ...common, schedule: NO_FAULTS }, log, (one) => targets.push(one));
+  const run: Run = (...again) => simulateOnce(body, ...again);
+  const faultless = { ...common, schedule: NO_FAULTS };
+  await run(faultless, { decisionLog: log, onTarget: (one) => targets.push(one) }).catch(
+    (error: unknown) => rethrow(run, error),
+  );
   const schedule = { ...WHOLE, drawn: SEEDED_KINDS, settings: log.settings };
-  let [runs, untried] = [0, 0];
+  let [runs, untried, missed] = [0, 0, 0];
   for (const target of targets.sort((a, b) => orderOf(a) - orderOf(b))) {
     for (const fault of everyFault(target, faults)) {
-      if (runs === maxRuns) untried += 1;
-      else {
-        runs += 1;
-        await simulate(body, { ...common, schedule: { ...schedule, strikes: [fault] } }).catch(
-          (error: unknown) => {
-            if (!isSkip(error)) throw error;
-          },
-        );
+      if (runs === maxRuns) {
+        untried += 1;
+        continue;
       }
+      runs += 1;
+      missed += 1;
+      const onTarget = ({ client, site, number }: Target): void => {
+        if (client === target.client && site === target.site && number === target.number)
+          missed -= 1;
+      };
+      await run({ ...common, schedule: { ...schedule, strikes: [fault] } }, { onTarget }).catch(
+        (error: unknown) => isSkip(error) || rethrow(run, error, faultless),
+      );
     }
   }
-  if (untried > 0 && bound === undefined) {
-    const text = `simulateEachFault() tried ${runs} of ${runs + untried} faults; set maxRuns`;
-    process.emitWarning(text, { code: "RUTILE_UNTRIED_FAULTS" });
-  }
-  return { requests: targets.length, runs, untried, coverage };
+  if (untried > 0 && bound === undefined)
+    warn(`tried ${runs} of ${runs + untried} faults; set maxRuns`);
+  if (missed > 0) warn(`did not reach the requests of ${missed} faults. ${OUTLIVED}`);
+  return { requests: targets.length, runs, untried: untried + missed, coverage };
 }
 
-/** The first writes of each site come first, and repeated polls last. */
+const warn = (text: string): void =>
+  process.emitWarning(`simulateEachFault() ${text}`, { code: "RUTILE_UNTRIED_FAULTS" });
+
+/** Adds a remark unless the failure repeats, and the run that has `passed` does so again. */
+async function rethrow(run: Run, error: unknown, passed?: SimulationOptions): Promise<never> {
+  if (!(error instanceof SimulationError)) throw error;
+  const isValid = (await isRepeatable(run, error)) && !(passed && (await rerun(run, passed)));
+  throw isValid ? error : withRemark(error, `This failure may not be real. ${OUTLIVED}`);
+}
+
+/** The first writes of each source come first, and repeated polls last. */
 const orderOf = ({ request, rank, repeats }: Target): number =>
   rank * (1 + repeats) * (isWrite(request) ? 1 : 4);

@@ -4,9 +4,17 @@
  * but not awaited (`outside.ts`). An error that nothing catches fails the run too.
  */
 import { types } from "node:util";
-import { type Asked, type Callable, type Matter, trapAmbience } from "./ambience.ts";
+import {
+  type Asked,
+  type Callable,
+  isRealFetch,
+  type Matter,
+  trapAmbience,
+  trapNamedImports,
+} from "./ambience.ts";
 import { type Caller, findCaller } from "./callers.ts";
-import { type Inside, inside, unlessCrashed } from "./context.ts";
+import { routeCalls, sharedClients } from "./clients.ts";
+import { type Inside, inside, unlessCrashed, withContext } from "./context.ts";
 import { type Steps, Turns } from "./outside.ts";
 import type { SimulatedProcess } from "../../sim/frontends/simulation/process.ts";
 import type { Simulation, Watch } from "../../sim/frontends/simulation/simulation.ts";
@@ -23,7 +31,7 @@ const HINTS: Readonly<Record<Exclude<Matter, "clearing" | "microtask">, string>>
   clock: 'use nowMs() instead, or set the option ambient: "simulate"',
   timer: 'use sleep() instead, or set the option ambient: "simulate"',
   chance: 'use random() instead, or set the option ambient: "simulate"',
-  network: "use a client of the cluster instead",
+  network: "replace fetch by a mock",
 };
 
 const EARLIER_SLEEP = "uses the sleep() of an earlier simulation; make mocks anew in each one";
@@ -40,6 +48,13 @@ export class NondeterminismError extends Error {
 const guards = new Set<Guard>();
 let restore: () => void = () => undefined;
 
+/** A module may keep a trap, which passes calls through outside of simulations. */
+const asked: Asked = (...given) => inside.getStore()?.asked(...given);
+
+// Now, before a test installs its mocks.
+trapNamedImports(asked);
+routeCalls();
+
 /** Watches one simulation until `end`. */
 export class Guard implements Watch {
   readonly #ambient: Ambient;
@@ -54,8 +69,7 @@ export class Guard implements Watch {
 
   constructor(ambient: Ambient) {
     this.#ambient = ambient;
-    // A module loaded during a simulation may keep a trap, which later passes calls through.
-    const asked: Asked = (name, matter) => inside.getStore()?.asked(name, matter);
+    trapNamedImports(asked);
     if (guards.size === 0) restore = trapAmbience(asked);
     guards.add(this);
     trapUncaughtErrors();
@@ -106,12 +120,19 @@ export class Guard implements Watch {
 
   whyIdle(): string {
     const last = this.#turns.lastBegun();
-    if (last?.isBack === false) return whyNot(last.call);
+    const [crash] = this.lostWork();
+    if (last?.isBack === false && crash === undefined) return whyNot(last.call);
     const waits = "the code waits for something outside the simulation";
-    if (last !== undefined) return `${waits}; it began ${last.call.called}${at(last.call)}`;
-    const crashed = this.#processes.findLast((one) => lifeOf(one)?.hasCrashed);
-    const work = crashed ? `; it may be work that ${crashed.name} began before its crash` : "";
+    const work = crash === undefined ? "" : `; ${crash}`;
+    if (last !== undefined) return `${waits}${work}; it began ${last.call.called}${at(last.call)}`;
     return `${waits}: a promise that never settles, or a module that was not loaded before${work}`;
+  }
+
+  /** Names the crashes that may be why the code has not returned. */
+  lostWork(): readonly string[] {
+    const crashed = this.#processes.filter((one) => lifeOf(one)?.hasCrashed);
+    const names = [...new Set(crashed.map(({ name }) => name))].join(" or ");
+    return names === "" ? [] : [`it may wait for work that ${names} began before its crash`];
   }
 
   /** Wraps `body` so that it and the processes it starts are guarded. */
@@ -131,7 +152,11 @@ export class Guard implements Watch {
       const error = guards.has(this) ? undefined : inside.getStore()?.refuse(EARLIER_SLEEP);
       return error ? Promise.reject(error) : this.#sleep(process, ms);
     };
-    return this.within({ ...process, sleep }, body);
+    const keyspace: SimulatedProcess["keyspace"] = (name) =>
+      this.within(process, () => sharedClients((caller) => caller.keyspace(name)));
+    return this.within({ ...process, sleep }, (own) =>
+      body({ ...own, ...sharedClients((caller) => caller), keyspace }),
+    );
   }
 
   /**
@@ -151,7 +176,8 @@ export class Guard implements Watch {
   within<P extends SimulatedProcess, R>(process: P, body: (process: P) => R): R {
     const here: Inside = {
       process,
-      asked: (name, matter) => this.#answer(name, matter, process),
+      asked: (name, matter, original) => this.#answer(name, matter, process, original),
+      processes: this.#processes,
       simulation: this.#turns,
       uncaught: (error) => this.#uncaught(error, process),
       refuse: (problem) =>
@@ -171,11 +197,20 @@ export class Guard implements Watch {
     return true;
   }
 
-  #answer(name: string, matter: Matter, process: SimulatedProcess): Callable | undefined {
+  #answer(
+    name: string,
+    matter: Matter,
+    process: SimulatedProcess,
+    original?: Callable,
+  ): Callable | undefined {
     if (!guards.has(this)) return undefined;
     // Node.js 20 leaves a microtask's context before it reports the microtask's error.
     if (matter === "microtask") return (act: () => void) => void Promise.resolve().then(act);
-    const own = this.#ambient === "simulate" ? simulated(name, process) : undefined;
+    if (matter === "network" && !isRealFetch(original!))
+      return (...args) => withContext({ isInMock: true }, () => original!(...args));
+    // MSW and nock use timers and random ids.
+    const isSimulated = this.#ambient === "simulate" || inside.getStore()?.isInMock === true;
+    const own = isSimulated ? simulated(name, process) : undefined;
     if (own !== undefined || matter === "clearing") return own;
     const call = findCaller();
     throw this.#catch(call.isOurs ? whyNot(call) : `${name}${at(call)}: ${REAL}; ${HINTS[matter]}`);
@@ -191,7 +226,8 @@ export class Guard implements Watch {
 /** The error message for awaiting real I/O. */
 function whyNot(call: Caller | undefined): string {
   if (call === undefined) return `the code was resumed by an external event: ${REAL}`;
-  if (call.isOurs) return `a client was connected outside of the simulation, and used${at(call)}`;
+  if (call.isOurs)
+    return `a database or transaction was opened outside of the simulation, and used${at(call)}; open it inside`;
   const waits = `${call.called}${at(call)}: the code waits for it, and ${REAL}`;
   return call.called === "import()" ? `${waits}; load the module before` : waits;
 }

@@ -26,11 +26,7 @@ export type { Held, History } from "../../sim/frontends/simulation/history.ts";
 export type { SimulatedProcess } from "../../sim/frontends/simulation/process.ts";
 export type { Simulation, StartProcess } from "../../sim/frontends/simulation/simulation.ts";
 export type { ProcessOptions, RunningProcess } from "../../sim/frontends/simulation/supervisor.ts";
-export {
-  simulate,
-  SimulationError,
-  type SimulationOptions,
-  type SimulationResult,
-} from "./simulate.ts";
+export { simulate, type SimulationOptions, type SimulationResult } from "./simulate.ts";
 export { type EachFaultOptions, type EachFaultResult, simulateEachFault } from "./each-fault.ts";
+export { SimulationError } from "./error.ts";
 export { Coverage } from "./coverage.ts";

@@ -9,6 +9,8 @@ import { setImmediate } from "node:timers";
 import { types } from "node:util";
 import { type Caller, findCaller } from "./callers.ts";
 import { inside } from "./context.ts";
+import { type Computation, interceptComputation } from "./pool.ts";
+import { makeVirtual } from "./virtual.ts";
 
 /** A counter of the simulated code's progress. */
 export type Steps = () => number;
@@ -21,6 +23,7 @@ export interface Begun {
   /** See `Inside.simulation`. */
   readonly simulation: object;
   readonly call: Caller;
+  readonly resource: { readonly hasRef?: () => boolean };
   /** True once a callback has run. */
   isBack: boolean;
 }
@@ -34,15 +37,33 @@ const watching = new Set<Turns>();
 /** Promises are of no interest here. Releases of Node.js without this option report them anyway. */
 const WITHOUT_PROMISES = { trackPromises: false };
 
+const isTimer = (type: string): boolean => type === "Timeout" || type === "Immediate";
+const CONNECTING = ["GETADDRINFOREQWRAP", "TCPCONNECTWRAP", "PIPECONNECTWRAP"];
+const PASSED_ON =
+  "opens a real connection from a mock of fetch(); let the mock answer every request";
+
+function computationsOfCaller(): Computation[] | undefined {
+  const turns = inside.getStore()?.simulation as Turns;
+  return watching.has(turns) ? turns.computations : undefined;
+}
+
 const hook = createHook({
   ...WITHOUT_PROMISES,
   init(id, type, trigger, resource) {
     if (type === "PROMISE" || isInner(resource)) return;
     const here = inside.getStore();
-    if (here === undefined) return;
+    if (here === undefined || interceptComputation(type, resource, computationsOfCaller)) return;
+    // A virtual timeout could end the wait for the answer, and the run would pass.
+    if (here.isInMock === true && CONNECTING.includes(type)) here.refuse(PASSED_ON);
+    if (
+      here.isInMock === true &&
+      isTimer(type) &&
+      /set(?:Timeout|Immediate)/.test(findCaller().called)
+    )
+      return makeVirtual(resource, here.process);
     // One call may take several steps, as to open a file, to read it and to close it.
     const call = (back ?? begun.get(trigger))?.call ?? findCaller();
-    begun.set(id, { simulation: here.simulation, call, isBack: false });
+    begun.set(id, { simulation: here.simulation, call, resource, isBack: false });
   },
   before(id) {
     if (isInner(executionAsyncResource())) return;
@@ -62,6 +83,7 @@ const isInner = (resource: object): boolean =>
 
 /** The turns of the event loop that one simulation takes; its code has this as `simulation`. */
 export class Turns {
+  readonly computations: Computation[] = [];
   readonly #found: (call: Caller | undefined) => void;
   /** The progress counter; undefined between turns. */
   #steps: Steps | undefined;
@@ -84,8 +106,20 @@ export class Turns {
     if (watching.size === 0) hook.disable();
   }
 
-  /** Waits for the next turn. */
-  next(steps: Steps): Promise<void> {
+  /** Waits until the code can do nothing more without a simulated event. */
+  async next(steps: Steps): Promise<void> {
+    await this.#turn(steps);
+    while (this.computations.length > 0) {
+      [this.#steps, this.#seen] = [steps, steps()];
+      const tell = await this.computations.shift()!;
+      // The result always arrives in a turn of its own, however early the pool has finished.
+      await new Promise((resolve) => afterThisTurn(resolve));
+      tell();
+      await this.#turn(steps);
+    }
+  }
+
+  #turn(steps: Steps): Promise<void> {
     this.#steps = steps;
     this.#seen = undefined;
     return new Promise((resolve) => {
@@ -104,9 +138,14 @@ export class Turns {
     this.#seen = steps;
   }
 
-  /** The latest pending real operation, or else the latest completed one. */
+  /**
+   * The latest pending real operation, or else the latest completed one. Node waits for none that
+   * is unreferenced, such as the timer of its `Date` header.
+   */
   lastBegun(): Begun | undefined {
-    const own = [...begun.values()].filter(({ simulation }) => simulation === this);
+    const own = [...begun.values()].filter(
+      ({ simulation, resource }) => simulation === this && resource.hasRef?.() !== false,
+    );
     return own.findLast(({ isBack }) => !isBack) ?? own.at(-1);
   }
 }

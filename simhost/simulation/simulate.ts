@@ -1,5 +1,5 @@
 /** Runs one simulation of a user's code, and makes an error of its failure. */
-import { tellSchedule } from "../../sim/frontends/cli/schedules.ts";
+import { ClientError } from "../../engine/client/errors.ts";
 import { SEEDED_KINDS, explicitSchedule } from "../../sim/base/decisions/explicit-schedule.ts";
 import type { Schedule } from "../../sim/base/decisions/schedule.ts";
 import { type DecisionLog, createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
@@ -18,7 +18,9 @@ import {
   storyOf,
 } from "../../sim/frontends/simulation/simulation.ts";
 import { isCallFault } from "../../sim/frontends/simulation/faults.ts";
-import { smallest } from "../../sim/frontends/simulation/shrinking.ts";
+import { caller, notingSources } from "./clients.ts";
+import { SimulationError } from "./error.ts";
+import { shrunk } from "./reruns.ts";
 import { writePicture } from "../pages/picture.ts";
 import { type Ambient, Guard } from "./guard.ts";
 import type { Target } from "../../sim/frontends/simulation/calls/choices.ts";
@@ -31,7 +33,6 @@ import type { Snapshot } from "../../engine/client/txn/snapshot.ts";
 import { refuseNullOptions, warnUnknownOptions } from "./unknown-options.ts";
 import { displayName } from "../../sim/base/labels.ts";
 import type { CoprocessorPlugin } from "../../engine/plugin/types.ts";
-import { observer } from "../../runtime/client/tracing.ts";
 import { validatePlugin } from "../../runtime/plugins/validate.ts";
 
 export interface SimulationOptions extends Options {
@@ -68,73 +69,6 @@ export interface SimulationResult<T> {
   readonly story: readonly string[];
 }
 
-/** The code under test threw or did not return, or the cluster violated an invariant. */
-export class SimulationError extends Error {
-  override readonly name = "SimulationError";
-  // Private, because test runners print an error's properties below its message.
-  readonly #options: SimulationOptions;
-  readonly #failed: Failed;
-
-  constructor(problem: string, options: SimulationOptions, failed: Failed, cause?: unknown) {
-    const { setup: _, html: __, plugins: ___, seed = DEFAULTS.seed, ...rest } = options;
-    const given = { seed, ...rest, coverage: undefined };
-    const again = `To reproduce: ${JSON.stringify(given)}`;
-    const message = [problem, failed.text, ...decided(given), again].join("\n\n");
-    super(message, cause === undefined ? undefined : { cause });
-    this.#options = options;
-    this.#failed = failed;
-  }
-
-  /** The options that reproduce the failure. */
-  get options(): SimulationOptions {
-    return this.#options;
-  }
-
-  /** The faults, notes and transactions, with their reads and writes. The message has the end. */
-  get story(): readonly string[] {
-    return this.#failed.story();
-  }
-
-  /** The run's fault events. Pass all or some as the option `schedule` to replay them. */
-  get schedule(): Schedule {
-    return this.#failed.schedule;
-  }
-
-  /**
-   * Reproduces the failure with as few faults and non-default settings as possible, in at most
-   * `runs` runs (default 200).
-   */
-  shrink({ runs = 200 }: { readonly runs?: number | undefined } = {}): Promise<SimulationError> {
-    return this.#failed.shrink(this, runs);
-  }
-
-  /** For test runners: without it, Vitest prints `story` and `schedule` below the message. */
-  toJSON(): Pick<Error, "name" | "message" | "stack" | "cause"> {
-    const { name, message, stack = "", cause } = this;
-    return Object.defineProperty({ name, message, stack }, "cause", { value: cause });
-  }
-}
-
-/** Details of a failed run. */
-interface Failed {
-  readonly text: string;
-  readonly story: () => readonly string[];
-  readonly schedule: Schedule;
-  readonly shrink: Shrink;
-}
-
-type Shrink = (error: SimulationError, runs: number) => Promise<SimulationError>;
-
-/** Describes the options' schedule, if any. */
-function decided({ seed, schedule, faults = "drawn" }: Options): readonly string[] {
-  if (schedule === undefined) return [];
-  // The log shows the faults at calls, and nothing else was shrunk, as in `simulateEachFault`.
-  const isAimed = faults !== "drawn" && faults.length > 0 && faults.every(isCallFault);
-  if (isAimed && SEEDED_KINDS.every((kind) => schedule.drawn.includes(kind))) return [];
-  const file = { scenario: "simulation", seed: String(seed), check: "", text: "", schedule };
-  return [tellSchedule(file).trimEnd()];
-}
-
 /**
  * Runs `body` on a simulated cluster in virtual time, with `options.faults` injected. Afterwards
  * its processes stop, faults end, and the cluster must recover and pass all checks. Rejects with
@@ -145,16 +79,21 @@ export function simulate<T>(
   body: (simulation: Simulation) => Promise<T>,
   options: SimulationOptions = {},
 ): Promise<SimulationResult<T>> {
-  return simulateOnce(body, options, createDecisionLog());
+  return simulateOnce(body, options, {});
 }
 
-/** Like `simulate`, and records the decisions. */
+/** The options that users do not have. */
+export interface Internals {
+  readonly decisionLog?: DecisionLog | undefined;
+  readonly onTarget?: (target: Target) => void;
+  readonly needsReport?: boolean;
+  readonly skipsTime?: boolean;
+}
+
 export async function simulateOnce<T>(
   body: (simulation: Simulation) => Promise<T>,
   options: SimulationOptions,
-  decisionLog: DecisionLog,
-  onTarget?: (target: Target) => void,
-  needsReport: boolean = true,
+  { decisionLog = createDecisionLog(), onTarget, needsReport = true, skipsTime }: Internals,
 ): Promise<SimulationResult<T>> {
   refuseNullOptions("simulate()", options);
   const { setup, invariant, html, coverage, ambient = "refuse", plugins = {}, ...given } = options;
@@ -187,7 +126,7 @@ export async function simulateOnce<T>(
       guard.watched(reviewer.afterSetup(body)),
       whole,
       guard,
-      { decisionLog, timeline, observer, onTarget, reviewer },
+      { decisionLog, timeline, observer: notingSources, onTarget, reviewer, caller, skipsTime },
       loaded,
     );
   } finally {
@@ -200,7 +139,9 @@ export async function simulateOnce<T>(
   if (isSkip(thrown) && violation === undefined) throw thrown;
   const { failure } = reviewer;
   if (failure !== undefined) problems.unshift(failure.problem);
-  if (problems.length > 0) problems.push(...guard.stoppedMock());
+  const [concern = ""] = problems;
+  if (end.type === "late") problems.push(...guard.lostWork());
+  if (problems.length > 0) problems.push(...guard.stoppedMock(), ...unhandled(thrown, whole));
   if (violation !== undefined) {
     const { check, text } = violation;
     problems.push(`a bug in Rutile: ${displayName(check)} is violated: ${text}`);
@@ -217,9 +158,11 @@ export async function simulateOnce<T>(
     if (!written.ok) problems.push(`no picture in ${html}: ${written.problem}`);
   }
   const failed = {
-    ...(needsReport ? reviewer.report(run.lines) : { text: "", story: () => [] }),
+    ...(needsReport ? reviewer.report(run.lines, concern) : { text: "", story: () => [] }),
     schedule: scheduleOf(options.schedule, explicitSchedule(decisionLog, run.endUs)),
-    shrink: shrinkOf(body, options),
+    log: storyOf(run.lines).join("\n"),
+    shrink: (error: SimulationError, runs: number) =>
+      shrunk((...again) => simulateOnce(body, ...again), error, runs),
   };
   throw new SimulationError(problems.join("\n"), options, failed, cause);
 }
@@ -234,31 +177,13 @@ function scheduleOf(given: Schedule | undefined, laid: Schedule): Schedule {
   return { ...given, ...laid, fates: given.fates, ...(given.drawn.includes("*") ? {} : { drawn }) };
 }
 
-/** Runs the program by ever smaller schedules, and once more by the smallest one. */
-function shrinkOf(
-  body: (simulation: Simulation) => Promise<unknown>,
-  { html, coverage: _, ...options }: SimulationOptions,
-): Shrink {
-  const failure = async (again: SimulationOptions, decisionLog: DecisionLog, isLast = false) => {
-    try {
-      await simulateOnce(body, again, decisionLog, undefined, isLast);
-      return undefined;
-    } catch (error) {
-      if (error instanceof SimulationError) return error;
-      if (isSkip(error)) return undefined;
-      throw error;
-    }
-  };
-  return async (error, runs) => {
-    const attempt = async (
-      schedule: Schedule,
-      decisionLog: DecisionLog,
-    ): Promise<string | undefined> =>
-      (await failure({ ...options, schedule }, decisionLog))?.message;
-    const schedule = await smallest(attempt, error.message, error.schedule, runs);
-    const last = { ...options, schedule, ...(html === undefined ? {} : { html }) };
-    return (await failure(last, createDecisionLog(), true)) ?? error;
-  };
+function unhandled(thrown: unknown, { faults }: Options): readonly string[] {
+  const isFault =
+    thrown instanceof ClientError && ["timeout", "undetermined"].includes(thrown.reason);
+  if (!isFault || !Array.isArray(faults) || !faults.some(isCallFault)) return [];
+  return [
+    "Any call can fail until heal(). Handle this error, or use arbitraryScenario({ faults: FAULT_NAMES }).",
+  ];
 }
 
 const problemOfAmbient = (ambient: Ambient): string | undefined =>

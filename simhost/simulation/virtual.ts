@@ -149,17 +149,40 @@ class Timer {
   }
 }
 
+/** The fields of Node's `Timeout` and `Immediate`. */
+interface RealTimer {
+  readonly _onTimeout?: Act;
+  readonly _onImmediate?: Act;
+  readonly _idleTimeout?: number;
+  readonly _timerArgs?: unknown[];
+  readonly _argv?: unknown[];
+}
+
+/** Moves a new real timer to virtual time. nock 14 keeps the real functions when it is loaded. */
+export function makeVirtual(timer: RealTimer, process: SimulatedProcess): void {
+  const { _onTimeout, _onImmediate: act = _onTimeout!, _idleTimeout: ms = 0 } = timer;
+  const { _timerArgs, _argv: args = _timerArgs ?? [] } = timer;
+  substitutes.set(timer, new Timer(process, () => act(...args), ms, false));
+  // Node has not scheduled it yet.
+  const clear = _onTimeout === undefined ? realClearImmediate : realClearTimeout;
+  void Promise.resolve(timer as never).then(clear);
+}
+
+const substitutes = new WeakMap<object, Timer>();
+
 /** Timers set outside the simulation are passed to the real function. */
 const clearing =
   <T>(original: (timer: T) => void): Callable =>
   (timer: T | Timer) => {
+    substitutes.get(timer as object)?.close();
     if (timer instanceof Timer) timer.close();
     else original(timer);
   };
 
 // Captured at load time, before traps replace them.
-const clearTimer = clearing(clearTimeout);
-const clearTurn = clearing(clearImmediate);
+const [realClearTimeout, realClearImmediate] = [clearTimeout, clearImmediate];
+const clearTimer = clearing(realClearTimeout);
+const clearTurn = clearing(realClearImmediate);
 
 async function pause(
   process: SimulatedProcess,

@@ -2,7 +2,7 @@ import { Readable } from "node:stream";
 import timers from "node:timers";
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import { connectTxn, type TxnClient } from "rutile/client";
+import { type Snapshot } from "rutile/client";
 import { simulate, type Simulation } from "rutile/sim";
 import { suite } from "../harness.ts";
 import { failureOf, SMALL } from "./programs.ts";
@@ -159,7 +159,7 @@ test("a killed process does not go on with the clock or the clients of another",
       const before = calls;
       await sleep(200);
       assert.equal([calls > 0, calls], [true, before + Number(mock === sleeping)]);
-      await txn.put("k", "no lock is left");
+      await txn.put("k", "its locks expire");
     }
   }, SMALL);
 });
@@ -184,13 +184,13 @@ test("fc.pre skips the input", async () => {
   assert.equal([failed, numSkips], [false, 1]);
 });
 
-test("a client of an earlier simulation is named, even if the program swallows the error", async () => {
-  let client: TxnClient | undefined;
-  const body = (): Promise<unknown> =>
-    (client ??= connectTxn("127.0.0.1:2379").client).put("a", "b").catch(String);
+test("a snapshot of an earlier simulation is named, even if the program swallows the error", async () => {
+  let snapshot: Snapshot | undefined;
+  const body = async ({ txn }: Simulation): Promise<unknown> =>
+    (snapshot ??= await txn.snapshot()).get("a").catch(String);
   await simulate(body, SMALL);
   const { message } = await failureOf(body, SMALL);
-  assert.match(message, /^the call at .*background\.test.* uses a client of an earlier simulation/);
+  assert.match(message, /^the call at .*background\.test.* snapshot, .* of an earlier simulation/);
 });
 
 test("the sleep of an earlier simulation is named", async () => {

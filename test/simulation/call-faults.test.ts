@@ -1,11 +1,13 @@
 import * as assert from "uvu/assert";
 import fc from "fast-check";
+import { connectTxn } from "rutile/client";
 import { open } from "rutile/embedded";
 import {
   CALL_FAULT_NAMES,
   ClientError,
   Coverage,
   FAULT_NAMES,
+  type FaultName,
   simulate,
   simulateEachFault,
   type Simulation,
@@ -55,9 +57,9 @@ test("raw writes fail with and without their effect, also in a keyspace", async 
   coverage.demand("undetermined 0", "undetermined 1", "timeout 0", "timeout 1", "timeout 2");
 });
 
-test("an embedded database, a lock and a watch with a timeout meet their errors", async () => {
+test("a new client, a lock and a watch with a timeout meet their errors", async () => {
   const { coverage } = await simulateEachFault(async ({ sometimes }) => {
-    const { client } = await open("data");
+    const { client } = connectTxn("127.0.0.1:1");
     const locked = await outcomeOf(
       client.transaction((t) => t.put("key", "x"), { pessimistic: true }),
     );
@@ -88,7 +90,7 @@ test("an old snapshot expires", async () => {
 test("injected waiting does not count against the limit, but the program's own does", async () => {
   await simulateEachFault(put, { limitMs: 200 });
   const endless = async (sim: Simulation): Promise<void> => {
-    for (await put(sim); ; await sim.sleep(100)) await outcomeOf(sim.txn.get("key"));
+    for (await put(sim); ; await sim.sleep(500)) await outcomeOf(sim.txn.get("key"));
   };
   const { message } = await failureOf(endless, {
     ...SMALL,
@@ -158,23 +160,34 @@ test("heal ends pauses and outages", async () => {
   );
 });
 
-test("a stall beside a process that polls takes few events, on any cluster", async () => {
-  const program = async (sim: Simulation): Promise<void> => {
-    void sim.process(async ({ txn, sleep }) => {
-      for (; ; await sleep(50)) await outcomeOf(txn.get("other"));
-    });
-    if ((await put(sim)) === "undetermined") throw new Error("stalled");
-  };
-  const error = await simulateEachFault(program, FAILURES).catch((thrown: unknown) => thrown);
-  assert.instance(error, SimulationError);
-  for (const [size, most] of [
-    [1, 600],
-    [3, 6000],
-  ] as const) {
-    const options = { ...(error as SimulationError).options, stores: size, members: size };
-    const { events, virtualMs } = await simulate((sim) => program(sim).catch(String), options);
-    assert.ok(virtualMs > 40_000 && events < most, `${events} events in ${virtualMs} ms`);
+test("an embedded database has no failed calls, but its process crashes", async () => {
+  const { coverage } = await simulateEachFault(async ({ process, sometimes }) => {
+    const { client } = await open(":memory:");
+    const book = (name: string) =>
+      client.transaction(async (t) => (await t.get("seat")) ?? t.put("seat", name));
+    sometimes("a crash", (await process(() => Promise.all([book("a"), book("b")]))) === undefined);
+  });
+  coverage.demand("commit: conflict");
+  await simulateEachFault(async (sim) => {
+    await put(sim);
+    await (await open("data")).client.put("other", "x");
+  }, FAILURES);
+});
+
+test("scenarios in which a process may crash list process-crashes", () => {
+  for (const maxFaults of [undefined, 2]) {
+    const all = fc
+      .sample(arbitraryScenario({ maxFaults }), 100)
+      .filter(({ faults }) => faults.includes("call-crashes"));
+    assert.ok(all.length > 0);
+    for (const { faults } of all)
+      assert.ok(faults.includes("process-crashes") && faults.length <= (maxFaults ?? 4));
   }
+  const timed: readonly FaultName[] | "drawn" = fc.sample(
+    arbitraryScenario({ faults: FAULT_NAMES }),
+    1,
+  )[0]!.faults;
+  assert.not.ok(timed.includes("call-crashes" as FaultName));
 });
 
 test("null in place of the options is refused with the name of the function", async () => {
@@ -212,9 +225,11 @@ test("a schedule repeats its run, and shrinks to the faults that matter", async 
     },
   );
   const { errorInstance } = await fc.check(property, { seed: 1 });
-  const { schedule, message } = await (errorInstance as SimulationError).shrink();
-  // A second fault may decide which process gets the lease.
-  assert.ok(schedule.strikes.length <= 2);
+  const { schedule, message, options } = await (errorInstance as SimulationError).shrink();
+  for (const i of schedule.strikes.keys()) {
+    const fewer = { ...schedule, strikes: schedule.strikes.toSpliced(i, 1) };
+    await simulate((sim) => lease(sim, true), { ...options, schedule: fewer });
+  }
   assert.match(message, /process \d is paused/);
 });
 

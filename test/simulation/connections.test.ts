@@ -2,7 +2,7 @@
 import * as assert from "uvu/assert";
 import { type ClientError, connectTxn, type TxnClient } from "rutile/client";
 import { open } from "rutile/embedded";
-import { simulate } from "rutile/sim";
+import { simulate, simulateEachFault, type Simulation } from "rutile/sim";
 import { WHOLE } from "../../sim/base/decisions/schedule.ts";
 import { suite } from "../harness.ts";
 
@@ -36,6 +36,47 @@ for (const [name, connect] of Object.entries(CONNECT)) {
     assert.equal(value, ["cancelled", "cancelled", "49", "49"]);
   });
 }
+
+const early = connectTxn("127.0.0.1:1");
+let lazy: TxnClient | undefined;
+let embedded: TxnClient | undefined;
+const SHARED: Record<string, (first: Simulation) => Promise<TxnClient>> = {
+  "connected at load": async () => early.client,
+  "connected on first use": async () => (lazy ??= connectTxn("127.0.0.1:1").client),
+  "opened on first use": async () => (embedded ??= (await open(":memory:")).client),
+  "of the first process": async ({ txn }) => txn,
+  "of a keyspace": async ({ keyspace }) => keyspace("shop").txn,
+};
+
+for (const [name, clientOf] of Object.entries(SHARED)) {
+  test(`a process crashes at its calls of a client ${name}, in every run`, async () => {
+    const { coverage, untried } = await simulateEachFault(
+      async (sim) => {
+        const client = await clientOf(sim);
+        assert.is(await client.get("order"), undefined);
+        await sim.process(() => client.put("order", "x").then(() => client.put("mail", "x")));
+        await sim.heal();
+        sim.sometimes(`${(await client.batchGet(["order", "mail"])).length} keys`);
+      },
+      { faults: ["call-crashes"], keyspace: "shop" },
+    );
+    coverage.demand("0 keys", "1 keys", "2 keys");
+    assert.is(untried, 0);
+  });
+}
+
+test("a process closes a shared client for itself, and the first process for all", async () => {
+  const { client, close } = early;
+  await simulate(async ({ process, sleep }) => {
+    const watching = process(() => reasonOf(client.watch({ prefix: "k" }).next()));
+    assert.is(await process(() => (close(), reasonOf(client.get("a")))), "cancelled");
+    assert.is(await reasonOf(client.get("a")), "done");
+    assert.is(await Promise.race([watching, sleep(200)]), undefined);
+    close();
+    assert.is(await watching, "cancelled");
+  }, SMALL);
+  close();
+});
 
 for (const keyspace of [[], ["shop"]]) {
   test(`databases are separate, with ${keyspace.length} keyspaces`, async () => {

@@ -43,10 +43,10 @@ test("a message tells the end of a long story, and the error all of it", async (
   });
   assert.ok(failure.story.some((line) => line.endsWith("line 1")));
   assert.is(failure.story.at(-1)?.endsWith("line 100"), true);
-  const left = failure.story.length - 40;
-  assert.match(failure.message, `(${left} lines before these are in the error's \`story\`)\n`);
-  assert.not.match(failure.message, /line 60\n/);
-  assert.match(failure.message, /line 61\n/);
+  const left = failure.story.length - 53;
+  assert.match(failure.message, `(the error's \`story\` has ${left} more events)\n`);
+  assert.not.match(failure.message, /line 47\n/);
+  assert.match(failure.message, /line 48\n/);
 });
 
 test("a line that repeats is shown once, so that it does not hide the earlier ones", async () => {

@@ -1,4 +1,9 @@
 import fc from "fast-check";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { gunzipSync } from "node:zlib";
+import { decode } from "@msgpack/msgpack";
 import * as assert from "uvu/assert";
 import type { Snapshot, TxnClient } from "rutile/client";
 import { codecs, simulate, type Simulation, subspace } from "rutile/sim";
@@ -140,6 +145,39 @@ test("mistakes in an invariant are named", async () => {
     assert.match((await failureOf(body, { ...SMALL, setup, invariant: wrong })).message, text);
   for (const options of [{ invariant: {} as never }, { invariant, ttl: true }])
     assert.instance(await simulate(body, options).catch((error: unknown) => error), TypeError);
+});
+
+test("an invariant's scans have their limit, in pages and in both directions", async () => {
+  const setup = async ({ txn }: Simulation): Promise<void> => {
+    for (const key of "abcde") await txn.put(key, "x");
+    await txn.delete("b");
+  };
+  let seen = "";
+  const invariant = async (snapshot: Snapshot): Promise<void> => {
+    for (const options of [{ limit: 3 }, { reverse: true }, { reverse: true, end: "e", limit: 1 }])
+      for await (const { key } of snapshot.scan({ ...options, pageSize: 2 }))
+        seen += String.fromCharCode(...key);
+  };
+  await simulate(async () => undefined, { ...SMALL, setup, invariant });
+  assert.is(seen, "acdedcad");
+});
+
+test("the timeline marks the commit that broke the invariant, also if the program throws later", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "rutile-"));
+  const options = { ...SMALL, html: join(folder, "run.html"), invariant: () => false };
+  const { message } = await failureOf(async ({ txn, sleep }) => {
+    await txn.put("bad", "x");
+    await sleep(2000);
+    throw new Error("later");
+  }, options);
+  const film = /id="film">([^<]+)/.exec(readFileSync(options.html, "utf8"))![1]!;
+  rmSync(folder, { recursive: true });
+  const { violation } = decode(gunzipSync(Buffer.from(film, "base64"))) as {
+    violation: { timeUs: number };
+  };
+  assert.ok(
+    Math.abs(violation.timeUs / 1e6 - Number(/([\d.]+)s .*commit of bad/.exec(message)![1])) < 0.01,
+  );
 });
 
 test.run();

@@ -29,7 +29,7 @@ test("a message has the commits next to each other line, and the story has all",
   const message = whole.replaceAll(/^ {23}.*\n/gm, "");
   assert.is(story.filter((line) => line.endsWith("has succeeded")).length, 60);
   assert.match(message, /\["orders",10\] has succeeded\n.*crash\n.*\["orders",11\] has succeeded/);
-  assert.match(message, /\["orders",2\d\].*\n *… 2\d more commits\n.*\["orders",4\d\]/);
+  assert.match(message, /\["orders",60\].*\n.* has \d+ more events/);
 });
 
 test("a shortened log uses its room, counts what it omits, and keeps related commits", () => {
@@ -84,19 +84,15 @@ test("changes of leader do not displace the lines of the processes", () => {
 });
 
 test("a message has undetermined commits from before its last lines, and few calls to PD", async () => {
-  const { message, story } = await failureOf(async ({ txn, note }) => {
+  const { message } = await failureOf(async ({ txn, note }) => {
     for (let id = 1; id <= 10; id++) await orders.put(txn, [id], "new");
     note("commit of k is undetermined: no answer");
     for (let i = 1; i <= 50; i++) note(`line ${i}`);
     for (let i = 1; i <= 50; i++) note(`no answer from pd ${i} to Tso`);
     throw new Error("wrong");
   });
-  const left = story
-    .filter((line) => /^ *\d/.test(line))
-    .findIndex((line) => line.endsWith("line 16"));
-  const start = `k is undetermined: .*\\n\\(${left} lines before .*\\n.*line 16\\n`;
-  assert.match(message, new RegExp(start));
-  assert.match(message, "… 46 more unanswered calls to PD");
+  assert.match(message, /k is undetermined: .*line 50\n/s);
+  assert.ok(message.split("no answer from pd").length < 5, message);
 });
 
 test("the command keeps five undetermined commits from the middle of a long log", () => {

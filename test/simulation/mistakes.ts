@@ -125,7 +125,7 @@ export const MISTAKES: Readonly<Record<string, Program>> = {
             if (isWrong || (await t.get("done")) === undefined) await increment(t, "done");
           });
         }
-        await own.sleep(500);
+        await own.sleep(2000);
       }
     };
     await Promise.all([0, 1].map(() => process((own) => insist(() => worker(own)), RESTART)));

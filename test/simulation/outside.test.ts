@@ -1,9 +1,11 @@
 import { readFile as readWith, statSync } from "node:fs";
 import { readFile } from "node:fs/promises";
+import { ServerResponse } from "node:http";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import * as assert from "uvu/assert";
 import { connectRaw, connectTxn } from "rutile/client";
+import { open } from "rutile/embedded";
 import { simulate, type SimulatedProcess } from "rutile/sim";
 import { suite } from "../harness.ts";
 import { CALM, failureOf } from "./programs.ts";
@@ -16,7 +18,6 @@ const realSleep = promisify(setTimeout);
 
 const REAL: readonly (readonly [name: string, wait: () => Promise<unknown>])[] = [
   ["readFile", () => readFile(file)],
-  ["SubtleCrypto.digest", () => crypto.subtle.digest("SHA-256", new Uint8Array(1))],
   ["setTimeout", () => realSleep(1)],
 ];
 
@@ -105,16 +106,25 @@ test("code that connects by itself reaches the simulated cluster", async () => {
   assert.is(value, "118,97,108,117,101");
 });
 
-test("a client that was connected before is told from the simulation's", async () => {
-  const { client, close } = connectTxn(["127.0.0.1:1"]);
-  for (const ambient of ["refuse", "simulate"] as const) {
-    const failure = await failureOf(() => client.timestamp(), { ...CALM, ambient });
-    assert.match(
-      failure.message,
-      /^a client was connected outside .* at .*outside\.test\.js:\d+:\d+/,
+test("a real embedded database is refused", async () => {
+  const { client, close } = await open(":memory:");
+  const { message } = await failureOf(() => client.put("a", "b")).finally(close);
+  assert.match(message, /^a database or transaction was opened outside .*; open it inside/);
+});
+
+test("a wait for a crashed process names the crash, also while another process polls", async () => {
+  for (const pollMs of [1, 10_000]) {
+    const { message } = await failureOf(
+      async ({ process, sleep }) => {
+        new ServerResponse({ method: "GET" } as never).writeHead(200);
+        void sleep(pollMs);
+        await new Promise((resolve) => process((own) => own.sleep(10).then(resolve)).kill());
+      },
+      { ...CALM, ambient: "simulate", limitMs: 500 },
     );
+    assert.match(message, "process 2 began before its crash");
+    assert.not.match(message, "writeHead");
   }
-  close();
 });
 
 test.run();

@@ -151,7 +151,7 @@ test("an early crash is shown with what its process did last", async () => {
     worker.kill();
     for (let i = 0; i < 50; i++) note(`line ${i}`);
   });
-  shows(report, /never reaches its commit\n.*\nput last = 1\n.*process 2 is killed\n\(\d+ lines/);
+  shows(report, /never reaches its commit\n.*\nput last = 1\n.*process 2 is killed\n/);
   assert.not.match(report, "early");
 });
 
@@ -166,6 +166,51 @@ test("polling is shown once for each result, and a watch with its events", async
   });
   shows(report, /\(\d\d times until .*\n.*\nget done = nothing/, /watch event\n.*\nput done = yes/);
   assert.ok(report.split("\n").length < 35, report);
+});
+
+test("a long run's report fits a screen, and has the early write that the failure concerns", async () => {
+  for (const isNamed of [true, false]) {
+    const { message } = await failureOf(async ({ txn, process, sleep }) => {
+      void process(async (own) => {
+        for (; ; await own.sleep(20))
+          await own.txn.scan({ start: "job/", end: `job/${own.nowMs()}` }).next();
+      });
+      for (let i = 0; i < 60; i++) await txn.put(`order/o${i}`, "new").then(() => sleep(10));
+      if (!isNamed) await txn.get("order/o7");
+      throw new Error(isNamed ? "o7 is not paid" : "not paid");
+    }, SMALL);
+    shows(message, "put order/o7 = new");
+    assert.ok(message.split("\n").length <= 60 && message.split("scan ").length <= 2, message);
+  }
+});
+
+test("a write that a watcher has missed is named, and one that it has received is not", async () => {
+  for (const start of ["now", "list", "snapshot"]) {
+    const report = await reportOf(async ({ txn, process, sleep }) => {
+      await txn.put("price", "1");
+      void process(async (own) => {
+        const list = await own.txn.snapshot();
+        await list.get("price");
+        await own.sleep(200);
+        const options = {
+          from: start === "list" ? list.timestamp : undefined,
+          snapshot: start === "snapshot",
+        };
+        for await (const _ of own.txn.watch({ prefix: "price", ...options }));
+      });
+      await sleep(100);
+      await txn.put("price", "2");
+      await sleep(3000);
+    });
+    if (start !== "now") assert.not.match(report, "Possible cause");
+    else
+      shows(
+        report,
+        "process 2 watches price, but has not received the write of T3",
+        "in T2. Its watch T4 starts after",
+        "watch prefix price from now",
+      );
+  }
 });
 
 test("values are short and on one line, and show where they differ", () => {

@@ -69,12 +69,19 @@ export class Course {
   readonly world: World;
   readonly #supervisor: Supervisor;
   readonly #testsOnlyProgram: boolean;
+  readonly #skipsTime: boolean;
   #faults: "to come" | "on" | "over" = "to come";
   #hasTimedFaults = false;
   /** Resolves the pending calls of `heal`. */
   #healing: (() => void)[] = [];
 
-  constructor(world: World, options: CompleteOptions, observer: Observer | undefined) {
+  constructor(
+    world: World,
+    options: CompleteOptions,
+    observer: Observer | undefined,
+    skipsTime: boolean,
+  ) {
+    this.#skipsTime = skipsTime;
     this.world = world;
     this.#testsOnlyProgram = testsOnlyProgram(options);
     this.#supervisor = new Supervisor(world, options.processes, observer);
@@ -123,9 +130,10 @@ export class Course {
   /** Runs the world for a short time, or skips to its next event. */
   async step(deadlineUs: number): Promise<void> {
     const { world } = this;
-    const { waits, polling, busyUntilUs } = callFaults(world);
-    const isStalled = waits.isWaiting && polling.unchangedUs > STALLED_US;
-    faultLimits(world).quietUntilUs = isStalled ? Infinity : 0;
+    if (!this.#skipsTime) return runUntil(world, world.timeUs + STEP_US);
+    const { waits, unchangedUs, busyUntilUs, quietUntilUs } = callFaults(world);
+    const isStalled = waits.isWaiting && unchangedUs > STALLED_US;
+    faultLimits(world).quietUntilUs = isStalled ? Infinity : quietUntilUs;
     const onlyProgram = this.#testsOnlyProgram;
     if ((onlyProgram || isStalled) && world.timeUs >= busyUntilUs) {
       const limitUs = waits.isWaiting ? Infinity : deadlineUs;
@@ -140,7 +148,8 @@ export class Course {
     const { world } = this;
     if (callFaults(world).waits.isWaiting) return;
     if (this.#healing.length === 0) {
-      if (this.#hasTimedFaults || !this.#testsOnlyProgram) await skipIdleTime(world, deadlineUs);
+      if (this.#skipsTime && (this.#hasTimedFaults || !this.#testsOnlyProgram))
+        await skipIdleTime(world, deadlineUs);
       return;
     }
     // Other processes may go on writing.

@@ -11,6 +11,7 @@ import { asyncAudit } from "../../workloads/async-client.ts";
 import { clearPresentLocks } from "../../workloads/leftovers.ts";
 import { libraryOf } from "../../workloads/library.ts";
 import { RECOVERY_MS } from "./options.ts";
+import type { Moment } from "./picture.ts";
 import { EVERYBODY } from "../../cluster/left-out.ts";
 import { convergenceGoal } from "../../checkers/convergence.ts";
 import { transactionAuthors } from "../../checkers/authors.ts";
@@ -18,12 +19,17 @@ import type { Violation } from "../../kernel/violation.ts";
 import { emit } from "../../kernel/run-state.ts";
 import { RUN_CONVERGED } from "../../cluster/phases.ts";
 
+export interface Finding {
+  readonly problem: string;
+  readonly at?: Moment | undefined;
+}
+
 /** The host's checks of a program's calls and commits. */
 export interface Reviewer {
   /** Called before the first process starts. */
   start(world: World): void;
   /** Called after `conclude`. Returns what is wrong with the program, if anything is. */
-  finish(): Promise<string | undefined>;
+  finish(): Promise<Finding | undefined>;
 }
 
 /** Far longer than locks live, unless a program asks for more. */

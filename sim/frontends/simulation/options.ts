@@ -83,10 +83,17 @@ export function completed(options: SimulationOptions): CompleteOptions {
   // A test may add `replicas` to a generated scenario, which often has one store.
   return {
     ...whole,
+    faults: withAimedCrashes(whole.faults),
     replicas,
     stores: whole.stores === 1 && replicas > 1 ? replicas : whole.stores,
   };
 }
+
+/** Generated scenarios list both names, for tests that ask whether a process may crash. */
+const withAimedCrashes = (faults: CompleteOptions["faults"]): CompleteOptions["faults"] =>
+  Array.isArray(faults) && faults.includes("call-crashes")
+    ? (faults as readonly AnyFaultName[]).filter((name) => name !== "process-crashes")
+    : faults;
 
 /** What is wrong with them, in a line, if anything is. */
 export function problemOf(options: CompleteOptions): string | undefined {

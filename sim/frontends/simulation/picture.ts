@@ -5,8 +5,19 @@ import { develop } from "../../runs/timeline/assemble.ts";
 import type { Recorder } from "../../runs/timeline/recorder.ts";
 import type { World } from "../../kernel/world.ts";
 
+/** When a process has caused a failure that was found later. */
+export interface Moment {
+  readonly timeUs: number;
+  readonly process: string | undefined;
+}
+
 /** `problem` is what the program has found; what the engine has broken is marked by itself. */
-export function pictureOf(world: World, timeline: Recorder, problem: string): Uint8Array {
+export function pictureOf(
+  world: World,
+  timeline: Recorder,
+  problem: string,
+  at?: Moment,
+): Uint8Array {
   const { trace, checks } = world;
   // For the engine nothing is violated, and the run goes on.
   const marked = {
@@ -14,6 +25,13 @@ export function pictureOf(world: World, timeline: Recorder, problem: string): Ui
     trace: { ...trace, lines: trace.lines.slice(), onLine: undefined },
     checks: { ...checks },
   };
-  violated(marked, "a check of the program", problem, {});
+  const about = at?.process === undefined ? {} : { nodes: [at.process] };
+  violated(
+    { ...marked, timeUs: at?.timeUs ?? world.timeUs },
+    "a check of the program",
+    problem,
+    about,
+  );
+  marked.trace.lines.sort((a, b) => a.timeUs - b.timeUs);
   return encodeTimeline(develop(marked, timeline, "simulation"));
 }

@@ -78,6 +78,8 @@ export interface Seat {
 }
 
 const SPLIT_WITHIN_MS = 20_000;
+/** Timed faults may delay the call of an embedded database, as a disk can. They then let it end. */
+const QUIET_US = 10_000_000;
 
 /** The process joins the network of `world` for its `life`th life; the first is 1. */
 export function processOf(
@@ -116,7 +118,7 @@ export function processOf(
     monotonicMs: () => readClock(guest.clock, world.timeUs).monotonicMs,
     // Never for no time at all: whoever waits for others in a loop must let time pass.
     sleep(ms) {
-      interceptor?.noteSleep(ms);
+      interceptor?.noteSleep();
       return ports.clock.sleep(ms === 0 ? 1 : ms, undefined);
     },
     random: () => random(),
@@ -156,6 +158,7 @@ function portsOf(
       // An outage has its own lines.
       if (!answer.ok && answer.reason === "lost" && interceptor?.process.isCutOff !== true) {
         tellLost(world, name, to?.name ?? "nobody", request);
+        if (callFaults(world).isEmbedded) callFaults(world).quietUntilUs = world.timeUs + QUIET_US;
       }
       return answer;
     });

@@ -4,6 +4,7 @@ import { lostJob } from "../batch/summary.ts";
 import { type PlannedFaultEvent, type Schedule, WHOLE } from "../../base/decisions/schedule.ts";
 import { type DecisionLog, createDecisionLog } from "../../base/decisions/decision-log.ts";
 import { isRequestFault } from "../../faults/requests.ts";
+import { needed } from "../shrink/ddmin.ts";
 import { shrink } from "../shrink/shrink.ts";
 import { type Failure, signatureOf } from "../shrink/signature.ts";
 import { Trials } from "../shrink/trials.ts";
@@ -17,6 +18,7 @@ export async function smallest(
   problem: string,
   schedule: Schedule,
   runs: number,
+  isCalm: boolean,
 ): Promise<Schedule> {
   const workers: Workers = {
     count: 1,
@@ -40,7 +42,15 @@ export async function smallest(
   };
   // A request triggers its fault at any time, so no run is spent on rounding that time.
   const strikes = schedule.strikes.map((one) => (isAimed(one) ? { ...one, atUs: 0 } : one));
-  const best = await shrink({ trials, take, onStep: () => undefined }, { ...schedule, strikes });
+  const withOnly = (left: readonly PlannedFaultEvent[]): Schedule => ({
+    ...schedule,
+    strikes: left,
+  });
+  // The delays of a calm cluster are not in a report, so no run is spent on removing them.
+  const best =
+    isCalm && strikes.every(isAimed)
+      ? withOnly(await needed(strikes, (lists) => trials.firstFailing(lists.map(withOnly))))
+      : await shrink({ trials, take, onStep: () => undefined }, withOnly(strikes));
   if (!best.strikes.some(isAimed)) return best;
   const aimed = (await take(best, () => false)).strikes.filter(isAimed);
   return { ...best, strikes: [...best.strikes.filter((one) => !isAimed(one)), ...aimed] };

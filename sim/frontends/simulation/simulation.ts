@@ -17,9 +17,10 @@ import { conclude, type Reviewer } from "./ending.ts";
 import { callFaults } from "./calls/call-faults.ts";
 import type { Target } from "./calls/choices.ts";
 import { type Reached, reachedIn } from "./calls/outcomes.ts";
+import type { Caller } from "./calls/targets.ts";
 import { Course, type Simulation, STEP_US } from "./course.ts";
 import { isCallFault } from "./faults.ts";
-import { pictureOf } from "./picture.ts";
+import { type Moment, pictureOf } from "./picture.ts";
 import { type CompleteOptions, RECOVERY_MS, scenarioOf } from "./options.ts";
 import { relaxTimers, testsOnlyProgram } from "./single-store.ts";
 import { nameStoresIn } from "./store-names.ts";
@@ -37,6 +38,8 @@ export interface Watch {
   drain(steps: () => number): Promise<void>;
   /** Whether the code has used a real resource, which invalidates the run. */
   isSpoilt(): boolean;
+  /** The error that has spoilt the run. */
+  readonly caught: Error | undefined;
   /** One line on what the code waits for outside the simulation. */
   whyIdle(): string;
 }
@@ -72,6 +75,9 @@ export interface Witnesses {
   /** Traces the calls of the code. */
   readonly observer: Observer | undefined;
   readonly reviewer: Reviewer;
+  readonly caller: Caller;
+  /** False in the tests that compare a run with one in which the servers get every tick. */
+  readonly skipsTime?: boolean | undefined;
 }
 
 /** How the code has ended. */
@@ -93,7 +99,7 @@ export async function runSimulation<T>(
   body: (simulation: Simulation) => Promise<T>,
   options: CompleteOptions,
   watch: Watch,
-  { decisionLog, timeline, observer, onTarget, reviewer }: Witnesses,
+  { decisionLog, timeline, observer, onTarget, reviewer, caller, skipsTime = true }: Witnesses,
   plugins: Plugins = new Map(),
 ): Promise<SimulationRun<T>> {
   const scenario = scenarioOf(options);
@@ -120,9 +126,9 @@ export async function runSimulation<T>(
   startServers(world, world.stores);
   await converge(world, RECOVERY_MS, "the cluster was started");
   const listed = options.faults === "drawn" ? [] : options.faults;
-  callFaults(world).enable(listed.filter(isCallFault), onTarget);
+  callFaults(world).enable(listed.filter(isCallFault), caller, onTarget);
   reviewer.start(world);
-  const course = new Course(world, options, observer);
+  const course = new Course(world, options, observer, skipsTime);
   const program = async (): Promise<T> => {
     const simulation = course.simulation();
     await setup?.(simulation);
@@ -138,9 +144,9 @@ export async function runSimulation<T>(
   const end = await follow(course, program, options.limitMs * 1000, watch);
   const { length } = trace.lines;
   const endUs = world.timeUs;
-  const draw = (text: string | undefined): Uint8Array | undefined =>
-    timeline === undefined || text === undefined ? undefined : pictureOf(world, timeline, text);
-  const atEnd = draw(problemOf(end));
+  const draw = (text: string | undefined, at?: Moment): Uint8Array | undefined =>
+    timeline === undefined || text === undefined ? undefined : pictureOf(world, timeline, text, at);
+  const atEnd = draw(problemOf(end) ?? watch.caught?.message);
   course.endCallFaults();
   const violation = await conclude(world);
   const found = await reviewer.finish();
@@ -154,7 +160,9 @@ export async function runSimulation<T>(
     lines: failed ? trace.lines.slice(0, length) : trace.lines,
     reached: reachedIn(world),
     endUs,
-    picture: atEnd ?? draw(violation?.text ?? found),
+    picture: found?.at
+      ? draw(found.problem, found.at)
+      : (atEnd ?? draw(violation?.text ?? found?.problem)),
   };
 }
 

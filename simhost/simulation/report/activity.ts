@@ -55,13 +55,16 @@ export interface Write {
 export interface Remark {
   readonly type: "remark";
   readonly text: () => string;
+  /** The raw keys that it writes. */
+  readonly keys?: readonly Key[];
 }
 
 export type Step = Get | Scan | Write | Remark;
 
 /** Mutable: one attempt of a transaction, a snapshot, a watch's event, or a call of a client. */
 export interface Activity {
-  readonly kind: "transaction" | "snapshot" | "call" | "raw call" | "watch event";
+  readonly kind:
+    "transaction" | "snapshot" | "call" | "raw call" | "start of a watch" | "watch event";
   readonly process: string;
   /** Undefined for raw keys. */
   readonly cluster: Cluster | undefined;
@@ -78,6 +81,20 @@ export interface Activity {
   /** Its last event: the time, the number of log lines before it, and its place among all. */
   last: { readonly timeUs: number; readonly lines: number; readonly order: number };
 }
+
+/** The keys that a step has named or found. */
+export function keysOfStep(step: Step): readonly Key[] {
+  if (step.type === "remark") return step.keys ?? [];
+  return step.type === "scan" ? [...step.pairs.keys()] : [step.key];
+}
+
+export const keysOf = ({ steps }: Activity): Key[] => steps.flatMap(({ step }) => keysOfStep(step));
+
+/** The keys that it has tried to change. */
+export const writtenBy = ({ kind, steps }: Activity): Key[] =>
+  steps.flatMap(({ step }) =>
+    kind !== "watch event" && (isWrite(step) || step.type === "remark") ? keysOfStep(step) : [],
+  );
 
 export const isWrite = (step: Step): step is Write =>
   step.type === "put" || step.type === "insert" || step.type === "delete";

@@ -1,5 +1,5 @@
 /** A snapshot that reads from the simulator's archive of versions, and so sends no message. */
-import type { Key } from "../../../engine/base/bytes.ts";
+import { type Key, keyAfter } from "../../../engine/base/bytes.ts";
 import type { Timestamp } from "../../../engine/base/timestamp.ts";
 import { misuse } from "../../../engine/client/arguments.ts";
 import type { Backoff } from "../../../engine/client/calls/backoff.ts";
@@ -46,11 +46,18 @@ export class ArchivedSnapshot extends Snapshot {
   }
 
   override page(_: Backoff, request: PageRequest): Promise<Page> {
-    const found = this.#read(this.#archive.within(this.#cluster.keys.regionRange(request)));
-    const pairs = found.map((one) =>
-      request.keysOnly ? { ...one, value: new Uint8Array() } : one,
-    );
-    return Promise.resolve({ pairs: request.reverse ? pairs.reverse() : pairs, next: undefined });
+    const { limit, reverse, keysOnly } = request;
+    const pairs: Pair[] = [];
+    for (const history of this.#archive.scan(this.#cluster.keys.regionRange(request), reverse)) {
+      const [found] = this.#read([history]);
+      if (found === undefined) continue;
+      if (pairs.push(keysOnly ? { ...found, value: new Uint8Array() } : found) === limit)
+        return Promise.resolve({
+          pairs,
+          next: reverse ? found.key || undefined : keyAfter(found.key),
+        });
+    }
+    return Promise.resolve({ pairs, next: undefined });
   }
 
   #find(key: Key): readonly Found[] {

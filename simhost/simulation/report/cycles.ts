@@ -4,6 +4,7 @@
  */
 import type { Key } from "../../../engine/base/bytes.ts";
 import { type Activity, isWrite } from "./activity.ts";
+import type { Concern } from "./concern.ts";
 import { keyText } from "./text.ts";
 import type { Versions } from "./versions.ts";
 
@@ -23,14 +24,16 @@ type Graph = Map<Activity, Map<Activity, Dependency>>;
 
 /** The search covers the last so many transactions. */
 const MAX_TRANSACTIONS = 500;
-const MAX_CYCLES = 2;
 
-/** The shortest cycles that share no transaction, first those through one of the `suspects`. */
-export function findCycles(
+/**
+ * The cycle with the weightiest key, among those through one of the `suspects` if there are any.
+ */
+export function findCycle(
   activities: readonly Activity[],
   versions: Versions,
   suspects: readonly Activity[],
-): readonly Cycle[] {
+  concern: Concern,
+): Cycle | undefined {
   const tookEffect = (one: Activity): boolean => {
     if (versions.commitTsOf(one) !== undefined) return true;
     const hasEnded = one.kind !== "transaction" || one.state === "ended";
@@ -38,16 +41,12 @@ export function findCycles(
   };
   const graph = graphOf(activities.filter(tookEffect).slice(-MAX_TRANSACTIONS), versions);
   const rank = (cycle: Cycle): number => Number(!cycle.some(({ to }) => suspects.includes(to)));
-  const cycles = [...graph.keys()]
+  const weight = (cycle: Cycle): number =>
+    Math.max(...cycle.map(({ key }) => concern.weightOf(key)));
+  return [...graph.keys()]
     .map((start) => shortestCycle(graph, start))
     .filter((cycle) => cycle !== undefined)
-    .sort((a, b) => rank(a) - rank(b) || a.length - b.length);
-  const chosen: Cycle[] = [];
-  for (const cycle of cycles) {
-    const overlaps = chosen.flat().some((one) => cycle.some(({ to }) => to === one.to));
-    if (!overlaps && chosen.length < MAX_CYCLES) chosen.push(cycle);
-  }
-  return chosen;
+    .sort((a, b) => rank(a) - rank(b) || weight(b) - weight(a) || a.length - b.length)[0];
 }
 
 function graphOf(activities: readonly Activity[], versions: Versions): Graph {

@@ -6,6 +6,7 @@ import { commitLines } from "../../../sim/frontends/simulation/story.ts";
 import type { World } from "../../../sim/kernel/world.ts";
 import { sourceOf } from "../callers.ts";
 import { type Activity, isWrite } from "./activity.ts";
+import type { Concern } from "./concern.ts";
 import { describeSteps } from "./steps.ts";
 import type { Versions } from "./versions.ts";
 
@@ -59,14 +60,18 @@ function headOf({ kind, state, steps }: Activity): string {
 }
 
 /** The entry's line, and below it the source, the steps and the true outcome of its activity. */
-export function linesOf({ line, activity, isUncertain }: Entry, versions: Versions): string[] {
+export function linesOf(
+  { line, activity, isUncertain }: Entry,
+  versions: Versions,
+  concern?: Concern,
+): string[] {
   if (activity === undefined) return [line];
   const { begunUs, isolation, stack } = activity;
   const [name, source] = [versions.nameOf(activity), stack && sourceOf(stack)];
   const level = isolation === undefined ? "" : ` (${isolation} isolation)`;
   const details = [
     `${name}${level} began at ${seconds(begunUs)}${source === undefined ? "" : ` in ${source}`}`,
-    ...describeSteps(activity, versions),
+    ...describeSteps(activity, versions, concern),
   ];
   if (isUncertain === true) {
     if (versions.commitTsOf(activity) !== undefined) details.push(`in fact, ${name} has committed`);

@@ -1,110 +1,117 @@
 /** Chooses the entries of a log that an error's message shows. */
-import { ensure } from "../../../sim/base/collections.ts";
-import { isUndetermined, shortenSeries } from "../../../sim/frontends/simulation/story.ts";
-import type { Activity } from "./activity.ts";
+import type { Key } from "../../../engine/base/bytes.ts";
+import { counted } from "../../../sim/base/labels.ts";
+import { increment } from "../../../sim/frontends/simulation/calls/targets.ts";
+import { isUndetermined } from "../../../sim/frontends/simulation/story.ts";
+import { type Activity, keysOf, writtenBy } from "./activity.ts";
+import type { Concern } from "./concern.ts";
 import { type Entry, linesOf } from "./entries.ts";
-import { describeSteps } from "./steps.ts";
+import { processOf, repeatsOf } from "./repeats.ts";
 import type { Versions } from "./versions.ts";
 
-/** The entries that a message has room for, and the further room for those that are no commits. */
-const ROOM = 40;
-const ADDED_ROOM = 20;
-/** So many uncertain commits, and so many faults of processes, are shown however early they are. */
-const EARLY = 5;
+/** Weights on the scale of `Concern`. The faults of a run share theirs. */
+const FAULTS = 24;
+const UNCERTAIN = 6;
+const LAST = 4;
+/** For a note, and the activities next to it. */
+const NOTED = 0.5;
+/** A read counts less than a write, and so does an attempt that has not committed. */
+const NO_EFFECT = 0.4;
+/** Room is not filled with entries that weigh less than this part of one that did not fit. */
+const FILLER = 0.5;
 
-const PROCESS_FAULT = /^ *\S+ +(?:fault .*?\b(process \d+)|client +(process \d+) is killed$)/;
+const FAULT = /^ *\S+ +(?:fault (?:.*?\b(process \d+))?|client +(process \d+) is killed$)/;
+const OWN_LINE = /^ *\S+ +(?:client|check) /;
+const ROUTINE = /process \d+(?: is connected again| resumes|: its .* goes on)$|no answer from /;
 /** PD logs this whenever the simulator skips idle time. A fault of a clock has its own line. */
 const SKIPPED_TIME = /^ *\S+ +node +pd \d+: timestamps have followed /;
 
-const textOf = ({ line }: Entry): string => line.replace(/^ *\S+/, "");
 const timeOf = ({ line }: Entry): string => /\S+/.exec(line)![0];
 
-/** The last entries, after the earlier ones that are `named` in the message or often matter. */
+/** The entries that the message has `named`, and the weightiest others that fit in `room` lines. */
 export function excerptOf(
   whole: readonly Entry[],
   named: ReadonlySet<Activity>,
   versions: Versions,
+  concern: Concern,
+  room: number,
 ): string {
   const isNamed = ({ activity }: Entry): boolean => activity !== undefined && named.has(activity);
-  const repeats = repeatsOf(whole, isNamed, versions);
-  const distinct = [...repeats.keys()].filter(({ line }) => !SKIPPED_TIME.test(line));
-  const pinned = new Set([
-    ...distinct.filter(isNamed),
-    ...distinct.filter((one) => one.isUncertain ?? isUndetermined(one.line)).slice(-EARLY),
-    ...aroundFaults(distinct),
-  ]);
-  const room = ROOM + Math.min(ADDED_ROOM, distinct.filter((one) => one.isAdded === true).length);
-  const entries: readonly Entry[] = shortenSeries(distinct, room, (one) => pinned.has(one));
+  const repeats = repeatsOf(whole, isNamed);
+  const entries = [...repeats.keys()].filter(({ line }) => !SKIPPED_TIME.test(line));
   const show = (entry: Entry): string[] => {
-    const [line, ...details] = linesOf(entry, versions);
-    const others = repeats.get(entry) ?? [];
+    const [line, ...details] = linesOf(entry, versions, concern);
+    const others = repeats.get(entry)!;
     if (others.length === 0) return [line!, ...details];
     const until = processOf(entry) === undefined ? "" : ` until ${timeOf(others.at(-1)!)}`;
     return [`${line} (${others.length + 1} times${until})`, ...details];
   };
-  const last = entries.slice(-room);
-  if (last.length === entries.length) return last.flatMap(show).join("\n");
-  // An entry that stands for a series is not in the whole log, but the one after it is.
-  const first = whole.indexOf(last.find((one) => repeats.has(one))!);
-  const early = entries.slice(0, -room).filter((one) => pinned.has(one));
-  const gap = `(${first} lines before these are in the error's \`story\`)`;
-  return [...early.flatMap(show), gap, ...last.flatMap(show)].join("\n");
-}
-
-/** The last faults of processes, each with the activities of its process before and after it. */
-function aroundFaults(entries: readonly Entry[]): readonly Entry[] {
-  const faults = entries.filter(({ line }) => PROCESS_FAULT.test(line)).slice(-EARLY);
-  return faults.flatMap((fault) => {
-    const [, struck, killed] = PROCESS_FAULT.exec(fault.line)!;
-    const own = entries.filter(
-      (one) => one === fault || one.activity?.process === (struck ?? killed),
-    );
-    const at = own.indexOf(fault);
-    return own.slice(Math.max(0, at - 1), at + 2);
-  });
-}
-
-/** The process of an activity or of an unanswered call. */
-const processOf = ({ line, activity }: Entry): string | undefined =>
-  activity?.process ?? /(process \d+): no answer from /.exec(line)?.[1];
-
-/**
- * Maps each entry to its repetitions. Until its next write, a process repeats an unanswered call,
- * or a read that has the same result as the last time. Other lines must be adjacent.
- */
-function repeatsOf(
-  entries: readonly Entry[],
-  isNamed: (entry: Entry) => boolean,
-  versions: Versions,
-): Map<Entry, Entry[]> {
-  const repeats = new Map<Entry, Entry[]>();
-  const recent = new Map<string | undefined, Map<string, { entry: Entry; result: string }>>();
-  for (const entry of entries) {
-    const { activity } = entry;
-    const process = processOf(entry);
-    const known = ensure(recent, process, () => new Map());
-    const reads = entry.isAdded === true ? readsOf(activity!) : undefined;
-    const request = textOf(entry) + (reads ?? "");
-    const result = reads === undefined ? "" : describeSteps(activity!, versions).join("\n");
-    const last = known.get(request);
-    if (process !== undefined) recent.delete(undefined);
-    if (last?.result === result && !isNamed(entry)) {
-      repeats.get(last.entry)!.push(entry);
-      continue;
+  const weights = weightsOf(entries, versions, concern);
+  const chosen = new Map(entries.filter(isNamed).map((entry) => [entry, show(entry)]));
+  let left = room - [...chosen.values()].flat().length;
+  let least = -1;
+  for (const i of [...entries.keys()].sort((a, b) => weights[b]! - weights[a]! || b - a)) {
+    if (left <= 0 || weights[i]! <= least) break;
+    if (chosen.has(entries[i]!)) continue;
+    const lines = show(entries[i]!);
+    if (lines.length > left) least = Math.max(least, FILLER * weights[i]!);
+    else {
+      chosen.set(entries[i]!, lines);
+      left -= lines.length;
     }
-    repeats.set(entry, []);
-    const writes = activity !== undefined && reads === undefined;
-    if (process === undefined || writes) known.clear();
-    if (!writes) known.set(request, { entry, result });
   }
-  return repeats;
+  const omitted = entries.length - chosen.size;
+  const rest =
+    omitted === 0 ? [] : [`(the error's \`story\` has ${counted(omitted, "more event")})`];
+  return [...entries.flatMap((entry) => chosen.get(entry) ?? []), ...rest].join("\n");
 }
 
-/** The keys that an activity has asked for, or undefined if it has done more than read. */
-function readsOf({ steps }: Activity): string | undefined {
-  const keys = steps.map(({ step }) => {
-    if (step.type === "scan") return step.range;
-    return step.type === "get" ? step.key : undefined;
-  });
-  return keys.includes(undefined) ? undefined : JSON.stringify(keys);
+function weightsOf(entries: readonly Entry[], versions: Versions, concern: Concern): number[] {
+  const isOwn = ({ line, activity }: Entry): boolean =>
+    activity === undefined && OWN_LINE.test(line) && !ROUTINE.test(line);
+  const weights = concern.weighTexts(
+    entries.map((one) => (isOwn(one) ? one.line.replace(/^ *\S+/, "") : "")),
+  );
+  const [reads, writes] = [new Map<Key, number>(), new Map<Key, number>()];
+  let later = 0;
+  // The latest accesses of a key count most, so that one busy key does not fill the room.
+  const weigh = (keys: readonly Key[], counts: Map<Key, number>): number =>
+    [...new Set(keys)].reduce(
+      (most, key) =>
+        Math.max(most, concern.weightOf(key) / Math.sqrt((increment(counts, key) + 2) / 3)),
+      0,
+    );
+  for (const [i, entry] of [...entries.entries()].reverse()) {
+    const { activity, isUncertain = isUndetermined(entry.line) } = entry;
+    if (activity !== undefined) {
+      const hasEffect = activity.kind === "raw call" || versions.commitTsOf(activity) !== undefined;
+      weights[i] = Math.max(
+        NO_EFFECT * weigh(keysOf(activity), reads),
+        hasEffect ? weigh(writtenBy(activity), writes) : 0,
+      );
+    }
+    if (activity !== undefined || isOwn(entry)) weights[i]! += LAST / (later += 1);
+    if (entries.slice(Math.max(0, i - 1), i + 2).some(isOwn) && (activity || isOwn(entry)))
+      weights[i]! += NOTED;
+    if (isUncertain) weights[i]! += UNCERTAIN;
+  }
+  weighFaults(entries, weights);
+  return weights;
+}
+
+/** Adds the faults, and the activities of the same process just before and after each. */
+function weighFaults(entries: readonly Entry[], weights: number[]): void {
+  const faults = [...entries.keys()].filter((i) => FAULT.test(entries[i]!.line));
+  const [share, before] = [FAULTS / faults.length, [...weights]];
+  for (const at of faults) {
+    const [, struck, process = struck] = FAULT.exec(entries[at]!.line)!;
+    const isOwn = ({ activity }: Entry): boolean =>
+      activity !== undefined && activity.process === process;
+    const around = [
+      entries.findLastIndex((one, i) => i < at && isOwn(one)),
+      entries.findIndex((one, i) => i > at && isOwn(one)),
+    ].filter((i) => i >= 0);
+    for (const i of around) weights[i] = before[i]! + share / 6;
+    weights[at] = share + Math.max(0, ...around.map((i) => before[i]!));
+  }
 }

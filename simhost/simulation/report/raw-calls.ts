@@ -1,4 +1,6 @@
 /** Records the calls of a raw client. A write is recorded when it begins, as it may never end. */
+import type { Key } from "../../../engine/base/bytes.ts";
+import { keyOf } from "../../../engine/client/bytes.ts";
 import type { RawClient, Swap } from "../../../engine/client/raw/raw-client.ts";
 import { captureStack } from "../callers.ts";
 import { type Activity, copyOf } from "./activity.ts";
@@ -16,6 +18,12 @@ const WRITES = {
   compareAndSwap: 3,
 };
 
+/** `given` is a key, or a list of keys or pairs. The call itself refuses anything else. */
+const keysIn = (given: unknown): Key[] =>
+  (given instanceof Map ? [...given.keys()] : [given].flat())
+    .map((item: unknown) => [item].flat()[0])
+    .flatMap((key) => (typeof key === "string" || key instanceof Uint8Array ? [keyOf(key)] : []));
+
 export function recordRawClient(recording: Recording, process: string, client: RawClient): void {
   const begin = (): Activity => recording.begin("raw call", process, client, captureStack());
   recordReads(recording, client, begin);
@@ -24,7 +32,7 @@ export function recordRawClient(recording: Recording, process: string, client: R
       const activity = begin();
       const call = `${method}(${args.slice(0, count).map(argumentText).join(", ")})`;
       let result = " is not acknowledged";
-      recording.add(activity, { type: "remark", text: () => call + result });
+      recording.add(activity, { type: "remark", text: () => call + result, keys: keysIn(args[0]) });
       const swap = await noting(recording, activity, method, proceed(...args));
       result =
         swap?.swapped === false

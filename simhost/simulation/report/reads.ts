@@ -10,7 +10,9 @@ import { type Recording, replace } from "./recording.ts";
 export type ActivityOf = () => Activity;
 
 /** `rangeOf` needs a cluster only for a warning, which the scan itself has given. */
-const WITHOUT_WARNINGS = { options: { warnOnce: (_: string): void => undefined } } as Cluster;
+export const WITHOUT_WARNINGS: Cluster = {
+  options: { warnOnce: (_: string): void => undefined },
+} as Cluster;
 
 export function recordReads(recording: Recording, target: object, activityOf: ActivityOf): void {
   const record = (

@@ -1,23 +1,26 @@
 /** The activities of one run, and the wrapper through which a method's calls become steps. */
 import type { Cluster } from "../../../engine/client/routing/cluster.ts";
 import { connectionOf } from "../../../engine/client/connection.ts";
+import { clientOfCaller } from "../../../runtime/client/override.ts";
 import { publishedOf } from "../../../sim/checkers/published/state.ts";
 import type { World } from "../../../sim/kernel/world.ts";
 import type { CallStack } from "../callers.ts";
 import { inside, unlessCrashed } from "../context.ts";
-import { type Activity, MAX_STEPS, type ReadWindow, type Step } from "./activity.ts";
+import { type Activity, isWrite, MAX_STEPS, type ReadWindow, type Step } from "./activity.ts";
 import { errorText } from "./text.ts";
+import type { Watching } from "./watches.ts";
 
-/** Beyond this number, the older half is forgotten. */
+/** Beyond this number, half are forgotten, old reads first. */
 const MAX_ACTIVITIES = 20_000;
 
-const EARLIER_CLIENT =
-  "uses a client of an earlier simulation; connect anew in each simulation, and keep no client in a module's variable";
+const EARLIER_OBJECT =
+  "uses a transaction, snapshot, scan or watch of an earlier simulation; begin it anew in each one";
 const CLIENT_IN_INVARIANT = "uses a client, but an invariant must read from its snapshot";
 
 export class Recording {
   readonly world: World;
-  readonly activities: Activity[] = [];
+  activities: Activity[] = [];
+  readonly watches: Watching[] = [];
   /** The guard's name for this simulation, once its program has ended. */
   ended: object | undefined;
   #order = 0;
@@ -41,8 +44,7 @@ export class Recording {
       state: "open",
       last: this.#now(),
     };
-    if (this.activities.push(activity) > MAX_ACTIVITIES)
-      this.activities.splice(0, MAX_ACTIVITIES / 2);
+    if (this.activities.push(activity) > MAX_ACTIVITIES) this.#forget();
     return activity;
   }
 
@@ -89,10 +91,16 @@ export class Recording {
       if (this.ended === undefined || here === undefined)
         return unlessCrashed(() => around(proceed, ...args));
       const error = here.refuse(
-        here.simulation === this.ended ? CLIENT_IN_INVARIANT : EARLIER_CLIENT,
+        here.simulation === this.ended ? CLIENT_IN_INVARIANT : EARLIER_OBJECT,
       );
       return error === undefined ? proceed(...args) : Promise.reject(error);
     });
+  }
+
+  #forget(): void {
+    const isKept = ({ steps }: Activity, index: number): boolean =>
+      index > 0.75 * MAX_ACTIVITIES || steps.some(({ step }) => isWrite(step));
+    this.activities = this.activities.filter(isKept).slice(-MAX_ACTIVITIES / 2);
   }
 
   #now(): Activity["last"] {
@@ -109,6 +117,9 @@ export function replace<Args extends unknown[], Result>(
 ): void {
   const methods = Object.getPrototypeOf(target) as Record<string, (...args: Args) => Result>;
   const proceed = (...args: Args): Result => methods[method]!.apply(target, args);
-  const value = (...args: Args): Result => around(proceed, ...args);
+  const value = (...args: Args): Result => {
+    const own = clientOfCaller(target) as typeof methods;
+    return own === target ? around(proceed, ...args) : own[method]!(...args);
+  };
   Object.defineProperty(target, method, { value, writable: true, configurable: true });
 }

@@ -5,7 +5,9 @@ import type { Transaction } from "../../../engine/client/txn/transaction.ts";
 import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import type { Line } from "../../../sim/base/trace/trace.ts";
 import { transactionAuthors } from "../../../sim/checkers/authors.ts";
-import type { Reviewer } from "../../../sim/frontends/simulation/ending.ts";
+import type { Finding, Reviewer } from "../../../sim/frontends/simulation/ending.ts";
+import { COMMIT_ARCHIVED } from "../../../sim/checkers/version-archive.ts";
+import type { Moment } from "../../../sim/frontends/simulation/picture.ts";
 import type { ConnectedProcess } from "../../../sim/frontends/simulation/process.ts";
 import { CLIENT_CREATED } from "../../../sim/frontends/simulation/story.ts";
 import { on } from "../../../sim/kernel/run-state.ts";
@@ -13,8 +15,9 @@ import type { World } from "../../../sim/kernel/world.ts";
 import { sourceOf } from "../callers.ts";
 import { inside } from "../context.ts";
 import type { Guard } from "../guard.ts";
-import type { Activity } from "./activity.ts";
-import { describeCycle, findCycles } from "./cycles.ts";
+import { type Activity, keysOf, writtenBy } from "./activity.ts";
+import { Concern, lastReadsOf } from "./concern.ts";
+import { describeCycle, findCycle } from "./cycles.ts";
 import { entriesOf, linesOf } from "./entries.ts";
 import { excerptOf } from "./excerpt.ts";
 import { type BrokenInvariant, checkInvariant } from "./invariant.ts";
@@ -24,9 +27,18 @@ import { describeSteps } from "./steps.ts";
 import { messageOf } from "./text.ts";
 import { recordClient, recordTransaction } from "./transactions.ts";
 import { Versions } from "./versions.ts";
+import { missedWrites } from "./watches.ts";
+import { repeatsOf } from "./repeats.ts";
+
+/** The lines of a report, without the problem and the options, and the fewest of its log. */
+const ROOM = 54;
+const MIN_LOG = 30;
 
 export interface Report {
-  /** For an error's message: the commit that broke the invariant, cycles, and the log's end. */
+  /**
+   * For an error's message: the commit that broke the invariant, possible causes, and an excerpt of
+   * the log.
+   */
   readonly text: string;
   /** The whole log. */
   readonly story: () => readonly string[];
@@ -40,6 +52,9 @@ export class Review implements Reviewer {
   #process: ConnectedProcess | undefined;
   /** The last commit of `setup`. */
   #setupTs = 0n;
+  /** When a store first applied the commit of each timestamp. */
+  readonly #appliedUs = new Map<bigint, number>();
+  #endUs = Infinity;
   #broken: BrokenInvariant | undefined;
 
   constructor(guard: Guard, invariant: ((snapshot: Snapshot) => unknown) | undefined) {
@@ -49,6 +64,9 @@ export class Review implements Reviewer {
 
   start(world: World): void {
     const recording = (this.#recording = new Recording(world));
+    on(world, COMMIT_ARCHIVED, (_, { commitTs }) => {
+      if (!this.#appliedUs.has(commitTs)) this.#appliedUs.set(commitTs, world.timeUs);
+    });
     on(world, CLIENT_CREATED, (_, process, target, facts) => {
       if (facts !== undefined) recordTransaction(recording, process, target as Transaction, facts);
       else if (target instanceof RawClient) recordRawClient(recording, process, target);
@@ -63,18 +81,33 @@ export class Review implements Reviewer {
       for (const { reported } of transactionAuthors(this.#recording.world).values())
         if (reported.type === "committed" && reported.commitTs > this.#setupTs)
           this.#setupTs = reported.commitTs;
-      return this.#guard.toEnd(() => body(given));
+      return this.#guard
+        .toEnd(() => body(given))
+        .finally(() => (this.#endUs = this.#recording.world.timeUs));
     };
   }
 
-  async finish(): Promise<string | undefined> {
+  async finish(): Promise<Finding | undefined> {
     const [guard, invariant, process] = [this.#guard, this.#invariant, this.#process];
     const { world } = this.#recording;
     this.#recording.ended = guard.simulation;
     // After a violation, locks may be left, and so commits may be incomplete.
     if (invariant !== undefined && process !== undefined && world.checks.violation === undefined)
       this.#broken = await checkInvariant(invariant, world, this.#setupTs, guard, process);
-    return this.failure?.problem ?? guard.caught?.message;
+    if (this.#broken === undefined) return guard.caught && { problem: guard.caught.message };
+    return { problem: this.failure!.problem, at: this.#momentOf(this.#broken.commitTs) };
+  }
+
+  /** A commit is applied late if its process has crashed, and ends late if its answer is lost. */
+  #momentOf(commitTs: bigint): Moment {
+    const { world, activities } = this.#recording;
+    const versions = new Versions(world, activities);
+    const culprit = activities.find((one) => versions.commitTsOf(one) === commitTs);
+    const appliedUs = this.#appliedUs.get(commitTs) ?? world.timeUs;
+    return {
+      timeUs: Math.min(appliedUs, culprit?.last.timeUs ?? Infinity),
+      process: culprit?.process,
+    };
   }
 
   /** Set if the invariant is broken. */
@@ -83,7 +116,7 @@ export class Review implements Reviewer {
     return this.#broken && { problem: `the invariant does not hold: ${messageOf(cause)}`, cause };
   }
 
-  report(lines: readonly Line[]): Report {
+  report(lines: readonly Line[], problem: string): Report {
     const { world } = this.#recording;
     const activities = this.#recording.activities.filter(({ steps }) => steps.length > 0);
     const versions = new Versions(world, activities);
@@ -96,13 +129,33 @@ export class Review implements Reviewer {
     );
     const entries = last < 0 ? whole : whole.slice(0, last + 1);
     const shown = entries.flatMap(({ activity }) => activity ?? []);
-    const cycles = findCycles(shown, versions, culprits);
-    const named = new Set([...culprits, ...cycles.flat().map(({ from }) => from)]);
+    const checker = lines
+      .flatMap(({ text }) => /^(process \d+) ends with an error$/.exec(text)?.[1] ?? [])
+      .at(-1);
+    const checked = this.#broken
+      ? [keysOf(this.#broken.reads), culprits.flatMap(keysOf), culprits.flatMap(writtenBy)]
+      : lastReadsOf(checker ?? "process 1", shown);
+    const concern = new Concern(problem, shown, checked);
+    const distinct = [...repeatsOf(entries, () => false).keys()].flatMap(
+      ({ activity }) => activity ?? [],
+    );
+    const cycle = findCycle(distinct, versions, culprits, concern);
+    const endUs = (this.#broken && shown.at(-1)?.last.timeUs) ?? this.#endUs;
+    const missed = missedWrites(this.#recording.watches, shown, versions, endUs)
+      .sort((a, b) => concern.weightOf(a.key) - concern.weightOf(b.key))
+      .at(-1);
+    const named = new Set([
+      ...culprits,
+      ...(cycle ?? []).map(({ from }) => from),
+      ...(missed?.activities ?? []),
+    ]);
     const parts = [
-      ...(this.#broken ? [this.#describeBroken(this.#broken, culprits, versions)] : []),
-      ...cycles.map((cycle) => describeCycle(cycle, versions)),
-      excerptOf(entries, named, versions),
-    ];
+      this.#broken && this.#describeBroken(this.#broken, culprits, versions, concern),
+      cycle && describeCycle(cycle, versions),
+      missed?.text,
+    ].filter((part) => part !== undefined);
+    const room = Math.max(MIN_LOG, ROOM - [...parts, ""].join("\n\n").split("\n").length);
+    parts.push(excerptOf(entries, named, versions, concern, room));
     let story: readonly string[] | undefined;
     return {
       text: parts.join("\n\n"),
@@ -114,6 +167,7 @@ export class Review implements Reviewer {
     broken: BrokenInvariant,
     culprits: readonly Activity[],
     versions: Versions,
+    concern: Concern,
   ): string {
     const names = culprits.map((one) => {
       const source = one.stack && sourceOf(one.stack);
@@ -125,7 +179,7 @@ export class Review implements Reviewer {
         ? "It was already broken when setup ended."
         : `The first commit that broke it is ${who}.`,
       `At that commit's timestamp, ${broken.commitTs}, the invariant read:`,
-      ...describeSteps(broken.reads, versions).map((line) => `  ${line}`),
+      ...describeSteps(broken.reads, versions, concern).map((line) => `  ${line}`),
     ].join("\n");
   }
 }

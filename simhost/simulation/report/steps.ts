@@ -7,43 +7,67 @@ import {
   copyOf,
   type Get,
   isWrite,
+  keysOfStep,
   type Scan,
   type Step,
   type Write,
 } from "./activity.ts";
+import type { Concern } from "./concern.ts";
 import { keyText, rangeText, valueText } from "./text.ts";
 import type { Versions } from "./versions.ts";
 
-/** So many steps are shown from each end of an activity, and so many pairs of a scan. */
-const END_STEPS = 8;
-const END_PAIRS = 3;
+/** The most steps of an activity and pairs of a scan, in the story and in the message. */
+const [STEPS, MESSAGE_STEPS] = [16, 9];
+const [PAIRS, MESSAGE_PAIRS] = [6, 3];
 /** A step has its time if it comes this long after the one before. */
 const GAP_US = 100_000;
 
-export function describeSteps(activity: Activity, versions: Versions): string[] {
+/** With `concern`, the lines are for an error's message. */
+export function describeSteps(activity: Activity, versions: Versions, concern?: Concern): string[] {
   const { steps, omittedSteps, begunUs } = activity;
-  const lines = ends(steps, END_STEPS, "steps", ({ step, timeUs }, index) => {
-    const [first, ...rest] = describeStep(activity, step, index, versions);
-    const isLate = timeUs - (steps[index - 1]?.timeUs ?? begunUs) >= GAP_US;
-    return [isLate ? `at ${seconds(timeUs)}: ${first}` : first!, ...rest];
-  });
+  const weights = steps.map(({ step }) =>
+    concern ? Math.max(0, ...keysOfStep(step).map((key) => concern.weightOf(key))) : 0,
+  );
+  const lines = heaviest(
+    steps,
+    weights,
+    concern ? MESSAGE_STEPS : STEPS,
+    "steps",
+    ({ step, timeUs }, index) => {
+      const [first, ...rest] = describeStep(activity, step, index, versions, concern);
+      const isLate = timeUs - (steps[index - 1]?.timeUs ?? begunUs) >= GAP_US;
+      return [isLate ? `at ${seconds(timeUs)}: ${first}` : first!, ...rest];
+    },
+  );
   return omittedSteps === 0 ? lines : [...lines, `… ${omittedSteps} more steps`];
 }
 
-function ends<T>(
+/** Among equal weights, the items at both ends are shown. */
+function heaviest<T>(
   items: readonly T[],
+  weights: readonly number[],
   count: number,
   what: string,
   describe: (item: T, index: number) => readonly string[],
 ): string[] {
-  const omitted = items.length - 2 * count;
+  if (items.length <= count + 1) return items.flatMap(describe);
+  const depth = (index: number): number => Math.min(index, items.length - 1 - index);
+  const order = [...items.keys()].sort((a, b) => weights[b]! - weights[a]! || depth(a) - depth(b));
+  const shown = new Set(order.slice(0, count));
+  const gap = items.findIndex((_, index) => !shown.has(index));
   return items.flatMap((item, index) => {
-    if (omitted <= 1 || index < count || index >= count + omitted) return describe(item, index);
-    return index === count ? `… ${omitted} more ${what}` : [];
+    if (shown.has(index)) return describe(item, index);
+    return index === gap ? `… ${items.length - count} more ${what}` : [];
   });
 }
 
-function describeStep(activity: Activity, step: Step, index: number, versions: Versions): string[] {
+function describeStep(
+  activity: Activity,
+  step: Step,
+  index: number,
+  versions: Versions,
+  concern?: Concern,
+): string[] {
   if (step.type === "remark") return [step.text()];
   const steps = activity.steps.map((one) => one.step);
   const before = steps.slice(0, index);
@@ -63,7 +87,11 @@ function describeStep(activity: Activity, step: Step, index: number, versions: V
   if (step.type !== "scan") return [`${step.type} ${pairText(step, step.key)}`];
   const { range, reverse, count, isComplete, pairs } = step;
   const found = `${isComplete ? "" : "stopped after "}${count} ${count === 1 ? "key" : "keys"}`;
-  const shown = ends([...pairs.keys()], END_PAIRS, "keys", (key) => [pairText(step, key)]);
+  const keys = [...pairs.keys()];
+  const weights = keys.map((key) => concern?.weightOf(key) ?? 0);
+  const shown = heaviest(keys, weights, concern ? MESSAGE_PAIRS : PAIRS, "keys", (key) => [
+    pairText(step, key),
+  ]);
   const head = `scan ${rangeText(range)}${reverse ? " in reverse" : ""}: ${found}`;
   return [head, ...shown.map((line) => `  ${line}`)];
 }

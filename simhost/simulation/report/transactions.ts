@@ -1,21 +1,20 @@
 /**
- * Records the transactions, snapshots and watches of a program. It wraps the public methods and not
+ * Records the transactions and snapshots of a program. It wraps the public methods and not
  * the messages, which show neither how much of a scan was used nor which attempt a read belongs to.
  */
 import { type BytesLike, bytesOf, keyOf } from "../../../engine/client/bytes.ts";
-import type { WatchEvent } from "../../../engine/client/feed/watch.ts";
 import type { TransactionFacts } from "../../../engine/client/ports.ts";
 import type { Body } from "../../../engine/client/txn/retries.ts";
 import type { Snapshot } from "../../../engine/client/txn/snapshot.ts";
 import type { Transaction } from "../../../engine/client/txn/transaction.ts";
 import type { PutOptions } from "../../../engine/client/txn/transaction-options.ts";
 import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
-import { lifeOf } from "../../../sim/frontends/simulation/supervisor.ts";
 import { captureStack } from "../callers.ts";
-import { inside } from "../context.ts";
+import { inside, withContext } from "../context.ts";
 import { type Activity, copyOf } from "./activity.ts";
 import { fixed, noting, recordReads } from "./reads.ts";
 import { type Recording, replace } from "./recording.ts";
+import { recordWatches } from "./watches.ts";
 
 /** The methods of a client that begin transactions. */
 const BEGINNING = [
@@ -37,13 +36,11 @@ export function recordClient(recording: Recording, process: string, client: TxnC
       noting(recording, activities.get(t)!, "its body", (async () => await body(t))());
   for (const method of [...BEGINNING, "snapshot", "timestamp"]) {
     recording.wrap<unknown[], unknown>(client, method, async (proceed, ...args) => {
-      const [stack, here] = [captureStack(), inside.getStore()];
+      const stack = captureStack();
       if (typeof args[0] === "function") args[0] = notingErrors(args[0] as Body<unknown>);
       try {
         // A transaction is created later, and finds the stack in its context.
-        const result = await (here
-          ? inside.run({ ...here, stack }, proceed, ...args)
-          : proceed(...args));
+        const result = await withContext({ stack }, () => proceed(...args));
         if (method === "snapshot")
           recordSnapshot(recording, process, result as Snapshot).stack = stack;
         return result;
@@ -54,24 +51,7 @@ export function recordClient(recording: Recording, process: string, client: TxnC
       }
     });
   }
-  replace<unknown[], object>(client, "watch", (watch, ...args) => {
-    const [stack, events] = [captureStack(), watch(...args)];
-    const begin = (): Activity => recording.begin("watch event", process, client, stack);
-    recording.wrap<[], IteratorResult<WatchEvent>>(events, "next", async (proceed) => {
-      const next = await proceed().catch((error: unknown) => {
-        recording.addError(begin(), "watch", error);
-        throw error;
-      });
-      if (next.done === true || next.value.changes.length === 0) return next;
-      const activity = begin();
-      for (const { key, value } of next.value.changes) {
-        const type = value === undefined ? "delete" : "put";
-        recording.add(activity, { type, key: keyOf(key), value: copyOf(value) });
-      }
-      return next;
-    });
-    return events;
-  });
+  recordWatches(recording, process, client);
 }
 
 export function recordSnapshot(
@@ -102,13 +82,6 @@ export function recordTransaction(
   activity.isolation = options.isolation ?? "snapshot";
   if (options.isolation !== "read_committed") activity.readTs = t.startTs;
   activity.startTimestamps = lockTs === undefined ? [t.startTs] : [lockTs, t.startTs];
-  // The client of another process survives the caller's crash, and would keep the locks alive.
-  if (here !== undefined && here.process.name !== process) {
-    const rollback = t.rollback.bind(t);
-    const life = lifeOf(here.process);
-    if (life?.hasCrashed === true) queueMicrotask(() => void rollback());
-    else life?.atCrash.push(() => void rollback());
-  }
   recordReads(recording, t, () => activity);
   recordWrites(recording, t, activity);
   recording.wrap<unknown[], unknown>(t, "commit", async (proceed, ...args) => {

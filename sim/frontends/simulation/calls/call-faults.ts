@@ -1,4 +1,4 @@
-/** Numbers the requests of a run's processes, and decides which of them have a fault. */
+/** Decides which requests of a run's processes have a fault. */
 import { isDrawn } from "../../../base/decisions/decisions.ts";
 import { isRequestFault } from "../../../faults/requests.ts";
 import { type PerRun, perRun } from "../../../kernel/run-state.ts";
@@ -7,24 +7,12 @@ import type { CallFaultName } from "../faults.ts";
 import type { AimedFault, Target } from "./choices.ts";
 import { type Draw, drawingFaults } from "./draws.ts";
 import { HeldWrites } from "./held-writes.ts";
-import { Polling } from "./polling.ts";
-import { describeRequest, type Request, siteOf } from "./requests.ts";
+import { describeRequest, type Request } from "./requests.ts";
+import { type Caller, Targets } from "./targets.ts";
 import { type Access, Waits } from "./waits.ts";
-
-/** Mutable: the requests of one process and site. */
-interface Counts {
-  number: number;
-  rank: number;
-  repeats: number;
-  /** The program's number of writes at the last request. */
-  writes: number;
-}
-
-const STALLING: readonly CallFaultName[] = ["call-failures", "call-pauses", "old-snapshots"];
 
 export class CallFaults {
   readonly waits: Waits;
-  readonly polling: Polling;
   readonly heldWrites: HeldWrites = new HeldWrites();
   /** By process, ends the faults of its current life. */
   readonly lives: Map<string, () => void> = new Map();
@@ -35,22 +23,28 @@ export class CallFaults {
   lockedUntilUs = 0;
   /** Until then the servers have work that only their timers start. */
   busyUntilUs = 0;
+  /** Until then no timed fault begins. */
+  quietUntilUs = 0;
   readonly #world: World;
-  readonly #counts = new Map<string, Counts>();
-  readonly #sinceWrite = new Map<string, number>();
+  readonly #targets: Targets;
+  #caller: Caller | undefined;
   #planned: readonly AimedFault[] = [];
   #draws: readonly Draw[] = [];
   #onTarget: ((target: Target) => void) | undefined;
-  #writes = 0;
+  #changedUs = 0;
 
   constructor(world: World) {
     this.#world = world;
     this.waits = new Waits(world);
-    this.polling = new Polling(world, this.waits);
+    this.#targets = new Targets(world, this.waits);
   }
 
   /** Must precede the first process. */
-  enable(names: readonly CallFaultName[], onTarget?: (target: Target) => void): void {
+  enable(
+    names: readonly CallFaultName[],
+    caller: Caller,
+    onTarget?: (target: Target) => void,
+  ): void {
     const { decisions } = this.#world;
     const { strikes } = decisions.schedule;
     this.#planned = strikes.filter((one): one is AimedFault => isRequestFault(one.strike));
@@ -58,9 +52,7 @@ export class CallFaults {
       .filter((name) => isDrawn(decisions, `fault/${name}`))
       .map((name) => drawingFaults(decisions, name));
     this.#onTarget = onTarget;
-    // A crash delays no other process. Its long wait may pause one only if another fault could too.
-    this.polling.isEnabled =
-      !names.includes("call-crashes") || names.some((name) => STALLING.includes(name));
+    this.#caller = caller;
     this.isEnabled = names.length + this.#planned.length > 0;
   }
 
@@ -73,14 +65,35 @@ export class CallFaults {
     if (!this.isOn) return;
     this.isOn = false;
     this.waits.endAll();
-    this.polling.noteChange();
+    this.noteChange();
     const lockedUs = this.lockedUntilUs - this.#world.timeUs;
-    if (lockedUs > 0) this.waits.begin(lockedUs, () => this.polling.noteChange());
+    if (lockedUs > 0) this.waits.begin(lockedUs, () => this.noteChange());
+  }
+
+  get unchangedUs(): number {
+    return this.#world.timeUs - this.#changedUs;
+  }
+
+  /** Something was written, or a fault has begun or ended. */
+  noteChange(): void {
+    this.#changedUs = this.#world.timeUs;
+  }
+
+  /** Whether the running code is the client of an embedded database. */
+  get isEmbedded(): boolean {
+    return this.#caller?.isEmbedded() === true;
+  }
+
+  /** Adds what is known of the running code. */
+  withCaller(request: Request): Request {
+    if (!this.isOn) return request;
+    const source = this.#targets.numberOf(this.#caller!.source());
+    return { ...request, source, isEmbedded: this.isEmbedded };
   }
 
   /** Counts the request, and returns its fault if it has one. */
   faultAt(client: Client, request: Request, held: Target["held"]): AimedFault | undefined {
-    const target = this.#count(client, request, held);
+    const target = this.#targets.count(client, request, held);
     this.#onTarget?.(target);
     const { site, number } = target;
     const planned = this.#planned.find(
@@ -97,38 +110,10 @@ export class CallFaults {
 
   noteAccess(client: Client, access: Access): void {
     if (access.hasWritten) {
-      this.#writes += 1;
-      this.#sinceWrite.set(client.name, 0);
-      this.polling.noteChange();
-    } else this.polling.noteRead(client);
+      this.#targets.noteWrite(client);
+      this.noteChange();
+    }
     this.waits.notify(access);
-  }
-
-  #count({ name: client, guest }: Client, request: Request, held: Target["held"]): Target {
-    const site = siteOf(request);
-    const id = `${client}/${site}`;
-    const counts = this.#counts.get(id) ?? { number: 0, rank: 0, repeats: 0, writes: -1 };
-    this.#counts.set(id, counts);
-    counts.number += 1;
-    counts.repeats = counts.writes === this.#writes ? counts.repeats + 1 : 0;
-    if (counts.repeats === 0) counts.rank += 1;
-    counts.writes = this.#writes;
-    const { number, rank, repeats } = counts;
-    const sinceWrite = this.#sinceWrite.get(client) ?? Infinity;
-    this.#sinceWrite.set(client, sinceWrite + 1);
-    const canCrash = guest?.crash !== undefined;
-    return {
-      client,
-      site,
-      number,
-      rank,
-      repeats,
-      sinceWrite,
-      request,
-      canCrash,
-      held,
-      atUs: this.#world.timeUs,
-    };
   }
 }
 

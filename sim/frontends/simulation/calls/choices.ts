@@ -9,13 +9,15 @@ export interface Target extends Pick<RequestFault, "client" | "site" | "number">
   readonly request: Request;
   readonly atUs: number;
   readonly canCrash: boolean;
-  /** How many requests of this site the process has sent since the program last wrote. */
-  readonly repeats: number;
-  /** As `number`, without those repetitions. */
+  /** Counts the process's requests of this source and kind, from 1. */
   readonly rank: number;
+  /** Equal for a request and its retries. */
+  readonly series: number;
+  /** How often the process has sent this request since the program last wrote. */
+  readonly repeats: number;
   /** How many requests the process has sent since it last wrote. */
   readonly sinceWrite: number;
-  /** Whether a write of this site is held by `OVERLAP`, and whether it has one of these keys. */
+  /** Whether a write of this source is held by `OVERLAP`, and whether it has one of these keys. */
   readonly held: "none" | "disjoint" | "rival";
 }
 
@@ -49,7 +51,7 @@ export const OVERLAP: Choice = [1, "hold", "request", "rival", HOLD];
 const CHOICES: Readonly<Record<CallFaultName, readonly Choice[]>> = {
   "call-failures": [
     [4, "cut", "request", "failure", CUT],
-    [8, "cut", "answer", "failure", CUT],
+    [11, "cut", "answer", "failure", CUT],
     [1, "cut", "request", "failures", LONG_CUT],
     [2, "cut", "answer", "failures", LONG_CUT],
     [3, "late", "request", "failure", CUT],
@@ -86,6 +88,8 @@ function isPossible({ request, canCrash }: Target, [, action, moment, until]: Ch
   if (kind === "watch" && moment === "request") return false;
   if (kind === "sleep" && moment !== "after") return false;
   if (action === "crash") return canCrash;
+  // An embedded database has no network, and stands still when its process does.
+  if (request.isEmbedded === true && action !== "hold") return moment === "after";
   if (action === "late" || until === "rival") return isWrite(request);
   if (action === "split") return kind === "write" && keys.some((key) => key !== keys[0]);
   return action !== "hold" || keys.length > 0 || (until !== "table" && until !== "key");

@@ -48,6 +48,8 @@ export class Interceptor {
   readonly #prewritten = new Map<bigint, Request>();
   /** A batch whose region was split, until the library has sent its parts. */
   #divided: { readonly fault: AimedFault; readonly batch: Request } | undefined;
+  /** Only a schedule of release 0.8.0 does that. */
+  #hasCutEmbedded = false;
 
   constructor(world: World, client: Client, clock: Clock) {
     this.#world = world;
@@ -58,31 +60,35 @@ export class Interceptor {
   }
 
   send(call: Call, options: CallOptions, send: Send): Promise<Outcome> {
+    // The outage of another client of the process must not reach an embedded database.
+    if (this.#faults.isEmbedded && !this.#hasCutEmbedded) this.process.reconnect();
     // The connection is refused at once. Silence would add the library's probes for a new leader.
     if (this.process.isCutOff) return Promise.resolve(LOST);
     const request = this.#requestOf(call);
-    return request === undefined ? send(call, options) : this.#send(call, request, options, send);
+    if (request === undefined) return send(call, options);
+    return this.#send(call, this.#faults.withCaller(request), options, send);
   }
 
   /** Each message with changes counts as the answer to a request. */
   watch(stream: FeedStream): FeedStream {
+    const request = { ...WATCH, isEmbedded: this.#faults.isEmbedded };
     return {
-      send: (request) => stream.send(request),
+      send: (message) => stream.send(message),
       cancel: () => stream.cancel(),
       receive: async () => {
         const answer = await stream.receive();
-        const fault = answer.ok && answer.reply.events.length > 0 && this.#faultAt(WATCH);
-        if (fault) await this.#atAnswer(fault, WATCH, UNLIMITED);
+        const fault = answer.ok && answer.reply.events.length > 0 && this.#faultAt(request);
+        if (fault) await this.#atAnswer(fault, request, UNLIMITED);
         return answer;
       },
     };
   }
 
-  noteSleep(ms: number): void {
-    const sleep: Request = { kind: "sleep", keys: [], tables: this.process.lastWrite.tables };
+  noteSleep(): void {
+    const { tables } = this.process.lastWrite;
+    const sleep = this.#faults.withCaller({ kind: "sleep", keys: [], tables });
     const fault = this.process.isCutOff ? undefined : this.#faultAt(sleep);
     if (fault !== undefined) void this.#atAnswer(fault, sleep, UNLIMITED);
-    else if (this.process.open.size === 0) this.#faults.polling.noteSleep(this.#client, ms);
   }
 
   /** A commit request counts only if it decides its transaction. */
@@ -106,6 +112,8 @@ export class Interceptor {
     const held = this.#faults.heldWrites.meet(request);
     if (held === "rival") await this.#clock.sleep(HEAD_START_MS, options.signal);
     const fault = this.#faultAt(request, held);
+    if (request.isEmbedded === true && fault?.strike.until.startsWith("failure"))
+      this.#hasCutEmbedded = true;
     if (fault?.strike.moment === "request") {
       const { action } = fault.strike;
       if (action === "late") this.#delay(fault, call, request, send);

@@ -33,7 +33,8 @@ export class Outage {
     open: ReadonlySet<OpenCall>,
     onEnd?: () => void,
   ) {
-    const { waits, polling } = callFaults(world);
+    const faults = callFaults(world);
+    const { waits } = faults;
     this.#awaited = new Set([...open].filter(({ operation }) => operation !== "transaction"));
     this.#failuresLeft = strike.until === "failures" ? 2 : 1;
     const links = world.servers.flatMap(({ node }): Link[] => [
@@ -45,8 +46,8 @@ export class Outage {
       this.isOver = true;
       mend(world.network, links);
       if (!isGone(world, client)) narrateNow(world, "client", `${client.name} is connected again`);
-      polling.noteChange();
-      waits.begin(BACKOFF_US);
+      faults.noteChange();
+      waits.beginBackoff(BACKOFF_US);
       onEnd?.();
     }).end;
   }

@@ -1,6 +1,7 @@
 /**
  * Applies faults to one life of a process: it crashes, pauses, is cut off, or waits for a message.
  */
+import { inRange, type Key } from "../../../../engine/base/bytes.ts";
 import type { CallOptions } from "../../../../engine/client/ports.ts";
 import { narrateNow } from "../../../base/trace/trace.ts";
 import { exemptHeartbeats } from "../../../checkers/heartbeats.ts";
@@ -18,6 +19,9 @@ import { type Access, type Condition, pauseClient, type Wait } from "./waits.ts"
 const TAKEOVER_US = 65_000_000;
 /** Pessimistic locks live for 20 s, which is also the timeout of a read that meets them. */
 const LOCKED_US = 20_000_000;
+const MAX_READS = 100;
+/** Shorter than any lock or default timeout. */
+const EMBEDDED_PAUSE_US = 500_000;
 
 export class ProcessFaults {
   readonly open: Set<OpenCall> = new Set();
@@ -28,8 +32,8 @@ export class ProcessFaults {
   readonly #world: World;
   readonly #client: Client;
   readonly #faults: CallFaults;
-  /** The tables that it has read since its last write. */
-  readonly #read = new Set<string>();
+  /** Its last reads since its last write. */
+  #reads: readonly Request[] = [];
   #outage: Outage | undefined;
   #pause: Wait | undefined;
 
@@ -46,11 +50,15 @@ export class ProcessFaults {
     return this.#outage?.isOver === false;
   }
 
+  reconnect(): void {
+    this.#outage?.end();
+  }
+
   noteAccess(access: Access): void {
     if (access.hasWritten) {
       this.lastWrite = access;
-      this.#read.clear();
-    } else if (!isWrite(access)) for (const table of access.tables) this.#read.add(table);
+      this.#reads = [];
+    } else if (!isWrite(access)) this.#reads = [...this.#reads.slice(1 - MAX_READS), access];
     this.#faults.noteAccess(this.#client, access);
   }
 
@@ -68,7 +76,7 @@ export class ProcessFaults {
     const [world, client] = [this.#world, this.#client];
     if (!this.#faults.isOn || this.isCutOff || isGone(world, client)) return false;
     if (strike.action === "crash" && client.guest?.crash === undefined) return false;
-    this.#faults.polling.noteChange();
+    this.#faults.noteChange();
     return injectFault(world, name, strike, lastsUs);
   }
 
@@ -78,8 +86,12 @@ export class ProcessFaults {
 
   /** Resolves when the message may go on. Only a hold takes time. */
   async apply(fault: AimedFault, request: Request, options: CallOptions): Promise<void> {
+    const { action, moment } = fault.strike;
+    const isInCall = request.isEmbedded === true && moment === "after" && this.open.size > 0;
+    // The store would go on without the process, and the call would time out.
+    if (isInCall && action === "pause")
+      fault = { ...fault, lastsUs: Math.min(fault.lastsUs, EMBEDDED_PAUSE_US) };
     if (!this.announce(fault)) return;
-    const { action } = fault.strike;
     if (action === "hold") await this.#hold(fault, request, options);
     else if (action === "crash") this.#crash(fault);
     else if (action === "pause" || action === "collect") this.#beginPause(fault, request);
@@ -125,7 +137,7 @@ export class ProcessFaults {
 
   #noteEnd(text: string): void {
     const [world, client] = [this.#world, this.#client];
-    this.#faults.polling.noteChange();
+    this.#faults.noteChange();
     if (isGone(world, client)) return;
     exemptHeartbeats(world, client, world.timeUs);
     narrateNow(world, "client", text);
@@ -133,10 +145,14 @@ export class ProcessFaults {
 
   #condition({ strike: { until } }: AimedFault, request: Request): Condition {
     const own = new Set([...request.keys, ...this.lastWrite.keys]);
-    const related = new Set(isWrite(request) && this.#read.size > 0 ? this.#read : request.tables);
-    return ({ hasWritten, kind, keys, tables }) => {
+    const reads = [request, ...this.#reads];
+    const isRelated = (key: Key): boolean =>
+      reads.some(({ keys, range }) =>
+        range ? inRange(key, range.start, range.end) : keys.includes(key),
+      );
+    return ({ hasWritten, kind, keys }) => {
       if (!hasWritten) return until === "read" && ["read", "scan", "lock"].includes(kind);
-      if (until === "table") return tables.some((table) => related.has(table));
+      if (until === "table") return keys.some(isRelated);
       return until === "write" || (until === "key" && keys.some((key) => own.has(key)));
     };
   }

@@ -1,6 +1,8 @@
 /** Classifies the requests that a program's calls send. Faults are aimed at these. */
 import type { Key } from "../../../../engine/base/bytes.ts";
+import { crc32 } from "../../../../engine/base/checksum.ts";
 import { PREFIX_BYTES } from "../../../../engine/base/keyspace.ts";
+import type { KeyRange } from "../../../../engine/base/range.ts";
 import {
   APIVersion,
   type Context,
@@ -28,7 +30,14 @@ export interface Request {
   readonly keys: readonly Key[];
   /** The length of the keyspace's prefix in each key. */
   readonly prefixBytes?: number;
-  /** The first word of each key. It tells the places in a program apart, whatever their inputs. */
+  /** The keys that a scan may read. */
+  readonly range?: KeyRange | undefined;
+  /** Of the values that it writes. */
+  readonly checksum?: number;
+  /** The number of the place in the program that makes the call. */
+  readonly source?: number;
+  readonly isEmbedded?: boolean;
+  /** The first word of each key. They only name the request in a schedule. */
   readonly tables: readonly string[];
 }
 
@@ -62,16 +71,24 @@ interface KeyFields {
   readonly context?: Context;
   readonly key?: Key;
   readonly startKey?: Key;
+  readonly endKey?: Key;
+  readonly reverse?: boolean;
+  readonly value?: Uint8Array;
   readonly primaryKey?: Key;
   readonly keys?: readonly Key[];
-  readonly mutations?: readonly { readonly key: Key; readonly op: Op }[];
-  readonly pairs?: readonly { readonly key: Key }[];
+  readonly mutations?: readonly {
+    readonly key: Key;
+    readonly op: Op;
+    readonly value: Uint8Array;
+  }[];
+  readonly pairs?: readonly { readonly key: Key; readonly value: Uint8Array }[];
 }
 
 export function requestOf(call: TikvCall | PdCall): Request | undefined {
   const kind = KINDS[call.method];
   if (kind === undefined) return undefined;
-  const { context, key, startKey, primaryKey, keys, mutations, pairs } = call.request as KeyFields;
+  const fields = call.request as KeyFields;
+  const { context, key, startKey, primaryKey, keys, mutations, pairs } = fields;
   // The client reads no keys in order to find a leader.
   if (keys?.length === 0) return undefined;
   // Its first raw write to a region is refused, and only fetches the fence.
@@ -83,8 +100,24 @@ export function requestOf(call: TikvCall | PdCall): Request | undefined {
   const tables = new Set(
     all.map((one) => /[A-Za-z_]{2,32}/.exec(one.slice(prefixBytes))?.[0] ?? ""),
   );
-  return { kind, keys: all, prefixBytes, tables: [...tables].sort(byText).slice(0, MAX_TABLES) };
+  return {
+    kind,
+    keys: all,
+    prefixBytes,
+    range: kind === "scan" ? rangeOf(fields) : undefined,
+    checksum: checksumOf(items ?? [fields]),
+    tables: [...tables].sort(byText).slice(0, MAX_TABLES),
+  };
 }
+
+const rangeOf = ({ startKey, endKey, reverse }: KeyFields): KeyRange =>
+  reverse === true ? { start: endKey!, end: startKey! } : { start: startKey!, end: endKey! };
+
+const checksumOf = (items: readonly Pick<KeyFields, "value">[]): number =>
+  items.reduce(
+    (sum, { value }) => sum + (value === undefined ? 0 : crc32(value, 0, value.length)),
+    0,
+  );
 
 const byText = (a: string, b: string): number => (a < b ? -1 : 1);
 

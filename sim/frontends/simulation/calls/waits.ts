@@ -11,7 +11,6 @@ export interface Access extends Request {
 }
 
 export interface Wait {
-  readonly untilUs: number;
   /** Ends it now. Later calls do nothing. */
   readonly end: () => void;
 }
@@ -21,6 +20,7 @@ export type Condition = (access: Access) => boolean;
 export class Waits {
   readonly #world: World;
   readonly #open = new Map<Wait, Condition | undefined>();
+  #backoffs = 0;
   #sinceUs = 0;
   #endedUs = 0;
 
@@ -37,9 +37,14 @@ export class Waits {
     return this.#endedUs + (this.isWaiting ? this.#world.timeUs - this.#sinceUs : 0);
   }
 
-  /** The latest time at which the first of the open waits ends. */
-  get nextEndUs(): number {
-    return Math.min(...Array.from(this.#open.keys(), ({ untilUs }) => untilUs));
+  /** Whether a fault is in progress, and not only the back-off that follows one. */
+  get isStalling(): boolean {
+    return this.#open.size > this.#backoffs;
+  }
+
+  beginBackoff(lastsUs: number): void {
+    this.#backoffs += 1;
+    this.begin(lastsUs, () => (this.#backoffs -= 1));
   }
 
   /** Calls `onEnd` after `lastsUs`, or at the first access that meets the condition. */
@@ -51,7 +56,7 @@ export class Waits {
       world.needsDrain = true;
       onEnd?.();
     };
-    const wait = { untilUs: world.timeUs + lastsUs, end };
+    const wait = { end };
     if (!this.isWaiting) this.#sinceUs = world.timeUs;
     this.#open.set(wait, condition);
     later(world, lastsUs, "end of a wait", end);

@@ -1,0 +1,51 @@
+/** Attributes a client's call to the process and the lines that make it, whoever has connected. */
+import type { Observer } from "../../engine/client/ports.ts";
+import { RawClient } from "../../engine/client/raw/raw-client.ts";
+import { TxnClient } from "../../engine/client/txn/txn-client.ts";
+import { clientOfCaller, share } from "../../runtime/client/override.ts";
+import { observer } from "../../runtime/client/tracing.ts";
+import type { Caller } from "../../sim/frontends/simulation/calls/targets.ts";
+import type { SimulatedProcess } from "../../sim/frontends/simulation/process.ts";
+import { callPath } from "./callers.ts";
+import { inside, withContext } from "./context.ts";
+
+type Methods = Record<string, (...args: unknown[]) => unknown>;
+
+/** Changes the classes, because a module may have connected before `rutile/sim` was loaded. */
+export function routeCalls(): void {
+  for (const { prototype } of [TxnClient, RawClient]) {
+    for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(prototype))) {
+      if (name === "constructor" || typeof value !== "function") continue;
+      const routed = new Proxy(value as Methods[string], {
+        apply(method, client: object, args: unknown[]) {
+          const own = clientOfCaller(client) as Methods;
+          return own === client ? method.apply(client, args) : own[name]!(...args);
+        },
+      });
+      Reflect.set(prototype, name, routed);
+    }
+  }
+}
+
+type Clients = Pick<SimulatedProcess, "raw" | "txn">;
+
+/**
+ * The current process's clients. Any other process that uses them gets its own from `clientsOf`.
+ */
+export function sharedClients(clientsOf: (process: SimulatedProcess) => Clients): Clients {
+  const shared = <Kind extends keyof Clients>(kind: Kind): Clients[Kind] =>
+    share(() => ({ client: clientsOf(inside.getStore()!.process)[kind] })).ofCaller().client;
+  return { raw: shared("raw"), txn: shared("txn") };
+}
+
+export const caller: Caller = {
+  source: () => inside.getStore()?.source ?? callPath(),
+  isEmbedded: () => inside.getStore()?.isEmbedded === true,
+};
+
+/** Gives all requests of a call, or of a transaction's body, the source of that call. */
+export const notingSources: Observer = {
+  ...observer,
+  trace: (operation, key, run) =>
+    withContext({ source: caller.source() }, () => observer.trace(operation, key, run)),
+};

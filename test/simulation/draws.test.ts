@@ -1,0 +1,82 @@
+import { runInThisContext } from "node:vm";
+import * as assert from "uvu/assert";
+import { CALL_FAULT_NAMES, simulate, type Simulation } from "rutile/sim";
+import { suite } from "../harness.ts";
+import { failureOf, SMALL } from "./programs.ts";
+
+const test = suite("the chance of a fault");
+
+test("the last writes of a loop fail about as often as the first, even of one key", async () => {
+  const failures = [0, 0, 0];
+  for (let seed = 1; seed <= 20; seed++) {
+    await simulate(
+      async ({ txn }) => {
+        for (let i = 0; i < 30; i++)
+          await txn
+            .put("key", `${i}`, { timeoutMs: 500 })
+            .catch(() => (failures[Math.floor(i / 10)]! += 1));
+      },
+      { ...SMALL, seed, faults: ["call-failures"] },
+    );
+  }
+  assert.ok(Math.min(...failures) > 0.6 * Math.max(...failures), String(failures));
+});
+
+const programOf = (prefix: string, filename: string, lineOffset: number) =>
+  runInThisContext(
+    `async ({ process }) => {
+      const work = async ({ txn }) => {
+        for (const key of ["cart", "order", "stock"]) {
+          await txn.get("${prefix}" + key).catch(String);
+          await txn.put("${prefix}" + key, "x").catch(String);
+        }
+      };
+      await Promise.all([process(work), process(work)]);
+      throw new Error("end");
+    }`,
+    { filename, lineOffset },
+  ) as (sim: Simulation) => Promise<void>;
+
+test("neither the names of keys nor moved lines change the faults of a seed or a schedule", async () => {
+  const faultsOf = ({ story }: { story: readonly string[] }): string[] =>
+    story
+      .filter((line) => line.includes(" fault "))
+      .map((line) => line.replaceAll(/^ *\S+|shop\//g, ""));
+  let count = 0;
+  for (let seed = 1; seed <= 4; seed++) {
+    const options = { ...SMALL, seed, faults: CALL_FAULT_NAMES };
+    const first = await failureOf(programOf("", "/shop/a.js", 0), options);
+    const renamed = await failureOf(programOf("shop/", "/shop/b.js", 9), options);
+    const moved = await failureOf(programOf("", "C:/shop/a.js", 40), {
+      ...options,
+      schedule: first.schedule,
+    });
+    assert.equal([faultsOf(renamed), faultsOf(moved)], [faultsOf(first), faultsOf(first)]);
+    assert.match(moved.message, "shop/a.js:4");
+    count += faultsOf(first).length;
+  }
+  assert.ok(count > 4);
+});
+
+test("work that starts again after each fault ends", async () => {
+  for (let seed = 1; seed <= 6; seed++) {
+    let attempts = 0;
+    await simulate(
+      ({ process }) =>
+        process(
+          async ({ txn }) => {
+            const work = async (): Promise<void> => {
+              attempts += 1;
+              for (let i = 0; i < 6; i++) await txn.put(`k${i}`, "x", { timeoutMs: 500 });
+            };
+            while (await work().catch(String));
+          },
+          { restart: true },
+        ),
+      { ...SMALL, seed, faults: ["call-failures", "call-crashes"] },
+    );
+    assert.ok(attempts < 50, `${attempts} attempts`);
+  }
+});
+
+test.run();
