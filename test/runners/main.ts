@@ -34,7 +34,10 @@ const TSC = "node_modules/typescript/bin/tsc";
 const PACKAGES = [
   "@types/node@20.19.9",
   "fast-check@4.10.2",
+  "hono@4.13.28",
   "jest@30.5.2",
+  "msw@3.0.13",
+  "nock@14.0.17",
   "typescript@5.9.3",
   "uvu@0.5.6",
   "vitest@4.1.12",
@@ -80,6 +83,14 @@ test("a simulation runs", async () => {
   if (value !== "value") throw new Error("read " + value);
 });
 
+test("a stub of fetch and Node's thread pool work, with faults at calls", async () => {
+  globalThis.fetch = async () => new Response("paid");
+  await simulate(async ({ txn }) => {
+    const digest = await crypto.subtle.digest("SHA-256", await (await fetch("/")).arrayBuffer());
+    await txn.put("key", new Uint8Array(digest));
+  }, { ...CALM, stores: 1, faults: ["interleavings"] });
+});
+
 for (const real of [() => Date.now(), () => readFile("package.json")]) {
   test("it does not run with " + real, async () => {
     const run = simulate(async () => real(), CALM);
@@ -88,6 +99,34 @@ for (const real of [() => Date.now(), () => readFile("package.json")]) {
     if (!named.test(problem)) throw new Error(problem);
   });
 }
+`;
+
+const MOCKS = [
+  `import { http } from "msw";
+   import { setupServer } from "msw/node";
+   setupServer(http.get(BANK, () => new Response("paid"))).listen();`,
+  `import nock from "nock";
+   nock(BANK).get("/").delay(50).reply(200, "paid");`,
+].map(
+  (mock) => `
+import { simulate } from "rutile/sim";
+const BANK = "http://127.0.0.1:4001";
+${mock}
+console.log((await simulate(async () => (await fetch(BANK)).text(), { faults: [] })).value);
+`,
+);
+
+const PROPERTY = `
+import fc from "fast-check";
+import { simulate } from "rutile/sim";
+import { arbitraryScenario, shrinkFaults } from "rutile/sim/fast-check";
+
+const property = fc.asyncProperty(arbitraryScenario(), fc.boolean(), async (world, isWanted) => {
+  await simulate(({ txn }) => (fc.pre(isWanted), txn.put("key", "value")), world);
+});
+const running = fc.assert(property, { seed: 1, asyncReporter: shrinkFaults });
+const { cause } = await running.catch((error) => error);
+console.log(fc.__version, cause.schedule.strikes.length);
 `;
 
 /** Counts its runs. */
@@ -132,6 +171,9 @@ try {
   await check("rutile/embedded has strict types, and runs from both module systems", checkEmbedded);
   await check("the example runs embedded, on a cluster and simulated", runExample);
   await check("the example's property fails only with snapshot isolation", testExample);
+  await check("MSW and nock answer a simulated fetch", checkMocks);
+  await check("the wallet's property passes, and fails without the idempotency key", testWallet);
+  await check("fast-check 3 installs beside the package, and finds a bug", checkFastCheck3);
 } catch (error) {
   tally.failed("the package is installed", error);
 } finally {
@@ -238,6 +280,35 @@ async function checkEmbedded(): Promise<void> {
   assert.equal(await node("embedded.mjs"), "1 true\n");
   assert.equal(await node("embedded.cjs"), "2 true\n");
   assert.ok(existsSync(join(project, "node_modules/rutile/deploy/compose.yaml")));
+}
+
+async function checkMocks(): Promise<void> {
+  for (const program of MOCKS)
+    assert.equal(await node("--input-type=module", "--eval", program), "paid\n");
+}
+
+async function testWallet(): Promise<void> {
+  const cwd = join(project, "wallet");
+  cpSync(join(project, "node_modules/rutile/examples/wallet"), cwd, { recursive: true });
+  await exec("npm", ["test"], { cwd, env: { ...process.env, RUNS: "10", SEED: "1" } });
+  const worker = join(cwd, "worker.js");
+  writeFileSync(worker, readFileSync(worker, "utf8").replace('"idempotency-key"', '"reference"'));
+  const hunt = `
+    import fc from "fast-check";
+    import { property } from "./wallet/property.js";
+    console.error = () => {};
+    const { errorInstance } = await fc.check(property, { seed: 1, endOnFailure: true });
+    console.log(String(errorInstance));`;
+  assert.match(
+    await node("--input-type=module", "--eval", hunt),
+    /the bank has paid it [2-9] times/,
+  );
+}
+
+/** Must be last, because it replaces the project's fast-check. */
+async function checkFastCheck3(): Promise<void> {
+  await exec("npm", ["install", "--save-dev", "--no-audit", "fast-check@3.23.2"], { cwd: project });
+  assert.equal(await node("--input-type=module", "--eval", PROPERTY), "3.23.2 1\n");
 }
 
 /** Copies and compiles it, once. */
