@@ -36,7 +36,7 @@ import { oneWayPartitions } from "./one-way-partitions.ts";
 import { partitions } from "./partitions.ts";
 import { powerLoss } from "./power-loss.ts";
 import { rearrangements } from "./rearrangements.ts";
-import { rottingDisks } from "./rotting-disks.ts";
+import { badReads, rottingDisks } from "./rotting-disks.ts";
 import { administration, balancing, dataCentres } from "./scheduling.ts";
 import { slowDisks } from "./slow-disks.ts";
 import { splits } from "./splits.ts";
@@ -97,6 +97,7 @@ export const SCENARIOS: readonly Scenario[] = [
   churn,
   churnTransactions,
   rottingDisks,
+  badReads,
   replicaRepair,
   lostDisks,
   lostMembers,
@@ -190,6 +191,7 @@ export const DEFAULT_BATCH: readonly Scenario[] = [
   ...PART_SCENARIOS,
   hotKeys,
   ...SCENARIOS.filter(({ name }) => FEATURES.includes(name)),
+  badReads,
   outages,
   specification,
   swarmTransactions,

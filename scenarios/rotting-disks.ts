@@ -35,3 +35,21 @@ export const rottingDisks: Scenario = {
   settings: "drawn",
   extreme: [],
 };
+
+/** No byte is lost, so every region must serve all its data again without an operator. */
+export const badReads: Scenario = {
+  ...rottingDisks,
+  name: "bad-reads",
+  summary:
+    "read errors, wrong reads and absent files that pass, also on all replicas or the only one",
+  cluster: { stores: [1, 3, 3], members: [1], replicas: [1, 3] },
+  workload: { ...WORKLOAD, registers: 3, timestamps: 0, thinkMs: 60, splits: 2 },
+  faults: [
+    { type: "bad_reads", chance: CHANCE, every: [700, 2500], lasts: [50, 1200], steady: true },
+    { type: "merge_region", chance: 300_000, every: [500, 3000], lasts: [1, 1] },
+    { type: "rearrange_region", chance: 300_000, every: [500, 3000], lasts: [1, 1] },
+    STORE_PARTITIONS,
+  ],
+  knobs: { memtableBytes: 2048, tickMs: 50, heartbeatMs: 150, electionMs: 500 },
+  safetyMs: 5000,
+};

@@ -111,6 +111,7 @@ const EVERYTHING: readonly Fault[] = [
   { type: "hold_window", chance, every: [500, 4000], lasts: [1000, 4000] },
   { type: "overlap", chance: chance / 2, every: [1000, 6000], lasts: [500, 4000] },
   { type: "slow_link", chance, every: [500, 4000], lasts: [1000, 6000] },
+  { type: "bad_reads", chance, every: [1000, 6000], lasts: [50, 3000] },
 ];
 
 const FOREIGN: readonly Fault["type"][] = [
@@ -193,7 +194,8 @@ export const swarm: Scenario = {
   hasSmallLimits: true,
   variants: [
     { name: "", weight: 8, change: (scenario) => scenario },
-    withDisasterOf(unsafeRecovery, []),
+    // The operator gives up whatever is unreadable during the recovery.
+    withDisasterOf(unsafeRecovery, ["bad_reads"]),
     // Only the clocks bound timestamps that no store has seen. A new client takes any cluster.
     withDisasterOf(lostPlacement, ["clock_step", "clock_freeze", "crash_client"]),
   ],

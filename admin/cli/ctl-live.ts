@@ -111,6 +111,10 @@ export function addLiveCommands(ctl: Command): void {
     ...RANGE,
     ...KEYS,
     EMBEDDED,
+    new Option(
+      "--skip-damaged",
+      "with --data-dir: save what is readable, and name the lost ranges",
+    ).conflicts(["at", "cf"]),
   ]);
   add("import <file>", "read keys from JSON lines; - is standard input", importKeys, [
     RAW,

@@ -26,6 +26,7 @@ export function editContents(payload: Uint8Array): Decoded<Contents> {
   if (!edit.ok) return edit;
   const { batch, nextNumber, added, removed, applyStates, forgotten, quarantined, repaired } =
     edit.value;
+  const { unreadable, deferred } = edit.value;
   const regions = (name: string, list: readonly number[]): string[] =>
     list.length === 0 ? [] : [`${name} regions ${list.join(" ")}`];
   const lines = [
@@ -43,6 +44,8 @@ export function editContents(payload: Uint8Array): Decoded<Contents> {
     ...regions("remove apply state of", forgotten),
     ...regions("quarantine", quarantined),
     ...regions("end quarantine of", repaired),
+    ...(unreadable === undefined ? [] : [`unreadable files: ${unreadable.join(" ") || "none"}`]),
+    ...(deferred === undefined ? [] : [plural(deferred.length, "deferred write")]),
   ];
   const value = {
     batch,
@@ -56,6 +59,7 @@ export function editContents(payload: Uint8Array): Decoded<Contents> {
     forgotten,
     quarantined,
     repaired,
+    ...(unreadable && { unreadable }),
   };
   return { ok: true, value: { lines, value } };
 }

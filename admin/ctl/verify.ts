@@ -11,7 +11,7 @@ import { fileNumber, finalName } from "../../engine/storage/files.ts";
 import type { FileHeader } from "../../engine/storage/frame.ts";
 import { DEFAULT_LSM } from "../../engine/storage/lsm/config.ts";
 import { replayManifest } from "../../engine/storage/lsm/manifest/manifest.ts";
-import { allTables } from "../../engine/storage/lsm/version.ts";
+import { allTables, rangesMeet } from "../../engine/storage/lsm/version.ts";
 import { open } from "../../engine/storage/open.ts";
 import { tableFile, tableNumber } from "../../engine/storage/table/file.ts";
 import type { TableDamage, TableMeta } from "../../engine/storage/table/types.ts";
@@ -22,6 +22,9 @@ import { isCatalogFile } from "../../engine/placement/snapshot-file.ts";
 import { catalogDamage } from "./catalog.ts";
 import { framesOf } from "./frames.ts";
 import { tableByItself } from "./table-file.ts";
+import { keyRangeOf } from "../../engine/base/range-set.ts";
+import { decodeMeta } from "../../engine/region/meta.ts";
+import type { ApplyState } from "../../engine/storage/lsm/types.ts";
 
 /** A place that is not as it was written, or not what another place says it is. */
 export interface Finding {
@@ -122,10 +125,24 @@ export function* verify(reader: DiskReader): Generator<Progress, Report> {
     tables: numbers.length,
     bytes: total,
     findings,
-    quarantined: opened.ok ? opened.recovered.quarantined : [],
+    quarantined: opened.ok ? quarantinedRegions(opened) : [],
     undescribed,
     leftovers,
   };
+}
+
+/** Those that may be incomplete, and those with damage in a table recorded as unreadable. */
+function quarantinedRegions({ recovered, state }: Opened): readonly RegionId[] {
+  const damage = recovered.damage.filter(({ table }) => state.tree.unreadable.includes(table));
+  const isDamaged = ({ meta }: ApplyState): boolean => {
+    const replica = decodeMeta(meta, state.wire);
+    return (
+      replica.type === "replica" &&
+      damage.some((one) => rangesMeet(one, keyRangeOf(replica.region)))
+    );
+  };
+  const unreadable = damage.length === 0 ? [] : recovered.applyStates.filter(isDamaged);
+  return [...new Set([...recovered.quarantined, ...unreadable.map(({ region }) => region)])];
 }
 
 /** What a starting process removes, in its repairs and from the front of its log. */

@@ -6,16 +6,22 @@ import type { Timestamp } from "../../engine/base/timestamp.ts";
 import { plural } from "../../runtime/text.ts";
 import { outputProblem } from "../../runtime/cli/command-line.ts";
 import { problemOf } from "../../runtime/problem.ts";
-import { subspaceHint } from "../cli/keys.ts";
+import { formatKey, subspaceHint } from "../cli/keys.ts";
 import { type RangeFlags, readRange, usage } from "../ctl/live/input.ts";
 import { note, print } from "../ctl/live/output.ts";
 import { checkEmbedded } from "../ctl/live/session.ts";
 import { type DataSetFlags, withDataSet } from "./data-set.ts";
 import { STANDARD_STREAM } from "./reader.ts";
 import { formatRecord } from "./record.ts";
+import type { Key } from "../../engine/base/bytes.ts";
+import type { KeyRange } from "../../engine/base/range.ts";
+import type { Pair } from "../../engine/client/bytes.ts";
+import { printable } from "../../runtime/printable.ts";
+import { EXIT } from "../cli/failure.ts";
 
 export interface ExportFlags extends DataSetFlags, RangeFlags {
   readonly at?: Timestamp;
+  readonly skipDamaged?: true;
 }
 
 const WRITE_CHARACTERS = 64 << 10;
@@ -27,28 +33,60 @@ export async function exportKeys(path: string, flags: ExportFlags): Promise<void
   if (isFile && existsSync(path)) usage(`${path} exists already`);
   checkEmbedded(flags);
   let keys = 0;
-  const readTs = await withDataSet({ ...flags, readOnly: true }, range, async (data) => {
+  async function* texts(pairs: AsyncIterable<Pair>): AsyncGenerator<string> {
+    let text = "";
+    for await (const pair of pairs) {
+      keys += 1;
+      text += `${formatRecord(pair)}\n`;
+      if (text.length < WRITE_CHARACTERS) continue;
+      yield text;
+      text = "";
+    }
+    yield text;
+  }
+  const write: Write = (pairs) =>
+    isFile ? writeNewFile(path, texts(pairs)) : writeOutput(texts(pairs));
+  const { readTs, lost } = await (flags.skipDamaged ? readDamaged : readAll)(flags, range, write);
+  const when = readTs === undefined ? "" : ` at ${readTs}`;
+  const summary = `exported ${plural(keys, "key")}${when}${keys === 0 ? subspaceHint(flags) : ""}`;
+  const losses = (lost ?? []).map(
+    ({ start, end }) =>
+      `keys may be lost from ${start || "the start"} to ${end === "" ? "the end" : `before ${end}`}`,
+  );
+  if (losses.length > 0) process.exitCode = EXIT.negative;
+  if (isFile)
+    return print(flags, { keys, readTs, ...(lost && { lost }) }, () => [summary, ...losses]);
+  note(flags, summary);
+  for (const line of losses) warn(line);
+}
+
+type Write = (pairs: AsyncIterable<Pair>) => Promise<void>;
+
+interface Outcome {
+  readonly readTs?: Timestamp;
+  readonly lost?: readonly { readonly start: string; readonly end: string }[];
+}
+
+/** Also with `--json`. */
+const warn = (text: string): void => note({}, printable(text));
+
+const readAll = (flags: ExportFlags, range: KeyRange, write: Write): Promise<Outcome> =>
+  withDataSet({ ...flags, readOnly: true }, range, async (data) => {
     const now = await data.now();
     const at = flags.at ?? now;
     if (at > now) usage(`timestamp ${at} is ahead of the cluster's, ${now}`);
-    async function* texts(): AsyncGenerator<string> {
-      let text = "";
-      for await (const pair of data.scan(at)) {
-        keys += 1;
-        text += `${formatRecord(pair)}\n`;
-        if (text.length < WRITE_CHARACTERS) continue;
-        yield text;
-        text = "";
-      }
-      yield text;
-    }
-    await data.keep(at, () => (isFile ? writeNewFile(path, texts()) : writeOutput(texts())));
-    return flags.raw ? undefined : at;
+    await data.keep(at, () => write(data.scan(at)));
+    return flags.raw ? {} : { readTs: at };
   });
-  const when = readTs === undefined ? "" : ` at ${readTs}`;
-  const summary = `exported ${plural(keys, "key")}${when}${keys === 0 ? subspaceHint(flags) : ""}`;
-  if (isFile) print(flags, { keys, readTs }, () => [summary]);
-  else note(flags, summary);
+
+async function readDamaged(flags: ExportFlags, range: KeyRange, write: Write): Promise<Outcome> {
+  const { dataDir } = flags;
+  if (dataDir === undefined) usage("--skip-damaged needs --data-dir");
+  const { salvageDatabase } = await import("../../runtime/embedded/salvage.ts");
+  let ranges: readonly KeyRange[] = [];
+  await write(salvageDatabase(dataDir, range, { warn, lost: (all) => (ranges = all) }));
+  const shown = (key: Key): string => (key === "" ? "" : formatKey(key, flags));
+  return { lost: ranges.map(({ start, end }) => ({ start: shown(start), end: shown(end) })) };
 }
 
 /** Other commands end at once if their output fails. This one must release its GC barrier. */

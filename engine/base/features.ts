@@ -111,6 +111,8 @@ const FEATURES = {
   member_moves: 9,
   /** A follower appends an ingest entry only with its tables, and asks its leader for them. */
   required_tables: 9,
+  /** The manifest lists unreadable tables, and unsafe recovery keeps what is still readable. */
+  unreadable_tables: 9,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -12,6 +12,7 @@
 import { EMPTY_KEY, type Key } from "../base/bytes.ts";
 import {
   SUFFIX_BYTES,
+  ceilMemcomparable,
   decodeMemcomparable,
   descendingSuffix,
   encodeMemcomparable,
@@ -79,3 +80,10 @@ export const versionsOf = (encoded: Key): Bounds => ({
   upper: afterVersions(encoded),
   filterKey: encoded,
 });
+
+/** The range between two encoded keys that has every key with a lock or version in `stored`. */
+export function wholeKeysOf({ start, end }: KeyRange): KeyRange {
+  const first = decodeMemcomparable(start);
+  const ceiling = (key: Key): Key => (key === EMPTY_KEY ? key : ceilMemcomparable(key));
+  return { start: first.ok ? encodeKey(first.key) : ceiling(start), end: ceiling(end) };
+}

@@ -74,6 +74,7 @@ export function describeInput(input: RaftInput): string {
     case "leader_idle":
     case "campaign":
     case "request_snapshot":
+    case "data_recovered":
       return input.type;
     case "received":
       return `received from=${input.from} ${describeMessage(input.message)}`;

@@ -99,6 +99,18 @@ export function onRequestSnapshot(turn: Turn): void {
   if (draft.role === "leader") handOff(turn);
 }
 
+/**
+ * A leader's driver has forgotten its proposals, which are still in the log. In a new term it
+ * serves only after it has applied them.
+ */
+export function onDataRecovered(turn: Turn): void {
+  const { draft } = turn;
+  assert(draft.dataLost && draft.restoring === undefined, "only lost data is recovered");
+  draft.dataLost = false;
+  draft.handedOut = draft.applied;
+  if (draft.role === "leader") becomeFollower(turn, draft.term, NOBODY);
+}
+
 /** A follower has lost its data. Replication to it continues; it only stops applying. */
 export function onSnapshotRequest(turn: Turn, from: PeerId, m: SnapshotRequest): void {
   const { draft, now } = turn;

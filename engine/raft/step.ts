@@ -54,6 +54,7 @@ import { lacksCommit } from "./progress.ts";
 import { NOBODY, becomeFollower } from "./roles.ts";
 import {
   onCompact,
+  onDataRecovered,
   onRequestSnapshot,
   onSnapshot,
   onSnapshotNeeded,
@@ -124,6 +125,8 @@ function handle(turn: Turn, input: RaftInput): void {
       return onApplied(turn, input.index);
     case "request_snapshot":
       return onRequestSnapshot(turn);
+    case "data_recovered":
+      return onDataRecovered(turn);
     case "snapshot_received":
       return onSnapshotReceived(turn, input.metadata);
     case "snapshot_needed":

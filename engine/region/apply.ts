@@ -22,11 +22,13 @@ import { type Replica, withApplied, withReplica, regionId } from "./replica.ts";
 import { applySplit, isValidSplit } from "./split.ts";
 import { findOlderLocks, uniteLockTombstones } from "./lock-tombstones.ts";
 import { tryRead } from "./try-read.ts";
-import type { Turn } from "./turn.ts";
+import type { DeferredSwap, Turn } from "./turn.ts";
 import { applyMerge, mustAwaitSource } from "./merge/apply.ts";
 import { isMergeSource } from "./merge/state.ts";
 import { applyGapTimestamp, recordGaps } from "./feed-gaps.ts";
 import { fateOf, forget, withAttempt } from "./applied-writes.ts";
+import { hasDeferred, overwriteSwaps } from "./deferred-swaps.ts";
+import { isDetached } from "./detached.ts";
 
 /**
  * Applies `entries`, which follow `replica.applied`, or those of them before one that is malformed,
@@ -144,6 +146,7 @@ function applyWrite(turn: Turn, { region }: Replica, entry: WriteEntry): Outcome
 
 function perform(turn: Turn, operation: KvOperation, mayBeOlder?: boolean): void {
   turn.data.perform(operation, mayBeOlder);
+  overwriteSwaps(turn, operation);
   turn.emptyRanges = afterOperation(turn.emptyRanges, operation);
 }
 
@@ -164,8 +167,14 @@ function applyRaw(
   };
   const { commands, nowSeconds, recorded = [] } = entry;
   const evaluateUntil = (end: number): void => {
-    while (results.length < end)
-      results.push(evaluate(commands[results.length]!, target, turn.regionConfig.raw, nowSeconds));
+    while (results.length < end) {
+      const command = commands[results.length]!;
+      const isDeferred = isSwap(command) && mustDefer(turn, command, below[results.length]);
+      if (isDeferred) turn.deferredSwaps = [...turn.deferredSwaps, { swap: command, nowSeconds }];
+      results.push(
+        isDeferred ? DONE : evaluate(command, target, turn.regionConfig.raw, nowSeconds),
+      );
+    }
   };
   let { appliedWrites } = replica;
   const forgotten: number[] = [];
@@ -196,17 +205,23 @@ const isSwap = (
 ): command is Extract<RawCommand, { type: "compare_and_swap" }> =>
   command.type === "compare_and_swap";
 
+/** Stands for a value that could not be read. */
+const UNREADABLE = new Uint8Array(0);
+
+const mustDefer = (turn: Turn, swap: DeferredSwap["swap"], below: Below[number]): boolean =>
+  hasDeferred(turn.deferredSwaps, swap) ||
+  (below === UNREADABLE && turn.data.getAbove(below, swap.cf, swap.key) === UNREADABLE);
+
 function readSwapped(turn: Turn, replica: Replica, entry: RawEntry): ReadResult<Below> {
   const { commands, version } = entry;
   if (!commands.some(isSwap) || version !== epochOf(replica.region).version) return NOTHING_READ;
   const { data } = turn;
   const find = (view: ReadView, one: RawCommand): TableEntry | undefined =>
     isSwap(one) ? data.findBelow(view, one.cf, one.key) : undefined;
-  if (!turn.replaying)
+  if (!turn.replaying && !isDetached(replica))
     return tryRead(turn, "apply", regionId(replica), (view) => commands.map((c) => find(view, c)));
-  // Replay continues past corruption, because later entries may split the region. Only the part
-  // with the corrupt key is quarantined then, so the other commands need their true values.
+  // These continue past corruption, so the other commands need their true values.
   const reads = commands.map((one) => tryRead(turn, "blocking", 0, (view) => find(view, one)));
-  const value = reads.map((read) => (read.type === "value" ? read.value : undefined));
+  const value = reads.map((read) => (read.type === "value" ? read.value : UNREADABLE));
   return { type: "value", value };
 }

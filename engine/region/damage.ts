@@ -4,6 +4,9 @@ import { isEmptyRange, type KeyRange, within } from "../base/range.ts";
 import type { TableDamage } from "../storage/table/types.ts";
 import type { Replica } from "./replica.ts";
 import type { Turn } from "./turn.ts";
+import { assert } from "../base/assert.ts";
+import { damageIn } from "../storage/lsm/damage.ts";
+import { tryRead } from "./try-read.ts";
 
 /** The replicas in service that `damage` concerns. */
 export const concerned = (turn: Turn, { start, end }: TableDamage): readonly Replica[] =>
@@ -34,4 +37,12 @@ export function ownerless(turn: Turn, damage: TableDamage): readonly KeyRange[] 
   }
   if (rest !== undefined && !isEmptyRange(rest)) gaps.push({ start: rest.start, end: rest.end });
   return gaps.filter((gap) => turn.data.isExposed(damage, gap));
+}
+
+/** Reads all tables of `range`, and blocks meanwhile. */
+export function findDamage(turn: Turn, range: KeyRange): readonly TableDamage[] {
+  const stack = turn.data.current();
+  const read = tryRead(turn, "blocking", 0, ({ disk }) => damageIn(stack, disk, range));
+  assert(read.type === "value", "verification reports damage as its result");
+  return read.value;
 }

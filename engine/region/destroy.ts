@@ -16,6 +16,7 @@ import { withoutIncoming } from "./snapshot/receive.ts";
 import { type Replica, regionId } from "./replica.ts";
 import type { Turn } from "./turn.ts";
 import type { RegionId } from "../base/ids.ts";
+import { dropSwaps } from "./deferred-swaps.ts";
 
 /**
  * Whether the replica may be destroyed, or replaced by a snapshot. The regions of a split in its
@@ -86,6 +87,7 @@ export function abandon(
 }
 
 /** Drops all data in [start, end). */
-export function clearRange(turn: Pick<Turn, "data">, start: Key, end: Key): void {
+export function clearRange(turn: Pick<Turn, "data" | "deferredSwaps">, start: Key, end: Key): void {
+  dropSwaps(turn, { start, end });
   for (const cf of COLUMN_FAMILIES) turn.data.perform({ type: "delete_range", cf, start, end });
 }

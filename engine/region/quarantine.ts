@@ -1,7 +1,8 @@
 /**
- * Quarantines replicas with corrupt data. The quarantine is durable. Such a replica serves no
- * requests, gives up leadership and requests a snapshot, which replaces its whole range. If no
- * replica has an intact copy, it stays quarantined.
+ * Quarantines replicas with corrupt data. Such a replica serves no requests, applies nothing, gives
+ * up leadership and requests a snapshot, which replaces its whole range. It deletes nothing. So if
+ * the cause is a failed read, the quarantine also ends when that read succeeds
+ * (`store/disk/damage.ts`).
  */
 import type { TableDamage } from "../storage/table/types.ts";
 import { abandon } from "./destroy.ts";
@@ -9,13 +10,13 @@ import { regionNotFound } from "./errors.ts";
 import { cancelGeneration } from "./snapshot/generation.ts";
 import { type Damaged, type Replica, regionId, withReplica } from "./replica.ts";
 import type { Turn } from "./turn.ts";
+import type { KeyRange } from "../base/range.ts";
+
+/** A failed read of a table, or another reason to distrust a replica. */
+type Finding = TableDamage | Omit<Damaged, "sinceMs">;
 
 /** Quarantines `replica`. The caller must then give its Raft group `request_snapshot`. */
-export function quarantine(
-  turn: Turn,
-  replica: Replica,
-  damage: Pick<TableDamage, "file" | "offset" | "detail">,
-): Replica {
+export function quarantine(turn: Turn, replica: Replica, damage: Finding): Replica {
   const region = regionId(replica);
   turn.effects.push({
     type: "log",
@@ -33,15 +34,13 @@ export function quarantine(
 }
 
 /** `quarantine` without its log line. */
-export function takeOutOfService(
-  turn: Turn,
-  replica: Replica,
-  damage: Pick<TableDamage, "file" | "offset" | "detail">,
-): Replica {
+export function takeOutOfService(turn: Turn, replica: Replica, damage: Finding): Replica {
   const reason = "the replica is quarantined because its data is corrupt";
   abandon(turn, replica, reason, regionNotFound(regionId(replica)));
-  turn.tree.quarantine(replica.region);
+  const cause = "table" in damage ? damage : damage.cause;
+  if (cause === undefined) turn.tree.quarantine(replica.region);
   const damaged: Damaged = {
+    cause,
     file: damage.file,
     offset: damage.offset,
     detail: damage.detail,
@@ -61,8 +60,18 @@ export function quarantineForEntry(turn: Turn, replica: Replica, reason: string)
   return quarantine(turn, replica, { file: "", offset: 0, detail });
 }
 
-/** A replica that was found to be damaged before the store was started. */
-export const quarantinedBefore = (replica: Replica, nowMs: number): Replica =>
+/** A replica that was quarantined before the store was started, and may be incomplete. */
+export const quarantinedBefore = (
+  replica: Replica,
+  lost: readonly KeyRange[],
+  nowMs: number,
+): Replica =>
   withReplica(replica, {
-    damaged: { file: "", offset: 0, detail: "quarantined before the last restart", sinceMs: nowMs },
+    damaged: {
+      file: "",
+      offset: 0,
+      detail: "quarantined before the last restart",
+      lost,
+      sinceMs: nowMs,
+    },
   });

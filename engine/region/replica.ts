@@ -14,6 +14,8 @@ import type { Merging } from "./merge/state.ts";
 import type { ExtractJob } from "../storage/lsm/types.ts";
 import type { RawEntry, WriteEntry } from "./command.ts";
 import type { AppliedWrites } from "./applied-writes.ts";
+import type { TableDamage } from "../storage/table/types.ts";
+import type { KeyRange } from "../base/range.ts";
 
 export interface Replica {
   /**
@@ -159,8 +161,14 @@ export interface IncomingSnapshot extends Receipt {
   readonly complete: boolean;
 }
 
-/** Corruption in a replica's data. The replica serves no requests until it is replaced. */
+/** Why a replica is quarantined (`quarantine.ts`). */
 export interface Damaged {
+  /** The failed read, if nothing else is wrong with the data. Absent if that may be incomplete. */
+  readonly cause?: TableDamage | undefined;
+  /** Without a `cause`: the only ranges that may be incomplete, if they are known. */
+  readonly lost?: readonly KeyRange[];
+  /** All ranges that cannot be read, once unsafe recovery has looked for them. */
+  readonly unreadable?: readonly KeyRange[];
   readonly file: FileName;
   readonly offset: number;
   /** A description for the operator. */

@@ -21,6 +21,7 @@ export type WaiterKind =
   | "import"
   | "feed_scan"
   | "feed_values"
+  | "reread"
   /** Gives up if it has to wait. */
   | "optional";
 
@@ -37,6 +38,7 @@ const CAUSE_OF: Readonly<Record<WaiterKind | "blocking", Cause>> = {
   import: "import",
   feed_scan: "request",
   feed_values: "request",
+  reread: "control",
   optional: "request",
   blocking: "request",
 };

@@ -25,6 +25,7 @@ import type { KeyspaceSafePoints } from "../base/keyspace.ts";
 import { type Problem, type Problems, withProblem } from "../base/problems.ts";
 import type { EmptyRanges } from "../mvcc/read/empty-ranges.ts";
 import type { RegionEvent } from "./events.ts";
+import type { RawCommand } from "../raw/command.ts";
 
 export interface Turn {
   readonly now: Now;
@@ -59,6 +60,8 @@ export interface Turn {
   data: Omit<Workspace, "get" | "snapshot">;
   /** They must follow each change of `data`. */
   emptyRanges: EmptyRanges;
+  /** In the order of their entries (`deferred-swaps.ts`). */
+  deferredSwaps: readonly DeferredSwap[];
   /** Read them with `tryRead`. */
   readonly tables: Pick<TableCache, "usedBytes"> & {
     readonly disk: Pick<DiskReader, "free" | "capacity" | "xxh32">;
@@ -82,6 +85,13 @@ export interface Turn {
   readonly readyWrites: Ticket[];
   /** Out: the results of transactional writes. */
   readonly applyResults: ApplyResult[];
+}
+
+export interface DeferredSwap {
+  readonly swap: Extract<RawCommand, { readonly type: "compare_and_swap" }>;
+  readonly nowSeconds: number;
+  /** It can never be applied, so its replica needs a snapshot. */
+  readonly isLost?: true;
 }
 
 /** The right to assign fields that are read-only in `Turn`. One file owns each field. */
@@ -114,7 +124,7 @@ export interface TreePort {
   ingest(tables: readonly TableMeta[], applyState: ApplyState, staged?: StagedTables): void;
   /** The durable tables that wait for this ingestion. */
   staged(ingestion: IngestionId): StagedTables | undefined;
-  /** Remembers durably that this region's data is damaged, until an ingestion replaces it. */
+  /** Remembers durably that this region's data may be incomplete, until a snapshot replaces it. */
   quarantine(region: Region): void;
   /** Tables that were made for followers are not needed any more. */
   release(ticket: Ticket): void;

@@ -35,6 +35,10 @@ import { damageOf } from "./table/open-table.ts";
 import type { TableDamage, TableMeta } from "./table/types.ts";
 import { withSpaceReserved, tailRepairs } from "./tails.ts";
 import type { OpenResult, RecoveredGroup, StorageConfig, StorageEffect } from "./types.ts";
+import { isCovered } from "./lsm/exposure.ts";
+import { UNKNOWN_HISTORY } from "./lsm/manifest/quarantine-history.ts";
+import { verifyTable } from "./table/verify.ts";
+import { confirmReads } from "./confirmation.ts";
 
 export const TAIL_CUT =
   "the last write to a file is incomplete or damaged, and is dropped. This is normal only after a crash or a disk failure";
@@ -48,7 +52,8 @@ export function open(
   config: StorageConfig,
   wire: Wire,
 ): OpenResult<StorageState> {
-  const files = filesOf(reader);
+  const listed = reader.list();
+  const files = filesOf(listed);
   const [old] = files.checkpoints;
   if (old !== undefined) {
     const detail =
@@ -73,7 +78,10 @@ export function open(
   }
   const recovered = recoveredGroups(groups, applied);
   const named = tablesNamed(facts, recovered);
-  const damage = unusableTables(reader, named);
+  const damage = unusableTables(reader, named, facts.unreadable);
+  const doubt =
+    checkUnnamed(files, named, replay, manifest) ?? confirmReads(reader, listed, replay, manifest);
+  if (doubt !== undefined) return doubt;
   const tails = tailRepairs(reader, replay, manifest);
   const others = repairs(replay, manifest, files, named);
   const operations = [...tails, ...others];
@@ -88,7 +96,7 @@ export function open(
     log: logOf(replay),
     tree: recoveredTree(facts, manifest?.manifest, config.lsm, {
       numbers: [...named.keys(), ...files.tables],
-      damaged: damage.map(({ table }) => table),
+      damaged: damage.filter((one) => !isCovered(facts.version, one)),
     }),
   };
   const ready =
@@ -103,6 +111,7 @@ export function open(
       stack: stackOf(state),
       applyStates: [...tree.entries(facts.applyStates)].map(([, applyState]) => applyState),
       quarantined: [...facts.quarantined].sort((a, b) => a - b),
+      history: manifest?.history ?? UNKNOWN_HISTORY,
       damage,
       groups: recovered,
     },
@@ -147,7 +156,7 @@ interface Files {
 }
 
 /** The store's files in the directory, by kind, each list ascending. */
-function filesOf(reader: DiskReader): Files {
+function filesOf(listed: readonly FileName[]): Files {
   const segments: number[] = [];
   const manifests: number[] = [];
   const tables: number[] = [];
@@ -156,7 +165,7 @@ function filesOf(reader: DiskReader): Files {
   const push = (list: number[], number: number | undefined): void => {
     if (number !== undefined) list.push(number);
   };
-  for (const file of reader.list()) {
+  for (const file of listed) {
     push(segments, fileNumber("log", file));
     push(manifests, fileNumber("manifest", file));
     push(tables, tableNumber(file));
@@ -180,15 +189,19 @@ function tablesNamed(
   return named;
 }
 
-/** Tables that are missing or have the wrong size. */
+/** Tables that are missing or have the wrong size, and the damage of those `toVerify`. */
 function unusableTables(
   reader: DiskReader,
   named: ReadonlyMap<number, TableMeta>,
+  toVerify: readonly number[],
 ): readonly TableDamage[] {
   const damage: TableDamage[] = [];
   for (const meta of named.values()) {
     const found = reader.size(tableFile(meta.number));
-    if (found === meta.size) continue;
+    if (found === meta.size) {
+      if (toVerify.includes(meta.number)) damage.push(...verifyTable(reader, meta));
+      continue;
+    }
     const detail =
       found === undefined
         ? "the table is missing"
@@ -197,6 +210,23 @@ function unusableTables(
     damage.push(damageOf(meta, { offset, reason: "corrupt", detail }));
   }
   return damage;
+}
+
+/** Tables that nothing names are deleted, unless they show that the record of them is missing. */
+function checkUnnamed(
+  { tables }: Files,
+  named: ReadonlyMap<number, TableMeta>,
+  { identity }: Replay,
+  read: ManifestReplay | undefined,
+): Damage | undefined {
+  const unnamed = tables.find((number) => !named.has(number));
+  if (unnamed === undefined) return undefined;
+  if (identity === undefined) return corrupt(segmentFile(1), 0, `${tableFile(unnamed)} has no log`);
+  // A compaction's inputs are deleted only after its edit is durable, so that edit was not torn.
+  if (read?.manifest.torn !== true) return undefined;
+  if (tables.filter((number) => named.has(number)).length === named.size) return undefined;
+  const { number, size } = read.manifest;
+  return corrupt(manifestFile(number), size, "the last edit is damaged, and tables are missing");
 }
 
 function checkManifest(replay: Replay, read: ManifestReplay | undefined): Damage | undefined {
@@ -279,6 +309,8 @@ function repairs(
   for (const file of files.drafts) remove(file);
   for (const number of files.manifests.slice(0, -1)) remove(manifestFile(number));
   for (const number of files.tables) if (!named.has(number)) remove(tableFile(number));
+  for (const number of files.segments)
+    if (number < (replay.segments[0]?.number ?? 0)) remove(segmentFile(number));
   if (replay.leftover !== undefined) remove(replay.leftover);
   if (operations.length > 0) operations.push({ type: "sync_directory" });
   return operations;

@@ -13,6 +13,7 @@ import type { DiskFailure, DiskInput, FileName, WriteEffect } from "./disk.ts";
 import type { LsmConfig } from "./lsm/config.ts";
 import type { ApplyState, Stack, TreeEffect, TreeInput } from "./lsm/types.ts";
 import type { TableDamage, TableMeta } from "./table/types.ts";
+import type { QuarantineHistory } from "./lsm/manifest/quarantine-history.ts";
 
 /** A change to one Raft group's durable state. Records are logged in the order of the changes. */
 export type LogRecord =
@@ -92,9 +93,10 @@ export interface Recovered {
   readonly stack: Stack;
   /** What the tables cover of each group, ascending by region. Applying resumes from there. */
   readonly applyStates: readonly ApplyState[];
-  /** Replicas whose data is corrupt and has not been replaced yet. */
+  /** Replicas whose data may be incomplete, and has not been replaced yet. */
   readonly quarantined: readonly RegionId[];
-  /** Tables that are missing or have the wrong size. */
+  readonly history: QuarantineHistory;
+  /** Of tables that are missing, have the wrong size, or were unreadable and still are. */
   readonly damage: readonly TableDamage[];
   /** Groups without `restored` first, then those with it in the order of their restores. */
   readonly groups: readonly RecoveredGroup[];

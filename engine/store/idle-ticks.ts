@@ -71,6 +71,8 @@ function hasDiskWork({ disk, storage, space, waiters, load, config }: StoreState
     disk.idle.loggedBytes !== disk.loggedBytes ||
     disk.freeBytes < config.throttle.reserveBytes ||
     storage.tree.lacksSpace ||
+    disk.rereadAt < Infinity ||
+    storage.tree.damaged.size > 0 ||
     awaitsRetry(storage) ||
     disk.unsynced.length + storage.tree.staged.length + space.ttl.tables.length > 0 ||
     waiters.byKind.size + timeouts > 0 ||

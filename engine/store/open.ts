@@ -14,7 +14,8 @@ import { restore } from "../raft/start.ts";
 import type { Configuration, HardState } from "../raft/types.ts";
 import { readMembers } from "../region/members.ts";
 import { configurationOf, isInitialized, peerById, peerIdOf } from "../region/descriptor.ts";
-import { quarantinedBefore } from "../region/quarantine.ts";
+import { applyDeferred, decodeSwap } from "../region/deferred-swaps.ts";
+import { EVERYWHERE } from "../base/range.ts";
 import { clearRange } from "../region/destroy.ts";
 import { drive } from "../region/drive.ts";
 import { decodeMeta } from "../region/meta.ts";
@@ -33,9 +34,9 @@ import type { ApplyState } from "../storage/lsm/types.ts";
 import { open as openStorage } from "../storage/open.ts";
 import type { TableCache } from "../storage/table/cache.ts";
 import { noWaiters } from "../storage/table/waiters.ts";
-import type { OpenResult, Recovered, RecoveredGroup, Restored } from "../storage/types.ts";
+import type { OpenResult, RecoveredGroup, Restored } from "../storage/types.ts";
 import { clearUnowned } from "./recovery/create.ts";
-import { quarantineDamaged } from "./disk/damage.ts";
+import { recoverQuarantine } from "./disk/recovered-damage.ts";
 import { initialGcState } from "./gc/state.ts";
 import { noSizes } from "./split/state.ts";
 import type { StoreState } from "./state.ts";
@@ -95,6 +96,8 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
       retryAt: 0,
       warnedAt: Number.NEGATIVE_INFINITY,
       idle: { loggedBytes: 0, since: now.monotonicMs, notified: false },
+      rereadAt: opened.state.tree.unreadable.length > 0 ? now.monotonicMs : Infinity,
+      toReread: [],
     },
     flow: initialFlow(now.monotonicMs),
     pd: initialPd(now),
@@ -116,6 +119,7 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
     waiters: noWaiters(),
     readPool: EMPTY_POOL,
     emptyRanges: NO_EMPTY_RANGES,
+    deferredSwaps: opened.state.tree.deferred.map((bytes) => decodeSwap(bytes, wire)),
     imports: NO_IMPORTS,
     feeds: NO_FEEDS,
     drain: undefined,
@@ -129,6 +133,7 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
   );
   const known = readApplyStates(fresh, recovered.applyStates);
   const turn = openTurn({ ...fresh, replicas: known.replicas }, now, tables, true);
+  applyDeferred(turn, EVERYWHERE);
   const begun = recoverGroups(turn, known.regions, recovered.groups);
   for (const [id, { region }] of known.regions) {
     // Unsafe recovery has given parts of this replica to new regions since the last flush.
@@ -205,42 +210,6 @@ function recoverGroups(
     applyCommitted(turn, begun);
   }
   return begun;
-}
-
-/** Restores quarantines, including those of regions split off since, and adds newly found ones. */
-function recoverQuarantine(
-  turn: StoreTurn,
-  begun: Begun,
-  known: ReadonlyMap<number, Known>,
-  { quarantined, damage, groups }: Recovered,
-): void {
-  for (const id of quarantined) {
-    const replaced = groups.some(({ region, restored }) => region === id && restored !== undefined);
-    if (replaced) continue;
-    const ranges = [begun.get(id) ?? [], replayedSources(turn, known, id)].flat();
-    const affected = ranges.flatMap(({ startKey, endKey }) =>
-      turn.replicas.overlapping(startKey, endKey),
-    );
-    for (const replica of new Set(affected)) {
-      turn.tree.quarantine(replica.region);
-      const damaged = quarantinedBefore(replica, turn.now.wallMs);
-      drive(turn, damaged, { type: "request_snapshot" });
-    }
-  }
-  turn.damage.push(...damage);
-  quarantineDamaged(turn);
-}
-
-/** The sources of merges since the last flush in which region `id` was the source or the target. */
-function replayedSources(
-  turn: StoreTurn,
-  known: ReadonlyMap<number, Known>,
-  id: RegionId,
-): readonly Region[] {
-  return [...known.values()].flatMap(({ region }) => {
-    const target = turn.replicas.tombstone(region.id as RegionId)?.mergedInto;
-    return target !== undefined && (target === id || region.id === id) ? [region] : [];
-  });
 }
 
 /**

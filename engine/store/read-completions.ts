@@ -12,6 +12,7 @@ import { continueSampling } from "./space/obsolete-data.ts";
 import { deleteExpired } from "./space/ttl.ts";
 import { resumeMeasuring } from "./split/checker.ts";
 import type { StoreTurn } from "./turn.ts";
+import { continueRereading } from "./disk/damage.ts";
 
 export function resumeWaiters(turn: StoreTurn): void {
   let reads: Set<Ticket> | undefined;
@@ -46,6 +47,9 @@ export function resumeWaiters(turn: StoreTurn): void {
       case "feed_scan":
       case "feed_values":
         setFeeds(turn, { isUrgent: true });
+        break;
+      case "reread":
+        continueRereading(turn);
         break;
       case "optional":
         releaseWaiter(turn, kind, id);

@@ -32,6 +32,7 @@ import type { Locks } from "./locks/state.ts";
 import type { Scheduler } from "./scheduler/state.ts";
 import type { DeadlockState } from "./deadlock/state.ts";
 import type { Feeds } from "./feed/state.ts";
+import type { DeferredSwap } from "../region/turn.ts";
 
 export interface StoreState {
   readonly config: StoreConfig;
@@ -64,6 +65,7 @@ export interface StoreState {
   readonly waiters: Waiters;
   readonly readPool: ReadPool;
   readonly emptyRanges: EmptyRanges;
+  readonly deferredSwaps: readonly DeferredSwap[];
   readonly imports: Imports;
   readonly feeds: Feeds;
   readonly drain: Drain | undefined;

@@ -52,6 +52,7 @@ import { requestGapTimestamp } from "./feed/gaps.ts";
 import { tickFeeds } from "./feed/service.ts";
 import { reportExpiry } from "./pd/expiry-report.ts";
 import { pollAccessPolicy } from "./pd/access-policy.ts";
+import { tickDamage } from "./disk/damage.ts";
 
 /** `idle-ticks.ts` must know when each subsystem has work. */
 export function onTick(turn: StoreTurn, skipped: number, isBusy: boolean): void {
@@ -59,6 +60,7 @@ export function onTick(turn: StoreTurn, skipped: number, isBusy: boolean): void 
   measureUsage(turn);
   if (isMemoryLow(turn)) truncateFlushedLogs(turn);
   retryWrites(turn);
+  tickDamage(turn);
   tickIdle(turn);
   adjustBulkRate(turn, isBusy);
   sumFlow(turn);

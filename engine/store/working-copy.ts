@@ -110,6 +110,7 @@ export function openTurn(
     delays: state.delays,
     readPool: state.readPool,
     emptyRanges: state.emptyRanges,
+    deferredSwaps: state.deferredSwaps,
     imports: state.imports,
     feeds: state.feeds,
     feedEventCount: 0,
@@ -137,6 +138,8 @@ const copyDisk = (disk: StoreState["disk"]): StoreTurn["disk"] => ({
   retryAt: disk.retryAt,
   warnedAt: disk.warnedAt,
   idle: disk.idle,
+  rereadAt: disk.rereadAt,
+  toReread: disk.toReread,
 });
 
 /** Writes the step's log records as one batch and returns the next state. */
@@ -188,6 +191,7 @@ export function closeTurn(turn: StoreTurn): {
     waiters,
     readPool: turn.readPool,
     emptyRanges: turn.emptyRanges,
+    deferredSwaps: turn.deferredSwaps,
     imports: turn.imports,
     feeds: turn.feeds,
     drain: turn.drain,

@@ -294,7 +294,9 @@ class LocalNodes implements Nodes {
     const [damage] = store.damage(state);
     if (damage === undefined) return undefined;
     const place = damage.file && ` in ${join(STORE_DIRECTORY, damage.file)}`;
-    return `its data is corrupt${place}: ${damage.detail}`;
+    const retry = damage.cause === undefined ? "" : "It opens again once that file is readable. ";
+    const command = `rutile ctl export FILE --data-dir ${this.#options.directory} --skip-damaged`;
+    return `its data is corrupt${place}: ${damage.detail}. ${retry}To save the readable keys, run: ${command}`;
   }
 
   #startCollector(): undefined {
@@ -377,13 +379,19 @@ class LocalNodes implements Nodes {
     this.#reporting.then(() => this.stop()).catch(() => undefined);
   };
 
-  /** Once corruption has been reported to the application, the directory must not open again. */
+  /** Once corruption has been reported to the application, the next open must check it. */
   async #syncQuarantine(): Promise<void> {
     const { driver } = this.#store;
     const deadline = performance.now() + QUARANTINE_MS;
     const isPending = (state: store.StoreState): boolean =>
       store.diskFailure(state) === undefined &&
-      store.damage(state).some(({ region }) => !state.storage.tree.quarantined.has(region));
+      (state.storage.tree.toVerify !== state.storage.tree.unreadable ||
+        store
+          .damage(state)
+          .some(
+            ({ region, cause }) =>
+              cause === undefined && !state.storage.tree.quarantined.has(region),
+          ));
     while (isPending(driver.state) && performance.now() < deadline) await sleep(1);
   }
 }

@@ -13,6 +13,7 @@ import { MAX_OPEN } from "./pool.ts";
 import type { Logger } from "../log.ts";
 import { problemOf } from "../problem.ts";
 import { NODE_CIPHER } from "../encryption/cipher.ts";
+import { opensAllFiles } from "../../engine/placement/needed-keys.ts";
 
 const MAX_CHECK_MS = 600_000;
 
@@ -35,7 +36,9 @@ async function useKeys(
   config: EncryptionConfig,
   logger: Logger,
 ): Promise<string | undefined> {
-  const opened = openKeys(disk.stored, config, NODE_CIPHER, Date.now());
+  const opened = openKeys(disk.stored, config, NODE_CIPHER, Date.now(), (keys) =>
+    opensAllFiles(disk.stored, keys, NODE_CIPHER),
+  );
   if (!opened.ok) return `${opened.detail} (see security.encryption.master-key)`;
   let { ring } = opened;
   for (const [i, operation] of opened.operations.entries()) {

@@ -11,6 +11,7 @@ import { COLUMN_FAMILIES } from "../../engine/storage/types.ts";
 import type { JobRunner } from "../jobs/jobs.ts";
 import type { Family, Sample } from "../metrics/registry.ts";
 import { capacityOf } from "../../engine/store/disk/usage.ts";
+import { damage } from "../../engine/store/query.ts";
 
 /** TiKV labels its data engine `kv` and its log engine `raft`. */
 const KV = { db: "kv" } as const;
@@ -60,7 +61,9 @@ export function engineStatus({ state, tables, network }: ObservedEngine): object
       /** Writing a table has failed, and will be retried. */
       stalled,
     },
-    quarantined_regions: [...now.storage.tree.quarantined],
+    quarantined_regions: [
+      ...new Set([...now.storage.tree.quarantined, ...damage(now).map(({ region }) => region)]),
+    ],
   };
 }
 

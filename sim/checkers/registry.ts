@@ -36,6 +36,7 @@ import { watchPastReads } from "./reads.ts";
 import { watchCopies } from "./backups.ts";
 import { watchMessageVariants } from "./variants/messages.ts";
 import { watchStepVariants } from "./variants/steps.ts";
+import { watchPassingFaults } from "./passing-faults.ts";
 
 export const CHECKERS: readonly ((world: World) => void)[] = [
   watchFailures,
@@ -53,6 +54,7 @@ export const CHECKERS: readonly ((world: World) => void)[] = [
   watchSurvivors,
   watchFinalReplicas,
   watchTables,
+  watchPassingFaults,
   watchReplicaData,
   watchAppliedEntries,
   watchSafeTimestamps,

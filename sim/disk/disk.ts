@@ -26,6 +26,7 @@ import { Directory } from "./directory.ts";
 import { appendedBytes, type DiskModel, durationUs, HEALTHY_DISK, readingUs } from "./model.ts";
 import { filled, readerOf } from "./reader.ts";
 import { type Track, Tracks } from "./tracks.ts";
+import { faultyReader, type ReadFault } from "./read-fault.ts";
 
 /** How a store goes down: its process alone (the page cache survives), or the machine's power. */
 export type Crash = "process" | "power";
@@ -48,6 +49,10 @@ export class SimulatedDisk implements DiskReader {
   staleCaching = 0;
   /** What a store's process has asked of it. The kernel replaces it at each start. */
   served: IoCount = noIo();
+  /** Only readers that `faultyReader` has made see it. */
+  readFault: ReadFault | undefined;
+  /** The files that such a fault has left out of a listing. */
+  readonly hidden: Set<FileName> = new Set();
   #model: DiskModel;
   #directory = new Directory();
   #tracks = new Tracks();
@@ -241,7 +246,7 @@ export class SimulatedDisk implements DiskReader {
 
   /** A reader for the store's process. The kernel decides how long its reads take. */
   untimed(): DiskReader {
-    return new CountingReader(this.observer(), this.served);
+    return new CountingReader(faultyReader(this.observer(), this), this.served);
   }
 
   /** The files that the run has ever damaged; they may be gone by now. */

@@ -20,6 +20,7 @@ import { pick, type Random } from "./content.ts";
 import { type Crash, SimulatedDisk } from "./disk.ts";
 import { readerOf } from "./reader.ts";
 import type { Track } from "./tracks.ts";
+import { opensAllFiles } from "../../engine/placement/needed-keys.ts";
 
 /** Told of the bytes that a node wants written, and of those that reach the medium. */
 export interface WriteObserver {
@@ -69,7 +70,9 @@ export class EncryptedDisk extends SimulatedDisk {
   unlock(): "ok" | "retry" | { readonly problem: string } {
     const random = this.#random;
     const open = (config: EncryptionConfig): ReturnType<typeof openKeys> =>
-      openKeys(this.stored, config, this.#cipher, this.#writes);
+      openKeys(this.stored, config, this.#cipher, this.#writes, (keys) =>
+        opensAllFiles(this.stored, keys, this.#cipher),
+      );
     const other = { ...this.#config, masterKey: this.#cipher.random(32) };
     const isLocked =
       this.#layer.ring !== NO_KEYS &&

@@ -19,6 +19,7 @@ export { CLOG, PARTITION } from "./partitions.ts";
 export { BLACKOUT, CRASH, CRASH_LOOP, PAUSE } from "./processes.ts";
 export { SLOW_CPU } from "./processors.ts";
 export { RACK } from "./racks.ts";
+export { BAD_READS } from "./read-faults.ts";
 export { REARRANGE_REGION } from "./rearrangements.ts";
 export { RECONFIGURE } from "./reconfigure.ts";
 export { OVERLAP } from "./overlaps.ts";

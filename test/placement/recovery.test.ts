@@ -91,7 +91,19 @@ test("each key comes from its last region, and from that region's most up-to-dat
     replica(4, 3, "x-", { status: SERVING }),
   ];
   assert.equal(created(replicas), ["-c empty", "c-g 1", "g-p 3", "p-x 1"]);
-  assert.equal(after(2, replicas).destroy, [replicas[4]]);
+  assert.equal(after(2, replicas).destroy, [], "a damaged copy stays until its range is served");
+});
+
+test("a damaged replica supplies its intact ranges, and damaged ones that nobody else has", () => {
+  const replicas = [
+    replica(1, 1, "-c", { lastIndex: 9 }),
+    replica(1, 1, "c-d", { lastIndex: 9, damaged: true }),
+    replica(1, 1, "d-m", { lastIndex: 9 }),
+    replica(2, 1, "-m", { lastIndex: 8 }),
+    replica(1, 2, "m-", { damaged: true }),
+  ];
+  assert.equal(created(replicas), ["-c 1", "c-d 2", "d-m 1", "m- 1"]);
+  assert.equal(after(2, replicas).destroy, []);
 });
 
 test("a range is recreated empty only if two rounds find no replica", () => {

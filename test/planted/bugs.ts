@@ -35,6 +35,7 @@ import { PROTOCOL_BUGS } from "./protocol.ts";
 import { COST_BUGS } from "./cost.ts";
 import { FEED_BUGS } from "./feed.ts";
 import { RELEASED_BUGS } from "./released.ts";
+import { PASSING_FAULT_BUGS } from "./passing-faults.ts";
 
 export const BUGS: readonly PlantedBug[] = [
   ...RAFT_BUGS,
@@ -258,6 +259,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
     scenarios: ["mvcc-storage", "power-loss", "crash-storm"],
   },
   ...STORAGE_BUGS,
+  ...PASSING_FAULT_BUGS,
   ...TRANSACTION_BUGS,
   ...LOCK_BUGS,
   ...SERIALIZABLE_BUGS,

@@ -10,6 +10,10 @@ import { editedCode } from "./plant.ts";
 /** By the bug's id: the test's file below `test/`, and a part of its title. */
 export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: string]> = new Map([
   ["R06", ["raft/liveness", "a member of a later term answers an earlier leader"]],
+  ["PF1", ["store/passing-faults", "serve again once their tables are readable"]],
+  ["PF2", ["storage/tree/damage", "unreadable tables are kept"]],
+  ["PF3", ["store/passing-faults", "a start refuses a wrong read"]],
+  ["PF4", ["store/unsafe-recovery", "the only survivor is damaged"]],
   ["Y08", ["client/write-fence", "with a leader that returns"]],
   ["Y30", ["client/repeated-writes", "across a failover"]],
   ["Y31", ["client/repeated-writes", "across a merge"]],

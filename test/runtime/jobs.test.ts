@@ -84,7 +84,6 @@ function compaction(...numbers: Parameters<typeof common>): CompactionJob {
     bottom: true,
     cuts: [],
     covered: [],
-    quarantinedRanges: [],
     filter: { type: "none" },
   };
 }

@@ -70,8 +70,9 @@ test("a failed write is repeated after a second or a new memtable", () => {
 
 test("a damaged table is compacted again only if something may cover the damage", () => {
   assert.is(verdict(compaction(1, 2), DAMAGE, compaction(2)), "accepted");
-  assert.is(verdict(compaction(1), QUARANTINE, DAMAGE, compaction(1)), "accepted");
-  assert.match(verdict(QUARANTINE, compaction(1), DAMAGE, compaction(1)), "nothing has covered");
+  assert.is(verdict(compaction(1), SNAPSHOT, DAMAGE, compaction(1)), "accepted");
+  assert.match(verdict(compaction(1), DAMAGE, QUARANTINE, compaction(1)), "nothing has covered");
+  assert.match(verdict(SNAPSHOT, compaction(1), DAMAGE, compaction(1)), "nothing has covered");
 });
 
 test("a running job is repeated only after a restart", () => {

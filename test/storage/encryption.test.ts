@@ -30,6 +30,10 @@ import { join } from "node:path";
 import { Ticket } from "../../engine/base/ids.ts";
 import { openDisk } from "../../runtime/files/disk.ts";
 import { BackupKey } from "../../runtime/backup/encryption.ts";
+import { opensAllFiles } from "../../engine/placement/needed-keys.ts";
+import { faultyReader, READ_FAULTS } from "../../sim/disk/read-fault.ts";
+import { frozen } from "./tree/freezing.ts";
+import { TreeRig } from "./tree/rig.ts";
 
 const test = suite("encryption at rest");
 
@@ -253,6 +257,36 @@ test("settings that cannot work are refused with their cause", () => {
   assert.match(String(problem("aes128-ctr", "file", "absent.key")), /cannot read the key file/);
   assert.match(String(problem("aes128-ctr", "file", process.execPath)), /64 hexadecimal digits/);
   assert.equal(problem("plaintext", "kms"), NO_ENCRYPTION);
+});
+
+test("a start keeps the data key of a table that is absent or misread", () => {
+  const rig = new TreeRig().start();
+  frozen(rig, 1, "key");
+  rig.settle();
+  const disk = new SimulatedDisk();
+  const [table] = rig.disk.list().filter((file) => file.startsWith("table"));
+  for (const file of rig.disk.list().toReversed()) {
+    const read = rig.disk.read(file, 0, rig.disk.size(file)!);
+    assert.ok(read.ok);
+    const layer = layerOf(disk, ON, file === table ? 0 : 100);
+    perform(
+      disk,
+      layer.translate([
+        { type: "create", file },
+        { type: "append", file, bytes: read.bytes },
+      ]),
+    );
+  }
+  assert.ok(opensAllFiles(disk, unlock(disk, ON, 100)!.keys, NODE_CIPHER));
+  for (const kind of READ_FAULTS) {
+    const affects = (file: string): boolean => file === table;
+    const readFault = { kind, affects, period: 1, reads: 0, onHit() {} };
+    const files = faultyReader(disk, { readFault, hidden: new Set() });
+    const opened = openKeys(files, ON, NODE_CIPHER, 100, (keys) =>
+      opensAllFiles(files, keys, NODE_CIPHER),
+    );
+    assert.is(opened.ok && opened.ring?.keys.length, 2, kind);
+  }
 });
 
 test.run();

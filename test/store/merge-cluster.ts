@@ -17,7 +17,7 @@ import { bytes, contextOf, said } from "./calls.ts";
 import { ScriptedPlacement } from "./driver.ts";
 import { Cluster, type Node } from "./harness.ts";
 
-class MergingPlacement extends ScriptedPlacement {
+export class MergingPlacement extends ScriptedPlacement {
   announcedLevel: number = LATEST_LEVEL;
   answersScans = true;
   /** Repeated while the source has this version. */

@@ -12,6 +12,7 @@ import { replicas } from "../../engine/store/index.ts";
 import { suite } from "../harness.ts";
 import type { Cluster, Node } from "./harness.ts";
 import { MergeCluster, rangesOn, storedOn } from "./merge-cluster.ts";
+import { filled, get, keyOf, meetDamage, put, rot, valueOf } from "./damage-kit.ts";
 
 const test = suite("store/unsafe recovery");
 
@@ -125,6 +126,29 @@ test("an unapplied split creates no region, and data that no new region takes is
       ["a", "n", "q", "z"].map((key) => storedOn(copy, key)),
       ["", "before", "", "after"],
     );
+  });
+});
+
+test("the only survivor is damaged, and loses only the keys of its unreadable block", () => {
+  const { cluster, follower: node } = filled(3);
+  put(cluster, keyOf(1), "newer than the block");
+  rot(node, keyOf(10));
+  node.misses = ({ type }) => type.startsWith("snapshot");
+  meetDamage(cluster, node);
+  put(cluster, keyOf(100), valueOf(100));
+  for (const other of cluster.nodes) if (other !== node) cluster.crash(other);
+  const reports = execute(cluster, { round: 1, detach: [cluster.replicaAt(node, "").region.id] });
+  const [lost, ...others] = reports.filter(({ damaged }) => damaged);
+  assert.equal([lost?.start, lost!.end < keyOf(9), others], [keyOf(0), true, []]);
+  withPowerLosses(cluster, node, (fork, copy) => {
+    // After a restart, a damaged source creates nothing until it has reported again.
+    const create = reports.map(({ start, end }, i) => regionOn(copy, 900 + 2 * i, start, end));
+    for (const round of [2, 3]) execute(fork, { round, create });
+    fork.run(3000);
+    for (let i = 0; i <= 100; i++) {
+      const kept = i === 1 ? "newer than the block" : keyOf(i) < lost!.end ? "" : valueOf(i);
+      assert.is(get(fork, copy, keyOf(i)), kept);
+    }
   });
 });
 

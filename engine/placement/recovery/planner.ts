@@ -1,7 +1,8 @@
 /**
  * Decides the next step of unsafe recovery from one report of every surviving store. A gap is a
  * range that no leader serves. The regions in the gaps are detached, new regions take over their
- * newest data, and the remaining detached replicas are destroyed.
+ * newest data, and the remaining detached replicas are destroyed. A quarantined replica reports
+ * each of its intact and damaged ranges. Older stores cannot supply the latter (`keepsDamaged`).
  */
 import { EMPTY_KEY } from "../../base/bytes.ts";
 import { gapsIn, intersecting } from "../../base/range-set.ts";
@@ -44,6 +45,7 @@ export function planStep(
   before: Observations,
   elapsedMs: number,
   electionMs: number,
+  keepsDamaged: boolean = true,
 ): RecoveryStep {
   const having = (status: ReplicaStatus): readonly ReportedReplica[] =>
     replicas.filter((replica) => replica.status === status);
@@ -73,21 +75,18 @@ export function planStep(
   const isStopped = running.size === 0 && detach.length === 0;
   // Stores report at different times, so one round can miss a region that is moving.
   const isConfirmed = isStopped && before.isStopped && areEqual(gaps, before.gaps);
+  const sources = detached.filter((one) => (keepsDamaged || !one.damaged) && isInGap(one));
+  const needed = new Set(sources.map(nameOf));
   return {
     observations: { waitedMs, gaps, isStopped },
     detach,
-    create: isConfirmed
-      ? limited(
-          replacementsOf(
-            gaps,
-            detached.filter(({ damaged }) => !damaged),
-          ),
-        )
-      : [],
-    destroy: isConfirmed ? detached.filter((replica) => replica.damaged || !isInGap(replica)) : [],
+    create: isConfirmed ? limited(replacementsOf(gaps, sources)) : [],
+    destroy: isConfirmed ? detached.filter((replica) => !needed.has(nameOf(replica))) : [],
     isFinished: isConfirmed && gaps.length === 0 && detached.length === 0,
   };
 }
+
+const nameOf = ({ store, region }: ReportedReplica): string => `${store}/${region}`;
 
 const regionsOf = (replicas: readonly ReportedReplica[]): Set<number> =>
   new Set(replicas.map(({ region }) => region));
@@ -115,7 +114,7 @@ function replacementsOf(
   }
   const replacements: Replacement[] = [];
   for (const { start, end, holders } of slices) {
-    const source = newestOf(holders);
+    const source = newestOf(holders.filter(({ damaged }) => !damaged)) ?? newestOf(holders);
     const last = replacements.at(-1);
     if (last?.end === start && last.source === source)
       replacements[replacements.length - 1] = { ...last, end };
@@ -134,10 +133,11 @@ function newestOf(holders: readonly ReportedReplica[]): ReportedReplica | undefi
 
 /** The ranges of one source stay together: its store deletes what no new region takes. */
 function limited(replacements: readonly Replacement[]): readonly Replacement[] {
-  const taken = new Set<KeyRange>();
+  const taken = new Set<KeyRange | string>();
   let bytes = 0;
   return replacements.filter((replacement) => {
-    const { start, end, source = replacement } = replacement;
+    const { start, end } = replacement;
+    const source = replacement.source === undefined ? replacement : nameOf(replacement.source);
     if (taken.size < MAX_SOURCES_PER_ROUND && bytes < MAX_KEY_BYTES_PER_ROUND) taken.add(source);
     bytes += start.length + end.length;
     return taken.has(source);

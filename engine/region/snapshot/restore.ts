@@ -20,6 +20,7 @@ import { learnSafePoint, advanceKeyspaceSafePoints } from "../safe-point.ts";
 import type { Turn } from "../turn.ts";
 import { isRangeAvailable, overlappedBy } from "./overlap.ts";
 import { mergingFrom } from "../merge/state.ts";
+import { dropSwaps } from "../deferred-swaps.ts";
 
 /** Whether the data of this snapshot is here, its range is still free, and the tree is ready. */
 export function canRestore(turn: Turn, replica: Replica, metadata: SnapshotMetadata): boolean {
@@ -95,6 +96,7 @@ export function ingestSnapshot(turn: Turn, replica: Replica, tables: readonly Ta
     const isCovered = tables.some((table) => table.cf === cf && table.rangeTombstones.length > 0);
     if (!isCovered) turn.data.perform({ type: "delete_range", cf, start, end });
   }
+  dropSwaps(turn, { start, end });
   turn.tree.expect(tables, replica.region);
   turn.tree.ingest(tables, applyStateOf(turn, replica));
 }

@@ -56,12 +56,17 @@ export type OpenedKeys =
     })
   | { readonly ok: false; readonly detail: string };
 
-/** Changes nothing. The ring is undefined if no file is encrypted, and none will be. */
+/**
+ * Changes nothing. The ring is undefined if no file is encrypted, and none will be. A file may be
+ * absent or misread for a while, so keys are dropped only if the others `suffice` for all files
+ * that the directory should have.
+ */
 export function openKeys(
   disk: DiskReader,
   config: EncryptionConfig,
   cipher: Cipher,
   nowMs: number,
+  suffice: (keys: readonly DataKey[]) => boolean = () => true,
 ): OpenedKeys {
   const unsealed = unsealDirectory(disk, config, cipher);
   if (typeof unsealed === "string") return { ok: false, detail: unsealed };
@@ -79,9 +84,10 @@ export function openKeys(
   const sync: DiskOperation = { type: "sync_directory" };
   const last = keys.at(-1);
   const found: KeyRing = { keys, current: last?.method === config.method ? last : undefined };
-  const kept = keys.filter(
+  const used = keys.filter(
     (key) => !usage.isComplete || usage.files.has(key.id) || key === found.current,
   );
+  const kept = used.length === keys.length || suffice(used) ? used : keys;
   if (isOff && kept.length === 0) {
     const operations = [sync, { type: "remove", file: DICTIONARY } as const, sync];
     return { ...opened, ring: undefined, operations };

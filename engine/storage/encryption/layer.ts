@@ -79,6 +79,9 @@ export class EncryptionLayer implements DiskReader {
   size(file: FileName): number | undefined {
     const size = this.#disk.size(file);
     if (size === undefined) return undefined;
+    // A wrong read of its header makes a file seem plain. A store asks before it repeats a read.
+    if (this.#layouts.get(file) === PLAIN_LAYOUT && !this.#streams.has(file))
+      this.#layouts.delete(file);
     const layout = this.layoutOf(file);
     return Math.max(
       0,

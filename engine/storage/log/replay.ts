@@ -51,12 +51,19 @@ export interface Replay {
   fromStart: boolean;
 }
 
-/** Replays the segments with these numbers, in ascending order. */
-export function replayLog(
-  reader: DiskReader,
-  numbers: readonly number[],
-  wire: Wire,
-): { readonly ok: true; readonly replay: Replay } | Damage {
+type Replayed = { readonly ok: true; readonly replay: Replay } | Damage;
+
+/**
+ * Replays the segments with these numbers, in ascending order. Those before a gap are left out if
+ * the later ones record them as obsolete: they were absent when they were to be deleted.
+ */
+export function replayLog(reader: DiskReader, numbers: readonly number[], wire: Wire): Replayed {
+  const gap = numbers.findLastIndex((number, i) => i > 0 && number !== numbers[i - 1]! + 1);
+  const later = gap < 0 ? undefined : replayAll(reader, numbers.slice(gap), wire);
+  return later?.ok === true ? later : replayAll(reader, numbers, wire);
+}
+
+function replayAll(reader: DiskReader, numbers: readonly number[], wire: Wire): Replayed {
   const replay: Replay = {
     wire,
     identity: undefined,

@@ -29,7 +29,12 @@ export function describeTreeInput(input: TreeInput): string {
       return `job_failed ticket=${input.ticket} ${reason} ${file}`;
     }
     case "quarantine":
-      return `quarantine region=${input.region}`;
+    case "end_quarantine":
+      return `${input.type} region=${input.region}`;
+    case "unreadable":
+      return `unreadable tables=${input.tables.join()}`;
+    case "readable":
+      return `readable table=${input.table}`;
     case "filter":
       return `filter ${input.cf}: ${input.filter.type}`;
     case "release":

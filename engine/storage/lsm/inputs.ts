@@ -2,8 +2,7 @@
  * Applies the owner's inputs to the LSM state. `work.ts` then starts the work that they make due.
  */
 import { assert, unreachable } from "../../base/assert.ts";
-import type { Key } from "../../base/bytes.ts";
-import type { Ticket } from "../../base/ids.ts";
+import type { RegionId, Ticket } from "../../base/ids.ts";
 import type { FileName } from "../disk.ts";
 import { sequenceOfNow } from "../log/state.ts";
 import { withMemtable, withTree } from "../state.ts";
@@ -12,10 +11,11 @@ import { tableFile } from "../table/file.ts";
 import type { StorageEffect } from "../types.ts";
 import { onJobDone, onJobFailed } from "./results.ts";
 import { emptyMemtable, isEmpty } from "./memtable/memtable.ts";
-import { type Extraction, type FilesRequest, retryDamaged, type TreeState } from "./state.ts";
+import { type Extraction, type FilesRequest, type TreeState } from "./state.ts";
 import { waitingTables, withoutStaged } from "./staged.ts";
-import type { ApplyState, TreeInput } from "./types.ts";
+import type { TreeInput } from "./types.ts";
 import { beginBuild } from "./work.ts";
+import { NO_DEBT } from "./compaction/debt.ts";
 
 /** Returns the state after `input`, and appends to `effects`. */
 export function enterTreeInput(
@@ -26,7 +26,7 @@ export function enterTreeInput(
   const { tree } = state;
   switch (input.type) {
     case "freeze":
-      return freeze(state, input.applyStates, input.boundaries ?? []);
+      return freeze(state, input);
     case "ingest":
       return ingest(state, input);
     case "build":
@@ -53,7 +53,14 @@ export function enterTreeInput(
     case "job_failed":
       return withTree(state, onJobFailed(tree, input.ticket, input.failure, effects));
     case "quarantine":
-      return withTree(state, quarantine(tree, input));
+    case "end_quarantine":
+      return withTree(state, withQuarantine(tree, input.region, input.type === "quarantine"));
+    case "unreadable":
+      return withTree(state, { ...tree, toVerify: input.tables });
+    case "readable": {
+      const damaged = new Map([...tree.damaged].filter(([table]) => table !== input.table));
+      return withTree(state, { ...tree, damaged, blockedDebt: NO_DEBT, settled: false });
+    }
     case "filter":
       return withTree(state, { ...tree, filters: { ...tree.filters, [input.cf]: input.filter } });
     case "purge": {
@@ -80,8 +87,7 @@ export function enterTreeInput(
 
 function freeze(
   state: StorageState,
-  applyStates: readonly ApplyState[],
-  boundaries: readonly Key[],
+  { applyStates, boundaries = [], deferred }: Extract<TreeInput, { readonly type: "freeze" }>,
 ): StorageState {
   const { tree, memtable, log } = state;
   assert(state.identity !== undefined, "tables are written only after the store has an identity");
@@ -92,13 +98,13 @@ function freeze(
     applyStates.flatMap(({ region, applied }) => (applied === 0 ? [] : [region])),
   );
   const sequence = sequenceOfNow(log);
-  const layer = { type: "memtable", memtable, applyStates, sequence } as const;
+  const layer = { type: "memtable", memtable, applyStates, deferred, sequence } as const;
   return withTree(withMemtable(state, emptyMemtable()), {
     ...tree,
     layers: [layer, ...tree.layers],
     boundaries,
     // A destroyed replica needs no quarantine.
-    toQuarantine: new Map([...tree.toQuarantine].filter(([region]) => alive.has(region))),
+    toQuarantine: new Set([...tree.toQuarantine].filter((region) => alive.has(region))),
     stalled: false,
     settled: false,
     isStoreIdle: false,
@@ -129,22 +135,18 @@ function ingest(
   const replaces = tree.expected.find(({ number }) => number === tables[0]?.number)?.range;
   const expected = tree.expected.filter(({ number }) => number !== tables[0]?.number);
   const layer = { type: "ingested", tables, applyState, sequence, staged, replaces } as const;
-  const toQuarantine = new Map(tree.toQuarantine);
+  const toQuarantine = new Set(tree.toQuarantine);
   if (staged === undefined) toQuarantine.delete(applyState.region);
   const layers = [layer, ...tree.layers];
   return withTree(state, { ...tree, layers, expected, toQuarantine, isStoreIdle: false });
 }
 
-function quarantine(
-  tree: TreeState,
-  { region, start, end }: Extract<TreeInput, { readonly type: "quarantine" }>,
-): TreeState {
-  const toQuarantine = {
-    ...tree,
-    toQuarantine: new Map(tree.toQuarantine).set(region, { start, end }),
-  };
-  // A new quarantine lets compactions skip the corruption only once it is durable (`afterEdit`).
-  return tree.quarantined.has(region) ? retryDamaged(toQuarantine) : toQuarantine;
+function withQuarantine(tree: TreeState, region: RegionId, isQuarantined: boolean): TreeState {
+  const toQuarantine = new Set(tree.toQuarantine);
+  const toRelease = tree.toRelease.filter((other) => other !== region);
+  if (isQuarantined) toQuarantine.add(region);
+  else if (toQuarantine.delete(region) || tree.quarantined.has(region)) toRelease.push(region);
+  return { ...tree, toQuarantine, toRelease };
 }
 
 /**

@@ -123,17 +123,16 @@ function afterEdit(
   assert(typeof facts !== "string", () => `an edit is true: ${JSON.stringify(facts)}`);
   const moved = new Set(edit.added.map(({ table }) => table.number));
   const gone = edit.removed.flatMap(({ number }) => (moved.has(number) ? [] : [number]));
-  const next: TreeState = {
+  const now: TreeState = {
     ...before,
     ...facts,
     manifest,
     obsolete: [...before.obsolete, ...gone, ...onStagingEdit(before, edit, effects)],
     toPurge: before.toPurge.filter(({ number }) => !gone.includes(number)),
+    toRelease: before.toRelease.filter((region) => facts.quarantined.has(region)),
     debt: debtOf(facts.version, config.lsm),
     settled: false,
   };
-  // Compactions can now skip corrupt blocks in the newly quarantined ranges.
-  const now = edit.quarantined.length > 0 ? retryDamaged(next) : next;
   switch (purpose.type) {
     case "layer":
       return afterLayer(withExcised(now, purpose.excised), effects);

@@ -1,6 +1,7 @@
 /** How far flushes and compactions are behind. The store's flow control uses it to stall writes. */
 import { isRefused } from "../log/state.ts";
 import type { StorageState } from "../state.ts";
+import { NO_DEBT } from "./compaction/debt.ts";
 
 export interface Pressure {
   /** Immutable memtables and ingested tables that are not in the version yet. */
@@ -24,12 +25,13 @@ export function pressure({ memtable, tree, log }: StorageState): Pressure {
   for (const layer of tree.layers) {
     if (layer.type === "memtable") frozenBytes += layer.memtable.bytes;
   }
+  const blocked = tree.damaged.size === 0 ? NO_DEBT : tree.blockedDebt;
   return {
     layers: tree.layers.length,
     memtableBytes: memtable.bytes,
     frozenBytes,
-    levelZero: tree.debt.levelZero,
-    debtBytes: tree.debt.bytes,
+    levelZero: Math.max(0, tree.debt.levelZero - blocked.levelZero),
+    debtBytes: Math.max(0, tree.debt.bytes - blocked.bytes),
     stalled: tree.stalled,
     blocked: isRefused(log),
   };

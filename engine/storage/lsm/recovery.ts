@@ -5,13 +5,14 @@ import type { ManifestFile } from "./manifest/manifest.ts";
 import { emptyTree } from "./state.ts";
 import type { TreeState } from "./state.ts";
 import type { LsmConfig } from "./config.ts";
+import type { TableDamage } from "../table/types.ts";
 
 /** The table numbers that recovery has found. */
 interface TablesFound {
   /** Tables that exist or are referenced. Their numbers are not reused. */
   readonly numbers: readonly number[];
   /** Unreadable tables. No compaction picks them. */
-  readonly damaged: readonly number[];
+  readonly damaged: readonly TableDamage[];
 }
 
 export function recoveredTree(
@@ -29,8 +30,9 @@ export function recoveredTree(
     staging: facts.staged,
     // The repairs at startup truncate a torn tail.
     manifest: manifest === undefined ? undefined : { ...manifest, torn: false },
-    toQuarantine: new Map([...facts.quarantined].map((region) => [region, undefined])),
-    damaged: new Set(damaged),
+    toQuarantine: facts.quarantined,
+    toVerify: facts.unreadable,
+    damaged: new Map(damaged.map((damage) => [damage.table, damage])),
     debt: debtOf(facts.version, config),
     settled: false,
   };

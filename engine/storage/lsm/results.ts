@@ -5,6 +5,7 @@ import type { StorageEffect } from "../types.ts";
 import { isOutputOf } from "./jobs/job.ts";
 import type { Build, Extraction, TreeState } from "./state.ts";
 import type { JobFailure, JobResult } from "./types.ts";
+import { isCovered } from "./exposure.ts";
 
 /** The job with this ticket has finished, and its tables are durable. */
 export function onJobDone(
@@ -52,7 +53,7 @@ export function onJobDone(
 
 /**
  * The job with this ticket has failed, and its output is deleted. A flush or compaction is tried
- * again after `retry` or `freeze`, or, after corruption, once the corrupt range can be skipped.
+ * again after `retry` or `freeze`, or, after corruption, once that is covered or has passed.
  */
 export function onJobFailed(
   tree: TreeState,
@@ -77,8 +78,8 @@ export function onJobFailed(
     };
     if (damage !== undefined) {
       effects.push({ type: "damaged", damage });
-      if (compaction.hasChangedRanges) return left;
-      return { ...left, damaged: new Set([...tree.damaged, damage.table]) };
+      if (compaction.hasChangedRanges && isCovered(tree.version, damage)) return left;
+      return { ...left, damaged: new Map(tree.damaged).set(damage.table, damage) };
     }
     effects.push({ type: "stalled", reason, file });
     return { ...left, stalled: true };

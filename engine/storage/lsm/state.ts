@@ -5,10 +5,10 @@ import type { Key } from "../../base/bytes.ts";
 import type { RegionId, Ticket } from "../../base/ids.ts";
 import type { KeyRange } from "../../base/range.ts";
 import type { DiskOperation, FileName } from "../disk.ts";
-import type { TableMeta } from "../table/types.ts";
+import type { TableDamage, TableMeta } from "../table/types.ts";
 import type { ColumnFamily } from "../types.ts";
-import type { Debt } from "./compaction/debt.ts";
-import { noFacts } from "./manifest/edit.ts";
+import { type Debt, NO_DEBT } from "./compaction/debt.ts";
+import { NO_NUMBERS, noFacts } from "./manifest/edit.ts";
 import type { Facts, ManifestEdit } from "./manifest/edit.ts";
 import type { ManifestFile } from "./manifest/manifest.ts";
 import type { Pin } from "./pin.ts";
@@ -22,6 +22,7 @@ import type {
   Version,
 } from "./types.ts";
 import type { Merge } from "./compaction/choices.ts";
+import { isCovered } from "./exposure.ts";
 
 /** The inherited fields equal the durable manifest, except `nextNumber`, which runs ahead. */
 export interface TreeState extends Facts {
@@ -29,11 +30,14 @@ export interface TreeState extends Facts {
   readonly layers: readonly Layer[];
   /** Undefined before the first edit. */
   readonly manifest: ManifestFile | undefined;
-  /**
-   * The replicas that should be quarantined, with their ranges. `quarantined` follows with the next
-   * edit. After a restart, a range is unknown until the owner reports it again.
-   */
-  readonly toQuarantine: ReadonlyMap<RegionId, KeyRange | undefined>;
+  /** The replicas that the next edit adds to `quarantined`, or keeps there. */
+  readonly toQuarantine: ReadonlySet<RegionId>;
+  /** Those that it removes, although no snapshot has replaced them. */
+  readonly toRelease: readonly RegionId[];
+  /** What `unreadable` is to become. */
+  readonly toVerify: readonly number[];
+  /** `batch` is to become at least this. */
+  readonly neededBatch: number;
   /** The progress of the oldest layer's flush. */
   readonly flush: Flush;
   /** Compactions that run, or whose result waits for its edit. */
@@ -61,6 +65,8 @@ export interface TreeState extends Facts {
   readonly rewriteBytes: number;
   /** How far compactions are behind. Follows from the version. */
   readonly debt: Debt;
+  /** The debt that no compaction could reduce because of `damaged`. It stalls no write. */
+  readonly blockedDebt: Debt;
   /** Nothing was found to compact, and nothing has changed since. */
   readonly settled: boolean;
   /** There have been no writes for a while, so idle compactions may run. The next layer ends it. */
@@ -71,11 +77,8 @@ export interface TreeState extends Facts {
   readonly maxMergeBytes: number;
   /** A merge is due, and waits because of `maxMergeBytes`. */
   readonly lacksSpace: boolean;
-  /**
-   * Tables that a compaction could not read. They are not picked again until a range tombstone or a
-   * quarantine may cover the corruption (`retryDamaged`).
-   */
-  readonly damaged: ReadonlySet<number>;
+  /** What compactions could not read, by table. Such a table is moved, but not rewritten. */
+  readonly damaged: ReadonlyMap<number, TableDamage>;
   readonly filters: { readonly [F in ColumnFamily]: CompactionFilter };
 }
 
@@ -99,7 +102,7 @@ export interface RunningCompaction {
   readonly numbers: number;
   /** Set when the job is done. */
   readonly result: JobResult | undefined;
-  /** Whether ranges were deleted or quarantined since it began, so a retry may skip corruption. */
+  /** Whether ranges were deleted since it began, so a retry may skip corruption. */
   readonly hasChangedRanges: boolean;
   /** A snapshot has replaced a part of its range since it began, so its result is discarded. */
   readonly isExcised: boolean;
@@ -189,6 +192,8 @@ export const shaped = (tree: TreeState): TreeState => ({
   version: tree.version,
   applyStates: tree.applyStates,
   quarantined: tree.quarantined,
+  unreadable: tree.unreadable,
+  deferred: tree.deferred,
   staged: tree.staged,
   pointers: tree.pointers,
   nextNumber: tree.nextNumber,
@@ -196,6 +201,9 @@ export const shaped = (tree: TreeState): TreeState => ({
   layers: tree.layers,
   manifest: tree.manifest,
   toQuarantine: tree.toQuarantine,
+  toRelease: tree.toRelease,
+  toVerify: tree.toVerify,
+  neededBatch: tree.neededBatch,
   flush: tree.flush,
   compactions: tree.compactions,
   extractions: tree.extractions,
@@ -211,6 +219,7 @@ export const shaped = (tree: TreeState): TreeState => ({
   stalled: tree.stalled,
   rewriteBytes: tree.rewriteBytes,
   debt: tree.debt,
+  blockedDebt: tree.blockedDebt,
   settled: tree.settled,
   isStoreIdle: tree.isStoreIdle,
   toPurge: tree.toPurge,
@@ -223,7 +232,10 @@ export const shaped = (tree: TreeState): TreeState => ({
 export const emptyTree = (): TreeState => ({
   layers: [],
   manifest: undefined,
-  toQuarantine: new Map(),
+  toQuarantine: new Set(),
+  toRelease: [],
+  toVerify: NO_NUMBERS,
+  neededBatch: 0,
   flush: IDLE,
   compactions: [],
   extractions: [],
@@ -238,25 +250,26 @@ export const emptyTree = (): TreeState => ({
   writing: undefined,
   stalled: false,
   rewriteBytes: 0,
-  debt: { levelZero: 0, bytes: 0, ahead: 0 },
+  debt: NO_DEBT,
+  blockedDebt: NO_DEBT,
   settled: true,
   isStoreIdle: false,
   toPurge: [],
   maxMergeBytes: Number.POSITIVE_INFINITY,
   lacksSpace: false,
-  damaged: new Set(),
+  damaged: new Map(),
   filters: { default: { type: "none" }, lock: { type: "none" }, write: { type: "none" } },
   ...noFacts(),
 });
 
 /**
- * Called when a new range tombstone or quarantine may cover corruption. Corrupt tables can be
+ * Called when a new range tombstone may cover corruption. If it does, the table can be
  * picked again, and so can those on which a running compaction is about to fail.
  */
 export const retryDamaged = (tree: TreeState): TreeState => ({
   ...tree,
   compactions: tree.compactions.map((running) => ({ ...running, hasChangedRanges: true })),
-  damaged: new Set(),
+  damaged: new Map([...tree.damaged].filter(([, damage]) => !isCovered(tree.version, damage))),
   settled: false,
 });
 
@@ -271,5 +284,7 @@ export const isIdle = (now: TreeState): boolean =>
       now.obsolete.length === 0 &&
       now.undeleted.length === 0 &&
       now.compactions.length === 0 &&
-      now.toQuarantine.size === 0 &&
+      now.toQuarantine.size + now.toRelease.length === 0 &&
+      now.neededBatch <= now.batch &&
+      now.toVerify === now.unreadable &&
       now.staged.length + now.staging.length === 0;

@@ -55,6 +55,7 @@ export type Layer =
       readonly memtable: Memtable;
       /** The apply state of every region at the freeze. */
       readonly applyStates: readonly ApplyState[];
+      readonly deferred?: readonly Uint8Array[] | undefined;
       /** The log batch that must be durable before the apply states are written to the manifest. */
       readonly sequence: number;
     }
@@ -158,8 +159,6 @@ export interface CompactionJob extends JobCommon {
    * removes the corrupt blocks of a region that a snapshot has replaced.
    */
   readonly covered: readonly KeyRange[];
-  /** Ascending and disjoint: no replica reads here, so unreadable blocks are left out. */
-  readonly quarantinedRanges: readonly KeyRange[];
   readonly filter: CompactionFilter;
   /** Set for a purge (`compaction/purge.ts`), whose `runs` are one table. */
   readonly purge?: Overlaps | undefined;
@@ -245,6 +244,8 @@ export type TreeInput =
       readonly type: "freeze";
       readonly applyStates: readonly ApplyState[];
       readonly boundaries?: readonly Key[];
+      /** Opaque writes that the apply states count, and the data still lacks. */
+      readonly deferred?: readonly Uint8Array[];
     }
   /**
    * Adds these tables as the newest layer. Their files are durable, and are listed in `staged` or
@@ -303,16 +304,14 @@ export type TreeInput =
   | { readonly type: "discard"; readonly numbers: readonly number[] }
   | { readonly type: "job_done"; readonly ticket: Ticket; readonly result: JobResult }
   | { readonly type: "job_failed"; readonly ticket: Ticket; readonly failure: JobFailure }
-  /**
-   * Records durably that this replica's data, [start, end), is corrupt. Until the replica ingests a
-   * snapshot, the range is not read, and compactions skip its unreadable blocks.
-   */
-  | {
-      readonly type: "quarantine";
-      readonly region: RegionId;
-      readonly start: Key;
-      readonly end: Key;
-    }
+  /** Records durably that this replica's data may be incomplete, until it ingests a snapshot. */
+  | { readonly type: "quarantine"; readonly region: RegionId }
+  /** Removes that record without a snapshot. */
+  | { readonly type: "end_quarantine"; readonly region: RegionId }
+  /** Replaces the ascending list of the tables that the next start must verify. */
+  | { readonly type: "unreadable"; readonly tables: readonly number[] }
+  /** Compactions may pick this table again. */
+  | { readonly type: "readable"; readonly table: number }
   /** Sets the filter for this family's future compactions. */
   | { readonly type: "filter"; readonly cf: ColumnFamily; readonly filter: CompactionFilter }
   /** There have been no writes for a while, so compactions that only speed up reads may run. */
@@ -362,8 +361,8 @@ export type TreeEffect =
   /** A table's file is about to be deleted, so the owner must evict it from the cache. */
   | { readonly type: "removed"; readonly number: number }
   /**
-   * A compaction has found corruption that no range tombstone covers, and will avoid the table. The
-   * owner must replace the affected replicas. Until then, the levels above the table only grow.
+   * A compaction has found corruption that no range tombstone covers. The table is kept as it is
+   * until one does, or until the input `readable`.
    */
   | { readonly type: "damaged"; readonly damage: TableDamage }
   /**

@@ -16,8 +16,7 @@
  * 8. A file is deleted only when neither the durable manifest, a job nor a pinned snapshot needs
  *    it.
  * 9. A job's table numbers are reserved before it starts, so no two tables share a number.
- * 10. A compaction skips a corrupt block only under a newer range tombstone or a durable
- *    quarantine.
+ * 10. A compaction skips a corrupt block only under a newer range tombstone.
  */
 import { assert } from "../../base/assert.ts";
 import { idKey } from "../../base/big-endian.ts";
@@ -33,7 +32,6 @@ import { tableFile } from "../table/file.ts";
 import { firstCompressedLevel, optionsAt } from "../table/compression.ts";
 import { COLUMN_FAMILIES } from "../types.ts";
 import type { StorageEffect } from "../types.ts";
-import { NO_RANGE_TOMBSTONES, unite } from "./range-tombstones.ts";
 import { tableBytesAt, type LsmConfig } from "./config.ts";
 import { rateLimitOf } from "./compaction/debt.ts";
 import { appendEdit, isRewriteDue, rewriteManifest } from "./manifest/manifest.ts";
@@ -48,7 +46,7 @@ import { KEPT_FRACTION } from "./jobs/job.ts";
 import { BOUNDARY_FRACTION } from "./jobs/output.ts";
 import type { Extraction, TreeState, TreeWriting } from "./state.ts";
 import type { ExtractJob, Job, JobCommon, JobFailure, TreeInput } from "./types.ts";
-import { dataBytes, rangesMeet } from "./version.ts";
+import { dataBytes } from "./version.ts";
 import { consults } from "./compaction/purge.ts";
 import type { Merge } from "./compaction/choices.ts";
 
@@ -190,7 +188,9 @@ function beginCompaction(state: StorageState, effects: StorageEffect[]): Storage
   });
   if (choice === undefined) {
     const lacksSpace = maxMergeBytes < Infinity && nextCompaction(picking) !== undefined;
-    return withTree(state, { ...now, settled: true, lacksSpace });
+    const isStuck = damaged.size > 0 && running.length === 0 && !lacksSpace;
+    const blockedDebt = isStuck ? now.debt : now.blockedDebt;
+    return withTree(state, { ...now, settled: true, lacksSpace, blockedDebt });
   }
   if (choice.type !== "merge") return writeEdit(state, choiceEdit(now, choice), effects);
   return beginCompaction(beginMerge(state, choice, effects), effects);
@@ -221,7 +221,6 @@ function beginMerge(state: StorageState, merge: Merge, effects: StorageEffect[])
     boundaries,
     exactCuts,
     covered,
-    quarantinedRanges: quarantinedRanges(now, hull),
     filter,
     purge: merge.purge,
   };
@@ -236,22 +235,6 @@ function beginMerge(state: StorageState, merge: Merge, effects: StorageEffect[])
     ),
     lacksSpace: now.lacksSpace && merge.purge !== undefined,
   });
-}
-
-/**
- * The ranges in `hull` whose replicas are quarantined. The quarantine must be durable: a replica
- * that forgot it in a crash would read the range again.
- */
-function quarantinedRanges(
-  { toQuarantine, quarantined }: TreeState,
-  hull: KeyRange,
-): readonly KeyRange[] {
-  let ranges = NO_RANGE_TOMBSTONES;
-  for (const [region, range] of toQuarantine) {
-    if (range === undefined || !quarantined.has(region) || !rangesMeet(range, hull)) continue;
-    ranges = unite(ranges, [range]);
-  }
-  return ranges;
 }
 
 /** The settings for new tables at the store's feature level. Large tables need partitions. */

@@ -43,6 +43,20 @@ export function verifyTable(disk: DiskReader, meta: TableMeta): TableDamage[] {
     : whole(0, "the file does not match the manifest's checksum");
 }
 
+/** Whether the block of `key`, and all that leads to it, is intact now. It uses no cache. */
+export function isReadableAt(disk: DiskReader, meta: TableMeta, key: Key): boolean {
+  if (disk.size(tableFile(meta.number)) !== meta.size) return false;
+  const sections = readSectionsOf(disk, meta);
+  if (!sections.ok) return false;
+  const table = new OpenTable(meta, sections.value);
+  const read = table.directory && readPartition(disk, table, table.partitionOf(key));
+  if (read?.ok === false) return false;
+  const partition = read?.value ?? table;
+  if (partition.index.count === 0) return true;
+  const ordinal = Math.max(partition.index.find(key), 0);
+  return new BlockVerifier(disk, meta, partition).checkBlock(ordinal) === undefined;
+}
+
 function fileCrc(
   disk: DiskReader,
   meta: TableMeta,
@@ -99,7 +113,7 @@ class BlockVerifier {
     return detail === undefined ? [] : [damageOf(meta, { offset: 0, reason: "corrupt", detail })];
   }
 
-  private checkBlock(ordinal: number): Flaw | undefined {
+  checkBlock(ordinal: number): Flaw | undefined {
     const { index } = this.sections;
     const read = readBlock(this.disk, this.sections, ordinal, this.head);
     if (!read.ok) return read.flaw;

@@ -1,8 +1,30 @@
-/** Quarantines the replicas in which a step has found corruption. */
+/**
+ * Quarantines the replicas in which a step has found corruption, and repeats the failed reads. A
+ * replica serves again once its read succeeds. That needs no check of its other blocks: nothing
+ * unreadable is ever dropped, and every read verifies what it uses.
+ */
+import { assert } from "../../base/assert.ts";
+import { allows } from "../../base/features.ts";
+import * as idMap from "../../base/id-map.ts";
 import { concerned } from "../../region/damage.ts";
 import { drive } from "../../region/drive.ts";
 import { quarantine } from "../../region/quarantine.ts";
+import { regionId, type Replica, withReplica } from "../../region/replica.ts";
+import { isWaiting, tryRead } from "../../region/try-read.ts";
+import { findTable } from "../../storage/lsm/damage.ts";
+import { isCovered } from "../../storage/lsm/exposure.ts";
+import type { TableDamage } from "../../storage/table/types.ts";
+import { isReadableAt } from "../../storage/table/verify.ts";
+import { stepDisk } from "./io.ts";
 import type { DiskTurn } from "./turn.ts";
+import { keyRangeOf } from "../../base/range-set.ts";
+import { applyDeferred } from "../../region/deferred-swaps.ts";
+
+/** The pause between two rounds of repeated reads. */
+export const REREAD_MS = 1000;
+const REREADS_PER_STEP = 16;
+
+export const QUARANTINE_ENDED = "the replica's data can be read again: its quarantine has ended";
 
 /**
  * Returns true if a replica was quarantined. The scheduler must then run again to fail its writes.
@@ -10,10 +32,82 @@ import type { DiskTurn } from "./turn.ts";
 export function quarantineDamaged(turn: DiskTurn): boolean {
   let found = false;
   for (let damage = turn.damage.pop(); damage !== undefined; damage = turn.damage.pop()) {
+    scheduleRereading(turn);
     for (const replica of concerned(turn, damage)) {
       drive(turn, quarantine(turn, replica, damage), { type: "request_snapshot" });
       found = true;
     }
   }
+  if (found) recordUnreadable(turn);
   return found;
+}
+
+export function scheduleRereading({ disk, now }: DiskTurn): void {
+  disk.rereadAt = Math.min(disk.rereadAt, now.monotonicMs + REREAD_MS);
+}
+
+export function tickDamage(turn: DiskTurn): void {
+  const { disk, now } = turn;
+  const { damaged } = turn.storage.tree;
+  if (damaged.size > 0) scheduleRereading(turn);
+  if (disk.toReread.length === 0 && now.monotonicMs >= disk.rereadAt) {
+    disk.toReread = [...new Set([...causesOf(turn), ...damaged.values()])];
+    disk.rereadAt = disk.toReread.length === 0 ? Infinity : now.monotonicMs + REREAD_MS;
+    recordUnreadable(turn);
+  }
+  continueRereading(turn);
+}
+
+export function continueRereading(turn: DiskTurn): void {
+  const { disk } = turn;
+  if (disk.toReread.length === 0 || isWaiting(turn, "reread", 0)) return;
+  const passed = new Set<TableDamage | undefined>();
+  for (const damage of disk.toReread.slice(0, REREADS_PER_STEP)) {
+    const table = findTable(turn.data.current(), damage.table);
+    // A table leaves the tree only when all that is needed of it has been read.
+    const read = tryRead(turn, "reread", 0, (view) =>
+      table === undefined ? true : isReadableAt(view.disk, table, damage.start),
+    );
+    if (read.type !== "value") break;
+    disk.toReread = disk.toReread.slice(1);
+    if (read.value) passed.add(damage);
+    const { version, damaged } = turn.storage.tree;
+    const isObsolete = !read.value && isCovered(version, damage);
+    if (isObsolete) stepDisk(turn, { type: "purge", table: table! });
+    if ((read.value || isObsolete) && damaged.get(damage.table) === damage)
+      stepDisk(turn, { type: "readable", table: damage.table });
+  }
+  if (passed.size === 0) return;
+  for (const region of idMap.values(turn.replicas.worklists.unsettled)) {
+    // Applying the entries of one replica may change others.
+    const replica = turn.replicas.get(region);
+    if (passed.has(replica?.damaged?.cause) && replica!.raft.restoring === undefined)
+      endQuarantine(turn, replica!);
+  }
+  recordUnreadable(turn);
+}
+
+function endQuarantine(turn: DiskTurn, replica: Replica): void {
+  const region = regionId(replica);
+  assert(!turn.storage.tree.toQuarantine.has(region), "only a complete replica serves again");
+  const cause = applyDeferred(turn, keyRangeOf(replica.region));
+  if (cause !== undefined)
+    return turn.replicas.put(withReplica(replica, { damaged: { ...replica.damaged!, cause } }));
+  const fields = { region, peer: replica.peer.id, file: replica.damaged!.file };
+  turn.effects.push({ type: "log", level: "warn", message: QUARANTINE_ENDED, fields });
+  turn.events.push({ type: "role_changed", region });
+  drive(turn, withReplica(replica, { damaged: undefined }), { type: "data_recovered" });
+}
+
+const causesOf = ({ replicas }: DiskTurn): readonly TableDamage[] =>
+  idMap
+    .values(replicas.worklists.unsettled)
+    .flatMap((region) => replicas.get(region)?.damaged?.cause ?? []);
+
+/** Without this record, the damage is found again only by the next read of it. */
+function recordUnreadable(turn: DiskTurn): void {
+  if (!allows(turn.level, "unreadable_tables")) return;
+  const tables = [...new Set(causesOf(turn).map(({ table }) => table))].sort((a, b) => a - b);
+  if (tables.join() !== turn.storage.tree.toVerify.join())
+    stepDisk(turn, { type: "unreadable", tables });
 }

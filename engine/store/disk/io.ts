@@ -21,6 +21,8 @@ import { takeTicket } from "../context.ts";
 import type { StoreInput } from "../types.ts";
 import type { DiskTurn } from "./turn.ts";
 import { assert } from "../../base/assert.ts";
+import { allows } from "../../base/features.ts";
+import { encodeSwap, ingestOverSwaps } from "../../region/deferred-swaps.ts";
 
 /** The result of a disk write or a background job. */
 export type Completion = Extract<
@@ -102,6 +104,9 @@ export function freeze(turn: DiskTurn): void {
     type: "freeze",
     applyStates: applyStatesOf(turn),
     boundaries: boundariesOf(turn),
+    deferred: allows(turn.level, "unreadable_tables")
+      ? turn.deferredSwaps.map((swap) => encodeSwap(swap, turn.wire))
+      : [],
   });
 }
 
@@ -158,6 +163,7 @@ export class TurnTree implements TreePort {
 
   ingest(tables: readonly TableMeta[], applyState: ApplyState, staged?: StagedTables): void {
     const turn = this.turn!;
+    if (staged !== undefined) ingestOverSwaps(turn, tables);
     logRecords(turn);
     storeMemtable(turn);
     freeze(turn);
@@ -173,8 +179,8 @@ export class TurnTree implements TreePort {
     return waitingTables(this.turn!.storage.tree).find((one) => isSameIngestion(one, ingestion));
   }
 
-  quarantine({ id, startKey: start, endKey: end }: Region): void {
-    stepDisk(this.turn!, { type: "quarantine", region: RegionId(id), start, end });
+  quarantine({ id }: Region): void {
+    stepDisk(this.turn!, { type: "quarantine", region: RegionId(id) });
   }
 
   release(ticket: Ticket): void {

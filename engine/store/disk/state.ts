@@ -3,6 +3,7 @@ import type { RegionId, Ticket } from "../../base/ids.ts";
 import type { Persisting } from "../../region/turn.ts";
 import type { StorageEffect } from "../../storage/types.ts";
 import type { StoreDiskFailure } from "../types.ts";
+import type { TableDamage } from "../../storage/table/types.ts";
 
 /** Disk writes in flight and the health of the disk. Times are monotonic. */
 export interface DiskState {
@@ -24,6 +25,9 @@ export interface DiskState {
   readonly retryAt: number;
   readonly warnedAt: number;
   readonly idle: IdleState;
+  /** When failed reads of tables are next repeated, and those that this round has yet to repeat. */
+  readonly rereadAt: number;
+  readonly toReread: readonly TableDamage[];
 }
 
 export interface UnsyncedBatch {

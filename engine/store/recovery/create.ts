@@ -26,6 +26,7 @@ export function createRegions(turn: RecoveryTurn, regions: readonly Region[]): v
     // The plan is repeated after a restart.
     if (!old.every(isDetached) || turn.replicas.tombstone(idOf(region)) !== undefined) continue;
     for (const replica of old) {
+      assert(replica.damaged === undefined, "a new region gets no data that is known as damaged");
       destroy(turn, replica, epochOf(replica.region), regionId(replica));
       retired.push(replica.region);
     }

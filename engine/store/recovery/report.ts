@@ -11,6 +11,7 @@ import { type Replica, storeOf } from "../../region/replica.ts";
 import { isHibernating, raftWithContact } from "../../region/wake.ts";
 import { absorbedSource } from "./detach.ts";
 import type { RecoveryTurn } from "./turn.ts";
+import { dividedReport } from "./damaged-sources.ts";
 
 export const reportReplicas = (
   turn: RecoveryTurn,
@@ -19,7 +20,7 @@ export const reportReplicas = (
   turn.replicas
     .all()
     .filter(({ region }) => isInitialized(region))
-    .map((replica) => reportOf(turn, replica, survivors));
+    .flatMap((replica) => dividedReport(reportOf(turn, replica, survivors), replica));
 
 function reportOf(
   turn: RecoveryTurn,

@@ -25,6 +25,8 @@ import { reportReplicas } from "./report.ts";
 import type { StoreRecovery } from "./state.ts";
 import type { RecoveryTurn } from "./turn.ts";
 import { registerAgain } from "../pd/registration.ts";
+import { keyRangeOf } from "../../base/range-set.ts";
+import { dropUnreadable, inspect, needsInspection } from "./damaged-sources.ts";
 
 const POLL_MS = 100;
 const REPLICAS_PER_PAGE = 512;
@@ -68,16 +70,28 @@ export function tickRecovery(turn: RecoveryTurn): void {
   if (recovery.type === "reporting") return sendPage(turn, recovery);
   const { plan } = recovery;
   if (recovery.type === "executing") {
+    const sources = plan.create
+      .flatMap(({ startKey, endKey }) => turn.replicas.overlapping(startKey, endKey))
+      .filter((one) => one.damaged !== undefined && isDetached(one));
+    // Damage that was found after the report needs another plan.
+    if (sources.some((one) => one.damaged?.unreadable === undefined)) {
+      turn.recovery = { ...recovery, plan: { ...plan, create: [] } };
+      return;
+    }
     if (!detachAndFlush(turn, new Set(plan.detach))) return;
+    const { layers } = turn.storage.tree;
+    if (layers.some((layer) => layer === recovery.awaited)) return;
+    if (sources.length > 0) {
+      dropUnreadable(turn, sources[0]!, plan.create.map(keyRangeOf));
+      turn.recovery = { ...recovery, awaited: turn.storage.tree.layers[0]! };
+      return;
+    }
     for (const region of plan.destroy) {
       const replica = turn.replicas.get(region as RegionId);
       if (replica !== undefined && isDetached(replica))
         destroy(turn, replica, epochOf(replica.region));
     }
-    // Damage that was found after the report needs another plan.
-    const isUsable = ({ startKey, endKey }: Region): boolean =>
-      turn.replicas.overlapping(startKey, endKey).every(({ damaged }) => damaged === undefined);
-    if (plan.create.every(isUsable)) createRegions(turn, plan.create);
+    createRegions(turn, plan.create);
     logRecords(turn);
     turn.recovery = { type: "syncing", plan, ticket: turn.lastTicket };
   } else if (turn.disk.unsynced.every(({ ticket }) => ticket >= recovery.ticket)) {
@@ -90,7 +104,8 @@ export function tickRecovery(turn: RecoveryTurn): void {
 function detachAndFlush(turn: RecoveryTurn, regions: ReadonlySet<number>): boolean {
   const hasWork = (replica: Replica): boolean =>
     isDetached(replica)
-      ? replica.damaged === undefined && replica.applied < replica.raft.log.last
+      ? needsInspection(turn, replica) ||
+        (replica.damaged === undefined && replica.applied < replica.raft.log.last)
       : regions.has(replica.region.id) && isInitialized(replica.region);
   const replicas = turn.replicas.all();
   const due = replicas.filter(hasWork).slice(0, MAX_REPLICAS).map(regionId);
@@ -99,8 +114,12 @@ function detachAndFlush(turn: RecoveryTurn, regions: ReadonlySet<number>): boole
     const replica = turn.replicas.get(region)!;
     if (!hasWork(replica) || bytes > MAX_LOG_BYTES) continue;
     bytes += replica.raft.log.bytes;
-    if (isDetached(replica)) applyRemainingLog(turn, replica);
-    else detach(turn, replica);
+    if (!isDetached(replica)) detach(turn, replica);
+    else if (replica.damaged === undefined) applyRemainingLog(turn, replica);
+    else {
+      inspect(turn, replica);
+      break;
+    }
   }
   if (due.length > 0) return false;
   const isFlushed = replicas.filter(isDetached).every(({ flushed, applied }) => flushed >= applied);

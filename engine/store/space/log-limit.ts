@@ -12,7 +12,7 @@ import { stageRecord } from "../../region/records.ts";
 import { regionId, type Replica } from "../../region/replica.ts";
 import type { GroupLog } from "../../storage/log/group.ts";
 import { acceptsData, isDiskFull, isStoreFull } from "../flow/disk-full.ts";
-import { truncateLog } from "./log-retention.ts";
+import { keepsWholeLog, truncateLog } from "./log-retention.ts";
 import type { SpaceTurn } from "./turn.ts";
 
 /**
@@ -56,7 +56,8 @@ export function limitLog(turn: SpaceTurn): void {
     if (lag === "unreachable" && isShort && rewriteEntries(turn, replica, group)) continue;
 
     const index = LogIndex(Math.min(wanted, replica.flushed, replica.applied));
-    if (index >= firstIndex(replica.raft)) truncateLog(turn, replica, index);
+    if (index >= firstIndex(replica.raft) && !keepsWholeLog(replica))
+      truncateLog(turn, replica, index);
     else if (replica.applied > replica.flushed) turn.wantsFreeze = true;
     else if (lastEntryBefore(group, oldestWithin(turn, limit + 4 * turn.flow.raftBytes)) > 0) {
       // Uncommitted entries of a region without a quorum; copying them frees much more.

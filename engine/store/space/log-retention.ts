@@ -24,9 +24,14 @@ export function truncateFlushedLogs(turn: SpaceTurn): void {
 export const untruncatedReplicas = ({ replicas }: SpaceTurn): readonly Replica[] =>
   idMap.values(replicas.worklists.untruncated).map((region) => replicas.get(region)!);
 
+/** A quarantined replica can send no snapshot, so a peer that lags can catch up only by its log. */
+export const keepsWholeLog = (replica: Replica): boolean =>
+  replica.damaged !== undefined && !isDetached(replica);
+
 export function truncateLog(turn: SpaceTurn, replica: Replica, index: LogIndex | undefined): void {
   const term = index === undefined ? undefined : termAt(replica.raft, index);
   if (index === undefined || term === undefined) return;
+  if (keepsWholeLog(replica) && index > replica.raft.log.base) return;
   // Only its log shows whether a detached target has committed its merge.
   if (isDetached(replica) && replica.merge?.phase === "reserved") return;
   stageRecord(turn, { type: "compact", region: regionId(replica), index, term });

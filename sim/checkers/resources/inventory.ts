@@ -160,5 +160,7 @@ function* orphanFiles({ disk }: Machine, storage: StorageState, used: readonly s
     ...segments.filter(({ number }) => number >= oldest).map(({ file }) => file),
     manifestFile(storage.tree.manifest?.number ?? 0),
   ]);
-  for (const file of disk.observer().list()) if (!owned.has(file)) yield `the orphan file ${file}`;
+  // A file that a fault has hidden from one start is deleted by the next.
+  for (const file of disk.observer().list())
+    if (!owned.has(file) && !disk.hidden.has(file)) yield `the orphan file ${file}`;
 }

@@ -12,6 +12,7 @@ import { on } from "../../kernel/run-state.ts";
 import type { Machine, World } from "../../kernel/world.ts";
 import { expectedFailures } from "../failures.ts";
 import { type Problem, verify } from "../published/step.ts";
+import type { TableDamage } from "../../../engine/storage/table/types.ts";
 
 /** After a failed write, a store waits this long unless it freezes a memtable. */
 const RETRY_MS = 1000;
@@ -40,6 +41,8 @@ export class JobLog {
   /** The last flush of each memtable, and the last compaction of each table by its number. */
   readonly #flushes = new WeakMap<object, Run>();
   readonly #compactions = new Map<number, Run>();
+  /** Failed reads that the store has repeated since. */
+  readonly #reread = new WeakSet<TableDamage>();
   #step = 0;
   /** The last steps that froze a memtable, installed a snapshot, or may have covered damage. */
   readonly #last = { freeze: 0, snapshot: 0, cover: 0 };
@@ -62,8 +65,8 @@ export class JobLog {
 
   #noteCauses(before: TreeState, after: TreeState): void {
     const last = this.#last;
-    if (before.quarantined !== after.quarantined || before.toQuarantine !== after.toQuarantine)
-      last.cover = this.#step;
+    for (const [table, damage] of before.damaged)
+      if (!after.damaged.has(table)) this.#reread.add(damage);
     if (before.layers === after.layers) return;
     if (after.layers.some((layer) => !before.layers.includes(layer))) last.freeze = this.#step;
     for (const layer of before.layers) {
@@ -101,7 +104,7 @@ export class JobLog {
     }
     const { damage } = end.failure;
     if (damage !== undefined) {
-      const mayPass = damage.table !== table || last.cover >= began;
+      const mayPass = damage.table !== table || last.cover >= began || this.#reread.has(damage);
       return mayPass ? undefined : "although nothing has covered its damage";
     }
     const isDue = nowMs >= end.atMs + RETRY_MS || last.freeze >= end.step;

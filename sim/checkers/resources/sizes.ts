@@ -6,12 +6,19 @@ import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
 import { entryAt } from "../../../engine/raft/log.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import { type StoreStep, verify } from "../published/step.ts";
+import { isDetached } from "../../../engine/region/detached.ts";
 
 const ENTRY_HEADER_BYTES = 32;
 
 export function checkLogRetention(step: StoreStep, before: Replica, after: Replica): void {
   const { flushed, raft, region } = after;
   if (flushed <= before.flushed || (before.raft.restoring ?? raft.restoring) !== undefined) return;
+  if ((before.damaged ?? after.damaged) !== undefined) {
+    // Its log is all that it can still give to a peer that lags.
+    const mustKeep = before.damaged === after.damaged && !isDetached(after);
+    const isCut = mustKeep && raft.log.base > before.raft.log.base;
+    return verify(step, "tables", isCut ? "truncates its log in quarantine" : undefined, region.id);
+  }
   const needed = Math.min(
     Math.min(flushed, before.applied) - step.after.config.region.retainedEntries,
     before.generation?.index ?? Infinity,

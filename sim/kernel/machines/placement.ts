@@ -24,11 +24,12 @@ import {
   MESSAGE_SENT,
 } from "../events.ts";
 import { peerOf } from "../../../engine/placement/catalog/peers.ts";
+import { faultyReader } from "../../disk/read-fault.ts";
 
 export function open(world: World, machine: PlacementMachine): void {
   const now = readClock(machine.clock, world.timeUs);
   const config = { ...machine.config, seed: machine.config.seed + machine.starts };
-  const opened = engine.open(machine.disk, config, now);
+  const opened = engine.open(faultyReader(machine.disk, machine.disk), config, now);
   if (!opened.ok) return refuseToStart(world, machine, opened);
   machine.state = opened.state;
   emit(world, PLACEMENT_CHANGED, machine, opened.state);

@@ -229,7 +229,7 @@ function storeField({ stores }: World, id: unknown): string {
   return index < 0 ? `store_id=${String(id)}` : `store=${index + 1}`;
 }
 
-/** The server cannot open its data, and stays down. */
+/** The server cannot open its data, and stays down. During a read fault it is started again. */
 export function refuseToStart(
   world: World,
   machine: Machine,
@@ -240,8 +240,10 @@ export function refuseToStart(
     readonly detail: string;
   },
 ): void {
-  machine.status = "broken";
   const place = `${problem.file} at ${problem.offset}`;
   const text = `${machine.name} cannot open its data: ${problem.reason}, ${place}: ${problem.detail}`;
+  if (machine.disk.readFault !== undefined)
+    return stopped(world, machine, `${place}: ${problem.detail}`);
+  machine.status = "broken";
   emit(world, OPEN_FAILED, machine, text);
 }

@@ -14,20 +14,24 @@ import type { StoreMachine, World, TimedReads } from "../world.ts";
 import { below } from "../../base/random.ts";
 import { giveStore } from "../inbox.ts";
 import { departureUs } from "../timing.ts";
+import { faultyReader } from "../../disk/read-fault.ts";
 
 /** Gives a starting store its block cache. */
 export function openTables(world: World, machine: StoreMachine): void {
   const { disk, config, name, starts } = machine;
   disk.served = noIo();
   if (world.timing.pageCachePercent < 0) {
-    machine.tables = new TableCache(new CountingReader(disk, disk.served), config.cacheBytes);
+    machine.tables = new TableCache(
+      new CountingReader(faultyReader(disk, disk), disk.served),
+      config.cacheBytes,
+    );
     return;
   }
   const random = seededLater(world.decisions, `reads/${name}/${starts}`);
   const reads: TimedReads = { random, blockedUs: 0, needless: [] };
   const files = disk.untimed();
   let lastUs = 0;
-  const reader = readerOf(disk, (file, offset, length) => {
+  const reader = readerOf(files, (file, offset, length) => {
     const read = files.read(file, offset, length);
     const nowUs = world.timeUs + reads.blockedUs;
     const [meanUs, queuedUs] = latencyUs(world, machine, read.ok ? read.bytes.length : 0, nowUs);

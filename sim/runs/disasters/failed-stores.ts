@@ -21,6 +21,7 @@ import type { Inserts } from "../../workloads/inserts.ts";
 import { leaderCatalog, type Script, waitForCluster, waitMs, wronglyAdmitted } from "./disaster.ts";
 import { contextOf, replicasOf } from "../../cluster/replicas.ts";
 import { survivingKeysOf } from "../../checkers/survivors.ts";
+import { damageSurvivor } from "./damaged-survivor.ts";
 
 export function* failStores(world: World, random: Random, inserts: Inserts): Script {
   yield* waitForCluster(world);
@@ -48,6 +49,10 @@ export function* failStores(world: World, random: Random, inserts: Inserts): Scr
     machine.status = "broken";
   }
   const failedUs = world.timeUs;
+  yield* damageSurvivor(
+    world,
+    world.stores.filter((machine) => !failed.includes(machine)),
+  );
   const stores = failed.map(({ id }) => id);
   const returning = failed.filter(() => chance(random, 400_000));
   const affected = yield* runRecovery(world, random, stores, returning);
@@ -60,6 +65,8 @@ export function* failStores(world: World, random: Random, inserts: Inserts): Scr
     loseDisk(world, machine);
     startLater(world, machine, 100_000);
   }
+  // The operator has accepted losses in the reported ranges. A report excuses nothing that a
+  // survivor could read, whether or not its replica was quarantined.
   const isExcused = (key: Key): boolean =>
     !survivingKeysOf(world).has(key) && affected.some(({ start, end }) => inRange(key, start, end));
   inserts.mayBeLost = (key, beganUs) => beganUs <= failedUs && isExcused(key);

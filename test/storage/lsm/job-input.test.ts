@@ -45,12 +45,9 @@ test("covered corruption is skipped anywhere in a table, and the rest of the run
   const { size } = damagedAt(0).run[0]!;
   for (let offset = 0; offset < size; offset += 7) {
     const { disk, run } = damagedAt(offset);
-    const input = new JobInput(
-      run,
-      new TableCache(disk, 1 << 20),
-      [],
-      [{ start: EMPTY_KEY, end: key(40) }],
-    );
+    const input = new JobInput(run, new TableCache(disk, 1 << 20), [
+      { start: EMPTY_KEY, end: key(40) },
+    ]);
     const keys = keysOf(input);
     assert.is(input.damage, undefined, `byte ${offset}`);
     assert.equal(
@@ -63,7 +60,7 @@ test("covered corruption is skipped anywhere in a table, and the rest of the run
 
 test("uncovered corruption ends the run and is reported", () => {
   const { disk, run } = damagedAt(10);
-  const input = new JobInput(run, new TableCache(disk, 1 << 20), [], []);
+  const input = new JobInput(run, new TableCache(disk, 1 << 20), []);
   assert.equal(keysOf(input), []);
   assert.is(input.damage?.table, 1);
 });

@@ -2,7 +2,6 @@
 import * as assert from "uvu/assert";
 import { Key } from "../../../engine/base/bytes.ts";
 import { RegionId } from "../../../engine/base/ids.ts";
-import { EVERYWHERE } from "../../../engine/base/range.ts";
 import { pressure } from "../../../engine/storage/lsm/pressure.ts";
 import { Workspace } from "../../../engine/storage/lsm/workspace.ts";
 import { reserve, stackOf, withMemtable } from "../../../engine/storage/state.ts";
@@ -23,8 +22,7 @@ test("a replica stays quarantined until it is replaced or destroyed", () => {
     type: "freeze",
     applyStates: [applyState(1, 3), applyState(2, 4), applyState(3, 5)],
   });
-  for (const region of [1, 2, 3])
-    rig.input({ type: "quarantine", region: RegionId(region), ...EVERYWHERE });
+  for (const region of [1, 2, 3]) rig.input({ type: "quarantine", region: RegionId(region) });
   rig.settle();
   const quarantined = (recovered: Recovered): readonly number[] => recovered.quarantined;
   assert.equal(quarantined(rig.crash()), [1, 2, 3]);
@@ -32,7 +30,7 @@ test("a replica stays quarantined until it is replaced or destroyed", () => {
   // Region 1 is replaced, and damaged again at once; region 2 is replaced; region 3 is gone.
   rig.input({ type: "freeze", applyStates: [applyState(1, 3), applyState(2, 4)] });
   rig.input({ type: "ingest", tables: [], applyState: applyState(1, 9) });
-  rig.input({ type: "quarantine", region: RegionId(1), ...EVERYWHERE });
+  rig.input({ type: "quarantine", region: RegionId(1) });
   rig.input({ type: "freeze", applyStates: [applyState(1, 9), applyState(2, 4)] });
   rig.input({ type: "ingest", tables: [], applyState: applyState(2, 9) });
   rig.settle();
@@ -73,44 +71,34 @@ test("after corruption, compactions avoid the table until a newer range tombston
   assert.not(rig.state.tree.version.levels.default.flat().some((t) => t.number === victim.number));
 });
 
-test("a compaction skips the corrupt blocks of a replica once its quarantine is durable", () => {
-  const { rig, keys, victim } = withTable();
-  rig.disk.flip(tableFile(victim.number), 30, 0x10);
-  rig.tables.forget(victim.number);
-  frozen(rig, 2, ...keys);
-  rig.settle();
-  const [{ damage } = { damage: undefined }] = effects(rig, "damaged");
-  const isThere = (): boolean =>
-    rig.state.tree.version.levels.default.flat().some(({ number }) => number === victim.number);
-  // Another region is damaged as well, and must lose nothing.
-  rig.input({ type: "quarantine", region: RegionId(2), start: Key("b"), end: Key("c") });
-  rig.settle();
-  assert.ok(isThere());
-  rig.input({ type: "quarantine", region: RegionId(1), start: Key("a"), end: Key("b") });
-  rig.settle();
-  assert.is(damage?.table, victim.number);
-  assert.not(isThere());
-  assert.equal(
-    keys.filter((key) => get(rig, key) === undefined),
-    [],
-    "what the newer table has stays",
-  );
-});
-
-test("a compaction that fails on corruption is retried if the replica was quarantined meanwhile", () => {
-  const { rig, keys, victim } = withTable();
-  frozen(rig, 2, ...keys);
-  while (rig.state.tree.compactions.length === 0) rig.advance(rig.tracks()[0]!);
-  const running = rig.tracks().filter((track) => rig.isOfJob(track));
-  rig.disk.flip(tableFile(victim.number), victim.size - 300, 0x10);
-  // A reader has found the corruption, and the quarantine is durable before the job continues.
-  rig.input({ type: "quarantine", region: RegionId(1), start: Key("a"), end: Key("b") });
-  while (!rig.state.tree.quarantined.has(RegionId(1))) {
-    rig.advance(rig.tracks().find((track) => !running.includes(track))!);
+test("unreadable tables are kept, stall no write, and lose nothing once they are readable", () => {
+  for (const count of [1, 3, 12]) {
+    const rig = new TreeRig(SMALL_STORE, generator(count)).start();
+    rig.input({ type: "quarantine", region: RegionId(1) });
+    const victims: TableMeta[] = [];
+    const flip = ({ number }: TableMeta): void => rig.disk.flip(tableFile(number), 10, 0x10);
+    const tables = (): TableMeta[] => rig.state.tree.version.levels.default.flat();
+    const rounds = keysFrom("", 60);
+    for (const [i, round] of rounds.entries()) {
+      frozen(rig, i + 1, `a${round}`, `m${round}`, `z${round}`);
+      rig.settle();
+      const [newest] = tables();
+      if (i >= 10 && victims.length < count && !victims.includes(newest!)) {
+        victims.push(newest!);
+        flip(newest!);
+      }
+      assert.ok(pressure(rig.state).levelZero <= SMALL_STORE.lsm.levelZeroTables);
+    }
+    assert.ok(rig.state.tree.damaged.size > 0);
+    // Up to four unreadable tables over one key leave a level for newer data.
+    if (count < 5) assert.ok(rig.state.tree.debt.levelZero <= SMALL_STORE.lsm.levelZeroTables);
+    for (const victim of victims) flip(victim);
+    for (const { number } of victims) rig.input({ type: "readable", table: number });
+    rig.settle();
+    assert.ok(rig.state.tree.debt.levelZero <= SMALL_STORE.lsm.levelZeroTables);
+    for (const round of rounds)
+      for (const prefix of "amz") assert.ok(get(rig, prefix + round), prefix + round);
   }
-  rig.settle();
-  assert.is(effects(rig, "damaged")[0]?.damage.table, victim.number);
-  assert.not(rig.state.tree.version.levels.default.flat().some((t) => t.number === victim.number));
 });
 
 test("a compaction that fails on corruption under a new range tombstone does not mark the table", () => {

@@ -103,7 +103,6 @@ const compaction = (
   bottom: false,
   cuts: [],
   covered: [],
-  quarantinedRanges: [],
   filter: { type: "none" },
   ...changes,
 });

@@ -230,7 +230,7 @@ test("a missing or truncated table is reported with its key range, and the rest 
     const result = open(readerOf(damaged), SMALL_STORE, createWire());
     if (!result.ok) throw new Error(result.detail);
     const taken = new Set(result.recovered.damage.map(({ table }) => table));
-    assert.equal(result.state.tree.damaged, taken, "compactions leave it alone");
+    assert.equal(new Set(result.state.tree.damaged.keys()), taken, "compactions leave it alone");
     return result.recovered.damage;
   };
   const file = [...image.keys()].find((name) => name.startsWith("table-"))!;

@@ -88,7 +88,6 @@ const compaction = (runs: CompactionJob["runs"], changes: Partial<CompactionJob>
   bottom: false,
   cuts: [],
   covered: [],
-  quarantinedRanges: [],
   filter: { type: "none" },
   ...changes,
 });

@@ -338,7 +338,7 @@ test("a running compaction blocks its tables, and overlapping ranges of the same
   const second = merge(nextCompaction(picking(apart, { config, running: [job] })));
   assert.equal(numbers(second.runs), [[2], [22], [23], [24], [25]]);
   const damaged = new Set([7]);
-  assert.is(nextCompaction(picking(ofLevels(upper), { damaged })), undefined);
+  assert.is(nextCompaction(picking(ofLevels(upper), { damaged }))?.type, "move", "it is not read");
 });
 
 const at = (key: string): Picking["pointers"] => {

@@ -52,7 +52,7 @@ export interface Picking {
   /** Compactions that are running, or whose version edit is not durable yet. */
   readonly running: readonly Merge[];
   /** Tables that cannot be read. */
-  readonly damaged: ReadonlySet<number>;
+  readonly damaged: Pick<ReadonlySet<number>, "has" | "size"> & { keys(): Iterable<number> };
   /** There have been no writes for a while. */
   readonly isStoreIdle: boolean;
   readonly config: LsmConfig;

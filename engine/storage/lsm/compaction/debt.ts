@@ -19,6 +19,8 @@ export interface Debt {
   readonly ahead: number;
 }
 
+export const NO_DEBT: Debt = { levelZero: 0, bytes: 0, ahead: 0 };
+
 /**
  * Bounds the number of `tables` (newest first) over one key. A plain count would mislead, because
  * there may be thousands that hardly overlap.

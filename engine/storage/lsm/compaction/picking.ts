@@ -7,7 +7,7 @@
  * 4. Compact the due level with the highest score. Level 0 is due by its depth or size; its oldest
  *    table is merged with all that it overlaps in levels 0 and 1. Level 1 is due whenever it has a
  *    table (`tiering.ts`), round-robin by key. All levels are due when the upper ones are too large
- *    relative to the last.
+ *    relative to the last. Then make room above unreadable tables (`unreadable.ts`).
  * 5. Purge a marked table (`purge.ts`).
  * 6. Take the tables of a sorted load from level 0 to the last level (`level-zero.ts`).
  * 7. Compress a table that has entered the last level uncompressed, as those of a snapshot may.
@@ -46,6 +46,7 @@ import {
   rewriting,
 } from "./choices.ts";
 import { fromLevelZero, fromSortedLoad } from "./level-zero.ts";
+import { aroundUnreadable } from "./unreadable.ts";
 
 /** The most urgent compaction that does not conflict with the running ones. */
 export function nextCompaction(picking: Picking): Choice | undefined {
@@ -67,6 +68,7 @@ export function nextCompaction(picking: Picking): Choice | undefined {
     if (choice !== undefined) return choice;
   }
   return (
+    aroundUnreadable(picking) ??
     nextPurge(picking) ??
     nextSortedLoad(picking) ??
     nextCompression(picking) ??

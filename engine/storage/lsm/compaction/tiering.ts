@@ -87,6 +87,7 @@ export const gatherAll = (
  *
  * A next run of n times the table's size has been rewritten about n / 2 times to get so large. So
  * further runs may then be n / 2 times the input. That frees a level for the small runs to come.
+ * Levels from `floor` on stay out.
  */
 export function gatherDue(
   version: Version,
@@ -94,8 +95,9 @@ export function gatherDue(
   level: number,
   table: TableMeta,
   config: LsmConfig,
+  floor: number = LEVELS,
 ): Gathered {
-  const whole = gatherAll(version, cf, level, table);
+  const whole = gather(version, cf, level, table, (_size, _soFar, down) => down < floor);
   const sizes = whole.runs.map(approximateBytes);
   const last = sizes.at(-1)!;
   const above = sizes.reduce((sum, size) => sum + size, 0) - last;
@@ -108,7 +110,8 @@ export function gatherDue(
     cf,
     level,
     table,
-    (size, soFar, down, runs) => runs === 1 || size <= (down < LAST ? factor : 1) * soFar,
+    (size, soFar, down, runs) =>
+      down < floor && (runs === 1 || size <= (down < LAST ? factor : 1) * soFar),
   );
 }
 

@@ -10,7 +10,7 @@ import type { OpenTable } from "../../table/open-table.ts";
 import { BlockStream, ReadAhead } from "../../table/stream.ts";
 import type { TableDamage, TableMeta } from "../../table/types.ts";
 import { rangeOf } from "../compaction/tiering.ts";
-import { coverAll, unite } from "../range-tombstones.ts";
+import { coverAll } from "../range-tombstones.ts";
 import type { Run } from "../run.ts";
 import { endOf, rangesMeet } from "../version.ts";
 
@@ -26,27 +26,17 @@ export class JobInput {
   private readonly run: Run;
   private readonly tables: TableCache;
   private readonly hidden: readonly KeyRange[];
-  private readonly unseen: readonly KeyRange[];
   private readonly ahead: ReadAhead = new ReadAhead();
   private at = -1;
   /** The ranges of `hidden` that overlap the current table. */
   private hiddenHere: readonly KeyRange[] = [];
   private blocks: Iterator<void, void> | undefined = undefined;
 
-  /**
-   * `hidden` are the ranges under newer range tombstones. Corrupt blocks within those or within
-   * `quarantined` are skipped.
-   */
-  constructor(
-    run: Run,
-    tables: TableCache,
-    hidden: readonly KeyRange[],
-    quarantined: readonly KeyRange[],
-  ) {
+  /** `hidden` are the ranges under newer range tombstones. Corrupt blocks there are skipped. */
+  constructor(run: Run, tables: TableCache, hidden: readonly KeyRange[]) {
     this.run = run;
     this.tables = tables;
     this.hidden = hidden;
-    this.unseen = unite(hidden, quarantined);
     this.nextTable();
   }
 
@@ -125,7 +115,7 @@ export class JobInput {
 
   /** After a failed read: true if nobody needs what was lost. */
   private skipsDamage(): boolean {
-    this.damage = this.tables.takeDamage().find((damage) => !coverAll(this.unseen, damage));
+    this.damage = this.tables.takeDamage().find((damage) => !coverAll(this.hidden, damage));
     return this.damage === undefined;
   }
 }

@@ -7,7 +7,7 @@
  * Compactions and extractions merge runs, newest first. The merge keeps the newest entry of each
  * key unless a newer range tombstone covers it. Its result may include tables of its input.
  */
-import { unreachable } from "../../../base/assert.ts";
+import { assert, unreachable } from "../../../base/assert.ts";
 import { EMPTY_KEY } from "../../../base/bytes.ts";
 import type { KeyRange } from "../../../base/range.ts";
 import type { DiskOperation, DiskReader } from "../../disk.ts";
@@ -129,6 +129,10 @@ function* merge(
     const runs = new RunMerge(task.inputs, output, task);
     while (runs.continue(sliceBytes)) yield output.slice();
     if (runs.damage !== undefined) return runs.damage;
+    assert(
+      task.inputs.every(({ valid, damage }) => !valid && damage === undefined),
+      "an output replaces only inputs that were read to their end",
+    );
     output.end();
     yield output.slice();
   }
@@ -140,11 +144,10 @@ function inputsOf(
   runs: readonly Run[],
   tables: TableCache,
   covered: readonly KeyRange[],
-  quarantined: readonly KeyRange[] = NO_RANGE_TOMBSTONES,
 ): readonly JobInput[] {
   let hidden = covered;
   return runs.map((run) => {
-    const input = new JobInput(run, tables, hidden, quarantined);
+    const input = new JobInput(run, tables, hidden);
     hidden = withDeleted(hidden, run);
     return input;
   });
@@ -170,7 +173,7 @@ function compactionTask(job: CompactionJob, disk: DiskReader, host: JobHost): Ta
       : needsCompression(table, job.options);
   return {
     cf,
-    inputs: inputsOf(runs, tables, job.covered, job.quarantinedRanges),
+    inputs: inputsOf(runs, tables, job.covered),
     rangeTombstones,
     writes: (entries) => {
       if (entries.valueEnd !== NO_VALUE && filter?.leavesOut(entries) === true)

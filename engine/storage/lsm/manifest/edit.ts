@@ -6,10 +6,11 @@
  * ```
  * edit     [batch, next number, [[level, table], …], [[family, level, number], …],
  *           [apply state, …], [region, …], [region, …], [region, …], [[family, level, key], …],
- *           [staged, …]?]
+ *           [staged, …]?, [table number, …]?, [bytes, …]?]
  *          batch: of the log, that must be durable. Then: tables added (of level 0 newest first)
  *          and removed; apply states set and forgotten; regions quarantined and repaired; pointers.
- *          The last field, if present, replaces the list of staged tables.
+ *          The last three fields replace the lists of staged tables, unreadable tables and deferred
+ *          writes. One that does not change is nil, or absent at the end.
  * apply state     [region, applied, term of it, meta]
  * staged          [region, term, id, [table, …]]
  * ```
@@ -44,7 +45,12 @@ export interface Facts {
   readonly version: Version;
   /** The apply states, by `idKey` of the region. */
   readonly applyStates: Tree<ApplyState>;
+  /** Replicas whose data may be incomplete, even if every table can be read. */
   readonly quarantined: ReadonlySet<RegionId>;
+  /** Tables of which a read has failed. A start verifies them. */
+  readonly unreadable: readonly number[];
+  /** See the input `freeze`. */
+  readonly deferred: readonly Uint8Array[];
   readonly staged: readonly StagedTables[];
   /** For each family and level, the key at which its next compaction starts to search. */
   readonly pointers: Pointers;
@@ -76,7 +82,12 @@ export interface ManifestEdit {
   readonly pointers: readonly Pointer[];
   /** All staged tables, if they change. */
   readonly staged?: readonly StagedTables[];
+  /** The same for these lists. */
+  readonly unreadable?: readonly number[];
+  readonly deferred?: readonly Uint8Array[];
 }
+
+export const NO_NUMBERS: readonly number[] = Object.freeze([]);
 
 export function noFacts(): Facts {
   const none: readonly Key[] = Array.from({ length: LEVELS }, () => "" as Key);
@@ -84,6 +95,8 @@ export function noFacts(): Facts {
     version: versionOf({}),
     applyStates: tree.empty(),
     quarantined: new Set(),
+    unreadable: NO_NUMBERS,
+    deferred: [],
     staged: [],
     pointers: { default: none, lock: none, write: none },
     nextNumber: 1,
@@ -108,6 +121,8 @@ export function applyEdit(facts: Facts, edit: ManifestEdit): Facts | string {
     version,
     applyStates: applyStates.done(),
     quarantined,
+    unreadable: edit.unreadable ?? facts.unreadable,
+    deferred: edit.deferred ?? facts.deferred,
     staged: edit.staged ?? facts.staged,
     pointers,
     nextNumber: Math.max(facts.nextNumber, edit.nextNumber),
@@ -130,10 +145,13 @@ export function editOf(facts: Facts): ManifestEdit {
       facts.pointers[cf].flatMap((key, level) => (key === "" ? [] : [{ cf, level, key }])),
     ),
     ...(facts.staged.length > 0 && { staged: facts.staged }),
+    ...(facts.unreadable.length > 0 && { unreadable: facts.unreadable }),
+    ...(facts.deferred.length > 0 && { deferred: facts.deferred }),
   };
 }
 
 export function encodeEdit(edit: ManifestEdit, wire: Wire): Uint8Array {
+  const lists = [edit.staged?.map(stagedToTuple), edit.unreadable, edit.deferred];
   return wire.encode([
     edit.batch,
     edit.nextNumber,
@@ -149,7 +167,7 @@ export function encodeEdit(edit: ManifestEdit, wire: Wire): Uint8Array {
     edit.quarantined,
     edit.repaired,
     edit.pointers.map(({ cf, level, key }) => [familyNumber(cf), level, keyToBytes(key)]),
-    ...(edit.staged === undefined ? [] : [edit.staged.map(stagedToTuple)]),
+    ...lists.slice(0, lists.findLastIndex((list) => list !== undefined) + 1),
   ]);
 }
 
@@ -165,8 +183,9 @@ export const decodeEdit = (payload: Uint8Array, wire: Wire): Decoded<ManifestEdi
   wire.decodeWith(payload, readEdit);
 
 function readEdit(value: unknown): ManifestEdit {
-  const hasStaged = Array.isArray(value) && value.length === 10;
-  const tuple = expectTuple(value, hasStaged ? 10 : 9, "edit");
+  const length = Array.isArray(value) ? Math.min(Math.max(value.length, 9), 12) : 9;
+  const tuple = expectTuple(value, length, "edit");
+  const has = (field: number): boolean => (tuple[field] ?? undefined) !== undefined;
   return {
     batch: expectCount(tuple[0], "batch"),
     nextNumber: expectCount(tuple[1], "next number"),
@@ -177,7 +196,9 @@ function readEdit(value: unknown): ManifestEdit {
     quarantined: expectList(tuple[6], readRegion, "quarantined"),
     repaired: expectList(tuple[7], readRegion, "repaired"),
     pointers: expectList(tuple[8], readPointer, "pointers"),
-    ...(hasStaged && { staged: expectList(tuple[9], readStaged, "staged") }),
+    ...(has(9) && { staged: expectList(tuple[9], readStaged, "staged") }),
+    ...(has(10) && { unreadable: expectList(tuple[10], readNumber, "unreadable") }),
+    ...(has(11) && { deferred: expectList(tuple[11], readDeferred, "deferred") }),
   };
 }
 
@@ -216,6 +237,10 @@ function readPointer(value: unknown): Pointer {
   const [cf, level, key] = expectTuple(value, 3, "pointer");
   return { cf: readFamily(cf), level: readLevel(level), key: expectKey(key, "pointer") };
 }
+
+const readDeferred = (value: unknown): Uint8Array => expectBytes(value, "deferred write").slice();
+
+const readNumber = (value: unknown): number => expectCount(value, "table number");
 
 const readRegion = (value: unknown): RegionId => expectCount(value, "region") as RegionId;
 

@@ -27,6 +27,7 @@ import type { FrameResult, Tail } from "../../frame.ts";
 import type { Identity } from "../../types.ts";
 import { applyEdit, decodeEdit, editOf, encodeEdit, noFacts } from "./edit.ts";
 import type { Facts, ManifestEdit } from "./edit.ts";
+import { historyAfter, type QuarantineHistory, UNKNOWN_HISTORY } from "./quarantine-history.ts";
 
 /** The state needed to append to the manifest. */
 export interface ManifestFile {
@@ -109,10 +110,13 @@ export interface ManifestReplay {
   readonly ok: true;
   readonly identity: Identity;
   readonly facts: Facts;
+  readonly history: QuarantineHistory;
   /** If `torn` is set, the file must be truncated to `size`. */
   readonly manifest: ManifestFile;
   /** Undefined if there is only the first edit, which was synced before the file got its name. */
   readonly tail: Tail | undefined;
+  /** What follows the last intact edit. */
+  readonly rest: Tail;
 }
 
 /** Reads the manifest with this number. */
@@ -135,6 +139,7 @@ export function replayManifest(
     return corrupt(file, 24, `the file holds manifest ${header.number}`);
   }
   let facts = noFacts();
+  let history = UNKNOWN_HISTORY;
   let at = HEADER_BYTES;
   let sequence = header.sequence - 1;
   let baseBytes = 0;
@@ -160,6 +165,7 @@ export function replayManifest(
     }
     const after = applyEdit(facts, edit.value);
     if (typeof after === "string") return corrupt(file, at, after);
+    if (baseBytes > 0) history = historyAfter(history, facts, edit.value);
     facts = after;
     sequence = frame.sequence;
     if (baseBytes === 0) baseBytes = frame.end - at;
@@ -169,7 +175,8 @@ export function replayManifest(
   if (baseBytes === 0) return corrupt(file, at, "the manifest has no edits");
   const torn = at < bytes.length;
   const manifest = { number, size: at, seed, sequence, baseBytes, torn };
-  return { ok: true, identity: header.identity, facts, manifest, tail };
+  const rest = { at, bytes: bytes.subarray(at) };
+  return { ok: true, identity: header.identity, facts, history, manifest, tail, rest };
 }
 
 /** Whether the invalid frame at `at` can be a torn write, because nothing follows it. */

@@ -45,7 +45,10 @@ export function nextEdit(state: StorageState): NextEdit | undefined {
     }
   }
   const facts = plainEdit(now);
-  const isDue = facts.quarantined.length > 0 || facts.staged !== undefined;
+  const isDue =
+    facts.batch > now.batch ||
+    facts.quarantined.length + facts.repaired.length > 0 ||
+    (facts.staged ?? facts.unreadable) !== undefined;
   return isDue ? { edit: facts, purpose: { type: "other" } } : undefined;
 }
 
@@ -104,13 +107,17 @@ const NOT_INGESTED = { staged: undefined, replaces: undefined };
 function layerEdit(now: TreeState, layer: Layer): ManifestEdit {
   const applyStates = layer.type === "memtable" ? layer.applyStates : [layer.applyState];
   const staged = layer.type === "ingested" ? layer.staged : undefined;
+  const deferred = layer.type === "memtable" ? (layer.deferred ?? []) : now.deferred;
   return {
+    ...(deferred.length + now.deferred.length > 0 && { deferred }),
     ...plainEdit(staged === undefined ? now : withoutStaged(now, staged)),
     batch: layer.sequence,
     applyStates: applyStates.filter((applyState) => !isKnown(now, applyState)),
     forgotten: layer.type === "memtable" ? forgotten(now, applyStates) : [],
     repaired: [...now.quarantined].filter(
-      (region) => !now.toQuarantine.has(region) && isRepaired(region, layer, applyStates),
+      (region) =>
+        now.toRelease.includes(region) ||
+        (!now.toQuarantine.has(region) && isRepaired(region, layer, applyStates)),
     ),
   };
 }
@@ -160,14 +167,15 @@ function compactionEdit(now: TreeState, running: RunningCompaction): ManifestEdi
 
 /** An edit with only the pending quarantines and staged tables. */
 const plainEdit = (now: TreeState): ManifestEdit => ({
-  batch: now.batch,
+  batch: Math.max(now.batch, now.neededBatch),
   nextNumber: now.nextNumber,
   added: [],
   removed: [],
   applyStates: [],
   forgotten: [],
-  quarantined: [...now.toQuarantine.keys()].filter((region) => !now.quarantined.has(region)),
-  repaired: [],
+  quarantined: [...now.toQuarantine].filter((region) => !now.quarantined.has(region)),
+  repaired: now.toRelease,
   pointers: [],
   ...(!isStagingDurable(now) && { staged: now.staging }),
+  ...(now.toVerify !== now.unreadable && { unreadable: now.toVerify }),
 });

@@ -3,7 +3,7 @@
  * version at or below a timestamp. They avoid the cost of building a merging iterator for one
  * result.
  */
-import { hasPrefix, type Key } from "../../../base/bytes.ts";
+import { EMPTY_KEY, hasPrefix, type Key } from "../../../base/bytes.ts";
 import type { KeyRange } from "../../../base/range.ts";
 import * as tree from "../../../base/tree.ts";
 import type { Tree } from "../../../base/tree.ts";
@@ -14,7 +14,7 @@ import type { KvVersion } from "../../view.ts";
 import { entryAt, keptRest } from "../memtable/arena.ts";
 import type { Arena, Slot } from "../memtable/arena.ts";
 import { NONE, UNSURE } from "../memtable/newest-index.ts";
-import { isRangeDeleted, isRangeDeletedIn } from "../range-tombstones.ts";
+import { isRangeDeleted, isRangeDeletedIn, rangeTombstoneAt } from "../range-tombstones.ts";
 import { endsBefore, firstReaching } from "../run.ts";
 import type { TableReader } from "./stack.ts";
 import type { Memtable, Stack } from "../types.ts";
@@ -108,6 +108,7 @@ class Finder {
   }
 
   #table(table: TableMeta): void {
+    if (this.#lists !== undefined && this.#isDeleted(this.#lists)) return;
     if (this.#tables.mayContain(table, this.#prefix)) {
       const found = this.#tables.ceiling(table, this.#start());
       if (found !== undefined && hasPrefix(found[0], this.#prefix)) {
@@ -119,6 +120,15 @@ class Finder {
       }
     }
     if (table.rangeTombstones.length > 0) (this.#lists ??= []).push(table.rangeTombstones);
+  }
+
+  /** Whether one range tombstone covers the whole prefix. Older tables may be unreadable there. */
+  #isDeleted(lists: readonly (readonly KeyRange[])[]): boolean {
+    const prefix = this.#prefix;
+    return lists.some((rangeTombstones) => {
+      const end = rangeTombstoneAt(rangeTombstones, prefix)?.end;
+      return end !== undefined && (end === EMPTY_KEY || (end > prefix && !hasPrefix(end, prefix)));
+    });
   }
 
   /** Only the first entry found can end the search, because newer sources count as well. */

@@ -14,7 +14,12 @@ import {
   type KvView,
 } from "../../view.ts";
 import { MANY_ENTRIES } from "../memtable/memtable.ts";
-import { NO_RANGE_TOMBSTONES, rangeTombstonesWithin, unite } from "../range-tombstones.ts";
+import {
+  coverAll,
+  NO_RANGE_TOMBSTONES,
+  rangeTombstonesWithin,
+  unite,
+} from "../range-tombstones.ts";
 import { MergeCursor, type MergeInput } from "./merge.ts";
 import { firstEntry, HIDDEN } from "./point.ts";
 import { MemtableEntries, RunEntries } from "./source.ts";
@@ -132,6 +137,9 @@ class Sources {
   }
 
   addRun(run: readonly TableMeta[]): void {
+    const { hidden, bounds } = this;
+    // A table that a snapshot has replaced here may be unreadable, and is kept for other regions.
+    if (hidden.length > 0 && coverAll(hidden, { start: bounds.lower, end: bounds.upper })) return;
     const entries = new RunEntries(run, this.tables, this.bounds);
     if (!entries.isEmpty) this.add(entries, entries.rangeTombstones());
   }

@@ -1,0 +1,61 @@
+/** Reads the store of a damaged embedded database without starting it. No file is changed. */
+import { join } from "node:path";
+import type { KeyRange } from "../../engine/base/range.ts";
+import { ClientError } from "../../engine/client/errors.ts";
+import { rangeOf } from "../../engine/mvcc/keys.ts";
+import { TAIL_CUT } from "../../engine/storage/open.ts";
+import { TableCache } from "../../engine/storage/table/cache.ts";
+import * as store from "../../engine/store/index.ts";
+import { salvage, type SalvagedPair } from "../../engine/store/recovery/salvage.ts";
+import { salvageSource } from "../../engine/store/salvage-source.ts";
+import { readClocks } from "../clock.ts";
+import { readOnlyStoreConfig } from "./config.ts";
+import { STORE_DIRECTORY } from "./directory.ts";
+import { openReadOnlyDisk } from "./read-only-disk.ts";
+
+const MEMORY_BYTES = 64 << 20;
+
+export interface SalvageListener {
+  readonly warn: (message: string) => void;
+  /** Called at the end, with the ranges in which keys may be missing. */
+  readonly lost: (ranges: readonly KeyRange[]) => void;
+}
+
+export async function* salvageDatabase(
+  directory: string,
+  { start, end }: KeyRange,
+  { warn, lost }: SalvageListener,
+): AsyncGenerator<SalvagedPair> {
+  const path = join(directory, STORE_DIRECTORY);
+  const disk = await openReadOnlyDisk(path);
+  if (typeof disk === "string") refuse(disk);
+  try {
+    const config = readOnlyStoreConfig(MEMORY_BYTES, Number.MAX_SAFE_INTEGER);
+    const [tables, now] = [new TableCache(disk, config.cacheBytes), readClocks()];
+    const opened = store.open(tables, config, now);
+    if (!opened.ok)
+      refuse(
+        `${join(path, opened.file)} at byte ${opened.offset}: ${opened.detail}. Without that file no value is known to be current: restore a backup`,
+      );
+    const { state, effects } = opened;
+    if (store.identity(state) === undefined) refuse(`${path} has lost its files`);
+    if (store.hasOtherPeers(state))
+      refuse(`${directory} has become part of a cluster, whose other nodes may hold newer data`);
+    for (const effect of effects) {
+      if (effect.type === "log" && effect.message === TAIL_CUT)
+        warn(`${join(path, String(effect.fields["file"]))}: ${TAIL_CUT}`);
+    }
+    const range = rangeOf({ startKey: start, endKey: end });
+    lost(yield* salvage(salvageSource(state, tables, now), range, now.wallMs));
+  } catch (error) {
+    const change = disk.change();
+    if (change !== undefined) refuse(change);
+    throw error;
+  } finally {
+    await disk.close();
+  }
+}
+
+function refuse(problem: string): never {
+  throw new ClientError("refused", problem);
+}

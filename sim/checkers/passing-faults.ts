@@ -1,0 +1,44 @@
+/**
+ * A passing fault leaves no damage: a running store whose disk is intact ends each quarantine by
+ * itself, even if another replica could send a snapshot.
+ */
+import { allows } from "../../engine/base/features.ts";
+import type { Damaged } from "../../engine/region/replica.ts";
+import { REREAD_MS } from "../../engine/store/disk/damage.ts";
+import { replicasOf } from "../cluster/replicas.ts";
+import { REPLICA_CHANGED, STORE_STEPPED } from "../kernel/events.ts";
+import { on } from "../kernel/run-state.ts";
+import type { StoreMachine, World } from "../kernel/world.ts";
+import { checkName, passed, violated } from "./verdict.ts";
+
+const CHECK = checkName("passing faults");
+/** Counted in ticks at which the store waits for no disk, so pauses and slow disks do not count. */
+const ROUNDS = 5;
+
+export function watchPassingFaults(world: World): void {
+  const watched = new Set<StoreMachine>();
+  const ticks = new WeakMap<Damaged, number>();
+  on(world, REPLICA_CHANGED, (_, machine, before, { damaged }) => {
+    if (damaged !== undefined) watched.add(machine);
+    else if (before?.damaged !== undefined) passed(world, CHECK);
+  });
+  on(world, STORE_STEPPED, (_, { machine, inputs, after }) => {
+    if (!watched.has(machine) || !inputs.some(({ type }) => type === "tick")) return;
+    const { disk, name } = machine;
+    const quarantined = replicasOf(machine).filter(({ damaged }) => damaged !== undefined);
+    if (quarantined.length === 0) watched.delete(machine);
+    const isFaulty = disk.readFault !== undefined || disk.damaged().length > 0;
+    if (!isFaulty && (disk.busy || after.waiters.bytes > 0)) return;
+    if (!after.disk.opened || after.disk.failure !== undefined) return;
+    for (const { damaged, region, raft } of quarantined) {
+      // Older levels can record neither a deferred swap nor the need of an ingestion's tables.
+      if (damaged!.cause === undefined && !allows(world.knobs.featureLevel, "unreadable_tables"))
+        continue;
+      const count = isFaulty || raft.restoring !== undefined ? 0 : (ticks.get(damaged!) ?? 0) + 1;
+      ticks.set(damaged!, count);
+      if (count * after.config.tickMs <= ROUNDS * REREAD_MS) continue;
+      const text = `${name} keeps region ${region.id} quarantined (${damaged!.detail}), although all its files are readable`;
+      return violated(world, CHECK, text, { nodes: [name], group: region.id });
+    }
+  });
+}

@@ -1,0 +1,92 @@
+/**
+ * Reads fail or return wrong bytes, or files are absent, for a while. Nothing stored changes, so no
+ * budget limits this: it may hit all replicas at once, or the only one.
+ */
+import type { FileName } from "../../engine/storage/disk.ts";
+import { fileNumber } from "../../engine/storage/files.ts";
+import { tableNumber } from "../../engine/storage/table/file.ts";
+import { chance, pick } from "../base/random.ts";
+import { FAULTS_ENDED } from "../cluster/phases.ts";
+import { listed, machineCalled } from "../cluster/targets.ts";
+import { READ_FAULTS, type ReadFault } from "../disk/read-fault.ts";
+import { isAlive } from "../kernel/inbox.ts";
+import { restart } from "../kernel/machines/process.ts";
+import { on } from "../kernel/run-state.ts";
+import type { Machine } from "../kernel/world.ts";
+import { lasting, type TimedFault } from "./definition.ts";
+
+export interface BadReads {
+  readonly type: "bad_reads";
+  readonly kind: ReadFault["kind"];
+  readonly machines: readonly string[];
+  /** `all files` includes the log, the manifest and PD's catalog, which only a start reads. */
+  readonly files: "all files" | "all tables" | "some tables";
+  readonly period: number;
+  readonly restarts: boolean;
+}
+
+const DOWN_US = 10_000;
+const EFFECTS = { read_error: "unreadable", wrong_read: "misread", absent_file: "absent" };
+
+export const BAD_READS: TimedFault<{ readonly type: "bad_reads" }, BadReads> = {
+  types: ["bad_reads"],
+  events: {
+    bad_reads: {
+      kind: "text",
+      machines: "list",
+      files: "text",
+      period: "number",
+      restarts: "flag",
+    },
+  },
+  draw({ servers, stores }, random) {
+    const files = pick(random, ["all files", "all tables", "some tables"] as const);
+    const among: readonly Machine[] = files === "all files" ? servers : stores;
+    return {
+      type: "bad_reads",
+      kind: pick(random, READ_FAULTS),
+      machines: (chance(random, 500_000) ? among : [pick(random, among)]).map(({ name }) => name),
+      files,
+      period: pick(random, [1, 1, 2, 3, 7]),
+      restarts: files === "all files" || chance(random, 250_000),
+    };
+  },
+  inject(world, event) {
+    const machines = event.machines.flatMap((name) => machineCalled(world, name) ?? []);
+    if (machines.length === 0) return undefined;
+    const ends = machines.map((machine) => {
+      if (event.restarts && isAlive(machine)) restart(world, machine, "process", DOWN_US);
+      return begin(machine, event);
+    });
+    return { end: () => ends.forEach((end) => end()) };
+  },
+  describe: ({ kind, machines, files, restarts }, lastsUs) =>
+    `${files} of ${listed(machines)} are ${EFFECTS[kind]} ${lasting(lastsUs)}${restarts ? ", during a restart" : ""}`,
+  install: (world) =>
+    on(world, FAULTS_ENDED, () => {
+      for (const { disk } of world.servers) disk.readFault = undefined;
+    }),
+};
+
+/** Returns what ends the fault. */
+function begin(machine: Machine, { kind, files, period }: BadReads): () => void {
+  const { disk } = machine;
+  const affects = (file: FileName): boolean => {
+    const table = tableNumber(file);
+    if (table !== undefined) return files !== "some tables" || table % 3 === period % 3;
+    return files === "all files" && (kind !== "absent_file" || !isNewest(machine, file));
+  };
+  const fault: ReadFault = { kind, affects, period, reads: 0, onHit: (one) => disk.noteHarm(one) };
+  disk.readFault = fault;
+  // A simulated store is so small that its cache would hide the fault.
+  if (machine.kind === "store") machine.tables.clear();
+  return () => {
+    if (disk.readFault === fault) disk.readFault = undefined;
+  };
+}
+
+/** The newest segment and manifest stay: just after their creation, nothing refers to them. */
+const isNewest = ({ disk }: Machine, file: FileName): boolean =>
+  (["log", "manifest"] as const).some(
+    (kind) => disk.list().findLast((one) => fileNumber(kind, one) !== undefined) === file,
+  );

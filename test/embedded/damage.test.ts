@@ -1,0 +1,114 @@
+/** An embedded database whose tables are damaged, for a while or for good. */
+import { spawnSync } from "node:child_process";
+import { createHash } from "node:crypto";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import * as assert from "uvu/assert";
+import { inRange, type Key } from "../../engine/base/bytes.ts";
+import { EVERYWHERE, type KeyRange } from "../../engine/base/range.ts";
+import { type Database, open } from "../../runtime/embedded/index.ts";
+import { salvageDatabase } from "../../runtime/embedded/salvage.ts";
+import { suite } from "../harness.ts";
+import { failureOf, get, scratch, text, using } from "./databases.ts";
+
+const test = suite("embedded/damage");
+const CLI = fileURLToPath(new URL("../../runtime/cli.js", import.meta.url));
+const KEYS = 1200;
+const directory = scratch();
+const store = join(directory, "store");
+const current = new Map<string, string>();
+
+const tables = (): string[] =>
+  readdirSync(store).flatMap((file) => (file.startsWith("table-") ? join(store, file) : []));
+
+/** Three generations of short and long values, and deletes. The last is only in the log. */
+async function fill(): Promise<void> {
+  if (current.size > 0) return;
+  for (const step of [1, 2, 97]) {
+    await using(directory, ({ client }) =>
+      client.transaction(async (t) => {
+        for (let i = 0; i < KEYS; i += step) {
+          const key = `key ${String(i).padStart(4, "0")}`;
+          const value = createHash("shake256", { outputLength: i % 3 === 0 ? 20 : 500 })
+            .update(`${key} ${step}`)
+            .digest("hex");
+          const deletes = step > 1 && i % 5 === 0;
+          await (deletes ? t.delete(key) : t.put(key, value));
+          if (deletes) current.delete(key);
+          else current.set(key, value);
+        }
+      }),
+    );
+  }
+}
+
+function flip(path: string, fraction: number): void {
+  const bytes = readFileSync(path);
+  bytes[Math.floor(fraction * (bytes.length - 1))]! ^= 1;
+  writeFileSync(path, bytes);
+}
+
+/** Checks that each saved value is current, and each other key named. Returns how many are lost. */
+async function lostKeys(): Promise<number> {
+  let ranges: readonly KeyRange[] = [];
+  const listener = { warn: assert.unreachable, lost: (all: typeof ranges) => (ranges = all) };
+  const missing = new Set(current.keys());
+  for await (const { key, value } of salvageDatabase(directory, EVERYWHERE, listener)) {
+    assert.is(text(value), current.get(key), key);
+    missing.delete(key);
+  }
+  for (const key of missing)
+    assert.ok(
+      ranges.some(({ start, end }) => inRange(key as Key, start, end)),
+      key,
+    );
+  return missing.size;
+}
+
+test("whatever is damaged, only current values are saved, and a block costs only its keys", async () => {
+  await fill();
+  assert.is(await lostKeys(), 0);
+  let total = 0;
+  for (const path of tables()) {
+    const bytes = readFileSync(path);
+    for (const fraction of [0, 0.3, 0.7, 1]) {
+      flip(path, fraction);
+      const lost = await lostKeys();
+      if (fraction < 1 && bytes.length > 10_000) assert.ok(lost < KEYS / 8, `${lost} keys`);
+      total += lost;
+      writeFileSync(path, bytes);
+    }
+    rmSync(path);
+    await lostKeys();
+    writeFileSync(path, bytes);
+  }
+  assert.ok(total > 0);
+});
+
+test("open names the export, which changes no file, and succeeds when the damage has passed", async () => {
+  await fill();
+  const readAll = async (database: Database): Promise<void> => {
+    for (const [key, value] of current) assert.is(await get(database, key), value);
+  };
+  const damaged = tables();
+  for (const path of damaged) flip(path, 0.5);
+  assert.match(await failureOf(using(directory, readAll)), "its data is corrupt");
+  const [, command] = (await failureOf(open(directory))).split("run: rutile ");
+  const contents = (): string[] =>
+    readdirSync(store).map((file) => file + readFileSync(join(store, file), "base64"));
+  const before = contents();
+  const file = join(scratch(), "keys.jsonl");
+  const words = command!.replace("FILE", file).split(" ");
+  const { status, stdout } = spawnSync(process.execPath, [CLI, ...words], { encoding: "utf8" });
+  assert.is(status, 1);
+  const saved = current.size - (await lostKeys());
+  assert.match(stdout, /^exported [\d,]+ keys\nkeys may be lost from key/);
+  assert.is(readFileSync(file, "utf8").split("\n").length - 1, saved);
+  assert.ok(contents().join() === before.join());
+  for (const path of damaged) flip(path, 0.5);
+  await using(directory, readAll, { readOnly: true });
+  await using(directory, readAll);
+});
+
+test.run();

@@ -1,0 +1,34 @@
+/** Ways in which 0.8.0 gave up readable data. */
+import type { Edit, PlantedBug } from "./bug.ts";
+
+const bug = (id: string, name: string, scenario: string, edit: Edit): PlantedBug => ({
+  id,
+  name,
+  source: "Rutile 0.8.0",
+  tier: 1,
+  edits: [edit],
+  scenarios: [scenario],
+});
+
+export const PASSING_FAULT_BUGS: readonly PlantedBug[] = [
+  bug("PF1", "a brief read error quarantines for good", "bad-reads", {
+    file: "engine/region/quarantine.ts",
+    find: '"table" in damage ? damage : damage.cause',
+    replace: '"table" in damage ? undefined : damage.cause',
+  }),
+  bug("PF2", "a compaction leaves out what it cannot read", "bad-reads", {
+    file: "engine/storage/lsm/jobs/input.ts",
+    find: "!coverAll(this.hidden, damage)",
+    replace: "damage.offset < 0",
+  }),
+  bug("PF3", "a start truncates a log that it has misread", "bad-reads", {
+    file: "engine/storage/confirmation.ts",
+    find: "return isSame ? undefined",
+    replace: "return isSame || at >= 0 ? undefined",
+  }),
+  bug("PF4", "unsafe recovery destroys a damaged survivor", "unsafe-recovery", {
+    file: "engine/store/recovery/rounds.ts",
+    find: "dropUnreadable(turn, sources[0]!, plan.create.map(keyRangeOf));",
+    replace: "destroy(turn, sources[0]!, epochOf(sources[0]!.region));",
+  }),
+];
