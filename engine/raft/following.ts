@@ -102,8 +102,8 @@ export function onHeartbeatRequest(turn: Turn, from: PeerId, m: HeartbeatRequest
   if (draft.dataLost) askForSnapshot(turn, from);
 }
 
-export function onLeaderIdle(turn: Turn, sentAt: number): void {
-  const { leader, log, term } = turn.draft;
+export function onLeaderIdle(turn: Turn, leader: PeerId, sentAt: number): void {
+  const { log, term } = turn.draft;
   assert(leader !== 0 && log.lastTerm === term, "the follower has its leader's last entry");
   heardLeader(turn, leader, sentAt);
   commitTo(turn, log.last);

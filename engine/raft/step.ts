@@ -106,7 +106,7 @@ function handle(turn: Turn, input: RaftInput): void {
     case "broadcast_commit":
       return broadcastCommit(turn);
     case "leader_idle":
-      return onLeaderIdle(turn, input.sentAt);
+      return onLeaderIdle(turn, input.leader, input.sentAt);
     case "received":
       return onReceived(turn, input.from, input.message);
     case "propose":

@@ -220,7 +220,7 @@ export type RaftInput =
    * The leader reported at `sentAt` that it has committed its whole log, which ends at this
    * follower's last entry. It counts as a heartbeat that needs no response.
    */
-  | { readonly type: "leader_idle"; readonly sentAt: number }
+  | { readonly type: "leader_idle"; readonly leader: PeerId; readonly sentAt: number }
   | { readonly type: "received"; readonly from: PeerId; readonly message: RaftMessage }
   /**
    * Append these commands, in order. Keeps the arrays. Answered by `proposed` or

@@ -79,6 +79,16 @@ export interface GivenSupport {
   readonly lastResponse: number;
   /** Followers that have woken. Every response lists them, until one of those is acknowledged. */
   readonly withdrawn: idMap.IdMap<Withdrawal>;
+  readonly start: LeaderStart;
+}
+
+/** The start of the other store whose leaders get this support. */
+export interface LeaderStart {
+  readonly incarnation: number;
+  /** When it replaced another. A follower that has not heard its leader since gives no support. */
+  readonly since: number;
+  /** `StoreContact.seenAt` before that. No response of an earlier epoch was sent later. */
+  readonly earlierSeenAt: number;
 }
 
 export interface Withdrawal {

@@ -6,7 +6,6 @@
  *   of region 0 [1, 0, peer, confVer, version, promiseMs?]
  */
 import { assert } from "../base/assert.ts";
-import { equalBytes } from "../base/bytes.ts";
 import type { RegionId } from "../base/ids.ts";
 import type { Wire } from "../base/wire.ts";
 import { Region } from "../protocol/gen/metapb.ts";
@@ -40,20 +39,6 @@ export const encodeReplica = (
     peer,
     ...withWritesField(mergeFields(merge), appliedWrites),
   ]);
-
-/** Whether `meta` has these fields, followed by a record of applied writes. */
-export function hasFieldsBeforeWrites(
-  meta: Uint8Array,
-  region: Region,
-  peer: number,
-  wire: Wire,
-  merge: MergeState | undefined,
-): boolean {
-  const tuple = [REPLICA, Region.encode(region), peer, mergeFields(merge)[0], undefined];
-  // The last nil takes one byte.
-  const fields = wire.encode(tuple).subarray(0, -1);
-  return equalBytes(fields, meta.subarray(0, fields.length));
-}
 
 export const encodeTombstone = (tombstone: Tombstone, wire: Wire): Uint8Array =>
   wire.encode([

@@ -9,7 +9,6 @@ import type { RegionId } from "../base/ids.ts";
 import * as idMap from "../base/id-map.ts";
 import * as tree from "../base/tree.ts";
 import { NEVER_MS } from "../raft/progress.ts";
-import { isLeader } from "../raft/query.ts";
 import { promisedUntil } from "../raft/start.ts";
 import type { RecoveredGroup } from "../storage/types.ts";
 import { countedSlots } from "./applied-writes.ts";
@@ -22,7 +21,8 @@ import {
   withAwake,
   withoutRegion,
 } from "./activity.ts";
-import { noWorklists, withChange, type Worklists } from "./worklists.ts";
+import { noWorklists, withChange, withUnfrozen, type Worklists } from "./worklists.ts";
+import { boundariesOf, entriesOf, pendingWritesOf, sendsOf } from "./totals.ts";
 
 /** As a value, between steps. */
 export interface Replicas {
@@ -40,6 +40,8 @@ export interface Replicas {
   readonly worklists: Worklists;
   /** The greatest region or peer id; undefined if it must be searched again. */
   readonly maxId: number | undefined;
+  /** The same for the bounds of all known ranges. */
+  readonly boundaries: readonly Key[] | undefined;
   readonly byId: idMap.IdMap<Replica>;
   /** Start keys of known ranges. */
   readonly byStart: tree.Tree<RegionId>;
@@ -78,24 +80,12 @@ export const noReplicas = (): Replicas => ({
   recordedSlots: 0,
   worklists: noWorklists(),
   maxId: undefined,
+  boundaries: undefined,
   byId: idMap.empty(),
   byStart: tree.empty(),
   tombstones: tree.empty(),
   sleeping: tree.empty(),
 });
-
-const sendsOf = (replica: Replica | undefined): number =>
-  replica?.generation !== undefined && replica.outgoing.length > 0 ? 1 : 0;
-
-function pendingWritesOf(replica: Replica | undefined): number {
-  if (replica === undefined || !isLeader(replica.raft)) return 0;
-  let count = 0;
-  for (const { callers } of replica.pending) count += callers.length;
-  return count;
-}
-
-const entriesOf = (replica: Replica | undefined): number =>
-  replica === undefined ? 0 : replica.raft.log.last - replica.raft.log.base;
 
 /**
  * The replicas while one step changes them. Those touched in the step are kept aside and written
@@ -111,6 +101,7 @@ export class Registry {
   worklists: Worklists;
   private pendingWrites: number;
   private knownMaxId: number | undefined;
+  private knownBoundaries: Replicas["boundaries"];
   private byId: Replicas["byId"];
   private byStart: Replicas["byStart"];
   private tombstones: Replicas["tombstones"];
@@ -134,6 +125,7 @@ export class Registry {
     this.recordedSlots = start.recordedSlots;
     this.worklists = start.worklists;
     this.knownMaxId = start.maxId;
+    this.knownBoundaries = start.boundaries;
     this.byId = start.byId;
     this.byStart = start.byStart;
     this.tombstones = start.tombstones;
@@ -224,6 +216,7 @@ export class Registry {
     this.write();
     this.byId = idMap.remove(this.byId, regionId(replica));
     this.lookedUp = undefined;
+    this.knownBoundaries = undefined;
     this.unindex(replica);
   }
 
@@ -237,6 +230,7 @@ export class Registry {
   }
 
   dropTombstone(region: RegionId): void {
+    this.worklists = withUnfrozen(this.worklists, region);
     this.tombstones = tree.remove(this.tombstones, idKey(region));
   }
 
@@ -308,6 +302,11 @@ export class Registry {
     return (this.knownMaxId = maxId);
   }
 
+  /** The bounds of all known ranges in ascending order, without the empty key. */
+  boundaries(): readonly Key[] {
+    return (this.knownBoundaries ??= boundariesOf(this.overlapping(EMPTY_KEY, EMPTY_KEY)));
+  }
+
   /** Those that are awake, in order of region. */
   active(): readonly Replica[] {
     const { awake, hibernating, queued } = this.activity;
@@ -335,6 +334,7 @@ export class Registry {
       recordedSlots: this.recordedSlots,
       worklists: this.worklists,
       maxId: this.knownMaxId,
+      boundaries: this.knownBoundaries,
       byId,
       byStart,
       tombstones,
@@ -367,6 +367,9 @@ export class Registry {
 
   private index(before: Replica | undefined, after: Replica): void {
     if (before?.region === after.region) return;
+    const { startKey, endKey } = after.region;
+    if (before?.region.startKey !== startKey || before.region.endKey !== endKey)
+      this.knownBoundaries = undefined;
     if (before !== undefined) this.unindex(before);
     if (isInitialized(after.region)) {
       this.byStart = tree.set(this.byStart, after.region.startKey, regionId(after));

@@ -6,6 +6,8 @@
  * 2. Every response after that wake-up names the region, until the leader's store has seen one.
  * 3. A leader counts a response as an echo of a follower only if that follower has accepted in the
  *    response's epoch, and no response has named it since.
+ * 4. A message from another start of the leader's store begins a new epoch. Rule 1 then holds only
+ *    for the followers that hear their leader again.
  */
 import * as idMap from "../base/id-map.ts";
 import type { PeerId } from "../base/ids.ts";
@@ -16,6 +18,7 @@ import type { RaftState } from "../raft/state.ts";
 import {
   type Activity,
   type StoreContact,
+  type LeaderStart,
   type ReceivedSupport,
   withContactOf,
 } from "./activity.ts";
@@ -36,9 +39,21 @@ export const creditedRaft = (activity: Activity, replica: Replica, nowMs: number
   withContact(
     replica.raft,
     nowMs,
-    (peer) => contactOf(activity, replica, peer)?.seenAt ?? NEVER_MS,
+    (peer) =>
+      leaderRestart(activity, replica)?.earlierSeenAt ??
+      contactOf(activity, replica, peer)?.seenAt ??
+      NEVER_MS,
     (follower) => supportEcho(activity, replica, follower),
   );
+
+/** Rule 4. Defined if the store of this follower's leader has restarted since it was heard. */
+export function leaderRestart(activity: Activity, replica: Replica): LeaderStart | undefined {
+  const { raft } = replica;
+  const start = isLeader(raft)
+    ? undefined
+    : contactOf(activity, replica, raft.leader)?.given?.start;
+  return start !== undefined && raft.heardMs < start.since ? start : undefined;
+}
 
 function supportEcho(
   activity: Activity,
@@ -70,12 +85,13 @@ export function withdrawSupport({ replicas }: Turn, replica: Replica): void {
   const store = isLeader(replica.raft) ? undefined : storeOf(replica, replica.raft.leader);
   const contact = store === undefined ? undefined : replicas.activity.contacts.get(store);
   if (store === undefined || contact?.given === undefined) return;
-  const { epoch, lastResponse, withdrawn } = contact.given;
+  const { epoch, lastResponse, withdrawn, start } = contact.given;
   const region = regionId(replica);
   const given = {
     epoch,
     lastResponse,
     withdrawn: idMap.set(withdrawn, region, { region, afterResponse: lastResponse }),
+    start,
   };
   replicas.activity = withContactOf(replicas.activity, store, { ...contact, given });
 }

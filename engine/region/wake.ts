@@ -2,7 +2,7 @@
 import type { PeerId } from "../base/ids.ts";
 import * as idMap from "../base/id-map.ts";
 import { NEVER_MS } from "../raft/progress.ts";
-import { isLeader, leaseReadIndex } from "../raft/query.ts";
+import { configuration, isLeader, leaseReadIndex } from "../raft/query.ts";
 import { withElectionAt, withHeartbeatAt } from "../raft/quiescence.ts";
 import type { RaftState } from "../raft/state.ts";
 import type { RaftInput } from "../raft/types.ts";
@@ -10,7 +10,14 @@ import { type AwakeReplica, withAwake, withReplicating } from "./activity.ts";
 import { isInitialized } from "./descriptor.ts";
 import { isStranger } from "./members.ts";
 import { regionId, type Replica, withRaft } from "./replica.ts";
-import { contactOf, creditedRaft, givesSupport, leasedRaft, withdrawSupport } from "./support.ts";
+import {
+  contactOf,
+  creditedRaft,
+  givesSupport,
+  leaderRestart,
+  leasedRaft,
+  withdrawSupport,
+} from "./support.ts";
 import type { Turn } from "./turn.ts";
 
 /** A request gives its region priority for this many election timeouts. */
@@ -171,6 +178,8 @@ export function wakeForRequest(turn: Turn, replica: Replica): Replica {
   } else if (isHibernating(turn, replica)) {
     if (!isLeader(raft) && !isLeaderSilent(turn, replica)) return replica;
     current = wake(turn, replica);
+    if (!isLeader(raft))
+      current = resume(turn, current, withElectionAt(current.raft, campaignAt(current, now)));
   } else {
     // It has waited long enough, but a client asks all peers: keep the random part of the timeout.
     current = resume(turn, replica, withElectionAt(raft, now + raft.timeoutMs - electionMs));
@@ -181,13 +190,28 @@ export function wakeForRequest(turn: Turn, replica: Replica): Replica {
   return current;
 }
 
+/**
+ * A client asks all followers of a silent leader, whose election timeouts may have passed in the
+ * queue. One of them then campaigns at once, and the others give it a heartbeat interval or more.
+ */
+function campaignAt({ raft, region }: Replica, nowMs: number): number {
+  const timeoutAt = raft.heardMs + raft.timeoutMs;
+  if (timeoutAt > nowMs) return raft.electionAtMs;
+  const voters = configuration(raft).voters.filter((peer) => peer !== raft.leader);
+  // Region ids often have a common stride.
+  const first = voters[(Math.imul(region.id, 0x9e3779b1) >>> 16) % voters.length];
+  if (first === raft.config.id) return nowMs;
+  return Math.max(raft.electionAtMs, nowMs + raft.config.heartbeatMs);
+}
+
 /** The replica's Raft state, counting contact with a store as contact with its peer. */
 export const raftWithContact = ({ replicas, now }: Turn, replica: Replica): RaftState =>
   creditedRaft(replicas.activity, replica, now.monotonicMs);
 
 export const isLeaderSilent = (turn: Turn, replica: Replica, graceMs: number = 0): boolean =>
+  leaderRestart(turn.replicas.activity, replica) !== undefined ||
   turn.now.monotonicMs - graceMs - seenAt(turn, replica, replica.raft.leader) >=
-  turn.regionConfig.raft.electionMs;
+    turn.regionConfig.raft.electionMs;
 
 /** When the store of `peer` was last heard. */
 export const seenAt = ({ replicas }: Turn, replica: Replica, peer: PeerId): number =>

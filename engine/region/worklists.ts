@@ -19,6 +19,13 @@ export interface Worklists {
   readonly unshared: Regions;
   /** Those for which `isUntruncated` holds. The space check flushes and truncates them. */
   readonly untruncated: Regions;
+  /** Regions, also removed ones, whose apply state has changed since the last freeze. */
+  readonly unfrozen: Regions;
+  /**
+   * Present and former leaders that have changed since the change feed last removed them. It is
+   * kept only while watches request rounds. Undefined stands for all regions.
+   */
+  readonly unconfirmed: Regions | undefined;
 }
 
 export const noWorklists = (): Worklists => ({
@@ -28,6 +35,8 @@ export const noWorklists = (): Worklists => ({
   unresolved: idMap.empty(),
   unshared: idMap.empty(),
   untruncated: idMap.empty(),
+  unfrozen: idMap.empty(),
+  unconfirmed: undefined,
 });
 
 /** A literal keeps one hidden class; repeated spreads do not. */
@@ -38,6 +47,8 @@ export const withLists = (lists: Worklists, change: Partial<Worklists>): Worklis
   unresolved: change.unresolved ?? lists.unresolved,
   unshared: change.unshared ?? lists.unshared,
   untruncated: lists.untruncated,
+  unfrozen: change.unfrozen ?? lists.unfrozen,
+  unconfirmed: "unconfirmed" in change ? change.unconfirmed : lists.unconfirmed,
 });
 
 /** True during a snapshot, repair or merge, without a leader, or with a peer behind the log. */
@@ -79,15 +90,48 @@ export function withChange(
     isUntruncated(before) === isUntruncated(after)
       ? lists.untruncated
       : having(lists.untruncated, region, isUntruncated(after));
+  const unfrozen = changesApplyState(before, after)
+    ? having(lists.unfrozen, region, true)
+    : lists.unfrozen;
+  const unconfirmed =
+    lists.unconfirmed !== undefined && before?.raft.role === "leader"
+      ? having(lists.unconfirmed, region, true)
+      : lists.unconfirmed;
   return unsettled === lists.unsettled &&
     unreported === lists.unreported &&
     unmeasured === lists.unmeasured &&
     unresolved === lists.unresolved &&
     unshared === lists.unshared &&
-    untruncated === lists.untruncated
+    untruncated === lists.untruncated &&
+    unfrozen === lists.unfrozen &&
+    unconfirmed === lists.unconfirmed
     ? lists
-    : { unsettled, unreported, unmeasured, unresolved, unshared, untruncated };
+    : {
+        unsettled,
+        unreported,
+        unmeasured,
+        unresolved,
+        unshared,
+        untruncated,
+        unfrozen,
+        unconfirmed,
+      };
 }
+
+export const withUnfrozen = (lists: Worklists, region: RegionId): Worklists =>
+  withLists(lists, { unfrozen: having(lists.unfrozen, region, true) });
+
+/** It must compare all that `applyStateOf` reads. Only a flush raises `flushed` again. */
+const changesApplyState = (before: Replica | undefined, after: Replica | undefined): boolean =>
+  before === undefined ||
+  after === undefined ||
+  before.applied !== after.applied ||
+  before.appliedTerm !== after.appliedTerm ||
+  before.region !== after.region ||
+  before.peer !== after.peer ||
+  before.merge !== after.merge ||
+  before.appliedWrites !== after.appliedWrites ||
+  before.flushed > after.flushed;
 
 function changesSize(before: Replica | undefined, after: Replica | undefined): boolean {
   const led = before?.raft.role === "leader";

@@ -66,6 +66,7 @@ import { emptyScheduler } from "./scheduler/state.ts";
 import { noDeadlocks } from "./deadlock/state.ts";
 import { NO_FEEDS } from "./feed/state.ts";
 import type { AppliedWrites } from "../region/applied-writes.ts";
+import { withUnfrozen } from "../region/worklists.ts";
 
 export type OpenStore =
   | { readonly ok: true; readonly state: StoreState; readonly effects: readonly StoreEffect[] }
@@ -163,8 +164,10 @@ function readApplyStates(
 ): { readonly replicas: Replicas; readonly regions: ReadonlyMap<number, Known> } {
   const regions = new Map<number, Known>();
   const none = noReplicas();
-  let { tombstones } = none;
+  let { tombstones, worklists } = none;
   for (const { region: id, applied, appliedTerm, meta } of applyStates) {
+    // Recovery may bring back neither a replica nor a tombstone.
+    worklists = withUnfrozen(worklists, id);
     const decoded = decodeMeta(meta, wire);
     if (decoded.type === "tombstone") {
       tombstones = tree.set(tombstones, idKey(id), decoded.tombstone);
@@ -179,7 +182,7 @@ function readApplyStates(
       });
     }
   }
-  return { replicas: { ...none, tombstones }, regions };
+  return { replicas: { ...none, tombstones, worklists }, regions };
 }
 
 /** Descriptors before log replay: as of the last flush, or of their split. */

@@ -32,7 +32,7 @@ export function onStorageEvent(turn: StoreTurn, effect: StorageEffect): void {
       turn.disk.opened = true;
       return;
     case "flushed":
-      onFlushed(turn, effect.applyStates);
+      onFlushed(turn, effect.applyStates, effect.layer === "memtable");
       trimTombstones(turn, effect.applyStates);
       return;
     case "extracted": {

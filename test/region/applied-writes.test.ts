@@ -1,8 +1,6 @@
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import { idKey } from "../../engine/base/big-endian.ts";
 import { plusIndex } from "../../engine/base/ids.ts";
-import * as tree from "../../engine/base/tree.ts";
 import { createWire } from "../../engine/base/wire.ts";
 import {
   type AppliedWrites,
@@ -17,7 +15,8 @@ import {
 import { mergingFrom } from "../../engine/region/merge/state.ts";
 import type { Replica } from "../../engine/region/replica.ts";
 import { applyStateOf } from "../../engine/region/snapshot/restore.ts";
-import { applyStatesOf } from "../../engine/store/disk/apply-states.ts";
+import { noReplicas, Registry } from "../../engine/region/registry.ts";
+import { takeApplyStates } from "../../engine/store/disk/apply-states.ts";
 import type { DiskTurn } from "../../engine/store/disk/turn.ts";
 import { suite } from "../harness.ts";
 import { Cluster } from "../store/harness.ts";
@@ -74,13 +73,15 @@ test("a flush encodes a record again only if its replica has changed", () => {
     { ...idle, merge: mergingFrom({ phase: "prepared", other: region }, applied, 0) },
   ];
   for (const before of variants) {
-    const durable = applyStateOf({ wire }, before);
-    const storage = { tree: { applyStates: tree.set(tree.empty(), idKey(region.id), durable) } };
     for (const now of variants) {
-      const replicas = { all: () => [now], done: () => ({ tombstones: tree.empty() }) };
-      const [state] = applyStatesOf({ wire, storage, replicas } as unknown as DiskTurn);
-      assert.equal(state, applyStateOf({ wire }, now));
-      assert.is(state === durable, now === before && now.appliedWrites !== undefined);
+      const replicas = new Registry(noReplicas());
+      const { storage } = cluster.nodes[0]!.state!;
+      const turn = { wire, storage, replicas } as unknown as DiskTurn;
+      replicas.put(before);
+      takeApplyStates(turn);
+      replicas.put({ ...now });
+      const expected = now === before ? [] : [applyStateOf({ wire }, now)];
+      assert.equal(takeApplyStates(turn).applyStates, expected);
     }
   }
 });

@@ -16,6 +16,7 @@ import { waitingTables, withoutStaged } from "./staged.ts";
 import type { TreeInput } from "./types.ts";
 import { beginBuild } from "./work.ts";
 import { NO_DEBT } from "./compaction/debt.ts";
+import { isDestroyedIn } from "./manifest/next-edit.ts";
 
 /** Returns the state after `input`, and appends to `effects`. */
 export function enterTreeInput(
@@ -87,24 +88,26 @@ export function enterTreeInput(
 
 function freeze(
   state: StorageState,
-  { applyStates, boundaries = [], deferred }: Extract<TreeInput, { readonly type: "freeze" }>,
+  {
+    applyStates,
+    removed,
+    boundaries = [],
+    deferred,
+  }: Extract<TreeInput, { readonly type: "freeze" }>,
 ): StorageState {
   const { tree, memtable, log } = state;
   assert(state.identity !== undefined, "tables are written only after the store has an identity");
   for (let i = 1; i < applyStates.length; i++) {
     assert(applyStates[i - 1]!.region < applyStates[i]!.region, "apply states ascend");
   }
-  const alive = new Set(
-    applyStates.flatMap(({ region, applied }) => (applied === 0 ? [] : [region])),
-  );
   const sequence = sequenceOfNow(log);
-  const layer = { type: "memtable", memtable, applyStates, deferred, sequence } as const;
+  const layer = { type: "memtable", memtable, applyStates, removed, deferred, sequence } as const;
   return withTree(withMemtable(state, emptyMemtable()), {
     ...tree,
     layers: [layer, ...tree.layers],
     boundaries,
     // A destroyed replica needs no quarantine.
-    toQuarantine: new Set([...tree.toQuarantine].filter((region) => alive.has(region))),
+    toQuarantine: new Set([...tree.toQuarantine].filter((region) => !isDestroyedIn(layer, region))),
     stalled: false,
     settled: false,
     isStoreIdle: false,

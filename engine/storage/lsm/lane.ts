@@ -165,7 +165,7 @@ function afterLayer(now: TreeState, effects: StorageEffect[]): TreeState {
   assert(layer !== undefined, "the completed edit has its layer");
   assert(now.flush.type !== "running", "a layer enters the version after its flush has ended");
   const applyStates = layer.type === "memtable" ? layer.applyStates : [layer.applyState];
-  effects.push({ type: "flushed", applyStates });
+  effects.push({ type: "flushed", layer: layer.type, applyStates });
   // New range tombstones may cover blocks that compactions could not read.
   const rangeTombstones = layer.type === "ingested" || hasRangeTombstones(layer.memtable);
   const staged = layer.type === "ingested" ? layer.staged : undefined;

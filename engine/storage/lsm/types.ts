@@ -53,8 +53,9 @@ export type Layer =
   | {
       readonly type: "memtable";
       readonly memtable: Memtable;
-      /** The apply state of every region at the freeze. */
+      /** These two are those of the `freeze` input. */
       readonly applyStates: readonly ApplyState[];
+      readonly removed?: readonly RegionId[] | undefined;
       readonly deferred?: readonly Uint8Array[] | undefined;
       /** The log batch that must be durable before the apply states are written to the manifest. */
       readonly sequence: number;
@@ -243,6 +244,8 @@ export type TreeInput =
   | {
       readonly type: "freeze";
       readonly applyStates: readonly ApplyState[];
+      /** If it is given, the manifest forgets only these, and keeps all that are not listed. */
+      readonly removed?: readonly RegionId[];
       readonly boundaries?: readonly Key[];
       /** Opaque writes that the apply states count, and the data still lacks. */
       readonly deferred?: readonly Uint8Array[];
@@ -330,7 +333,11 @@ export type TreeEffect =
   /** Run it; then input `job_done` or `job_failed`. */
   | { readonly type: "job"; readonly ticket: Ticket; readonly job: Job }
   /** These apply states are durable: the log may be compacted up to them. */
-  | { readonly type: "flushed"; readonly applyStates: readonly ApplyState[] }
+  | {
+      readonly type: "flushed";
+      readonly layer: Layer["type"];
+      readonly applyStates: readonly ApplyState[];
+    }
   /** If tables overlap, the newer comes first. `applyState` has their applied index. */
   | {
       readonly type: "extracted";

@@ -1,7 +1,6 @@
 /** A step's access to storage: completions, log batches, memtable freezes and snapshot files. */
 import { keyAfter } from "../../base/bytes.ts";
 import { afterChange } from "../../mvcc/read/empty-ranges.ts";
-import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import { RegionId, type Ticket } from "../../base/ids.ts";
 import type { Region } from "../../protocol/gen/metapb.ts";
 import { takeRecords } from "../../region/records.ts";
@@ -16,7 +15,7 @@ import { reserve, stackOf, withMemtable } from "../../storage/state.ts";
 import { step as stepStorage } from "../../storage/storage.ts";
 import type { TableMeta } from "../../storage/table/types.ts";
 import type { LogRecord, StorageInput } from "../../storage/types.ts";
-import { applyStatesOf } from "./apply-states.ts";
+import { takeApplyStates } from "./apply-states.ts";
 import { takeTicket } from "../context.ts";
 import type { StoreInput } from "../types.ts";
 import type { DiskTurn } from "./turn.ts";
@@ -102,22 +101,12 @@ export function freeze(turn: DiskTurn): void {
   turn.disk.loggedBytes = 0;
   stepDisk(turn, {
     type: "freeze",
-    applyStates: applyStatesOf(turn),
-    boundaries: boundariesOf(turn),
+    ...takeApplyStates(turn),
+    boundaries: sendsWholeTables(turn) ? turn.replicas.boundaries() : [],
     deferred: allows(turn.level, "unreadable_tables")
       ? turn.deferredSwaps.map((swap) => encodeSwap(swap, turn.wire))
       : [],
   });
-}
-
-function boundariesOf(turn: DiskTurn): readonly Key[] {
-  if (!sendsWholeTables(turn)) return [];
-  const boundaries: Key[] = [];
-  for (const { region } of turn.replicas.overlapping(EMPTY_KEY, EMPTY_KEY)) {
-    if (region.startKey > (boundaries.at(-1) ?? EMPTY_KEY)) boundaries.push(region.startKey);
-    if (region.endKey > (boundaries.at(-1) ?? EMPTY_KEY)) boundaries.push(region.endKey);
-  }
-  return boundaries;
 }
 
 /** A snapshot below this fraction of a table is not worth dividing tables, and enters level 0. */

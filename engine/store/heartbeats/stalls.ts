@@ -1,4 +1,5 @@
 /** Finds replicas that make no progress, for the log and for `ctl health`. */
+import * as idMap from "../../base/id-map.ts";
 import type { StoreId } from "../../base/ids.ts";
 import { describeProblems, SILENT_STORE, withoutProblems } from "../../base/problems.ts";
 import { firstIndex, isLeader, leader } from "../../raft/query.ts";
@@ -7,7 +8,6 @@ import { isInitialized } from "../../region/descriptor.ts";
 import { isDetached } from "../../region/detached.ts";
 import { type Replica, storeOf } from "../../region/replica.ts";
 import { noteProblem } from "../../region/turn.ts";
-import { isHibernating, raftWithContact } from "../../region/wake.ts";
 import { isStoreFull } from "../flow/disk-full.ts";
 import type { HeartbeatsTurn } from "./turn.ts";
 
@@ -42,12 +42,21 @@ export function checkStalls(turn: HeartbeatsTurn, replicas: readonly Replica[]):
 function checkSilentStores(turn: HeartbeatsTurn): void {
   const sinceMs = turn.now.monotonicMs - SILENT_TIMEOUTS * turn.regionConfig.raft.electionMs;
   const { contacts } = turn.replicas.activity;
-  const hasSilentContact = [...contacts.values()].some(({ seenAt }) => seenAt < sinceMs);
+  const replicas = [...turn.replicas.active()];
+  const { byId } = turn.replicas.done();
+  for (const [store, { seenAt }] of contacts) {
+    if (seenAt >= sinceMs) continue;
+    // Hibernating leaders hear a store by its keepalives, so one of them stands for all.
+    const id = idMap.findId(
+      byId,
+      0,
+      (one) => leads(one) && one.region.peers.some(({ storeId }) => storeId === store),
+    );
+    if (id !== undefined) replicas.push(idMap.get(byId, id)!);
+  }
   const isHeard = new Map<StoreId, boolean>();
-  for (const replica of hasSilentContact ? turn.replicas.all() : turn.replicas.active()) {
-    if (!isLeader(replica.raft) || isDetached(replica)) continue;
-    const { peers } = isHibernating(turn, replica) ? raftWithContact(turn, replica) : replica.raft;
-    for (const { peer, heardMs } of peers) {
+  for (const replica of replicas.filter(leads)) {
+    for (const { peer, heardMs } of replica.raft.peers) {
       const store = storeOf(replica, peer);
       if (store === undefined || isHeard.get(store) === true) continue;
       isHeard.set(store, Math.max(heardMs, contacts.get(store)?.seenAt ?? heardMs) >= sinceMs);
@@ -63,6 +72,8 @@ function checkSilentStores(turn: HeartbeatsTurn): void {
     });
   }
 }
+
+const leads = (replica: Replica): boolean => isLeader(replica.raft) && !isDetached(replica);
 
 function checkReplica(turn: HeartbeatsTurn, replica: Replica): void {
   const { region, raft, merge } = replica;

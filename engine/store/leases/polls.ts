@@ -19,17 +19,18 @@ import type {
   SupportRequest,
 } from "../../region/lease-messages.ts";
 import { regionId, type Replica, storeOf, withRaft } from "../../region/replica.ts";
-import { isHibernating, isQueued } from "../../region/wake.ts";
+import { hasBackgroundWork, isHibernating, isQueued } from "../../region/wake.ts";
 import { queueLockScans } from "../resolved-ts/rounds.ts";
 import { refreshSize } from "../split/checker.ts";
 import { isAlive, isIdle, requiredFollowers } from "./idleness.ts";
 import { recordContact, watchStore } from "./liveness.ts";
 import { reportSoon } from "../pd/report-soon.ts";
 import { type Poll, setLeases } from "./state.ts";
-import { leaseRequest, receiveSupport, withGivenSupport } from "./support-exchange.ts";
+import { leaseRequest, noteStart, receiveSupport, withGivenSupport } from "./support-exchange.ts";
 import { wakeInTurn } from "./wake-queue.ts";
 import type { LeasesTurn } from "./turn.ts";
 import { assert } from "../../base/assert.ts";
+import { inForce } from "../../raft/configuration.ts";
 
 /**
  * False while this leader has work in flight, or waits for responses. A request for an earlier
@@ -84,7 +85,11 @@ export function expirePolls(turn: LeasesTurn): void {
 
 export function onLeaseMessage(turn: LeasesTurn, from: StoreId, message: LeaseMessage): void {
   if (turn.storeConfig.hibernation === undefined) return rejectAll(turn, from, message);
-  if (message.regions.length > 0) watchStore(turn, from);
+  if (message.support !== undefined) noteStart(turn, from, message.support.start);
+  // A restarted store joins the keepalives at once, so that its peers notice the restart.
+  const { queued, contacts } = turn.replicas.activity;
+  if (message.regions.length > 0 || (queued.size > 0 && !contacts.has(from)))
+    watchStore(turn, from);
   if (message.type === "hibernate_request") return onRequest(turn, from, message);
   recordContact(turn, from);
   const { support } = message;
@@ -136,13 +141,25 @@ function accepts(
   support: SupportRequest | undefined,
 ): boolean {
   let replica = matching(turn, idle);
-  if (replica === undefined || storeOf(replica, replica.raft.leader) !== from) return false;
+  const leader = replica && leaderOn(replica, from);
+  if (replica === undefined || leader === undefined) return false;
   if (support !== undefined && replica.raft.log.lastTerm === idle.term)
-    replica = drive(turn, replica, { type: "leader_idle", sentAt: support.sentAt });
+    replica = drive(turn, replica, { type: "leader_idle", leader, sentAt: support.sentAt });
   if (replica === undefined || !isIdle(replica)) return false;
   if (support === undefined || !isHibernating(turn, replica) || isQueued(turn, replica))
     hibernate(turn, idle.region);
   return true;
+}
+
+/**
+ * The sender of a request for this replica's term and log. A restarted follower knows no leader.
+ * If it has applied the last change of members, it is the peer that its descriptor has on `store`.
+ */
+function leaderOn(replica: Replica, store: StoreId): PeerId | undefined {
+  const { raft, region, applied } = replica;
+  if (raft.leader !== 0) return storeOf(replica, raft.leader) === store ? raft.leader : undefined;
+  if (hasBackgroundWork(replica) || inForce(raft.history).index > applied) return undefined;
+  return region.peers.find((peer) => storeIdOf(peer) === store)?.id as PeerId | undefined;
 }
 
 function onResponse(

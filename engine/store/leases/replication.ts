@@ -13,6 +13,7 @@ import { graceForStore } from "./grace.ts";
 import { liveFollowers } from "./idleness.ts";
 import { canPoll, pollFollowers } from "./polls.ts";
 import type { LeasesTurn } from "./turn.ts";
+import { isBatchDue } from "./wake-queue.ts";
 
 /**
  * Call before the replicas are ticked, so that a leader that wakes sends its heartbeats at once.
@@ -32,6 +33,7 @@ export function checkReplication(turn: LeasesTurn): void {
     const replica = replicas.get(region)!;
     const { last } = replica.raft.log;
     if (hasReplicated(turn, replica, index) && (last > index || canPoll(turn, replica))) {
+      if (last === index && !isBatchDue(turn)) continue;
       next.set(region, { region, index: last, since: now });
       if (last === index) idle.push(replica);
     } else if (since <= stalledSince) stalled.push(replica);

@@ -49,6 +49,25 @@ export function leaseRequest(
   return olderProtocol(turn)?.request(request) ?? request;
 }
 
+/**
+ * A store that has restarted leads nothing, so its keepalives must not keep followers from electing
+ * new leaders. A late message of an earlier start looks the same. The new epoch makes that safe.
+ * Call before the message is recorded as contact.
+ */
+export function noteStart(turn: LeasesTurn, from: StoreId, incarnation: number): void {
+  const contact = turn.replicas.activity.contacts.get(from);
+  if (contact?.given === undefined || contact.given.start.incarnation === incarnation) return;
+  const { seenAt, neededAt, received } = contact;
+  const given = {
+    epoch: nextSerial(turn),
+    lastResponse: contact.given.lastResponse,
+    withdrawn: idMap.empty<Withdrawal>(),
+    start: { incarnation, since: turn.now.monotonicMs, earlierSeenAt: seenAt },
+  };
+  setContact(turn, from, { seenAt, neededAt, given, received });
+  setLeases(turn, { isFailoverDue: true });
+}
+
 /** Adds support to the response for `to`, whose request this step has recorded as contact. */
 export function withGivenSupport(
   turn: LeasesTurn,
@@ -70,10 +89,15 @@ export function withGivenSupport(
   if (withdrawn.size > turn.storeConfig.limits.maxWithdrawals)
     [epoch, withdrawn] = [number, idMap.empty()];
   const { seenAt, neededAt, received } = contact;
+  const start = contact.given?.start ?? {
+    incarnation: request.start,
+    since: NEVER_MS,
+    earlierSeenAt: NEVER_MS,
+  };
   setContact(turn, to, {
     seenAt,
     neededAt,
-    given: { epoch, lastResponse: number, withdrawn },
+    given: { epoch, lastResponse: number, withdrawn, start },
     received,
   });
   const { start: requesterStart, sentAt } = request;
@@ -110,6 +134,9 @@ export function receiveSupport(
     leaseUntilMs: leaseEnd(turn.regionConfig.raft, sentAt, support.promiseMs),
   };
   setContact(turn, from, { seenAt, neededAt, given, received });
+  // A leader check lets the followers of a restarted store hibernate without waking any peer.
+  if (old !== undefined && old.incarnation !== start)
+    setLeases(turn, { check: { ...turn.leases.check, startedAt: NEVER_MS } });
   for (const { region, term, index } of regions) {
     const replica = leaderOf(turn, region);
     if (replica?.raft.term !== term || isTransferring(replica.raft)) continue;

@@ -18,7 +18,7 @@ import { tickPromises } from "./promises.ts";
 import { canPoll, expirePolls, pollFollowers } from "./polls.ts";
 import type { LeasesConfig, StoreConfig } from "../types.ts";
 import { type Pass, setLeases } from "./state.ts";
-import { isPaced, wakeInTurn } from "./wake-queue.ts";
+import { isBatchDue, isPaced, wakeInTurn } from "./wake-queue.ts";
 import type { LeasesTurn } from "./turn.ts";
 
 /** Per tick. Waking is slow enough that elections do not delay the keepalives. */
@@ -31,6 +31,9 @@ const HEARTBEAT_INTERVALS = 20;
 const MISSED_CHECKS = 3;
 /** Before that it asks PD, once a check is this many election timeouts late. */
 const LATE_CHECK_TIMEOUTS = 5;
+/** A periodic pass is spread over this share of its period, if each tick still has enough to do. */
+const PASS_SHARE = 1 / 3;
+const MIN_VISITS = 32;
 
 export function tickLeases(turn: LeasesTurn): void {
   tickPromises(turn);
@@ -71,7 +74,7 @@ function failOver(turn: LeasesTurn): void {
   const { failover: pass, isFailoverDue } = turn.leases;
   if (!isFailoverDue && pass.after === undefined) return;
   let woken = 0;
-  const failover = advance(turn, pass, isFailoverDue, (replica) => {
+  const failover = advance(turn, pass, isFailoverDue, 0, (replica) => {
     if (!isHibernating(turn, replica) || !mustWake(turn, replica)) return true;
     wakeInTurn(turn, replica, "failover");
     return ++woken < maxWakes(turn);
@@ -85,7 +88,7 @@ function checkRegions(turn: LeasesTurn, { checkMs }: LeasesConfig, expiryMs: num
   const overdueMs = checkMs + LATE_CHECK_TIMEOUTS * turn.regionConfig.raft.electionMs;
   const leaders: Replica[] = [];
   let woken = 0;
-  const check = advance(turn, pass, now - pass.startedAt >= checkMs, (replica) => {
+  const check = advance(turn, pass, now - pass.startedAt >= checkMs, checkMs, (replica) => {
     const asleepAt = idMap.get(turn.replicas.activity.hibernating, regionId(replica));
     if (asleepAt === undefined) return true;
     const confirmedAt = Math.max(asleepAt, replica.raft.heardMs);
@@ -149,7 +152,9 @@ function sendHeartbeats(turn: LeasesTurn): void {
   let sent = reportChanges(turn);
   const staleBefore = Math.max(now - periodMs / 2, fullReportAt);
   const isDue = now - pass.startedAt >= periodMs || pass.startedAt < fullReportAt;
-  const report = advance(turn, pass, isDue, (replica) => {
+  // A new PD leader waits for the report that it has requested.
+  const isRequested = staleBefore === fullReportAt;
+  const report = advance(turn, pass, isDue, isRequested ? 0 : periodMs, (replica) => {
     if (!isLeader(replica.raft) || replica.reportedAt >= staleBefore) return true;
     reportRegion(turn, replica);
     return ++sent < turn.storeConfig.limits.maxHeartbeats;
@@ -159,6 +164,7 @@ function sendHeartbeats(turn: LeasesTurn): void {
 
 /** Returns how many regions it has visited. */
 function reportChanges(turn: LeasesTurn): number {
+  if (turn.replicas.worklists.unreported.size < MIN_VISITS && !isBatchDue(turn)) return 0;
   let count = 0;
   for (const [, region] of idMap.entries(turn.replicas.worklists.unreported)) {
     reportRegion(turn, turn.replicas.get(region)!);
@@ -167,19 +173,24 @@ function reportChanges(turn: LeasesTurn): number {
   return count;
 }
 
-/** Continues a pass, or starts one if it is due. `visit` returns false to end this tick's part. */
+/**
+ * Continues a pass, or starts one if it is due. One with a period of 0 is not spread. `visit`
+ * returns false to end this tick's part.
+ */
 function advance(
   turn: LeasesTurn,
   pass: Pass,
   isDue: boolean,
+  periodMs: number,
   visit: (replica: Replica) => boolean,
 ): Pass {
   if (pass.after === undefined && !isDue) return pass;
   const startedAt = pass.after === undefined ? turn.now.monotonicMs : pass.startedAt;
-  let visits = 0;
-  const isLast = (replica: Replica): boolean =>
-    !visit(replica) || ++visits === turn.storeConfig.limits.maxVisits;
+  const { tickMs, limits } = turn.storeConfig;
   const { byId } = turn.replicas.done();
+  const spread = Math.ceil((byId.size * tickMs) / (PASS_SHARE * periodMs));
+  let left = Math.min(limits.maxVisits, Math.max(MIN_VISITS, spread));
+  const isLast = (replica: Replica): boolean => !visit(replica) || --left === 0;
   return { startedAt, after: idMap.findId(byId, (pass.after ?? 0) + 1, isLast) };
 }
 

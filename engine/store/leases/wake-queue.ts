@@ -24,6 +24,10 @@ import { DEFAULT_MAX_ELECTIONS } from "../defaults.ts";
 
 /** Replicas that leave the queue in a tick that is on time. */
 const STARTS_PER_TICK = 16;
+/** The same while clients use the store, and while its processor is also busy. */
+const [STARTS_BESIDE_CLIENTS, STARTS_WHEN_BUSY] = [4, 2];
+/** Clients count as present for this long after their last request or write. */
+const CLIENTS_MS = 1000;
 /** A region that does not hibernate gives up its slot after this many election timeouts. */
 const SLOT_TIMEOUTS = 10;
 
@@ -34,6 +38,15 @@ const limitOf = ({ storeConfig }: LeasesTurn): number =>
 export function isPaced(turn: LeasesTurn): boolean {
   const { awake, hibernating, queued } = turn.replicas.activity;
   return queued.size > 0 || awake.size + hibernating.size > limitOf(turn);
+}
+
+/**
+ * False if messages that can wait should go with the next keepalives. With many regions some are
+ * due at every tick, and waking their receiver costs more than handling them.
+ */
+export function isBatchDue(turn: LeasesTurn): boolean {
+  const sinceMs = turn.now.monotonicMs - turn.leases.keepaliveAt;
+  return !isPaced(turn) || sinceMs === 0 || sinceMs >= turn.regionConfig.raft.heartbeatMs;
 }
 
 /** After a start, no replica has a leader. */
@@ -75,7 +88,7 @@ export function deferElection(turn: LeasesTurn, replica: Replica): boolean {
 }
 
 /** Hands free slots to queued replicas: fewer, the longer ago the previous tick was. */
-export function tickWakeQueue(turn: LeasesTurn, sinceTickMs: number): void {
+export function tickWakeQueue(turn: LeasesTurn, sinceTickMs: number, isBusy: boolean): void {
   releaseSlots(turn);
   const { size } = turn.replicas.activity.queued;
   if (size === 0) {
@@ -83,7 +96,7 @@ export function tickWakeQueue(turn: LeasesTurn, sinceTickMs: number): void {
     return;
   }
   const { tickMs } = turn.storeConfig;
-  const starts = isRequestWaiting(turn) ? STARTS_PER_TICK / 4 : STARTS_PER_TICK;
+  const starts = startsOf(turn, isBusy);
   const share = Math.ceil((starts * tickMs) / Math.max(tickMs, sinceTickMs));
   let free = Math.min(share, limitOf(turn) - turn.leases.slots.size);
   if (free <= 0) return;
@@ -95,6 +108,23 @@ export function tickWakeQueue(turn: LeasesTurn, sinceTickMs: number): void {
   }
   setLeases(turn, { round, roundAt });
 }
+
+function startsOf(turn: LeasesTurn, isBusy: boolean): number {
+  if (hasClients(turn)) return isBusy ? STARTS_WHEN_BUSY : STARTS_BESIDE_CLIENTS;
+  return isRequestWaiting(turn) ? STARTS_BESIDE_CLIENTS : STARTS_PER_TICK;
+}
+
+/** Call at each tick, before the flow is summed. A store that only follows sees clients' writes. */
+export function noteClients(turn: LeasesTurn): void {
+  const { bytes } = turn.storage.memtable;
+  if (!isPaced(turn)) return;
+  if (turn.load.events !== undefined || (bytes > 0 && bytes !== turn.leases.memtableBytes))
+    setLeases(turn, { clientsAt: turn.now.monotonicMs, memtableBytes: bytes });
+}
+
+/** It is false on a store that is not paced. */
+export const hasClients = ({ now, leases }: Pick<LeasesTurn, "now" | "leases">): boolean =>
+  now.monotonicMs - leases.clientsAt < CLIENTS_MS;
 
 /** True if a region with a request is electing its leader. Other elections would delay it. */
 function isRequestWaiting(turn: LeasesTurn): boolean {

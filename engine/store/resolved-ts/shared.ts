@@ -2,18 +2,20 @@
  * One resolved ts for all unchanged regions that a store leads, so that a round visits only the
  * others (docs/design/020-leases.md).
  *
- * 1. A region is added if it has no lock, has applied its log, and all followers support it.
+ * 1. A region is added if it has no lock, has applied its log, and a quorum supports it.
  * 2. Before the timestamp advances, a region is removed if its log or its support has changed, or
- *    if it has an in-memory lock. The support of every receiver must be current, so that each
+ *    if it has an in-memory lock. The support of every receiver must be as it was, so that each
  *    remaining leader has a lease.
  * 3. A receiver applies an update only if it has applied all earlier ones of the series.
  * 4. A region that is removed keeps the last timestamp that it has shared.
  */
 import { allows } from "../../base/features.ts";
 import * as idMap from "../../base/id-map.ts";
-import type { RegionId, StoreId } from "../../base/ids.ts";
+import type { PeerId, RegionId, StoreId } from "../../base/ids.ts";
 import * as tree from "../../base/tree.ts";
-import { isLeader } from "../../raft/query.ts";
+import { configuration, isLeader } from "../../raft/query.ts";
+import type { Progress } from "../../raft/progress.ts";
+import { quorumValue } from "../../raft/quorum.ts";
 import { isQuiescent } from "../../raft/quiescence.ts";
 import { epochOf, storeIdOf } from "../../region/descriptor.ts";
 import { regionId, type Replica, storeOf } from "../../region/replica.ts";
@@ -30,6 +32,8 @@ import type { ResolverTurn } from "./turn.ts";
 
 /** The regions of a store that has sent no update for this long are forgotten. */
 const SILENCE_MS = 600_000;
+/** So are those of one that has restarted, or sent no keepalive for so many election timeouts. */
+const SILENT_TIMEOUTS = 10;
 
 const ownRegions = ({ resolver, store }: ResolverTurn): SharedTs["regions"] =>
   resolver.shared.get(store)?.regions ?? idMap.empty();
@@ -48,13 +52,26 @@ export function canShare(turn: ResolverTurn, replica: Replica): boolean {
   if (!isLeader(raft) || !isQuiescent(raft) || !isHibernating(turn, replica)) return false;
   // Its earlier followers must first be told of its removal.
   if (idMap.has(ownRegions(turn), regionId(replica))) return false;
-  return raft.peers.every(
-    ({ peer, supportEpoch }) => currentSupport(turn, storeOf(replica, peer)) === supportEpoch,
+  return supportingQuorum(turn, replica) !== undefined;
+}
+
+/** The followers whose support extends the leader's lease now, if they form a quorum with it. */
+export function supportingQuorum(
+  turn: ResolverTurn,
+  leader: Replica,
+): readonly Progress[] | undefined {
+  const { raft } = leader;
+  const followers = raft.peers.filter(
+    ({ peer, supportEpoch }) =>
+      supportEpoch !== 0 && currentSupport(turn, storeOf(leader, peer)) === supportEpoch,
   );
+  const counts = (voter: PeerId): number =>
+    Number(voter === raft.config.id || followers.some(({ peer }) => peer === voter));
+  return quorumValue(configuration(raft), counts) === 1 ? followers : undefined;
 }
 
 /** The epoch in which the followers on `store` extend leases now, if they do. */
-function currentSupport(turn: ResolverTurn, store: StoreId | undefined): number | undefined {
+export function currentSupport(turn: ResolverTurn, store: StoreId | undefined): number | undefined {
   if (store === turn.store) return 0;
   const support =
     store === undefined ? store : turn.replicas.activity.contacts.get(store)?.received;
@@ -107,7 +124,7 @@ function sendUpdate(
   const { series, receivers, ts } = turn.resolver;
   const known = receivers.get(to);
   const number = (known?.number ?? 0) + 1;
-  const supportEpoch = known?.supportEpoch ?? currentSupport(turn, to)!;
+  const supportEpoch = known?.supportEpoch ?? currentSupport(turn, to);
   setResolver(turn, { receivers: new Map(receivers).set(to, { number, supportEpoch }) });
   const start = turn.seed;
   const message = { type: "shared_ts", start, series, number, ts, removed, added } as const;
@@ -159,8 +176,8 @@ export function onSharedTs(turn: ResolverTurn, from: StoreId, update: SharedTsUp
 
 /** Forgets silent stores, and former leaders whose removal has been sent. */
 export function pruneSharedTs(turn: ResolverTurn): void {
-  for (const [store, { receivedAt }] of turn.resolver.shared) {
-    if (store !== turn.store && turn.now.monotonicMs - receivedAt > SILENCE_MS) forget(turn, store);
+  for (const [store, known] of turn.resolver.shared) {
+    if (store !== turn.store && hasEnded(turn, store, known)) forget(turn, store);
   }
   const own = ownRegions(turn);
   const { unresolved } = turn.replicas.worklists;
@@ -170,6 +187,17 @@ export function pruneSharedTs(turn: ResolverTurn): void {
     if (!leads && !idMap.has(own, region)) left.remove(region);
   }
   setUnresolved(turn, left.done());
+}
+
+/** While a dead store's set is kept, the minimum visits its regions that have new leaders. */
+function hasEnded(turn: ResolverTurn, store: StoreId, { start, receivedAt }: SharedTs): boolean {
+  const now = turn.now.monotonicMs;
+  const { seenAt = now, given } = turn.replicas.activity.contacts.get(store) ?? {};
+  return (
+    now - receivedAt > SILENCE_MS ||
+    now - seenAt > SILENT_TIMEOUTS * turn.regionConfig.raft.electionMs ||
+    (given?.start.incarnation ?? start) !== start
+  );
 }
 
 function forget(turn: ResolverTurn, store: StoreId): void {

@@ -40,7 +40,7 @@ export interface Receiver {
   /** The sequence number of the last update. */
   readonly number: number;
   /** The epoch in which its followers support the leaders of the series; 0 for this store. */
-  readonly supportEpoch: number;
+  readonly supportEpoch: number | undefined;
 }
 
 export interface LockScan {

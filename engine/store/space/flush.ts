@@ -4,7 +4,7 @@ import { withReplica } from "../../region/replica.ts";
 import type { ApplyState } from "../../storage/lsm/types.ts";
 import { stackOf } from "../../storage/state.ts";
 import { limitLog } from "./log-limit.ts";
-import { truncateLog, truncationIndex } from "./log-retention.ts";
+import { truncateFlushedLogs, truncateLog, truncationIndex } from "./log-retention.ts";
 import type { SpaceTurn } from "./turn.ts";
 
 /**
@@ -22,7 +22,13 @@ export function isFreezeDue(turn: SpaceTurn): boolean {
 }
 
 /** These apply states are durable: each group forgets what they hold. */
-export function onFlushed(turn: SpaceTurn, applyStates: readonly ApplyState[]): void {
+export function onFlushed(
+  turn: SpaceTurn,
+  applyStates: readonly ApplyState[],
+  isMemtable: boolean,
+): void {
+  // The regions that it does not list have become idle, and need not retain entries any longer.
+  if (isMemtable) truncateFlushedLogs(turn, new Set(applyStates.map(({ region }) => region)));
   for (const { region, applied } of applyStates) {
     const replica = turn.replicas.get(region);
     if (replica === undefined || applied === 0) continue;

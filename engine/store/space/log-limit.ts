@@ -14,6 +14,7 @@ import type { GroupLog } from "../../storage/log/group.ts";
 import { acceptsData, isDiskFull, isStoreFull } from "../flow/disk-full.ts";
 import { keepsWholeLog, truncateLog } from "./log-retention.ts";
 import type { SpaceTurn } from "./turn.ts";
+import { isUntruncated } from "../../region/worklists.ts";
 
 /**
  * The log may be this many times longer, within a quarter of the memory limit, while a follower
@@ -43,6 +44,7 @@ export function limitLog(turn: SpaceTurn): void {
   );
   const replicas = turn.replicas.all();
   for (const replica of replicas) {
+    if (replica.raft.log.last === replica.raft.log.base && !isUntruncated(replica)) continue;
     const group = idMap.get(groups, regionId(replica));
     if (group === undefined) continue;
     const lag = followerLag(turn, replica);

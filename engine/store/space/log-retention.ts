@@ -13,8 +13,9 @@ import type { SpaceTurn } from "./turn.ts";
  * Truncates logs without waiting for a flush, when memory is low or the store is idle. Retained
  * entries may be all that blocks writes, and then no other flush would come.
  */
-export function truncateFlushedLogs(turn: SpaceTurn): void {
+export function truncateFlushedLogs(turn: SpaceTurn, except?: ReadonlySet<number>): void {
   for (const replica of untruncatedReplicas(turn)) {
+    if (except?.has(regionId(replica)) === true) continue;
     const { flushed } = replica;
     if (flushed === 0 || flushed === replica.raft.log.base) continue;
     truncateLog(turn, replica, truncationIndex(turn, replica, flushed));

@@ -124,8 +124,11 @@ function onRequest(
 ): Peer {
   const { term, log, leader, config } = peer.raft;
   const matches =
-    leader === from && idle?.term === term && idle.index === log.last && log.lastTerm === term;
-  const next = matches ? drive({ type: "leader_idle", sentAt }) : peer;
+    (leader === from || leader === 0) &&
+    idle?.term === term &&
+    idle.index === log.last &&
+    log.lastTerm === term;
+  const next = matches ? drive({ type: "leader_idle", leader: from, sentAt }) : peer;
   const accepts = matches && isIdle(next.raft);
   const hibernates = accepts || next.store.hibernates;
   const number = next.store.responses + 1;

@@ -42,20 +42,22 @@ export function checkRegion(context: CheckerContext, info: RegionInfo, isFresh: 
 
 /**
  * A quick test that most regions pass: one rule, no boundary inside, no pending peer, and all
- * voters in different outermost locations. The checkers would find nothing to do.
+ * voters in different outermost locations, or on the only stores there are. The checkers would find
+ * nothing to do.
  */
 export function isWellPlaced(view: ClusterView, info: RegionInfo): boolean {
   const { peers, startKey } = info.region;
   const rules = rulesAt(view, startKey);
   if (rules.length !== 1 || peers.length !== rules[0]!.count) return false;
   if (info.pendingPeers.length > 0) return false;
-  const { zones } = poolOf(view, rules[0]!);
+  const { zones, locations } = poolOf(view, rules[0]!);
+  const mayShareZones = locations.size === peers.length && rules[0]!.isolationLevel === "";
   // Zones that share a bit only send the region to the checkers.
   let taken = 0;
   for (const { storeId, role } of peers) {
     const zone = zones.get(storeId);
     if (zone === undefined || role !== PeerRole.Voter || (taken & (1 << zone)) !== 0) return false;
-    taken |= 1 << zone;
+    if (!mayShareZones) taken |= 1 << zone;
   }
   return surplusOf(view.nodes, peers).length === 0 && checkBoundaries(view, info) === undefined;
 }

@@ -113,11 +113,11 @@ function layerEdit(now: TreeState, layer: Layer): ManifestEdit {
     ...plainEdit(staged === undefined ? now : withoutStaged(now, staged)),
     batch: layer.sequence,
     applyStates: applyStates.filter((applyState) => !isKnown(now, applyState)),
-    forgotten: layer.type === "memtable" ? forgotten(now, applyStates) : [],
+    forgotten: layer.type === "memtable" ? forgotten(now, layer) : [],
     repaired: [...now.quarantined].filter(
       (region) =>
         now.toRelease.includes(region) ||
-        (!now.toQuarantine.has(region) && isRepaired(region, layer, applyStates)),
+        (!now.toQuarantine.has(region) && isRepaired(region, layer)),
     ),
   };
 }
@@ -128,8 +128,12 @@ function isKnown(now: TreeState, { region, applied, appliedTerm, meta }: ApplySt
   return known.appliedTerm === appliedTerm && (known.meta === meta || equalBytes(known.meta, meta));
 }
 
-/** The regions in the manifest that are missing from `applyStates`, which is a complete list. */
-function forgotten(now: TreeState, applyStates: readonly ApplyState[]): readonly RegionId[] {
+type FrozenLayer = Extract<Layer, { readonly type: "memtable" }>;
+
+/** The regions that the layer removes from the manifest. */
+function forgotten(now: TreeState, { applyStates, removed }: FrozenLayer): readonly RegionId[] {
+  if (removed !== undefined)
+    return removed.filter((region) => tree.get(now.applyStates, idKey(region)) !== undefined);
   const named = new Set(applyStates.map(({ region }) => region));
   const gone: RegionId[] = [];
   for (const [, { region }] of tree.entries(now.applyStates))
@@ -138,10 +142,14 @@ function forgotten(now: TreeState, applyStates: readonly ApplyState[]): readonly
 }
 
 /** Whether a quarantined replica has been replaced by a snapshot, or destroyed. */
-function isRepaired(region: RegionId, layer: Layer, applyStates: readonly ApplyState[]): boolean {
+function isRepaired(region: RegionId, layer: Layer): boolean {
+  if (layer.type === "memtable") return isDestroyedIn(layer, region);
+  return layer.staged === undefined && layer.applyState.region === region;
+}
+
+export function isDestroyedIn({ applyStates, removed }: FrozenLayer, region: RegionId): boolean {
   const applyState = applyStates.find((other) => other.region === region);
-  if (layer.type === "memtable") return (applyState?.applied ?? 0) === 0;
-  return layer.staged === undefined && applyState !== undefined;
+  return applyState === undefined ? (removed?.includes(region) ?? true) : applyState.applied === 0;
 }
 
 function compactionEdit(now: TreeState, running: RunningCompaction): ManifestEdit | undefined {

@@ -1,0 +1,255 @@
+/** The work of a store follows its active regions, and that for idle ones yields to clients. */
+import * as assert from "uvu/assert";
+import { LATEST_LEVEL } from "../../engine/base/features.ts";
+import * as idMap from "../../engine/base/id-map.ts";
+import { ZERO_TIMESTAMP } from "../../engine/base/timestamp.ts";
+import * as tree from "../../engine/base/tree.ts";
+import { leaseValid } from "../../engine/raft/lease.ts";
+import { isLeader } from "../../engine/raft/query.ts";
+import { applyStateOf } from "../../engine/region/snapshot/restore.ts";
+import { creditedRaft } from "../../engine/region/support.ts";
+import { isDrained, replicas, type StoreEffect } from "../../engine/store/index.ts";
+import { suite } from "../harness.ts";
+import { contextOf, getCall } from "./calls.ts";
+import { numberedKeys, RunningCluster } from "./clients.ts";
+import type { Node } from "./harness.ts";
+
+const test = suite("store: many regions");
+
+const REGIONS = 300;
+const KEYS = numberedKeys(REGIONS - 1);
+const TICK_MS = 50;
+
+/** One store leads all regions. */
+class Stores extends RunningCluster {
+  readonly leader: Node;
+  readonly followers: readonly [Node, Node];
+
+  constructor() {
+    const hibernation = { idleMs: 2000, checkMs: 30_000 };
+    super(3, { hibernation, resolveMs: 2000, freezeLogBytes: 1 << 30 }, LATEST_LEVEL);
+    this.split(KEYS);
+    this.run(5000);
+    this.leader = this.leaderAt("a").node;
+    this.followers = this.nodes.filter((node) => node !== this.leader) as [Node, Node];
+  }
+
+  /** The sum of `weigh` over the effects of each tick. `before` runs before each. */
+  count(
+    ms: number,
+    weigh: (effect: StoreEffect) => number,
+    before?: (tick: number) => void,
+  ): number[] {
+    const perform = this.perform.bind(this);
+    const sums: number[] = [];
+    this.perform = (node, effects) => {
+      for (const effect of effects) sums[sums.length - 1]! += weigh(effect);
+      perform(node, effects);
+    };
+    for (let tick = 0; tick < ms / TICK_MS; tick++) {
+      sums.push(0);
+      before?.(tick);
+      this.run(TICK_MS);
+    }
+    this.perform = perform;
+    return sums;
+  }
+
+  get(node: Node, key: string): void {
+    this.ask(node, getCall(contextOf(this.replicaAt(node, key)), key, 1n));
+  }
+
+  /** Each start of a real store draws a new seed. */
+  startAgain(node: Node): void {
+    node.config = { ...node.config, seed: node.config.seed + 100 };
+    this.start(node);
+  }
+
+  flush(key: string): void {
+    this.put([key], "v".repeat(this.leader.config.memtableBytes));
+    this.run(500);
+  }
+}
+
+const sum = (counts: readonly number[]): number => counts.reduce((a, b) => a + b, 0);
+const leadersOn = ({ state }: Node): number =>
+  replicas(state!).filter(({ raft }) => isLeader(raft)).length;
+const hibernatingOn = ({ state }: Node): number => state!.replicas.activity.hibernating.size;
+
+const raftMessages = (type: string) => (effect: StoreEffect) =>
+  Number(
+    effect.type === "send" &&
+      effect.message.type === "raft" &&
+      effect.message.message.type === type,
+  );
+const polledRegions = (effect: StoreEffect): number =>
+  effect.type === "send" && effect.message.type === "hibernate_request"
+    ? effect.message.regions.length
+    : 0;
+const heartbeats = (effect: StoreEffect): number =>
+  Number(effect.type === "ask_placement" && effect.call.method === "RegionHeartbeat");
+
+test("a flush visits only the changed regions, and the manifest still describes all", () => {
+  const stores = new Stores();
+  const [node] = stores.followers;
+  for (const key of ["a", "a", "a"]) stores.flush(key);
+  const before = node.state!;
+  stores.put(["z"]);
+  stores.run(500);
+  stores.flush("a");
+  const after = node.state!;
+  const untouched = new Set(replicas(before));
+  assert.is(replicas(after).filter((replica) => !untouched.has(replica)).length, 2);
+  assert.is(after.storage.tree.boundaries, before.storage.tree.boundaries);
+
+  stores.split(["b"]);
+  stores.flush("a");
+  const { applyStates, boundaries } = node.state!.storage.tree;
+  assert.is(boundaries.length, REGIONS);
+  assert.equal(
+    Array.from(tree.entries(applyStates), ([, one]) => one).filter(({ applied }) => applied > 0),
+    replicas(node.state!).map((replica) => applyStateOf(stores, replica)),
+  );
+  const { log } = stores.replicaAt(node, "z").raft;
+  assert.is(log.base, log.last, "a region that has become idle retains no entries");
+});
+
+test("leader checks and region heartbeats reach every region, a few in each tick", () => {
+  const stores = new Stores();
+  const polls = stores.count(30_000, polledRegions);
+  assert.equal([sum(polls), Math.max(...polls)], [2 * REGIONS, 2 * 32]);
+  const reports = stores.count(20_000, heartbeats);
+  assert.equal([sum(reports), Math.max(...reports)], [REGIONS, 32]);
+});
+
+test("the commit indexes of scattered writes go with the keepalives", () => {
+  const stores = new Stores();
+  const polls = stores.count(3000, polledRegions, (tick) => {
+    if (tick < 40) stores.put([`${KEYS[tick]!}x`]);
+  });
+  assert.is(sum(polls), 2 * 40);
+  assert.ok(polls.filter((count) => count > 0).length <= 21);
+  const applied = ({ state }: Node): number[] => replicas(state!).map((one) => one.applied);
+  assert.equal(applied(stores.followers[0]), applied(stores.leader));
+});
+
+test("restarted followers hibernate without a campaign, and one that lags catches up", () => {
+  const stores = new Stores();
+  const [node, other] = stores.followers;
+  stores.crash(node);
+  stores.put(["z"]);
+  stores.run(3000);
+  stores.startAgain(node);
+  assert.is(sum(stores.count(3000, raftMessages("vote_request"))), 0);
+  assert.equal(stores.nodes.map(hibernatingOn), [REGIONS, REGIONS, REGIONS]);
+  assert.is(stores.replicaAt(node, "z").applied, stores.replicaAt(other, "z").applied);
+  stores.crash(stores.leader);
+  stores.run(8000);
+  assert.is(leadersOn(node) + leadersOn(other), REGIONS);
+  stores.run(6000);
+  assert.is(node.state!.replicas.worklists.unshared.size, 0, "no minimum visits them any more");
+});
+
+test("regions with a dead follower share a resolved ts, which stops without a quorum", () => {
+  const stores = new Stores();
+  const resolvedTs = (): bigint => stores.resolved.get(stores.leader.state!.identity!.store)!;
+  stores.crash(stores.followers[0]);
+  stores.run(6000);
+  const before = resolvedTs();
+  stores.run(4000);
+  assert.ok(resolvedTs() > before);
+  assert.is(stores.leader.state!.replicas.worklists.unresolved.size, 0);
+  stores.crash(stores.followers[1]);
+  stores.run(stores.leader.config.region.raft.leaseMs);
+  const last = stores.leader.state!.resolver.ts;
+  stores.run(5000);
+  assert.ok(resolvedTs() <= last);
+});
+
+test("idle regions elect their leaders more slowly beside clients, but all do", () => {
+  const [alone, beside] = [false, true].map((hasClients) => {
+    const stores = new Stores();
+    stores.crash(stores.leader);
+    const votes = stores.count(8000, raftMessages("vote_response"), () => {
+      for (const node of hasClients ? stores.followers : []) stores.get(node, "a");
+    });
+    assert.is(sum(stores.followers.map(leadersOn)), REGIONS);
+    return Math.max(...votes);
+  });
+  assert.ok(beside! <= alone! / 3, `${beside} votes in a tick, and ${alone} without clients`);
+});
+
+test("a request for a region that waits in the queue gets a leader at the next tick", () => {
+  const stores = new Stores();
+  stores.crash(stores.leader);
+  stores.count(2000, heartbeats, () => stores.followers.forEach((node) => stores.get(node, "a")));
+  const isQueued = (node: Node, key: string): boolean =>
+    idMap.has(node.state!.replicas.activity.queued, stores.replicaAt(node, key).region.id);
+  const keys = KEYS.map((key) => `${key}x`).filter((key) =>
+    stores.followers.every((node) => isQueued(node, key)),
+  );
+  assert.ok(keys.length > 50);
+  for (const key of keys) for (const node of stores.followers) stores.get(node, key);
+  stores.run(TICK_MS);
+  assert.is(new Set(keys.map((key) => stores.leaderAt(key).node)).size, 2);
+});
+
+test("the followers of a store that restarts at once elect leaders although they hear it", () => {
+  const stores = new Stores();
+  stores.crash(stores.leader);
+  stores.startAgain(stores.leader);
+  for (const node of stores.followers) node.misses = ({ type }) => type === "raft";
+  stores.run(900);
+  assert.equal(
+    stores.followers.map(({ state }) => state!.leases.silent),
+    [[], []],
+  );
+  for (const node of stores.followers) assert.ok(hibernatingOn(node) < REGIONS / 2);
+  for (const node of stores.followers) node.misses = () => false;
+  stores.run(4000);
+  assert.is(sum(stores.nodes.map(leadersOn)), REGIONS);
+});
+
+test("a late message of an earlier start ends the leases together with the promises", () => {
+  const stores = new Stores();
+  const { leader, followers } = stores;
+  const support = { start: 77, sentAt: 0, isHeard: true, ackedStart: 0, ackedNumber: 0 };
+  const message = { type: "hibernate_request", ts: ZERO_TIMESTAMP, regions: [], support } as const;
+  for (const node of followers)
+    node.inbox.push({ type: "received", from: leader.state!.identity!.store, message });
+  for (const node of stores.nodes)
+    node.misses = (one) =>
+      one.type === "raft" || (one.type === "hibernate_request" && one.regions.length > 0);
+  // The followers wait in the queue, and their stores go on answering keepalives.
+  stores.count(1200, heartbeats, () => followers.forEach((node) => stores.get(node, "a")));
+  const isQueued = (node: Node, id: number): boolean =>
+    idMap.has(node.state!.replicas.activity.queued, id);
+  const waiting = replicas(leader.state!).filter(({ region }) =>
+    followers.every((node) => isQueued(node, region.id)),
+  );
+  assert.ok(waiting.length > 50);
+  const { activity } = leader.state!.replicas;
+  for (const replica of waiting)
+    assert.not(leaseValid(creditedRaft(activity, replica, stores.nowMs), stores.nowMs));
+  for (const node of stores.nodes) node.misses = () => false;
+  stores.run(6000);
+  assert.is(sum(stores.nodes.map(leadersOn)), REGIONS);
+});
+
+test("a clean stop transfers all leaders: a few in each tick beside clients, or else at once", () => {
+  for (const [hasClients, ms, most] of [
+    [true, 2200, 8],
+    [false, 250, 128],
+  ] as const) {
+    const stores = new Stores();
+    const { leader } = stores;
+    leader.inbox.push({ type: "drain" });
+    const transfers = stores.count(ms, raftMessages("timeout_now"), () => {
+      if (hasClients) stores.get(leader, "z");
+    });
+    assert.equal([sum(transfers), Math.max(...transfers), leadersOn(leader)], [REGIONS, most, 0]);
+    assert.ok(isDrained(leader.state!));
+  }
+});
+
+test.run();
