@@ -113,6 +113,8 @@ const FEATURES = {
   required_tables: 9,
   /** The manifest lists unreadable tables, and unsafe recovery keeps what is still readable. */
   unreadable_tables: 9,
+  /** One event answers such a request for all idle subscriptions of the watch. */
+  resolve_all: 9,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

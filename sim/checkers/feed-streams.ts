@@ -101,9 +101,17 @@ function onMessage(all: Map<string, Subscription>, message: ChangeDataEvent): Pr
     idle,
     idleResolvedTs,
     acceptsResolve,
+    sharedResolvedTs,
   } of message.events) {
     const isEmpty = event === undefined && idle === undefined;
     if (acceptsResolve && regionId === 0 && requestId === 0n && isEmpty) continue;
+    if (sharedResolvedTs !== 0n) {
+      for (const [name, { delivery, isIdle, isDeregistered }] of all) {
+        const applies = isIdle && !isDeregistered && name.startsWith(`${requestId}/`);
+        if (applies) delivery.report(delivery.advance(sharedResolvedTs));
+      }
+      continue;
+    }
     if (idleResolvedTs !== 0n) {
       for (const { delivery, ...one } of all.values()) {
         const applies = one.isIdle && !one.isDeregistered && one.regionId === regionId;

@@ -43,4 +43,32 @@ test("spans cover the range, skip no commit, and report their least resolved ts 
   fc.assert(fc.property(fc.array(anyStep, { minLength: 60, maxLength: 120 }), holds));
 });
 
+test("spans that advance as a group keep their resolved ts when they leave it", () => {
+  const step = fc.tuple(fc.constantFrom("join", "advance", "leave"), fc.nat(3), fc.bigInt(0n, 3n));
+  const holds = (steps: readonly (readonly [string, number, bigint])[]): void => {
+    const list = new SpanList<true>(EVERYWHERE, Timestamp(1n));
+    for (const end of [...KEYS.slice(0, 3), EMPTY_KEY])
+      list.fit(list.nextDue(0)!, { start: EMPTY_KEY, end }).subscription = true;
+    const group = { resolvedTs: Timestamp(1n), size: 0 };
+    const [expected, members] = [[1n, 1n, 1n, 1n], new Set<number>()];
+    for (const [kind, index, amount] of steps) {
+      const span = list.all[index]!;
+      if (kind === "advance") list.advanceGroup(group, Timestamp(group.resolvedTs + amount));
+      else if (kind === "leave") assert.is(list.leave(span), members.delete(index));
+      else if (!members.has(index)) {
+        list.setResolvedTs(span, group.resolvedTs);
+        list.join(span, group);
+        members.add(index);
+      }
+      for (const member of members) expected[member] = group.resolvedTs;
+      assert.equal(
+        list.all.map((one) => list.resolvedTsOf(one)),
+        expected,
+      );
+      assert.is(list.resolvedTs, BigInt(Math.min(...expected.map(Number))));
+    }
+  };
+  fc.assert(fc.property(fc.array(step, { minLength: 40 }), holds));
+});
+
 test.run();

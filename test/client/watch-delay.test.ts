@@ -21,6 +21,8 @@ const simulated = new SimulatedCluster("watch-delay", 1, watchDelay.knobs);
 class Observer {
   requests = 0;
   messages = 0;
+  /** The events and region ids in all messages, in both directions. */
+  items = 0;
   progressEvents = 0;
   /** When each event with changes was delivered. */
   readonly timesMs: number[] = [];
@@ -35,11 +37,19 @@ class Observer {
         send: (request) => {
           if (request.request?.case === "resolve") {
             this.requests += 1;
+            this.items += request.request.value.regions.length;
             this.repeatRequest = () => stream.send(change(request));
           }
           stream.send(change(request));
         },
-        receive: () => stream.receive().finally(() => (this.messages += 1)),
+        receive: async () => {
+          const answer = await stream.receive();
+          this.messages += 1;
+          if (answer.ok)
+            this.items +=
+              answer.reply.events.length + (answer.reply.resolvedTs?.regions.length ?? 0);
+          return answer;
+        },
         cancel: () => stream.cancel(),
       };
     };
@@ -117,7 +127,8 @@ test("a store bounds the rate of rounds, and passes no commit in flight or in th
   simulated.run(async (txn, ports) => {
     const observer = new Observer(ports, "d/", (given) => {
       if (given.request?.case !== "resolve") return given;
-      const value = { regions: [...given.request.value.regions, 999], ts: 2n ** 64n - 1n };
+      const { regions, all } = given.request.value;
+      const value = { regions: [...regions, 999], all, ts: 2n ** 64n - 1n };
       return { ...given, request: { case: "resolve", value } };
     });
     await sleep(ports, 100);
@@ -137,6 +148,24 @@ test("a store bounds the rate of rounds, and passes no commit in flight or in th
     await txn.put("d/2", "v");
     await sleep(ports, 100);
     assert.is(observer.timesMs.length, 42);
+    await observer.events.return();
+  }));
+
+test("a commit costs a wide watch nothing in its other regions, and is delivered at once", () =>
+  simulated.run(async (txn, ports) => {
+    const [regions, commits] = [40, 40];
+    const { cluster } = libraryOf(simulated.world, ports);
+    for (let i = 1; i < regions; i++) await splitAt(cluster, `e/${10 + i}`);
+    const observer = new Observer(ports, "e/");
+    await sleep(ports, 4000);
+    observer.items = 0;
+    for (let i = 0; i < commits; i++) {
+      await txn.put("e/20", "v");
+      await sleep(ports, 15);
+      assert.is(observer.timesMs.length, i + 1);
+    }
+    // Two periodic rounds may fall into this time.
+    assert.ok(observer.items <= 4 * commits + 2 * regions, `${observer.items} items`);
     await observer.events.return();
   }));
 

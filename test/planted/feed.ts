@@ -142,7 +142,7 @@ export const FEED_BUGS: readonly PlantedBug[] = [
     1,
     "the resolved ts of idle subscriptions overtakes the rows of one that has become active",
     "the guarantees of watches",
-    edit("subscriptions", "    queueNotice(turn, given.stream, given.request, NO_ROWS);\n", ""),
+    edit("subscriptions", "  queueNotice(turn, given.stream, given.request, NO_ROWS);\n", ""),
   ),
   bug(
     "F13",
@@ -199,5 +199,19 @@ export const FEED_BUGS: readonly PlantedBug[] = [
       "{ ...request, index, ts }",
       "{ ...request, index, ts: ts > wanted ? ts : wanted }",
     ),
+  ),
+  bug(
+    "F17",
+    2,
+    "the shared resolved ts of a watch passes a write in flight",
+    "the guarantees of watches",
+    edit("requested-rounds", "subscription?.isIdle === true", "subscription?.bytes === -1"),
+  ),
+  bug(
+    "F18",
+    2,
+    "unchanged regions count as confirmed after their support has ended",
+    "the guarantees of watches",
+    edit("unchanged-regions", "[...known].every(", "[...known].slice(0, 0).every("),
   ),
 ];

@@ -94,6 +94,8 @@ export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: stri
   ["T25", ["mvcc/collection", "a compaction keeps the newest delete"]],
   ["T27", ["store/max-ts", "a read from the far future is asked back once"]],
   ["F02", ["store/feed", "whose lease has expired advances no resolved ts"]],
+  ["F17", ["store/wide-watch", "a write in flight"]],
+  ["F18", ["store/wide-watch", "leases have expired"]],
   ["F04", ["store/feed", "applied in the step of the scan"]],
   ["V01", ["store/memory-locks", "a read in the step that applies a prewrite"]],
   ["C09", ["coprocessor/scan", "in-memory locks block leaders and followers"]],

@@ -117,10 +117,15 @@ export class Assembler {
     this.#spans.disconnect(connection);
   }
 
-  #onMessage({ subscriptions }: Connection, { events, resolvedTs }: ChangeDataEvent): void {
-    for (const { requestId, regionId, event } of events) {
+  #onMessage(connection: Connection, { events, resolvedTs }: ChangeDataEvent): void {
+    const { subscriptions } = connection;
+    for (const { requestId, regionId, event, idle, sharedResolvedTs } of events) {
+      if (sharedResolvedTs !== 0n)
+        this.#onSharedTs(connection, requestId, Timestamp(sharedResolvedTs));
       const subscription = subscriptions.get(nameOf(requestId, regionId));
       if (subscription === undefined) continue;
+      if (idle === undefined) this.#spans.activate(subscription);
+      else this.#spans.idleGroup(connection, requestId).joining.add(subscription);
       if (event?.case === "error") this.#onError(subscription, event.value);
       if (event?.case !== "entries") continue;
       this.hasConnected = true;
@@ -133,9 +138,24 @@ export class Assembler {
     }
   }
 
+  #onSharedTs(connection: Connection, requestId: bigint, ts: Timestamp): void {
+    const { list } = this.#spans;
+    const group = this.#spans.idleGroup(connection, requestId);
+    list.advanceGroup(group, ts);
+    for (const subscription of group.joining) {
+      this.#onResolved(subscription, ts);
+      const { span, missedTs } = subscription;
+      if (missedTs !== undefined || span.resolvedTs !== group.resolvedTs) continue;
+      group.joining.delete(subscription);
+      list.join(span, group);
+    }
+  }
+
   #onResolved(subscription: Subscription, ts: Timestamp): void {
-    const { span, missedTs } = subscription;
-    if (ts <= span.resolvedTs) return;
+    const { span, connection, requestId, missedTs } = subscription;
+    if (ts <= this.#spans.list.resolvedTsOf(span)) return;
+    if (this.#spans.list.leave(span))
+      this.#spans.idleGroup(connection, requestId).joining.add(subscription);
     span.failures = 0;
     subscription.activeTs = MAX_TIMESTAMP;
     if (missedTs === undefined || ts < missedTs) return this.#spans.list.setResolvedTs(span, ts);

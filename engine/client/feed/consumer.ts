@@ -192,9 +192,10 @@ class Consumer {
     const lastStartMs = clock.nowMs() + backoff.timeoutMs(CALLS_MS) / 2;
     const now = await cluster.placement.timestamp(backoff);
     const target = composeTimestamp(Math.max(0, physicalOf(now) - STALL_MS), 0);
-    const lagging = this.#spans.list.all
-      .filter(({ resolvedTs, subscription }) => resolvedTs < target && subscription !== undefined)
-      .sort((a, b) => Number(a.resolvedTs - b.resolvedTs))
+    const { list } = this.#spans;
+    const lagging = list.all
+      .filter((span) => list.resolvedTsOf(span) < target && span.subscription !== undefined)
+      .sort((a, b) => Number(list.resolvedTsOf(a) - list.resolvedTsOf(b)))
       .slice(0, MAX_CHECKED_SPANS);
     const queue = lagging.values();
     const work = async (): Promise<void> => {

@@ -1,6 +1,11 @@
 /** The part of a shared stream that belongs to one watch. */
-import { ChangeDataEvent, ChangeDataRequest, Event_LogType } from "../../protocol/gen/cdcpb.ts";
-import type { Event, ResolvedTs } from "../../protocol/gen/cdcpb.ts";
+import {
+  ChangeDataEvent,
+  ChangeDataRequest,
+  Event,
+  Event_LogType,
+} from "../../protocol/gen/cdcpb.ts";
+import type { ResolvedTs } from "../../protocol/gen/cdcpb.ts";
 import type { Answer, CallFailure, FeedStream } from "../ports.ts";
 import { type IdleRegion, type IdleSubscription, IdleSubscriptions } from "./idle-subscriptions.ts";
 import { FeedInbox } from "./inbox.ts";
@@ -41,6 +46,7 @@ interface Registration {
 
 export interface MemberPorts {
   readonly acceptsResolve: () => boolean;
+  readonly acceptsResolveAll: () => boolean;
   readonly send: (request: ChangeDataRequest) => void;
   readonly taken: () => void;
   readonly leave: () => void;
@@ -57,6 +63,14 @@ export class Member implements FeedStream {
   readonly #registered = new Map<Name, Registration>();
   readonly #unacknowledged = new Set<Name>();
   readonly #idle = new IdleSubscriptions<Member>();
+  /** Those of `#registered` that are not idle. */
+  readonly #active = new Set<Registration>();
+  /** The number of registrations of each request id. */
+  readonly #counts = new Map<bigint, number>();
+  /** By request id: a resolved ts that all its idle subscriptions have got. */
+  readonly #sharedTs = new Map<bigint, bigint>();
+  /** The watch learns only with the next shared resolved ts that these have become idle. */
+  readonly #newlyIdle = new Set<Registration>();
   /** What the next `flush` delivers. */
   #events: Event[] = [];
   #unreadBytes = 0;
@@ -73,8 +87,13 @@ export class Member implements FeedStream {
     return this.#unreadBytes > this.owner.limitBytes;
   }
 
-  get subscriptionCount(): number {
-    return this.#registered.size;
+  /** What a requested round visits at most. The idle subscriptions may count as one. */
+  get roundSize(): number {
+    return this.#asksForAll ? this.#active.size + 1 : this.#registered.size;
+  }
+
+  get #asksForAll(): boolean {
+    return this.#idle.size > 0 && this.#ports.acceptsResolveAll();
   }
 
   get isAcknowledged(): boolean {
@@ -94,29 +113,57 @@ export class Member implements FeedStream {
     if (!this.owner.members.has(this)) return;
     const requestId = (BigInt(this.id) << BigInt(ID_BITS)) | given.requestId;
     const name = nameOf(given.requestId, given.regionId);
+    this.#unregister(name);
     if (given.request?.case === "deregister") {
       this.#idle.remove(name);
-      this.#registered.delete(name);
       this.#unacknowledged.delete(name);
     } else {
       this.requestIds.add(requestId);
       const { regionId, checkpointTs: resolvedTs } = given;
-      this.#registered.set(name, { requestId, regionId, resolvedTs });
+      const registration = { requestId, regionId, resolvedTs };
+      this.#registered.set(name, registration);
+      this.#active.add(registration);
+      this.#counts.set(requestId, (this.#counts.get(requestId) ?? 0) + 1);
       this.#unacknowledged.add(name);
     }
     this.#ports.send({ ...given, requestId, allowsIdle: true, sendsResolve: true });
   }
 
-  /** Asks the store to resolve `ts` in the subscriptions that lag. Returns their number. */
+  /** Asks the store to resolve `ts` in the subscriptions that lag. Returns the round's size. */
   requestResolvedTs(ts: bigint): number {
     if (!this.#ports.acceptsResolve()) return 0;
+    if (this.#asksForAll) return this.#requestForAll(ts);
     const lagging = [...this.#registered.values()].filter(({ resolvedTs }) => resolvedTs < ts);
     for (const requestId of new Set(lagging.map((one) => one.requestId))) {
       const regions = lagging.flatMap((one) => (one.requestId === requestId ? one.regionId : []));
-      const request = { case: "resolve", value: { regions, ts } } as const;
+      const request = { case: "resolve", value: { regions, ts, all: false } } as const;
       this.#ports.send(ChangeDataRequest.make({ requestId, request }));
     }
     return lagging.length;
+  }
+
+  #requestForAll(ts: bigint): number {
+    const lagging = new Set<bigint>();
+    for (const { requestId, resolvedTs } of this.#active)
+      if (resolvedTs < ts) lagging.add(requestId);
+    for (const requestId of this.#counts.keys())
+      if ((this.#sharedTs.get(requestId) ?? 0n) < ts) lagging.add(requestId);
+    const request = { case: "resolve", value: { regions: [], ts, all: true } } as const;
+    for (const requestId of lagging)
+      this.#ports.send(ChangeDataRequest.make({ requestId, request }));
+    return lagging.size === 0 ? 0 : this.roundSize;
+  }
+
+  #unregister(name: Name): void {
+    const registration = this.#registered.get(name);
+    if (registration === undefined) return;
+    const { requestId } = registration;
+    this.#registered.delete(name);
+    this.#active.delete(registration);
+    this.#newlyIdle.delete(registration);
+    const count = this.#counts.get(requestId)! - 1;
+    if (count > 0) this.#counts.set(requestId, count);
+    else this.#counts.delete(requestId);
   }
 
   receive(): Promise<Answer<ChangeDataEvent>> {
@@ -133,13 +180,31 @@ export class Member implements FeedStream {
     const name = nameOf(requestId, event.regionId);
     this.#unacknowledged.delete(name);
     this.#idle.remove(name);
-    if (event.event?.case === "error") this.#registered.delete(name);
+    if (event.event?.case === "error") this.#unregister(name);
+    const registration = this.#registered.get(name);
+    if (registration !== undefined) {
+      this.#active.add(registration);
+      this.#newlyIdle.delete(registration);
+    }
     this.#events.push({ ...event, requestId });
   }
 
   onIdle(sharedId: bigint, region: IdleRegion<Member>): void {
     const requestId = ownIdOf(sharedId);
-    if (this.#registered.has(nameOf(requestId, region.id))) this.#idle.add(this, requestId, region);
+    const registration = this.#registered.get(nameOf(requestId, region.id));
+    if (registration === undefined) return;
+    this.#idle.add(this, requestId, region);
+    this.#active.delete(registration);
+    this.#newlyIdle.add(registration);
+    this.#sharedTs.delete(sharedId);
+  }
+
+  onSharedTs(event: Event): void {
+    for (const { requestId, regionId } of this.#newlyIdle)
+      this.#events.push(Event.make({ requestId: ownIdOf(requestId), regionId, idle: {} }));
+    this.#newlyIdle.clear();
+    this.#sharedTs.set(event.requestId, event.sharedResolvedTs);
+    this.#events.push({ ...event, requestId: ownIdOf(event.requestId) });
   }
 
   /** The region of `idle` has a new resolved ts. */

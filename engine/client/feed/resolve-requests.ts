@@ -12,9 +12,9 @@ import type { Owner } from "./member.ts";
  */
 const COMMIT_MS = 5;
 const MAX_COUNTED_COMMITS = 20;
-/** The pause also lasts at least this long for each subscription that was named. */
+/** The pause also lasts at least this long for each subscription that the round visits. */
 const SUBSCRIPTION_MS = 0.25;
-/** A wider watch would gain little over the periodic rounds, and does not ask. */
+/** A larger round would gain little over the periodic ones, and is not requested. */
 const MAX_SUBSCRIPTIONS = 2048;
 
 export class ResolveRequests {
@@ -47,7 +47,7 @@ export class ResolveRequests {
     let named = 0;
     for (const owner of due) {
       const members = [...owner.members];
-      const width = members.reduce((sum, member) => sum + member.subscriptionCount, 0);
+      const width = members.reduce((sum, member) => sum + member.roundSize, 0);
       if (named + width > MAX_SUBSCRIPTIONS) continue;
       for (const member of members) named += member.requestResolvedTs(owner.commitTs);
     }

@@ -36,6 +36,8 @@ export class SharedStream {
   #idleEvents = 0;
   /** It stays false with TiKV, and below feature level 8. */
   #acceptsResolve = false;
+  /** The same below level 9. */
+  #acceptsResolveAll = false;
   /** Set while the only member has too much unread. */
   #resume: (() => void) | undefined;
 
@@ -49,6 +51,7 @@ export class SharedStream {
   join(owner: Owner): Member {
     const member: Member = new Member((this.#joined += 1), owner, {
       acceptsResolve: () => this.#acceptsResolve,
+      acceptsResolveAll: () => this.#acceptsResolveAll,
       send: (request) => this.#stream.send(request),
       taken: () => this.#resume?.(),
       leave: () => this.#remove(member, { code: CANCELLED, message: "cancelled" }),
@@ -91,6 +94,7 @@ export class SharedStream {
   #onEvent(given: Event, touched: Set<Member>): void {
     const { regionId, requestId, idleResolvedTs } = given;
     this.#acceptsResolve ||= given.acceptsResolve;
+    this.#acceptsResolveAll ||= given.acceptsResolveAll;
     if (idleResolvedTs !== 0n) {
       const region = this.#regionOf(regionId);
       if (idleResolvedTs > region.ts) region.silentChecks = 0;
@@ -104,6 +108,7 @@ export class SharedStream {
     if (member === undefined) return;
     touched.add(member);
     if (given.idle !== undefined) member.onIdle(requestId, this.#regionOf(regionId));
+    else if (given.sharedResolvedTs !== 0n) member.onSharedTs(given);
     else member.onEvent(given);
   }
 

@@ -8,7 +8,7 @@ import type { Timestamp } from "../../base/timestamp.ts";
 import { Heap } from "./heap.ts";
 
 export interface ListedSpan<Subscription> extends KeyRange {
-  /** Only `SpanList` may change this field and `retryAtMs`. */
+  /** Only `SpanList` may change this field and `retryAtMs`. Its `SpanGroup` may be ahead. */
   resolvedTs: Timestamp;
   subscription: Subscription | undefined;
   /** Subscriptions that have ended since `resolvedTs` last advanced. */
@@ -16,11 +16,18 @@ export interface ListedSpan<Subscription> extends KeyRange {
   retryAtMs: number;
 }
 
+/** Spans that advance together. They count as one, and only `SpanList` may change the fields. */
+export interface SpanGroup {
+  resolvedTs: Timestamp;
+  size: number;
+}
+
 export class SpanList<Subscription> {
   /** The spans in key order. They cover the range exactly. */
   readonly all: ListedSpan<Subscription>[];
   /** The number of spans at each resolved ts. A store resolves most of its regions to the same. */
   readonly #counts = new Map<Timestamp, number>();
+  readonly #groups = new Map<ListedSpan<Subscription>, SpanGroup>();
   /** The least key of `#counts`, or undefined if it must be searched again. */
   #least: Timestamp | undefined;
   /** The spans without a subscription, except those in `#due`. */
@@ -59,6 +66,36 @@ export class SpanList<Subscription> {
     return last.retryAtMs === Number.NEGATIVE_INFINITY && last.subscription === undefined;
   }
 
+  resolvedTsOf(span: ListedSpan<Subscription>): Timestamp {
+    return (this.#groups.get(span) ?? span).resolvedTs;
+  }
+
+  /** The span must be subscribed, and have the resolved ts of the group. */
+  join(span: ListedSpan<Subscription>, group: SpanGroup): void {
+    this.#groups.set(span, group);
+    if ((group.size += 1) > 1) this.#count(group.resolvedTs, -1);
+  }
+
+  /** The span keeps the resolved ts of its group. False if it is in none. */
+  leave(span: ListedSpan<Subscription>): boolean {
+    const group = this.#groups.get(span);
+    if (group === undefined) return false;
+    this.#groups.delete(span);
+    span.resolvedTs = group.resolvedTs;
+    if ((group.size -= 1) > 0) this.#count(group.resolvedTs, 1);
+    return true;
+  }
+
+  advanceGroup(group: SpanGroup, ts: Timestamp): void {
+    if (ts <= group.resolvedTs) return;
+    if (group.size > 0) {
+      this.#count(ts, 1);
+      this.#count(group.resolvedTs, -1);
+    }
+    group.resolvedTs = ts;
+  }
+
+  /** The span must be in no group. */
   setResolvedTs(span: ListedSpan<Subscription>, ts: Timestamp): void {
     this.#count(ts, 1);
     this.#count(span.resolvedTs, -1);

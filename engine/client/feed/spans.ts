@@ -4,7 +4,7 @@
  */
 import type { Key } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
-import { MAX_TIMESTAMP, type Timestamp } from "../../base/timestamp.ts";
+import { MAX_TIMESTAMP, ZERO_TIMESTAMP, type Timestamp } from "../../base/timestamp.ts";
 import { type ChangeDataEvent, ChangeDataRequest } from "../../protocol/gen/cdcpb.ts";
 import type { Backoff } from "../calls/backoff.ts";
 import type { Cluster } from "../routing/cluster.ts";
@@ -14,7 +14,7 @@ import { RegionReadAhead } from "../routing/region-scan.ts";
 import type { Route } from "../routing/regions.ts";
 import type { FeedChange } from "./backlog.ts";
 import { LeaderWait, MAX_RETRY_MS } from "./leader-wait.ts";
-import { type ListedSpan, SpanList } from "./span-list.ts";
+import { type ListedSpan, type SpanGroup, SpanList } from "./span-list.ts";
 
 /** A version whose protocol has batched resolved timestamps and a checked cluster id. */
 const PROTOCOL_VERSION = "7.5.0";
@@ -51,10 +51,18 @@ export interface Connection {
   readonly stream: FeedStream;
   /** By `nameOf`. */
   readonly subscriptions: Map<Name, Subscription>;
+  /** By request id. */
+  readonly idle: Map<bigint, IdleGroup>;
   /** The stream is read on only when this has been taken. */
   received: Answer<ChangeDataEvent> | undefined;
   /** Lower ids may still get events of subscriptions that were deregistered. */
   firstRequestId: bigint;
+}
+
+/** The idle subscriptions of one request id, which a requested round resolves with one event. */
+export interface IdleGroup extends SpanGroup {
+  /** These have a resolved ts of their own, and join the group with its next one. */
+  readonly joining: Set<Subscription>;
 }
 
 export type Name = number | string;
@@ -122,8 +130,26 @@ export class Spans {
     await cluster.ports.clock.sleep(0, backoff.signal);
   }
 
+  idleGroup({ idle }: Connection, requestId: bigint): IdleGroup {
+    const group = idle.get(requestId) ?? {
+      resolvedTs: ZERO_TIMESTAMP,
+      size: 0,
+      joining: new Set(),
+    };
+    idle.set(requestId, group);
+    return group;
+  }
+
+  /** Later resolved timestamps of its idle group do not apply to it. */
+  activate(subscription: Subscription): void {
+    const { span, connection, requestId } = subscription;
+    if (!this.list.leave(span)) connection.idle.get(requestId)?.joining.delete(subscription);
+  }
+
   /** The store has ended `subscription`. */
-  forget({ span, connection, name, prewriteBytes }: Subscription): void {
+  forget(subscription: Subscription): void {
+    const { span, connection, name, prewriteBytes } = subscription;
+    this.activate(subscription);
     connection.subscriptions.delete(name);
     this.prewriteBytes -= prewriteBytes;
     span.subscription = undefined;
@@ -214,6 +240,7 @@ export class Spans {
       store,
       stream,
       subscriptions: new Map(),
+      idle: new Map(),
       received: undefined,
       firstRequestId: 1n,
     };

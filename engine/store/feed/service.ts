@@ -19,12 +19,13 @@ import type { Replica } from "../../region/replica.ts";
 import { takeTicket } from "../context.ts";
 import { busyError, finalError, regionErrorOf, replayErrorOf } from "./errors.ts";
 import { handleFeedEvents } from "./live.ts";
-import { announceRequestedRounds, onResolveRequest } from "./requested-rounds.ts";
+import { acceptedRequests, announceRequestedRounds, onResolveRequest } from "./requested-rounds.ts";
 import { tickRound } from "./resolve.ts";
 import { canSend } from "./send.ts";
 import type { FeedStream } from "./state.ts";
 import * as subscriptions from "./subscriptions.ts";
 import { type FeedTurn, setFeeds } from "./turn.ts";
+import { limitUnconfirmed, markUnconfirmed } from "./unchanged-regions.ts";
 
 export function isFeedInput(
   { feeds }: FeedTurn,
@@ -55,7 +56,7 @@ function onOpened(turn: FeedTurn, ticket: Ticket, { method, request }: FeedCall)
   if (rejection !== undefined)
     return void turn.effects.push(endStream(ticket, UNAVAILABLE, rejection));
   const version = request.header?.ticdcVersion ?? "";
-  const acceptsResolve = request.sendsResolve && allows(turn.level, "requested_rounds");
+  const { acceptsResolve, acceptsResolveAll } = acceptedRequests(turn, request.sendsResolve);
   subscriptions.setStream(turn, {
     ticket,
     method,
@@ -63,6 +64,7 @@ function onOpened(turn: FeedTurn, ticket: Ticket, { method, request }: FeedCall)
     checksClusterId: isAtLeast(version, [5, 3, 0]),
     sendsResolve: request.sendsResolve,
     acceptsResolve,
+    acceptsResolveAll,
     sendsNextCommit: acceptsResolve,
     blockedAt: undefined,
     resolved: undefined,
@@ -128,7 +130,9 @@ function register(turn: FeedTurn, stream: FeedStream, request: ChangeDataRequest
     confirmed: undefined,
     isIdle: false,
   });
-  const acknowledgement = { ...subscriptions.NO_ROWS, acceptsResolve: stream.acceptsResolve };
+  markUnconfirmed(turn, region);
+  const { acceptsResolve, acceptsResolveAll } = stream;
+  const acknowledgement = { ...subscriptions.NO_ROWS, acceptsResolve, acceptsResolveAll };
   // A scan may find nothing for a long time. TiKV's clients expect no event before its rows.
   if (request.complete) subscriptions.queueNotice(turn, stream.ticket, request, acknowledgement);
   return setFeeds(turn, { isUrgent: true });
@@ -163,6 +167,7 @@ function deregister(turn: FeedTurn, ticket: Ticket, request: ChangeDataRequest):
 
 /** A client that accepts nothing loses the subscriptions that wait for it, and their memory. */
 export function tickFeeds(turn: FeedTurn): void {
+  limitUnconfirmed(turn);
   if (turn.feeds.streams.size === 0) return;
   tickRound(turn);
   announceRequestedRounds(turn);

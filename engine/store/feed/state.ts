@@ -2,7 +2,7 @@
 import type { Key } from "../../base/bytes.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { IdMap } from "../../base/id-map.ts";
-import type { LogIndex, RegionId, Term, Ticket } from "../../base/ids.ts";
+import type { LogIndex, RegionId, StoreId, Term, Ticket } from "../../base/ids.ts";
 import type { IntervalTree } from "../../base/interval-tree.ts";
 import type { Queue } from "../../base/queue.ts";
 import type { KeyRange } from "../../base/range.ts";
@@ -20,6 +20,8 @@ export interface Feeds {
   readonly regions: IdMap<RegionFeed>;
   /** By `STREAM/REQUEST/REGION`, as clients name them. */
   readonly names: Tree<SubscriptionRef>;
+  /** Those of `names` that are not idle. */
+  readonly activeNames: Tree<SubscriptionRef>;
   /** Sums over all subscriptions. */
   readonly count: number;
   readonly scans: number;
@@ -69,6 +71,11 @@ export interface RequestedRounds {
   readonly waiting: IdMap<ResolveRequest>;
   /** These wait for PD's timestamp. */
   readonly started: readonly ResolveRequest[];
+  /** The same two stages for requests that name no regions, by `STREAM/REQUEST`. */
+  readonly waitingWatches: Tree<WatchRequest>;
+  readonly startedWatches: Tree<WatchRequest>;
+  /** The epochs of support on which the leases of unchanged regions rest, by store. */
+  readonly supporters: ReadonlyMap<StoreId, number>;
   /** These wait until their index is applied. */
   readonly confirmed: IdMap<ResolveRequest & Confirmation>;
   /** No round starts before this monotonic time. */
@@ -76,6 +83,13 @@ export interface RequestedRounds {
 }
 
 export interface ResolveRequest extends SubscriptionRef {
+  readonly ts: Timestamp;
+}
+
+/** Asks for `ts` in all subscriptions of a request id. */
+export interface WatchRequest {
+  readonly stream: Ticket;
+  readonly requestId: bigint;
   readonly ts: Timestamp;
 }
 
@@ -89,6 +103,7 @@ export interface FeedStream {
   readonly sendsResolve: boolean;
   /** True once the feature level also allows that. */
   readonly acceptsResolve: boolean;
+  readonly acceptsResolveAll: boolean;
   /**
    * True if the next commit or rollback does not wait for the tick. A request for a round sets it
    * again, and so does a tick without rows.
@@ -173,6 +188,7 @@ export const NO_FEEDS: Feeds = {
   streams: idMap.empty(),
   regions: idMap.empty(),
   names: tree.empty(),
+  activeNames: tree.empty(),
   count: 0,
   scans: 0,
   bytes: 0,
@@ -183,6 +199,9 @@ export const NO_FEEDS: Feeds = {
   requested: {
     waiting: idMap.empty(),
     started: [],
+    waitingWatches: tree.empty(),
+    startedWatches: tree.empty(),
+    supporters: new Map(),
     confirmed: idMap.empty(),
     nextAt: Number.NEGATIVE_INFINITY,
   },

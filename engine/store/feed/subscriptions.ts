@@ -12,7 +12,7 @@ import { RESOURCE_EXHAUSTED } from "../../protocol/status.ts";
 import { endStream } from "../../protocol/stream.ts";
 import { term } from "../../raft/query.ts";
 import { staleLeaderError, regionErrorOf } from "./errors.ts";
-import type { FeedStream, RegionFeed, Subscription, SubscriptionRef } from "./state.ts";
+import type { Feeds, FeedStream, RegionFeed, Subscription, SubscriptionRef } from "./state.ts";
 import { type FeedTurn, setFeeds } from "./turn.ts";
 
 export const MAX_SUBSCRIPTIONS: number = 1 << 17;
@@ -42,15 +42,25 @@ export const activeOf = ({ active, byId }: RegionFeed): readonly Subscription[] 
 export const withIdleTs = ({ idleTs }: RegionFeed, found: Subscription): Subscription =>
   found.isIdle ? { ...found, resolvedTs: maxTimestamp(found.resolvedTs, idleTs) } : found;
 
-const nameOf = (...elements: readonly (number | bigint)[]): Key => `${elements.join("/")}/` as Key;
+export const nameOf = (...elements: readonly (number | bigint)[]): Key =>
+  `${elements.join("/")}/` as Key;
 
 /** The subscriptions of a stream; of one of its request ids; or of that in one region. */
 export function subscriptionsNamed(
   { feeds }: FeedTurn,
   ...elements: readonly [stream: Ticket, ...requestAndRegion: (number | bigint)[]]
 ): readonly SubscriptionRef[] {
-  const prefix = nameOf(...elements);
-  return Array.from(tree.entries(feeds.names, prefix, prefixEnd(prefix)), ([, ref]) => ref);
+  return firstNamed(feeds.names, nameOf(...elements), Infinity);
+}
+
+/** The first `limit` subscriptions in `names` whose name begins with `prefix`. */
+export function firstNamed(names: Feeds["names"], prefix: Key, limit: number): SubscriptionRef[] {
+  const refs: SubscriptionRef[] = [];
+  for (const [, ref] of tree.entries(names, prefix, prefixEnd(prefix))) {
+    if (refs.length >= limit) break;
+    refs.push(ref);
+  }
+  return refs;
 }
 
 export function streamOf({ feeds }: FeedTurn, ticket: Ticket): FeedStream {
@@ -71,16 +81,19 @@ export function sendNow(turn: FeedTurn, ticket: Ticket): void {
 /** Adds or replaces a subscription, and lists it in its stream if it has something to send. */
 export function setSubscription(turn: FeedTurn, given: Subscription): void {
   const { region, id, isListed, queue, scanFrom } = given;
-  if (given.isIdle && queue.length + given.locks.size > 0) {
-    // It precedes the next resolved ts of the idle ones, which the rows might not.
-    queueNotice(turn, given.stream, given.request, NO_ROWS);
-    return setSubscription(turn, { ...given, isIdle: false });
-  }
+  if (given.isIdle && queue.length + given.locks.size > 0) return activate(turn, given);
   if (isListed || (queue.length === 0 && scanFrom === undefined))
     return replace(turn, given, given);
   const stream = streamOf(turn, given.stream);
   setStream(turn, { ...stream, ready: enqueue(stream.ready, { region, id }) });
   return replace(turn, given, { ...given, isListed: true });
+}
+
+/** Ends the idleness of a subscription. */
+export function activate(turn: FeedTurn, given: Subscription): void {
+  // It precedes the next resolved ts of the idle ones, which the rows might not.
+  queueNotice(turn, given.stream, given.request, NO_ROWS);
+  setSubscription(turn, { ...given, isIdle: false });
 }
 
 export const removeSubscription = (turn: FeedTurn, ref: SubscriptionRef): void =>
@@ -89,19 +102,25 @@ export const removeSubscription = (turn: FeedTurn, ref: SubscriptionRef): void =
 function replace(turn: FeedTurn, ref: SubscriptionRef, next: Subscription | undefined): void {
   const { region, id } = ref;
   const { regions, count, scans, bytes } = turn.feeds;
-  let { names } = turn.feeds;
+  let { names, activeNames } = turn.feeds;
   const old = findSubscription(turn, ref);
   const either = next ?? old;
   if (either === undefined) return;
   const feed = withSubscription(regionFeedOf(turn, region) ?? emptyFeed(region), either, old, next);
-  if (old === undefined || next === undefined) {
+  if (old?.isIdle !== next?.isIdle) {
     const name = nameOf(either.stream, either.request.requestId, region);
-    names = next === undefined ? tree.remove(names, name) : tree.set(names, name, { region, id });
+    if (old === undefined) names = tree.set(names, name, { region, id });
+    if (next === undefined) names = tree.remove(names, name);
+    activeNames =
+      next?.isIdle === false
+        ? tree.set(activeNames, name, { region, id })
+        : tree.remove(activeNames, name);
   }
   setFeeds(turn, {
     regions:
       feed.byId.size === 0 ? idMap.remove(regions, region) : idMap.set(regions, region, feed),
     names,
+    activeNames,
     count: count + Number(next !== undefined) - Number(old !== undefined),
     scans: scans + Number(next?.scanFrom !== undefined) - Number(old?.scanFrom !== undefined),
     bytes: bytes + (next?.bytes ?? 0) - (old?.bytes ?? 0),

@@ -2,7 +2,7 @@
 import type { Uses } from "../context.ts";
 import type { LeasesTurn } from "../leases/turn.ts";
 import type { ReadsTurn } from "../reads/turn.ts";
-import type { Feeds } from "./state.ts";
+import type { Feeds, RequestedRounds } from "./state.ts";
 
 export interface FeedTurn extends Uses<LeasesTurn & ReadsTurn> {
   feeds: Feeds;
@@ -16,6 +16,7 @@ export function setFeeds(turn: FeedTurn, change: Partial<Feeds>): void {
     streams: change.streams ?? feeds.streams,
     regions: change.regions ?? feeds.regions,
     names: change.names ?? feeds.names,
+    activeNames: change.activeNames ?? feeds.activeNames,
     count: change.count ?? feeds.count,
     scans: change.scans ?? feeds.scans,
     bytes: change.bytes ?? feeds.bytes,
@@ -25,4 +26,8 @@ export function setFeeds(turn: FeedTurn, change: Partial<Feeds>): void {
     round: change.round ?? feeds.round,
     requested: change.requested ?? feeds.requested,
   };
+}
+
+export function setRequested(turn: FeedTurn, change: Partial<RequestedRounds>): void {
+  setFeeds(turn, { requested: { ...turn.feeds.requested, ...change } });
 }
