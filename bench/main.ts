@@ -15,6 +15,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<{ readonly declare: Decl
   usual: () => import("./usual.ts"),
   burst: () => import("./burst.ts"),
   steady: () => import("./steady.ts"),
+  "many-regions": () => import("./many-regions.ts"),
   cluster: () => import("./cluster.ts"),
   size: () => import("./size.ts"),
   stores: () => import("./stores.ts"),

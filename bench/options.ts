@@ -3,7 +3,14 @@
  */
 import { type Command, Option } from "commander";
 import { refuse, whole } from "../runtime/cli/numbers.ts";
-import { builtCli, CURRENT_CLI, resolveCommit } from "./released.ts";
+import {
+  builtCli,
+  CURRENT_CLI,
+  type Release,
+  releasedCli,
+  RELEASES,
+  resolveCommit,
+} from "./released.ts";
 
 /** What a file of this folder exports to be a benchmark: adds its command. */
 export type Declare = (program: Command) => Command;
@@ -27,14 +34,19 @@ export const listOption = (flag: string, known: readonly string[]): Option =>
     .default(known, "all");
 
 export const againstOption = (): Option =>
-  new Option("--against <commit>", "also measures this commit, which is built once");
+  new Option("--against <commit>", "also measures this commit or release, which is built once");
 
 /** The names and the `cli.js` of this build, and of the commit that `--against` names. */
 export function buildsOf(against: string | undefined, command: Command): Map<string, string> {
   const builds = new Map([["this build", CURRENT_CLI]]);
   if (against === undefined) return builds;
-  const commit = resolveCommit(against);
-  const cli = commit === undefined ? undefined : builtCli(commit);
+  const cli = cliOf(against);
   if (cli === undefined) command.error(`error: this repository has no commit "${against}"`);
   return builds.set(against, cli);
+}
+
+function cliOf(name: string): string | undefined {
+  if (Object.hasOwn(RELEASES, name)) return releasedCli(name as Release);
+  const commit = resolveCommit(name);
+  return commit === undefined ? undefined : builtCli(commit);
 }

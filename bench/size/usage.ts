@@ -56,6 +56,17 @@ export class Meter {
     return sumOfIo(this.#io.values());
   }
 
+  /** Counts the CPU time of processes that are about to end. */
+  readEnding(pids: readonly number[]): void {
+    for (const pid of pids) {
+      try {
+        this.#cpu.set(pid, cpuSeconds(pid));
+      } catch {
+        // It has ended, and keeps its last reading.
+      }
+    }
+  }
+
   /** Call it also before a store ends, or the work since the last reading is not counted. */
   read(): Usage {
     const { pds, stores } = this.#cluster;
