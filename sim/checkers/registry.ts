@@ -3,7 +3,10 @@
  * event, the first in this list is reported. A workload creates the checkers of its own history.
  */
 import type { World } from "../kernel/world.ts";
+import { watchDurableCopies } from "./durability/quorums.ts";
+import { watchRedundancy } from "./durability/redundancy.ts";
 import { watchFailures } from "./failures.ts";
+import { watchReplicasOutOfService } from "./out-of-service.ts";
 import { watchReadWork } from "./read-work.ts";
 import { watchBulkRate } from "./bulk-rate.ts";
 import { watchIoCounts } from "./io-counts.ts";
@@ -53,6 +56,7 @@ export const CHECKERS: readonly ((world: World) => void)[] = [
   watchMerges,
   watchSurvivors,
   watchFinalReplicas,
+  watchReplicasOutOfService,
   watchTables,
   watchPassingFaults,
   watchReplicaData,
@@ -71,6 +75,8 @@ export const CHECKERS: readonly ((world: World) => void)[] = [
   watchFormats,
   watchRequestPath,
   watchEndedTransactions,
+  watchDurableCopies,
+  watchRedundancy,
   watchMessageVariants,
   watchStepVariants,
 ];

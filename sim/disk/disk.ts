@@ -42,6 +42,14 @@ interface Stray {
   readonly from: string;
 }
 
+/** Follows the changes of a disk. A clone has none. */
+export interface DiskListener {
+  /** Called after each successful operation except an append. */
+  performed(operation: DiskOperation): void;
+  /** All files were erased, or replaced by a copy. */
+  replaced(): void;
+}
+
 const DONE: DiskResult = { ok: true };
 
 export class SimulatedDisk implements DiskReader {
@@ -53,6 +61,7 @@ export class SimulatedDisk implements DiskReader {
   readFault: ReadFault | undefined;
   /** The files that such a fault has left out of a listing. */
   readonly hidden: Set<FileName> = new Set();
+  listener: DiskListener | undefined;
   #model: DiskModel;
   #directory = new Directory();
   #tracks = new Tracks();
@@ -187,6 +196,7 @@ export class SimulatedDisk implements DiskReader {
     this.#tracks = new Tracks();
     this.#harmed = new Set();
     this.#used = 0;
+    this.listener?.replaced();
   }
 
   /** Replaces all files by those of `copy`. */
@@ -194,6 +204,7 @@ export class SimulatedDisk implements DiskReader {
     this.erase();
     this.#directory = copy.#directory.clone();
     this.#used = copy.#used;
+    this.listener?.replaced();
   }
 
   list(): readonly FileName[] {
@@ -339,6 +350,12 @@ export class SimulatedDisk implements DiskReader {
   protected onStored(_file: FileName, _offset: number, _bytes: Uint8Array): void {}
 
   #perform(operation: DiskOperation): DiskResult {
+    const result = this.#change(operation);
+    if (result.ok && operation.type !== "append") this.listener?.performed(operation);
+    return result;
+  }
+
+  #change(operation: DiskOperation): DiskResult {
     switch (operation.type) {
       case "create":
         return this.#create(operation.file);

@@ -13,6 +13,7 @@ import {
 import { RebuiltCatalog, type StoreInventory } from "../../../engine/protocol/gen/recoverypb.ts";
 import { view } from "../../../engine/store/query.ts";
 import { RECORDS_START, REPLICAS_START, inventoryPage } from "../../../engine/store/inventory.ts";
+import { forgetPlacementCopies } from "../../checkers/durability/quorums.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
 import { readClock, stepWall } from "../../clock/clock.ts";
 import { orderLeader } from "../../cluster/admin.ts";
@@ -118,6 +119,7 @@ function eraseMembers(world: World, random: Random): void {
 export function forgetPlacementGroup(world: World): void {
   groupChecker(world).groups.delete(0);
   publishedOf(world).groups.delete(0);
+  forgetPlacementCopies(world);
   // Its terms are used again.
   storeLimitDebts(world).clear();
   const { events } = world.queue;

@@ -1,0 +1,64 @@
+/** Decides whether a disk alone can rebuild a group's data up to an entry. */
+import { decodeMeta } from "../../../engine/region/meta.ts";
+import { INITIAL_INDEX } from "../../../engine/region/split.ts";
+import { isSameIngestion } from "../../../engine/storage/lsm/staged.ts";
+import type { World } from "../../kernel/world.ts";
+import { type EntryId, historiesOf } from "./acknowledged.ts";
+import { SyncedFiles, pendingSnapshot, storedIndex } from "./synced-files.ts";
+import { termIn } from "./synced-log.ts";
+
+/**
+ * Says what the disk lacks, or returns undefined if it has a copy. With `isLogEnough` it judges
+ * only the log, for a replica whose data a fault has damaged.
+ */
+export function lackOfCopy(
+  world: World,
+  files: SyncedFiles,
+  group: number,
+  { index, term }: EntryId,
+  isLogEnough: boolean = false,
+): string | undefined {
+  const log = files.logs.get(group);
+  if (log?.tombstone !== undefined) return "has destroyed its replica";
+  let stored = log === undefined ? 0 : storedIndex(files, group);
+  if (stored === 0 && group !== 0) {
+    const lack = isLogEnough ? undefined : lackOfParent(world, files, group);
+    if (lack !== undefined) return lack;
+    stored = INITIAL_INDEX;
+  }
+  // By log matching, the last entry stands for all before it.
+  if (stored < index && termIn(log, index) !== term) return "has not synced the entry";
+  if (isLogEnough) return undefined;
+  if (files.manifest.quarantined.has(group) && pendingSnapshot(files, group) === undefined)
+    return "has quarantined its replica";
+  const dependencies = historiesOf(world).groups.get(group)?.dependencies ?? [];
+  for (let at = dependencies.length - 1; at >= 0 && dependencies[at]!.index > stored; at--) {
+    const needed = dependencies[at]!;
+    if (needed.index > index) continue;
+    if ("tables" in needed) {
+      if (!files.manifest.staged.some((staged) => isSameIngestion(staged, needed.tables)))
+        return `lacks the tables of entry ${needed.index}`;
+    } else if (sourceIndex(world, files, needed.source, group) < needed.preparedAt)
+      return `lacks the data of region ${needed.source}, which entry ${needed.index} merges`;
+  }
+  return undefined;
+}
+
+/** Until its first flush, a new region exists only through a replay of its parent's split. */
+function lackOfParent(world: World, files: SyncedFiles, region: number): string | undefined {
+  const split = historiesOf(world).splits.get(region);
+  if (split === undefined) return "has no data";
+  const lack =
+    storedIndex(files, split.parent) >= split.index
+      ? "has kept only the other part"
+      : lackOfCopy(world, files, split.parent, split);
+  return lack && `cannot repeat the split of region ${split.parent}, because it ${lack}`;
+}
+
+/** The data of a destroyed source stays only if its tombstone names the target. */
+function sourceIndex(world: World, files: SyncedFiles, source: number, target: number): number {
+  const tombstone = files.logs.get(source)?.tombstone;
+  const meta = tombstone && decodeMeta(tombstone, world.wire);
+  const isCleared = meta?.type === "tombstone" && meta.tombstone.mergedInto !== target;
+  return isCleared ? 0 : storedIndex(files, source);
+}

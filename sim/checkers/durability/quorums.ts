@@ -1,0 +1,161 @@
+/**
+ * Every quorum of a group's voters has a disk that can rebuild all acknowledged writes. This is
+ * checked whenever an entry is first applied, and after each disk operation that takes something
+ * away. Only a disk that a fault has erased or damaged counts for more than it holds.
+ */
+import { PeerId } from "../../../engine/base/ids.ts";
+import { memberOf } from "../../../engine/placement/catalog/peers.ts";
+import type { Configuration, RaftMessage } from "../../../engine/raft/types.ts";
+import { peerById } from "../../../engine/region/descriptor.ts";
+import { INITIAL_INDEX } from "../../../engine/region/split.ts";
+import type { DiskOperation } from "../../../engine/storage/disk.ts";
+import { isGivenUp, wasDamagedSince } from "../../cluster/injected-damage.ts";
+import { PLACEMENT_CHANGED, RAFT_MESSAGE_PRODUCED, REPLICAS_CHANGED, REPLICA_CHANGED, STORE_STEPPED } from "../../kernel/events.ts";
+import { type PerRun, emit, eventType, on, perRun } from "../../kernel/run-state.ts";
+import type { Machine, World } from "../../kernel/world.ts";
+import { verify } from "../published/step.ts";
+import { type CheckName, checkName, passed, skipped, violated } from "../verdict.ts";
+import { type Acknowledged, groupName, historiesOf, noteMember, noteReplica } from "./acknowledged.ts";
+import { lackOfCopy } from "./copies.ts";
+import { isNeeded, recoveryProblem } from "./recoverable.ts";
+import { SyncedFiles } from "./synced-files.ts";
+
+export const DURABLE_COPIES: CheckName = checkName("durable copies");
+
+interface Disks {
+  readonly present: Map<Machine, SyncedFiles>;
+  /** What erased disks held at last. */
+  lost: SyncedFiles[];
+  /** The groups with a quorum whose only copy a fault has destroyed. */
+  readonly excused: Set<number>;
+}
+
+const disksOf: PerRun<Disks> = perRun(() => ({ present: new Map(), lost: [], excused: new Set() }));
+
+/** Whether the group has yet to make up for a copy that a fault has destroyed. */
+export const lacksCopyByFault = (world: World, group: number): boolean =>
+  disksOf(world).excused.has(group);
+
+export function watchDurableCopies(world: World): void {
+  const advanced: Acknowledged[] = [];
+  const checkAdvanced = (): void => {
+    while (advanced.length > 0) checkQuorums(world, advanced.pop()!);
+  };
+  on(world, REPLICAS_CHANGED, (_, machine) => watchDisk(world, machine));
+  on(world, REPLICA_CHANGED, (_world, _machine, before, replica) => {
+    const group = before?.applied === replica.applied ? undefined : noteReplica(world, replica);
+    if (group !== undefined) advanced.push(group);
+  });
+  // A new region can be judged only when its parent's change in the same step is known.
+  on(world, STORE_STEPPED, checkAdvanced);
+  on(world, PLACEMENT_CHANGED, (_, machine, state) => {
+    watchDisk(world, machine);
+    const group = noteMember(world, state);
+    if (group !== undefined) checkQuorums(world, group);
+  });
+  on(world, RAFT_MESSAGE_PRODUCED, checkResponse);
+  on(world, DISK_CHANGED, checkOperation);
+}
+
+/** The operator has replaced the directories of all members, so PD begins another history. */
+export function forgetPlacementCopies(world: World): void {
+  const disks = disksOf(world);
+  disks.lost = disks.lost.filter(({ machine }) => machine.kind === "store");
+  historiesOf(world).groups.delete(0);
+}
+
+const DISK_CHANGED = eventType<[files: SyncedFiles, operation: DiskOperation]>();
+
+function watchDisk(world: World, machine: Machine): void {
+  const disks = disksOf(world);
+  if (disks.present.has(machine)) return;
+  let files = new SyncedFiles(machine, world.wire);
+  disks.present.set(machine, files);
+  machine.disk.listener = {
+    performed: (operation) => emit(world, DISK_CHANGED, files, operation),
+    replaced() {
+      disks.lost.push(files);
+      disks.present.set(machine, (files = new SyncedFiles(machine, world.wire)));
+    },
+  };
+}
+
+function checkOperation(world: World, files: SyncedFiles, operation: DiskOperation): void {
+  const { machine } = files;
+  const { type } = operation;
+  const deletes = type === "remove" || type === "create" || type === "truncate";
+  if (!files.update(operation) && !(deletes && isNeeded(files, operation.file, world.wire))) return;
+  verify({ world, machine }, DURABLE_COPIES, recoveryProblem(files, world.wire));
+  for (const group of historiesOf(world).groups.values())
+    if ((group.group === 0) === (machine.kind === "placement")) checkQuorums(world, group);
+}
+
+/** A peer syncs a vote or an entry before it says that it has it. */
+function checkResponse(
+  world: World,
+  machine: Machine,
+  group: number,
+  _from: PeerId,
+  to: PeerId,
+  message: RaftMessage,
+): void {
+  const isVote = message.type === "vote_response" && message.granted && !message.pre;
+  const isAck = message.type === "append_response" && !message.rejected;
+  const files = isVote || isAck ? disksOf(world).present.get(machine) : undefined;
+  if (files === undefined) return;
+  const log = files.logs.get(group);
+  const { term = 0, vote = 0 } = log?.hardState?.value ?? {};
+  // The leader of a later term may have replaced what the response is about.
+  if (term > message.term) return;
+  const last = Math.max(group && INITIAL_INDEX, log ? log.base + log.entries.length : 0);
+  if (isAck ? message.index <= last : term === message.term && vote === to) return;
+  const what = isAck ? `acknowledges entry ${message.index}` : `votes in term ${message.term}`;
+  verify({ world, machine }, DURABLE_COPIES, `${what} before that is synced`, group);
+}
+
+function checkQuorums(world: World, acknowledged: Acknowledged): void {
+  const { group, index, region, configuration, event } = acknowledged;
+  const { ended, splits } = historiesOf(world);
+  const { present, lost, excused } = disksOf(world);
+  excused.delete(group);
+  // The first region, and one that unsafe recovery creates, have acknowledged nothing yet.
+  if (ended.has(group) || (region && index <= INITIAL_INDEX && !splits.has(group))) return;
+  const isOf = (voter: PeerId, { machine, owner }: SyncedFiles): boolean =>
+    region === undefined
+      ? machine.kind === "placement" && owner === memberOf(voter)
+      : machine.kind === "store" && owner === peerById(region, voter)?.storeId;
+  const hasCopy = (voter: PeerId): boolean => {
+    for (const files of present.values())
+      if (isOf(voter, files)) return lackOfCopy(world, files, group, acknowledged) === undefined;
+    return false;
+  };
+  if (isInEveryQuorum(configuration, hasCopy)) return passed(world, DURABLE_COPIES);
+  if (region !== undefined && isGivenUp(world, region))
+    return skipped(world, DURABLE_COPIES, "the operator has ordered an unsafe recovery");
+  const disks = [...present.values(), ...lost];
+  const lackOf = (files: SyncedFiles): string | undefined => {
+    const isDamaged = region !== undefined && wasDamagedSince(world, files.owner, region, event);
+    return lackOfCopy(world, files, group, acknowledged, isDamaged);
+  };
+  const hadCopy = (voter: PeerId): boolean =>
+    disks.some((files) => isOf(voter, files) && lackOf(files) === undefined);
+  if (isInEveryQuorum(configuration, hadCopy)) {
+    excused.add(group);
+    return skipped(world, DURABLE_COPIES, "a fault has destroyed a copy");
+  }
+  const voters = [...new Set([...configuration.voters, ...configuration.outgoing])];
+  const own = disks.filter((files) => voters.some((voter) => isOf(voter, files)));
+  const causes = own.map((files) => `${files.machine.name} ${lackOf(files) ?? "has a copy"}`);
+  const text = `a quorum of the ${voters.length} voters of ${groupName(group)} cannot rebuild it up to the applied entry ${index}: ${causes.join("; ")}`;
+  violated(world, DURABLE_COPIES, text, { nodes: own.map(({ machine }) => machine.name), group });
+}
+
+/** The voters without a copy must not form a quorum. It does not use the engine's arithmetic. */
+function isInEveryQuorum(
+  { voters, outgoing }: Configuration,
+  hasCopy: (voter: PeerId) => boolean,
+): boolean {
+  const blocks = (some: readonly PeerId[]): boolean =>
+    some.length > 0 && 2 * some.filter(hasCopy).length >= some.length;
+  return blocks(voters) || blocks(outgoing);
+}
