@@ -25,6 +25,7 @@ import { lateCalls } from "./late-calls.ts";
 import { lateCollections } from "./late-collections.ts";
 import { lateHandovers } from "./late-handovers.ts";
 import { lateRemovals } from "./late-removals.ts";
+import { lostServers } from "./lost-servers.ts";
 import { sharedHosts } from "./shared-hosts.ts";
 import { lostDisks } from "./lost-disks.ts";
 import { lostMembers } from "./lost-members.ts";
@@ -101,6 +102,7 @@ export const SCENARIOS: readonly Scenario[] = [
   replicaRepair,
   lostDisks,
   lostMembers,
+  lostServers,
   joiningMembers,
   rollingUpgrade,
   mixedLevels,
@@ -189,6 +191,7 @@ const FEATURES = [
 export const DEFAULT_BATCH: readonly Scenario[] = [
   swarm,
   ...PART_SCENARIOS,
+  lostServers,
   hotKeys,
   ...SCENARIOS.filter(({ name }) => FEATURES.includes(name)),
   badReads,

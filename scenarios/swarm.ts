@@ -60,6 +60,8 @@ const EVERYTHING: readonly Fault[] = [
   { type: "reconfigure", of: "servers", chance, every: [500, 5000], lasts: [20, 1000] },
   { type: "wipe", regardless: false, chance, every: [2000, 10_000], lasts: [100, 2000] },
   { type: "log_rot", chance, every: [2000, 10_000], lasts: [100, 2000] },
+  { type: "lose_server", chance: chance / 3, every: [8000, 30_000], lasts: [1, 1] },
+  { type: "lose_in_transition", chance, every: [3000, 12_000], lasts: [100, 2000] },
   { type: "pause", of: "servers", chance, every: [500, 5000], lasts: [50, 4000] },
   { type: "long_pause", chance: 50_000, every: [200, 5000], lasts: [1, 1] },
   { type: "crash_loop", chance: 150_000, every: [2000, 10_000], lasts: [1000, 6000] },
@@ -141,7 +143,7 @@ export const withForeignFaults = (scenario: Scenario): Scenario => ({
 });
 
 /** They destroy data or remove stores on the assumption that the rest of the cluster stays. */
-const UNFIT_FOR_DISASTERS: readonly Fault["type"][] = ["wipe", "log_rot", "damage", "drain_store"];
+const UNFIT_FOR_DISASTERS: readonly Fault["type"][] = ["wipe", "log_rot", "lose_server", "lose_in_transition", "damage", "drain_store"];
 
 /** The disaster of a dedicated scenario, with its clients, under the swarm's faults and limits. */
 const withDisasterOf = (

@@ -7,7 +7,7 @@ import { NO_WORKLOAD, type Workload } from "../sim/workloads/spec.ts";
 import type { Fault } from "../sim/faults/fault-event.ts";
 import { WORKLOAD } from "./common.ts";
 
-const often = (
+export const often = (
   every: Span,
   lasts: Span = [1, 1],
 ): Pick<Fault, "chance" | "steady" | "every" | "lasts"> => ({

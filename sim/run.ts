@@ -4,6 +4,7 @@
  * clients saw.
  */
 import { build, type Built, DEFAULT_OPTIONS, type Options } from "./build.ts";
+import { withheldFaults } from "./cluster/fault-limits.ts";
 import { isOver } from "./kernel/loop.ts";
 import { runPart } from "./parts/part.ts";
 import type { Drain, World } from "./kernel/world.ts";
@@ -70,6 +71,8 @@ export interface RunResult {
   readonly checks: ReadonlyMap<string, number>;
   /** By `CHECK: reason`, how often a check could not judge. */
   readonly skips: ReadonlyMap<string, number>;
+  /** By `FAULT: reason`, how often a fault was withheld. */
+  readonly withheld: ReadonlyMap<string, number>;
   /** How often each coverage point was reached (`coverage-points.ts`). */
   readonly marks: ReadonlyMap<CoveragePoint, number>;
   readonly windows: WindowCounts;
@@ -199,6 +202,7 @@ function resultOf(
     operations: historyOf(world).counts,
     checks: world.checks.counts,
     skips: skipsOf(world),
+    withheld: withheldFaults(world),
     marks: coverageOf(world),
     windows: windowCounts(world),
     novelty: noveltyOf(world),

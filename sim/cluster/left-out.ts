@@ -1,7 +1,7 @@
 /** The servers that are not healed when the faults end. */
 import type { Machine, World } from "../kernel/world.ts";
 import { isCut } from "../network/network.ts";
-import { perRun } from "../kernel/run-state.ts";
+import { perRun, type PerRun } from "../kernel/run-state.ts";
 
 /** What is wrong permanently with a server that is left out. */
 export type PermanentFault =
@@ -44,3 +44,6 @@ export function linksOf(world: World, { node }: Machine): string {
   if (out && into) return "it is cut off";
   return out ? "it cannot send" : into ? "it cannot receive" : "";
 }
+
+/** The servers that a fault has taken away for good. They are always left out. */
+export const goneServers: PerRun<Set<Machine>> = perRun(() => new Set());

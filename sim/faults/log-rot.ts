@@ -15,11 +15,12 @@ import { TableCache } from "../../engine/storage/table/cache.ts";
 import * as engine from "../../engine/store/index.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import { readClock } from "../clock/clock.ts";
+import { isAlive } from "../kernel/inbox.ts";
 import { crash, loseDisk, startLater } from "../kernel/machines/process.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { below, pick, type Random } from "../base/random.ts";
 import { storeCalled } from "../cluster/targets.ts";
-import { wipeable } from "./wipes.ts";
+import { mayLose } from "../liveness/loss-budget.ts";
 import type { InjectedFault, TimedFault } from "./definition.ts";
 import { seconds } from "../base/trace/trace.ts";
 
@@ -45,7 +46,7 @@ export const LOG_ROT: TimedFault<{ readonly type: "log_rot" }, LogRot> = {
 };
 
 function drawLogRot(world: World, random: Random): LogRot | undefined {
-  const candidates = wipeable(world, false).flatMap((machine) => {
+  const candidates = world.stores.filter(isAlive).flatMap((machine) => {
     const places = placesOf(machine);
     return places.length > 0 ? [{ machine, places }] : [];
   });
@@ -59,8 +60,8 @@ function drawLogRot(world: World, random: Random): LogRot | undefined {
 /** The store is back, empty, after `lastsUs`. */
 function rotLog(world: World, faultEvent: LogRot, lastsUs: number): InjectedFault | undefined {
   const machine = storeCalled(world, faultEvent.machine);
-  if (machine === undefined || !wipeable(world, false).includes(machine)) return undefined;
-  if (!isPlace(machine, faultEvent)) return undefined;
+  if (machine === undefined || !isAlive(machine)) return undefined;
+  if (!isPlace(machine, faultEvent) || !mayLose(world, "log_rot", machine)) return undefined;
   crash(world, machine, "process");
   // What was under way in the crash may have taken the file away, or be in it and not synced.
   if (isPlace(machine, faultEvent) && machine.disk.synced(faultEvent.file)) {

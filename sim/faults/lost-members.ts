@@ -5,9 +5,8 @@
  */
 import type { StoreId } from "../../engine/base/ids.ts";
 import { memberOf, type MemberPeer } from "../../engine/placement/catalog/peers.ts";
-import { keepsQuorums } from "../liveness/core.ts";
+import { mayLose } from "../liveness/loss-budget.ts";
 import { hasPeer } from "../liveness/members.ts";
-import { isAlive } from "../kernel/inbox.ts";
 import { crash, startLater } from "../kernel/machines/process.ts";
 import type { PlacementMachine, World } from "../kernel/world.ts";
 import { between, pick } from "../base/random.ts";
@@ -44,9 +43,9 @@ export const WIPE_MEMBER: TimedFault<{ readonly type: "wipe_member" }, MemberWip
   /** The member restarts with an empty disk after `lastsUs`. */
   inject(world, faultEvent, lastsUs) {
     const machine = wipeable(world).find(({ name }) => name === faultEvent.machine);
-    if (machine === undefined) return undefined;
+    if (machine === undefined || !mayLose(world, "wipe_member", machine)) return undefined;
     const leader = leaderOf(world);
-    if (world.knobs.founders === 0 || leader === undefined) {
+    if (world.knobs.founders === 0 || leader === undefined || machine.state?.joining !== undefined) {
       erase(world, machine, faultEvent, lastsUs);
       return { end: undefined };
     }
@@ -55,7 +54,7 @@ export const WIPE_MEMBER: TimedFault<{ readonly type: "wipe_member" }, MemberWip
     machine.losses.push({
       timeUs: world.timeUs,
       store: 0 as StoreId,
-      incarnation: Infinity,
+      incarnation: ALL_INCARNATIONS,
       why: "it was removed",
     });
     const run = (): void => {
@@ -71,18 +70,28 @@ export const WIPE_MEMBER: TimedFault<{ readonly type: "wipe_member" }, MemberWip
   install: (world) => on(world, AWAITING_CONVERGENCE, replaceLostMembers),
 };
 
-function erase(
-  world: World,
-  machine: PlacementMachine,
-  faultEvent: MemberWipe,
-  lastsUs: number,
-): void {
+/** Marks the loss of a member that the operator is removing: no later start of it counts either. */
+const ALL_INCARNATIONS = Infinity;
+
+export const isBeingRemoved = ({ losses }: PlacementMachine): boolean =>
+  losses.at(-1)?.incarnation === ALL_INCARNATIONS;
+
+export function loseMemberDisk(world: World, machine: PlacementMachine): void {
   if (world.knobs.founders > 0) machine.config = withJoin(machine.config);
   crash(world, machine, "power");
   machine.disk.erase();
   const { incarnation } = machine;
   const why = "its disk was lost";
   machine.losses.push({ timeUs: world.timeUs, store: 0 as StoreId, incarnation, why });
+}
+
+function erase(
+  world: World,
+  machine: PlacementMachine,
+  faultEvent: MemberWipe,
+  lastsUs: number,
+): void {
+  loseMemberDisk(world, machine);
   startLater(world, machine, lastsUs);
   const tell = (): void => {
     if (!isReplaced(world, machine)) later(world, AGAIN_US, "operator", tell);
@@ -96,13 +105,11 @@ const AGAIN_US = 1_000_000;
 const wipeable = (world: World): readonly PlacementMachine[] =>
   world.members.filter(
     (machine) =>
-      isAlive(machine) &&
-      machine.losses.at(-1)?.incarnation !== Infinity &&
+      machine.status !== "broken" &&
+      !isBeingRemoved(machine) &&
       // No member can join before the feature level has risen, which needs all founders.
       (world.knobs.founders === 0 ||
-        allows(machine.state?.catalog.level ?? 0, "placement_membership")) &&
-      machine.state?.joining === undefined &&
-      keepsQuorums(world, new Set([machine])),
+        allows(machine.state?.catalog.level ?? 0, "placement_membership")),
   );
 
 /**

@@ -1,6 +1,7 @@
 /** An administrator merges a region into a neighbour, whatever their sizes. */
 import { all, byId } from "../../engine/placement/catalog/registry.ts";
 import { arrangementOf } from "../../engine/placement/schedule/operators/operator.ts";
+import { withheld } from "../cluster/fault-limits.ts";
 import type { World } from "../kernel/world.ts";
 import { below, chance, type Random } from "../base/random.ts";
 import { isMostlyWell } from "../liveness/damage-budget.ts";
@@ -40,8 +41,9 @@ export function orderMerge(
   const registry = leader?.state?.leadership?.registry;
   const info = registry === undefined ? undefined : byId(registry, target);
   // The source moves to the target's stores, which must keep a majority of undamaged copies.
-  if (leader === undefined || info === undefined || !isMostlyWell(world, arrangementOf(info)))
-    return undefined;
+  if (leader === undefined || info === undefined) return undefined;
+  if (!isMostlyWell(world, arrangementOf(info)))
+    return withheld(world, "merge_region", "faults have struck half of the target's stores");
   order(world, leader, {
     type: "add_operator",
     region: source,

@@ -11,7 +11,7 @@ import { isRequestFault } from "./requests.ts";
 import { later } from "../cluster/later.ts";
 import { injectFault, type Fault, definitionOf, type AnyTimedFault } from "./fault-event.ts";
 import { liveSites } from "../kernel/buggify.ts";
-import { faultLimits } from "../cluster/fault-limits.ts";
+import { faultLimits, withheld } from "../cluster/fault-limits.ts";
 
 /** How much more often than its scenario says a fault of this seed occurs, in quarters. */
 const FREQUENCIES: readonly (readonly [weight: number, quarters: number])[] = [
@@ -91,9 +91,10 @@ const drawUs = (span: Span, random: Random): number => between(random, span[0], 
 /** While a run waits for its clients to make progress (`safety-phase.ts`). */
 function isSuspended(world: World, fault: Fault): boolean {
   const { allowedFaults, quietUntilUs } = faultLimits(world);
-  return (
-    world.timeUs < quietUntilUs ||
-    allowedFaults === "none" ||
-    (allowedFaults === "mild" && definitionOf(fault).isMild?.(fault) !== true)
-  );
+  const isMild = definitionOf(fault).isMild?.(fault) === true;
+  if (world.timeUs < quietUntilUs) withheld(world, "any", "a long pause is in progress");
+  else if (allowedFaults === "none" || (allowedFaults === "mild" && !isMild))
+    withheld(world, "any", "the run waits for operations to succeed");
+  else return false;
+  return true;
 }

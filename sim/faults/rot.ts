@@ -2,6 +2,7 @@
  * Damage to tables at rest: a bit flips, a sector cannot be read any more, a write lands in another
  * table than its own. Which store may be hit is for the damage budget to say.
  */
+import { withheld } from "../cluster/fault-limits.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { below, chance, pick, type Random } from "../base/random.ts";
 import type { FileName } from "../../engine/storage/disk.ts";
@@ -57,7 +58,9 @@ export function drawDamage(
   regardless: boolean,
   random: Random,
 ): DamageFaultEvent | undefined {
-  const candidates = damageable(world, regardless).flatMap((machine) => {
+  const stores = damageable(world, regardless);
+  if (stores.length === 0) return withheld(world, "damage", "no running store has a copy to spare");
+  const candidates = stores.flatMap((machine) => {
     const files = wholeFilesOf(machine);
     return files.length > 0 ? [{ machine, files }] : [];
   });

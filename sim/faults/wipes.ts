@@ -4,12 +4,11 @@
  * place. Within the damage budget each region keeps a majority of whole copies without it; beyond,
  * data may be lost, and the run must then be able to say which (`exemptions/exemption.ts`).
  */
-import { keepsQuorums } from "../liveness/core.ts";
-import { isAlive } from "../kernel/inbox.ts";
 import { loseDisk, startLater } from "../kernel/machines/process.ts";
-import type { StoreMachine, World } from "../kernel/world.ts";
+import type { World } from "../kernel/world.ts";
 import { pick } from "../base/random.ts";
 import { storeCalled } from "../cluster/targets.ts";
+import { mayLose } from "../liveness/loss-budget.ts";
 import type { InjectedFault, TimedFault } from "./definition.ts";
 import { seconds } from "../base/trace/trace.ts";
 
@@ -28,11 +27,7 @@ interface WipeSpec {
 export const WIPE: TimedFault<WipeSpec, Wipe> = {
   types: ["wipe"],
   events: { wipe: { machine: "text", regardless: "flag" } },
-  draw(world, random, { regardless }) {
-    const candidates = wipeable(world, regardless);
-    if (candidates.length === 0) return undefined;
-    return { type: "wipe", machine: pick(random, candidates).name, regardless };
-  },
+  draw: (world, random, { regardless }) => ({ type: "wipe", machine: pick(random, world.stores).name, regardless }),
   inject: wipe,
   describe: (event, lastsUs) =>
     `${event.machine} loses its disk and comes back empty in ${seconds(lastsUs)}`,
@@ -42,16 +37,9 @@ export const WIPE: TimedFault<WipeSpec, Wipe> = {
 /** It is back, empty, after `lastsUs`. */
 export function wipe(world: World, faultEvent: Wipe, lastsUs: number): InjectedFault | undefined {
   const machine = storeCalled(world, faultEvent.machine);
-  if (machine === undefined || !wipeable(world, faultEvent.regardless).includes(machine)) {
-    return undefined;
-  }
+  if (machine === undefined || machine.status === "broken") return undefined;
+  if (!faultEvent.regardless && !mayLose(world, "wipe", machine)) return undefined;
   loseDisk(world, machine);
   startLater(world, machine, lastsUs);
   return { end: undefined };
 }
-
-/** The stores that may lose their disks. */
-export const wipeable = (world: World, regardless: boolean): readonly StoreMachine[] =>
-  world.stores.filter(
-    (machine) => isAlive(machine) && (regardless || keepsQuorums(world, new Set([machine]))),
-  );

@@ -1,8 +1,10 @@
 /** Which members a region has or is about to have, by what all its replicas know together. */
+import { PeerId } from "../../engine/base/ids.ts";
 import { confVerOf } from "../../engine/placement/catalog/registry.ts";
+import type { Arrangement } from "../../engine/placement/schedule/operators/operator.ts";
 import type { Configuration } from "../../engine/raft/types.ts";
 import { isInitialized } from "../../engine/region/descriptor.ts";
-import type { Replica } from "../../engine/region/replica.ts";
+import { type Replica, storeOf } from "../../engine/region/replica.ts";
 import type { Placed } from "../cluster/replicas.ts";
 
 /** Those that may be in force. A restart forgets what was applied, but not what is in the log. */
@@ -24,4 +26,15 @@ export function latestOf(placed: readonly Placed[]): readonly Replica[] {
     .filter(({ region }) => isInitialized(region));
   const latest = Math.max(...replicas.map(({ region }) => confVerOf(region)));
   return replicas.filter(({ region }) => confVerOf(region) === latest);
+}
+
+/** Those configurations by store ids. A joint one gives two; an unknown store is -1. */
+export function arrangementsOf(placed: readonly Placed[]): readonly Arrangement[] {
+  const storesOf = (peers: readonly PeerId[]): number[] =>
+    peers.map((peer) => placed.flatMap(({ replica }) => storeOf(replica, peer) ?? [])[0] ?? -1);
+  return configurationsOf(placed).flatMap(({ voters, outgoing, learners, learnersNext }) => [
+    // A learner that no descriptor lists yet cannot be promoted before its store has answered.
+    { voters: storesOf(voters), learners: storesOf([...learners, ...learnersNext]).filter((id) => id > 0) },
+    ...(outgoing.length > 0 ? [{ voters: storesOf(outgoing), learners: [] }] : []),
+  ]);
 }

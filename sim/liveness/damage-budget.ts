@@ -1,15 +1,15 @@
 /**
  * Limits disk damage to what the engine must survive. A store is *sick* until its damaged files are
- * gone and no replica waits for a snapshot. Each region keeps a majority of complete voters on
+ * gone and no replica waits for a snapshot. Each region keeps a majority of voters on
  * healthy stores, also after any pending membership change or reduction of the replica count.
  */
-import { quorumValue } from "../../engine/raft/quorum.ts";
 import { isInitialized } from "../../engine/region/descriptor.ts";
 import type { Arrangement } from "../../engine/placement/schedule/operators/operator.ts";
-import { configurationsOf } from "./configurations.ts";
+import { lacksCopyByFault } from "../checkers/durability/quorums.ts";
+import { arrangementsOf } from "./configurations.ts";
 import { pendingChangesOf } from "./pending-changes.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
-import { type Placed, placedReplicas, replicasOf } from "../cluster/replicas.ts";
+import { placedReplicas, replicasOf } from "../cluster/replicas.ts";
 import { faultLimits } from "../cluster/fault-limits.ts";
 
 /** Stores that may be damaged now, or damaged further. */
@@ -25,10 +25,10 @@ export function expendable(world: World): readonly StoreMachine[] {
       2 * struck.size < faultLimits(world).fewestReplicas &&
       replicas.length > 0 &&
       replicas.every(
-        (replica) =>
-          survives(regions.get(replica.region.id) ?? [], struck) &&
-          (pendingChanges.get(replica.region.id) ?? []).every((pendingChange) =>
-            isMostlyWell(world, pendingChange, struck),
+        ({ region: { id } }) =>
+          (sick.has(machine) || !lacksCopyByFault(world, id)) &&
+          [...arrangementsOf(regions.get(id) ?? []), ...(pendingChanges.get(id) ?? [])].every(
+            (arrangement) => isMostlyWell(world, arrangement, struck),
           ),
       )
     );
@@ -48,20 +48,13 @@ export function isMostlyWell(
   return 2 * well.length > voters.length;
 }
 
-/** True if the store has unrepaired damage. */
+/**
+ * True if the store has unrepaired damage. A quarantine that no fault explains has failed the run
+ * (`checkers/out-of-service.ts`). The whole store counts, because PD may move any region there, and
+ * a compaction of a damaged table concerns every region in its range.
+ */
 export function isSick(machine: StoreMachine): boolean {
   const { disk } = machine;
   if (disk.goesAstray || disk.damaged().length > 0) return true;
   return replicasOf(machine).some(({ damaged }) => damaged !== undefined);
-}
-
-/** Whether a region keeps majorities of whole copies without the stores in `sick`. */
-function survives(placed: readonly Placed[], sick: ReadonlySet<StoreMachine>): boolean {
-  const whole = placed
-    .filter(({ machine }) => machine.state !== undefined && !sick.has(machine))
-    .filter(({ replica }) => isInitialized(replica.region))
-    .map(({ replica }) => replica.peer.id);
-  return configurationsOf(placed).every(
-    (configuration) => quorumValue(configuration, (voter) => Number(whole.includes(voter))) > 0,
-  );
 }

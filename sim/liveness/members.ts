@@ -5,7 +5,11 @@ import type { PlacementMachine, World } from "../kernel/world.ts";
 import { committedConfiguration } from "./exemptions/lost-quorum.ts";
 import { groupChecker } from "../checkers/group.ts";
 
-/** The voters that have not lost their disks since. None before the cluster is founded. */
+/**
+ * The voters that have not lost their disks since. None before the cluster is founded. PD cannot
+ * shorten this list to avoid a fault: a voter leaves only on an order, and convergence requires
+ * that each member gets its vote.
+ */
 export function wholeMembers(world: World): readonly PlacementMachine[] {
   const group = groupChecker(world).groups.get(0);
   const voters = (group && committedConfiguration(group)?.voters) ?? [];

@@ -1,4 +1,5 @@
 /** An administrator's commands that move leaders and peers. Each returns whether it was sent. */
+import { withheld } from "../cluster/fault-limits.ts";
 import type { World } from "../kernel/world.ts";
 import { isMostlyWell } from "../liveness/damage-budget.ts";
 import { storeCalled } from "../cluster/targets.ts";
@@ -39,7 +40,10 @@ export function rearrange(world: World, { region, voters, learners }: Rearrangem
   const wanted = { voters: ids(voters), learners: ids(learners) };
   if (leader === undefined || wanted.voters.length === 0) return false;
   // Otherwise only copies with undetected damage might remain.
-  if (!isMostlyWell(world, wanted)) return false;
+  if (!isMostlyWell(world, wanted)) {
+    withheld(world, "rearrange_region", "faults have struck half of the target's stores");
+    return false;
+  }
   order(world, leader, { type: "rearrange_region", region, ...wanted });
   return true;
 }

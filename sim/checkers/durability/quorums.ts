@@ -118,8 +118,8 @@ function checkQuorums(world: World, acknowledged: Acknowledged): void {
   const { ended, splits } = historiesOf(world);
   const { present, lost, excused } = disksOf(world);
   excused.delete(group);
-  // The first region, and one that unsafe recovery creates, have acknowledged nothing yet.
-  if (ended.has(group) || (region && index <= INITIAL_INDEX && !splits.has(group))) return;
+  // One server writes a group's initial state. It holds acknowledged writes only after a split.
+  if (ended.has(group) || (index <= (region ? INITIAL_INDEX : 1) && !splits.has(group))) return;
   const isOf = (voter: PeerId, { machine, owner }: SyncedFiles): boolean =>
     region === undefined
       ? machine.kind === "placement" && owner === memberOf(voter)

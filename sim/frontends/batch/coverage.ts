@@ -43,15 +43,23 @@ export const undecidedText = (histories: number): string =>
     ? ""
     : `${formatNumber(histories)} key histories exceeded the linearizability search budget\n`;
 
-/** How often checks returned without judging: the `most` frequent reasons. */
-export function skipsText(
-  skips: Iterable<readonly [string, number]>,
-  most: number = Infinity,
-): string {
+type Reasons = Iterable<readonly [reason: string, times: number]>;
+
+/** How often checks returned without judging: the `most` frequent reasons, and the total. */
+export const skipsText = (skips: Reasons, most: number = Infinity): string =>
+  reasonsTable("checks that were excused or could not judge", skips, most);
+
+/** The same for faults that were due and were not injected. */
+export const withheldText = (faults: Reasons, most: number = Infinity): string =>
+  reasonsTable("faults that were withheld", faults, most);
+
+function reasonsTable(heading: string, reasons: Reasons, most: number): string {
   const sum = new Map<string, number>();
-  for (const [reason, times] of skips) sum.set(reason, (sum.get(reason) ?? 0) + times);
-  const rows = [...sum].sort(([, a], [, b]) => b - a).slice(0, most);
-  return rows.length === 0 ? "" : formatTable(["checks that could not judge", "times"], rows);
+  for (const [reason, times] of reasons) sum.set(reason, (sum.get(reason) ?? 0) + times);
+  if (sum.size === 0) return "";
+  const rows = [...sum].sort(([, a], [, b]) => b - a);
+  const total = rows.reduce((all, [, times]) => all + times, 0);
+  return formatTable([heading, "times"], [...rows.slice(0, most), ["for any reason", total]]);
 }
 
 /** Says how many runs were stalled or extended (`safety-phase.ts`), if any were. */

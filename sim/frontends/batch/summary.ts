@@ -70,6 +70,8 @@ export interface Summary extends RunName, Progress {
   readonly marks: readonly (readonly [CoveragePoint, number])[];
   /** By `CHECK: reason`, how often a check could not judge. */
   readonly skips?: readonly (readonly [string, number])[];
+  /** By `FAULT: reason`, how often a fault was withheld. */
+  readonly withheld?: readonly (readonly [string, number])[];
   readonly windows?: WindowCounts;
   /** The first violated check, and what is wrong in words; empty where all passed. */
   readonly check: string;
@@ -96,6 +98,7 @@ export function summaryOf(job: Job, result: RunResult, wallSeconds: number): Sum
     undecided: result.undecided,
     marks: [...result.marks],
     skips: [...result.skips],
+    withheld: [...result.withheld],
     windows: result.windows,
     ...(job.novelty === true ? { novelty: [...result.novelty] } : {}),
     ...(job.tally === true ? { tally: tallyOf(result) } : {}),

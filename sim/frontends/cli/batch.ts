@@ -2,15 +2,7 @@
 import { wholeRun } from "../../base/decisions/schedule.ts";
 import { type Host, refuse } from "../batch/host.ts";
 import { type Job, replayCommand, type Summary } from "../batch/summary.ts";
-import {
-  coverageJson,
-  coverageText,
-  skipsText,
-  coverageCountsOf,
-  noveltyText,
-  stalledText,
-  undecidedText,
-} from "../batch/coverage.ts";
+import { coverageJson, coverageText, skipsText, coverageCountsOf, noveltyText, stalledText, undecidedText, withheldText } from "../batch/coverage.ts";
 import { repeat, run } from "../batch/determinism.ts";
 import { clearLine, progressOf } from "../batch/progress.ts";
 import { formatTable } from "../batch/table.ts";
@@ -43,7 +35,7 @@ function jobsOf({ first, last, scenarios, byReference, novelty }: Batch): readon
 }
 
 /** `--verbose` lists all reasons of a run, and `--json` those of a batch. */
-const SHOWN_SKIPS = 5;
+const SHOWN_REASONS = 8;
 
 /**
  * Runs a batch; gives the exit status: 0 where every run passed, else 1. `report` may print more
@@ -72,7 +64,9 @@ export async function runBatch(
   const ordered = summaries.sort((a, b) => placeOf(a) - placeOf(b));
   host.write(`\n${summaryTable(ordered, command.scenarios)}\n`);
   const skips = ordered.flatMap((one) => one.skips ?? []);
-  host.write(skipsText(skips, SHOWN_SKIPS));
+  host.write(skipsText(skips, SHOWN_REASONS));
+  const withheld = ordered.flatMap((one) => one.withheld ?? []);
+  host.write(withheldText(withheld, SHOWN_REASONS));
   host.write(featuresText(ordered.flatMap(({ features }) => featureTally(features))));
   host.write(stalledRuns(ordered));
   const undecided = ordered.reduce((sum, one) => sum + one.undecided, 0);

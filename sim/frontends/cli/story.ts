@@ -10,7 +10,7 @@ import type { Scenario } from "../../runs/scenario.ts";
 import { type Failure, signatureOf } from "../shrink/signature.ts";
 import { lastUndetermined, withShortSeries } from "../simulation/story.ts";
 import { formatLine, type Line } from "../../base/trace/trace.ts";
-import { skipsText, undecidedText } from "../batch/coverage.ts";
+import { skipsText, undecidedText, withheldText } from "../batch/coverage.ts";
 import { formatTable } from "../batch/table.ts";
 import { counted, displayName, operationName } from "../../base/labels.ts";
 import { featuresLine } from "../batch/features.ts";
@@ -90,7 +90,7 @@ function tellOperations(result: RunResult): string {
 function tellChecks(result: RunResult, verbose: boolean): string {
   const rows = [...result.checks].map(([check, count]) => [displayName(check), count] as const);
   const checks = verbose
-    ? formatTable(["checks", "times"], rows) + skipsText(result.skips)
+    ? formatTable(["checks", "times"], rows) + skipsText(result.skips) + withheldText(result.withheld)
     : `${counted(rows.length, "check")} ran (--verbose lists them)\n`;
   return checks + undecidedText(result.undecided);
 }

@@ -4,6 +4,7 @@ import { isJoint } from "../../../engine/raft/configuration.ts";
 import { configuration } from "../../../engine/raft/query.ts";
 import { isInitialized } from "../../../engine/region/descriptor.ts";
 import { pick } from "../../base/random.ts";
+import { dividedIngestion, loggedSplit } from "./bare-quorums.ts";
 import {
   addPeer,
   anyWork,
@@ -71,6 +72,7 @@ export const GENERATORS: Readonly<Record<string, Generator>> = {
     /vote/,
   ]),
   "missed split": missed(split),
+  "logged split": loggedSplit,
   "truncated log": missed(truncateLog),
   "snapshot in generation": stopAt(
     snapshot,
@@ -123,6 +125,7 @@ export const GENERATORS: Readonly<Record<string, Generator>> = {
   flashback: stopBefore(clients("upload", "flashback"), /^call KvFlashback/),
   "backup with later changes": changesAfterBackup,
   "staged upload": stopBefore(clients("upload"), /^ingest_(ack|release)/),
+  "divided ingestion": dividedIngestion,
   "slow subscriber": stopAt(
     clients("subscription", "transaction"),
     (_, { feeds }) => feeds.count > 0,

@@ -56,6 +56,8 @@ export class Cluster extends Stores {
   hasSlowReads = false;
   /** A damaged table or a drifting clock can disturb a store at any later time. */
   hasLastingFault = false;
+  /** This store never starts again. */
+  lost: Node | undefined;
   readonly #callers = this.nodes.map(() => new Map<Ticket, Caller>());
 
   get hasFailed(): boolean {

@@ -29,7 +29,7 @@ export type Test = (replica: Replica, state: StoreState) => boolean;
 
 export const APPENDS: RegExp = /^(append|heartbeat_request)/;
 const KEPT_TABLES_US = 10_100_000;
-const JOB_US = 600_000;
+export const JOB_US = 600_000;
 export const ELECTION_US = 4_500_000;
 
 function hold(
@@ -101,7 +101,7 @@ export const transfer: Generator = operator("transfer", "move");
 export const move: Generator = operator("move", "move");
 
 /** Changes the voters to those stores that `keeps` selects. */
-function changeVoters(run: Run, keeps: (node: Node) => boolean): boolean {
+export function changeVoters(run: Run, keeps: (node: Node) => boolean): boolean {
   const ids = run.cluster.nodes.filter(keeps).map(({ machine }) => machine.id);
   if (ids.length >= minVotersOf(run)) operate(run.cluster, run.range, moveTo(ids, [], true));
   return ids.length >= minVotersOf(run);

@@ -19,7 +19,7 @@ export function endFaults(cluster: Cluster): void {
     const { disk, state } = node.machine;
     disk.become(HEALTHY_DISK);
     if (state !== undefined && diskFailure(state) !== undefined) cluster.crash(node, "process", 0);
-    node.stoppedUntilUs = 0;
+    node.stoppedUntilUs = node === cluster.lost ? Infinity : 0;
   }
 }
 

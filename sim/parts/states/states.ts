@@ -28,6 +28,7 @@ import { ACTIONS, deliverSome } from "./faults.ts";
 import { runWithoutFaults } from "./first-attempts.ts";
 import { GENERATORS } from "./catalog.ts";
 import { expireSnapshots } from "./generators.ts";
+import { awaitClients, loseStore } from "./lost-store.ts";
 import { operate, RANGES } from "./placement.ts";
 import { checkRawHistories } from "./raw.ts";
 import { endFaults, recover } from "./recovery.ts";
@@ -35,6 +36,12 @@ import { type Run, startClient } from "./run.ts";
 
 /** The steps of one run are its states, its actions and its end. */
 const [RUNS, STATES, STEPS] = [5, 3, 12];
+/** Other states have the weight 1. */
+const WEIGHTS: Readonly<Record<string, number>> = {
+  "interrupted work": 4,
+  "logged split": 3,
+  "divided ingestion": 3,
+};
 const START_US = 30_000_000;
 /** Stores remember a restart, a request for a snapshot and a full disk for up to two seconds. */
 const QUIET_US = 2_200_000;
@@ -49,6 +56,7 @@ export function rareStates(world: World): PartRun {
   if (partSetting(world, "variants", false, [true, false, false]))
     for (const watch of VARIANTS) watch(world);
   const damageable = partSetting(world, "damages", false, [true, false]) ? nodes[2] : undefined;
+  const losesStore = partSetting(world, "losesStore", false, [true]);
   const actions = ACTIONS.map(
     (action) =>
       [
@@ -69,6 +77,8 @@ export function rareStates(world: World): PartRun {
       range: pickNamed(random, "range", prefer(RANGES, range), ({ key }) => key),
       node: pickNamed(random, "store", prefer(nodes, node), ({ machine }) => machine.name),
     };
+    if (number === RUNS * STEPS - 1 && losesStore && loseStore(run))
+      return ["lose a store", `${cluster.lost?.machine.name}, and the others lose power`];
     if (place === STEPS - 1)
       return endRun(run, number === RUNS * STEPS - 1 || below(random, 12) === 0);
     if (place < STATES && below(random, STATES) >= place) {
@@ -82,7 +92,8 @@ export function rareStates(world: World): PartRun {
     return [kind, text];
   };
   const finish = (): void => {
-    recover(cluster, 0);
+    const settle = (): void => (cluster.lost ? awaitClients(cluster) : recover(cluster, 0));
+    settle();
     for (const own of cluster.hasFailed ? [] : RANGES) {
       const run = {
         cluster,
@@ -94,7 +105,7 @@ export function rareStates(world: World): PartRun {
       for (const kind of ["audit", "raw read"] as const) startClient(run, kind);
       if (lastBackups(world).has(own.key)) startClient(run, "backup");
     }
-    recover(cluster, 0);
+    settle();
     checkRawHistories(world);
     emit(world, RUN_CONVERGED);
   };
@@ -107,7 +118,7 @@ function generate(run: Run): string {
   const name = pickNamed(
     run.random,
     "state",
-    Object.keys(GENERATORS).map((one) => [one === "interrupted work" ? 4 : 1, one]),
+    Object.keys(GENERATORS).map((one) => [WEIGHTS[one] ?? 1, one]),
   );
   // An operator of an earlier state would keep a new one waiting. Its orders stay in progress.
   run.cluster.pd.operators = [];

@@ -9,7 +9,7 @@ import { isJoined } from "../../../engine/store/query.ts";
 import { forgetStates, replicaChecker } from "../../checkers/replicas.ts";
 import { passed } from "../../checkers/verdict.ts";
 import type { SimulatedDisk } from "../../disk/disk.ts";
-import { keepsQuorums } from "../../liveness/core.ts";
+import { keepsQuorums } from "../../liveness/loss-budget.ts";
 import { crash, loseDisk, restart, startLater } from "../../kernel/machines/process.ts";
 import type { Machine, World } from "../../kernel/world.ts";
 import { between, pick, type Random } from "../../base/random.ts";

@@ -28,6 +28,8 @@ const EXCLUDED: ReadonlySet<Fault["type"]> = new Set([
   "clock_freeze",
   "wipe",
   "log_rot",
+  "lose_server",
+  "lose_in_transition",
 ]);
 
 export function drawsRestore({ decisions, knobs }: World, scenario: Scenario): boolean {

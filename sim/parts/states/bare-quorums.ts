@@ -1,0 +1,81 @@
+/** States in which only a bare quorum has some data, so that no copy of it may be given up. */
+import { below, pick, shuffled } from "../../base/random.ts";
+import { regionAt } from "../raft/placement.ts";
+import type { Node } from "../raft/stores.ts";
+import { runningClients } from "./clients.ts";
+import { restart, split, type Generator, ELECTION_US, JOB_US, awaitOperators, changeVoters, merge, removePeer, truncateLog } from "./generators.ts";
+import { RANGES } from "./placement.ts";
+import { endFaults } from "./recovery.ts";
+import { type Run, startClient } from "./run.ts";
+import type { Hold } from "./cluster.ts";
+
+/** Returns the leader and the two followers, after making them the region's only peers. */
+function threeVoters(run: Run): readonly [Node, Node, Node] | undefined {
+  const { cluster, range, random } = run;
+  // These states take many steps, which the holds of an earlier state would mostly prevent.
+  endFaults(cluster);
+  const lacksRange = (node: Node): number => Number(range.replicaOn(node) === undefined);
+  const nodes = shuffled(random, cluster.nodes)
+    .toSorted((a, b) => lacksRange(a) - lacksRange(b))
+    .slice(0, 3);
+  if (!changeVoters(run, (node) => nodes.includes(node)) || !awaitOperators(run)) return undefined;
+  const leader = range.leaderIn(cluster);
+  const [first, second] = nodes.filter((node) => node !== leader);
+  return leader && [leader, first!, second!];
+}
+
+/** Drops the messages to `node` for which `matches` holds at the time. */
+function drop({ cluster }: Run, node: Node, matches: Hold["matches"]): void {
+  cluster.holds.push({
+    matches: (one) => one.to === node && one.from !== undefined && matches(one),
+    drops: true,
+  });
+}
+
+/**
+ * One follower misses a split. The other logs it, but does not hear of the commit until the parent
+ * has truncated its log or removed it. Neither hears of the new region.
+ */
+export const loggedSplit: Generator = (outer) => {
+  // The last range stays in the parent.
+  const run = { ...outer, range: RANGES.at(-1)! };
+  const { cluster, range, random } = run;
+  endFaults(cluster);
+  const isNarrow = regionAt(cluster.pd, range.stored)?.startKey === range.stored;
+  if (isNarrow && !(merge(run) && awaitOperators(run))) return false;
+  const voters = threeVoters(run);
+  if (voters === undefined) return false;
+  const [leader, absent, logging] = voters;
+  const { id, startKey } = range.replicaOn(leader)!.region;
+  const isSplit = (node: Node): boolean => range.replicaOn(node)?.region.startKey !== startKey;
+  let isBack = false;
+  drop(run, absent, ({ region = id }) => region !== id || !isSplit(leader));
+  drop(run, logging, ({ region = id }) => isSplit(leader) && (region !== id || !isBack));
+  outer.node = run.node = logging;
+  if (!truncateLog({ ...run, node: absent }) || !split(run)) return false;
+  if (!cluster.runUntil((isIdle) => isIdle && isSplit(absent), ELECTION_US)) return false;
+  const isRemoved = below(random, 2) === 0 && removePeer(run);
+  if (!(isRemoved ? awaitOperators(run) : truncateLog(run))) return false;
+  if (below(random, 3) === 0) restart(run);
+  isBack = true;
+  return cluster.runUntil((isIdle) => isIdle && isSplit(logging), 2 * ELECTION_US);
+};
+
+/** One follower gets only the tables of an ingestion, and the other only its entry. */
+export const dividedIngestion: Generator = (run) => {
+  const voters = threeVoters(run);
+  if (voters === undefined) return false;
+  const [leader, staging, logging] = voters;
+  const isProposed = (): boolean =>
+    leader.machine.state?.imports.jobs.some(
+      (job) => job.type === "ingest" && job.tables?.phase === "proposed",
+    ) === true;
+  drop(run, staging, ({ kind }) => kind === "append_request" && isProposed());
+  drop(run, logging, ({ kind }) => kind.startsWith("ingest") || !isProposed());
+  run.node = pick(run.random, voters);
+  const [client, running] = [startClient(run, "upload"), runningClients(run.cluster.world)];
+  run.cluster.runUntil(() => isProposed() || !running.has(client), ELECTION_US);
+  if (!isProposed()) return false;
+  run.cluster.runUntil(() => !isProposed(), JOB_US);
+  return true;
+};
