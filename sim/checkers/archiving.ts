@@ -46,8 +46,6 @@ export function watchAppliedEntries(world: World): void {
     else if (replica.applied !== before?.applied || before.damaged !== undefined)
       archiveEntries({ world, machine, replica });
   });
-  // Unsafe recovery loses some commits, and applies entries that were never committed.
-  on(world, REPLICA_DETACHED, () => void archiveOf(world).unknown.splice(0, Infinity, EVERYWHERE));
 }
 
 /**
@@ -82,7 +80,9 @@ function archiveEntries(applier: Applier, applied: number = applier.replica.appl
   }
   if (!known.ranges.has(version)) known.ranges.set(version, range);
   if (applied < known.applied) return;
-  if (known.applied < raft.log.base) unknown.push(range);
+  // Entries escape the archive only if they were applied by a replica that a fault has damaged.
+  if (known.applied < raft.log.base && damagedReplicas(world).some((one) => overlaps(one.region, region)))
+    unknown.push(range);
   /** The region's version at the entry, unless an entry before it may have changed that. */
   let current = known.version;
   for (let index = Math.max(known.applied, raft.log.base) + 1; index <= applied; index++) {

@@ -58,7 +58,8 @@ function checkRemoved(world: World, step: StoreTransition, record: ExpiredRecord
   const { region, applied } = record.replica;
   const now = replicaAt(step, record.key);
   const skip = (): void => skipped(world, "expired garbage", "the replica has changed meanwhile");
-  // A split, a snapshot or damage can leave the record to the next round.
+  // A split, a snapshot or injected damage can leave the record to the next round, which samples
+  // it again. A record that always stays counts against the bound of `disk space`.
   if (now === undefined || now.region !== region || now.raft.log.base > applied) return skip();
   const scan = tree.get(step.after.gc.scanned, idKey(region.id));
   if (now.damaged !== undefined || scan === undefined || scan.applied < applied) return skip();

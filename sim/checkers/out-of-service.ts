@@ -29,17 +29,39 @@ export function watchReplicasOutOfService(world: World): void {
       if (!mayBeQuarantined(machine, after, one.region)) one.repairedAt = world.events;
     }
   });
+  watchUnsafeRecovery(world);
+}
+
+function watchUnsafeRecovery(world: World): void {
+  const { groups, ended } = historiesOf(world);
+  let isOrdered = false;
+  const abandon = (region: Region): void => {
+    if (!ended.has(region.id))
+      skipped(world, DURABLE_COPIES, "an ordered unsafe recovery replaces the region");
+    ended.add(region.id);
+    if (!isInitialized(region)) return;
+    abandonedRegions(world).push(region);
+    // The recovery loses some commits, and applies entries that were never committed.
+    archiveOf(world).unknown.push({ start: region.startKey, end: region.endKey });
+  };
   on(world, PLACEMENT_STEPPED, (_, { inputs }) => {
     for (const input of inputs) {
       if (input.type !== "admin" || input.order.type !== "remove_failed_stores") continue;
-      for (const store of input.order.stores ?? []) failedStores(world).add(store);
+      isOrdered = true;
+      const { stores = [] } = input.order;
+      // Such a region may have no replica left that could be detached.
+      for (const { region, configuration } of groups.values()) {
+        if (region === undefined || ended.has(region.id)) continue;
+        const hasFailed = (voter: PeerId): boolean => stores.includes(peerById(region, voter)!.storeId);
+        if (isInEveryQuorum(configuration, hasFailed)) abandon(region);
+      }
     }
   });
   on(world, REPLICA_DETACHED, (_, machine, before, { region }) => {
-    if (before !== undefined && isDetached(before)) return;
-    detachedRegions(world).push(region);
-    const problem = failedStores(world).size > 0 ? undefined : "detaches a replica without an order";
+    if (before?.region === region && isDetached(before)) return;
+    const problem = isOrdered ? undefined : "detaches a replica without an operator's order";
     verify({ world, machine }, "disaster recovery", problem, region.id);
+    abandon(region);
   });
 }
 

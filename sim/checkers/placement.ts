@@ -16,15 +16,15 @@ import type { StoreMachine, World } from "../kernel/world.ts";
 import { leftOutOf } from "../cluster/left-out.ts";
 
 /**
- * What is wrong, in words. Nothing is demanded while servers are left out: the placement driver may
- * hear from one of them, and count on it.
+ * What is wrong, in words. Nothing is demanded while a fault keeps a store out: PD may count on it,
+ * or wait for its peer until a long timeout. `durability/redundancy.ts` still guards the voters.
  */
 export function misplaced(
   world: World,
   region: Region,
   { catalog, config }: PlacementState,
 ): string | undefined {
-  if (leftOutOf(world).size > 0) return undefined;
+  if (world.stores.some((store) => leftOutOf(world).has(store))) return undefined;
   if (catalog.policy.rules.groups.has(GEO_GROUP)) return geoProblem(world, region);
   const { peers } = region;
   const wanted = catalog.maxPeerCount > 0 ? catalog.maxPeerCount : config.maxReplicas;

@@ -92,7 +92,7 @@ function lostVersion(world: World, records: readonly KeyRecords[]): string | und
 
 /**
  * A leader may have injected corruption that no request has read yet. Its records are then taken
- * from another replica at the same index.
+ * from another replica at the same index. Quarantines excuse nothing: one replica must be readable.
  */
 function readRegion(world: World, leader: Placed): readonly KeyRecords[] | string {
   const { region, applied } = leader.replica;

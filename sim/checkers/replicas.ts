@@ -168,7 +168,10 @@ function unreadable(world: World, { tables, store, region }: Applied): number {
   return found.length;
 }
 
-/** Undefined for a damaged replica, which is out of service: its data are not an applied state. */
+/**
+ * Undefined for a quarantined replica, whose data a fault has damaged (`out-of-service.ts`). It is
+ * compared again in the step that returns it to service.
+ */
 export function appliedOf({ machine, replica }: Placed): Applied | undefined {
   if (machine.state === undefined || replica.damaged !== undefined) return undefined;
   if (!isInitialized(replica.region)) return undefined;

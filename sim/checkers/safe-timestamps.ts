@@ -23,7 +23,7 @@ const claimsOf: PerRun<Map<KeyRange, Claim>> = perRun(() => new Map());
 export function watchSafeTimestamps(world: World): void {
   const [claims, published] = [claimsOf(world), publishedOf(world)];
   on(world, COMMIT_ARCHIVED, (_, commit, store, group) => {
-    if (published.mayHaveLostCommits) return skipped(world, "resolved ts", "unsafe recovery");
+    if (isAbandoned(world, commit.encoded)) return skipped(world, "resolved ts", "an ordered unsafe recovery replaces the region");
     const fail = (text: string, ...others: string[]): void =>
       violated(world, "resolved ts", `${describe(commit)}; ${text}`, {
         nodes: [store, ...others],
@@ -41,15 +41,13 @@ export function watchSafeTimestamps(world: World): void {
 /** Call when `store` sends a safe timestamp, or takes one for its own replica. */
 export function checkSafeTs(world: World, store: string, safe: SafeTimestamp): void {
   const { region: group, version, index, ts } = safe;
-  if (publishedOf(world).mayHaveLostCommits)
-    return skipped(world, "resolved ts", "unsafe recovery");
   const { regions, commits } = archiveOf(world);
   const region = regions.get(group);
   const range = region?.ranges.get(version);
   if (range === undefined) return skipped(world, "resolved ts", "the region's range is unknown");
   const claim = { start: range.start, end: range.end, ts, store };
   for (let at = region!.commitsBefore.get(index + 1) ?? Infinity; at < commits.length; at++) {
-    if (!contradicts(commits[at]!, claim)) continue;
+    if (!contradicts(commits[at]!, claim) || isAbandoned(world, commits[at]!.encoded)) continue;
     const text = `${store} in region ${group} has ${ts} as its safe ts at entry ${index}, but later ${describe(commits[at]!)}`;
     return violated(world, "resolved ts", text, { nodes: [store], group });
   }

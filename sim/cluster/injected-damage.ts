@@ -23,13 +23,8 @@ export const wasDamagedSince = (world: World, store: number, region: Region, eve
     (one) => one.store === store && one.repairedAt >= event && overlaps(one.region, region),
   );
 
-/** The ids of the stores that the operator has declared lost for an unsafe recovery. */
-export const failedStores: PerRun<Set<number>> = perRun(() => new Set());
+/** The regions that an ordered unsafe recovery replaces. Their last commits may be lost. */
+export const abandonedRegions: PerRun<Region[]> = perRun(() => []);
 
-/** The replicas that such a recovery has detached. */
-export const detachedRegions: PerRun<Region[]> = perRun(() => []);
-
-/** Whether an ordered recovery may replace the region. */
-export const isGivenUp = (world: World, region: Region): boolean =>
-  region.peers.some(({ storeId }) => failedStores(world).has(storeId)) ||
-  detachedRegions(world).some(({ id }) => id === region.id);
+export const isAbandoned = (world: World, key: Key): boolean =>
+  abandonedRegions(world).some((region) => containsKey(region, key));

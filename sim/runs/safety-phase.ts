@@ -2,6 +2,9 @@
  * Runs clients and faults for the scenario's time. A run is *stalled* if almost no operation
  * succeeds, so that its checks have little to judge. To avoid that, faults are suspended until
  * clients make progress: in an extension of any stalled run, and throughout a run with `bursts`.
+ *
+ * A stall does not shield the engine from second faults: the burst in which it begins runs to its
+ * end, and `lose_in_transition` is never suspended for it. Suspended faults count as withheld.
  */
 import { isDrawn, seededDraws, settle } from "../base/decisions/decisions.ts";
 import type { World } from "../kernel/world.ts";

@@ -57,7 +57,13 @@ export class CauseLog {
   readonly #holders = new Map<bigint, Holder>();
   /** The clients, by node. */
   readonly #clients = new Map<number, ClientRecord>();
-  /** The encoded ranges whose leader or region has changed, in order. */
+  /** When any leader or region has last changed. */
+  movedUs = 0;
+  /**
+   * The encoded ranges whose leader or region has changed, in order. No fault is required: PD may
+   * move a leader at any time, and a pipelined lock may then be lost, as in TiKV. That a planned
+   * transfer keeps its locks is checked by `published/memory-locks.ts`.
+   */
   readonly #moves: KeyRange[] = [];
   /** The same for those whose flashback has begun or ended. */
   readonly #flashbacks: KeyRange[] = [];
@@ -70,7 +76,10 @@ export class CauseLog {
       const { region } = replica;
       if (!isInitialized(region)) return;
       const range = { start: region.startKey, end: region.endKey };
-      if (hasMoved(before, replica)) this.#moves.push(range);
+      if (hasMoved(before, replica)) {
+this.#moves.push(range);
+this.movedUs = world.timeUs;
+}
       if (region.isInFlashback !== (before?.region.isInFlashback ?? false))
         this.#flashbacks.push(range);
     });

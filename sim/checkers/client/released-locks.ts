@@ -169,6 +169,7 @@ function onAnswer(one: Transaction, call: TikvCall, answer: Answer<TikvReply>): 
     if (call.method === "KvPessimisticLock" && call.request.checkExistence)
       one.refusedTs = call.request.forUpdateTs;
     const isRelease = /Commit|Rollback|ResolveLock/.test(call.method) && one.endedUs !== undefined;
+    // The client can do no more. Without a fault, `ended-transactions.ts` still refuses the lock.
     if (isRelease) one.excuse ??= "a store has refused the clean-up";
   } else if (response.regionError === undefined) {
     for (const name of writesOf(call)) one.acknowledged.add(name);
@@ -181,8 +182,9 @@ function judge(world: World, { startTs, keys, repeated, excuse, ...one }: Transa
     const text = `transaction ${startTs} repeats an acknowledged ${escaped(repeated as Key)}`;
     violated(world, "retries", text, {});
   }
-  if (one.ports.closed?.aborted === true || one.cleanUps.some(({ state }) => state === "failed"))
-    excuse ??= "the clean-up has failed";
+  if (one.ports.closed?.aborted === true) excuse ??= "the client was closed";
+  if (one.cleanUps.some(({ state }) => state === "failed") && !isFaultFree(world))
+    excuse ??= "the clean-up has failed after a fault";
   if (
     [...keys].some((key) => archiveOf(world).isUnknown(key)) ||
     expectedFailures(world).hasOldCopy

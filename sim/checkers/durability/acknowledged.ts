@@ -45,7 +45,7 @@ interface Histories {
   readonly splits: Map<number, EntryId & { readonly parent: number }>;
   /** By region, the entry that last prepared it for a merge. */
   readonly prepared: Map<number, number>;
-  /** The regions that were merged away. */
+  /** The regions that were merged away, or that an ordered unsafe recovery replaces. */
   readonly ended: Set<number>;
 }
 

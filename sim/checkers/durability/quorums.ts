@@ -9,7 +9,7 @@ import type { Configuration, RaftMessage } from "../../../engine/raft/types.ts";
 import { peerById } from "../../../engine/region/descriptor.ts";
 import { INITIAL_INDEX } from "../../../engine/region/split.ts";
 import type { DiskOperation } from "../../../engine/storage/disk.ts";
-import { isGivenUp, wasDamagedSince } from "../../cluster/injected-damage.ts";
+import { wasDamagedSince } from "../../cluster/injected-damage.ts";
 import { PLACEMENT_CHANGED, RAFT_MESSAGE_PRODUCED, REPLICAS_CHANGED, REPLICA_CHANGED, STORE_STEPPED } from "../../kernel/events.ts";
 import { type PerRun, emit, eventType, on, perRun } from "../../kernel/run-state.ts";
 import type { Machine, World } from "../../kernel/world.ts";
@@ -130,8 +130,6 @@ function checkQuorums(world: World, acknowledged: Acknowledged): void {
     return false;
   };
   if (isInEveryQuorum(configuration, hasCopy)) return passed(world, DURABLE_COPIES);
-  if (region !== undefined && isGivenUp(world, region))
-    return skipped(world, DURABLE_COPIES, "the operator has ordered an unsafe recovery");
   const disks = [...present.values(), ...lost];
   const lackOf = (files: SyncedFiles): string | undefined => {
     const isDamaged = region !== undefined && wasDamagedSince(world, files.owner, region, event);
@@ -143,6 +141,9 @@ function checkQuorums(world: World, acknowledged: Acknowledged): void {
     excused.add(group);
     return skipped(world, DURABLE_COPIES, "a fault has destroyed a copy");
   }
+  // A new region's copies may have been in the replicas of its parent.
+  if (index === INITIAL_INDEX && region !== undefined && isAbandoned(world, region.startKey))
+    return skipped(world, DURABLE_COPIES, "an ordered unsafe recovery replaces the parent");
   const voters = [...new Set([...configuration.voters, ...configuration.outgoing])];
   const own = disks.filter((files) => voters.some((voter) => isOf(voter, files)));
   const causes = own.map((files) => `${files.machine.name} ${lackOf(files) ?? "has a copy"}`);
@@ -150,12 +151,12 @@ function checkQuorums(world: World, acknowledged: Acknowledged): void {
   violated(world, DURABLE_COPIES, text, { nodes: own.map(({ machine }) => machine.name), group });
 }
 
-/** The voters without a copy must not form a quorum. It does not use the engine's arithmetic. */
-function isInEveryQuorum(
+/** Whether every quorum has a voter that `matches`. It does not use the engine's arithmetic. */
+export function isInEveryQuorum(
   { voters, outgoing }: Configuration,
-  hasCopy: (voter: PeerId) => boolean,
+  matches: (voter: PeerId) => boolean,
 ): boolean {
   const blocks = (some: readonly PeerId[]): boolean =>
-    some.length > 0 && 2 * some.filter(hasCopy).length >= some.length;
+    some.length > 0 && 2 * some.filter(matches).length >= some.length;
   return blocks(voters) || blocks(outgoing);
 }

@@ -36,7 +36,6 @@ export function checkMinResolvedTs(step: StoreStep, reported: bigint): void {
 /** Records the greatest minimum that PD has shown, for `safe-timestamps.ts`. */
 export function recordMinResolvedTs({ world, before, after }: PlacementStep): void {
   const published = publishedOf(world);
-  if (isRecovering(after.catalog)) published.mayHaveLostCommits = true;
   const [old, current] = [before.leadership, after.leadership];
   if (old?.resolved === current?.resolved && old?.registry === current?.registry) return;
   const least = resolved(after)?.least ?? 0n;

@@ -64,6 +64,8 @@ function isNeedless(
     return context.regionEpoch?.version === epochOf(region).version && !isMergeSource(replica);
   }
   if (error.regionNotFound !== undefined) {
+    // Each of these follows from a fault or an order (`out-of-service.ts`). A read also gets this
+    // error for a harmed block of a neighbouring region, which quarantines only that neighbour.
     return replica.damaged === undefined && !isDetached(replica) && machine.disk.harmed.size === 0;
   }
   if (error.notLeader !== undefined) {

@@ -43,7 +43,7 @@ export function checkOwnSafeTs(step: StoreStep, changes: readonly ReplicaChange[
   }
   for (const replica of replicas) {
     const { region, applied: index } = replica;
-    const ts = replica.damaged === undefined ? safeTsIn(after, replica) : 0n;
+    const ts = safeTsIn(after, replica);
     const safe = { region: region.id, version: epochOf(region).version, index, ts };
     if (ts > 0n) checkSafeTs(world, machine.name, safe as SafeTimestamp);
   }
@@ -126,7 +126,8 @@ function objectionTo(step: StoreStep, { region, ts, index, version }: SafeTimest
   const committed = replicaIn(before, region)?.raft.commit ?? 0;
   if (before.resolver.scans.length === 0 && index < committed)
     return `entry ${committed} was committed before`;
-  // Locks that arrive during a scan of several steps commit above its timestamp.
+  // Locks that arrive during a scan of several steps commit above its timestamp, so the store's
+  // present locks prove nothing. `safe-timestamps.ts` still compares it with every commit.
   if (before.resolver.scans.length > 0)
     return unjudged(step, "resolved ts", "locks are being scanned");
   if (transactionAuthors(world).size === 0) return undefined;

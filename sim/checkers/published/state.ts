@@ -28,8 +28,6 @@ export interface Published {
   txnSafePoint: bigint;
   /** The greatest `min-resolved-ts` that PD has shown. */
   minResolvedTs: bigint;
-  /** After unsafe recovery, a transaction may commit a key for the second time. */
-  mayHaveLostCommits: boolean;
 }
 
 export interface GroupRecord {
@@ -97,7 +95,6 @@ export const publishedOf: PerRun<Published> = perRun(() => ({
   issuedIds: new Set(),
   txnSafePoint: 0n,
   minResolvedTs: 0n,
-  mayHaveLostCommits: false,
 }));
 
 export const groupRecord = (world: World, region: number): GroupRecord =>

@@ -50,7 +50,11 @@ export function verify(
   violated(world, check, `${machine.name}${where} ${problem}`, about);
 }
 
-/** Why a check of a step cannot judge. */
+/**
+ * Why a check of a step cannot judge. It sees only the states before and after the step, and the
+ * effect may stem from one in between. That excuses one step, whose results the checks of histories
+ * and of the version archive still judge.
+ */
 export const SEVERAL_INPUTS = "the step has several inputs";
 export const CHANGED = "the replica has changed meanwhile";
 

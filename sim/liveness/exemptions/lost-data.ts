@@ -33,12 +33,14 @@ export function lostData(world: World, group: Group): string | undefined {
     else return undefined;
   }
   const dead = describeGone(gone, members(committed));
+  // Empty and stranded replicas prove nothing without a fault in this group. Up to that fault,
+  // `durable copies` has required a copy in every quorum.
+  if (damaged.length === 0 && dead === "") return undefined;
   const why = [
     ...(damaged.length === 0 ? [] : [`damaged are ${damaged.join(", ")}`]),
     ...(behind.length === 0 ? [] : [`too far behind is ${behind.join(", ")}`]),
     ...(dead === "" ? [] : [`gone are ${dead}`]),
   ];
-  if (why.length === 0) return undefined;
   return `no replica has the complete data of region ${group.region}: ${why.join("; ")}`;
 }
 
@@ -70,6 +72,7 @@ function lostFile({ disk }: StoreMachine, { damaged }: Replica): string | undefi
   if (damaged === undefined) return undefined;
   const { harmed } = disk;
   if (harmed.has(damaged.file)) return damaged.file;
-  // After a restart a store knows of the damage but not its location.
+  // After a restart a store knows of the damage but not its location. `out-of-service.ts` has
+  // tied the quarantine to a harmed file in this range.
   return damaged.file === "" && harmed.size > 0 ? [...harmed].join(" or ") : undefined;
 }

@@ -26,6 +26,7 @@ export const TIMED_WATCHES: WorkloadDefinition<Counts<"timedWatchers">> = {
   count: ({ timedWatchers = 0 }) => timedWatchers,
   client: asynchronous(async (context, ports, operate) => {
     const { world, name, thinkUs } = context;
+    const causes = causeLog(world);
     const keyspace = watchedKeyspace(world);
     const { txn, cluster } = libraryOf(world, ports, keyspace.name);
     const prefix = Key(`${FEED_PREFIX}-${name}/`);
@@ -38,9 +39,11 @@ export const TIMED_WATCHES: WorkloadDefinition<Counts<"timedWatchers">> = {
     const events = txn.watch({ prefix, from });
     const subscriptions = subscriptionsOf(world, name);
     let registered = 0;
+    /** The start of the last commit whose event needed no new subscription. */
+    let steadyUs = 0;
 
     const timeEvent = async (random: Random, value: string): Promise<void> => {
-      const event = events.next();
+      const [event, beganUs] = [events.next(), world.timeUs];
       if (chance(random, 50_000)) await ports.clock.sleep(LONG_PAUSE_MS, undefined);
       if (!clientState(world).clientsActive) return;
       const pairs = Array.from(
@@ -54,9 +57,10 @@ export const TIMED_WATCHES: WorkloadDefinition<Counts<"timedWatchers">> = {
       const problem = `gets an event ${Math.round(delayUs / 1000)} ms after its commit`;
       if (!clientState(world).clientsActive)
         skipped(world, CHECK, "the final phase cuts off a store");
-      else if (subscriptions.length > registered)
+      else if (subscriptions.length > registered && causes.movedUs >= steadyUs)
         skipped(world, CHECK, "a leader or region has changed");
       else expect(context, CHECK, delayUs <= MAX_DELAY_US, problem);
+      if (subscriptions.length === registered) steadyUs = beganUs;
       registered = subscriptions.length;
     };
 
