@@ -4,19 +4,20 @@
  */
 import { inRange, type Key } from "../../engine/base/bytes.ts";
 import type { LogIndex } from "../../engine/base/ids.ts";
-import { EVERYWHERE, type KeyRange } from "../../engine/base/range.ts";
+import type { KeyRange } from "../../engine/base/range.ts";
 import type { Timestamp } from "../../engine/base/timestamp.ts";
 import { decodeKey, keyOfVersion, timestampOfVersion, versionKey } from "../../engine/mvcc/keys.ts";
 import { decodeWrite, isChange } from "../../engine/mvcc/record/write.ts";
 import { entryAt } from "../../engine/raft/log.ts";
 import { decodeEntry, type WriteEntry } from "../../engine/region/command.ts";
-import { epochOf, isInitialized } from "../../engine/region/descriptor.ts";
+import { epochOf, isInitialized, overlaps } from "../../engine/region/descriptor.ts";
 import { isMergeSource } from "../../engine/region/merge/state.ts";
 import type { Replica } from "../../engine/region/replica.ts";
 import type { KvOperation } from "../../engine/storage/types.ts";
 import type { KvView } from "../../engine/storage/view.ts";
 import { view as viewOf } from "../../engine/store/query.ts";
-import { REPLICA_CHANGED, REPLICA_DETACHED } from "../kernel/events.ts";
+import { damagedReplicas } from "../cluster/injected-damage.ts";
+import { REPLICA_CHANGED } from "../kernel/events.ts";
 import { emit, on } from "../kernel/run-state.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { publishedOf } from "./published/state.ts";

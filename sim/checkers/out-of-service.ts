@@ -2,19 +2,23 @@
  * A replica leaves service only for a cause that the simulator has injected. The engine repairs it
  * by itself, and other checkers pass it over, so they would never notice a needless quarantine.
  */
-import { overlaps } from "../../engine/region/descriptor.ts";
+import { PeerId } from "../../engine/base/ids.ts";
+import { overlaps, isInitialized, peerById } from "../../engine/region/descriptor.ts";
 import type { Region } from "../../engine/protocol/gen/metapb.ts";
 import { isDetached } from "../../engine/region/detached.ts";
 import type { Replica } from "../../engine/region/replica.ts";
 import type { StoreState } from "../../engine/store/state.ts";
-import { damagedReplicas, detachedRegions, failedStores, wasDamagedSince } from "../cluster/injected-damage.ts";
+import { damagedReplicas, wasDamagedSince, abandonedRegions } from "../cluster/injected-damage.ts";
 import { replicasOf } from "../cluster/replicas.ts";
 import { PLACEMENT_STEPPED, REPLICA_CHANGED, REPLICA_DETACHED, STORE_STEPPED } from "../kernel/events.ts";
 import { on } from "../kernel/run-state.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
+import { historiesOf } from "./durability/acknowledged.ts";
+import { DURABLE_COPIES, isInEveryQuorum } from "./durability/quorums.ts";
 import { verify } from "./published/step.ts";
 import { checkLackingTables } from "./staging.ts";
-import { passed, violated } from "./verdict.ts";
+import { passed, violated, skipped } from "./verdict.ts";
+import { archiveOf } from "./version-archive.ts";
 
 export function watchReplicasOutOfService(world: World): void {
   const damaged = damagedReplicas(world);

@@ -5,6 +5,7 @@
 import { escaped, inRange } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
 import type { SafeTimestamp } from "../../engine/region/types.ts";
+import { isAbandoned } from "../cluster/injected-damage.ts";
 import { on, type PerRun, perRun } from "../kernel/run-state.ts";
 import type { World } from "../kernel/world.ts";
 import { publishedOf } from "./published/state.ts";

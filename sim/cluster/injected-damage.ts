@@ -2,7 +2,8 @@
  * The key ranges whose copies the simulator has harmed, by damage to a store's files or by an
  * operator's unsafe recovery. A quarantine or a detached replica excuses a check only there.
  */
-import { overlaps } from "../../engine/region/descriptor.ts";
+import { Key } from "../../engine/base/bytes.ts";
+import { overlaps, containsKey } from "../../engine/region/descriptor.ts";
 import type { Region } from "../../engine/protocol/gen/metapb.ts";
 import { type PerRun, perRun } from "../kernel/run-state.ts";
 import type { World } from "../kernel/world.ts";

@@ -77,5 +77,6 @@ function replaceStore(world: World, store: number): void {
   if (machine === undefined || leftOutOf(world).has(machine)) return;
   narrateNow(world, "cluster", `${machine.name} is a tombstone, and is replaced`);
   loseDisk(world, machine, "it was drained and replaced");
+  forgetStoreCopies(world, store);
   startLater(world, machine, REPLACEMENT_US);
 }

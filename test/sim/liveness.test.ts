@@ -9,7 +9,8 @@ import { build } from "../../sim/build.ts";
 import { decisionsOf } from "../../sim/base/decisions/decisions.ts";
 import { explicitSchedule } from "../../sim/base/decisions/explicit-schedule.ts";
 import { createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
-import { drawLeftOut, keepsQuorums } from "../../sim/liveness/core.ts";
+import { drawLeftOut } from "../../sim/liveness/core.ts";
+import { keepsQuorums } from "../../sim/liveness/loss-budget.ts";
 import { awaitBalance } from "../../sim/liveness/balance.ts";
 import { awaitRelease, awaitSpaceBound } from "../../sim/liveness/leaks.ts";
 import type { Scenario } from "../../sim/runs/scenario.ts";
@@ -129,10 +130,11 @@ async function lastSeen(changed: (replica: Replica) => Partial<Replica>): Promis
   return world;
 }
 
-test("a replica without data does not hide the voters, whatever epoch it has heard of", async () => {
+test("a replica without data neither prevents the loss of one store nor hides the voters", async () => {
   const regionEpoch = { version: 1, confVer: 99 };
   const world = await lastSeen(({ region }) => ({ region: { ...region, regionEpoch, peers: [] } }));
-  assert.not(keepsQuorums(world, new Set([called(world, "store 1")])));
+  assert.ok(keepsQuorums(world, new Set([called(world, "store 1")])));
+  assert.not(keepsQuorums(world, new Set(world.stores.slice(0, 2))));
 });
 
 test("a change counts that is only in the log of who has applied less than the others", async () => {

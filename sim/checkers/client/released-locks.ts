@@ -20,6 +20,7 @@ import { groupRecord, processRecord } from "../published/state.ts";
 import { passed, skipped, violated } from "../verdict.ts";
 import { archiveOf } from "../version-archive.ts";
 import { keyErrorsOf, type ResponseErrors } from "./causes.ts";
+import { isFaultFree } from "./ended-transactions.ts";
 
 interface CleanUp {
   state: "running" | "done" | "failed";

@@ -9,7 +9,7 @@ import type { Configuration, RaftMessage } from "../../../engine/raft/types.ts";
 import { peerById } from "../../../engine/region/descriptor.ts";
 import { INITIAL_INDEX } from "../../../engine/region/split.ts";
 import type { DiskOperation } from "../../../engine/storage/disk.ts";
-import { wasDamagedSince } from "../../cluster/injected-damage.ts";
+import { wasDamagedSince, isAbandoned } from "../../cluster/injected-damage.ts";
 import { PLACEMENT_CHANGED, RAFT_MESSAGE_PRODUCED, REPLICAS_CHANGED, REPLICA_CHANGED, STORE_STEPPED } from "../../kernel/events.ts";
 import { type PerRun, emit, eventType, on, perRun } from "../../kernel/run-state.ts";
 import type { Machine, World } from "../../kernel/world.ts";
@@ -62,6 +62,13 @@ export function forgetPlacementCopies(world: World): void {
   const disks = disksOf(world);
   disks.lost = disks.lost.filter(({ machine }) => machine.kind === "store");
   historiesOf(world).groups.delete(0);
+}
+
+/** The operator has erased a store that PD calls a tombstone. That is no fault, and no excuse. */
+export function forgetStoreCopies(world: World, store: number): void {
+  const disks = disksOf(world);
+  disks.lost = disks.lost.filter(({ machine, owner }) => machine.kind !== "store" || owner !== store);
+  for (const group of historiesOf(world).groups.values()) checkQuorums(world, group);
 }
 
 const DISK_CHANGED = eventType<[files: SyncedFiles, operation: DiskOperation]>();
@@ -126,7 +133,7 @@ function checkQuorums(world: World, acknowledged: Acknowledged): void {
       : machine.kind === "store" && owner === peerById(region, voter)?.storeId;
   const hasCopy = (voter: PeerId): boolean => {
     for (const files of present.values())
-      if (isOf(voter, files)) return lackOfCopy(world, files, group, acknowledged) === undefined;
+      if (isOf(voter, files)) return checkCopy(world, files, acknowledged);
     return false;
   };
   if (isInEveryQuorum(configuration, hasCopy)) return passed(world, DURABLE_COPIES);
@@ -149,6 +156,20 @@ function checkQuorums(world: World, acknowledged: Acknowledged): void {
   const causes = own.map((files) => `${files.machine.name} ${lackOf(files) ?? "has a copy"}`);
   const text = `a quorum of the ${voters.length} voters of ${groupName(group)} cannot rebuild it up to the applied entry ${index}: ${causes.join("; ")}`;
   violated(world, DURABLE_COPIES, text, { nodes: own.map(({ machine }) => machine.name), group });
+}
+
+/**
+ * Returns whether the disk has a copy. A leader counts every voter that has logged an entry, so such
+ * a voter must have one even if the others would suffice.
+ */
+function checkCopy(world: World, files: SyncedFiles, acknowledged: Acknowledged): boolean {
+  const { group, region, index, term, event } = acknowledged;
+  const lack = lackOfCopy(world, files, group, acknowledged);
+  if (lack === undefined) return true;
+  const isLogged = termIn(files.logs.get(group), index) === term;
+  if (isLogged && region !== undefined && !wasDamagedSince(world, files.owner, region, event))
+    verify({ world, machine: files.machine }, DURABLE_COPIES, `has logged entry ${index}, but ${lack}`, group);
+  return false;
 }
 
 /** Whether every quorum has a voter that `matches`. It does not use the engine's arithmetic. */

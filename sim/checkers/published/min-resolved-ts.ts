@@ -4,7 +4,6 @@
  */
 import * as idMap from "../../../engine/base/id-map.ts";
 import { resolved } from "../../../engine/placement/index.ts";
-import { isRecovering } from "../../../engine/placement/catalog/recovery-state.ts";
 import { PeerRole } from "../../../engine/protocol/gen/metapb.ts";
 import { isDetached } from "../../../engine/region/detached.ts";
 import { safeTsIn } from "./resolved-ts.ts";

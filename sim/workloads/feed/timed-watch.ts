@@ -4,6 +4,7 @@
  */
 import { Key, prefixEnd } from "../../../engine/base/bytes.ts";
 import { below, chance, type Random } from "../../base/random.ts";
+import { causeLog } from "../../checkers/client/causes.ts";
 import { CheckedWatch, FEED_PREFIX } from "../../checkers/feed.ts";
 import { subscriptionsOf } from "../../checkers/feed-streams.ts";
 import { checkName, skipped } from "../../checkers/verdict.ts";
