@@ -20,8 +20,6 @@ import { perRun } from "../kernel/run-state.ts";
 const stagingChecker = perRun(() => ({
   /** The tables that peers have reported as staged. */
   promises: new Set<string>(),
-  /** The stores on which a replica has applied an ingest entry without its tables. */
-  lacking: new Set<string>(),
 }));
 
 const promiseOf = ({ region, term, id }: IngestionId, peer: number): string =>
@@ -61,15 +59,11 @@ export function checkIngestProposals(step: StoreStep, before: Replica, after: Re
   }
 }
 
-/** True if missing tables explain why the replica is out of service. */
-export function checkLackingTables(world: World, machine: StoreMachine, replica: Replica): boolean {
-  const { promises, lacking } = stagingChecker(world);
+/** Even below level 9, a replica may lack only tables that it has not reported as staged. */
+export function checkLackingTables(world: World, machine: StoreMachine, replica: Replica): void {
+  const { promises } = stagingChecker(world);
   const { damaged, applied, peer, region } = replica;
-  // After a restart the cause is not known.
-  if (damaged?.detail.startsWith(LACKS_TABLES) !== true) {
-    return damaged?.file === "" && lacking.has(machine.name);
-  }
-  lacking.add(machine.name);
+  if (damaged?.detail.startsWith(LACKS_TABLES) !== true) return;
   const ingestion = ingestionAt(world, replica, applied);
   if (ingestion === undefined || !promises.has(promiseOf(ingestion, peer.id)))
     passed(world, "ingestion");
@@ -77,7 +71,6 @@ export function checkLackingTables(world: World, machine: StoreMachine, replica:
     const text = `${machine.name} lacks the tables of entry ${applied} of region ${region.id}, which it has reported as staged`;
     violated(world, "ingestion", text, { nodes: [machine.name], group: region.id });
   }
-  return true;
 }
 
 function isDurable({ after, machine: { disk } }: StoreStep, ingestion: IngestionId): boolean {

@@ -5,13 +5,18 @@
 import { Key } from "../../engine/base/bytes.ts";
 import { overlaps, containsKey } from "../../engine/region/descriptor.ts";
 import type { Region } from "../../engine/protocol/gen/metapb.ts";
+import type { IngestionId } from "../../engine/storage/lsm/types.ts";
 import { type PerRun, perRun } from "../kernel/run-state.ts";
 import type { World } from "../kernel/world.ts";
 
-/** Mutable: a replica that was quarantined for a file that a fault has harmed. */
+/**
+ * Mutable: a replica that was quarantined for a file that a fault has harmed, or that has logged an
+ * ingestion without its tables, as it must beside a release below feature level 9.
+ */
 export interface DamagedReplica {
   readonly store: number;
   readonly region: Region;
+  readonly missingTables?: IngestionId;
   /** The number of the event in which its repair became durable. */
   repairedAt: number;
 }

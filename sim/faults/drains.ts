@@ -1,5 +1,6 @@
 /** An administrator drains a store, then cancels that or replaces the tombstone. */
 import { StoreState } from "../../engine/protocol/gen/metapb.ts";
+import { forgetStoreCopies } from "../checkers/durability/quorums.ts";
 import type { World } from "../kernel/world.ts";
 import { pick } from "../base/random.ts";
 import { loseDisk, startLater } from "../kernel/machines/process.ts";

@@ -6,6 +6,7 @@
 import { isInitialized } from "../../engine/region/descriptor.ts";
 import type { Arrangement } from "../../engine/placement/schedule/operators/operator.ts";
 import { lacksCopyByFault } from "../checkers/durability/quorums.ts";
+import { damagedReplicas } from "../cluster/injected-damage.ts";
 import { arrangementsOf } from "./configurations.ts";
 import { pendingChangesOf } from "./pending-changes.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
@@ -35,8 +36,9 @@ export function expendable(world: World): readonly StoreMachine[] {
   });
 }
 
-const sickStores = (world: World): ReadonlySet<StoreMachine> =>
-  new Set(world.stores.filter(isSick));
+/** Includes the stores that a restart or a logged entry may still quarantine. */
+export const sickStores = (world: World): ReadonlySet<StoreMachine> =>
+  new Set(world.stores.filter((store) => isSick(store) || damagedReplicas(world).some((one) => one.store === store.id && one.repairedAt === Infinity)));
 
 /** Whether a region that is arranged like this has a majority of voters on stores that are well. */
 export function isMostlyWell(

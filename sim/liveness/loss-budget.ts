@@ -11,7 +11,7 @@ import { withheld } from "../cluster/fault-limits.ts";
 import { type Placed, placedReplicas } from "../cluster/replicas.ts";
 import type { Machine, World } from "../kernel/world.ts";
 import { arrangementsOf, latestOf } from "./configurations.ts";
-import { isSick } from "./damage-budget.ts";
+import { sickStores } from "./damage-budget.ts";
 import { wholeMembers } from "./members.ts";
 import { pendingChangesOf } from "./pending-changes.ts";
 
@@ -46,7 +46,8 @@ function reasonToKeepStores(world: World, without: ReadonlySet<Machine>): string
     return FEW_VOTERS;
   const wanted = wantedReplicas(world);
   const pendingChanges = pendingChangesOf(world);
-  const staying = world.stores.filter((store) => !without.has(store) && !isSick(store));
+  const sick = sickStores(world);
+  const staying = world.stores.filter((store) => !without.has(store) && !sick.has(store));
   const stays = (id: number): boolean => staying.some((store) => store.id === id);
   for (const [region, placed] of regions) {
     if (lacksCopyByFault(world, region)) return EARLIER_FAULT;

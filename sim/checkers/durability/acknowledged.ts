@@ -8,7 +8,7 @@ import type { PlacementState } from "../../../engine/placement/index.ts";
 import type { Region } from "../../../engine/protocol/gen/metapb.ts";
 import { entryAt } from "../../../engine/raft/log.ts";
 import type { Configuration } from "../../../engine/raft/types.ts";
-import { readEntry } from "../../../engine/region/command.ts";
+import { tupleEntryIn } from "../../../engine/region/command.ts";
 import { epochOf, isInitialized } from "../../../engine/region/descriptor.ts";
 import { type Replica, regionId } from "../../../engine/region/replica.ts";
 import type { IngestionId } from "../../../engine/storage/lsm/types.ts";
@@ -105,9 +105,6 @@ function advance(
   return group;
 }
 
-/** Entries with writes begin with a lower byte than a msgpack tuple. */
-const FIRST_TUPLE = 0x90;
-
 function noteEntries(world: World, group: Acknowledged, replica: Replica): void {
   const { splits, prepared, ended } = historiesOf(world);
   const { log } = replica.raft;
@@ -116,10 +113,8 @@ function noteEntries(world: World, group: Acknowledged, replica: Replica): void 
   let { version } = epochOf(group.region ?? replica.region);
   for (let index = Math.max(group.index, log.base) + 1; index <= replica.applied; index++) {
     const { type, term, data } = entryAt(log, index as LogIndex);
-    if (type !== "normal" || (data[0] ?? 0) < FIRST_TUPLE) continue;
-    const read = readEntry(data, world.wire);
-    if (!read.ok) continue;
-    const entry = read.value;
+    const entry = type === "normal" ? tupleEntryIn(data, world.wire) : undefined;
+    if (entry === undefined) continue;
     if (entry.type === "ingest" && entry.version === version)
       group.dependencies.push({ index, tables: { region, term, id: entry.id } });
     else if (entry.type === "split") {

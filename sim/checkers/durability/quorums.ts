@@ -19,6 +19,7 @@ import { type Acknowledged, groupName, historiesOf, noteMember, noteReplica } fr
 import { lackOfCopy } from "./copies.ts";
 import { isNeeded, recoveryProblem } from "./recoverable.ts";
 import { SyncedFiles } from "./synced-files.ts";
+import { termIn } from "./synced-log.ts";
 
 export const DURABLE_COPIES: CheckName = checkName("durable copies");
 
