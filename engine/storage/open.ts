@@ -306,6 +306,8 @@ function repairs(
     if (torn) operations.push({ type: "truncate", file, size });
     operations.push({ type: "sync", file });
   }
+  // A killed process may not have synced the name of the manifest that makes other files obsolete.
+  if (files.manifests.length > 1) operations.push({ type: "sync_directory" });
   for (const file of files.drafts) remove(file);
   for (const number of files.manifests.slice(0, -1)) remove(manifestFile(number));
   for (const number of files.tables) if (!named.has(number)) remove(tableFile(number));

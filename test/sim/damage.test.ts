@@ -6,6 +6,7 @@ import { tableFile } from "../../engine/storage/table/file.ts";
 import { calm } from "../../scenarios/calm.ts";
 import { build, type Built } from "../../sim/build.ts";
 import { tablesOf } from "../../sim/checkers/named-tables.ts";
+import { DURABLE_COPIES } from "../../sim/checkers/durability/quorums.ts";
 import { checkTables } from "../../sim/checkers/tables.ts";
 import { expendable, isSick } from "../../sim/liveness/damage-budget.ts";
 import { type Damage, damage, type DamageFaultEvent, drawDamage } from "../../sim/faults/rot.ts";
@@ -127,6 +128,8 @@ test("a table that is missing or changed without a fault is reported with its fi
   assert.is(world.checks.violation, undefined);
   const machine = world.stores.find((store) => tablesOf(store).length > 0);
   const file = tableFile(tablesOf(machine!)[0]!.number);
+  // That check would report the truncation first.
+  world.checks.ignored = new Set([DURABLE_COPIES]);
   machine!.disk.perform({ type: "truncate", file, size: 10 }, () => 0.5);
   checkTables(world);
   const { check, text } = world.checks.violation ?? { check: "none", text: "" };

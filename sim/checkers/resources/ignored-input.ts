@@ -1,7 +1,10 @@
 /** A Raft peer acts on a valid message of its term. A timeout would hide it if it did not. */
+import type { RegionId } from "../../../engine/base/ids.ts";
 import { termAt } from "../../../engine/raft/log.ts";
 import type { Progress } from "../../../engine/raft/progress.ts";
-import type { RaftMessage } from "../../../engine/raft/types.ts";
+import type { Entry, RaftMessage } from "../../../engine/raft/types.ts";
+import { ingestionIn } from "../../../engine/region/ingest.ts";
+import { isSameIngestion, waitingTables } from "../../../engine/storage/lsm/staged.ts";
 import {
   type Step,
   type PeerStep,
@@ -62,7 +65,7 @@ function hasReachedRaft({ step, region, before, after }: PeerStep, from: number)
 }
 
 function followerProblem(
-  { step, before, after }: PeerStep,
+  { step, region, before, after }: PeerStep,
   from: number,
   message: RaftMessage,
 ): Problem {
@@ -83,7 +86,8 @@ function followerProblem(
         : undefined;
     case "append_request": {
       const { previousIndex, previousTerm, entries } = message;
-      const last = entries.at(-1);
+      const waiting = entries.findIndex((entry) => lacksTables(step, region, entry));
+      const last = entries[(waiting < 0 ? entries.length : waiting) - 1];
       if (last === undefined || last.index <= after.commit) return undefined;
       const matches =
         previousIndex <= before.commit || termAt(before.log, previousIndex) === previousTerm;
@@ -183,3 +187,12 @@ const sends = ({ effects }: Step, to: number, type: RaftMessage["type"]): boolea
       effect.message.to === to &&
       effect.message.message.type === type,
   );
+
+/** A follower appends an ingest entry only when it has staged the tables. */
+function lacksTables({ world, before }: Step, region: number, entry: Entry): boolean {
+  const tables = ingestionIn(region as RegionId, entry, world.wire);
+  return (
+    tables !== undefined &&
+    !waitingTables(before.storage.tree).some((staged) => isSameIngestion(staged, tables))
+  );
+}

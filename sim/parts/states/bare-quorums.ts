@@ -3,7 +3,8 @@ import { below, pick, shuffled } from "../../base/random.ts";
 import { regionAt } from "../raft/placement.ts";
 import type { Node } from "../raft/stores.ts";
 import { runningClients } from "./clients.ts";
-import { restart, split, type Generator, ELECTION_US, JOB_US, awaitOperators, changeVoters, merge, removePeer, truncateLog } from "./generators.ts";
+import { needsTables } from "../../../engine/region/ingest.ts";
+import { APPENDS, restart, split, type Generator, ELECTION_US, JOB_US, awaitOperators, changeVoters, merge, removePeer, truncateLog } from "./generators.ts";
 import { RANGES } from "./placement.ts";
 import { endFaults } from "./recovery.ts";
 import { type Run, startClient } from "./run.ts";
@@ -77,5 +78,31 @@ export const dividedIngestion: Generator = (run) => {
   run.cluster.runUntil(() => isProposed() || !running.has(client), ELECTION_US);
   if (!isProposed()) return false;
   run.cluster.runUntil(() => !isProposed(), JOB_US);
+  return true;
+};
+
+/**
+ * One follower misses an ingestion. The other logs it, and then hears of no commit, while time
+ * passes, it restarts or a new term begins.
+ */
+export const loggedIngestion: Generator = (run) => {
+  const { cluster, range, random } = run;
+  const voters = threeVoters(run);
+  if (voters === undefined) return false;
+  const [leader, absent, logging] = voters;
+  const isLogged = (): boolean => {
+    const [replica, staged] = [range.replicaOn(logging), logging.machine.state?.storage.tree.staged];
+    return !!replica && !!staged?.some((tables) => needsTables(replica, tables, cluster.world.wire));
+  };
+  drop(run, absent, () => true);
+  drop(run, logging, ({ kind }) => APPENDS.test(kind) && isLogged());
+  run.node = logging;
+  const [client, running] = [startClient(run, "upload"), runningClients(cluster.world)];
+  cluster.runUntil((isIdle) => isIdle && !running.has(client), ELECTION_US);
+  if (!isLogged()) return false;
+  if (below(random, 2) === 0) restart({ ...run, node: pick(random, [logging, leader]) });
+  cluster.runUntil(() => false, JOB_US);
+  cluster.advance(pick(random, [1e6, 70e6, 700e6]));
+  cluster.runUntil(() => false, JOB_US);
   return true;
 };

@@ -4,7 +4,7 @@ import { isJoint } from "../../../engine/raft/configuration.ts";
 import { configuration } from "../../../engine/raft/query.ts";
 import { isInitialized } from "../../../engine/region/descriptor.ts";
 import { pick } from "../../base/random.ts";
-import { dividedIngestion, loggedSplit } from "./bare-quorums.ts";
+import { dividedIngestion, loggedIngestion, loggedSplit } from "./bare-quorums.ts";
 import {
   addPeer,
   anyWork,
@@ -126,6 +126,7 @@ export const GENERATORS: Readonly<Record<string, Generator>> = {
   "backup with later changes": changesAfterBackup,
   "staged upload": stopBefore(clients("upload"), /^ingest_(ack|release)/),
   "divided ingestion": dividedIngestion,
+  "logged ingestion": loggedIngestion,
   "slow subscriber": stopAt(
     clients("subscription", "transaction"),
     (_, { feeds }) => feeds.count > 0,
