@@ -6,14 +6,15 @@ import { NO_WORKLOAD } from "../sim/workloads/spec.ts";
 import { WORKLOAD } from "./common.ts";
 import { often } from "./transitions.ts";
 
-const during = (
-  name: string,
-  faults: readonly Fault[],
-  more: Partial<Scenario> = {},
-): Variant => ({
+const during = (name: string, faults: readonly Fault[], more: Partial<Scenario> = {}): Variant => ({
   name,
   weight: 1,
-  change: (scenario) => ({ ...scenario, ...more, faults: [...scenario.faults, ...faults] }),
+  change: (scenario) => ({
+    ...scenario,
+    ...more,
+    knobs: { ...scenario.knobs, ...more.knobs },
+    faults: [...scenario.faults, ...faults],
+  }),
 });
 
 /** A server falls behind the short logs, and needs snapshots. */
@@ -41,11 +42,7 @@ export const lostServers: Scenario = {
     ]),
     during(
       "moves",
-      [
-        ...lagging("stores"),
-        SPLITS,
-        { type: "drain_store", ...often([800, 2000], [300, 1000]) },
-      ],
+      [...lagging("stores"), SPLITS, { type: "drain_store", ...often([800, 2000], [300, 1000]) }],
       { cluster: { stores: [4, 5], members: [1], replicas: [3] } },
     ),
     during(
@@ -55,6 +52,8 @@ export const lostServers: Scenario = {
     ),
     during("catalog", [...lagging("members"), SPLITS], {
       cluster: { stores: [1], members: [3], replicas: [1], founders: [0, 1] },
+      // Each window of timestamps is an entry, so PD's log grows fast.
+      knobs: { windowMs: 20 },
     }),
   ],
   network: "calm",
@@ -76,6 +75,5 @@ export const lostServers: Scenario = {
     manifestBytes: 200,
     ingestBytes: 1,
     placementCheckpointEntries: 5,
-    windowMs: 300,
   },
 };

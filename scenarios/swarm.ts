@@ -143,7 +143,14 @@ export const withForeignFaults = (scenario: Scenario): Scenario => ({
 });
 
 /** They destroy data or remove stores on the assumption that the rest of the cluster stays. */
-const UNFIT_FOR_DISASTERS: readonly Fault["type"][] = ["wipe", "log_rot", "lose_server", "lose_in_transition", "damage", "drain_store"];
+const UNFIT_FOR_DISASTERS: readonly Fault["type"][] = [
+  "wipe",
+  "log_rot",
+  "lose_server",
+  "lose_in_transition",
+  "damage",
+  "drain_store",
+];
 
 /** The disaster of a dedicated scenario, with its clients, under the swarm's faults and limits. */
 const withDisasterOf = (

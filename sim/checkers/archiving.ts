@@ -82,7 +82,10 @@ function archiveEntries(applier: Applier, applied: number = applier.replica.appl
   if (!known.ranges.has(version)) known.ranges.set(version, range);
   if (applied < known.applied) return;
   // Entries escape the archive only if they were applied by a replica that a fault has damaged.
-  if (known.applied < raft.log.base && damagedReplicas(world).some((one) => overlaps(one.region, region)))
+  if (
+    known.applied < raft.log.base &&
+    damagedReplicas(world).some((one) => overlaps(one.region, region))
+  )
     unknown.push(range);
   /** The region's version at the entry, unless an entry before it may have changed that. */
   let current = known.version;

@@ -15,8 +15,19 @@ import { durableSequence, sequenceOfNow } from "../../engine/storage/log/state.t
 import { isSameIngestion } from "../../engine/storage/lsm/staged.ts";
 import type { StoreState } from "../../engine/store/state.ts";
 import { ensure } from "../base/collections.ts";
-import { damagedReplicas, wasDamagedSince, abandonedRegions, type DamagedReplica } from "../cluster/injected-damage.ts";
-import { PLACEMENT_STEPPED, REPLICA_CHANGED, REPLICA_DETACHED, STORE_STEPPED, SERVER_OPENED } from "../kernel/events.ts";
+import {
+  damagedReplicas,
+  wasDamagedSince,
+  abandonedRegions,
+  type DamagedReplica,
+} from "../cluster/injected-damage.ts";
+import {
+  PLACEMENT_STEPPED,
+  REPLICA_CHANGED,
+  REPLICA_DETACHED,
+  STORE_STEPPED,
+  SERVER_OPENED,
+} from "../kernel/events.ts";
 import { on, perRun } from "../kernel/run-state.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { historiesOf } from "./durability/acknowledged.ts";
@@ -40,8 +51,8 @@ export function watchReplicasOutOfService(world: World): void {
       checkDamage(world, machine, replica);
   });
   on(world, SERVER_OPENED, (_, machine) => {
- if (machine.kind === "store") levelsBefore(world).delete(machine);
-});
+    if (machine.kind === "store") levelsBefore(world).delete(machine);
+  });
   on(world, STORE_STEPPED, (_, { machine, after }) => {
     const { log } = after.storage;
     levelsBefore(world).set(machine, log.level);
@@ -76,7 +87,8 @@ function watchUnsafeRecovery(world: World): void {
       // Such a region may have no replica left that could be detached.
       for (const { region, configuration } of groups.values()) {
         if (region === undefined || ended.has(region.id)) continue;
-        const hasFailed = (voter: PeerId): boolean => stores.includes(peerById(region, voter)!.storeId);
+        const hasFailed = (voter: PeerId): boolean =>
+          stores.includes(peerById(region, voter)!.storeId);
         if (isInEveryQuorum(configuration, hasFailed)) abandon(region);
       }
     }
@@ -89,9 +101,15 @@ function watchUnsafeRecovery(world: World): void {
   });
 }
 
-function noteOldIngestions(world: World, machine: StoreMachine, before: Replica, replica: Replica): void {
+function noteOldIngestions(
+  world: World,
+  machine: StoreMachine,
+  before: Replica,
+  replica: Replica,
+): void {
   const { log: stored, tree } = machine.state!.storage;
-  if (allows(Math.min(stored.level, levelsBefore(world).get(machine) ?? 1), "required_tables")) return;
+  if (allows(Math.min(stored.level, levelsBefore(world).get(machine) ?? 1), "required_tables"))
+    return;
   const [{ region }, { log }] = [replica, replica.raft];
   for (let index = log.last; index > log.base; index = previousIndex(index)) {
     const entry = entryAt(log, index);
@@ -109,7 +127,9 @@ const mayBeQuarantined = (
   { storage, replicas }: StoreState,
   { region, missingTables }: DamagedReplica,
 ): boolean =>
-  [...storage.tree.quarantined].some((id) => overlaps(idMap.get(replicas.byId, id)?.region ?? region, region)) ||
+  [...storage.tree.quarantined].some((id) =>
+    overlaps(idMap.get(replicas.byId, id)?.region ?? region, region),
+  ) ||
   idMap
     .values(replicas.byId)
     .some(

@@ -24,7 +24,8 @@ const claimsOf: PerRun<Map<KeyRange, Claim>> = perRun(() => new Map());
 export function watchSafeTimestamps(world: World): void {
   const [claims, published] = [claimsOf(world), publishedOf(world)];
   on(world, COMMIT_ARCHIVED, (_, commit, store, group) => {
-    if (isAbandoned(world, commit.encoded)) return skipped(world, "resolved ts", "an ordered unsafe recovery replaces the region");
+    if (isAbandoned(world, commit.encoded))
+      return skipped(world, "resolved ts", "an ordered unsafe recovery replaces the region");
     const fail = (text: string, ...others: string[]): void =>
       violated(world, "resolved ts", `${describe(commit)}; ${text}`, {
         nodes: [store, ...others],

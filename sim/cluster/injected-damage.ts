@@ -24,7 +24,12 @@ export interface DamagedReplica {
 export const damagedReplicas: PerRun<DamagedReplica[]> = perRun(() => []);
 
 /** Whether injected damage has kept a part of `region` out of service at `event` or later. */
-export const wasDamagedSince = (world: World, store: number, region: Region, event: number): boolean =>
+export const wasDamagedSince = (
+  world: World,
+  store: number,
+  region: Region,
+  event: number,
+): boolean =>
   damagedReplicas(world).some(
     (one) => one.store === store && one.repairedAt >= event && overlaps(one.region, region),
   );

@@ -45,7 +45,11 @@ export const WIPE_MEMBER: TimedFault<{ readonly type: "wipe_member" }, MemberWip
     const machine = wipeable(world).find(({ name }) => name === faultEvent.machine);
     if (machine === undefined || !mayLose(world, "wipe_member", machine)) return undefined;
     const leader = leaderOf(world);
-    if (world.knobs.founders === 0 || leader === undefined || machine.state?.joining !== undefined) {
+    if (
+      world.knobs.founders === 0 ||
+      leader === undefined ||
+      machine.state?.joining !== undefined
+    ) {
       erase(world, machine, faultEvent, lastsUs);
       return { end: undefined };
     }

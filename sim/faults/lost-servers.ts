@@ -56,7 +56,13 @@ const victimsOf = ({ servers, stores, members }: World): readonly Machine[] =>
 
 type Trigger = Moment | "splits" | "removals" | "ingestions" | "truncations";
 
-const TRIGGERS: readonly Trigger[] = [...MOMENTS, "splits", "removals", "ingestions", "truncations"];
+const TRIGGERS: readonly Trigger[] = [
+  ...MOMENTS,
+  "splits",
+  "removals",
+  "ingestions",
+  "truncations",
+];
 
 /** The share of losses that nothing replaces, in millionths. */
 const NOT_REPLACED = 250_000;
@@ -83,7 +89,9 @@ export const LOSE_IN_TRANSITION: TriggeredFault<{ readonly type: "lose_in_transi
           onTrigger = undefined;
           const event = lossOf(pick(random, victims), random);
           const lastsUs = between(random, ...lasts) * 1000;
-          later(world, 20_000 >> below(random, 12), event.type, () => inject(decision, event, lastsUs));
+          later(world, 20_000 >> below(random, 12), event.type, () =>
+            inject(decision, event, lastsUs),
+          );
         };
       });
     };

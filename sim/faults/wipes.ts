@@ -27,7 +27,11 @@ interface WipeSpec {
 export const WIPE: TimedFault<WipeSpec, Wipe> = {
   types: ["wipe"],
   events: { wipe: { machine: "text", regardless: "flag" } },
-  draw: (world, random, { regardless }) => ({ type: "wipe", machine: pick(random, world.stores).name, regardless }),
+  draw: (world, random, { regardless }) => ({
+    type: "wipe",
+    machine: pick(random, world.stores).name,
+    regardless,
+  }),
   inject: wipe,
   describe: (event, lastsUs) =>
     `${event.machine} loses its disk and comes back empty in ${seconds(lastsUs)}`,

@@ -34,7 +34,10 @@ export function arrangementsOf(placed: readonly Placed[]): readonly Arrangement[
     peers.map((peer) => placed.flatMap(({ replica }) => storeOf(replica, peer) ?? [])[0] ?? -1);
   return configurationsOf(placed).flatMap(({ voters, outgoing, learners, learnersNext }) => [
     // A learner that no descriptor lists yet cannot be promoted before its store has answered.
-    { voters: storesOf(voters), learners: storesOf([...learners, ...learnersNext]).filter((id) => id > 0) },
+    {
+      voters: storesOf(voters),
+      learners: storesOf([...learners, ...learnersNext]).filter((id) => id > 0),
+    },
     ...(outgoing.length > 0 ? [{ voters: storesOf(outgoing), learners: [] }] : []),
   ]);
 }

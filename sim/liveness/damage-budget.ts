@@ -38,7 +38,13 @@ export function expendable(world: World): readonly StoreMachine[] {
 
 /** Includes the stores that a restart or a logged entry may still quarantine. */
 export const sickStores = (world: World): ReadonlySet<StoreMachine> =>
-  new Set(world.stores.filter((store) => isSick(store) || damagedReplicas(world).some((one) => one.store === store.id && one.repairedAt === Infinity)));
+  new Set(
+    world.stores.filter(
+      (store) =>
+        isSick(store) ||
+        damagedReplicas(world).some((one) => one.store === store.id && one.repairedAt === Infinity),
+    ),
+  );
 
 /** Whether a region that is arranged like this has a majority of voters on stores that are well. */
 export function isMostlyWell(

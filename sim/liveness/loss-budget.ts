@@ -52,7 +52,9 @@ function reasonToKeepStores(world: World, without: ReadonlySet<Machine>): string
   for (const [region, placed] of regions) {
     if (lacksCopyByFault(world, region)) return EARLIER_FAULT;
     const pending = (pendingChanges.get(region) ?? []).map((one) => onTheWayTo(one, placed));
-    const unsafe = [...arrangementsOf(placed), ...pending].find((one) => !isSafe(one, wanted, stays));
+    const unsafe = [...arrangementsOf(placed), ...pending].find(
+      (one) => !isSafe(one, wanted, stays),
+    );
     if (unsafe !== undefined)
       return Math.min(unsafe.voters.length, wanted) < 3 ? FEW_VOTERS : EARLIER_FAULT;
   }

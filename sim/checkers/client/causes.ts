@@ -77,9 +77,9 @@ export class CauseLog {
       if (!isInitialized(region)) return;
       const range = { start: region.startKey, end: region.endKey };
       if (hasMoved(before, replica)) {
-this.#moves.push(range);
-this.movedUs = world.timeUs;
-}
+        this.#moves.push(range);
+        this.movedUs = world.timeUs;
+      }
       if (region.isInFlashback !== (before?.region.isInFlashback ?? false))
         this.#flashbacks.push(range);
     });

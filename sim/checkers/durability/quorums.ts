@@ -10,12 +10,24 @@ import { peerById } from "../../../engine/region/descriptor.ts";
 import { INITIAL_INDEX } from "../../../engine/region/split.ts";
 import type { DiskOperation } from "../../../engine/storage/disk.ts";
 import { wasDamagedSince, isAbandoned } from "../../cluster/injected-damage.ts";
-import { PLACEMENT_CHANGED, RAFT_MESSAGE_PRODUCED, REPLICAS_CHANGED, REPLICA_CHANGED, STORE_STEPPED } from "../../kernel/events.ts";
+import {
+  PLACEMENT_CHANGED,
+  RAFT_MESSAGE_PRODUCED,
+  REPLICAS_CHANGED,
+  REPLICA_CHANGED,
+  STORE_STEPPED,
+} from "../../kernel/events.ts";
 import { type PerRun, emit, eventType, on, perRun } from "../../kernel/run-state.ts";
 import type { Machine, World } from "../../kernel/world.ts";
 import { verify } from "../published/step.ts";
 import { type CheckName, checkName, passed, skipped, violated } from "../verdict.ts";
-import { type Acknowledged, groupName, historiesOf, noteMember, noteReplica } from "./acknowledged.ts";
+import {
+  type Acknowledged,
+  groupName,
+  historiesOf,
+  noteMember,
+  noteReplica,
+} from "./acknowledged.ts";
 import { lackOfCopy } from "./copies.ts";
 import { isNeeded, recoveryProblem } from "./recoverable.ts";
 import { SyncedFiles } from "./synced-files.ts";
@@ -68,7 +80,9 @@ export function forgetPlacementCopies(world: World): void {
 /** The operator has erased a store that PD calls a tombstone. That is no fault, and no excuse. */
 export function forgetStoreCopies(world: World, store: number): void {
   const disks = disksOf(world);
-  disks.lost = disks.lost.filter(({ machine, owner }) => machine.kind !== "store" || owner !== store);
+  disks.lost = disks.lost.filter(
+    ({ machine, owner }) => machine.kind !== "store" || owner !== store,
+  );
   for (const group of historiesOf(world).groups.values()) checkQuorums(world, group);
 }
 
@@ -169,7 +183,12 @@ function checkCopy(world: World, files: SyncedFiles, acknowledged: Acknowledged)
   if (lack === undefined) return true;
   const isLogged = termIn(files.logs.get(group), index) === term;
   if (isLogged && region !== undefined && !wasDamagedSince(world, files.owner, region, event))
-    verify({ world, machine: files.machine }, DURABLE_COPIES, `has logged entry ${index}, but ${lack}`, group);
+    verify(
+      { world, machine: files.machine },
+      DURABLE_COPIES,
+      `has logged entry ${index}, but ${lack}`,
+      group,
+    );
   return false;
 }
 

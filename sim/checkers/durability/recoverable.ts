@@ -21,7 +21,9 @@ export function recoveryProblem(files: SyncedFiles, wire: Wire): string | undefi
       return `has given up the log of ${groupName(group)} up to entry ${base}, but its synced data ends at ${stored}`;
   }
   const needed = [...[...manifest.tables].map(tableFile), ...otherFiles(files, wire)];
-  const lost = needed.find((file) => !machine.disk.isDurable(file) && !machine.disk.harmed.has(file));
+  const lost = needed.find(
+    (file) => !machine.disk.isDurable(file) && !machine.disk.harmed.has(file),
+  );
   return lost && `has synced records that need ${lost}, which is missing or not synced`;
 }
 

@@ -123,7 +123,7 @@ export class SyncedFiles {
     const position = kind && this.#positionIn(kind, file);
     if (position === undefined) return false;
     let takesAway = kind === "manifest";
-    for (let frame; (frame = this.#nextFrame(position)); ) {
+    for (let frame; (frame = this.#nextFrame(position));) {
       if (kind === "manifest") this.#addEdit(frame.payload);
       else {
         this.batch = frame.sequence;

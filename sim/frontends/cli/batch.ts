@@ -2,7 +2,16 @@
 import { wholeRun } from "../../base/decisions/schedule.ts";
 import { type Host, refuse } from "../batch/host.ts";
 import { type Job, replayCommand, type Summary } from "../batch/summary.ts";
-import { coverageJson, coverageText, skipsText, coverageCountsOf, noveltyText, stalledText, undecidedText, withheldText } from "../batch/coverage.ts";
+import {
+  coverageJson,
+  coverageText,
+  skipsText,
+  coverageCountsOf,
+  noveltyText,
+  stalledText,
+  undecidedText,
+  withheldText,
+} from "../batch/coverage.ts";
 import { repeat, run } from "../batch/determinism.ts";
 import { clearLine, progressOf } from "../batch/progress.ts";
 import { formatTable } from "../batch/table.ts";

@@ -90,7 +90,9 @@ function tellOperations(result: RunResult): string {
 function tellChecks(result: RunResult, verbose: boolean): string {
   const rows = [...result.checks].map(([check, count]) => [displayName(check), count] as const);
   const checks = verbose
-    ? formatTable(["checks", "times"], rows) + skipsText(result.skips) + withheldText(result.withheld)
+    ? formatTable(["checks", "times"], rows) +
+      skipsText(result.skips) +
+      withheldText(result.withheld)
     : `${counted(rows.length, "check")} ran (--verbose lists them)\n`;
   return checks + undecidedText(result.undecided);
 }

@@ -4,7 +4,19 @@ import { regionAt } from "../raft/placement.ts";
 import type { Node } from "../raft/stores.ts";
 import { runningClients } from "./clients.ts";
 import { needsTables } from "../../../engine/region/ingest.ts";
-import { APPENDS, restart, split, type Generator, ELECTION_US, JOB_US, awaitOperators, changeVoters, merge, removePeer, truncateLog } from "./generators.ts";
+import {
+  APPENDS,
+  restart,
+  split,
+  type Generator,
+  ELECTION_US,
+  JOB_US,
+  awaitOperators,
+  changeVoters,
+  merge,
+  removePeer,
+  truncateLog,
+} from "./generators.ts";
 import { RANGES } from "./placement.ts";
 import { endFaults } from "./recovery.ts";
 import { type Run, startClient } from "./run.ts";
@@ -91,8 +103,13 @@ export const loggedIngestion: Generator = (run) => {
   if (voters === undefined) return false;
   const [leader, absent, logging] = voters;
   const isLogged = (): boolean => {
-    const [replica, staged] = [range.replicaOn(logging), logging.machine.state?.storage.tree.staged];
-    return !!replica && !!staged?.some((tables) => needsTables(replica, tables, cluster.world.wire));
+    const [replica, staged] = [
+      range.replicaOn(logging),
+      logging.machine.state?.storage.tree.staged,
+    ];
+    return (
+      !!replica && !!staged?.some((tables) => needsTables(replica, tables, cluster.world.wire))
+    );
   };
   drop(run, absent, () => true);
   drop(run, logging, ({ kind }) => APPENDS.test(kind) && isLogged());

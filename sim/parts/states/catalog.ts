@@ -29,6 +29,7 @@ import {
   swapRoles,
   transfer,
   truncateLog,
+  unreportedPeer,
   type Generator,
   type Test,
 } from "./generators.ts";
@@ -92,6 +93,7 @@ export const GENERATORS: Readonly<Record<string, Generator>> = {
     MANIFEST,
   ]),
   "uninitialized peer": stopAt(addPeer, ({ region }) => !isInitialized(region), [/^snapshot/]),
+  "unreported peer": unreportedPeer,
   "joint configuration": stopAt(swapRoles, ({ raft }) => isJoint(configuration(raft)), [
     APPENDS,
     LOG,

@@ -16,6 +16,7 @@ import type { StoreMachine } from "../../kernel/world.ts";
 import { kindOf, type Node, Stores, TICK_US } from "../raft/stores.ts";
 import { beginDiskWork, SLOW_READ_US } from "./disks.ts";
 import { isRoutine, replyOf } from "./placement.ts";
+import { answer, type Placement } from "../raft/placement.ts";
 
 export interface Pending {
   readonly to: Node;
@@ -56,6 +57,8 @@ export class Cluster extends Stores {
   hasSlowReads = false;
   /** A damaged table or a drifting clock can disturb a store at any later time. */
   hasLastingFault = false;
+  /** If set, lookups get these regions, as from a new PD leader with an older catalog. */
+  outdatedRegions: Placement["regions"] | undefined;
   /** This store never starts again. */
   lost: Node | undefined;
   readonly #callers = this.nodes.map(() => new Map<Ticket, Caller>());
@@ -195,7 +198,11 @@ export class Cluster extends Stores {
   }
 
   #ask(to: Node, ticket: Ticket, call: PdCall): void {
-    const reply = replyOf(this, call);
+    const isLookup = call.method === "GetRegionByID" || call.method === "ScanRegions";
+    const regions = isLookup ? this.outdatedRegions : undefined;
+    const reply = regions
+      ? answer({ ...this.pd, regions }, this.timeUs, call)
+      : replyOf(this, call);
     const take = (): StoreInput => ({
       type: "placement_answer",
       ticket,

@@ -252,3 +252,17 @@ export const anyWork: Generator = (run) => {
   run.node = to;
   return true;
 };
+
+/** A new peer hears of no leader until it asks PD, which does not know of it yet. */
+export const unreportedPeer: Generator = (run) => {
+  const { cluster, random, range, node } = run;
+  const begin = pick(random, [addPeer, addPeer, split]);
+  if (begin === addPeer && range.replicaOn(node) && !(removePeer(run) && awaitOperators(run)))
+    return false;
+  cluster.outdatedRegions = cluster.pd.regions;
+  if (!begin(run) || !awaitOperators(run)) return false;
+  cluster.runUntil(() => false, 0);
+  hold(run, ({ to, from }) => to === node && from !== undefined, true);
+  const asks = ({ to, kind }: Pending): boolean => to === node && kind === "PD GetRegionByID";
+  return cluster.runUntil(() => cluster.pending.some(asks), 3 * ELECTION_US);
+};

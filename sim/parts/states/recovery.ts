@@ -15,6 +15,7 @@ const LASTING = /^(PD call|safe ts|region \d+ awake|staged|incoming tables|edges
 
 export function endFaults(cluster: Cluster): void {
   [cluster.holds, cluster.pd.operators] = [[], []];
+  cluster.outdatedRegions = undefined;
   for (const node of cluster.nodes) {
     const { disk, state } = node.machine;
     disk.become(HEALTHY_DISK);

@@ -42,6 +42,7 @@ const WEIGHTS: Readonly<Record<string, number>> = {
   "logged split": 3,
   "divided ingestion": 3,
   "logged ingestion": 3,
+  "unreported peer": 2,
 };
 const START_US = 30_000_000;
 /** Stores remember a restart, a request for a snapshot and a full disk for up to two seconds. */

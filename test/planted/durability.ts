@@ -1,0 +1,61 @@
+/** Planted bugs that give up a copy before its replacement is durable. */
+import type { PlantedBug } from "./bug.ts";
+
+export const DURABILITY_BUGS: readonly PlantedBug[] = [
+  {
+    id: "E01",
+    name: "an ingestion commits with its entry on one majority and its tables on another",
+    source: "Rutile 0.8.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/import/missing-tables.ts",
+        find: "isKnown || appendsWithoutTables(turn)",
+        replace: "isKnown || appendsWithoutTables(turn) || at >= 0",
+      },
+    ],
+    scenarios: ["rare-states", "lost-servers"],
+  },
+  {
+    id: "E02",
+    name: "a snapshot or a removal erases the range of a split that is logged and not applied",
+    source: "Rutile 0.8.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/region/pending-split.ts",
+        find: "entry.version >= epochOf(region).version",
+        replace: "entry.version > epochOf(region).version",
+      },
+    ],
+    scenarios: ["rare-states"],
+  },
+  {
+    id: "E03",
+    name: "PD deletes its old catalog file before the manifest names the new one",
+    source: "the guarantee of durability",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/placement/snapshot/checkpoint.ts",
+        find: "keepFile(turn, file, at.index);",
+        replace: "keepFile(turn, file, at.index);\n    removeObsoleteFiles(turn, at.index);",
+      },
+    ],
+    scenarios: ["lost-servers"],
+  },
+  {
+    id: "E04",
+    name: "PD removes a voter before its replacement has a vote",
+    source: "the guarantee of durability",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/placement/schedule/checkers/rule-checker.ts",
+        find: "if (learner === undefined) {",
+        replace: "if (learner === undefined || fit.orphans.some(isVoter)) {",
+      },
+    ],
+    scenarios: ["lost-servers"],
+  },
+];
