@@ -199,7 +199,7 @@ const isUnknownCandidate = (draft: Draft, from: PeerId, m: VoteRequest): boolean
   draft.role === "candidate" && isUpToDate(draft, m) && !voters(draft).includes(from);
 
 /** The election restriction (section 5.4.1): a later last term, or the same and no shorter. */
-function isUpToDate(draft: Draft, m: VoteRequest): boolean {
+export function isUpToDate(draft: Pick<Draft, "log">, m: VoteRequest): boolean {
   const { last, lastTerm } = draft.log;
   return m.lastTerm > lastTerm || (m.lastTerm === lastTerm && m.lastIndex >= last);
 }

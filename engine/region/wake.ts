@@ -1,6 +1,7 @@
 /** Wakes hibernating and queued replicas (docs/design/020-leases.md). */
 import type { PeerId } from "../base/ids.ts";
 import * as idMap from "../base/id-map.ts";
+import { isUpToDate } from "../raft/election.ts";
 import { NEVER_MS } from "../raft/progress.ts";
 import { configuration, isLeader, leaseReadIndex } from "../raft/query.ts";
 import { withElectionAt, withHeartbeatAt } from "../raft/quiescence.ts";
@@ -94,6 +95,9 @@ function wakesReplica(turn: Turn, replica: Replica, input: RaftInput): boolean {
   if (input.type !== "received") return true;
   const { message } = input;
   const { type, term } = message;
+  // Only this replica may be able to win. It would lose its place in the queue at each request.
+  if (message.type === "vote_request" && message.pre && !isUpToDate(replica.raft, message))
+    return !isQueued(turn, replica) || isHibernating(turn, replica);
   if (term !== replica.raft.term) return true;
   if (type === "append_request") return !replicatesAsleep(turn, replica);
   if (message.type === "append_response") return message.rejected || !isReplicating(turn, replica);

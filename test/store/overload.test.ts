@@ -1,5 +1,6 @@
+import type { RaftEnvelope } from "../../engine/region/types.ts";
 import * as assert from "uvu/assert";
-import { Ticket } from "../../engine/base/ids.ts";
+import { LogIndex, PeerId, RegionId, Term, Ticket } from "../../engine/base/ids.ts";
 import { leaseValid } from "../../engine/raft/lease.ts";
 import { isLeader } from "../../engine/raft/query.ts";
 import { replicas, type StoreConfig } from "../../engine/store/index.ts";
@@ -101,6 +102,33 @@ test("a store without a quorum tries all its regions in turn, at a bounded rate"
   const campaigns = all(node).map(({ raft }) => raft.campaigns);
   assert.ok(Math.min(...campaigns) >= 1);
   assert.ok(campaigns.reduce((sum, count) => sum + count) <= 15 * SLOTS);
+  assert.ok(cluster.mostAwake <= SLOTS);
+});
+
+test("a candidate that cannot win does not take a replica out of the queue", () => {
+  const cluster = idleCluster({}, KEYS.slice(0, 19));
+  const [node, other] = cluster.nodes as [Node, Node];
+  const from = other.state!.identity!.store;
+  for (const one of cluster.nodes.slice(1)) cluster.crash(one);
+  cluster.restart([node]);
+  const stale = { lastIndex: LogIndex(5), lastTerm: Term(5), transfer: undefined, priority: 0 };
+  for (let round = 0; round < 30; round++) {
+    for (const { region, peer, raft } of all(node)) {
+      const message: RaftEnvelope = {
+        type: "raft",
+        region: RegionId(region.id),
+        from: PeerId(region.peers.find(({ storeId }) => storeId === from)!.id),
+        to: PeerId(peer.id),
+        ...region.regionEpoch!,
+        startKey: region.startKey,
+        endKey: region.endKey,
+        message: { type: "vote_request", pre: true, term: Term(raft.term + 1), ...stale },
+      };
+      node.inbox.push({ type: "received", from, message });
+    }
+    cluster.runTimed(500, COST_MS);
+  }
+  assert.ok(all(node).every(({ raft }) => raft.campaigns > 0));
   assert.ok(cluster.mostAwake <= SLOTS);
 });
 
