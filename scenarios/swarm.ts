@@ -61,7 +61,7 @@ const EVERYTHING: readonly Fault[] = [
   { type: "wipe", regardless: false, chance, every: [2000, 10_000], lasts: [100, 2000] },
   { type: "log_rot", chance, every: [2000, 10_000], lasts: [100, 2000] },
   { type: "lose_server", chance: chance / 3, every: [8000, 30_000], lasts: [1, 1] },
-  { type: "lose_in_transition", chance, every: [3000, 12_000], lasts: [100, 2000] },
+  { type: "lose_in_transition", chance: 400_000, every: [1500, 9000], lasts: [100, 2000] },
   { type: "pause", of: "servers", chance, every: [500, 5000], lasts: [50, 4000] },
   { type: "long_pause", chance: 50_000, every: [200, 5000], lasts: [1, 1] },
   { type: "crash_loop", chance: 150_000, every: [2000, 10_000], lasts: [1000, 6000] },

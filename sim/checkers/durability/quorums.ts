@@ -174,8 +174,8 @@ function checkQuorums(world: World, acknowledged: Acknowledged): void {
 }
 
 /**
- * Returns whether the disk has a copy. A leader counts every voter that has logged an entry, so such
- * a voter must have one even if the others would suffice.
+ * Returns whether the disk has a copy. A leader counts every voter that has logged an entry, so
+ * such a voter must have one even if the others would suffice.
  */
 function checkCopy(world: World, files: SyncedFiles, acknowledged: Acknowledged): boolean {
   const { group, region, index, term, event } = acknowledged;

@@ -102,7 +102,8 @@ function handoverProblem(
   for (let index = applied + 1; index <= raft.log.last; index++) {
     const { type, data } = entryAt(raft.log, index as LogIndex);
     const entry = type === "normal" && data.length > 0 ? decodeEntry(data, world.wire) : undefined;
-    // After injected damage (`out-of-service.ts`) a leader must hand over, and cannot apply the split.
+    // After injected damage (`out-of-service.ts`) a leader must hand over, and cannot apply the
+    // split.
     if (entry?.type === "split" && old.damaged === undefined)
       return "replicates its in-memory locks behind a split, which voids them";
     if (entry?.type !== "write") continue;

@@ -1,4 +1,6 @@
-/** A seed may end with the loss of a store. The others must then serve all data from their disks. */
+/**
+ * A seed may end with the loss of a store. The others must then serve all data from their disks.
+ */
 import type { Cluster } from "./cluster.ts";
 import { pick } from "../../base/random.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
