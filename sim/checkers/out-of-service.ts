@@ -36,6 +36,7 @@ import { verify } from "./published/step.ts";
 import { checkLackingTables } from "./staging.ts";
 import { passed, violated, skipped } from "./verdict.ts";
 import { archiveOf } from "./version-archive.ts";
+import { faultLog } from "../cluster/fault-log.ts";
 
 /** The feature level of each store before its current step. */
 const levelsBefore = perRun(() => new Map<StoreMachine, number>());
@@ -70,6 +71,7 @@ export function watchReplicasOutOfService(world: World): void {
 function watchUnsafeRecovery(world: World): void {
   const { groups, ended } = historiesOf(world);
   let isOrdered = false;
+  const failed = new Set<number>();
   const abandon = (region: Region): void => {
     if (!ended.has(region.id))
       skipped(world, DURABLE_COPIES, "an ordered unsafe recovery replaces the region");
@@ -84,6 +86,7 @@ function watchUnsafeRecovery(world: World): void {
       if (input.type !== "admin" || input.order.type !== "remove_failed_stores") continue;
       isOrdered = true;
       const { stores = [] } = input.order;
+      for (const store of stores) failed.add(store);
       // Such a region may have no replica left that could be detached.
       for (const { region, configuration } of groups.values()) {
         if (region === undefined || ended.has(region.id)) continue;
@@ -95,7 +98,14 @@ function watchUnsafeRecovery(world: World): void {
   });
   on(world, REPLICA_DETACHED, (_, machine, before, { region }) => {
     if (before?.region === region && isDetached(before)) return;
-    const problem = isOrdered ? undefined : "detaches a replica without an operator's order";
+    // Recovery also takes a region that keeps a quorum and does not serve, as after another fault.
+    // `survivors.ts` then still demands its data.
+    const hasCause =
+      region.peers.some(({ storeId }) => failed.has(storeId)) ||
+      abandonedRegions(world).some((other) => overlaps(other, region)) ||
+      faultLog(world).length + damagedReplicas(world).length > 0;
+    const problem =
+      isOrdered && hasCause ? undefined : "detaches a replica without an order or without a fault";
     verify({ world, machine }, "disaster recovery", problem, region.id);
     abandon(region);
   });
@@ -150,6 +160,8 @@ export function checkDamage(world: World, machine: StoreMachine, replica: Replic
       ? wasDamagedSince(world, machine.id, region, Infinity)
       : machine.disk.harmed.has(file);
   if (isInjected) {
+    // A passing read fault counts too: the store cannot know that it will pass, and takes a
+    // snapshot.
     damagedReplicas(world).push({ store: machine.id, region, repairedAt: Infinity });
     return passed(world, "tables");
   }

@@ -3,7 +3,7 @@ import type { PlantedBug } from "./bug.ts";
 
 export const DURABILITY_BUGS: readonly PlantedBug[] = [
   {
-    id: "J01",
+    id: "D41",
     name: "an ingestion commits with its entry on one majority and its tables on another",
     source: "Rutile 0.8.0",
     tier: 1,
@@ -17,7 +17,7 @@ export const DURABILITY_BUGS: readonly PlantedBug[] = [
     scenarios: ["rare-states", "lost-servers"],
   },
   {
-    id: "J02",
+    id: "D42",
     name: "a snapshot or a removal erases the range of a split that is logged and not applied",
     source: "Rutile 0.8.0",
     tier: 1,
@@ -31,7 +31,7 @@ export const DURABILITY_BUGS: readonly PlantedBug[] = [
     scenarios: ["rare-states"],
   },
   {
-    id: "J03",
+    id: "D43",
     name: "PD deletes its old catalog file before the manifest names the new one",
     source: "the guarantee of durability",
     tier: 1,
@@ -45,7 +45,7 @@ export const DURABILITY_BUGS: readonly PlantedBug[] = [
     scenarios: ["lost-servers"],
   },
   {
-    id: "J04",
+    id: "D44",
     name: "PD removes a voter before its replacement has a vote",
     source: "the guarantee of durability",
     tier: 1,
