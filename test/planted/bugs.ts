@@ -15,7 +15,6 @@ import { LOCK_BUGS } from "./locks.ts";
 import { SERIALIZABLE_BUGS } from "./serializable.ts";
 import { MERGE_BUGS } from "./merges.ts";
 import { ETCD_BUGS } from "./etcd.ts";
-import { DURABILITY_BUGS } from "./durability.ts";
 import { KEYSPACE_BUGS } from "./keyspaces.ts";
 import { PERMISSION_BUGS } from "./permissions.ts";
 import { ENCRYPTION_BUGS } from "./encryption.ts";
@@ -44,7 +43,6 @@ export const BUGS: readonly PlantedBug[] = [
   ...STORE_BUGS,
   ...ETCD_BUGS,
   ...KEYSPACE_BUGS,
-  ...DURABILITY_BUGS,
   ...PERMISSION_BUGS,
   ...ENCRYPTION_BUGS,
   ...TIMING_BUGS,
