@@ -7,6 +7,9 @@ import type { Turn } from "./turn.ts";
 import { assert } from "../base/assert.ts";
 import { damageIn } from "../storage/lsm/damage.ts";
 import { tryRead } from "./try-read.ts";
+import type { Wire } from "../base/wire.ts";
+import type { Entry } from "../raft/types.ts";
+import { readEntry } from "./command.ts";
 
 /** The replicas in service that `damage` concerns. */
 export const concerned = (turn: Turn, { start, end }: TableDamage): readonly Replica[] =>
@@ -45,4 +48,14 @@ export function findDamage(turn: Turn, range: KeyRange): readonly TableDamage[] 
   const read = tryRead(turn, "blocking", 0, ({ disk }) => damageIn(stack, disk, range));
   assert(read.type === "value", "verification reports damage as its result");
   return read.value;
+}
+
+/** Whether the effect of an entry is independent of all tables. */
+export function needsNoTable({ type, data }: Entry, wire: Wire): boolean {
+  if (type === "configuration" || data.length === 0) return true;
+  const read = readEntry(data, wire);
+  if (!read.ok) return false;
+  const entry = read.value;
+  if (entry.type === "raw") return entry.commands.every((one) => one.type !== "compare_and_swap");
+  return entry.type !== "ingest" && entry.type !== "merge";
 }

@@ -6,11 +6,12 @@
  */
 import { type LogIndex, nextIndex, type Term } from "../base/ids.ts";
 import { LogPosition, type Region } from "../protocol/gen/metapb.ts";
-import { entryAt, termAt } from "../raft/log.ts";
+import { entryAt, slice, termAt } from "../raft/log.ts";
 import { type SplitEntry, tupleEntryIn } from "./command.ts";
-import { epochOf, peerById, peerIdOf } from "./descriptor.ts";
+import { containsKey, epochOf, peerById, peerIdOf } from "./descriptor.ts";
 import type { Replica } from "./replica.ts";
 import type { Turn } from "./turn.ts";
+import { needsNoTable } from "./damage.ts";
 
 export interface PendingSplit {
   readonly index: LogIndex;
@@ -21,12 +22,17 @@ export interface PendingSplit {
 /** A descriptor records the splits of this many terms. */
 export const MAX_SPLIT_TERMS = 16;
 
-/** The first such split. A quarantined or removed replica applies nothing, and so has none. */
+/**
+ * The first such split. A removed replica has none. A quarantined one has it only if it can get
+ * there without reading a table (`store/disk/damage.ts`).
+ */
 export function pendingSplit(
-  { wire }: Pick<Turn, "wire">,
+  { wire, deferredSwaps = [] }: Pick<Turn, "wire"> & Partial<Pick<Turn, "deferredSwaps">>,
   { raft, region, peer, applied, damaged, dismissedSplit }: Replica,
 ): PendingSplit | undefined {
-  if (damaged !== undefined || peerById(region, peerIdOf(peer)) === undefined) return undefined;
+  if (damaged !== undefined && damaged.cause === undefined) return undefined;
+  if (deferredSwaps.some(({ swap }) => containsKey(region, swap.key))) return undefined;
+  if (peerById(region, peerIdOf(peer)) === undefined) return undefined;
   const { log, commit } = raft;
   const isCurrent = dismissedSplit && termAt(log, dismissedSplit.index) === dismissedSplit.term;
   const dismissedUpTo = isCurrent === true ? dismissedSplit!.index : 0;
@@ -34,8 +40,11 @@ export function pendingSplit(
     if (index > commit && index <= dismissedUpTo) continue;
     const { type, term, data } = entryAt(log, index);
     const entry = type === "normal" ? tupleEntryIn(data, wire) : undefined;
-    if (entry?.type === "split" && entry.version >= epochOf(region).version)
-      return { index, term, entry };
+    if (entry?.type !== "split" || entry.version < epochOf(region).version) continue;
+    const isReachable =
+      damaged === undefined ||
+      slice(log, nextIndex(applied), index).every((one) => needsNoTable(one, wire));
+    return isReachable ? { index, term, entry } : undefined;
   }
   return undefined;
 }

@@ -110,6 +110,25 @@ test("a quarantined replica keeps its log while other regions are flushed", () =
   assert.is(cluster.replicaAt(leader, "").raft.log.base, base);
 });
 
+test("a quarantined replica applies a logged split before a snapshot can erase its new region", () => {
+  const { cluster, follower } = filled(3);
+  const parent = cluster.replicaAt(follower, "").region.id;
+  let blocksAll = true;
+  follower.misses = (message) =>
+    message.type.startsWith("snapshot") &&
+    (blocksAll || ("region" in message && message.region !== parent));
+  const rotten = rot(follower, keyOf(10));
+  meetDamage(cluster, follower);
+  split(cluster, 20, 45);
+  blocksAll = false;
+  cluster.run(15_000);
+  assert.equal(damage(follower.state!).length, 1);
+  assert.is(get(cluster, follower, keyOf(30)), valueOf(30));
+  heal(follower, rotten);
+  cluster.run(3000);
+  assertServes(cluster, follower);
+});
+
 /** Restarts with the edit by which earlier releases quarantined the first region, and `later`. */
 function quarantineAsBefore(cluster: Cluster, node: Node, ...later: Partial<ManifestEdit>[]): void {
   const quarantined = [RegionId(cluster.replicaAt(node, "").region.id)];

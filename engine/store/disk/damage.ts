@@ -19,6 +19,8 @@ import { stepDisk } from "./io.ts";
 import type { DiskTurn } from "./turn.ts";
 import { keyRangeOf } from "../../base/range-set.ts";
 import { applyDeferred } from "../../region/deferred-swaps.ts";
+import { isDetached } from "../../region/detached.ts";
+import { pendingSplit } from "../../region/pending-split.ts";
 
 /** The pause between two rounds of repeated reads. */
 export const REREAD_MS = 1000;
@@ -51,11 +53,30 @@ export function tickDamage(turn: DiskTurn): void {
   const { damaged } = turn.storage.tree;
   if (damaged.size > 0) scheduleRereading(turn);
   if (disk.toReread.length === 0 && now.monotonicMs >= disk.rereadAt) {
+    applyPendingSplits(turn);
     disk.toReread = [...new Set([...causesOf(turn), ...damaged.values()])];
     disk.rereadAt = disk.toReread.length === 0 ? Infinity : now.monotonicMs + REREAD_MS;
     recordUnreadable(turn);
   }
   continueRereading(turn);
+}
+
+/**
+ * A snapshot would erase the ranges of a split's new regions, which may need this copy. So such a
+ * replica first applies its committed entries. Those with the damage are quarantined again at once.
+ */
+function applyPendingSplits(turn: DiskTurn): void {
+  for (const region of idMap.values(turn.replicas.worklists.unsettled)) {
+    const replica = turn.replicas.get(region);
+    const cause = replica?.damaged?.cause;
+    if (replica === undefined || cause === undefined || isDetached(replica)) continue;
+    const { commit, restoring } = replica.raft;
+    if (restoring !== undefined || commit <= replica.applied) continue;
+    if (pendingSplit(turn, replica) === undefined) continue;
+    drive(turn, withReplica(replica, { damaged: undefined }), { type: "data_recovered" });
+    turn.damage.push(cause);
+    quarantineDamaged(turn);
+  }
 }
 
 export function continueRereading(turn: DiskTurn): void {

@@ -10,11 +10,8 @@ import type { LogIndex, RegionId } from "../../base/ids.ts";
 import { intersecting, keyRangeOf } from "../../base/range-set.ts";
 import { EVERYWHERE } from "../../base/range.ts";
 import * as tree from "../../base/tree.ts";
-import type { Wire } from "../../base/wire.ts";
 import type { Region } from "../../protocol/gen/metapb.ts";
-import type { Entry } from "../../raft/types.ts";
-import { readEntry } from "../../region/command.ts";
-import { exposed, findDamage } from "../../region/damage.ts";
+import { exposed, findDamage, needsNoTable } from "../../region/damage.ts";
 import { applyDeferred } from "../../region/deferred-swaps.ts";
 import { epochOf } from "../../region/descriptor.ts";
 import { drive } from "../../region/drive.ts";
@@ -90,15 +87,6 @@ function hasAppliedAll(
   if (before === undefined || group === undefined) return false;
   const since = group.entries.filter(({ index }) => index > before && index <= applied);
   return since.length === applied - before && since.every((entry) => needsNoTable(entry, wire));
-}
-
-function needsNoTable({ type, data }: Entry, wire: Wire): boolean {
-  if (type === "configuration" || data.length === 0) return true;
-  const read = readEntry(data, wire);
-  if (!read.ok) return false;
-  const entry = read.value;
-  if (entry.type === "raw") return entry.commands.every((one) => one.type !== "compare_and_swap");
-  return entry.type !== "ingest" && entry.type !== "merge";
 }
 
 /** The sources of merges since the last flush in which region `id` was the source or the target. */

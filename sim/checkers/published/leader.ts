@@ -133,7 +133,7 @@ function stepDownProblem({ step, before, after }: PeerStep): Problem {
   const { configuration } = after.history.at(-1)!;
   if (after.restoring !== undefined || before.history !== after.history) return undefined;
   // It has failed its proposals, and must not serve in their term again.
-  if (before.dataLost && !after.dataLost) return undefined;
+  if (before.dataLost && (!after.dataLost || after.applied > before.applied)) return undefined;
   const isActive = (voter: number): boolean =>
     voter === id ||
     before.peers.some(({ peer, heardMs }) => peer === voter && step.nowMs - heardMs < electionMs);
