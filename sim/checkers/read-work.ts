@@ -1,7 +1,7 @@
 /** No step of a store reads much more than its budget, or waits for a slow disk. */
 import { MAX_HELD_BYTES } from "../../engine/storage/table/read-memory.ts";
 import type { World } from "../kernel/world.ts";
-import { passed, violated } from "./verdict.ts";
+import { passed, skipped, violated } from "./verdict.ts";
 import { type PerRun, perRun, on } from "../kernel/run-state.ts";
 import { STORE_STEPPED, type StoreTransition } from "../kernel/events.ts";
 
@@ -36,7 +36,7 @@ function checkReadWork(world: World, { machine, readWork: work }: StoreTransitio
   violated(world, "work per step", text, { nodes: [name] });
 }
 
-function checkBlockingReads(world: World, { machine, effects }: StoreTransition): void {
+function checkBlockingReads(world: World, { machine, before, effects }: StoreTransition): void {
   const { name, state, timedReads } = machine;
   if (timedReads === undefined) return;
   const [file] = timedReads.needless.splice(0);
@@ -44,6 +44,9 @@ function checkBlockingReads(world: World, { machine, effects }: StoreTransition)
     if (effects.some(({ type }) => type === "read")) passed(world, "blocking reads");
     return;
   }
+  // Recovery blocks: an operator's plan, and the swaps that a start could not replay.
+  if (before.recovery?.type === "executing" || before.deferredSwaps.length > 0)
+    return skipped(world, "blocking reads", "the store is recovering");
   // A snapshot that found no room on the disk builds its tables while it sends them.
   const builds = state?.storage.tree.extractions.some(({ job }) => job?.unwritten !== undefined);
   if (

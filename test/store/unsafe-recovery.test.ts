@@ -7,12 +7,18 @@ import {
   RegionHeartbeatResponse,
   ScanRegionsResponse,
 } from "../../engine/protocol/gen/pdpb.ts";
-import { RecoveryPlan, type ReplicaReport } from "../../engine/protocol/gen/recoverypb.ts";
+import {
+  RecoveryPlan,
+  type ReplicaReport,
+  ReplicaStatus,
+} from "../../engine/protocol/gen/recoverypb.ts";
 import { replicas } from "../../engine/store/index.ts";
 import { suite } from "../harness.ts";
 import type { Cluster, Node } from "./harness.ts";
 import { MergeCluster, rangesOn, storedOn } from "./merge-cluster.ts";
-import { filled, get, keyOf, meetDamage, put, rot, valueOf } from "./damage-kit.ts";
+import { filled, get, keyOf, meetDamage, put, rot, tablesOf, valueOf } from "./damage-kit.ts";
+import { tableFile } from "../../engine/storage/table/file.ts";
+import { readSections } from "../../engine/storage/table/open-table.ts";
 
 const test = suite("store/unsafe recovery");
 
@@ -150,6 +156,31 @@ test("the only survivor is damaged, and loses only the keys of its unreadable bl
       assert.is(get(fork, copy, keyOf(i)), kept);
     }
   });
+});
+
+test("a source with unnoticed damage replaces no other copy, and a bad filter costs no key", () => {
+  const { cluster, leader: node } = filled(1);
+  const { number, size } = tablesOf(node)[0]!;
+  const sections = readSections(node.disk, number, size);
+  assert.ok(sections.ok);
+  const { offsets, count } = sections.value.index;
+  node.disk.flip(tableFile(number), offsets[count]!, 1);
+  const isDamaged = (plan: Partial<RecoveryPlan>): boolean =>
+    execute(cluster, plan).some(({ damaged }) => damaged);
+  assert.not(isDamaged({ round: 1, detach: [cluster.replicaAt(node, "").region.id] }));
+  const plan = { survivors: [1, 2], create: [regionOn(node, 900, "", "")] };
+  assert.ok(isDamaged({ ...plan, round: 2 }));
+  assert.not(isDamaged({ ...plan, round: 3 }));
+  cluster.run(3000);
+  for (let i = 0; i < 100; i++) assert.is(get(cluster, node, keyOf(i)), valueOf(i));
+});
+
+test("a region whose only copy is quarantined does not count as served", () => {
+  const { cluster, leader } = filled(1);
+  rot(leader);
+  meetDamage(cluster, leader);
+  const [report] = execute(cluster, { round: 1, survivors: [leader.state!.identity!.store] });
+  assert.is(report?.status, ReplicaStatus.VIABLE);
 });
 
 test("a group that still has its quorum is destroyed once PD says that it was replaced", () => {

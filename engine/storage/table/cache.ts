@@ -65,10 +65,10 @@ export interface ReadView extends Readonly<
 }
 
 export class TableCache {
-  /** Block cache hits. */
+  /** Block cache hits and misses. */
   hits = 0;
-  /** Block cache misses. */
   misses = 0;
+  skipsBadFilters = false;
   /** The disk under the cache. Also used for uncached reads of whole files. */
   readonly disk: DiskReader;
   /** The same, for readers that must not block. */
@@ -247,7 +247,7 @@ export class TableCache {
     const known = this.tables.get(meta.number);
     if (known !== undefined) return known.touch();
     this.reads.expect(tableFile(meta.number), Math.max(0, meta.size - TAIL_BYTES), meta.size);
-    const sections = readSectionsOf(this.disk, meta);
+    const sections = readSectionsOf(this.disk, meta, this.skipsBadFilters);
     if (!sections.ok) {
       this.isPending = sections.flaw === PENDING;
       if (!this.isPending) this.note(damageOf(meta, sections.flaw));

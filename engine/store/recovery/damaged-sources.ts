@@ -11,21 +11,24 @@ import { hullOf, isEmptyRange, type KeyRange, within } from "../../base/range.ts
 import { keyOfVersion, wholeKeysOf } from "../../mvcc/keys.ts";
 import { NO_EMPTY_RANGES } from "../../mvcc/read/empty-ranges.ts";
 import { MvccReader } from "../../mvcc/read/reader.ts";
-import type { ReplicaReport } from "../../protocol/gen/recoverypb.ts";
-import { findDamage } from "../../region/damage.ts";
+import type { RecoveryPlan, ReplicaReport } from "../../protocol/gen/recoverypb.ts";
+import { exposed, findDamage } from "../../region/damage.ts";
 import { applyDeferred, dropSwaps } from "../../region/deferred-swaps.ts";
 import { isDetached } from "../../region/detached.ts";
 import { regionId, type Replica, withReplica } from "../../region/replica.ts";
 import { tryRead } from "../../region/try-read.ts";
-import { findTable } from "../../storage/lsm/damage.ts";
+import { findTable, tablesMeeting } from "../../storage/lsm/damage.ts";
 import { unite } from "../../storage/lsm/range-tombstones.ts";
 import { skippingView } from "../../storage/lsm/reading/skipping.ts";
-import type { TableDamage } from "../../storage/table/types.ts";
+import type { TableDamage, TableMeta } from "../../storage/table/types.ts";
 import type { KvOperation } from "../../storage/types.ts";
 import type { KvView } from "../../storage/view.ts";
 import { freeze, logRecords, reopenData, stepDisk, storeMemtable } from "../disk/io.ts";
 import { applyRemainingLog } from "./detach.ts";
 import type { RecoveryTurn } from "./turn.ts";
+import { withChecksum } from "../../storage/lsm/jobs/checksum.ts";
+import { ReadAhead } from "../../storage/table/stream.ts";
+import { verifyTable } from "../../storage/table/verify.ts";
 
 /** Below that level, an older PD would destroy the replica together with any damaged range. */
 const keepsDamaged = ({ level }: RecoveryTurn): boolean => allows(level, "unreadable_tables");
@@ -43,6 +46,35 @@ export function inspect(turn: RecoveryTurn, replica: Replica): void {
   const unreadable = findDamage(turn, range).map((damage) => bordersOf(turn, damage));
   const damaged = { ...(applied.damaged ?? replica.damaged!), unreadable };
   turn.replicas.put(withReplica(applied, { damaged }));
+}
+
+const VERIFIED_BYTES_PER_TICK = 32 << 20;
+
+/** The tables that new regions take over, if that may cost another survivor its copy. */
+export function tablesToVerify(turn: RecoveryTurn, plan: RecoveryPlan): readonly TableMeta[] {
+  if (!keepsDamaged(turn) || plan.survivors.length < 2) return [];
+  const stack = turn.data.current();
+  return [...new Set(plan.create.flatMap((region) => tablesMeeting(stack, keyRangeOf(region))))];
+}
+
+/** Checks the first of `tables`, and returns the others. Damage quarantines its replicas. */
+export function verifySome(turn: RecoveryTurn, tables: readonly TableMeta[]): readonly TableMeta[] {
+  const ahead = new ReadAhead();
+  let count = 0;
+  for (let bytes = 0; count < tables.length && bytes < VERIFIED_BYTES_PER_TICK; count++) {
+    const table = findTable(turn.data.current(), tables[count]!.number);
+    if (table === undefined) continue;
+    bytes += table.size;
+    const read = tryRead(turn, "blocking", 0, ({ disk }) => {
+      for (const slices = withChecksum(table, disk, ahead); ;) {
+        const { done, value } = slices.next();
+        if (done === true) return "detail" in value ? verifyTable(disk, table) : [];
+      }
+    });
+    assert(read.type === "value", "verification reports damage as its result");
+    for (const damage of read.value) turn.damage.push(...exposed(turn, damage));
+  }
+  return tables.slice(count);
 }
 
 /** They become region borders, which must not divide the versions of a key. */

@@ -28,6 +28,7 @@ import { wake } from "../../region/wake.ts";
 import type { RecoveryTurn } from "./turn.ts";
 import { applyStateOf } from "../../region/snapshot/restore.ts";
 import type { TreePort, Turn } from "../../region/turn.ts";
+import { allows } from "../../base/features.ts";
 
 /** Does nothing before the replica's last split is flushed: a restart replays no detached log. */
 export function detach(turn: RecoveryTurn, found: Replica): void {
@@ -63,7 +64,8 @@ export function applyRemainingLog(turn: RecoveryTurn, replica: Replica): void {
     events: [],
   };
   const source = absorbedSource(turn, replica);
-  if (source !== undefined) replicas.put(withReplica(source, { flushed: source.applied }));
+  if (source !== undefined)
+    replicas.put(withReplica(source, { flushed: source.applied, damaged: undefined }));
   let current = replica;
   for (const entry of slice(log, nextIndex(replica.applied), log.last)) {
     const next = applyEntries(
@@ -103,7 +105,8 @@ const treeFor = (turn: RecoveryTurn, replica: Replica): TreePort => ({
  */
 export function absorbedSource(turn: RecoveryTurn, target: Replica): Replica | undefined {
   const source = localSource(turn, target);
-  if (source === undefined || source.damaged !== undefined) return undefined;
+  if (source === undefined) return undefined;
+  if (source.damaged !== undefined && !allows(turn.level, "unreadable_tables")) return undefined;
   const { log } = target.raft;
   const hasCommit = slice(log, nextIndex(log.base), log.last).some(({ type, data }) => {
     const entry = type === "normal" ? tupleEntryIn(data, turn.wire) : undefined;

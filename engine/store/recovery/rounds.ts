@@ -26,7 +26,13 @@ import type { StoreRecovery } from "./state.ts";
 import type { RecoveryTurn } from "./turn.ts";
 import { registerAgain } from "../pd/registration.ts";
 import { keyRangeOf } from "../../base/range-set.ts";
-import { dropUnreadable, inspect, needsInspection } from "./damaged-sources.ts";
+import {
+  dropUnreadable,
+  inspect,
+  needsInspection,
+  tablesToVerify,
+  verifySome,
+} from "./damaged-sources.ts";
 
 const POLL_MS = 100;
 const REPLICAS_PER_PAGE = 512;
@@ -75,10 +81,15 @@ export function tickRecovery(turn: RecoveryTurn): void {
       .filter((one) => one.damaged !== undefined && isDetached(one));
     // Damage that was found after the report needs another plan.
     if (sources.some((one) => one.damaged?.unreadable === undefined)) {
-      turn.recovery = { ...recovery, plan: { ...plan, create: [] } };
+      turn.recovery = { type: "executing", plan: { ...plan, create: [] } };
       return;
     }
     if (!detachAndFlush(turn, new Set(plan.detach))) return;
+    const { unverified = tablesToVerify(turn, plan) } = recovery;
+    if (unverified.length > 0) {
+      turn.recovery = { ...recovery, unverified: verifySome(turn, unverified) };
+      return;
+    }
     const { layers } = turn.storage.tree;
     if (layers.some((layer) => layer === recovery.awaited)) return;
     if (sources.length > 0) {

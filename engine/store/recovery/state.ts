@@ -2,11 +2,13 @@
 import type { Ticket } from "../../base/ids.ts";
 import type { RecoveryPlan, ReplicaReport } from "../../protocol/gen/recoverypb.ts";
 import type { Layer } from "../../storage/lsm/types.ts";
+import type { TableMeta } from "../../storage/table/types.ts";
 
 export type StoreRecovery =
   | {
       readonly type: "executing";
       readonly plan: RecoveryPlan;
+      readonly unverified?: readonly TableMeta[];
       /** The memtable that replaces unreadable data. */
       readonly awaited?: Layer;
     }

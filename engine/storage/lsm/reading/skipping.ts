@@ -21,6 +21,7 @@ export function skippingView(
   onDamage: (damage: TableDamage) => void = () => undefined,
 ): KvView {
   const cache = new TableCache(disk, CACHE_BYTES);
+  cache.skipsBadFilters = true;
   const reported = <T>(result: T): T => {
     for (const damage of cache.takeDamage()) onDamage(damage);
     return result;
