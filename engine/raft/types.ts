@@ -245,7 +245,6 @@ export type RaftInput =
    * snapshot at or above the applied index is installed. A leader transfers its leadership.
    */
   | { readonly type: "request_snapshot" }
-  /** That data is back, as of the applied index. Applying resumes, and a leader steps down. */
   | { readonly type: "data_recovered" }
   /**
    * This snapshot's data has arrived. A peer that needs it installs it without an offer: the sender

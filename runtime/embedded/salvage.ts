@@ -45,6 +45,12 @@ export async function* salvageDatabase(
       if (effect.type === "log" && effect.message === TAIL_CUT)
         warn(`${join(path, String(effect.fields["file"]))}: ${TAIL_CUT}`);
     }
+    // A clean stop writes one more batch, which would have begun another segment.
+    const last = state.storage.log.segments.at(-1)!;
+    if (last.size >= config.storage.segmentBytes)
+      warn(
+        `${join(path, last.file)} is full. If a later log file is missing, values may be outdated`,
+      );
     const range = rangeOf({ startKey: start, endKey: end });
     lost(yield* salvage(salvageSource(state, tables, now), range, now.wallMs));
   } catch (error) {
