@@ -130,4 +130,55 @@ test("an application's codec gets the field that it converts", async () => {
   deepStrictEqual(value, { tags: ["gold"] });
 });
 
+test("a default of the input schema does not replace that of the output schema", async () => {
+  const schema = v1.partial().transform(() => ({ plan: "trial", id: Math.random() }));
+  const read = (plan: string) =>
+    migrate([v1, v1], gold, [
+      schema,
+      z.object({ plan: text.default(plan), id: z.number().optional() }),
+    ]);
+  deepStrictEqual(await read("trial"), [{ plan: "trial" }, 0]);
+  deepStrictEqual(await read("legacy"), [{ ...gold, plan: "legacy" }, 1]);
+});
+
+test("a date that is stored as its input is renamed", async () => {
+  const date = text.transform((one) => new Date(one));
+  const old = z.object({ at: date });
+  const schema = z.union([
+    z.object({ created: date }),
+    old.transform(({ at }) => ({ created: at })),
+  ]);
+  const after = [schema, z.object({ created: z.date().optional() })] as const;
+  deepStrictEqual(await migrate([old, z.object({ at: z.date() })], { at: "1970-01-01" }, after), [
+    { created: new Date(0) },
+    0,
+  ]);
+});
+
+test("a conversion raises the version that the new shape demands", async () => {
+  const old = v1.extend({ version: z.literal(1) });
+  const schema = z.union([
+    v2.extend({ version: z.literal(2) }),
+    old.transform((one) => ({ ...toList(one), version: 2 })),
+  ]);
+  const after = [schema, listed.extend({ version: z.int() })] as const;
+  deepStrictEqual(await migrate([old, old], { ...gold, version: 1 }, after), [
+    { tags: ["gold"], version: 2 },
+    0,
+  ]);
+});
+
+test("a field is converted within a map, and in place of a fallback value", async () => {
+  const old = z.map(text, v1);
+  const read = (item: z.ZodType) =>
+    migrate([old, old], new Map([["a", gold]]), [z.map(text, item), z.map(text, listed)]);
+  deepStrictEqual(await read(either), [new Map([["a", { tags: ["gold"] }]]), 0]);
+  deepStrictEqual(await read(z.object({})), [new Map([["a", { tags: [] }]]), 0]);
+  const after = [
+    v1.transform(({ tag }) => ({ tag: [tag] })),
+    z.object({ tag: z.array(text).catch([]) }),
+  ] as const;
+  deepStrictEqual(await migrate([v1, v1], gold, after), [{ tag: ["gold"] }, 0]);
+});
+
 test.run();

@@ -4,6 +4,7 @@
  * runs with and without them. A read takes only what it makes of them, and computes no other stored
  * field again. If the runs do not decide, the read keeps the fields.
  */
+import { isPackable, pack } from "./built-ins.ts";
 import type { Notes } from "./envelope.ts";
 import {
   childrenOf,
@@ -14,6 +15,8 @@ import {
   type Path,
   PathSet,
   pathText,
+  shapeOf,
+  tagOf,
 } from "./fields.ts";
 import type { RecordedRead } from "./recorded-output.ts";
 import { revalidate, withFinal } from "./revalidation.ts";
@@ -26,10 +29,25 @@ export interface Reader {
   readonly isWrapped: boolean;
 }
 
-interface Conversion {
-  /** The result of the input schema. */
+/** Each costs a validation. With more, the conversion is undecided. */
+const MAX_SHAPES = 8;
+
+/** The runs of the input schema for one stored value. */
+interface Trials {
+  readonly schema: StandardSchema;
+  /** Returns undefined if the schema rejects the value. */
+  readonly run: (value: unknown) => unknown;
+  /** The stored value without the `defaults` that the writer's `output` has added. */
+  readonly input: unknown;
+  readonly defaults: readonly Path[];
+  /** The result for `input`. */
   readonly converted: unknown;
-  /** Its fields that it has made of the removed ones. */
+  readonly transformed: readonly Path[];
+  readonly isFinal: (path: Path) => boolean;
+}
+
+interface Conversion {
+  /** The fields that the input schema has made of the removed ones. */
   readonly made: readonly Path[];
   /** False if the content of a removed field may be wanted, and is not known to be in `made`. */
   readonly isDecided: boolean;
@@ -43,8 +61,17 @@ export function readRemovedFields(
 ): { readonly value: unknown; readonly warning?: string } | undefined {
   const { stored } = read;
   const removed = read.changed.filter((path) => !has(read.output, path));
-  if (removed.length === 0) return undefined;
-  const { converted, made, isDecided } = convert(schema, notes, stored, removed);
+  const replaced = read.changed.filter((path) =>
+    losesContent(fieldAt(stored, path), fieldAt(read.output, path)),
+  );
+  if (removed.length + replaced.length === 0) return undefined;
+  const trials = trialsOf(schema, notes, read, removed);
+  const { converted } = trials;
+  const [ofRemoved, ofReplaced] = [
+    convertRemoved(trials, read, removed),
+    convertReplaced(trials, read, replaced),
+  ];
+  const made = [...ofRemoved.made, ...ofReplaced.made];
   const merged = withFinal(stored, converted, made);
   const isAccepted = made.length === 0 || passes(output, merged);
   const value =
@@ -52,68 +79,85 @@ export function readRemovedFields(
       ? withFinal(validated(output, merged), stored, notes.output?.kept ?? [])
       : read.output;
   const isPassedOn = isWrapped && removed.some((path) => has(converted, path));
-  if (isDecided && isAccepted && !isPassedOn) return { value };
-  return { value: withFinal(value, stored, removed), warning: undecidedWarning(removed[0]!) };
+  const kept = [
+    ...(ofRemoved.isDecided && isAccepted && !isPassedOn ? [] : removed),
+    ...(ofReplaced.isDecided && isAccepted ? [] : replaced),
+  ];
+  if (kept.length === 0) return { value };
+  return { value: withFinal(value, stored, kept), warning: undecidedWarning(kept[0]!) };
 }
 
-function convert(
+function trialsOf(
   schema: StandardSchema,
   notes: Notes,
-  stored: unknown,
+  read: RecordedRead,
   removed: readonly Path[],
-): Conversion {
+): Trials {
   const { transformed = [], derived = [], times = [] } = notes;
-  const final = [...transformed, ...derived, ...times];
-  const [isFinal, isRemoved] = [within(final), within(removed)];
+  const noted = [...transformed, ...derived, ...times];
+  const [isNoted, isRemoved] = [within(noted), within(removed)];
+  // Only the record lists a field that the schema makes again from its stored form, such as a date.
+  const final = [...noted, ...read.transformed.filter((path) => !isNoted(path))];
+  const isFinal = within(final);
   const run = (value: unknown): unknown => {
-    const result = revalidate(
-      schema,
-      value,
-      final.filter((path) => has(value, path) || !isRemoved(path)),
-    );
+    const present = final.filter((path) => has(value, path) || !isRemoved(path));
+    const result = revalidate(schema, value, present);
     return result.type === "valid" ? result.value : undefined;
   };
-  // The defaults that the writer's `output` has added were never part of an input.
   const defaults = (notes.output?.defaults ?? [])
     .map(([path]) => path)
     .filter((path) => !isRemoved(path));
-  const input = without(stored, defaults);
+  const input = without(read.stored, defaults);
   const converted = removed.some((path) => isFinal(path.slice(0, -1))) ? undefined : run(input);
-  const isRead = readsAny(schema, input, removed);
-  if (converted === undefined) return { converted, made: [], isDecided: !isRead };
+  return { schema, run, input, converted, defaults, transformed, isFinal };
+}
+
+function convertRemoved(trials: Trials, read: RecordedRead, removed: readonly Path[]): Conversion {
+  const { schema, run, input, converted, defaults, transformed, isFinal } = trials;
+  const { stored, times } = read;
+  if (removed.length === 0) return { made: [], isDecided: true };
+  const [isRemoved, isRead] = [within(removed), readsAny(schema, input, removed)];
+  if (converted === undefined) return { made: [], isDecided: !isRead };
   const differsIn = (other: unknown, path: Path): boolean =>
     !isSame(fieldAt(other, path), fieldAt(converted, path));
   const changed = differences(stored, converted).filter(
     (path) => has(converted, path) && !isRemoved(path),
   );
-  if (changed.length === 0) return { converted, made: [], isDecided: true };
+  if (changed.length === 0) return { made: [], isDecided: true };
 
-  // A new field counts, unless the schema ignores or passes on the removed ones and makes it
-  // anyway.
+  // A new field counts, unless the schema makes it also without the removed ones.
   const rest = without(input, removed);
-  const isConsumed = isRead && removed.some((path) => !has(converted, path));
-  const ofRest = isConsumed ? undefined : run(rest);
+  const ofRest = run(rest);
   const isRandom = within([...times, ...differences(converted, run(input))]);
-  const added = changed.filter(
-    (path) =>
-      !has(stored, path) && (!has(ofRest, path) || (differsIn(ofRest, path) && !isRandom(path))),
+  const fresh = changed.filter((path) => !has(stored, path));
+  const made = fresh.filter(
+    (path) => !has(ofRest, path) || (differsIn(ofRest, path) && !isRandom(path)),
   );
+  // A conversion may happen to give the input schema's default, while `output` has another.
+  const isConsumed = isRead && removed.some((path) => !has(converted, path));
+  let isDecided =
+    !isConsumed || fresh.every((path) => differsIn(ofRest, path) || !differsIn(read.output, path));
+
   // A stored field stays if the schema changes it in the same way in a value of the new shape.
-  const newShape = withFinal(rest, converted, added);
-  const ofNewShape = run(newShape) ?? run(withFinal(newShape, stored, defaults));
-  const dependent = changed.filter(
-    (path) => has(stored, path) && !isRandom(path) && differsIn(ofNewShape, path),
-  );
-  const ofOthers = run(
-    without(
-      input,
-      dependent.filter((path) => !isFinal(path)),
-    ),
-  );
+  const altered = changed.filter((path) => has(stored, path) && !isRandom(path));
+  const runWith = (paths: readonly Path[]): unknown => {
+    const newShape = withFinal(rest, converted, [...made, ...paths]);
+    return run(newShape) ?? run(withFinal(newShape, stored, defaults));
+  };
+  let ofNewShape = runWith([]);
+  if (ofNewShape === undefined) {
+    for (const path of demandedAmong(
+      altered.filter((one) => !isFinal(one)),
+      runWith,
+    ))
+      made.push(path);
+    ofNewShape = runWith([]);
+  }
+  const dependent = altered.filter((path) => differsIn(ofNewShape, path));
+  const inputs = dependent.filter((path) => !isFinal(path));
+  const ofOthers = run(without(input, inputs));
   /** As for a total, the stored field has no effect on the result. */
   const isComputed = (path: Path): boolean => !differsIn(ofOthers, path);
-  const made = [...added];
-  let isDecided = true;
   for (const path of dependent) {
     // Without a new shape, the removed fields are still inputs, which are no longer stored.
     if (ofNewShape === undefined) isDecided &&= isFinal(path) || isComputed(path);
@@ -123,11 +167,69 @@ function convert(
   }
   // The conversion may have transformed a field a second time, or have got a placeholder for it.
   const moved = made.length === 0 ? [] : transformed.filter(isRemoved);
-  const results = new Set(made.flatMap((path) => leavesOf(fieldAt(converted, path))));
-  isDecided &&= moved
-    .flatMap((path) => leavesOf(fieldAt(stored, path)))
-    .every((leaf) => results.has(leaf));
-  return { converted, made, isDecided };
+  const leavesAt = (value: unknown, paths: readonly Path[]): unknown[] =>
+    paths.flatMap((path) => leavesOf(pack(fieldAt(value, path)).value));
+  const results = new Set(leavesAt(converted, made));
+  isDecided &&= leavesAt(stored, moved).every((leaf) => results.has(leaf));
+  return { made, isDecided };
+}
+
+/** The changes without which the schema rejects the new shape, such as that of a version number. */
+function demandedAmong(
+  paths: readonly Path[],
+  runWith: (paths: readonly Path[]) => unknown,
+): readonly Path[] {
+  const shapes = [...new Set(paths.map(shapeOf))];
+  if (shapes.length > MAX_SHAPES || runWith(paths) === undefined) return [];
+  const demanded = shapes.filter(
+    (shape) => runWith(paths.filter((path) => shapeOf(path) !== shape)) === undefined,
+  );
+  return paths.filter((path) => demanded.includes(shapeOf(path)));
+}
+
+/**
+ * Whether `output` has put another type in place of a field, or removed one within a map or set.
+ */
+function losesContent(stored: unknown, read: unknown): boolean {
+  if (stored === undefined || read === undefined || !isPackable(read)) return false;
+  if (tagOf(stored) !== tagOf(read)) return true;
+  const [before, after] = [pack(stored).value, pack(read).value];
+  return differences(before, after).some((path) => !has(after, path));
+}
+
+/**
+ * Such fields are taken from the input schema as a whole, if that computes nothing in them again.
+ */
+function convertReplaced(
+  { run, input, converted, isFinal }: Trials,
+  read: RecordedRead,
+  replaced: readonly Path[],
+): Conversion {
+  const made: Path[] = [];
+  let isDecided = true;
+  if (replaced.length === 0 || converted === undefined) return { made, isDecided };
+  const ofOthers = run(without(input, replaced));
+  for (const path of replaced) {
+    const [old, field, checked] = [read.stored, converted, read.output].map((value) =>
+      fieldAt(value, path),
+    );
+    if (
+      tagOf(field) !== tagOf(checked) ||
+      isSame(field, checked) ||
+      isSame(field, fieldAt(ofOthers, path))
+    )
+      continue;
+    if (tagOf(old) !== tagOf(field)) {
+      if (isFinal(path)) isDecided = false;
+      else made.push(path);
+      continue;
+    }
+    const [before, after] = [pack(old).value, pack(field).value];
+    const changed = differences(before, after).filter((at) => has(after, at));
+    if (changed.some((at) => has(before, at))) isDecided = false;
+    else if (changed.length > 0) made.push(path);
+  }
+  return { made, isDecided };
 }
 
 /** Whether the schema accesses one of these fields when it validates `value`. */
@@ -167,6 +269,6 @@ function leavesOf(value: unknown): readonly unknown[] {
 }
 
 const undecidedWarning = (path: Path): string =>
-  `the schema \`output\` would remove the stored field ${pathText(path)}, and it is not clear ` +
+  `the schema \`output\` would remove or replace the stored field ${pathText(path)}, and it is not clear ` +
   "whether the input schema has converted it. Reads return it as it is stored, but putOutput() " +
   "removes it: convert it in your own code first, if you still need it";
