@@ -12,7 +12,7 @@
  *   merge_ready     [10, region, from, to, version]
  *   disk_full       [16]
  *   destroy_range   [20, …] and [21, …], the tuples of destroy-range-messages.ts
- *   ingestion       [30, …] to [32, …], the tuples of ingest-messages.ts
+ *   ingestion       [30, …] to [33, …], the tuples of ingest-messages.ts
  *   appends         not a tuple: see append-batch.ts
  *
  * Keys travel as one-byte strings. A Raft message is the tuple of raft/codec.ts.

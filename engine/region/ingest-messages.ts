@@ -1,11 +1,11 @@
 /**
  * Messages with which a leader stages the tables of an ingestion on its followers.
  *
- *   ingest_chunk    [30, region, from, to, term, id, sequence, last, bytes, required?]
+ *   ingest_chunk    [30, region, from, to, term, id, sequence, last, bytes]    33 if it is required
  *   ingest_ack      [31, region, from, to, term, id, next, status]    status: a place in `STATUSES`
  *   ingest_release  [32, region, from, to, term, id, index]
  *
- * Piece 0 is `[table, …]`.
+ * Piece 0 is `[table, …]`. `bytes` must come last, because the transport appends them.
  */
 import type { LogIndex, PeerId, RegionId, Term } from "../base/ids.ts";
 import {
@@ -51,16 +51,16 @@ export interface IngestRelease extends IngestAddress {
   readonly index: LogIndex;
 }
 
-const [CHUNK, ACK, RELEASE] = [30, 31, 32];
+const [CHUNK, ACK, RELEASE, REQUIRED_CHUNK] = [30, 31, 32, 33];
 const STATUSES = ["more", "staged", "refused", "writing", "waiting", "missing"] as const;
 
 export const isIngestTag = (tag: unknown): boolean =>
-  tag === CHUNK || tag === ACK || tag === RELEASE;
+  tag === CHUNK || tag === ACK || tag === RELEASE || tag === REQUIRED_CHUNK;
 
 export function ingestToTuple(m: IngestMessage): readonly unknown[] {
   const address = [m.region, m.from, m.to, m.term, m.id];
   if (m.type === "ingest_chunk")
-    return [CHUNK, ...address, m.sequence, m.last, m.bytes, ...(m.isRequired ? [true] : [])];
+    return [m.isRequired ? REQUIRED_CHUNK : CHUNK, ...address, m.sequence, m.last, m.bytes];
   if (m.type === "ingest_ack") return [ACK, ...address, m.next, STATUSES.indexOf(m.status)];
   return [RELEASE, ...address, m.index];
 }
@@ -81,7 +81,7 @@ export function ingestFromTuple(t: readonly unknown[]): IngestMessage {
   }
   const [last, bytes] = [expectBoolean(t[7], "last"), expectBytes(t[8], "piece")];
   const chunk = { type: "ingest_chunk", ...address, sequence: position, last, bytes } as const;
-  return t[9] === true ? { ...chunk, isRequired: true } : chunk;
+  return t[0] === REQUIRED_CHUNK ? { ...chunk, isRequired: true } : chunk;
 }
 
 export const encodeTables = (tables: readonly TableMeta[], wire: Wire): Uint8Array =>

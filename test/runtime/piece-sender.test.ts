@@ -19,10 +19,13 @@ const test = suite("runtime/piece sender");
 
 const FILE_BYTES = 2 << 20;
 const address = { region: 1, from: 2, to: 3, term: 4, last: false, bytes: new Uint8Array(0) };
+const KINDS = [
+  { type: "snapshot_chunk", index: 5, attempt: 6 },
+  { type: "ingest_chunk", id: 5 },
+  { type: "ingest_chunk", id: 5, isRequired: true },
+];
 const pieceOf = (sequence: number) =>
-  (sequence % 2 === 0
-    ? { type: "snapshot_chunk", ...address, index: 5, attempt: 6, sequence }
-    : { type: "ingest_chunk", ...address, id: 5, sequence }) as PieceMessage;
+  ({ ...KINDS[sequence % KINDS.length], ...address, sequence }) as PieceMessage;
 
 test("each piece arrives with the bytes of its range, or empty if the file lacks some", async () => {
   const directory = mkdtempSync(join(tmpdir(), "rutile-pieces-"));
