@@ -17,7 +17,7 @@ export interface Batch<T> {
   readonly items: readonly T[];
 }
 
-/** `items` in their order, cut so that none but the last item of a batch goes over the size. */
+/** `items` in their order, cut so that only a batch of one item exceeds the size. */
 export function splitBySize<T>(
   items: readonly T[],
   sizeOf: (item: T) => number,
@@ -25,12 +25,13 @@ export function splitBySize<T>(
   const batches: T[][] = [];
   let size = Number.POSITIVE_INFINITY;
   for (const item of items) {
-    if (size >= BATCH_BYTES || (batches.at(-1)?.length ?? 0) >= BATCH_ITEMS) {
+    const bytes = sizeOf(item);
+    if (size + bytes > BATCH_BYTES || (batches.at(-1)?.length ?? 0) >= BATCH_ITEMS) {
       batches.push([]);
       size = 0;
     }
     batches.at(-1)?.push(item);
-    size += sizeOf(item);
+    size += bytes;
   }
   return batches;
 }
