@@ -2,6 +2,7 @@
 import { causedBy, ClientError } from "../errors.ts";
 import type { Ports, Signal } from "../ports.ts";
 import { eitherOf, type Ending, relayOf, whenAborted } from "./signals.ts";
+import { timedOutAfter } from "./error-texts.ts";
 
 /** Timers take no longer delay, and may fire this much too early. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
@@ -43,6 +44,10 @@ export class Budget {
     this.deadlineMs = nowMs + budgetMs;
     this.signal = relayOf(ports, signal ?? undefined);
     this.siblings = whole?.siblings;
+  }
+
+  get elapsedMs(): number {
+    return this.ports.clock.nowMs() - this.startMs;
   }
 
   get leftMs(): number {
@@ -124,8 +129,6 @@ export class Budget {
 
   #timeout(): ClientError {
     const why = this.lastFailure === "" ? "" : `: ${this.lastFailure}`;
-    const ms = Math.round(this.ports.clock.nowMs() - this.startMs);
-    const elapsed = ms < 1000 ? `${ms} ms` : `${(ms / 1000).toFixed(1)} s`;
-    return new ClientError("timeout", `timed out after ${elapsed}${why}`);
+    return new ClientError("timeout", timedOutAfter(this.elapsedMs) + why);
   }
 }

@@ -6,6 +6,7 @@ import type { Key } from "../../base/bytes.ts";
 import { API_MISMATCH } from "../../base/keyspace.ts";
 import { NEEDS_LEVEL } from "../../mvcc/expiry.ts";
 import { DENIED } from "../../protocol/status.ts";
+import { ClientError } from "../errors.ts";
 
 /** How a transport's message begins if the request never left the process. */
 export const ENCODING_FAILED = "cannot encode the request";
@@ -43,6 +44,21 @@ export const isUnknownStore: Test = (text) => /invalid store ID \d+, not found/.
 export const isBarrierTooOld: Test = (text) => text.includes("BehindTxnSafePoint");
 export const isTooFarAhead: Test = (text) => text.includes("hours ahead");
 
-/** The message of the client's own timeout, without the time. */
+// The client's own texts.
+export const namesOtherCluster: Test = (text) => /belongs to cluster \d/.test(text);
+
+/** How the message of a timeout begins. */
+export function timedOutAfter(elapsedMs: number): string {
+  const ms = Math.round(elapsedMs);
+  return `timed out after ${ms < 1000 ? `${ms} ms` : `${(ms / 1000).toFixed(1)} s`}`;
+}
+
 export const causeOfTimeout = (text: string): string =>
   text.replace(/^timed out after [^:]*: /, "");
+
+/** If one step of a call has timed out, its error gets the time of the whole call. */
+export function withWholeTime(error: unknown, elapsedMs: number): unknown {
+  if (error instanceof ClientError && error.reason === "timeout")
+    error.message = error.message.replace(/^timed out after [^:]*/, timedOutAfter(elapsedMs));
+  return error;
+}

@@ -4,6 +4,7 @@ import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import {
   BatchRollbackRequest,
   type Context,
+  type LockInfo,
   Mutation,
   Op,
   PessimisticLockRequest,
@@ -44,18 +45,23 @@ export const lockRequest = (
     minCommitTs: isPushable ? forUpdateTs + 1n : ZERO_TIMESTAMP,
   });
 
-/**
- * Locks `keys` without waiting, until a store refuses a batch. Returns the keys that it has locked,
- * and whether each has a value.
- */
+export interface LockedBatches {
+  /** The keys that were locked, and whether each has a value. */
+  readonly granted: ReadonlyMap<Key, boolean>;
+  /** A lock for which a store has refused a batch. */
+  readonly blocker: LockInfo | undefined;
+}
+
+/** Locks `keys` without waiting, until a store refuses a batch. */
 export async function lockBatches(
   cluster: Cluster,
   backoff: Backoff,
   holder: Holder,
   keys: readonly Key[],
   forUpdateTs: Timestamp,
-): Promise<ReadonlyMap<Key, boolean>> {
+): Promise<LockedBatches> {
   const granted = new Map<Key, boolean>();
+  let blocker: LockInfo | undefined;
   let isRefused = false;
   await forEachBatch(cluster, backoff, keys, itself, sizeOfKey, async (own, { located, items }) => {
     if (isRefused) return [];
@@ -66,6 +72,7 @@ export async function lockBatches(
       }));
       if (sent.type === "moved") return items;
       const { errors, notFounds } = sent.response;
+      blocker ??= errors[0]?.locked;
       if (errors.length > 0) isRefused = true;
       else items.forEach((key, i) => granted.set(key, notFounds[i] !== true));
     } catch (error) {
@@ -75,7 +82,7 @@ export async function lockBatches(
     }
     return [];
   });
-  return granted;
+  return { granted, blocker };
 }
 
 /**

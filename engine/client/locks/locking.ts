@@ -13,6 +13,8 @@ import type { Signal } from "../ports.ts";
 import type { LockResolver } from "./resolver.ts";
 import { eitherOf, Ending, relayOf } from "../calls/signals.ts";
 import type { Snapshot } from "../txn/snapshot.ts";
+import { clearExpiredLocks } from "./expired-locks.ts";
+import type { LockInfo } from "../../protocol/gen/kvrpcpb.ts";
 
 /** What a key held when it was locked. */
 export interface LockedValue {
@@ -147,8 +149,10 @@ export class PessimisticLocks {
     for (const key of keys) this.#doubtful.add(key);
     const forUpdateTs = await this.#cluster.placement.timestamp(backoff);
     this.#askedTs = maxTimestamp(this.#askedTs, forUpdateTs);
+    let blocker: LockInfo | undefined;
     try {
-      const granted = await lockBatches(this.#cluster, backoff, holder, keys, forUpdateTs);
+      const batches = await lockBatches(this.#cluster, backoff, holder, keys, forUpdateTs);
+      const { granted } = batches;
       if (granted.size === keys.length) {
         this.#hold(granted, forUpdateTs);
         return true;
@@ -157,11 +161,14 @@ export class PessimisticLocks {
       const unwanted = this.#unwanted([...granted.keys()], keys);
       await unlock(this.#cluster, backoff, unwanted, holder.startTs, forUpdateTs);
       if (hasLostBatch) this.#order.abandon(keys, forUpdateTs);
-      return false;
+      ({ blocker } = batches);
     } catch (error) {
       this.#order.abandon(keys, forUpdateTs);
       throw error;
     }
+    if (blocker !== undefined && this.#resolver.presumedLifeMs(blocker, forUpdateTs) === 0)
+      await clearExpiredLocks(this.#cluster, this.#resolver, backoff, blocker, keys);
+    return false;
   }
 
   #hold(granted: ReadonlyMap<Key, boolean>, forUpdateTs: Timestamp): void {

@@ -99,7 +99,7 @@ export class LockResolver {
     callerTs: Timestamp,
   ): Promise<number> {
     let waitMs = 0;
-    for (const met of await this.#judge(backoff, locks, callerTs)) {
+    for (const met of joinReleases(await this.#judge(backoff, locks, callerTs))) {
       const { status } = met;
       if (status.type === "alive") waitMs = Math.max(waitMs, status.ttlMs, 1);
       else await this.#clear(backoff, met, status);
@@ -339,6 +339,24 @@ export class LockResolver {
     }));
     for (const { errors } of responses) if (errors[0] !== undefined) throw keyFailure(errors[0]);
   }
+}
+
+/**
+ * A transaction that locks its keys one by one gives each another for-update ts. One rollback at
+ * the greatest of them removes all that were found to be over.
+ */
+function joinReleases(all: Iterable<Met>): Iterable<Met> {
+  const joined = new Map<string | Met, Met>();
+  for (const met of all) {
+    const { lock, status } = met;
+    const isRelease = lock.lockType === Op.PessimisticLock && status.type !== "alive";
+    const name = isRelease ? nameOf(lock) : met;
+    const known = joined.get(name);
+    for (const key of met.keys) known?.keys.push(key);
+    if (known === undefined || lock.lockForUpdateTs > known.lock.lockForUpdateTs)
+      joined.set(name, { lock, status, keys: (known ?? met).keys });
+  }
+  return joined.values();
 }
 
 function remember<Name, Value>(cache: Map<Name, Value>, name: Name, value: Value): void {

@@ -3,6 +3,7 @@ import { TIMEOUT_MS } from "../calls/backoff.ts";
 import { ClientError } from "../errors.ts";
 import type { Clock } from "../ports.ts";
 import type { ReadOptions } from "./snapshot.ts";
+import { timedOutAfter } from "../calls/error-texts.ts";
 
 /** The default times of a beginning and of a commit together. */
 const WRITE_TIMEOUT_MS = 60_000;
@@ -20,8 +21,12 @@ export class Deadline {
     this.#timeoutMs = timeoutMs ?? undefined;
   }
 
+  elapsedMs(): number {
+    return this.#clock.nowMs() - this.#startMs;
+  }
+
   leftMs(): number {
-    return (this.#timeoutMs ?? WRITE_TIMEOUT_MS) - (this.#clock.nowMs() - this.#startMs);
+    return (this.#timeoutMs ?? WRITE_TIMEOUT_MS) - this.elapsedMs();
   }
 
   /** The options of the next step. Throws `timeout` if no time is left. */
@@ -31,8 +36,7 @@ export class Deadline {
     if (this.#timeoutMs === undefined && leftMs >= WRITE_TIMEOUT_MS - TIMEOUT_MS) return options;
     if (leftMs <= 0) {
       const why = this.lastFailure === undefined ? "" : `: ${this.lastFailure.message}`;
-      const ms = Math.round(this.#clock.nowMs() - this.#startMs);
-      throw new ClientError("timeout", `timed out after ${ms} ms${why}`);
+      throw new ClientError("timeout", timedOutAfter(this.elapsedMs()) + why);
     }
     return { ...options, timeoutMs: leftMs };
   }

@@ -21,6 +21,7 @@ import { Ending, relayOf } from "../calls/signals.ts";
 import { Snapshot } from "./snapshot.ts";
 import { Transaction } from "./transaction.ts";
 import type { TransactionOptions } from "./transaction-options.ts";
+import { withWholeTime } from "../calls/error-texts.ts";
 
 /** Options of a transaction that is run again after a conflict. */
 export interface RetryOptions extends TransactionOptions, ReplicaOptions {
@@ -100,7 +101,9 @@ export class Retrier {
       options,
       () => undefined,
       deadline,
-    );
+    ).catch((error: unknown) => {
+      throw withWholeTime(error, deadline.elapsedMs());
+    });
   }
 
   /**

@@ -45,6 +45,7 @@ import {
 import { COMMIT_TIMEOUT_MS, TransactionEnd } from "./transaction-end.ts";
 import type { PutOptions, TransactionOptions } from "./transaction-options.ts";
 import { WriteLocks } from "../locks/write-locks.ts";
+import { withWholeTime } from "../calls/error-texts.ts";
 
 const NEEDS_PESSIMISTIC = "getForUpdate needs a transaction begun with { pessimistic: true }";
 
@@ -264,7 +265,9 @@ export class Transaction {
       this.#check();
       return isLocked;
     };
-    await lockInSteps([...new Set(all)], { lockOne, tryLockAll });
+    await lockInSteps([...new Set(all)], { lockOne, tryLockAll }).catch((error: unknown) => {
+      throw withWholeTime(error, backoff.elapsedMs);
+    });
   }
 
   /**
