@@ -19,7 +19,12 @@ import type { FeedCommit } from "./backlog.ts";
 import type { FeedLink } from "./shared-feed.ts";
 import { type Span, Spans, type Subscription } from "./spans.ts";
 import { clearStalledLocks } from "./stalled-locks.ts";
-import { causeOfTimeout, isInFlashback, lacksLevelForFeed } from "../calls/error-texts.ts";
+import {
+  causeOfTimeout,
+  isInFlashback,
+  lacksLevelForFeed,
+  namesOtherCluster,
+} from "../calls/error-texts.ts";
 
 export type { FeedChange, FeedCommit } from "./backlog.ts";
 
@@ -61,6 +66,11 @@ const CALLS_MS = 3000;
 /** A check for a stall covers the spans that lag most, with one worker for each 32 of them. */
 const MAX_CHECKED_SPANS = 1024;
 const SPANS_PER_WORKER = 32;
+/** One address may pass to another cluster while the feed goes on at the others. */
+const OTHER_CLUSTER_MS = 5000;
+/** It is no error, because `recover-pd` gives a new placement driver the old cluster's id. */
+const OTHER_CLUSTER =
+  "cannot continue a watch, and keeps trying: another cluster answers in place of its own. If the cluster was replaced, connect again";
 
 export async function* followChanges(
   cluster: Cluster,
@@ -89,6 +99,8 @@ class Consumer {
   readonly #assembler: Assembler;
   /** Aborted when a stream has received something, or a leader search has ended. */
   #arrival = new Ending();
+  /** When another cluster first answered, if the position has stood still since. */
+  #metOtherClusterMs: number | undefined;
 
   constructor(cluster: Cluster, options: FeedOptions) {
     const { from, previous, bufferBytes = BUFFER_BYTES, isLog = false } = options;
@@ -122,6 +134,7 @@ class Consumer {
       const event = assembler.gaps.shift() ?? this.#advance() ?? assembler.takeOverflow();
       if (event !== undefined) return event;
       const nowMs = ports.clock.nowMs();
+      this.#warnOfOtherCluster(nowMs);
       const { retryAtMs, hasUntriedKeys, outstanding } = spans.list;
       link?.setStarting(hasUntriedKeys);
       if (spans.leaderWait.isSearching) {
@@ -151,6 +164,12 @@ class Consumer {
     }
   }
 
+  #warnOfOtherCluster(nowMs: number): void {
+    if (!namesOtherCluster(this.#assembler.problem)) return;
+    if (nowMs - (this.#metOtherClusterMs ??= nowMs) >= OTHER_CLUSTER_MS)
+      this.#cluster.options.warnOnce(OTHER_CLUSTER);
+  }
+
   #advance(): FeedEvent | undefined {
     const assembler = this.#assembler;
     const { backlog } = assembler;
@@ -160,6 +179,7 @@ class Consumer {
     const resolvedTs = least < backlog.horizon ? least : backlog.horizon;
     assembler.position = resolvedTs;
     assembler.problem = "";
+    this.#metOtherClusterMs = undefined;
     if (resolvedTs === backlog.horizon) {
       this.#spans.disconnectAll();
       for (const span of list.all) list.setResolvedTs(span, resolvedTs);
