@@ -59,6 +59,11 @@ export class Budget {
     return this.leftMs > TIMER_ERROR_MS;
   }
 
+  /** Whether the caller has stopped waiting, by its signal or by its deadline. */
+  get isAbandoned(): boolean {
+    return this.signal?.aborted === true || !this.hasTimeLeft;
+  }
+
   /** Whether `check` would throw. */
   get hasEnded(): boolean {
     const { closed, clock } = this.ports;

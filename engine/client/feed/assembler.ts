@@ -108,7 +108,8 @@ export class Assembler {
   #onFailure(connection: Connection, { code, message }: CallFailure): void {
     this.problem = `store ${connection.store}: ${message}`;
     if (FINAL_CODES.includes(code)) throw new ClientError("refused", this.problem);
-    const { stores, regions } = this.#cluster;
+    const { stores, regions, health } = this.#cluster;
+    health.noteFailedRead(connection.store);
     stores.forgetAddress(connection.store);
     for (const { route } of connection.subscriptions.values()) {
       regions.turnTo(route, undefined);
@@ -118,7 +119,8 @@ export class Assembler {
   }
 
   #onMessage(connection: Connection, { events, resolvedTs }: ChangeDataEvent): void {
-    const { subscriptions } = connection;
+    const { store, subscriptions } = connection;
+    this.#cluster.health.noteReply(store);
     for (const { requestId, regionId, event, idle, sharedResolvedTs } of events) {
       if (sharedResolvedTs !== 0n)
         this.#onSharedTs(connection, requestId, Timestamp(sharedResolvedTs));

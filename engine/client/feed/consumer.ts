@@ -208,7 +208,9 @@ class Consumer {
   async #checkStalled(backoff: Backoff): Promise<void> {
     const cluster = this.#cluster;
     const { clock } = cluster.ports;
-    // A call that runs out of time counts as a failure of its store, whose routes are then changed.
+    for (const connection of this.#spans.connections.values())
+      if (cluster.health.isDown(connection.store)) this.#spans.disconnect(connection);
+    // A call that runs out of time would cost a probe of its store.
     const lastStartMs = clock.nowMs() + backoff.timeoutMs(CALLS_MS) / 2;
     const now = await cluster.placement.timestamp(backoff);
     const target = composeTimestamp(Math.max(0, physicalOf(now) - STALL_MS), 0);

@@ -3,13 +3,16 @@
  * cluster that it reaches, and follows the changes of its members.
  */
 import type { TikvCall } from "../../protocol/services.ts";
-import { UNAUTHENTICATED } from "../../protocol/status.ts";
+import { UNAUTHENTICATED, UNIMPLEMENTED } from "../../protocol/status.ts";
 import type { Backoff } from "../calls/backoff.ts";
 import { ClientError } from "../errors.ts";
 import { describeFailures, type Lookup, Members, REFRESH_MEMBERS_MS } from "./members.ts";
-import type { CallOptions, Ports } from "../ports.ts";
+import type { Answer, CallOptions, Ports } from "../ports.ts";
 import { SharedLookups } from "../calls/shared-lookups.ts";
 import { getMembers, LOOKUP_TIMEOUT_MS, lookupOf, searchLeader } from "./leader-search.ts";
+import { Background, FAILOVER_MS } from "../calls/background.ts";
+
+const PROBE_PAUSE_MS = 200;
 
 type TimestampRange = readonly [least: bigint, greatest: bigint];
 
@@ -30,6 +33,9 @@ export class LeaderFinder {
   readonly #ports: Ports;
   readonly #members: Members;
   readonly #searches = new SharedLookups<"leader", string>();
+  /** The members whose last call got no reply, oldest first. A search asks them last. */
+  readonly #silent = new Set<string>();
+  readonly #probes: Background<"leader">;
   #leader: string | undefined;
   #isRefreshing = false;
   #isBootstrapped: boolean | undefined;
@@ -40,6 +46,7 @@ export class LeaderFinder {
   constructor(ports: Ports, endpoints: readonly string[]) {
     this.#ports = ports;
     this.#members = new Members(endpoints);
+    this.#probes = new Background(ports, FAILOVER_MS);
   }
 
   /** 0 until a leader has been found. */
@@ -52,8 +59,15 @@ export class LeaderFinder {
     return this.#leader;
   }
 
-  forgetLeader(): void {
-    this.#leader = undefined;
+  /** A call to `endpoint` has failed, or its reply was an error. */
+  noteFailure(backoff: Backoff, endpoint: string, answer: Answer<unknown>): void {
+    if (!answer.ok && answer.reason !== "refused" && backoff.isAbandoned) {
+      // A caller that stops waiting proves nothing, so a probe decides.
+      this.#probes.start("leader", (own) => this.#probe(own, endpoint));
+    } else if (answer.ok || (answer.code !== UNIMPLEMENTED && answer.reason !== "cancelled")) {
+      this.#noteAnswer(endpoint, answer);
+      if (endpoint === this.#leader) this.#leader = undefined;
+    }
   }
 
   /**
@@ -86,23 +100,42 @@ export class LeaderFinder {
     return this.#searches.run(backoff, "leader", (own) => this.#search(own));
   }
 
+  /** Asks `suspect` first, and goes on while the others name a silent member as their leader. */
+  async #probe(backoff: Backoff, suspect: string): Promise<void> {
+    for (let first = suspect; ;) {
+      const asked = first;
+      first = await this.#searches.run(backoff, "leader", (own) => this.#search(own, asked));
+      if (!this.#silent.has(first)) return;
+      await this.#ports.clock.sleep(PROBE_PAUSE_MS, undefined);
+    }
+  }
+
+  #noteAnswer(endpoint: string, answer: Answer<unknown>): void {
+    this.#silent.delete(endpoint);
+    if (!answer.ok && answer.reason !== "refused") this.#silent.add(endpoint);
+  }
+
   /** Asks the members, one after another, until one names the leader. */
-  async #search(backoff: Backoff): Promise<string> {
+  async #search(backoff: Backoff, first?: string): Promise<string> {
     if (this.#members.endpoints().length === 0)
       throw new ClientError("misuse", "the list of PD endpoints is empty");
     const failures = new Map<string, string>();
     const problem = (): string => `cannot find the PD leader (${describeFailures(failures)})`;
     for (;;) {
-      const leader = await this.#round(undefined, async (endpoint) => {
-        const timeoutMs = backoff.timeoutMs(LOOKUP_TIMEOUT_MS);
-        const found = await this.#ask(endpoint, { timeoutMs, signal: backoff.signal });
-        if (found.type === "leader") return found;
-        // The other callers must not get this one's abort as the cause of their timeouts.
-        if (backoff.signal?.aborted === true) backoff.giveUp();
-        failures.set(endpoint, found.problem);
-        backoff.noteFailure(problem());
-        return found;
-      });
+      const leader = await this.#round(
+        failures.size === 0 ? first : undefined,
+        async (endpoint) => {
+          const timeoutMs = backoff.timeoutMs(LOOKUP_TIMEOUT_MS);
+          const found = await this.#ask(endpoint, { timeoutMs, signal: backoff.signal });
+          if (found.type === "leader") return found;
+          if (backoff.isAbandoned) this.#probes.start("leader", (own) => this.find(own));
+          // The other callers must not get this one's abort as the cause of their timeouts.
+          if (backoff.signal?.aborted === true) backoff.giveUp();
+          failures.set(endpoint, found.problem);
+          backoff.noteFailure(problem());
+          return found;
+        },
+      );
       if (leader !== undefined) return leader;
       await backoff.wait("placement_rpc", problem());
     }
@@ -113,7 +146,11 @@ export class LeaderFinder {
     first: string | undefined,
     ask: (endpoint: string) => Promise<Lookup>,
   ): Promise<string | undefined> {
-    const endpoints = (): string[] => [first ?? [], this.#members.endpoints()].flat();
+    const endpoints = (): string[] => {
+      const all = this.#members.endpoints();
+      for (const one of this.#silent) if (!all.includes(one)) this.#silent.delete(one);
+      return [first ?? [], all.filter((one) => !this.#silent.has(one)), [...this.#silent]].flat();
+    };
     return new Promise((resolve, reject) => {
       searchLeader(
         { endpoints, concurrency: 1, ask: (one, done) => void ask(one).then(done, reject) },
@@ -125,6 +162,7 @@ export class LeaderFinder {
   async #ask(endpoint: string, options: CallOptions): Promise<Lookup> {
     const { transport } = this.#ports;
     const answer = await transport.pd(endpoint, getMembers(), options);
+    this.#noteAnswer(endpoint, answer);
     // The client's TLS options are wrong, which no retry changes.
     if (!answer.ok && answer.code === UNAUTHENTICATED && this.cluster === 0n)
       throw new ClientError("refused", answer.message);
@@ -151,7 +189,7 @@ export class LeaderFinder {
     this.#isRefreshing = true;
     await this.#round(this.#leader, async (endpoint) => {
       const found = await this.#ask(endpoint, { timeoutMs: LOOKUP_TIMEOUT_MS, signal: undefined });
-      if (found.type !== "leader" && endpoint === this.#leader) this.forgetLeader();
+      if (found.type !== "leader" && endpoint === this.#leader) this.#leader = undefined;
       return found;
     });
     this.#isRefreshing = false;

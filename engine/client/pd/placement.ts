@@ -97,6 +97,10 @@ export class Placement {
       endpoints instanceof LeaderFinder ? endpoints : new LeaderFinder(ports, endpoints);
   }
 
+  get hasLeader(): boolean {
+    return this.#finder.leader !== undefined;
+  }
+
   /** The id that all requests carry. */
   async clusterId(backoff: Backoff): Promise<bigint> {
     if (this.#finder.cluster === 0n) await this.#finder.find(backoff);
@@ -367,9 +371,7 @@ export class Placement {
       ({ message: problem, code } = answer);
       if (code === PERMISSION_DENIED) throw new ClientError("refused", problem);
     }
-    // Neither an unimplemented method nor a cancelled call shows that the leader has changed.
-    const isTold = code === UNIMPLEMENTED || (!answer.ok && answer.reason === "cancelled");
-    if (!isTold) finder.forgetLeader();
+    finder.noteFailure(backoff, leader, answer);
     return { ok: false, problem: `${method} to PD at ${leader}: ${problem}`, code, type };
   }
 }

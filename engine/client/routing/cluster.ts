@@ -18,7 +18,7 @@ import { nearestReader, type ReadFrom, readerOf } from "./reading.ts";
 import { contextOf, RegionCache, type Route } from "./regions.ts";
 import { MessageTooLarge } from "./reply-size.ts";
 import { CALL_WITHIN_MS, REPEATABLE, type SendOptions } from "./send-options.ts";
-import { emptyRead, SlowCalls } from "./slow-calls.ts";
+import { SlowCalls } from "./slow-calls.ts";
 import { StoreCache } from "./stores.ts";
 import { tracerOf } from "../keyspaces/keyspace-errors.ts";
 import { KeyFormat } from "../keyspaces/key-format.ts";
@@ -28,6 +28,8 @@ import { SwapPermits } from "../raw/swap-permits.ts";
 import { RouteErrors } from "./route-errors.ts";
 import { SharedLookups } from "../calls/shared-lookups.ts";
 import { Fencing } from "../raw/write-fence.ts";
+import { emptyRead, Probes } from "./probes.ts";
+import { REPLICA_READ_MS, StoreHealth } from "./store-health.ts";
 
 /**
  * The encoding of keys in PD's region bounds: raw keys are unchanged, transactional ones are
@@ -55,8 +57,6 @@ export { REPEATABLE, type SendOptions } from "./send-options.ts";
 
 /** Attempts at one peer before the next peer is tried, as in the Go client. */
 const MOST_ATTEMPTS = 10;
-/** Longest wait for a replica that is asked instead of the leader. */
-const ASIDE_WITHIN_MS = 2000;
 const PROBE: SendOptions = { ...REPEATABLE, isProbe: true };
 
 /** Greater than all keys, unless a cluster allows keys longer than the default 8 KiB. */
@@ -69,6 +69,7 @@ export class Cluster {
   readonly keys: KeyFormat;
   readonly regions: RegionCache = new RegionCache();
   readonly stores: StoreCache;
+  readonly health: StoreHealth;
   readonly trace: Observer["trace"];
   readonly fencing: Fencing;
   readonly searches: LeaderSearches;
@@ -88,12 +89,14 @@ export class Cluster {
     this.stores = new StoreCache(ports, this.placement);
     this.keys = new KeyFormat(space, this.placement, ports.keys);
     this.fencing = new Fencing(ports, (message) => this.options.warnOnce(message));
-    this.#slowCalls = new SlowCalls(this, space === "raw");
+    const probes = new Probes(this, space === "raw");
+    this.health = new StoreHealth(this, probes);
+    this.#slowCalls = new SlowCalls(ports, probes);
     this.#swaps = new SwapPermits(ports.clock);
-    this.#lookups = new RegionLookups(this.placement, this.regions);
+    this.#lookups = new RegionLookups(ports, this.placement, this.regions);
     const read = emptyRead(space === "raw");
     this.searches = new LeaderSearches((backoff, route) => this.#probe(backoff, route, read));
-    this.#errors = new RouteErrors(this.regions, this.stores, this.searches);
+    this.#errors = new RouteErrors(this.regions, this.stores, this.health, this.searches);
   }
 
   /** The region that holds `key`. */
@@ -228,7 +231,7 @@ export class Cluster {
       if (answer === undefined) return { type: "moved" };
       backoff.sent.reached = true;
       if (answer.ok) {
-        this.stores.noteReply(route.peer.storeId);
+        this.health.noteReply(route.peer.storeId);
         assert(answer.reply.method === call.method, "an answer is to the call that was made");
         const response = this.keys.response(answer.reply) as ResponseOf<M>;
         const { regionError } = response as { readonly regionError?: RegionError | undefined };
@@ -279,38 +282,41 @@ export class Cluster {
     options: SendOptions,
     make: (context: Context) => Extract<TikvCall, { readonly method: M }>,
   ): Promise<Sent<M> | undefined> {
-    const { labels } = readFrom;
-    const { random } = this.ports;
-    const near =
-      labels === undefined
-        ? undefined
-        : await this.stores.matching(backoff, route.region.peers, labels);
+    const { labels, stale } = readFrom;
+    const { random, clock } = this.ports;
+    const healthy = route.region.peers.filter((one) => this.health.servesReads(route, one, stale));
+    const near = labels && (await this.stores.matching(backoff, healthy, labels));
     const peer =
       near === undefined
-        ? readerOf(route, readFrom, random)
+        ? readerOf(healthy, route.peer, readFrom, random)
         : nearestReader(near, route.peer, readFrom, random);
-    if (peer === undefined) return undefined;
+    if (peer === undefined || !healthy.some(({ id }) => id === peer.id)) return undefined;
     const address = await this.stores.addressOf(backoff, peer.storeId);
     if (address === undefined) return undefined;
     const context = await this.#context(backoff, { region: route.region, peer });
-    const { stale } = readFrom;
     const call = this.keys.call(make, {
       ...context,
       staleRead: stale,
       replicaRead: !stale && peer.id !== route.peer.id,
     });
     this.placement.checkTimestamp(call);
-    const timeoutMs = backoff.timeoutMs(Math.min(options.timeoutMs, ASIDE_WITHIN_MS));
-    const { signal } = backoff;
+    const timeoutMs = backoff.timeoutMs(Math.min(options.timeoutMs, REPLICA_READ_MS));
+    const [{ signal }, sentMs] = [backoff, clock.nowMs()];
     const answer = await this.ports.transport.tikv(address, call, { timeoutMs, signal });
     if (!answer.ok) {
-      if (answer.reason === "cancelled")
-        throw causedBy(signal, new ClientError("cancelled", "cancelled"));
       const final = finalFailure(answer);
       if (final instanceof MessageTooLarge) throw final;
-      this.stores.avoid(peer.storeId);
+      const { isAbandoned } = backoff;
+      const waitedMs = isAbandoned ? clock.nowMs() - sentMs : REPLICA_READ_MS;
+      this.health.noteFailedRead(peer.storeId, waitedMs);
+      // A follower waits for its leader, so the leader may be the one that has failed.
+      if (isAbandoned) this.health.suspect(route);
+      if (answer.reason === "cancelled")
+        throw causedBy(signal, new ClientError("cancelled", "cancelled"));
+      backoff.noteFailure(`store ${peer.storeId}: ${answer.message}`);
       return undefined;
     }
+    this.health.noteReply(peer.storeId);
     assert(answer.reply.method === call.method, "an answer is to the call that was made");
     const response = this.keys.response(answer.reply) as ResponseOf<M>;
     const { regionError } = response as { readonly regionError?: RegionError | undefined };

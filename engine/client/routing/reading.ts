@@ -2,10 +2,9 @@
  * Which replicas of a region are asked to read: its leader, or others that spare it the work. What
  * others cannot answer the leader is asked for.
  */
-import type { Peer, Region } from "../../protocol/gen/metapb.ts";
+import type { Peer } from "../../protocol/gen/metapb.ts";
 import { PeerRole } from "../../protocol/gen/metapb.ts";
 import type { Random } from "../ports.ts";
-import type { Route } from "./regions.ts";
 
 /** Options of a snapshot. */
 export interface ReplicaOptions {
@@ -46,11 +45,16 @@ export function readFromOf({
   return replica === "leader" && !stale ? undefined : { replica, stale, labels };
 }
 
-/** The member of the region that is asked. */
-export function readerOf({ region, peer }: Route, { replica }: ReadFrom, random: Random): Peer {
-  if (replica === "leader") return peer;
-  const readers = membersOf(region).filter(({ id }) => replica === "any" || id !== peer.id);
-  return readers[Math.floor(random.next() * readers.length)] ?? peer;
+/** Chooses among the `healthy` peers. */
+export function readerOf(
+  healthy: readonly Peer[],
+  leader: Peer,
+  { replica }: ReadFrom,
+  random: Random,
+): Peer {
+  if (replica === "leader") return leader;
+  const readers = membersOf(healthy).filter(({ id }) => replica === "any" || id !== leader.id);
+  return readers[Math.floor(random.next() * readers.length)] ?? leader;
 }
 
 /**
@@ -69,5 +73,5 @@ export function nearestReader(
 }
 
 /** A learner may have next to nothing yet; a witness never has anything. */
-const membersOf = ({ peers }: Region): readonly Peer[] =>
+const membersOf = (peers: readonly Peer[]): readonly Peer[] =>
   peers.filter(({ role, isWitness }) => role !== PeerRole.Learner && !isWitness);

@@ -8,6 +8,8 @@ import type { Backoff } from "../calls/backoff.ts";
 import type { Placement } from "../pd/placement.ts";
 import type { RegionCache, Route } from "./regions.ts";
 import { SharedLookups } from "../calls/shared-lookups.ts";
+import { Background, LOOKUP_MS } from "../calls/background.ts";
+import type { Ports } from "../ports.ts";
 
 /** Up to this many keys are looked up with `GetRegion`, which every version of PD has. */
 export const FEW_KEYS = 8;
@@ -21,9 +23,11 @@ export class RegionLookups {
   readonly #wanted = new Set<readonly Key[]>();
   /** A round returns the members of `#wanted` that it has covered. */
   readonly #rounds = new SharedLookups<"round", ReadonlySet<readonly Key[]>>();
+  readonly #abandoned: Background<Key>;
   #hasBatches = true;
 
-  constructor(placement: Placement, cache: RegionCache) {
+  constructor(ports: Ports, placement: Placement, cache: RegionCache) {
+    this.#abandoned = new Background(ports, LOOKUP_MS);
     this.#placement = placement;
     this.#cache = cache;
   }
@@ -46,6 +50,12 @@ export class RegionLookups {
         const covered = await this.#rounds.run(backoff, "round", this.#round);
         if (covered.has(keys)) return;
       }
+    } catch (error) {
+      // The task needs a list of its own, because `#wanted` loses this one.
+      const rest = keys.slice(0, MAX_BATCH_KEYS);
+      if (backoff.isAbandoned && this.#placement.hasLeader)
+        this.#abandoned.start(rest[0]!, (own) => this.load(own, rest));
+      throw error;
     } finally {
       this.#wanted.delete(keys);
     }

@@ -11,13 +11,21 @@ import type { CallFailure } from "../ports.ts";
 import { isEarlier, type RegionCache, type Route } from "./regions.ts";
 import type { SendOptions } from "./send-options.ts";
 import type { StoreCache } from "./stores.ts";
+import type { StoreHealth } from "./store-health.ts";
 
 export class RouteErrors {
   readonly #regions: RegionCache;
   readonly #stores: StoreCache;
+  readonly #health: StoreHealth;
   readonly #searches: LeaderSearches;
 
-  constructor(regions: RegionCache, stores: StoreCache, searches: LeaderSearches) {
+  constructor(
+    regions: RegionCache,
+    stores: StoreCache,
+    health: StoreHealth,
+    searches: LeaderSearches,
+  ) {
+    this.#health = health;
     this.#regions = regions;
     this.#stores = stores;
     this.#searches = searches;
@@ -30,6 +38,8 @@ export class RouteErrors {
     { reason, code, message }: CallFailure,
     options: SendOptions,
   ): Promise<void> {
+    const isAbandoned = reason !== "refused" && backoff.isAbandoned;
+    if (isAbandoned) this.#health.suspect(route);
     if (reason === "cancelled") {
       // The store may still execute the call.
       backoff.sent.uncertain = true;
@@ -40,14 +50,7 @@ export class RouteErrors {
     }
     const final = finalFailure({ reason, code, message });
     if (final !== undefined) throw final;
-    // Otherwise each region on a store that hangs would cost a timeout of its own.
-    if (reason === "lost" && this.#stores.noteLoss(route.peer.storeId, route.region.id)) {
-      this.#regions.turnFrom(route.peer.storeId);
-    }
-    // The store may be down or have a new address, so try another peer.
-    if (this.#searches.isBurst) this.#stores.forgetOldAddress(route.peer.storeId);
-    else this.#stores.forgetAddress(route.peer.storeId);
-    this.#regions.turnTo(route, undefined);
+    if (!isAbandoned) this.#leave(route, reason);
     if (reason === "lost" && !options.repeatable) {
       throw new ClientError(
         "undetermined",
@@ -55,13 +58,17 @@ export class RouteErrors {
       );
     }
     if (reason === "lost") backoff.sent.uncertain = true;
-    await this.#awaitLeader(
-      backoff,
-      route,
-      options,
-      "store_rpc",
-      `store ${route.peer.storeId}: ${message}`,
-    );
+    const because = `store ${route.peer.storeId}: ${message}`;
+    if (isAbandoned) await backoff.wait("store_rpc", because);
+    else await this.#awaitLeader(backoff, route, options, "store_rpc", because);
+  }
+
+  /** The store may be down or have a new address, so another peer is tried. */
+  #leave(route: Route, reason: CallFailure["reason"]): void {
+    if (reason === "lost") this.#health.noteLoss(route);
+    if (this.#searches.isBurst) this.#stores.forgetOldAddress(route.peer.storeId);
+    else this.#stores.forgetAddress(route.peer.storeId);
+    this.#regions.turnTo(route, undefined);
   }
 
   /** Updates the caches from the error, and backs off. True if the region has changed. */
@@ -77,7 +84,7 @@ export class RouteErrors {
       this.#regions.turnTo(route, leader);
       if (leader === undefined)
         await this.#awaitLeader(backoff, route, options, "region_scheduling", because);
-      else if (options.isProbe !== true && this.#stores.isSilent(leader.storeId))
+      else if (options.isProbe !== true && this.#health.isSilent(leader.storeId))
         await this.#searches.onDoubtfulHint(backoff, route);
       return false;
     }

@@ -1,4 +1,4 @@
-/** The client's store cache: addresses, labels, and which stores have recently failed. */
+/** The client's store cache: addresses, labels and feature levels. */
 import {
   allows,
   BASE_LEVEL,
@@ -7,28 +7,16 @@ import {
   levelOfTag,
 } from "../../base/features.ts";
 import type { Peer, Store } from "../../protocol/gen/metapb.ts";
-import { Backoff } from "../calls/backoff.ts";
-import { ClientError } from "../errors.ts";
+import type { Backoff } from "../calls/backoff.ts";
 import type { Placement } from "../pd/placement.ts";
 import type { Ports } from "../ports.ts";
 import { SharedLookups } from "../calls/shared-lookups.ts";
+import { Background, LOOKUP_MS } from "../calls/background.ts";
 
-/** Otherwise every read would wait for a nearby store that is down. */
-const AVOID_MS = 10_000;
 /** Operators change labels while a store runs. */
 const LABELS_TTL_MS = 60_000;
-const REFRESH_TIMEOUT_MS = 3000;
-/** Calls that fail together count as one sign that a store is unreachable. */
-const UNREACHABLE_INTERVAL_MS = 1000;
 /** While many calls fail, the address of their store is looked up only this often. */
 const RECHECK_MS = 1000;
-
-/** The state of a store whose last call was lost. */
-interface Silence {
-  /** The region of the first lost call. */
-  readonly region: number;
-  reportedMs: number;
-}
 
 interface Labelled {
   readonly labels: Store["labels"];
@@ -41,14 +29,14 @@ export class StoreCache {
   readonly #addresses = new Map<number, string>();
   readonly #labels = new Map<number, Labelled>();
   readonly #levels = new Map<number, FeatureLevel>();
-  readonly #avoidedUntilMs = new Map<number, number>();
-  readonly #silences = new Map<number, Silence>();
+  readonly #refreshes: Background<number>;
   readonly #lookups = new SharedLookups<number, string | undefined>();
   readonly #lookedUpMs = new Map<number, number>();
 
   constructor(ports: Ports, placement: Placement) {
     this.#ports = ports;
     this.#placement = placement;
+    this.#refreshes = new Background(ports, LOOKUP_MS);
   }
 
   /** Undefined if the store was removed. */
@@ -84,30 +72,9 @@ export class StoreCache {
     return (await this.addressOf(backoff, id)) !== undefined && !this.supports(id, feature);
   }
 
-  noteReply(id: number): void {
-    this.#silences.delete(id);
-  }
-
-  /** Whether a call to the store was lost since its last reply. */
-  isSilent(id: number): boolean {
-    return this.#silences.has(id);
-  }
-
-  /** True if the store seems unreachable: calls for two regions are lost with no reply between. */
-  noteLoss(id: number, region: number): boolean {
-    const silence = this.#silences.get(id) ?? { region, reportedMs: -Infinity };
-    this.#silences.set(id, silence);
-    const nowMs = this.#ports.clock.nowMs();
-    if (silence.region === region || nowMs - silence.reportedMs < UNREACHABLE_INTERVAL_MS)
-      return false;
-    silence.reportedMs = nowMs;
-    return true;
-  }
-
-  /** Leaves the store out of `matching` for a while. */
-  avoid(id: number): void {
-    this.forgetAddress(id);
-    this.#avoidedUntilMs.set(id, this.#ports.clock.nowMs() + AVOID_MS);
+  /** Looks the store up in the background. After a failure its old address and labels stay. */
+  refresh(id: number): void {
+    this.#refreshes.start(id, (backoff) => this.#lookUp(backoff, id));
   }
 
   /** The peers with data whose stores have all of `labels`. As in PD, keys ignore case. */
@@ -118,8 +85,7 @@ export class StoreCache {
   ): Promise<readonly Peer[]> {
     const found: Peer[] = [];
     for (const peer of peers) {
-      const untilMs = this.#avoidedUntilMs.get(peer.storeId) ?? -Infinity;
-      if (peer.isWitness || this.#ports.clock.nowMs() < untilMs) continue;
+      if (peer.isWitness) continue;
       const own = await this.#labelsOf(backoff, peer.storeId);
       const matches = Object.entries(labels).every(([key, value]) =>
         own.some((label) => label.value === value && label.key.toLowerCase() === key.toLowerCase()),
@@ -135,25 +101,20 @@ export class StoreCache {
     if (known === undefined) await this.#lookUp(backoff, id);
     else if (nowMs >= known.expiresMs) {
       known.expiresMs = nowMs + LABELS_TTL_MS;
-      void this.#refresh(id);
+      this.refresh(id);
     }
     return this.#labels.get(id)?.labels ?? [];
   }
 
-  /** Runs in the background, as PD may be far away. After a failure the old labels stay. */
-  async #refresh(id: number): Promise<void> {
+  async #lookUp(backoff: Backoff, id: number): Promise<string | undefined> {
     try {
-      const backoff = new Backoff(this.#ports, REFRESH_TIMEOUT_MS, undefined);
-      await this.#lookUp(backoff, id);
+      return await this.#lookups.run(backoff, id, async (own) =>
+        this.#remember(id, await this.#placement.store(own, id)),
+      );
     } catch (error) {
-      if (!(error instanceof ClientError)) throw error;
+      if (backoff.isAbandoned && this.#placement.hasLeader) this.refresh(id);
+      throw error;
     }
-  }
-
-  #lookUp(backoff: Backoff, id: number): Promise<string | undefined> {
-    return this.#lookups.run(backoff, id, async (own) =>
-      this.#remember(id, await this.#placement.store(own, id)),
-    );
   }
 
   /** Returns the address. */

@@ -1,0 +1,169 @@
+/**
+ * The client's one record of each store's health. Calls, replica reads and watches all report to it
+ * and consult it. A caller that stops waiting proves nothing about a store, so it only starts a
+ * probe, and the probe changes the routes.
+ */
+import type { Peer } from "../../protocol/gen/metapb.ts";
+import { Background, FAILOVER_MS } from "../calls/background.ts";
+import type { Backoff } from "../calls/backoff.ts";
+import type { Ports } from "../ports.ts";
+import { PROBE_MS, type ProbeReply, type Probes } from "./probes.ts";
+import type { RegionCache, Route } from "./regions.ts";
+import type { StoreCache } from "./stores.ts";
+
+/** Longest wait for a replica that is asked instead of the leader. */
+export const REPLICA_READ_MS = 2000;
+/** A read that is given up sooner does not show that its store is slow. */
+const MIN_SLOW_READ_MS = 50;
+/** For this long, a store must be faster than the read that it has failed. */
+const SLOW_FOR_MS = 60_000;
+/** A store that has confirmed a route is not probed again for this long. */
+const CONFIRMED_MS = 100;
+
+class Health {
+  /** The region of the first call that was lost since the store's last reply. */
+  silentRegion: number | undefined;
+  /** It has answered nothing since it failed a probe and lost a leadership. */
+  isDown = false;
+  /** If set, replica reads avoid the store until it answers a probe within `withinMs`. */
+  avoided: { readonly sinceMs: number; readonly withinMs: number } | undefined;
+  replies = 0;
+  /** When all routes last turned from it, when it confirmed one, and when its reads were probed. */
+  turnedMs = -Infinity;
+  confirmedMs = -Infinity;
+  readsProbedMs = -Infinity;
+}
+
+interface Routing {
+  readonly ports: Ports;
+  readonly regions: RegionCache;
+  readonly stores: StoreCache;
+}
+
+export class StoreHealth {
+  readonly #routing: Routing;
+  readonly #probes: Probes;
+  readonly #records = new Map<number, Health>();
+  /** By the id of the peer, and by that of the store. */
+  readonly #routeProbes: Background<number>;
+  readonly #readProbes: Background<number>;
+
+  constructor(routing: Routing, probes: Probes) {
+    this.#routing = routing;
+    this.#probes = probes;
+    this.#routeProbes = new Background(routing.ports, FAILOVER_MS);
+    this.#readProbes = new Background(routing.ports, FAILOVER_MS);
+  }
+
+  /** Whether a call to the store was lost since its last reply. */
+  isSilent(storeId: number): boolean {
+    return this.#of(storeId).silentRegion !== undefined;
+  }
+
+  isDown(storeId: number): boolean {
+    return this.#of(storeId).isDown;
+  }
+
+  noteReply(storeId: number): void {
+    const health = this.#of(storeId);
+    health.silentRegion = undefined;
+    health.isDown = false;
+    health.replies += 1;
+  }
+
+  /** After losses in two regions all routes turn, so that not each costs a timeout of its own. */
+  noteLoss({ region, peer: { storeId } }: Route): void {
+    const health = this.#of(storeId);
+    health.silentRegion ??= region.id;
+    if (health.silentRegion !== region.id) this.#turnFrom(storeId);
+    this.noteFailedRead(storeId);
+  }
+
+  /** A caller has stopped waiting for the route's peer. */
+  suspect(route: Route): void {
+    const { isDown, confirmedMs } = this.#of(route.peer.storeId);
+    if (isDown) this.#routing.regions.turnTo(route, undefined);
+    if (this.#nowMs() - confirmedMs < CONFIRMED_MS) return;
+    this.#routeProbes.start(route.peer.id, (backoff) => this.#probeRoute(backoff, route));
+  }
+
+  /** A replica read or a feed has failed, or a read was given up after `waitedMs`. */
+  noteFailedRead(storeId: number, waitedMs: number = REPLICA_READ_MS): void {
+    const withinMs = Math.max(MIN_SLOW_READ_MS, waitedMs);
+    this.#of(storeId).avoided = { sinceMs: this.#nowMs(), withinMs };
+  }
+
+  /** Whether a replica read may go to `peer`. If not, this probes its store once a second. */
+  servesReads({ region }: Route, peer: Peer, staleRead: boolean): boolean {
+    const health = this.#of(peer.storeId);
+    const { avoided } = health;
+    if (avoided === undefined) return true;
+    const nowMs = this.#nowMs();
+    if (nowMs - health.readsProbedMs < PROBE_MS) return false;
+    health.readsProbedMs = nowMs;
+    const withinMs = nowMs - avoided.sinceMs < SLOW_FOR_MS ? avoided.withinMs : REPLICA_READ_MS;
+    this.#readProbes.start(peer.storeId, async () => {
+      const flags = { staleRead, replicaRead: !staleRead };
+      if ((await this.#probes.ask(region, peer, withinMs, flags)) === undefined) {
+        this.#routing.stores.refresh(peer.storeId);
+        return;
+      }
+      this.noteReply(peer.storeId);
+      health.avoided = undefined;
+    });
+    return false;
+  }
+
+  /** Goes on until the peer answers, or another one leads. */
+  async #probeRoute(backoff: Backoff, route: Route): Promise<void> {
+    const { ports, regions, stores } = this.#routing;
+    const { storeId } = route.peer;
+    const health = this.#of(storeId);
+    while (!backoff.hasEnded) {
+      const [{ replies }, nextMs] = [health, this.#nowMs() + PROBE_MS];
+      const reply = await this.#probes.ask(route.region, route.peer);
+      if (reply !== undefined) return this.#onProbeReply(route, reply);
+      // The store may have a new address.
+      stores.refresh(storeId);
+      // A store that the other peers still follow may only be overloaded.
+      const leader = (await this.#probes.leaderOf(route)) ?? route.peer;
+      if (leader.storeId !== storeId) {
+        if (health.replies === replies) {
+          health.isDown = true;
+          this.noteLoss(route);
+          this.#turnFrom(storeId);
+        }
+        return regions.turnTo(route, leader);
+      }
+      if (this.#nowMs() < nextMs) await ports.clock.sleep(nextMs - this.#nowMs(), undefined);
+    }
+  }
+
+  #onProbeReply(route: Route, { leader, regionError: error }: ProbeReply): void {
+    const { regions, stores } = this.#routing;
+    const { storeId } = route.peer;
+    this.noteReply(storeId);
+    if (error?.notLeader !== undefined) regions.turnTo(route, leader);
+    else if ((error?.regionNotFound ?? error?.epochNotMatch) !== undefined) regions.forget(route);
+    else if (error?.storeNotMatch !== undefined) stores.forgetAddress(storeId);
+    else this.#of(storeId).confirmedMs = this.#nowMs();
+  }
+
+  /** Calls that fail together turn the routes once. */
+  #turnFrom(storeId: number): void {
+    const health = this.#of(storeId);
+    if (this.#nowMs() - health.turnedMs < PROBE_MS) return;
+    health.turnedMs = this.#nowMs();
+    this.#routing.regions.turnFrom(storeId);
+  }
+
+  #of(storeId: number): Health {
+    let health = this.#records.get(storeId);
+    if (health === undefined) this.#records.set(storeId, (health = new Health()));
+    return health;
+  }
+
+  #nowMs(): number {
+    return this.#routing.ports.clock.nowMs();
+  }
+}
