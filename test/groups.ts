@@ -62,6 +62,7 @@ export const PATHS: Readonly<Record<Group, readonly string[]>> = {
   // Whole nodes in virtual time, which CI runs at a low priority.
   seeds: [
     "applications/",
+    "client/services/",
     "coprocessor/scan",
     "explore/",
     "placement/",

@@ -75,3 +75,7 @@ export const causedBy = (signal: object | undefined, error: ClientError): Client
   signal !== undefined && "reason" in signal && signal.reason !== undefined
     ? Object.defineProperty(error, "cause", { value: signal.reason, configurable: true })
     : error;
+
+/** Each caller needs an error of its own, which gets that caller's stack. */
+export const copyOf = (error: unknown): unknown =>
+  error instanceof ClientError ? new ClientError(error.reason, error.message, error.key) : error;

@@ -63,10 +63,10 @@ async function lossOf(
     .flatMap(({ name }) => members.clientUrls(name))
     .map((url) => url.replace(/^https?:\/\//, ""));
   const [transport, clock] = [new GrpcTransport(tls && clientTls(tls)), new MonotonicClock()];
-  const ports = { transport, clock, random: chance, log: undefined };
+  const [stop, closed] = [new Ending(), new Ending()];
+  const ports = { transport, clock, random: chance, log: undefined, closed };
   const connect = (space: KeySpace, keyspace: string | undefined): Cluster =>
     new Cluster(ports, endpoints, space, keyspace);
-  const stop = new Ending();
   void clock.sleep(SEARCH_MS, undefined).then(() => stop.abort());
   try {
     return await earlyExpiry({ connect, stop, timeoutMs: SEARCH_MS }, toMs);
@@ -74,6 +74,7 @@ async function lossOf(
     if (!(error instanceof ClientError)) throw error;
     return `values may expire too early, and the search for them did not end: ${error.message}`;
   } finally {
+    closed.abort();
     transport.close();
     clock.close();
   }

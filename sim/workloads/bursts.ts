@@ -20,10 +20,12 @@ import { asyncClient } from "./async-client.ts";
 import { attempt, expect, outcomeOf, rawClusterOf, splitAt } from "./calls.ts";
 import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
 import { failureOf, type Library, libraryOf, PATIENCE, TIMEOUT } from "./library.ts";
+import { seededDraws } from "../base/decisions/decisions.ts";
 
 const LOCKED_BATCHES = checkName("locked batches");
 /** This is enough for lookups in batches and for shared leader searches. */
 const CALLS = 24;
+const CALLS_PER_DEADLINE = 16;
 const LOCKED_KEYS = 6;
 const THINK_US = 500_000;
 const KINDS = ["gets", "gets", "raw puts", "locks"] as const;
@@ -44,33 +46,47 @@ function burstClient(context: ClientContext): Client {
       raw: new RawClient(rawClusterOf(world, withLookupChecks(world, name, ports))),
     });
     let library = connect();
+    const arrivals = seededDraws(world.decisions, `client/${name}/arrivals`);
     return operate(THINK_US, async (random, number) => {
       if (below(random, 3) === 0) library = connect();
       const { cluster, txn, raw } = library;
       const kind = pick(random, KINDS);
       if (number === 1) await failureOf(splitAt(cluster, keyOf(LOCKED_KEYS / 2)));
       if (kind === "locks") return lockRivals(context, txn, random, keyOf);
-      const calls = Array.from({ length: CALLS }, (_, i) =>
-        limitedCall(context, ports, random, kind, (options) =>
+      // The calls of a service arrive steadily with one deadline, and meet its congestion windows.
+      const steady =
+        below(arrivals, 4) === 0 ? limitOf(arrivals, ["abort", "deadline"]) : undefined;
+      const calls = Array.from({ length: steady ? 2 * CALLS : CALLS }, async (_, i) => {
+        const limit = steady ?? limitOf(random, ["abort", "deadline", "none", "none"]);
+        if (steady) await ports.clock.sleep((i * steady.limitMs) / CALLS_PER_DEADLINE, undefined);
+        await limitedCall(context, ports, limit, kind, (options) =>
           kind === "gets"
             ? txn.get(keyOf(i), options)
             : raw.put(`q/burst/${name}/${i}`, "v", options),
-        ),
-      );
+        );
+      });
       await Promise.all(calls);
     });
   });
 }
 
+interface Limit {
+  readonly limit: "abort" | "deadline" | "none";
+  readonly limitMs: number;
+}
+
+const limitOf = (random: Random, limits: readonly Limit["limit"][]): Limit => ({
+  limit: pick(random, limits),
+  limitMs: 1 + below(random, pick(random, [3, 30, 1000])),
+});
+
 async function limitedCall(
   { world, name }: ClientContext,
   { clock }: Ports,
-  random: Random,
+  { limit, limitMs }: Limit,
   kind: string,
   call: (options: ReadOptions) => Promise<unknown>,
 ): Promise<void> {
-  const limit = pick(random, ["abort", "deadline", "none", "none"]);
-  const limitMs = 1 + below(random, pick(random, [3, 30, 1000]));
   const options = {
     signal: new Ending(),
     timeoutMs: limit === "deadline" ? limitMs : TIMEOUT.timeoutMs,

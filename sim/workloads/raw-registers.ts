@@ -4,7 +4,7 @@
  */
 import { type Key, keyFromBytes } from "../../engine/base/bytes.ts";
 import type { Ports } from "../../engine/client/ports.ts";
-import { RawClient } from "../../engine/client/raw/raw-client.ts";
+import { RawClient, type RawOptions } from "../../engine/client/raw/raw-client.ts";
 import type { Context } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { below, pick } from "../base/random.ts";
 import { emptyHistory, explain, freshValue, invoke, type Record } from "../checkers/history.ts";
@@ -17,12 +17,15 @@ import { attempt, rawClusterOf, splitAt, withTikv } from "./calls.ts";
 import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
 import { LOST } from "./delayed-writes.ts";
 import { failureOf } from "./library.ts";
+import { whileCrowded } from "./shared-writes.ts";
+import { seededDraws } from "../base/decisions/decisions.ts";
 
 const CHECK = checkName("linearizable raw calls");
 const WRITES = ["put", "delete", "batchPut", "batchDelete", "deleteRange"] as const;
 const KINDS = [...WRITES, "compareAndSwap", "batchGet", "batchGet", "batchGet"] as const;
 /** The clients then take new keys, which bounds the checker's search. */
 const CALLS_PER_RANGE = 80;
+const TIMEOUTS_MS = [3, 100, 20_000, 20_000, 20_000, 20_000];
 const THINK_US = 40_000;
 
 export const RAW_REGISTERS: WorkloadDefinition<Counts<"rawRegisters">> = {
@@ -65,7 +68,18 @@ function registerClient(context: ClientContext): Client {
       await meanwhile();
       return LOST;
     });
-    const client = new RawClient(rawClusterOf(world, losing));
+    const cluster = rawClusterOf(world, losing);
+    const client = new RawClient(cluster);
+    const sharing = seededDraws(world.decisions, `client/${name}/shared requests`);
+    /** A call for each key, with its own deadline. The calls share their requests. */
+    const writeEach = (kind: "put" | "delete", value: number): Promise<unknown> =>
+      Promise.all(
+        keys.map((key) => {
+          const options = { timeoutMs: pick(sharing, TIMEOUTS_MS) };
+          const call = recordCall(world, name, kind, [key], value, client, options);
+          return attempt(context, `raw register: shared ${kind}`, call, "unknown");
+        }),
+      );
     return operate(THINK_US, async (random) => {
       const [kind, value] = [pick(random, KINDS), freshValue(history)];
       const range = Math.floor(value / CALLS_PER_RANGE);
@@ -76,6 +90,11 @@ function registerClient(context: ClientContext): Client {
         return () =>
           splits ? failureOf(splitAt(splitter, key, true)) : ports.clock.sleep(ms, undefined);
       });
+      if ((kind === "batchPut" || kind === "batchDelete") && below(sharing, 2) === 0) {
+        const each = kind === "batchPut" ? "put" : "delete";
+        await failureOf(whileCrowded(cluster, keys[0]!, () => writeEach(each, value)));
+        return;
+      }
       const call = recordCall(world, name, kind, keys, value, client);
       await attempt(context, `raw register: ${kind}`, call, "unknown");
     });
@@ -90,6 +109,7 @@ async function recordCall(
   keys: readonly Key[],
   value: number,
   client: RawClient,
+  options?: RawOptions,
 ): Promise<void> {
   const shared = sharedOf(world);
   const type: Record["type"] =
@@ -98,8 +118,8 @@ async function recordCall(
   const written = /delete/i.test(kind) ? 0 : value;
   const records = keys.map((key) => invoke(shared.history, key, { ...begun, value: written }));
   const [first, text] = [keys[0]!, String(value)];
-  if (kind === "put") await client.put(first, text);
-  else if (kind === "delete") await client.delete(first);
+  if (kind === "put") await client.put(first, text, options);
+  else if (kind === "delete") await client.delete(first, options);
   else if (kind === "batchPut") await client.batchPut(keys.map((key) => [key, text] as const));
   else if (kind === "batchDelete") await client.batchDelete(keys);
   else if (kind === "deleteRange") await client.deleteRange(first, `${keys.at(-1)!}0`);

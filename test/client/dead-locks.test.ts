@@ -118,4 +118,42 @@ test("a close ends a clean-up that takes longer than its limit", async () => {
   });
 });
 
+for (const how of ["in batches", "one by one"]) {
+  test(`lockKeys needs few requests for the expired locks of a job that took them ${how}`, async () => {
+    const cluster = await twoRegions(how);
+    await cluster.run(async (_, ports) => {
+      const keys = Array.from({ length: 200 }, (_key, i) => `${"az"[i % 2]}${i}`);
+      const closed = new Ending();
+      const job = await cluster
+        .clientOf({ ...ports, closed })
+        .begin({ pessimistic: true, lockTtlMs: 1000 });
+      for (const some of how === "in batches" ? [keys] : keys.map((key) => [key]))
+        await job.lockKeys(some);
+      closed.abort();
+      await ports.clock.sleep(5000, undefined);
+      let requests = 0;
+      const counting = withTikv(ports, (...call) => {
+        requests += 1;
+        return ports.transport.tikv(...call);
+      });
+      await (await cluster.clientOf(counting).begin({ pessimistic: true })).lockKeys(keys);
+      assert.ok(requests <= 30, `${requests} requests`);
+    });
+  });
+}
+
+test("lockKeys leaves a live holder's locks, and its timeout gives the time of the whole call", async () => {
+  const cluster = await twoRegions("whole time");
+  await cluster.run(async (txn, { clock }) => {
+    const keys = Array.from({ length: 20 }, (_, i) => `k${i}`);
+    const holder = await txn.begin({ pessimistic: true, lockTtlMs: 300 });
+    await holder.lockKeys(keys.slice(10));
+    await clock.sleep(1000, undefined);
+    const waiter = await txn.begin({ pessimistic: true });
+    const failure = await failureOf(waiter.lockKeys(keys, { timeoutMs: 500 }));
+    assert.match(String(failure), /timed out after 50[01] ms/);
+    await holder.commit();
+  });
+});
+
 test.run();

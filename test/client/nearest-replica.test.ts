@@ -45,7 +45,9 @@ test("the matching store serves current data, and the leader does if it cannot",
     assert.equal(await read(near), [follower, leader]);
     assert.equal(await read(near), [leader]);
     unreachable.clear();
-    await clock.sleep(11_000, undefined);
+    await clock.sleep(1000, undefined);
+    assert.equal(await read(near), [leader], "this read starts a probe");
+    await clock.sleep(100, undefined);
     assert.equal(await read(near), [follower]);
   }));
 

@@ -228,6 +228,33 @@ test("a watch leaves the connection to another cluster's store, and continues", 
     ok(opened > 1);
   }));
 
+test("a running watch warns if its cluster is replaced, and continues if that returns", () =>
+  new SimulatedCluster("replaced", 1).run(async (txn, ports) => {
+    const [{ transport, clock }, warnings, streams] = [ports, [] as string[], [] as FeedStream[]];
+    let isReplaced = false;
+    const pd: typeof transport.pd = async (...call) => {
+      const answer = await transport.pd(...call);
+      if (!isReplaced || !answer.ok) return answer;
+      const response = { ...answer.reply.response, header: { clusterId: 1n } };
+      return { ok: true, reply: { ...answer.reply, response } as never };
+    };
+    const feed = (address: string): FeedStream =>
+      streams[streams.push(transport.feed!(address)) - 1]!;
+    const warn = (message: string): void => void warnings.push(message);
+    const own = { ...ports, warn, transport: { ...transport, pd, feed } };
+    const events = new TxnClient(new Cluster(own, ["pd1:2379"], "transactional")).watch({});
+    const next = events.next();
+    await clock.sleep(3000, undefined);
+    isReplaced = true;
+    for (const stream of streams) stream.cancel();
+    await clock.sleep(15_000, undefined);
+    match(warnings.join(), "another cluster answers");
+    isReplaced = false;
+    await txn.put("k", "v");
+    is((await next).value?.changes.length, 1);
+    await events.return();
+  }));
+
 test("a store follows its members, and leaves a leader's address to another cluster", () => {
   const network = new Network();
   network.run(1n, ["a"]);

@@ -10,6 +10,7 @@ import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
 import { Error as RegionError } from "../../engine/protocol/gen/errorpb.ts";
 import { Peer, Region, RegionEpoch, Store } from "../../engine/protocol/gen/metapb.ts";
 import {
+  BatchGetResponse,
   type Context,
   GetResponse,
   KvPair,
@@ -187,6 +188,9 @@ export class ScriptedCluster {
         const response = GetResponse.make(value === undefined ? { notFound: true } : { value });
         return { method: call.method, response };
       }
+      case "KvBatchGet":
+        if (call.request.keys.length > 0) throw new Error("nobody scripted KvBatchGet");
+        return { method: call.method, response: BatchGetResponse.make() };
       case "RawPut":
         data.set(call.request.key, call.request.value);
         return { method: call.method, response: RawPutResponse.make() };

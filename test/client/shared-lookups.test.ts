@@ -13,6 +13,7 @@ import { withTikv } from "../../sim/workloads/calls.ts";
 import { suite } from "../harness.ts";
 import { MockCluster, rowKey, ROWS } from "./cost/mock-cluster.ts";
 import { reasonOf } from "./scripted.ts";
+import { FAILOVER_MS, LOOKUP_MS } from "../../engine/client/calls/background.ts";
 
 const test = suite("client: shared lookups");
 
@@ -70,9 +71,9 @@ test("calls that time out one after another make few lookups, and each names the
       assert.match(String(error), "connection refused");
       throw error;
     });
-  assert.equal(distinct(await mock.run(burst(500, call))), ["timeout"]);
-  assert.ok(mock.count(/./) < 40);
-  assert.is(mock.nowMs, 2499, "no lookup outlives its callers");
+  const ended = burst(500, call).then((all) => [distinct(all), mock.nowMs, mock.count(/./) < 40]);
+  assert.equal(await mock.run(ended), [["timeout"], 2499, true]);
+  assert.ok(mock.nowMs <= 2500 + LOOKUP_MS + FAILOVER_MS, "the probes end");
 });
 
 test("a series of aborted calls does not delay a call that shares their lookups", async () => {
@@ -170,13 +171,15 @@ test("an old read does not rely on a safe point that was requested before its re
   assert.equal(await mock.run(reads), ["none", "expired"]);
 });
 
-test("raw writes beyond the bound wait in order, and those that give up keep no permit", async () => {
+test("range deletions beyond the bound wait in order, and those that give up keep no permit", async () => {
   const mock = Object.assign(new MockCluster("raw", 1), { roundTripMs: 10 });
   const client = new RawClient(mock.connect());
   await mock.run(client.get("a"));
   for (const timeoutMs of [25, 1000]) {
     mock.mostInFlight = 0;
-    const reasons = await mock.run(burst(2000, (key) => client.put(key, "v", { timeoutMs })));
+    const reasons = await mock.run(
+      burst(2000, (key) => client.deleteRange(key, "l", { timeoutMs })),
+    );
     assert.is(mock.mostInFlight, MAX_WRITES_PER_REGION);
     assert.is(reasons.indexOf("timeout"), timeoutMs === 25 ? 2 * MAX_WRITES_PER_REGION : -1);
   }
@@ -198,9 +201,9 @@ test("compare-and-swaps that get no reply do not block the store's other regions
     return ports.transport.tikv(address, call, options);
   });
   const client = new RawClient(mock.connect({ transport }));
-  const slow = burst(2000, () => client.compareAndSwap("a", undefined, "v"));
+  const slow = burst(8000, () => client.compareAndSwap("a", undefined, "v"));
   const other = mock
-    .sleep(1100)
+    .sleep(1400)
     .then(() => reasonOf(client.compareAndSwap("z", undefined, "v", { timeoutMs: 10 })));
   assert.equal([await mock.run(other), distinct(await slow)], ["none", ["none"]]);
 });
@@ -213,9 +216,9 @@ test("a compare-and-swap does not wait for the backlog of many other regions", a
     return ports.transport.tikv(address, call, options);
   });
   const client = new RawClient(mock.connect({ transport }));
-  const slow = burst(3000, (_, i) => client.compareAndSwap(rowKey(i * 30), undefined, "v"));
+  const slow = burst(9000, (_, i) => client.compareAndSwap(rowKey(i * 10), undefined, "v"));
   const other = mock
-    .sleep(100)
+    .sleep(400)
     .then(() => reasonOf(client.compareAndSwap("z", undefined, "v", { timeoutMs: 1000 })));
   assert.equal([await mock.run(other), distinct(await slow)], ["none", ["none"]]);
 });
@@ -228,12 +231,12 @@ test("each compare-and-swap that times out in a store's queue names the limit", 
     return ports.transport.tikv(address, call, options);
   });
   const client = new RawClient(mock.connect({ transport }));
-  const slow = burst(3000, (key) => client.compareAndSwap(key, undefined, "v"));
+  const slow = burst(8000, (key) => client.compareAndSwap(key, undefined, "v"));
   const late = mock
-    .sleep(100)
+    .sleep(500)
     .then(() => client.compareAndSwap("z", undefined, "v", { timeoutMs: 200 }))
     .then(() => "no error", String);
-  assert.match(await mock.run(late), /timed out .* had 512 compare-and-swaps at the store/);
+  assert.match(await mock.run(late), /timed out .* had 512 or more compare-and-swaps at the store/);
   await slow;
 });
 

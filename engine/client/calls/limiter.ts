@@ -36,11 +36,18 @@ export class Limiter<Id = number> {
     return this.#usages.get(id)?.taken ?? 0;
   }
 
-  /** Takes a permit, or else returns a place at that end of the queue. */
-  enter(id: Id, place: "first" | "last" = "last"): Waiter | undefined {
+  hasWaiters(id: Id): boolean {
+    const head = this.#usages.get(id)?.head;
+    return head?.next !== head;
+  }
+
+  /**
+   * Takes a permit, or else returns a place at that end of the queue. `limit` applies if the id has
+   * no work in progress.
+   */
+  enter(id: Id, place: "first" | "last" = "last", limit: number = this.#limit): Waiter | undefined {
     let usage = this.#usages.get(id);
-    if (usage === undefined)
-      this.#usages.set(id, (usage = { taken: 0, limit: this.#limit, head: undefined }));
+    if (usage === undefined) this.#usages.set(id, (usage = { taken: 0, limit, head: undefined }));
     if (usage.taken < usage.limit) {
       usage.taken += 1;
       return undefined;
@@ -63,11 +70,12 @@ export class Limiter<Id = number> {
     return waiter && awaitPermit(waiter, backoff, cause);
   }
 
-  /** Passes the permit to the first waiter, if there is one. */
-  release(id: Id): void {
+  /** Passes the permit on. A new `limit` holds until the id has no work in progress. */
+  release(id: Id, limit?: number): void {
     const usage = this.#usages.get(id)!;
     const { head } = usage;
     usage.taken -= 1;
+    usage.limit = limit ?? usage.limit;
     while (usage.taken < usage.limit && head?.next !== head) {
       const waiter = head!.next;
       usage.taken += 1;

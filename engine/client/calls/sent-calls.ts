@@ -5,7 +5,9 @@ export class SentCalls {
    * to a retry of the same call, does not change that.
    */
   uncertain = false;
-  /** Whether any call was sent, whatever its outcome. */
+  /** Whether any call was sent. */
+  started = false;
+  /** Whether any call has ended, whatever its outcome. */
   reached = false;
   #longestExpiredMs = 0;
 

@@ -5,7 +5,7 @@
  * series of aborted calls could otherwise restart it for ever. No lookup outlives all its callers.
  */
 import type { Backoff } from "./backoff.ts";
-import { ClientError } from "../errors.ts";
+import { ClientError, copyOf } from "../errors.ts";
 import { Ending, endOrAbort } from "./signals.ts";
 import { LookupBackoff } from "./lookup-backoff.ts";
 
@@ -134,7 +134,3 @@ function handOver<T>(lookup: Lookup<T>): boolean {
 
 const concernsOnlyCaller = (error: unknown): boolean =>
   error instanceof ClientError && (error.reason === "timeout" || error.reason === "cancelled");
-
-/** Each caller needs an error of its own, which gets that caller's stack. */
-const copyOf = (error: unknown): unknown =>
-  error instanceof ClientError ? new ClientError(error.reason, error.message, error.key) : error;

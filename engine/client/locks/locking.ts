@@ -98,7 +98,12 @@ export class PessimisticLocks {
   ): Promise<LockedValue> {
     const held = this.#held.get(key);
     if (held !== undefined) return Promise.resolve(held);
-    return this.#untilEnd([key], timeoutMs, signal, (backoff) => this.#ask(backoff, holder, key));
+    return this.#untilEnd([key], timeoutMs, signal, (backoff) =>
+      this.#ask(backoff, holder, key).catch((error: unknown) => {
+        if (backoff.sent.started && !this.#held.has(key)) this.#doubtful.add(key);
+        throw error;
+      }),
+    );
   }
 
   /**
@@ -199,7 +204,6 @@ export class PessimisticLocks {
 
   async #ask(backoff: Backoff, holder: Holder, key: Key): Promise<LockedValue> {
     const { startTs } = holder;
-    this.#doubtful.add(key);
     const { clock } = this.#cluster.ports;
     // A store lets a request wait also for a dead lock, so it waits only once it has seen the lock.
     for (let waitMs = 0; ;) {

@@ -12,7 +12,7 @@ import { SharedLookups } from "../calls/shared-lookups.ts";
 import { getMembers, LOOKUP_TIMEOUT_MS, lookupOf, searchLeader } from "./leader-search.ts";
 import { Background, FAILOVER_MS } from "../calls/background.ts";
 
-const PROBE_PAUSE_MS = 200;
+const PROBE_PAUSE_MS = 500;
 
 type TimestampRange = readonly [least: bigint, greatest: bigint];
 

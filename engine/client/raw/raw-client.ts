@@ -32,7 +32,9 @@ import { forEachBatch, itself, sizeOfKey } from "../routing/batches.ts";
 import type { Signal } from "../ports.ts";
 import { readInPages, TARGET_BYTES, withLargestPair } from "../routing/reply-size.ts";
 import { type CoprocessorOptions, mapRegions, type RegionResult } from "../coprocessor.ts";
-import { throwIfRefused, writeBatches, writeKey, writeRange } from "./raw-writes.ts";
+import { writeBatches, writeKey, writeRange } from "./raw-writes.ts";
+import { SharedWrites } from "./shared-writes.ts";
+import { throwIfRefused } from "./write-calls.ts";
 
 /** The options of one operation. */
 export interface RawOptions {
@@ -64,10 +66,12 @@ export interface Swap {
 /** Keys as they are, without transactions: do not use one key both ways. Made by `connectRaw`. */
 export class RawClient {
   readonly #cluster: Cluster;
+  readonly #shared: SharedWrites;
 
   /** `cluster` must be one of raw keys. */
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
+    this.#shared = new SharedWrites(cluster);
     cluster.ports.instrument?.(this);
   }
 
@@ -120,7 +124,7 @@ export class RawClient {
       const at = keyOf(key);
       const bytes = bytesOf(value);
       const ttl = this.#ttlOf(options);
-      await writeKey(this.#cluster, this.#backoff(options), at, (context) => ({
+      await writeKey(this.#shared, this.#backoff(options), at, (context) => ({
         method: "RawPut",
         request: RawPutRequest.make({
           context,
@@ -146,7 +150,7 @@ export class RawClient {
       const sizeOf = ({ key, value }: KvPair): number => key.length + value.length;
       const keyOfPair = ({ key }: KvPair): Key => key;
       const backoff = this.#backoff(options);
-      await writeBatches(this.#cluster, backoff, all, keyOfPair, sizeOf, (context, items) => ({
+      await writeBatches(this.#shared, backoff, all, keyOfPair, sizeOf, (context, items) => ({
         method: "RawBatchPut",
         request: RawBatchPutRequest.make({
           context,
@@ -164,7 +168,7 @@ export class RawClient {
     return this.#cluster.trace("delete", key, async () => {
       refuseIgnored("delete", options, RAW_RULES);
       const at = keyOf(key);
-      await writeKey(this.#cluster, this.#backoff(options), at, (context) => ({
+      await writeKey(this.#shared, this.#backoff(options), at, (context) => ({
         method: "RawDelete",
         request: RawDeleteRequest.make({ context, ...ATOMIC, key: at, cf: cfOf(options) }),
       }));
@@ -176,7 +180,7 @@ export class RawClient {
     return this.#cluster.trace("batchDelete", undefined, async () => {
       refuseIgnored("batchDelete", options, RAW_RULES);
       const [all, backoff] = [uniqueKeys(keys), this.#backoff(options)];
-      await writeBatches(this.#cluster, backoff, all, itself, sizeOfKey, (context, items) => ({
+      await writeBatches(this.#shared, backoff, all, itself, sizeOfKey, (context, items) => ({
         method: "RawBatchDelete",
         request: RawBatchDeleteRequest.make({ context, ...ATOMIC, keys: items, cf: cfOf(options) }),
       }));

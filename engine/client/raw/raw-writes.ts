@@ -9,40 +9,83 @@
  */
 import type { Key } from "../../base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../../base/range.ts";
-import type { Context } from "../../protocol/gen/kvrpcpb.ts";
+import { Context } from "../../protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../protocol/services.ts";
 import type { Backoff } from "../calls/backoff.ts";
 import { type Batch, forEachBatch } from "../routing/batches.ts";
-import { type Cluster, REPEATABLE, type SendOptions } from "../routing/cluster.ts";
-import { ClientError } from "../errors.ts";
+import type { Cluster, Located } from "../routing/cluster.ts";
 import type { FencedWrite } from "./write-fence.ts";
+import { KINDS } from "../routing/congestion.ts";
+import type { SharedWrites } from "./shared-writes.ts";
+import {
+  fencedOptions,
+  hasLostOwnAttempt,
+  type KeysCall,
+  type KeysMethod,
+  throwIfRefused,
+} from "./write-calls.ts";
 
-type Method = "RawPut" | "RawDelete" | "RawBatchPut" | "RawBatchDelete" | "RawDeleteRange";
-type Call = Extract<TikvCall, { readonly method: Method }>;
+type RangeCall = Extract<TikvCall, { readonly method: "RawDeleteRange" }>;
+
+const NO_CONTEXT = Context.make();
 
 /** Writes one key. Such a write never has to be divided. */
-export function writeKey(
-  cluster: Cluster,
+export async function writeKey(
+  shared: SharedWrites,
   backoff: Backoff,
   key: Key,
-  makeCall: (context: Context) => Call,
+  makeCall: (context: Context) => KeysCall,
 ): Promise<void> {
-  return cluster.fencing.once(async (write) => {
-    throwIfRefused(
-      (await cluster.send<Method>(backoff, key, fencedOptions(write), makeCall)).error,
-    );
-  });
+  const { cluster } = shared;
+  const alone = (first: Located): Promise<boolean> =>
+    cluster.fencing.once(async (write) => {
+      const options = fencedOptions(write);
+      const sent = await cluster.sendTo<KeysMethod>(backoff, first, options, makeCall);
+      const { error } =
+        sent.type === "reply"
+          ? sent.response
+          : await cluster.send<KeysMethod>(backoff, key, options, makeCall);
+      throwIfRefused(error);
+      return true;
+    });
+  for (;;) {
+    const located = await cluster.locate(backoff, key);
+    if (await writeInTurn(shared, backoff, located, makeCall, alone)) return;
+  }
+}
+
+/**
+ * Writes `alone`, or with others if the region has many requests in progress. Returns false if
+ * nothing was written because the route has changed.
+ */
+function writeInTurn(
+  shared: SharedWrites,
+  backoff: Backoff,
+  located: Located,
+  makeCall: (context: Context) => KeysCall,
+  alone: (located: Located) => Promise<boolean>,
+): Promise<boolean> {
+  const [{ congestion, regions }, { route }] = [shared.cluster, located];
+  const write = (hasWaited: boolean): Promise<boolean> => {
+    if (hasWaited && regions.hasMoved(route)) return Promise.resolve(false);
+    if (!shared.isNeeded(route.region.id)) return alone(located);
+    return shared.write(backoff, located, makeCall(NO_CONTEXT)).then(() => true);
+  };
+  return congestion.run(backoff, route.peer, KINDS.write, write, (isWritten) =>
+    isWritten ? "served" : "other",
+  );
 }
 
 /** Writes the items in concurrent batches, each of which lies in one region. */
 export async function writeBatches<T>(
-  cluster: Cluster,
+  shared: SharedWrites,
   backoff: Backoff,
   allItems: readonly T[],
   keyOf: (item: T) => Key,
   sizeOf: (item: T) => number,
-  makeCall: (context: Context, items: readonly T[]) => Call,
+  makeCall: (context: Context, items: readonly T[]) => KeysCall,
 ): Promise<void> {
+  const { cluster } = shared;
   /** Returns the items that were not written because their region has changed. */
   const writeBatch = (
     batchBackoff: Backoff,
@@ -51,7 +94,7 @@ export async function writeBatches<T>(
   ): Promise<readonly T[]> =>
     cluster.fencing.once(async (write): Promise<readonly T[]> => {
       const { located, items } = batch;
-      const sent = await cluster.sendTo<Method>(
+      const sent = await cluster.sendTo<KeysMethod>(
         batchBackoff,
         located,
         fencedOptions(write),
@@ -72,7 +115,12 @@ export async function writeBatches<T>(
       return [];
     }, parent);
   try {
-    await forEachBatch(cluster, backoff, allItems, keyOf, sizeOf, writeBatch);
+    await forEachBatch(cluster, backoff, allItems, keyOf, sizeOf, async (own, batch) => {
+      const { located, items } = batch;
+      const make = (context: Context): KeysCall => makeCall(context, items);
+      const alone = async (): Promise<boolean> => (await writeBatch(own, batch)).length === 0;
+      return (await writeInTurn(shared, own, located, make, alone)) ? [] : items;
+    });
   } catch (error) {
     // Other batches may still be in flight. They must not overwrite the caller's next write.
     cluster.fencing.advance();
@@ -85,15 +133,18 @@ export async function writeRange(
   cluster: Cluster,
   backoff: Backoff,
   range: KeyRange,
-  makeCall: (context: Context, part: KeyRange) => Call,
+  makeCall: (context: Context, part: KeyRange) => RangeCall,
   parent?: FencedWrite,
 ): Promise<void> {
   for (let remaining = range; !isEmptyRange(remaining);) {
     const located = await cluster.locate(backoff, remaining.start);
     const part = within(remaining, located);
     const isWritten = await cluster.fencing.once(async (write) => {
-      const sent = await cluster.sendTo<Method>(backoff, located, fencedOptions(write), (context) =>
-        makeCall(context, part),
+      const sent = await cluster.sendTo<"RawDeleteRange">(
+        backoff,
+        located,
+        fencedOptions(write),
+        (context) => makeCall(context, part),
       );
       if (sent.type === "reply") throwIfRefused(sent.response.error);
       else if (hasLostOwnAttempt(write, parent))
@@ -105,21 +156,4 @@ export async function writeRange(
     if (part.end === remaining.end) return;
     remaining = { start: part.end, end: remaining.end };
   }
-}
-
-/** Whether `write` has lost an attempt besides those that it inherited from `parent`. */
-const hasLostOwnAttempt = (write: FencedWrite, parent: FencedWrite | undefined): boolean =>
-  write.lost.length > (parent?.lost.length ?? 0) ||
-  write.hasUnrecordedLoss !== (parent?.hasUnrecordedLoss ?? false);
-
-const fencedOptions = (write: FencedWrite): SendOptions => ({
-  timeoutMs: REPEATABLE.timeoutMs,
-  repeatable: true,
-  isFenced: true,
-  write,
-});
-
-/** `error` is the field of a raw response, which is empty after a success. */
-export function throwIfRefused(error: string): void {
-  if (error !== "") throw new ClientError("refused", error);
 }

@@ -23,7 +23,7 @@ const MAX_FREE_SLOTS = 4096;
 /** Each write takes a slot, and a full record forgets the writes of other clients too. */
 export const MAX_WRITES_PER_REGION = 512;
 
-const WAITED = waitedBehind(MAX_WRITES_PER_REGION, "raw writes to the region");
+const WAITED = waitedBehind(MAX_WRITES_PER_REGION, "requests with raw writes to the region");
 const FORGOTTEN =
   "the answer to a raw write was lost, and its region no longer knows whether it was applied: read the keys to find out";
 const UNRECORDED =
@@ -70,8 +70,8 @@ export class Fencing {
   }
 
   /**
-   * At most one of the attempts that `run` sends takes effect. All must have the same keys. If
-   * these are some of the keys of `whole`, none takes effect after an attempt of that.
+   * At most one of the attempts that `run` sends takes effect. None may add a key. If
+   * the keys are some of the keys of `whole`, none takes effect after an attempt of that.
    */
   async once<T>(run: (write: FencedWrite) => Promise<T>, whole?: FencedWrite): Promise<T> {
     const { lost = [], hasUnrecordedLoss = false } = whole ?? {};
@@ -104,10 +104,23 @@ export class Fencing {
     return waiting?.then(() => void (write.admittedTo = region));
   }
 
-  /** One attempt. If the leader refuses it and names its fence, it is sent once more at once. */
-  async send(call: TikvCall, send: Send, write?: FencedWrite): Promise<Answer<TikvReply>> {
+  /** The writes that hold a permit of the region. */
+  inProgress(region: number): number {
+    return this.#permits.taken(region);
+  }
+
+  /**
+   * One attempt. If the leader refuses it and names its fence, it is sent once more at once. That
+   * call is made anew, because a shared request must leave out the writes that have ended.
+   */
+  async send(
+    call: TikvCall,
+    send: Send,
+    write?: FencedWrite,
+    remake: () => TikvCall = () => call,
+  ): Promise<Answer<TikvReply>> {
     const answer = await this.#sendOnce(call, send, write);
-    return fenceOf(answer) === undefined ? answer : this.#sendOnce(call, send, write);
+    return fenceOf(answer) === undefined ? answer : this.#sendOnce(remake(), send, write);
   }
 
   /** Gives up all attempts that have been sent so far. */

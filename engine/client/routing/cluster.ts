@@ -9,14 +9,10 @@ import type { Context } from "../../protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../protocol/services.ts";
 import { DEADLINE_EXCEEDED } from "../../protocol/status.ts";
 import type { Backoff } from "../calls/backoff.ts";
-import { finalFailure, tooLargeFailure } from "../calls/call-errors.ts";
-import { causedBy, ClientError } from "../errors.ts";
 import { OptionChecker, RAW_CLIENT_RULES, TXN_CLIENT_RULES } from "../options.ts";
 import { type Endpoints, Placement, type RegionRoute } from "../pd/placement.ts";
 import type { Answer, Observer, Ports } from "../ports.ts";
-import { nearestReader, type ReadFrom, readerOf } from "./reading.ts";
 import { contextOf, RegionCache, type Route } from "./regions.ts";
-import { MessageTooLarge } from "./reply-size.ts";
 import { CALL_WITHIN_MS, REPEATABLE, type SendOptions } from "./send-options.ts";
 import { SlowCalls } from "./slow-calls.ts";
 import { StoreCache } from "./stores.ts";
@@ -29,7 +25,10 @@ import { RouteErrors } from "./route-errors.ts";
 import { SharedLookups } from "../calls/shared-lookups.ts";
 import { Fencing } from "../raw/write-fence.ts";
 import { emptyRead, Probes } from "./probes.ts";
-import { REPLICA_READ_MS, StoreHealth } from "./store-health.ts";
+import { StoreHealth } from "./store-health.ts";
+import { Congestion } from "./congestion.ts";
+import type { Peer } from "../../protocol/gen/metapb.ts";
+import { readAtReplica } from "./replica-reads.ts";
 
 /**
  * The encoding of keys in PD's region bounds: raw keys are unchanged, transactional ones are
@@ -70,6 +69,7 @@ export class Cluster {
   readonly regions: RegionCache = new RegionCache();
   readonly stores: StoreCache;
   readonly health: StoreHealth;
+  readonly congestion: Congestion;
   readonly trace: Observer["trace"];
   readonly fencing: Fencing;
   readonly searches: LeaderSearches;
@@ -90,6 +90,7 @@ export class Cluster {
     this.keys = new KeyFormat(space, this.placement, ports.keys);
     this.fencing = new Fencing(ports, (message) => this.options.warnOnce(message));
     const probes = new Probes(this, space === "raw");
+    this.congestion = new Congestion(ports);
     this.health = new StoreHealth(this, probes);
     this.#slowCalls = new SlowCalls(ports, probes);
     this.#swaps = new SwapPermits(ports.clock);
@@ -200,8 +201,17 @@ export class Cluster {
     let attempts = 1;
     for (;;) {
       if (readFrom !== undefined) {
-        const sent = await this.#readAside(backoff, route, readFrom, options, make);
-        if (sent !== undefined) return sent;
+        const { region } = route;
+        const contextAt = (peer: Peer): Promise<Context> =>
+          this.#context(backoff, { region, peer });
+        const read = await readAtReplica(this, backoff, {
+          route,
+          readFrom,
+          options,
+          contextAt,
+          make,
+        });
+        if (read !== undefined) return { type: "reply", response: read as ResponseOf<M> };
         readFrom = undefined;
       }
       const turn = this.#turnOf(backoff, route, options);
@@ -216,18 +226,21 @@ export class Cluster {
         await backoff.wait("region_miss", `store ${route.peer.storeId} was removed`);
         return { type: "moved" };
       }
-      const call = this.keys.call(make, await this.#context(backoff, route));
+      const context = await this.#context(backoff, route);
+      const remake = (): TikvCall => this.keys.call(make, context);
+      const call = remake();
       this.placement.checkTimestamp(call);
       let timeoutMs = 0;
       const send = (one: TikvCall): Promise<Answer<TikvReply>> => {
         timeoutMs = backoff.timeoutMs(backoff.sent.nextTimeoutMs(options.timeoutMs));
+        backoff.sent.started = true;
         return this.#slowCalls.send(route, address, one, { timeoutMs, signal: backoff.signal });
       };
-      const { isFenced = false, write } = options;
-      const answer =
-        call.method === "RawCompareAndSwap" && isFenced
-          ? await this.#swap(backoff, route, () => this.fencing.send(call, send))
-          : await (isFenced ? this.fencing.send(call, send, write) : send(call));
+      const answer = await this.#inTurn(backoff, route, call, () =>
+        options.isFenced === true
+          ? this.fencing.send(call, send, options.write, remake)
+          : send(call),
+      );
       if (answer === undefined) return { type: "moved" };
       backoff.sent.reached = true;
       if (answer.ok) {
@@ -264,66 +277,21 @@ export class Cluster {
     return this.searches.isRunning(route) ? this.searches.join(backoff, route) : undefined;
   }
 
-  /** Sends a compare-and-swap in its turn. Undefined if the route has changed while it waited. */
-  #swap<T>(backoff: Backoff, route: Route, send: () => Promise<T>): Promise<T | undefined> {
-    const { region, peer } = route;
-    const hasMoved = (): boolean => this.regions.get(region.startKey)?.peer.id !== peer.id;
-    return this.#swaps.run(backoff, route, hasMoved, send);
-  }
-
-  /**
-   * Tries a replica read or a stale read once. Undefined if the caller should fall back to the
-   * leader.
-   */
-  async #readAside<M extends TikvCall["method"]>(
+  /** Sends the call in its turn. Undefined if the route has changed while it waited. */
+  #inTurn(
     backoff: Backoff,
     route: Route,
-    readFrom: ReadFrom,
-    options: SendOptions,
-    make: (context: Context) => Extract<TikvCall, { readonly method: M }>,
-  ): Promise<Sent<M> | undefined> {
-    const { labels, stale } = readFrom;
-    const { random, clock } = this.ports;
-    const healthy = route.region.peers.filter((one) => this.health.servesReads(route, one, stale));
-    const near = labels && (await this.stores.matching(backoff, healthy, labels));
-    const peer =
-      near === undefined
-        ? readerOf(healthy, route.peer, readFrom, random)
-        : nearestReader(near, route.peer, readFrom, random);
-    if (peer === undefined || !healthy.some(({ id }) => id === peer.id)) return undefined;
-    const address = await this.stores.addressOf(backoff, peer.storeId);
-    if (address === undefined) return undefined;
-    const context = await this.#context(backoff, { region: route.region, peer });
-    const call = this.keys.call(make, {
-      ...context,
-      staleRead: stale,
-      replicaRead: !stale && peer.id !== route.peer.id,
-    });
-    this.placement.checkTimestamp(call);
-    const timeoutMs = backoff.timeoutMs(Math.min(options.timeoutMs, REPLICA_READ_MS));
-    const [{ signal }, sentMs] = [backoff, clock.nowMs()];
-    const answer = await this.ports.transport.tikv(address, call, { timeoutMs, signal });
-    if (!answer.ok) {
-      const final = finalFailure(answer);
-      if (final instanceof MessageTooLarge) throw final;
-      const { isAbandoned } = backoff;
-      const waitedMs = isAbandoned ? clock.nowMs() - sentMs : REPLICA_READ_MS;
-      this.health.noteFailedRead(peer.storeId, waitedMs);
-      // A follower waits for its leader, so the leader may be the one that has failed.
-      if (isAbandoned) this.health.suspect(route);
-      if (answer.reason === "cancelled")
-        throw causedBy(signal, new ClientError("cancelled", "cancelled"));
-      backoff.noteFailure(`store ${peer.storeId}: ${answer.message}`);
-      return undefined;
-    }
-    this.health.noteReply(peer.storeId);
-    assert(answer.reply.method === call.method, "an answer is to the call that was made");
-    const response = this.keys.response(answer.reply) as ResponseOf<M>;
-    const { regionError } = response as { readonly regionError?: RegionError | undefined };
-    if (regionError?.raftEntryTooLarge !== undefined) throw tooLargeFailure(regionError.message);
-    // The nearby replica has moved away: without a new route every read would try it first.
-    if (near !== undefined && regionError?.regionNotFound !== undefined) this.regions.forget(route);
-    return regionError === undefined ? { type: "reply", response } : undefined;
+    call: TikvCall,
+    send: () => Promise<Answer<TikvReply>>,
+  ): Promise<Answer<TikvReply> | undefined> {
+    const hasMoved = (): boolean => this.regions.hasMoved(route);
+    const admitted = (hasWaited: boolean): Promise<Answer<TikvReply> | undefined> => {
+      if (hasWaited && hasMoved()) return Promise.resolve(undefined);
+      return call.method === "RawCompareAndSwap"
+        ? this.#swaps.run(backoff, route, hasMoved, send)
+        : send();
+    };
+    return this.congestion.send(backoff, route.peer, call, admitted);
   }
 
   #located(route: Route): Located {

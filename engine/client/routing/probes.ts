@@ -10,6 +10,7 @@ import type { Ports } from "../ports.ts";
 import { contextOf, type Route } from "./regions.ts";
 import type { StoreCache } from "./stores.ts";
 import { orUnknown } from "../calls/background.ts";
+import { PERMISSION_DENIED } from "../../protocol/status.ts";
 
 /** A store that does not answer a probe within this time counts as silent. */
 export const PROBE_MS = 1000;
@@ -35,8 +36,8 @@ export type ReadFlags = Pick<Context, "replicaRead" | "staleRead">;
 
 export interface ProbeReply {
   /** The leader, according to the peer. */
-  readonly leader: Peer | undefined;
-  readonly regionError: RegionError | undefined;
+  readonly leader?: Peer | undefined;
+  readonly regionError?: RegionError | undefined;
 }
 
 export class Probes {
@@ -79,7 +80,8 @@ export class Probes {
     const call = keys.call(this.#read, { ...context, ...flags });
     const options = { timeoutMs: backoff.timeoutMs(timeoutMs), signal: undefined };
     const answer = await ports.transport.tikv(address, call, options);
-    if (!answer.ok) return undefined;
+    // A store that denies the user this read has answered nevertheless.
+    if (!answer.ok) return answer.code === PERMISSION_DENIED ? {} : undefined;
     const { regionError, error } = answer.reply.response as {
       readonly regionError?: RegionError;
       readonly error?: unknown;

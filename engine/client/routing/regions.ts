@@ -37,6 +37,11 @@ export class RegionCache {
     return region.endKey === EMPTY_KEY || key < region.endKey ? cursor.value : undefined;
   }
 
+  /** Whether the region's calls now go to another peer than that of the route. */
+  hasMoved({ region, peer }: Route): boolean {
+    return this.get(region.startKey)?.peer.id !== peer.id;
+  }
+
   endingAt(key: Key): Route | undefined {
     const cursor = tree.seekBefore(this.#routes, key);
     return cursor.valid && cursor.value.region.endKey === key ? cursor.value : undefined;

@@ -10,6 +10,7 @@ import type { Ports } from "../ports.ts";
 import { PROBE_MS, type ProbeReply, type Probes } from "./probes.ts";
 import type { RegionCache, Route } from "./regions.ts";
 import type { StoreCache } from "./stores.ts";
+import type { Congestion } from "./congestion.ts";
 
 /** Longest wait for a replica that is asked instead of the leader. */
 export const REPLICA_READ_MS = 2000;
@@ -17,6 +18,13 @@ export const REPLICA_READ_MS = 2000;
 const MIN_SLOW_READ_MS = 50;
 /** For this long, a store must be faster than the read that it has failed. */
 const SLOW_FOR_MS = 60_000;
+/**
+ * A replica with so many calls may only be overloaded, and avoiding it would overload the others.
+ * It gets this many of its callers' deadlines to work off its backlog, up to a limit.
+ */
+const BUSY_CALLS = 8;
+const BACKLOG_DEADLINES = 4;
+const MAX_BACKLOG_MS = 6000;
 /** A store that has confirmed a route is not probed again for this long. */
 const CONFIRMED_MS = 100;
 
@@ -27,6 +35,8 @@ class Health {
   isDown = false;
   /** If set, replica reads avoid the store until it answers a probe within `withinMs`. */
   avoided: { readonly sinceMs: number; readonly withinMs: number } | undefined;
+  /** When the first replica read was given up since its last reply. */
+  lateSinceMs: number | undefined;
   replies = 0;
   /** When all routes last turned from it, when it confirmed one, and when its reads were probed. */
   turnedMs = -Infinity;
@@ -38,6 +48,7 @@ interface Routing {
   readonly ports: Ports;
   readonly regions: RegionCache;
   readonly stores: StoreCache;
+  readonly congestion: Congestion;
 }
 
 export class StoreHealth {
@@ -67,6 +78,7 @@ export class StoreHealth {
   noteReply(storeId: number): void {
     const health = this.#of(storeId);
     health.silentRegion = undefined;
+    health.lateSinceMs = undefined;
     health.isDown = false;
     health.replies += 1;
   }
@@ -87,10 +99,20 @@ export class StoreHealth {
     this.#routeProbes.start(route.peer.id, (backoff) => this.#probeRoute(backoff, route));
   }
 
-  /** A replica read or a feed has failed, or a read was given up after `waitedMs`. */
-  noteFailedRead(storeId: number, waitedMs: number = REPLICA_READ_MS): void {
-    const withinMs = Math.max(MIN_SLOW_READ_MS, waitedMs);
-    this.#of(storeId).avoided = { sinceMs: this.#nowMs(), withinMs };
+  /** A replica read or a feed has failed at the store. */
+  noteFailedRead(storeId: number): void {
+    this.#of(storeId).avoided = { sinceMs: this.#nowMs(), withinMs: REPLICA_READ_MS };
+  }
+
+  /** A caller has stopped waiting for a replica read at `peer`. */
+  noteAbandonedRead(route: Route, peer: Peer, waitedMs: number): void {
+    // A follower waits for its leader, so the leader may be the one that has failed.
+    this.suspect(route);
+    const [health, nowMs] = [this.#of(peer.storeId), this.#nowMs()];
+    const lateMs = nowMs - (health.lateSinceMs ??= nowMs);
+    const isBusy = this.#routing.congestion.inFlight(peer) >= BUSY_CALLS;
+    if (isBusy && lateMs < Math.min(BACKLOG_DEADLINES * waitedMs, MAX_BACKLOG_MS)) return;
+    health.avoided = { sinceMs: nowMs, withinMs: Math.max(MIN_SLOW_READ_MS, waitedMs) };
   }
 
   /** Whether a replica read may go to `peer`. If not, this probes its store once a second. */

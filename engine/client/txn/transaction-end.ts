@@ -85,7 +85,8 @@ export class TransactionEnd {
       const certain = error instanceof ClientError && error.reason !== "undetermined";
       if (certain) {
         this.#continueWith(async (later) => {
-          await committer.rollback(later);
+          // A commit that was held back from an overloaded store must not cost it a rollback.
+          if (backoff.sent.started || plan.forUpdateTs > 0n) await committer.rollback(later);
           await this.#releaseUnwritten(later);
         });
       } else if (error instanceof UndeterminedCommit) {

@@ -16,6 +16,7 @@ import { pause, startLater } from "../../../sim/kernel/machines/process.ts";
 import { on } from "../../../sim/kernel/run-state.ts";
 import type { Machine, StoreMachine, World } from "../../../sim/kernel/world.ts";
 import { cut } from "../../../sim/network/network.ts";
+import type { Scenario } from "../../../sim/runs/scenario.ts";
 import { asyncClient } from "../../../sim/workloads/async-client.ts";
 import { QUICK } from "../../sim/running.ts";
 
@@ -26,6 +27,8 @@ const RUN_US = 120_000_000;
 export async function inCluster(
   seed: string,
   body: (world: World, ports: Ports) => Promise<void>,
+  otherKnobs: Scenario["knobs"] = {},
+  runUs: number = RUN_US,
 ): Promise<void> {
   const workload = { ...calm.workload, registers: 0, inserts: 0, timestamps: 0, splits: 0 };
   const knobs = {
@@ -33,6 +36,7 @@ export async function inCluster(
     regionEntries: 100_000,
     memtableBytes: 4096,
     reserveBytes: 1 << 20,
+    ...otherKnobs,
   };
   const { world } = build({ ...calm, workload, knobs }, seed, drain, QUICK);
   Object.assign(world.timing, { pageCachePercent: 0 });
@@ -44,7 +48,7 @@ export async function inCluster(
     await running.catch(() => undefined);
     outcome = running;
   }).start();
-  while (world.timeUs < RUN_US) {
+  while (world.timeUs < runUs) {
     await runUntil(world, world.timeUs + STEP_US);
     const { violation } = world.checks;
     if (violation !== undefined) throw new Error(`${violation.check}: ${violation.text}`);
@@ -73,7 +77,7 @@ export function leadingStore({ stores }: World): StoreMachine {
   return found;
 }
 
-const leadingMember = ({ members }: World): Machine =>
+export const leadingMember = ({ members }: World): Machine =>
   members.find(({ state }) => state !== undefined && isLeader(state.raft))!;
 
 const HUNG = { sticking: 1, stuckUs: RUN_US };

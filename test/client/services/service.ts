@@ -1,0 +1,164 @@
+/**
+ * A service in the simulator. Its calls arrive at their own rate, and do not wait for each other.
+ */
+import { Ending } from "../../../engine/client/calls/signals.ts";
+import { ClientError } from "../../../engine/client/errors.ts";
+import type { Ports } from "../../../engine/client/ports.ts";
+import { RawClient } from "../../../engine/client/raw/raw-client.ts";
+import { Cluster } from "../../../engine/client/routing/cluster.ts";
+import { TxnClient } from "../../../engine/client/txn/txn-client.ts";
+import { endpointsOf } from "../../../sim/kernel/endpoints.ts";
+import type { Machine, World } from "../../../sim/kernel/world.ts";
+import { inCluster } from "../../store/failover/cluster.ts";
+import { CALLS, type Clients } from "./calls.ts";
+import { storeAt } from "../../../sim/workloads/async-client.ts";
+
+export interface Conditions {
+  /** A name of `CALLS`. */
+  readonly kind: string;
+  /** Between the client and each server. */
+  readonly roundTripMs: number;
+  readonly syncMs: number;
+  readonly deadlineBy: "option" | "signal";
+}
+
+export interface Result {
+  /** From the first call. */
+  readonly startMs: number;
+  readonly tookMs: number;
+  readonly error: ClientError | undefined;
+}
+
+/** The longest time of a call at idle stores. A write may wait for three syncs before its own. */
+export function latencyMs({ kind, roundTripMs, syncMs }: Conditions): number {
+  const { roundTrips, syncs } = CALLS[kind]!;
+  return roundTrips * (roundTripMs + 2) + syncs * 4 * (syncMs + 2);
+}
+
+/** Runs `body` with a service whose client knows its routes. */
+export const withService = (
+  conditions: Conditions,
+  body: (service: Service, world: World) => Promise<void>,
+): Promise<void> =>
+  inCluster(
+    JSON.stringify(conditions),
+    async (world, ports) => {
+      // The first region gets its three replicas meanwhile.
+      await ports.clock.sleep(8000, undefined);
+      const service = new Service(world, ports, conditions);
+      for (let i = 0; i < 20; i++) await service.call(20_000);
+      const us = conditions.syncMs * 1000;
+      for (const { disk } of world.stores)
+        disk.become({ ...disk.model, syncUs: { minimumUs: us, meanUs: us } });
+      for (const server of world.servers) setRoundTrip(world, server, conditions.roundTripMs);
+      await body(service, world);
+    },
+    { memtableBytes: 64 << 20 },
+    600_000_000,
+  );
+
+export function setRoundTrip({ network, servers }: World, { node }: Machine, ms: number): void {
+  const client = servers.length;
+  network.distances[client * network.size + node] = ms * 500;
+  network.distances[node * network.size + client] = ms * 500;
+}
+
+export class Service {
+  /** The requests that the client has sent. */
+  requests = 0;
+  /** The client's requests and timers that have not ended, now and at most. */
+  pending = 0;
+  mostPending = 0;
+  /** The link to each store carries one request in this time, also if its caller has left. */
+  linkUs = 0;
+  readonly ports: Ports;
+  readonly #conditions: Conditions;
+  readonly clients: Clients;
+  #calls = 0;
+
+  constructor(world: World, ports: Ports, conditions: Conditions) {
+    this.ports = ports;
+    this.#conditions = conditions;
+    const { transport, clock } = ports;
+    const counted: Ports = {
+      ...ports,
+      clock: { ...clock, sleep: (ms, signal) => this.#count(clock.sleep(ms, signal), 0) },
+      transport: {
+        ...transport,
+        pd: (to, call, options) => this.#count(transport.pd(to, call, options), 1),
+        tikv: (to, call, options) => {
+          const { clogs, size } = world.network;
+          const link = world.servers.length * size + storeAt(world, to)!.node;
+          clogs[link] = Math.max(clogs[link]!, world.timeUs) + this.linkUs;
+          return this.#count(transport.tikv(to, call, options), 1);
+        },
+      },
+    };
+    this.clients = {
+      raw: new RawClient(new Cluster(counted, endpointsOf(world), "raw")),
+      txn: new TxnClient(new Cluster(counted, endpointsOf(world), "transactional")),
+    };
+  }
+
+  /** Makes one call, and returns its error. */
+  async call(deadlineMs: number): Promise<ClientError | undefined> {
+    const { kind, deadlineBy } = this.#conditions;
+    const signal = deadlineBy === "signal" ? new Ending() : undefined;
+    if (signal) void this.ports.clock.sleep(deadlineMs, undefined).then(() => signal.abort());
+    const options = signal ? { signal } : { timeoutMs: deadlineMs };
+    try {
+      await CALLS[kind]!.call(this.clients, this.#calls++, options);
+      return undefined;
+    } catch (error) {
+      if (error instanceof ClientError) return error;
+      throw error;
+    }
+  }
+
+  /** Starts calls at random intervals for `forMs`, and waits for their results. */
+  async offer(perSecond: number, forMs: number, deadlineMs: number): Promise<Result[]> {
+    const { clock, random } = this.ports;
+    const firstMs = clock.nowMs();
+    const results: Promise<Result>[] = [];
+    while (clock.nowMs() - firstMs < forMs) {
+      const nowMs = clock.nowMs();
+      const startMs = nowMs - firstMs;
+      results.push(
+        this.call(deadlineMs).then((error) => ({ startMs, tookMs: clock.nowMs() - nowMs, error })),
+      );
+      await clock.sleep(((0.5 + random.next()) * 1000) / perSecond, undefined);
+    }
+    return Promise.all(results);
+  }
+
+  /**
+   * The most calls a second that patient callers finish, while each call takes at most `withinMs`.
+   */
+  async capacity(withinMs: number): Promise<number> {
+    const { clock } = this.ports;
+    const rounds = 3;
+    let best = 0;
+    for (let callers = 4; ; callers = Math.ceil(1.5 * callers)) {
+      const startMs = clock.nowMs();
+      let longestMs = 0;
+      const caller = async (): Promise<void> => {
+        for (let i = 0; i < rounds; i++) {
+          const calledMs = clock.nowMs();
+          await this.call(20_000);
+          longestMs = Math.max(longestMs, clock.nowMs() - calledMs);
+        }
+      };
+      await Promise.all(Array.from({ length: callers }, caller));
+      const eachMs = (clock.nowMs() - startMs) / rounds;
+      if (longestMs > withinMs) return best;
+      best = Math.max(best, (callers * 1000) / eachMs);
+    }
+  }
+
+  #count<T>(work: Promise<T>, requests: number): Promise<T> {
+    this.requests += requests;
+    this.mostPending = Math.max(this.mostPending, ++this.pending);
+    void work.then(() => this.pending--);
+    return work;
+  }
+}
