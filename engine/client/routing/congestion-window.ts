@@ -52,7 +52,8 @@ export class CongestionWindow {
     const fastestMs = (this.#fastestMs = Math.min(this.#fastestMs ?? tookMs, tookMs));
     this.#lastAnswered = Math.max(this.#lastAnswered, number);
     this.#expired = Math.max(0, this.#expired - (this.limit === Infinity ? 1 : REPLY_WEIGHT));
-    if (this.limit === Infinity) return;
+    // Replies to calls under the old limit would undo its halving.
+    if (this.limit === Infinity || number <= this.#loweredAt) return;
     const targetMs =
       fastestMs + Math.min(MAX_QUEUE_MS, (this.patienceMs - fastestMs) * QUEUE_SHARE);
     // By Little's law, so many calls in flight take at most the target time.
