@@ -243,7 +243,10 @@ class Consumer {
       if (denial !== undefined) this.#assembler.problem = denial;
     } catch (error) {
       // A timeout may be due to a busy client, so only a narrow feed tries another peer at once.
-      if (this.#spans.list.all.length <= SPANS_PER_WORKER) this.#leaveIfMoved(span, subscription);
+      if (this.#spans.list.all.length > SPANS_PER_WORKER) throw error;
+      if (!backoff.hasTimeLeft && backoff.sent.uncertain)
+        cluster.regions.turnTo(subscription.route, undefined);
+      this.#leaveIfMoved(span, subscription);
       throw error;
     }
     this.#leaveIfMoved(span, subscription);
