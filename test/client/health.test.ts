@@ -119,4 +119,36 @@ test("calls that cannot succeed hold back neither patient ones nor other regions
   assert.equal([...new Set(await mock.run(Promise.all(calls)))], ["none"]);
 });
 
+test("reads that are aborted early do not move replica reads to the leader", async () => {
+  const mock = Object.assign(new MockCluster("transactional", 1), { roundTripMs: 200 });
+  const sent: string[] = [];
+  const txn = new TxnClient(mock.connect({ transport: delaying(mock, () => 0, sent) }));
+  const snapshot = await mock.run(txn.snapshot(undefined, { replicaRead: "follower" }));
+  for (let i = 0; i < 30; i++)
+    await mock.run(reasonOf(snapshot.get(`k${i}`, i % 3 === 2 ? within(mock, 5 * i) : {})));
+  assert.equal(
+    ["s1", "s2", "s3"].map((to) => sent.slice(-12).includes(`${to} KvGet`)),
+    [false, true, true],
+  );
+});
+
+test("transactions that wait in their own code hold no others back after a stall", async () => {
+  const mock = new MockCluster("transactional", 1);
+  const transport = delaying(mock, (_, request) =>
+    "key" in request && request.key === "z" ? Infinity : 0,
+  );
+  const txn = new TxnClient(mock.connect({ transport }));
+  const options = { timeoutMs: 300 };
+  for (let i = 0; i < 20; i++)
+    void mock
+      .sleep(4 * i)
+      .then(() => txn.transaction((t) => t.get("a").then(() => mock.sleep(9000))));
+  for (let i = 0; i < 12; i++)
+    void reasonOf(mock.sleep(100 + 4 * i).then(() => txn.transaction((t) => t.get("z", options))));
+  assert.is(
+    await mock.run(reasonOf(mock.sleep(500).then(() => txn.put("b", "v", options)))),
+    "none",
+  );
+});
+
 test.run();

@@ -128,9 +128,9 @@ test("a burst takes one round trip, and each put keeps its TTL and column family
   assert.ok(sent.toSorted((a, b) => (a < b ? -1 : 1)).join() === wanted.join());
 });
 
-test("an item that does not fit begins a new batch", () => {
+test("a large item has a batch of its own", () => {
   const sizes = [8000, 8 << 20, 8000, 8000, 8000];
-  assert.equal(splitBySize(sizes, Number), [[8000], [8 << 20], [8000, 8000], [8000]]);
+  assert.equal(splitBySize(sizes, Number), [[8000], [8 << 20], [8000, 8000, 8000]]);
 });
 
 test.run();

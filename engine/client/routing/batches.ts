@@ -10,6 +10,8 @@ import { type Cluster, type Located, REPEATABLE, type ResponseOf } from "./clust
 
 const BATCH_BYTES = 16 * 1024;
 const BATCH_ITEMS = 512;
+/** Such an item goes alone, because with others it might exceed the limit of a Raft entry. */
+const LARGE_ITEM_BYTES = 64 << 10;
 
 /** What lies in one region. */
 export interface Batch<T> {
@@ -17,7 +19,7 @@ export interface Batch<T> {
   readonly items: readonly T[];
 }
 
-/** `items` in their order, cut so that only a batch of one item exceeds the size. */
+/** `items` in their order. Only the last item of a batch goes over the size. */
 export function splitBySize<T>(
   items: readonly T[],
   sizeOf: (item: T) => number,
@@ -26,7 +28,11 @@ export function splitBySize<T>(
   let size = Number.POSITIVE_INFINITY;
   for (const item of items) {
     const bytes = sizeOf(item);
-    if (size + bytes > BATCH_BYTES || (batches.at(-1)?.length ?? 0) >= BATCH_ITEMS) {
+    if (
+      size >= BATCH_BYTES ||
+      bytes >= LARGE_ITEM_BYTES ||
+      (batches.at(-1)?.length ?? 0) >= BATCH_ITEMS
+    ) {
       batches.push([]);
       size = 0;
     }

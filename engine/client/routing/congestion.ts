@@ -19,6 +19,9 @@ const PATIENT = 1.5;
 const UNUSED_SHARE = 1 / 4;
 /** Diverted reads do not wait, so they show for this long that their window is still needed. */
 const KEPT_MS = 15_000;
+/** A transaction without a call in flight loses its permit after this time, if others wait. */
+const MAX_IDLE_MS = 1500;
+const IDLE_CHECK_MS = 100;
 
 /** Each kind has its own window, because a store may answer one kind while another is queued. */
 export const KINDS = { get: 0, scan: 1, write: 2, swap: 3, lock: 4, transaction: 5 } as const;
@@ -78,6 +81,11 @@ interface RunningTransaction {
   /** Set while one of its calls waits for the permit. */
   decided: Ending | undefined;
   isAdmitted: boolean;
+  /** Its reads, locks and prewrites in flight, and when the last one ended. */
+  calls: number;
+  idleSinceMs: number;
+  /** Whether its caller has given up while one of these was unanswered. */
+  hasExpired: boolean;
 }
 
 /** `hasWaited` tells that the route may have changed. */
@@ -90,6 +98,7 @@ export class Congestion {
   readonly #windows = new Map<number, CongestionWindow>();
   /** By start timestamp. */
   readonly #transactions = new Map<bigint | undefined, RunningTransaction>();
+  #nextIdleCheckMs = -Infinity;
 
   constructor(ports: Ports) {
     this.#ports = ports;
@@ -121,13 +130,21 @@ export class Congestion {
    * spend its time on the reads of transactions whose commits then expire.
    */
   beginTransaction(startTs: bigint): void {
-    this.#transactions.set(startTs, { permit: undefined, decided: undefined, isAdmitted: false });
+    this.#transactions.set(startTs, {
+      permit: undefined,
+      decided: undefined,
+      isAdmitted: false,
+      calls: 0,
+      idleSinceMs: Infinity,
+      hasExpired: false,
+    });
   }
 
+  /** A timeout behind a lock or in the caller's own code says nothing about the store's queue. */
   endTransaction(startTs: bigint, end: CallEnd): void {
-    const permit = this.#transactions.get(startTs)?.permit;
+    const { permit, hasExpired = false } = this.#transactions.get(startTs) ?? {};
     this.#transactions.delete(startTs);
-    this.#release(permit, end);
+    this.#release(permit, end === "other" && hasExpired ? "expired" : end);
   }
 
   /** Sends `call` in its turn. */
@@ -140,15 +157,20 @@ export class Congestion {
   ): Promise<T> {
     const kind = kindOf(call);
     // An embedded database shares its thread with its callers, so no queue grows between them.
-    if (kind === undefined || this.#ports.direct !== undefined) return send(false);
+    if (this.#ports.direct !== undefined) return send(false);
     const startTs = this.#transactions.size === 0 ? undefined : startTsOf(call);
     const transaction = this.#transactions.get(startTs);
-    if (transaction === undefined) return this.run(backoff, peer, kind, send, endOf);
+    if (transaction === undefined)
+      return kind === undefined ? send(false) : this.run(backoff, peer, kind, send, endOf);
+    if (call.method === "KvPessimisticLock" && call.request.waitTimeout > 0n) return send(false);
+    const counted = (hasWaited: boolean): Promise<T> =>
+      this.#count(backoff, transaction, send(hasWaited));
+    if (kind === undefined) return counted(false);
     const turn = transaction.isAdmitted
       ? undefined
       : this.#admit(backoff, peer, startTs, transaction);
     // Without a limit, it has been admitted at once.
-    return transaction.isAdmitted ? send(false) : turn!.then(() => send(true));
+    return transaction.isAdmitted ? counted(false) : turn!.then(() => counted(true));
   }
 
   /** Calls `send` in its turn. */
@@ -171,6 +193,35 @@ export class Congestion {
     }
   }
 
+  #count<T extends Answer<TikvReply> | undefined>(
+    backoff: Backoff,
+    transaction: RunningTransaction,
+    answering: Promise<T>,
+  ): Promise<T> {
+    transaction.calls += 1;
+    const onEnd = (answer?: T): void => {
+      transaction.calls -= 1;
+      transaction.idleSinceMs = this.#ports.clock.nowMs();
+      transaction.hasExpired ||= answer?.ok === false && backoff.isAbandoned;
+    };
+    void answering.then(onEnd, () => onEnd());
+    return answering;
+  }
+
+  /** Transactions that wait for a lock or for their own code must not keep others from a store. */
+  #releaseIdle(): void {
+    const nowMs = this.#ports.clock.nowMs();
+    if (nowMs < this.#nextIdleCheckMs) return;
+    this.#nextIdleCheckMs = nowMs + IDLE_CHECK_MS;
+    for (const transaction of this.#transactions.values()) {
+      const { permit, calls, idleSinceMs } = transaction;
+      if (permit === undefined || permit.window.limit === Infinity || calls > 0) continue;
+      if (nowMs - idleSinceMs < Math.min(permit.window.patienceMs, MAX_IDLE_MS)) continue;
+      transaction.permit = undefined;
+      this.#release(permit, "other");
+    }
+  }
+
   async #admit(
     backoff: Backoff,
     peer: Peer,
@@ -186,6 +237,7 @@ export class Congestion {
     const decided = (transaction.decided = new Ending());
     try {
       const taking = this.#take(backoff, peer, KINDS.transaction);
+      if (!("window" in taking)) this.#releaseIdle();
       const permit = "window" in taking ? taking : await taking;
       if (this.#transactions.has(startTs)) transaction.permit = permit;
       else this.#release(permit, "other");

@@ -75,14 +75,14 @@ export async function readAtReplica(
     if (final instanceof MessageTooLarge) throw final;
     const waitedMs = clock.nowMs() - sentMs;
     if (backoff.isAbandoned || waitedMs >= FULL_WAIT_MS)
-      health.noteAbandonedRead(route, peer, waitedMs);
+      health.noteAbandonedRead(route, peer, stale, waitedMs);
     else health.noteFailedRead(peer.storeId);
     if (answer.reason === "cancelled")
       throw causedBy(signal, new ClientError("cancelled", "cancelled"));
     backoff.noteFailure(`store ${peer.storeId}: ${answer.message}`);
     return undefined;
   }
-  health.noteReply(peer.storeId);
+  health.noteRead(peer.storeId, clock.nowMs() - sentMs);
   assert(answer.reply.method === call.method, "an answer is to the call that was made");
   const response = keys.response(answer.reply);
   const { regionError } = response as { readonly regionError?: RegionError | undefined };

@@ -37,6 +37,7 @@ class Health {
   avoided: { readonly sinceMs: number; readonly withinMs: number } | undefined;
   /** When the first replica read was given up since its last reply. */
   lateSinceMs: number | undefined;
+  fastestReadMs: number | undefined;
   replies = 0;
   /** When all routes last turned from it, when it confirmed one, and when its reads were probed. */
   turnedMs = -Infinity;
@@ -105,14 +106,33 @@ export class StoreHealth {
   }
 
   /** A caller has stopped waiting for a replica read at `peer`. */
-  noteAbandonedRead(route: Route, peer: Peer, waitedMs: number): void {
+  noteAbandonedRead(route: Route, peer: Peer, staleRead: boolean, waitedMs: number): void {
     // A follower waits for its leader, so the leader may be the one that has failed.
     this.suspect(route);
     const [health, nowMs] = [this.#of(peer.storeId), this.#nowMs()];
     const lateMs = nowMs - (health.lateSinceMs ??= nowMs);
     const isBusy = this.#routing.congestion.inFlight(peer) >= BUSY_CALLS;
     if (isBusy && lateMs < Math.min(BACKLOG_DEADLINES * waitedMs, MAX_BACKLOG_MS)) return;
-    health.avoided = { sinceMs: nowMs, withinMs: Math.max(MIN_SLOW_READ_MS, waitedMs) };
+    const { replies, fastestReadMs } = health;
+    const firstMs = waitedMs < MIN_SLOW_READ_MS ? PROBE_MS : 0;
+    const usualMs = fastestReadMs === undefined ? firstMs : 2 * fastestReadMs;
+    const withinMs = Math.max(MIN_SLOW_READ_MS, waitedMs, usualMs);
+    this.#readProbes.start(peer.storeId, async () => {
+      const flags = { staleRead, replicaRead: !staleRead };
+      // A read that has had this long needs no probe to confirm it.
+      const isProven = waitedMs >= PROBE_MS && waitedMs >= usualMs;
+      const reply = isProven
+        ? undefined
+        : await this.#probes.ask(route.region, peer, withinMs, flags);
+      if (reply === undefined && health.replies === replies)
+        health.avoided = { sinceMs: nowMs, withinMs };
+    });
+  }
+
+  noteRead(storeId: number, tookMs: number): void {
+    const health = this.#of(storeId);
+    health.fastestReadMs = Math.min(health.fastestReadMs ?? tookMs, tookMs);
+    this.noteReply(storeId);
   }
 
   /** Whether a replica read may go to `peer`. If not, this probes its store once a second. */

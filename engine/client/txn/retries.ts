@@ -155,7 +155,10 @@ export class Retrier {
           if (attempt >= (given.attempts ?? ATTEMPTS)) throw failure;
           if (deadline !== undefined) deadline.lastFailure = failure;
         } catch (error) {
-          congestion.endTransaction(transaction.startTs, hasExpired(error) ? "expired" : "other");
+          congestion.endTransaction(
+            transaction.startTs,
+            isUndetermined(error) ? "expired" : "other",
+          );
           bodyMs ??= clock.nowMs() - begunMs;
           await this.#rollBack(transaction, given, deadline?.leftMs() ?? rollbackMs);
           if (!mayPass(error) || (await mayHaveCommitted(transaction))) throw error;
@@ -287,5 +290,5 @@ function exhausted(error: ClientError, attempts: number): ClientError {
   return new ClientError(error.reason, `${error.message} (${hint})`, error.key);
 }
 
-const hasExpired = (error: unknown): boolean =>
-  error instanceof ClientError && ["timeout", "cancelled", "undetermined"].includes(error.reason);
+const isUndetermined = (error: unknown): boolean =>
+  error instanceof ClientError && error.reason === "undetermined";
