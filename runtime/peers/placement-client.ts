@@ -1,6 +1,6 @@
 /**
  * gRPC for the engine's `LeaderClient`. Region heartbeats share one stream, on which responses come
- * in the order of the requests; every other call is unary.
+ * in the order of the requests. Timestamps use a stream while it is free. Other calls are unary.
  */
 import { LeaderClient } from "../../engine/client/pd/leader-client.ts";
 import type { Answer } from "../../engine/client/ports.ts";
@@ -15,6 +15,7 @@ import type { PlacementAnswer } from "../../engine/store/types.ts";
 import { createGrpcClient } from "../grpc/client.ts";
 import type { ClientStream, GrpcClient } from "../grpc/client.ts";
 import type { Method } from "../grpc/method.ts";
+import { TsoStream } from "../grpc/tso-stream.ts";
 import type { Logger } from "../log.ts";
 import { clientTls } from "../network/tls.ts";
 import type { NodeTls } from "../network/tls.ts";
@@ -34,6 +35,7 @@ export function createPlacementClient(
   tls: NodeTls | undefined,
 ): PlacementClient {
   const clients = new Map<string, GrpcClient>();
+  const timestamps = new Map<string, TsoStream>();
   let heartbeats: HeartbeatStream | undefined;
   const send = async (
     address: string,
@@ -48,6 +50,12 @@ export function createPlacementClient(
         heartbeats = new HeartbeatStream(address, client, timeoutMs);
       }
       return heartbeats.beat(call.request);
+    }
+    if (call.method === "Tso" && timestamps.get(address)?.isFree !== false) {
+      const stream = timestamps.get(address) ?? new TsoStream(client);
+      timestamps.set(address, stream);
+      const answer = await stream.send(call.request, timeoutMs);
+      return answer.ok ? { ok: true, reply: { method: "Tso", response: answer.reply } } : answer;
     }
     // The table pairs each method with its messages; here the types are erased.
     const method = PD_METHODS[call.method] as unknown as Method;
@@ -76,6 +84,7 @@ export function createPlacementClient(
     close() {
       leader.close();
       heartbeats?.cancel();
+      for (const stream of timestamps.values()) stream.close();
       for (const client of clients.values()) client.close();
     },
   };

@@ -22,10 +22,10 @@ const MAX_ATTEMPTS = 3;
 const TRANSFERS_IN_FLIGHT = 128;
 /**
  * Beside clients, idle leaders are transferred at this rate, or at the one that takes `SPREAD_MS`
- * if that is higher. The runtime waits for 20 s.
+ * if that is higher. `docker stop` waits for only 10 s.
  */
 const TRANSFERS_PER_SECOND = 160;
-const SPREAD_MS = 12_000;
+const SPREAD_MS = 8000;
 
 export function beginDrain(turn: DrainTurn): void {
   const leaders = leadersAmong(turn.replicas.all());
