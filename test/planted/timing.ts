@@ -38,7 +38,7 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/region/wake.ts",
-        find: "replica.raft.leader) >=\n  turn.regionConfig.raft.electionMs;",
+        find: "replica.raft.leader) >=\n    turn.regionConfig.raft.electionMs;",
         replace: "replica.raft.leader) >= 20 * turn.regionConfig.raft.electionMs;",
       },
     ],
