@@ -174,7 +174,8 @@ async function load(client: TxnClient, rows: number): Promise<Operations> {
   let next = 0;
   const loader = async (): Promise<void> => {
     while (next < rows) {
-      const batch = Array.from({ length: BATCH_ROWS }, () => next++);
+      const batch = Array.from({ length: BATCH_ROWS }, (_, i) => next + i);
+      next += BATCH_ROWS;
       await client.transaction(
         (t) => Promise.all(batch.map((row) => t.put(keyOf(row), valueOf(row)))),
         {
