@@ -35,7 +35,7 @@ export function pendingSplit(
   if (peerById(region, peerIdOf(peer)) === undefined) return undefined;
   const { log, commit } = raft;
   const isCurrent = dismissedSplit && termAt(log, dismissedSplit.index) === dismissedSplit.term;
-  const dismissedUpTo = isCurrent === true ? dismissedSplit!.index : 0;
+  const dismissedUpTo = isCurrent === true ? dismissedSplit.index : 0;
   for (let index = nextIndex(applied); index <= log.last; index = nextIndex(index)) {
     if (index > commit && index <= dismissedUpTo) continue;
     const { type, term, data } = entryAt(log, index);

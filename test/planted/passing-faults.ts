@@ -27,8 +27,9 @@ export const PASSING_FAULT_BUGS: readonly PlantedBug[] = [
     replace: "return isSame || at >= 0 ? undefined",
   }),
   bug("PF4", "unsafe recovery destroys a damaged survivor", "unsafe-recovery", {
-    file: "engine/store/recovery/rounds.ts",
-    find: "dropUnreadable(turn, sources[0]!, plan.create.map(keyRangeOf));",
-    replace: "destroy(turn, sources[0]!, epochOf(sources[0]!.region));",
+    file: "engine/store/recovery/damaged-sources.ts",
+    find: "  turn.emptyRanges = NO_EMPTY_RANGES;",
+    replace: `  for (const range of own) turn.data.perform({ type: "delete_range", cf: "default", ...range });
+  turn.emptyRanges = NO_EMPTY_RANGES;`,
   }),
 ];
