@@ -67,8 +67,11 @@ interface Outcome {
   readonly lost?: readonly { readonly start: string; readonly end: string }[];
 }
 
-/** Also with `--json`. */
-const warn = (text: string): void => note({}, printable(text));
+/** Reports a possible loss, also with `--json`. */
+function warn(text: string): void {
+  note({}, printable(text));
+  process.exitCode = EXIT.negative;
+}
 
 const readAll = (flags: ExportFlags, range: KeyRange, write: Write): Promise<Outcome> =>
   withDataSet({ ...flags, readOnly: true }, range, async (data) => {
