@@ -31,7 +31,7 @@ function delaying(
   return {
     pd: async (...call) => (await delay(...call)) ?? transport.pd(...call),
     tikv: async (...call) => (await delay(...call)) ?? transport.tikv(...call),
-  } as Transport;
+  };
 }
 
 function within(mock: MockCluster, ms: number): { readonly signal: Ending } {

@@ -73,11 +73,10 @@ export class Limiter<Id = number> {
   /** Passes the permit on. A new `limit` holds until the id has no work in progress. */
   release(id: Id, limit?: number): void {
     const usage = this.#usages.get(id)!;
-    const { head } = usage;
     usage.taken -= 1;
     usage.limit = limit ?? usage.limit;
-    while (usage.taken < usage.limit && head?.next !== head) {
-      const waiter = head!.next;
+    while (usage.taken < usage.limit && usage.head?.next !== usage.head) {
+      const waiter = usage.head!.next;
       usage.taken += 1;
       waiter.leave();
       waiter.abort();

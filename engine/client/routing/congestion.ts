@@ -254,7 +254,7 @@ export class Congestion {
     const id = idOf(peer, kind);
     const [known, arrivedMs] = [this.#windows.get(id), clock.nowMs()];
     const isKept = known && (this.#permits.taken(id) > 0 || arrivedMs < known.keptUntilMs);
-    const window = isKept === true ? known! : new CongestionWindow();
+    const window = isKept === true ? known : new CongestionWindow();
     this.#windows.set(id, window);
     const permitAt = (nowMs: number, isCounted: boolean): Permit => ({
       isCounted,
