@@ -42,16 +42,16 @@ export class Concern {
     return this.#weights.get(key) ?? 0;
   }
 
-  /** Weighs texts by the words that they share with the error. A word of many texts counts less. */
+  /** Weighs texts by the words that they share with the error. Words that many share count less. */
   weighTexts(texts: readonly string[]): number[] {
-    const places = new Map<string, number[]>();
-    for (const [i, text] of texts.entries())
-      for (const word of wordsOf(text))
-        if (this.#words.has(word)) ensure(places, word, () => []).push(i);
-    const weights = texts.map(() => 0);
-    for (const some of places.values())
-      for (const i of some) weights[i]! += NAMED / Math.sqrt(some.length);
-    return weights;
+    const shared = texts.map((text) => [...wordsOf(text)].filter((word) => this.#words.has(word)));
+    const weights = new Map<string, number>();
+    return shared.map((words) =>
+      ensure(weights, words.join(), () => {
+        const alike = shared.filter((other) => words.every((word) => other.includes(word)));
+        return (NAMED * words.length) / Math.sqrt(alike.length);
+      }),
+    );
   }
 }
 

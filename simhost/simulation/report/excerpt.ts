@@ -12,7 +12,7 @@ import type { Versions } from "./versions.ts";
 /** Weights on the scale of `Concern`. The faults of a run share theirs. */
 const FAULTS = 24;
 const UNCERTAIN = 6;
-const LAST = 4;
+const LAST = 8;
 /** For a note, and the activities next to it. */
 const NOTED = 0.5;
 /** A read counts less than a write, and so does an attempt that has not committed. */

@@ -39,7 +39,8 @@ export function describeSteps(activity: Activity, versions: Versions, concern?: 
       return [isLate ? `at ${seconds(timeUs)}: ${first}` : first!, ...rest];
     },
   );
-  return omittedSteps === 0 ? lines : [...lines, `… ${omittedSteps} more steps`];
+  const distinct = lines.filter((line, i) => concern === undefined || line !== lines[i - 1]);
+  return omittedSteps === 0 ? distinct : [...distinct, `… ${omittedSteps} more steps`];
 }
 
 /** Among equal weights, the items at both ends are shown. */
