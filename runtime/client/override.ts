@@ -14,6 +14,8 @@ export interface SimulatedHost {
   readonly keyspace: string | undefined;
   /** The ports of the embedded database with this path, or this identity in memory. */
   readonly portsOfDatabase: (name: string | symbol) => Ports;
+  /** The ports of the simulation's first process. */
+  readonly supervisor: Ports | undefined;
   /** The ports of the running processes that this one supervises. */
   readonly supervised: () => readonly Ports[];
   /** Backs up an embedded database. The host supplies it, because simulated code cannot import. */
@@ -54,13 +56,20 @@ export function share<
 >(connect: () => Connection): Shared<Connection> {
   const first = connect();
   const byProcess = new WeakMap<object, Connection>([[simulatedHost()?.ports ?? first, first]]);
+  const closedBy = new WeakSet<object>();
   const ofCaller = (): Connection => {
-    const ports = simulatedHost()?.ports ?? first;
-    if (!byProcess.has(ports)) byProcess.set(ports, ports === first ? first : connect());
+    const host = simulatedHost();
+    if (host === undefined) return first;
+    const { ports, supervisor = ports } = host;
+    if (!byProcess.has(ports)) {
+      byProcess.set(ports, connect());
+      if (closedBy.has(supervisor)) void byProcess.get(ports)!.close?.();
+    }
     return byProcess.get(ports)!;
   };
   routes.set(first.client, ofCaller);
   const close = (): Promise<void> => {
+    closedBy.add(simulatedHost()?.ports ?? first);
     for (const ports of simulatedHost()?.supervised() ?? []) void byProcess.get(ports)?.close?.();
     return ofCaller().close?.() ?? Promise.resolve();
   };

@@ -81,6 +81,17 @@ export function trapAmbience(asked: Asked, untouchable: readonly string[] = []):
   };
 }
 
+/** Traps a `fetch` that was installed after `trapAmbience`. Returns the function that undoes it. */
+export function trapNewFetch(asked: Asked): (() => void) | undefined {
+  const found = globalThis.fetch;
+  if (typeof found !== "function" || traps.has(found)) return undefined;
+  const trap = trapped(found, "fetch", "network", asked);
+  Reflect.set(globalThis, "fetch", trap);
+  return () => {
+    if (globalThis.fetch === trap) Reflect.set(globalThis, "fetch", found);
+  };
+}
+
 const traps = new WeakSet<Callable>();
 
 function trapped(target: Callable, name: string, matter: Matter, asked: Asked): Callable {

@@ -16,6 +16,7 @@ import { findCaller } from "./callers.ts";
 // Through the index, so that the bundle keeps `callers.ts` in one file with the traps.
 import { SimulationError } from "./index.ts";
 import { refuseNullOptions, warnUnknownOptions } from "./unknown-options.ts";
+import { trustedFailure } from "./reruns.ts";
 import { reportLast, sources } from "./unreached.ts";
 
 export interface ScenarioConstraints {
@@ -158,9 +159,8 @@ class MixedScenarios extends fc.Arbitrary<Scenario> {
  * no run has reached.
  */
 export async function shrinkFaults<Ts>(run: fc.RunDetails<Ts>): Promise<void> {
-  reportLast(run.failed);
+  const error = await trustedFailure(reportLast(run.failed), run.errorInstance);
   if (!run.failed) return;
-  const { errorInstance: error } = run;
   const cause = error instanceof SimulationError ? await error.shrink() : error;
   // fast-check 3 prints `error`, which is the report from before this shrinking.
   const shrunk = { ...run, error: String(cause).split("\n")[0] };

@@ -6,7 +6,8 @@ import { clientOfCaller, share } from "../../runtime/client/override.ts";
 import { observer } from "../../runtime/client/tracing.ts";
 import type { Caller } from "../../sim/frontends/simulation/calls/targets.ts";
 import type { SimulatedProcess } from "../../sim/frontends/simulation/process.ts";
-import { callPath } from "./callers.ts";
+import { lifeOf } from "../../sim/frontends/simulation/supervisor.ts";
+import { callPath, findCaller } from "./callers.ts";
 import { inside, withContext } from "./context.ts";
 
 type Methods = Record<string, (...args: unknown[]) => unknown>;
@@ -27,14 +28,31 @@ export function routeCalls(): void {
   }
 }
 
+const NO_CRASHES =
+  "the first process uses the client of another one, so no crash can interrupt those calls; make them in that process";
+const warned = new Set<string | undefined>();
+
 type Clients = Pick<SimulatedProcess, "raw" | "txn">;
 
 /**
  * The current process's clients. Any other process that uses them gets its own from `clientsOf`.
  */
 export function sharedClients(clientsOf: (process: SimulatedProcess) => Clients): Clients {
+  const canCrash = lifeOf(inside.getStore()!.process) !== undefined;
+  const ofCaller = (): Clients => {
+    const user = inside.getStore()!.process;
+    if (canCrash && lifeOf(user) === undefined) {
+      const { line } = findCaller();
+      if (warned.has(line)) return clientsOf(user);
+      warned.add(line);
+      process.emitWarning(`${line ?? "rutile/sim"}: ${NO_CRASHES}`, {
+        code: "RUTILE_FIRST_PROCESS_CALLS",
+      });
+    }
+    return clientsOf(user);
+  };
   const shared = <Kind extends keyof Clients>(kind: Kind): Clients[Kind] =>
-    share(() => ({ client: clientsOf(inside.getStore()!.process)[kind] })).ofCaller().client;
+    share(() => ({ client: ofCaller()[kind] })).ofCaller().client;
   return { raw: shared("raw"), txn: shared("txn") };
 }
 

@@ -80,8 +80,17 @@ overrideHost(() => {
     (lifeOf(here.process) === undefined ? here.processes : [])
       .filter((one) => lifeOf(one)?.hasCrashed === false)
       .map((one) => (one as ConnectedProcess)[CONNECTION].ports);
+  const supervisor = (here.processes[0] as ConnectedProcess | undefined)?.[CONNECTION].ports;
   const [keyspace] = keyspaces;
-  return { ports, endpoints, keyspace, portsOfDatabase, supervised, backUp: backUpToNowhere };
+  return {
+    ports,
+    endpoints,
+    keyspace,
+    portsOfDatabase,
+    supervisor,
+    supervised,
+    backUp: backUpToNowhere,
+  };
 });
 
 const EMBEDDED = { isEmbedded: true };

@@ -11,6 +11,7 @@ import {
   type Matter,
   trapAmbience,
   trapNamedImports,
+  trapNewFetch,
 } from "./ambience.ts";
 import { type Caller, findCaller } from "./callers.ts";
 import { routeCalls, sharedClients } from "./clients.ts";
@@ -37,6 +38,8 @@ const HINTS: Readonly<Record<Exclude<Matter, "clearing" | "microtask">, string>>
 const EARLIER_SLEEP = "uses the sleep() of an earlier simulation; make mocks anew in each one";
 const MOCK =
   "If that code must finish, as that of a shared mock may, run it in a loop of the first process.";
+const KEPT_PROMISE =
+  "If a module keeps a promise, a crash in this or an earlier run may have left it pending. Await it in setup.";
 const REAL = "the real world is not part of the simulation";
 
 /** Simulated code used a source of nondeterminism. */
@@ -46,7 +49,7 @@ export class NondeterminismError extends Error {
 
 /** The active guards. */
 const guards = new Set<Guard>();
-let restore: () => void = () => undefined;
+const undo: (() => void)[] = [];
 
 /** A module may keep a trap, which passes calls through outside of simulations. */
 const asked: Asked = (...given) => inside.getStore()?.asked(...given);
@@ -70,7 +73,7 @@ export class Guard implements Watch {
   constructor(ambient: Ambient) {
     this.#ambient = ambient;
     trapNamedImports(asked);
-    if (guards.size === 0) restore = trapAmbience(asked);
+    if (guards.size === 0) undo.push(trapAmbience(asked));
     guards.add(this);
     trapUncaughtErrors();
   }
@@ -78,7 +81,7 @@ export class Guard implements Watch {
   end(): void {
     this.#turns.end();
     guards.delete(this);
-    if (guards.size === 0) restore();
+    if (guards.size === 0) for (const one of undo.splice(0).reverse()) one();
   }
 
   /** See `Inside.simulation`. */
@@ -125,7 +128,7 @@ export class Guard implements Watch {
     const waits = "the code waits for something outside the simulation";
     const work = crash === undefined ? "" : `; ${crash}`;
     if (last !== undefined) return `${waits}${work}; it began ${last.call.called}${at(last.call)}`;
-    return `${waits}: a promise that never settles, or a module that was not loaded before${work}`;
+    return `${waits}: a promise that never settles, or a module that was not loaded before${work}\n${KEPT_PROMISE}`;
   }
 
   /** Names the crashes that may be why the code has not returned. */
@@ -148,6 +151,8 @@ export class Guard implements Watch {
 
   #run<P extends SimulatedProcess, R>(process: P, body: (process: P) => R): R {
     this.#processes.push(process);
+    const untrap = guards.has(this) ? trapNewFetch(asked) : undefined;
+    if (untrap !== undefined) undo.push(untrap);
     const sleep = (ms: number): Promise<void> => {
       const error = guards.has(this) ? undefined : inside.getStore()?.refuse(EARLIER_SLEEP);
       return error ? Promise.reject(error) : this.#sleep(process, ms);

@@ -5,6 +5,7 @@
  * by one of them.
  */
 import { AsyncResource, createHook, executionAsyncResource } from "node:async_hooks";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { setImmediate } from "node:timers";
 import { types } from "node:util";
 import { type Caller, findCaller } from "./callers.ts";
@@ -40,7 +41,16 @@ const WITHOUT_PROMISES = { trackPromises: false };
 const isTimer = (type: string): boolean => type === "Timeout" || type === "Immediate";
 const CONNECTING = ["GETADDRINFOREQWRAP", "TCPCONNECTWRAP", "PIPECONNECTWRAP"];
 const PASSED_ON =
-  "opens a real connection from a mock of fetch(); let the mock answer every request";
+  "uses a real connection from a mock of fetch(); let the mock answer every request";
+
+const SENDING = "undici:client:sendHeaders";
+
+/** A request may use a connection from before the run. The socket of a mock has no descriptor. */
+function refuseRealRequest(message: unknown): void {
+  const { _handle: handle } = (message as { socket: { _handle?: { fd: number } } }).socket;
+  const here = inside.getStore();
+  if (here?.isInMock === true && (handle?.fd ?? -1) >= 0) here.refuse(PASSED_ON);
+}
 
 function computationsOfCaller(): Computation[] | undefined {
   const turns = inside.getStore()?.simulation as Turns;
@@ -96,6 +106,7 @@ export class Turns {
     if (watching.size === 0) {
       back = undefined;
       hook.enable();
+      subscribe(SENDING, refuseRealRequest);
     }
     watching.add(this);
   }
@@ -103,7 +114,9 @@ export class Turns {
   end(): void {
     watching.delete(this);
     for (const [id, { simulation }] of begun) if (simulation === this) begun.delete(id);
-    if (watching.size === 0) hook.disable();
+    if (watching.size > 0) return;
+    hook.disable();
+    unsubscribe(SENDING, refuseRealRequest);
   }
 
   /** Waits until the code can do nothing more without a simulated event. */

@@ -8,6 +8,7 @@ import { type Attempt, smallest } from "../../sim/frontends/simulation/shrinking
 import { isSameFailure, SimulationError, withRemark } from "./error.ts";
 import type { Internals, SimulationOptions } from "./simulate.ts";
 import { isSkip } from "./skips.ts";
+import { type Source, sources } from "./unreached.ts";
 
 /** Runs the program of a failure. */
 export type Run = (options: SimulationOptions, internals: Internals) => Promise<unknown>;
@@ -41,6 +42,39 @@ export const rerun = (
 
 export const repeats = async (run: Run, error: SimulationError): Promise<boolean> =>
   isSameFailure(error, await rerun(run, error.options));
+
+/** Mutable: a property's first failure, and a run that has passed, if possible before it. */
+interface Controls {
+  failed?: { readonly run: Run; readonly error: SimulationError };
+  passed?: { readonly run: Run; readonly options: SimulationOptions };
+}
+
+const controls = new WeakMap<Source, Controls>();
+
+export function noteOutcome(run: Run, options: SimulationOptions, error?: SimulationError): void {
+  const source = Array.isArray(options.faults) ? sources.get(options.faults) : undefined;
+  if (source === undefined) return;
+  const own: Controls = controls.get(source) ?? {};
+  controls.set(source, own);
+  // Shrinking keeps the seed.
+  if (own.failed?.error.options.seed !== options.seed) delete own.failed;
+  if (error !== undefined) own.failed ??= { run, error };
+  else if (own.failed === undefined || own.passed === undefined) own.passed = { run, options };
+}
+
+/** Returns the property's first failure in place of `last` if fast-check's shrinking is invalid. */
+export async function trustedFailure(source: Source | undefined, last: unknown): Promise<unknown> {
+  if (source === undefined) return last;
+  const { failed, passed }: Controls = controls.get(source) ?? {};
+  controls.delete(source);
+  if (!(last instanceof SimulationError) || failed === undefined) return last;
+  if (failed.error.options.seed !== last.options.seed) return last;
+  if (passed === undefined) return failed.error.schedule.strikes.length > 0 ? failed.error : last;
+  const isValid =
+    (await repeats(failed.run, failed.error)) && !(await rerun(passed.run, passed.options));
+  const inputs = "For its inputs, pass endOnFailure: true to fast-check.";
+  return isValid ? last : withRemark(failed.error, `${NOT_SHRUNK} ${OUTLIVED} ${inputs}`);
+}
 
 export async function shrunk(
   run: Run,

@@ -20,7 +20,7 @@ import {
 import { isCallFault } from "../../sim/frontends/simulation/faults.ts";
 import { caller, notingSources } from "./clients.ts";
 import { SimulationError } from "./error.ts";
-import { shrunk } from "./reruns.ts";
+import { noteOutcome, type Run, shrunk } from "./reruns.ts";
 import { writePicture } from "../pages/picture.ts";
 import { type Ambient, Guard } from "./guard.ts";
 import type { Target } from "../../sim/frontends/simulation/calls/choices.ts";
@@ -75,11 +75,19 @@ export interface SimulationResult<T> {
  * `SimulationError` if `body` throws (the `cause`), exceeds `limitMs` or is nondeterministic
  * (`NondeterminismError`), or if a check fails; with `TypeError` if an option is invalid.
  */
-export function simulate<T>(
+export async function simulate<T>(
   body: (simulation: Simulation) => Promise<T>,
   options: SimulationOptions = {},
 ): Promise<SimulationResult<T>> {
-  return simulateOnce(body, options, {});
+  const run: Run = (...again) => simulateOnce(body, ...again);
+  try {
+    const result = await simulateOnce(body, options, {});
+    noteOutcome(run, options);
+    return result;
+  } catch (error) {
+    if (error instanceof SimulationError) noteOutcome(run, options, error);
+    throw error;
+  }
 }
 
 /** The options that users do not have. */
@@ -148,10 +156,10 @@ export async function simulateOnce<T>(
   }
   if (end.type === "returned" && problems.length === 0) {
     if (coverage !== undefined) addRun(coverage, run.reached);
-    else if (options.schedule === undefined) noteRun(options.faults, run.reached);
+    else if (needsReport && options.schedule === undefined) noteRun(options.faults, run.reached);
     return { value: end.value, trace, events, virtualMs, story: storyOf(run.lines) };
   }
-  if (options.schedule === undefined) noteRun(options.faults, "failed");
+  if (needsReport && options.schedule === undefined) noteRun(options.faults, "failed");
   const cause = failure?.cause ?? thrown;
   if (html !== undefined && run.picture !== undefined) {
     const written = writePicture(html, `seed ${whole.seed}`, run.picture);

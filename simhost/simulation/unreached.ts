@@ -28,12 +28,13 @@ export function noteRun(faults: unknown, reached: Reached | "failed"): void {
   if (reached !== "failed" && coverage !== "failed") addRun(coverage, reached);
 }
 
-/** Reports on the property that has run last, unless it has failed. */
-export function reportLast(hasFailed: boolean): void {
+/** Reports on the property that has run last, unless it has failed, and returns it. */
+export function reportLast(hasFailed: boolean): Source | undefined {
   const source = [...pending.keys()].at(-1);
-  if (source === undefined) return;
+  if (source === undefined) return undefined;
   if (hasFailed) pending.delete(source);
   else report(source);
+  return source;
 }
 
 function reportAll(): void {

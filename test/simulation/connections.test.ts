@@ -74,8 +74,15 @@ test("a process closes a shared client for itself, and the first process for all
     assert.is(await Promise.race([watching, sleep(200)]), undefined);
     close();
     assert.is(await watching, "cancelled");
+    assert.is(await process(() => reasonOf(client.get("a"))), "cancelled");
   }, SMALL);
   close();
+});
+
+test("the first process is warned if it uses the client of a process that can crash", async () => {
+  const warning = new Promise((resolve) => process.once("warning", resolve));
+  await simulate(async (sim) => (await sim.process(async ({ txn }) => txn))!.get("a"), SMALL);
+  assert.match(String(await warning), "no crash can interrupt those calls");
 });
 
 for (const keyspace of [[], ["shop"]]) {

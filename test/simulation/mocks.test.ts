@@ -28,6 +28,8 @@ test("a replaced fetch answers, with simulated timers, and stays in place", asyn
   }, SMALL);
   assert.equal(value, ["paid", 300]);
   assert.is(fetch, stub);
+  const setup = async (): Promise<void> => void (globalThis.fetch = () => stub());
+  await simulate(() => fetch("http://127.0.0.1:1"), { ...SMALL, setup });
   await simulate(async () => void (globalThis.fetch = realFetch), SMALL);
   assert.is(fetch, realFetch);
 });
@@ -37,14 +39,16 @@ test("a mock that passes a request on is refused, even if the program stops wait
   await once(server, "listening");
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   globalThis.fetch = (...given) => realFetch(...given);
-  const { message } = await failureOf(
-    ({ sleep }) => Promise.race([fetch(url), sleep(1)]),
-    SMALL,
-  ).finally(() => {
+  const body = ({ sleep }: Simulation): Promise<unknown> => Promise.race([fetch(url), sleep(20)]);
+  try {
+    for (const connection of ["new", "kept"]) {
+      assert.match((await failureOf(body, SMALL)).message, "uses a real connection", connection);
+      await (await fetch(url)).text();
+    }
+  } finally {
     globalThis.fetch = realFetch;
     server.close().closeAllConnections();
-  });
-  assert.match(message, "opens a real connection from a mock of fetch()");
+  }
 });
 
 test("the mocks of Node's modules do not reach their named imports", async () => {

@@ -1,10 +1,13 @@
+import fc from "fast-check";
 import * as assert from "uvu/assert";
 import {
+  simulate,
   simulateEachFault,
   type Simulation,
   type SimulationError,
   type SimulationOptions,
 } from "rutile/sim";
+import { arbitraryScenario, shrinkFaults } from "rutile/sim/fast-check";
 import { suite } from "../harness.ts";
 import { outcomeOf } from "./mistakes.ts";
 import { failureOf } from "./programs.ts";
@@ -53,6 +56,20 @@ for (const describe of MESSAGES) {
     );
   });
 }
+
+test("a mock that outlives fast-check's shrinking leaves the first report", async () => {
+  const mocks = new Map<unknown, (sim: Simulation) => Promise<void>>();
+  const property = fc.asyncProperty(arbitraryScenario(FAILURES), async (world) => {
+    if (!mocks.has(world.seed)) mocks.set(world.seed, payment(MESSAGES[1]!));
+    await simulate(mocks.get(world.seed)!, world);
+  });
+  const error = await shrinkFaults(await fc.check(property, { seed: 1 })).catch(
+    (thrown: unknown) => thrown,
+  );
+  const cause = (error as Error).cause as Error;
+  assert.match(cause.message, /original report.*state has outlived/);
+  assert.match((await failureOf(payment(MESSAGES[1]!), printed(cause))).message, /^charged again/);
+});
 
 test("faults count as untried if a cache keeps later runs from their requests", async () => {
   let cached: Promise<void> | undefined;

@@ -83,17 +83,20 @@ export function completed(options: SimulationOptions): CompleteOptions {
   // A test may add `replicas` to a generated scenario, which often has one store.
   return {
     ...whole,
-    faults: withAimedCrashes(whole.faults),
+    faults: withAimedCrashes(whole),
     replicas,
     stores: whole.stores === 1 && replicas > 1 ? replicas : whole.stores,
   };
 }
 
-/** Generated scenarios list both names, for tests that ask whether a process may crash. */
-const withAimedCrashes = (faults: CompleteOptions["faults"]): CompleteOptions["faults"] =>
-  Array.isArray(faults) && faults.includes("call-crashes")
-    ? (faults as readonly AnyFaultName[]).filter((name) => name !== "process-crashes")
-    : faults;
+/** Generated scenarios end with both names, for tests that ask whether a process may crash. */
+function withAimedCrashes(options: CompleteOptions): CompleteOptions["faults"] {
+  const given = options.faults;
+  if (!Array.isArray(given) || given.slice(-2).join() !== "call-crashes,process-crashes")
+    return given;
+  const faults = (given as readonly AnyFaultName[]).slice(0, -1);
+  return testsOnlyProgram({ ...options, faults }) ? faults : given;
+}
 
 /** What is wrong with them, in a line, if anything is. */
 export function problemOf(options: CompleteOptions): string | undefined {
