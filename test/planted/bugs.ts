@@ -15,6 +15,7 @@ import { LOCK_BUGS } from "./locks.ts";
 import { SERIALIZABLE_BUGS } from "./serializable.ts";
 import { MERGE_BUGS } from "./merges.ts";
 import { ETCD_BUGS } from "./etcd.ts";
+import { DURABILITY_BUGS } from "./durability.ts";
 import { KEYSPACE_BUGS } from "./keyspaces.ts";
 import { PERMISSION_BUGS } from "./permissions.ts";
 import { ENCRYPTION_BUGS } from "./encryption.ts";
@@ -43,6 +44,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...STORE_BUGS,
   ...ETCD_BUGS,
   ...KEYSPACE_BUGS,
+  ...DURABILITY_BUGS,
   ...PERMISSION_BUGS,
   ...ENCRYPTION_BUGS,
   ...TIMING_BUGS,
