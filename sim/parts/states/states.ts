@@ -39,8 +39,8 @@ const [RUNS, STATES, STEPS] = [5, 3, 12];
 /** Other states have the weight 1. */
 const WEIGHTS: Readonly<Record<string, number>> = {
   "interrupted work": 4,
-  "logged split": 3,
-  "divided ingestion": 3,
+  "logged split": 4,
+  "divided ingestion": 7,
   "logged ingestion": 3,
   "unreported peer": 2,
 };
