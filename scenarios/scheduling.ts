@@ -36,8 +36,7 @@ export const dataCentres: Scenario = {
   settings: "usual",
   extreme: ["spreadsReplicas"],
   scheduling: "data-centres",
-  // The third data centre needs two stores, for a follower and a learner.
-  supports: { stores: [6, MAX_STORES] },
+  supports: { stores: [3, MAX_STORES] },
 };
 
 export const administration: Scenario = {

@@ -79,7 +79,9 @@ function geoProblem(world: World, { id, peers, startKey, endKey }: Region): stri
     })
     .sort((a, b) => (a < b ? -1 : 1))
     .join(", ");
-  const wanted = `${startKey >= LEARNER_START ? "learner in 3, " : ""}voter in 1, voter in 2, voter in 3`;
+  // The third data centre has a follower, so only a second store there can hold the learner.
+  const hasLearner = startKey >= LEARNER_START && world.stores.length >= 2 * RACKS;
+  const wanted = `${hasLearner ? "learner in 3, " : ""}voter in 1, voter in 2, voter in 3`;
   if (places !== wanted) return `it has ${places}; its rules ask for ${wanted}`;
   return isLedFrom(world, id, 0) ? undefined : "its leader is not in data centre 1";
 }
