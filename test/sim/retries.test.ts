@@ -75,6 +75,18 @@ test("a damaged table is compacted again only if something may cover the damage"
   assert.match(verdict(SNAPSHOT, compaction(1), DAMAGE, compaction(1)), "nothing has covered");
 });
 
+test("a table that reads again excuses one more compaction, and only of that table", () => {
+  const damage = { table: 1 };
+  const failure = [compaction(1), failed("corrupt", { file: "harmed", damage })];
+  const before = { ...TREE, damaged: new Map([[1, damage]]) };
+  const other = { ...TREE, damaged: new Map([[2, { table: 2 }]]) };
+  const retryAfter = (...steps: object[]): string => verdict(...failure, ...steps, compaction(1));
+  assert.is(retryAfter({ before }), "accepted");
+  assert.match(retryAfter({ before, after: { ...before } }), "nothing has covered");
+  assert.match(retryAfter({ before: other }), "nothing has covered");
+  assert.match(retryAfter({ before }, compaction(1), DAMAGE), "nothing has covered");
+});
+
 test("a running job is repeated only after a restart", () => {
   const { world } = new SimulatedCluster("retries", 1, {});
   const machine = world.stores[0]!;

@@ -47,6 +47,15 @@ const ROUTING = /^Get(Region|Store)$/;
  */
 const DIVIDED = /deleteRange|restore/;
 
+export function mayFollowClose(operation: string, call: TikvCall | PdCall): boolean {
+  const isProbe =
+    (call.method === "KvBatchGet" || call.method === "RawBatchGet") &&
+    call.request.keys.length === 0;
+  // A close only stops a backup command. Its own client stays open for the clean-up.
+  const mayProbe = isProbe && /backup|restore/.test(operation);
+  return CLEAN_UP.test(call.method) || ROUTING.test(call.method) || mayProbe;
+}
+
 export async function tellErrors(
   story: Story,
   what: Operation,
@@ -81,12 +90,7 @@ async function runOnce(
   const inject = (to: Send, ...[address, call, options]: Parameters<Send>): unknown => {
     const [{ method }, send] = [call, () => to(address, call, options)];
     if (options.signal?.aborted === true) return send();
-    const isProbe =
-      (call.method === "KvBatchGet" || call.method === "RawBatchGet") &&
-      call.request.keys.length === 0;
-    // A close only stops a backup command. Its own client stays open for the clean-up.
-    const mayProbe = isProbe && /backup|restore/.test(operation.name);
-    const mayFollow = CLEAN_UP.test(method) || ROUTING.test(method) || mayProbe;
+    const mayFollow = mayFollowClose(operation.name, call);
     expect(!closed.aborted || mayFollow, `it sends ${method} after close()`);
     const number = counts.set(method, (counts.get(method) ?? 0) + 1).get(method)!;
     const own = plan.filter((one) => one.method === method);

@@ -1,0 +1,153 @@
+/** Each test shows a check what it excuses, and the nearest behaviour that it must reject. */
+import * as assert from "uvu/assert";
+import { Key } from "../../engine/base/bytes.ts";
+import { LogIndex, Term } from "../../engine/base/ids.ts";
+import { append, emptyLog } from "../../engine/raft/log.ts";
+import { encodeEntry } from "../../engine/region/command.ts";
+import { DETACHED_TERM } from "../../engine/region/detached.ts";
+import { checkLeader } from "../../sim/checkers/published/leader.ts";
+import { watchReadWork } from "../../sim/checkers/read-work.ts";
+import { checkInputIsHandled } from "../../sim/checkers/resources/ignored-input.ts";
+import { inventoryOf } from "../../sim/checkers/resources/inventory.ts";
+import { checkLogRetention } from "../../sim/checkers/resources/sizes.ts";
+import { faultyReader, type ReadFault } from "../../sim/disk/read-fault.ts";
+import { STORE_STEPPED } from "../../sim/kernel/events.ts";
+import { emit } from "../../sim/kernel/run-state.ts";
+import type { World } from "../../sim/kernel/world.ts";
+import { mayFollowClose } from "../../sim/parts/client/injection.ts";
+import { SimulatedCluster } from "../client/simulated.ts";
+import { suite } from "../harness.ts";
+import { violation } from "./running.ts";
+
+const test = suite("sim/checkers: limits of exemptions");
+
+const MACHINE = { name: "store 1" };
+
+/** Runs `check` in a world that has not started and has no listeners. */
+function verdict(check: (world: World) => void): string {
+  const world: World = { ...new SimulatedCluster("limits", 1).world, moduleStates: new Map() };
+  check(world);
+  return violation(world);
+}
+
+test("a quarantined leader with a quorum steps down only if it regains its data or applies", () => {
+  const leader = {
+    role: "leader",
+    term: 2,
+    applied: 10,
+    config: { id: 1, electionMs: 1000 },
+    history: [{ configuration: { voters: [1, 2, 3], outgoing: [] } }],
+    peers: [{ peer: 2, heardMs: 0 }],
+  };
+  const stepDown = (dataLost: boolean, change: object): string =>
+    verdict((world) => {
+      const before = { ...leader, dataLost };
+      const after = { ...before, role: "follower", ...change };
+      checkLeader({ step: { world, machine: MACHINE, nowMs: 1 }, before, after } as never);
+    });
+  assert.is(stepDown(true, { dataLost: false }), "none");
+  assert.is(stepDown(true, { applied: 11 }), "none");
+  assert.match(stepDown(true, {}), "although a quorum is active");
+  for (const change of [{}, { applied: 11 }, { dataLost: true }])
+    assert.match(stepDown(false, change), "although a quorum is active");
+});
+
+test("a flush keeps the log of a quarantined replica, and of no other", () => {
+  const flush = (damaged: object | undefined, base: number, term: number = 2): string =>
+    verdict((world) => {
+      const raft = { term, log: { base: 10 }, peers: [] };
+      const before = { region: { id: 1 }, applied: 100, flushed: 20, damaged, raft };
+      const after = { ...before, flushed: 100, raft: { ...raft, log: { base } } };
+      const config = { region: { retainedEntries: 10 } };
+      const step = { world, machine: MACHINE, after: { config } };
+      checkLogRetention(step as never, before as never, after as never);
+    });
+  const damaged = { detail: "wrong checksum" };
+  assert.is(flush(damaged, 10), "none");
+  assert.match(flush(damaged, 11), "truncates its log in quarantine");
+  assert.is(flush(damaged, 11, DETACHED_TERM), "none");
+  assert.is(flush(undefined, 90), "none");
+  assert.match(flush(undefined, 89), "keeps its log from 89");
+});
+
+test("a read may block only while a recovery plan is executed or a swap is deferred", () => {
+  const blockingRead = (state: object): string =>
+    verdict((world) => {
+      watchReadWork(world);
+      const machine = { ...MACHINE, timedReads: { needless: ["a table"] } };
+      const before = { deferredSwaps: [], ...state };
+      emit(world, STORE_STEPPED, { machine, before, effects: [], readWork: 0 } as never);
+    });
+  assert.is(blockingRead({ recovery: { type: "executing" } }), "none");
+  assert.is(blockingRead({ deferredSwaps: [{}] }), "none");
+  assert.match(blockingRead({ recovery: { type: "syncing" } }), "waits for a read of a table");
+  assert.match(blockingRead({}), "waits for a read of a table");
+});
+
+test("an orphan file is excused only if a fault has left that file out of a listing", async () => {
+  const simulated = new SimulatedCluster("orphans", 1);
+  await simulated.run(async (txn) => assert.is(await txn.get("k"), undefined));
+  const { world } = simulated;
+  const store = world.stores[0]!;
+  const orphansAfter = (kind: ReadFault["kind"], isListed: boolean): string[] => {
+    const files = { list: () => ["a", "b"] };
+    const readFault = { kind, affects: (file: string) => file === "a", onHit: () => {} };
+    const disk = { readFault, hidden: new Set(), observer: () => files };
+    if (isListed) faultyReader(files as never, disk as never).list();
+    const items = [...inventoryOf(world, { ...store, disk } as never)];
+    return items.filter((item) => item.includes("orphan"));
+  };
+  const both = ["the orphan file a", "the orphan file b"];
+  assert.equal(orphansAfter("absent_file", true), ["the orphan file b"]);
+  assert.equal(orphansAfter("absent_file", false), both);
+  assert.equal(orphansAfter("read_error", true), both);
+});
+
+test("after a close only a backup or a restore may read, and only without keys", () => {
+  const maySend = (operation: string, method: string, ...keys: string[]): boolean =>
+    mayFollowClose(operation, { method, request: { keys } } as never);
+  for (const method of ["KvBatchGet", "RawBatchGet"]) {
+    assert.not(maySend("batchGet", method));
+    for (const operation of ["backup", "restore"]) {
+      assert.ok(maySend(operation, method));
+      assert.not(maySend(operation, method, "k"));
+    }
+  }
+  assert.not(maySend("restore", "RawBatchDelete"));
+});
+
+test("a follower appends all entries before the first one whose tables it has not staged", () => {
+  const tables = { region: 1, term: 2, id: 7 };
+  /** The follower receives three entries, of which the second ingests `tables`. */
+  const appending = (count: number, ...staged: object[]): string =>
+    verdict((world) => {
+      const ingest = encodeEntry(
+        { type: "ingest", version: 1, id: tables.id, start: Key("a"), end: Key("b") },
+        world.wire,
+      );
+      const { region, term } = tables;
+      const entries = [new Uint8Array(), ingest, new Uint8Array()].map((data, at) => ({
+        type: "normal",
+        index: at + 1,
+        term,
+        data,
+      }));
+      const message = { type: "append_request", term, previousIndex: 0, previousTerm: 0, entries };
+      const inputs = [
+        { type: "received", message: { type: "raft", region, from: 1, to: 2, message } },
+      ];
+      const storage = { tree: { staged, staging: staged, layers: [] } };
+      const step = { world, machine: MACHINE, inputs, before: { storage } };
+      const log = emptyLog(LogIndex(0), Term(0));
+      const before = { role: "follower", term, leader: 1, commit: 0, config: { id: 2 }, log };
+      const after = { ...before, log: append(log, entries.slice(0, count) as never) };
+      checkInputIsHandled({ step, region, before, after } as never);
+    });
+  assert.is(appending(1), "none");
+  assert.is(appending(1, { ...tables, id: 8 }), "none");
+  assert.is(appending(3, tables), "none");
+  for (const text of [appending(0), appending(1, tables), appending(2, tables)])
+    assert.match(text, "does not append matching entries");
+});
+
+test.run();
