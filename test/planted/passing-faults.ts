@@ -29,7 +29,8 @@ export const PASSING_FAULT_BUGS: readonly PlantedBug[] = [
   bug("PF4", "unsafe recovery destroys a damaged survivor", "unsafe-recovery", {
     file: "engine/store/recovery/damaged-sources.ts",
     find: "  turn.emptyRanges = NO_EMPTY_RANGES;",
-    replace: `  for (const range of own) turn.data.perform({ type: "delete_range", cf: "default", ...range });
+    replace: `  for (const range of own)
+    turn.data.perform({ type: "delete_range", cf: "default", ...range });
   turn.emptyRanges = NO_EMPTY_RANGES;`,
   }),
 ];

@@ -10,7 +10,7 @@ import { rangesMeet } from "../../../engine/storage/lsm/version.ts";
 import { stackOf } from "../../../engine/storage/state.ts";
 import { tableFile } from "../../../engine/storage/table/file.ts";
 import { verifyTable } from "../../../engine/storage/table/verify.ts";
-import { drawsOf } from "../../base/decisions/decisions.ts";
+import { seededDraws } from "../../base/decisions/decisions.ts";
 import { below, chance, pick } from "../../base/random.ts";
 import { narrateNow } from "../../base/trace/trace.ts";
 import { tablesOf } from "../../checkers/named-tables.ts";
@@ -20,7 +20,7 @@ import type { StoreMachine, World } from "../../kernel/world.ts";
 import type { Script } from "./disaster.ts";
 
 export function* damageSurvivor(world: World, survivors: readonly StoreMachine[]): Script {
-  const random = drawsOf(world.decisions, "disaster/damage");
+  const random = seededDraws(world.decisions, "disaster/damage");
   if (!allows(world.knobs.featureLevel, "unreadable_tables") || !chance(random, 600_000)) return;
   const machine = pick(random, survivors);
   // A region that keeps its quorum is not recovered, and might have no other complete copy.
