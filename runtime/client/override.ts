@@ -16,8 +16,8 @@ export interface SimulatedHost {
   readonly portsOfDatabase: (name: string | symbol) => Ports;
   /** The ports of the simulation's first process. */
   readonly supervisor: Ports | undefined;
-  /** The ports of the running processes that this one supervises. */
-  readonly supervised: () => readonly Ports[];
+  /** The ports of the other processes that have not crashed. */
+  readonly others: () => readonly Ports[];
   /** Backs up an embedded database. The host supplies it, because simulated code cannot import. */
   readonly backUp: (
     source: Cluster,
@@ -46,7 +46,10 @@ export const clientOfCaller = (client: object): object => routes.get(client)?.()
 /** A connection that all processes of all simulations may use, as one in a module's variable. */
 export interface Shared<Connection> {
   readonly ofCaller: () => Connection;
-  /** Closes the caller's connection, and those of the processes that it supervises. */
+  /**
+   * Closes the client for all processes until the run ends. If it was connected outside of
+   * simulations, only the first process does that, and any other closes its own connection.
+   */
   readonly close: () => Promise<void>;
 }
 
@@ -56,22 +59,30 @@ export function share<
 >(connect: () => Connection): Shared<Connection> {
   const first = connect();
   const byProcess = new WeakMap<object, Connection>([[simulatedHost()?.ports ?? first, first]]);
-  const closedBy = new WeakSet<object>();
+  const isSimulated = simulatedHost() !== undefined;
+  // By the ports of a run's first process: a closed connection, or nothing while it is closing.
+  const closedRuns = new WeakMap<Ports, Connection | undefined>();
   const ofCaller = (): Connection => {
     const host = simulatedHost();
     if (host === undefined) return first;
     const { ports, supervisor = ports } = host;
     if (!byProcess.has(ports)) {
-      byProcess.set(ports, connect());
-      if (closedBy.has(supervisor)) void byProcess.get(ports)!.close?.();
+      byProcess.set(ports, closedRuns.get(supervisor) ?? connect());
+      if (closedRuns.has(supervisor)) void byProcess.get(ports)!.close?.();
     }
     return byProcess.get(ports)!;
   };
   routes.set(first.client, ofCaller);
   const close = (): Promise<void> => {
-    closedBy.add(simulatedHost()?.ports ?? first);
-    for (const ports of simulatedHost()?.supervised() ?? []) void byProcess.get(ports)?.close?.();
-    return ofCaller().close?.() ?? Promise.resolve();
+    const host = simulatedHost();
+    const own = ofCaller();
+    const closeOwn = (): Promise<void> => own.close?.() ?? Promise.resolve();
+    if (host === undefined) return closeOwn();
+    const { ports, supervisor = ports } = host;
+    if (!isSimulated && ports !== supervisor) return closeOwn();
+    if (!closedRuns.has(supervisor)) closedRuns.set(supervisor, undefined);
+    for (const other of host.others()) void byProcess.get(other)?.close?.();
+    return closeOwn().then(() => void closedRuns.set(supervisor, own));
   };
   return { ofCaller, close };
 }

@@ -83,11 +83,12 @@ const noShrink = <T>(
 function namingCrashes(
   scenario: Scenario,
   { maxFaults = Infinity }: ScenarioConstraints,
-): Scenario {
+): Scenario & Partial<Pick<CompleteOptions, "generatedFaults">> {
   const faults = scenario.faults as readonly AnyFaultName[];
   if (!faults.includes("call-crashes") || maxFaults < 2) return scenario;
   const others = faults.filter((name) => name !== "call-crashes").slice(0, maxFaults - 2);
-  return { ...scenario, faults: [...others, "call-crashes", "process-crashes"] };
+  const named: AnyFaultName[] = [...others, "call-crashes", "process-crashes"];
+  return { ...scenario, faults: named, generatedFaults: [...named] };
 }
 
 /** One run in so many has a larger cluster, which costs ten times as much. */

@@ -7,7 +7,7 @@ import { observer } from "../../runtime/client/tracing.ts";
 import type { Caller } from "../../sim/frontends/simulation/calls/targets.ts";
 import type { SimulatedProcess } from "../../sim/frontends/simulation/process.ts";
 import { lifeOf } from "../../sim/frontends/simulation/supervisor.ts";
-import { callPath, findCaller } from "./callers.ts";
+import { callPath } from "./callers.ts";
 import { inside, withContext } from "./context.ts";
 
 type Methods = Record<string, (...args: unknown[]) => unknown>;
@@ -28,28 +28,19 @@ export function routeCalls(): void {
   }
 }
 
-const NO_CRASHES =
-  "the first process uses the client of another one, so no crash can interrupt those calls; make them in that process";
-const warned = new Set<string | undefined>();
-
 type Clients = Pick<SimulatedProcess, "raw" | "txn">;
 
 /**
- * The current process's clients. Any other process that uses them gets its own from `clientsOf`.
+ * The current process's clients. Any other process that uses them gets its own from `clientsOf`,
+ * except the first process of this run: it never crashes, so its calls stay with the owner.
  */
 export function sharedClients(clientsOf: (process: SimulatedProcess) => Clients): Clients {
-  const canCrash = lifeOf(inside.getStore()!.process) !== undefined;
+  const owner = inside.getStore()!;
+  const canCrash = lifeOf(owner.process) !== undefined;
   const ofCaller = (): Clients => {
-    const user = inside.getStore()!.process;
-    if (canCrash && lifeOf(user) === undefined) {
-      const { line } = findCaller();
-      if (warned.has(line)) return clientsOf(user);
-      warned.add(line);
-      process.emitWarning(`${line ?? "rutile/sim"}: ${NO_CRASHES}`, {
-        code: "RUTILE_FIRST_PROCESS_CALLS",
-      });
-    }
-    return clientsOf(user);
+    const { process, simulation } = inside.getStore()!;
+    const isFirst = simulation === owner.simulation && lifeOf(process) === undefined;
+    return clientsOf(canCrash && isFirst ? owner.process : process);
   };
   const shared = <Kind extends keyof Clients>(kind: Kind): Clients[Kind] =>
     share(() => ({ client: ofCaller()[kind] })).ofCaller().client;

@@ -76,10 +76,11 @@ overrideHost(() => {
     if (!opened.includes(name)) opened.push(name);
     return { ...ports, transport: embedded(ports), keys: databaseKeys(opened.indexOf(name)) };
   };
-  const supervised = (): Ports[] =>
-    (lifeOf(here.process) === undefined ? here.processes : [])
-      .filter((one) => lifeOf(one)?.hasCrashed === false)
-      .map((one) => (one as ConnectedProcess)[CONNECTION].ports);
+  const others = (): Ports[] =>
+    here.processes
+      .filter((one) => lifeOf(one)?.hasCrashed !== true)
+      .map((one) => (one as ConnectedProcess)[CONNECTION].ports)
+      .filter((theirs) => theirs !== ports);
   const supervisor = (here.processes[0] as ConnectedProcess | undefined)?.[CONNECTION].ports;
   const [keyspace] = keyspaces;
   return {
@@ -88,7 +89,7 @@ overrideHost(() => {
     keyspace,
     portsOfDatabase,
     supervisor,
-    supervised,
+    others,
     backUp: backUpToNowhere,
   };
 });

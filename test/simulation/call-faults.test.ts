@@ -190,6 +190,32 @@ test("scenarios in which a process may crash list process-crashes", () => {
   assert.not.ok(timed.includes("call-crashes" as FaultName));
 });
 
+test("a written list keeps its timed crashes, and printed options repeat either kind", async () => {
+  const body = async ({ process }: Simulation): Promise<void> => {
+    const outcome = await process(async ({ sleep }) => {
+      // One long sleep would be skipped, with its timed faults.
+      for (let i = 0; i < 4; i++) await sleep(8000);
+      return "slept";
+    });
+    throw new Error(outcome ?? "crashed");
+  };
+  const generated = fc
+    .sample(arbitraryScenario(), { seed: 1, numRuns: 20 })
+    .find(({ faults }) => faults.length === 4)!;
+  const faults = ["call-crashes", "process-crashes"] as const;
+  for (const [options, outcome] of [
+    [generated, "slept"],
+    [{ ...generated, faults }, "crashed"],
+    [{ ...SMALL, faults }, "crashed"],
+  ] as const) {
+    const report = await simulate(body, options).then(() => "", String);
+    assert.match(report, `SimulationError: ${outcome}`);
+    const printed = JSON.parse(report.split("To reproduce: ")[1]!) as typeof options;
+    assert.equal(printed.faults, options.faults);
+    assert.is(await simulate(body, printed).then(() => "", String), report);
+  }
+});
+
 test("null in place of the options is refused with the name of the function", async () => {
   for (const run of [simulate, simulateEachFault]) {
     const problem = await run(put, null as never).then(() => "", String);

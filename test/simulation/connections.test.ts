@@ -65,7 +65,7 @@ for (const [name, clientOf] of Object.entries(SHARED)) {
   });
 }
 
-test("a process closes a shared client for itself, and the first process for all", async () => {
+test("a process closes a client from outside for itself, and the first process for all", async () => {
   const { client, close } = early;
   await simulate(async ({ process, sleep }) => {
     const watching = process(() => reasonOf(client.watch({ prefix: "k" }).next()));
@@ -79,11 +79,46 @@ test("a process closes a shared client for itself, and the first process for all
   close();
 });
 
-test("the first process is warned if it uses the client of a process that can crash", async () => {
-  const warning = new Promise((resolve) => process.once("warning", resolve));
-  await simulate(async (sim) => (await sim.process(async ({ txn }) => txn))!.get("a"), SMALL);
-  assert.match(String(await warning), "no crash can interrupt those calls");
-});
+for (const [name, connect] of Object.entries(CONNECT)) {
+  test(`any process closes a client of ${name} for all, until the run ends`, async () => {
+    let kept: Awaited<ReturnType<typeof connect>> | undefined;
+    const body = async ({ process, sleep }: Simulation): Promise<unknown[]> => {
+      const { client, close } = (kept ??= await connect());
+      await client.put("a", "1");
+      const watch = (): Promise<string> => reasonOf(client.watch({ prefix: "k" }).next());
+      const get = (): Promise<string> => reasonOf(client.get("a"));
+      const watches = [watch(), process(watch)];
+      await sleep(200);
+      const closer = process(async (own) => Promise.all([close(), own.sleep(1000)]));
+      await sleep(500);
+      closer.kill();
+      return Promise.all([...watches, get(), process(get)]);
+    };
+    for (let run = 0; run < 2; run++) {
+      const { value } = await simulate(body, { ...SMALL, limitMs: 5000 });
+      assert.equal(value, ["cancelled", "cancelled", "cancelled", "cancelled"]);
+    }
+  });
+}
+
+for (const kind of ["txn", "raw"] as const) {
+  test(`a process crashes at the first process's calls of its ${kind}`, async () => {
+    const { coverage } = await simulateEachFault(
+      async (sim) => {
+        let handle!: () => Promise<unknown>;
+        const server = sim.process(({ [kind]: client }) => {
+          handle = () => client.put("order", "x").then(() => client.put("mail", "x"));
+          return new Promise(() => undefined);
+        });
+        await Promise.race([handle(), server]);
+        await sim.heal();
+        sim.sometimes(`${(await sim[kind].batchGet(["order", "mail"])).length} keys`);
+      },
+      { faults: ["call-crashes"] },
+    );
+    coverage.demand("0 keys", "1 keys", "2 keys");
+  });
+}
 
 for (const keyspace of [[], ["shop"]]) {
   test(`databases are separate, with ${keyspace.length} keyspaces`, async () => {

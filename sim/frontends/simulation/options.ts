@@ -20,6 +20,11 @@ export interface SimulationOptions {
    * because many at once mask each other.
    */
   readonly faults?: readonly AnyFaultName[] | "drawn" | undefined;
+  /**
+   * Set by `arbitraryScenario`. While `faults` equals this list, its `process-crashes` only says
+   * that processes crash at calls, and adds no timed crashes on one store.
+   */
+  readonly generatedFaults?: readonly AnyFaultName[] | undefined;
   /** The number of stores. If it is 1, a greater `replicas` raises it. Default: 3. */
   readonly stores?: number | undefined;
   /** Members of the placement driver: 1 or 3. Default: 3. */
@@ -64,6 +69,7 @@ export type CompleteOptions = {
 export const DEFAULTS: CompleteOptions = {
   seed: 1,
   faults: "drawn",
+  generatedFaults: [],
   stores: 3,
   members: 3,
   replicas: 3,
@@ -89,12 +95,11 @@ export function completed(options: SimulationOptions): CompleteOptions {
   };
 }
 
-/** Generated scenarios end with both names, for tests that ask whether a process may crash. */
+/** Generated scenarios list both kinds of crash, for tests that ask for `process-crashes`. */
 function withAimedCrashes(options: CompleteOptions): CompleteOptions["faults"] {
   const given = options.faults;
-  if (!Array.isArray(given) || given.slice(-2).join() !== "call-crashes,process-crashes")
-    return given;
-  const faults = (given as readonly AnyFaultName[]).slice(0, -1);
+  if (!Array.isArray(given) || String(given) !== String(options.generatedFaults)) return given;
+  const faults = (given as readonly AnyFaultName[]).filter((name) => name !== "process-crashes");
   return testsOnlyProgram({ ...options, faults }) ? faults : given;
 }
 
