@@ -34,7 +34,7 @@ function savedNames(bytes: Buffer): string[] {
   if (!text.startsWith("rutile schedule")) return namesOf((decode(bytes) as ScheduleFile).schedule);
   const faults = [...text.matchAll(/s {2}fault .* named "(.*)"/g)].map(([, name]) => name!);
   const operations = [...text.matchAll(/s {2}client(\d+) operation (\d+)/g)];
-  return [...faults, ...operations.map(([, id, number]) => `client ${id} ${number}`)].sort();
+  return [...faults, ...operations.map(([, id, number]) => `client${id} ${number}`)].sort();
 }
 
 /** The faults before the end, and the clients. A busy client may not reach its last operations. */
