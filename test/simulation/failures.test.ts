@@ -158,8 +158,13 @@ test("a failure is cut down to few faults, which do it again, and is drawn", asy
     assert.match(readFileSync(html, "utf8"), /^<!doctype html>/);
     const least = await (failure as SimulationError).shrink({ runs: 60 });
     assert.match(least.message, /^10 deposits made a balance of 1\d\n/);
-    const left = least.schedule.strikes.length;
-    assert.ok(left < 4 && left < schedule.strikes.length, `${left} of ${schedule.strikes.length}`);
+    const { strikes } = least.schedule;
+    assert.ok(strikes.length > 0 && strikes.length < schedule.strikes.length);
+    // Each remaining fault is needed: the run passes without it.
+    for (const needed of strikes) {
+      const others = { ...least.schedule, strikes: strikes.filter((one) => one !== needed) };
+      await simulate(deposits, { ...failure!.options, schedule: others });
+    }
     const told = /To reproduce: (.*)$/.exec(least.message)?.[1] ?? "";
     const again = await failureOf(deposits, JSON.parse(told) as SimulationOptions);
     assert.equal(again.story, least.story);
