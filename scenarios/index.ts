@@ -11,6 +11,7 @@ import { churn, churnTransactions } from "./churn.ts";
 import { clockTrouble } from "./clock-trouble.ts";
 import { COST_SCENARIOS } from "./cost.ts";
 import { crashStorm } from "./crash-storm.ts";
+import { damagedExports } from "./damaged-exports.ts";
 import { deposedLeaders } from "./deposed-leaders.ts";
 import { dividedOracle } from "./divided-oracle.ts";
 import { failover } from "./failover.ts";
@@ -157,6 +158,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...PROTOCOL_SCENARIOS,
   balancing,
   dataCentres,
+  damagedExports,
   sharedHosts,
   administration,
   approvedChanges,
