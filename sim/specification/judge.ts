@@ -146,7 +146,10 @@ class Judge {
     if (outcome === "failed") return undefined;
     const [floor, ceiling] = this.#window({ span });
     const high = outcome === "unknown" ? NEVER : ceiling;
+    // Another call may have written equal values earlier. If none has, they remain unexplained.
+    const earliest = outcome === "unknown" ? this.#floors[attempt.commitStart ?? 0]! : 0n;
     const written = this.#model.between(writes.keys(), startTs ?? floor, high).filter((version) => {
+      if (version.commitTs < earliest) return false;
       const { value, expires } = writes.get(version.key)!;
       const isThen = version.commitTs === (attempt.commitTs ?? version.commitTs);
       return isThen && version.value === value && version.expiresAtMs > 0 === expires;

@@ -51,4 +51,32 @@ test("expiry is judged by true time, whatever the timestamps say", () => {
   assert.match(readAt(1101) ?? "", "is still there");
 });
 
+test("an undetermined commit explains no version from before it began", () => {
+  const span = { start: 0, end: 0, startMs: 0, endMs: 0 };
+  const attempt = (fields: object): Entry =>
+    ({
+      type: "attempt",
+      what: "put",
+      options: {},
+      span,
+      reads: [],
+      startTs: 1n,
+      locks: new Map(),
+      conditions: new Map(),
+      writes: new Map([["k", { value: "v", expires: false }]]),
+      ...fields,
+    }) as unknown as Entry;
+  const verdict = (outcome: string, ...earlier: Entry[]): string => {
+    const history = new History();
+    for (const entry of earlier) history.add(entry);
+    history.add({ type: "timestamp", what: "timestamp", ts: 9n, span });
+    history.add(attempt({ outcome, commitStart: history.entries.length }));
+    const version = { key: "k", value: "v", expiresAtMs: 0, commitTs: 5n };
+    return judge(history, [version], true) ?? "accepted";
+  };
+  assert.is(verdict("unknown", attempt({ outcome: "committed", commitTs: 5n })), "accepted");
+  assert.match(verdict("unknown"), "no call that may have committed wrote it");
+  assert.match(verdict("committed"), "before the commit began");
+});
+
 test.run();
