@@ -32,6 +32,7 @@ import {
   readSectionsOf,
   sealedSize,
 } from "./open-table.ts";
+import type { RebuiltIndexes } from "./rebuilt-index.ts";
 import type { Flaw } from "./open-table.ts";
 import { Spares, roomOf } from "./spares.ts";
 import { type ReadAhead, ReadAheads, StreamedBlocks } from "./stream.ts";
@@ -68,7 +69,7 @@ export class TableCache {
   /** Block cache hits and misses. */
   hits = 0;
   misses = 0;
-  skipsBadFilters = false;
+  rebuilt: RebuiltIndexes | undefined = undefined;
   /** The disk under the cache. Also used for uncached reads of whole files. */
   readonly disk: DiskReader;
   /** The same, for readers that must not block. */
@@ -247,7 +248,7 @@ export class TableCache {
     const known = this.tables.get(meta.number);
     if (known !== undefined) return known.touch();
     this.reads.expect(tableFile(meta.number), Math.max(0, meta.size - TAIL_BYTES), meta.size);
-    const sections = readSectionsOf(this.disk, meta, this.skipsBadFilters);
+    const sections = (this.rebuilt?.sections ?? readSectionsOf)(this.disk, meta);
     if (!sections.ok) {
       this.isPending = sections.flaw === PENDING;
       if (!this.isPending) this.note(damageOf(meta, sections.flaw));
@@ -265,7 +266,7 @@ export class TableCache {
     const known = table.directory === undefined ? table : table.partitions[ordinal];
     if (known !== undefined) return known.touch();
     const room = this.spares.take(partitionSize(table, ordinal));
-    const read = readPartition(this.disk, table, ordinal, room);
+    const read = (this.rebuilt?.partition ?? readPartition)(this.disk, table, ordinal, room);
     this.spares.give(room);
     if (!read.ok) {
       this.noteFlaw(table, ordinal, read.flaw);

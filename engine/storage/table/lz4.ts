@@ -143,6 +143,26 @@ export function lz4Decompress(
   return false;
 }
 
+/** The end of the LZ4 block at `start` that decompresses to `size` bytes. It checks no copy. */
+export function lz4End(source: Uint8Array, start: number, size: number): number | undefined {
+  let at = start;
+  const extended = (count: number): number => {
+    let sum = count;
+    for (let more = 255; count === 15 && more === 255;) sum += more = source[at++] ?? 0;
+    return sum;
+  };
+  for (let out = 0; at < source.length && out < size;) {
+    const token = source[at++]!;
+    const literals = extended(token >>> 4);
+    at += literals;
+    out += literals;
+    if (out === size) return at;
+    at += 2;
+    out += extended(token & 15) + MIN_MATCH;
+  }
+  return undefined;
+}
+
 /** Copies `length` bytes, and up to three more. */
 function copyWords(
   source: DataView,

@@ -143,12 +143,11 @@ interface Section {
   readonly size: number;
 }
 
-/** Reads all but the data blocks of a file of `fileSize` bytes. A filter holds no data. */
+/** Reads all but the data blocks of a file of `fileSize` bytes. */
 export function readSections(
   disk: TableReader,
   number: number,
   fileSize: number,
-  skipsBadFilter: boolean = false,
 ): Checked<TableSections> {
   const footerAt = fileSize - FOOTER_BYTES;
   if (footerAt < 0) return flawed(0, `a file of ${fileSize} bytes is too short for a table`);
@@ -166,10 +165,9 @@ export function readSections(
   const indexAt = filterAt + filterSize;
   const propertiesAt = indexAt + indexSize;
   // All three are read before any is checked, so that an attempt requests them at once.
-  let filter = filterSize === 0 ? NO_FILTER : readSection(disk, file, filterAt, filterSize, seed);
+  const filter = filterSize === 0 ? NO_FILTER : readSection(disk, file, filterAt, filterSize, seed);
   const indexSection = readSection(disk, file, indexAt, indexSize, seed);
   const propertiesSection = readSection(disk, file, propertiesAt, propertiesSize, seed);
-  if (!filter.ok && skipsBadFilter && partitionsSize === 0) filter = NO_FILTER;
   if (!filter.ok) return filter;
   const { bytes, size } = filter.value;
   const hasFilter = filter !== NO_FILTER && partitionsSize === 0;
@@ -199,12 +197,8 @@ export function readSections(
 }
 
 /** As `readSections`, and checks that the table's properties match `meta`. */
-export function readSectionsOf(
-  disk: TableReader,
-  meta: TableMeta,
-  skipsBadFilter: boolean = false,
-): Checked<TableSections> {
-  const sections = readSections(disk, meta.number, meta.size, skipsBadFilter);
+export function readSectionsOf(disk: TableReader, meta: TableMeta): Checked<TableSections> {
+  const sections = readSections(disk, meta.number, meta.size);
   if (!sections.ok || matchesMeta(sections.value.properties, meta)) return sections;
   return flawed(meta.size - FOOTER_BYTES, "the table's properties do not match the manifest");
 }

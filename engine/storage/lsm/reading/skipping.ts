@@ -6,6 +6,7 @@ import { fail } from "../../../base/assert.ts";
 import type { Key } from "../../../base/bytes.ts";
 import type { DiskReader } from "../../disk.ts";
 import { TableCache } from "../../table/cache.ts";
+import { rebuiltIndexes } from "../../table/rebuilt-index.ts";
 import type { Entry, EntryCursor, TableDamage, TableMeta } from "../../table/types.ts";
 import type { KvView } from "../../view.ts";
 import type { Stack } from "../types.ts";
@@ -21,7 +22,7 @@ export function skippingView(
   onDamage: (damage: TableDamage) => void = () => undefined,
 ): KvView {
   const cache = new TableCache(disk, CACHE_BYTES);
-  cache.skipsBadFilters = true;
+  cache.rebuilt = rebuiltIndexes();
   const reported = <T>(result: T): T => {
     for (const damage of cache.takeDamage()) onDamage(damage);
     return result;
