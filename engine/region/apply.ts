@@ -218,7 +218,7 @@ function readSwapped(turn: Turn, replica: Replica, entry: RawEntry): ReadResult<
   const { data } = turn;
   const find = (view: ReadView, one: RawCommand): TableEntry | undefined =>
     isSwap(one) ? data.findBelow(view, one.cf, one.key) : undefined;
-  if (!turn.replaying && !isDetached(replica))
+  if (!turn.defersSwaps && !isDetached(replica))
     return tryRead(turn, "apply", regionId(replica), (view) => commands.map((c) => find(view, c)));
   // These continue past corruption, so the other commands need their true values.
   const reads = commands.map((one) => tryRead(turn, "blocking", 0, (view) => find(view, one)));

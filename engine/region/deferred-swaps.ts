@@ -1,6 +1,6 @@
 /**
- * Compare-and-swaps that a start could not replay, because the value of their key was unreadable.
- * Replay cannot stop there: a later entry may split the region, and the new one has its log here.
+ * Compare-and-swaps whose key was unreadable when a replica had to apply later entries: at a start,
+ * or before a pending split. The new regions of a split depend on this store's copy.
  * So the swap waits until its key is readable or overwritten, and its replica is quarantined
  * meanwhile. Each flush records the swaps that its data lacks.
  */

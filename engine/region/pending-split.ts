@@ -4,11 +4,12 @@
  * replaced until it has applied the split, or knows that no region needs it
  * (`store/replicas/pending-splits.ts`).
  */
+import { allows } from "../base/features.ts";
 import { type LogIndex, nextIndex, type Term } from "../base/ids.ts";
 import { LogPosition, type Region } from "../protocol/gen/metapb.ts";
 import { entryAt, slice, termAt } from "../raft/log.ts";
 import { type SplitEntry, tupleEntryIn } from "./command.ts";
-import { containsKey, epochOf, peerById, peerIdOf } from "./descriptor.ts";
+import { epochOf, peerById, peerIdOf } from "./descriptor.ts";
 import type { Replica } from "./replica.ts";
 import type { Turn } from "./turn.ts";
 import { needsNoTable } from "./damage.ts";
@@ -23,15 +24,14 @@ export interface PendingSplit {
 export const MAX_SPLIT_TERMS = 16;
 
 /**
- * The first such split. A removed replica has none. A quarantined one has it only if it can get
- * there without reading a table (`store/disk/damage.ts`).
+ * The first such split. A removed or incomplete replica has none. Below feature level 9 no swap can
+ * be deferred, so a quarantined replica has it only if it can get there without reading a table.
  */
 export function pendingSplit(
-  { wire, deferredSwaps = [] }: Pick<Turn, "wire"> & Partial<Pick<Turn, "deferredSwaps">>,
+  { wire, level }: Pick<Turn, "wire" | "level">,
   { raft, region, peer, applied, damaged, dismissedSplit }: Replica,
 ): PendingSplit | undefined {
   if (damaged !== undefined && damaged.cause === undefined) return undefined;
-  if (deferredSwaps.some(({ swap }) => containsKey(region, swap.key))) return undefined;
   if (peerById(region, peerIdOf(peer)) === undefined) return undefined;
   const { log, commit } = raft;
   const isCurrent = dismissedSplit && termAt(log, dismissedSplit.index) === dismissedSplit.term;
@@ -43,6 +43,7 @@ export function pendingSplit(
     if (entry?.type !== "split" || entry.version < epochOf(region).version) continue;
     const isReachable =
       damaged === undefined ||
+      allows(level, "unreadable_tables") ||
       slice(log, nextIndex(applied), index).every((one) => needsNoTable(one, wire));
     return isReachable ? { index, term, entry } : undefined;
   }

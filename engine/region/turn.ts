@@ -62,6 +62,8 @@ export interface Turn {
   emptyRanges: EmptyRanges;
   /** In the order of their entries (`deferred-swaps.ts`). */
   deferredSwaps: readonly DeferredSwap[];
+  /** A swap whose key is unreadable is deferred, instead of stopping its replica. */
+  defersSwaps: boolean;
   /** Read them with `tryRead`. */
   readonly tables: Pick<TableCache, "usedBytes"> & {
     readonly disk: Pick<DiskReader, "free" | "capacity" | "xxh32">;

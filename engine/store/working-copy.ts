@@ -111,6 +111,7 @@ export function openTurn(
     readPool: state.readPool,
     emptyRanges: state.emptyRanges,
     deferredSwaps: state.deferredSwaps,
+    defersSwaps: replaying,
     imports: state.imports,
     feeds: state.feeds,
     feedEventCount: 0,

@@ -160,9 +160,12 @@ export function checkDamage(world: World, machine: StoreMachine, replica: Replic
       ? wasDamagedSince(world, machine.id, region, Infinity)
       : machine.disk.harmed.has(file);
   if (isInjected) {
-    // A passing read fault counts too: the store cannot know that it will pass, and takes a
-    // snapshot.
-    damagedReplicas(world).push({ store: machine.id, region, repairedAt: Infinity });
+    const level = Math.min(
+      machine.state!.storage.log.level,
+      levelsBefore(world).get(machine) ?? Infinity,
+    );
+    const isComplete = damaged.cause !== undefined && allows(level, "unreadable_tables");
+    damagedReplicas(world).push({ store: machine.id, region, isComplete, repairedAt: Infinity });
     return passed(world, "tables");
   }
   violated(

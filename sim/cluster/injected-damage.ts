@@ -16,6 +16,8 @@ import type { World } from "../kernel/world.ts";
 export interface DamagedReplica {
   readonly store: number;
   readonly region: Region;
+  /** It has applied all its entries, and must keep as much as a replica in service. */
+  readonly isComplete?: boolean;
   readonly missingTables?: IngestionId;
   /** The number of the event in which its repair became durable. */
   repairedAt: number;
@@ -23,7 +25,7 @@ export interface DamagedReplica {
 
 export const damagedReplicas: PerRun<DamagedReplica[]> = perRun(() => []);
 
-/** Whether injected damage has kept a part of `region` out of service at `event` or later. */
+/** Whether injected damage may have left a part of `region` incomplete at `event` or later. */
 export const wasDamagedSince = (
   world: World,
   store: number,
@@ -31,7 +33,11 @@ export const wasDamagedSince = (
   event: number,
 ): boolean =>
   damagedReplicas(world).some(
-    (one) => one.store === store && one.repairedAt >= event && overlaps(one.region, region),
+    (one) =>
+      one.store === store &&
+      one.isComplete !== true &&
+      one.repairedAt >= event &&
+      overlaps(one.region, region),
   );
 
 /** The regions that an ordered unsafe recovery replaces. Their last commits may be lost. */

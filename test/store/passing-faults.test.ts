@@ -119,6 +119,8 @@ test("a quarantined replica applies a logged split before a snapshot can erase i
     (blocksAll || ("region" in message && message.region !== parent));
   const rotten = rot(follower, keyOf(10));
   meetDamage(cluster, follower);
+  swap(cluster, keyOf(0), valueOf(0), "swapped");
+  swap(cluster, keyOf(30), "another value", "never");
   split(cluster, 20, 45);
   blocksAll = false;
   cluster.run(15_000);
@@ -126,7 +128,8 @@ test("a quarantined replica applies a logged split before a snapshot can erase i
   assert.is(get(cluster, follower, keyOf(30)), valueOf(30));
   heal(follower, rotten);
   cluster.run(3000);
-  assertServes(cluster, follower);
+  assert.is(get(cluster, follower, keyOf(0)), "swapped");
+  assertServes(cluster, follower, 1);
 });
 
 /** Restarts with the edit by which earlier releases quarantined the first region, and `later`. */
@@ -183,7 +186,7 @@ test("a start refuses a wrong read of the log or manifest, and the absence of su
   const opens = (reader: DiskReader): boolean =>
     open(reader, leader.config.storage, cluster.wire).ok;
   assert.ok(opens(leader.disk));
-  const framed = leader.disk.list().filter((file) => !file.startsWith("table"));
+  const framed = leader.disk.list().filter((file) => /^(log|manifest)/.test(file));
   for (const file of framed) {
     const affects = (one: string): boolean => one === file;
     assert.not(opens(under(leader, { kind: "absent_file", affects })), file);

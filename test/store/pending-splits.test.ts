@@ -37,7 +37,7 @@ class Stores extends MergeCluster {
   }
 
   hasPendingSplit(node: Node): boolean {
-    return pendingSplit(this, this.replicaAt(node, "l")) !== undefined;
+    return pendingSplit({ wire: this.wire, level: 9 }, this.replicaAt(node, "l")) !== undefined;
   }
 
   truncateParentLog(): void {

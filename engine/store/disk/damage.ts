@@ -4,6 +4,7 @@
  * unreadable is ever dropped, and every read verifies what it uses.
  */
 import { assert } from "../../base/assert.ts";
+import { keyAfter } from "../../base/bytes.ts";
 import { allows } from "../../base/features.ts";
 import * as idMap from "../../base/id-map.ts";
 import { concerned } from "../../region/damage.ts";
@@ -73,9 +74,29 @@ function applyPendingSplits(turn: DiskTurn): void {
     const { commit, restoring } = replica.raft;
     if (restoring !== undefined || commit <= replica.applied) continue;
     if (pendingSplit(turn, replica) === undefined) continue;
+    turn.defersSwaps = allows(turn.level, "unreadable_tables");
     drive(turn, withReplica(replica, { damaged: undefined }), { type: "data_recovered" });
+    turn.defersSwaps = false;
     turn.damage.push(cause);
+    // A swap that stays deferred reports its damage again, for the region that now has its key.
+    applyDeferred(turn, keyRangeOf(replica.region));
+    quarantineLostSwaps(turn);
     quarantineDamaged(turn);
+  }
+}
+
+/** Below feature level 9 a flush cannot record a deferred swap. */
+export function quarantineLostSwaps(turn: DiskTurn): void {
+  const detail = "a compare-and-swap in the log could not read its key";
+  for (const { swap, isLost } of turn.deferredSwaps) {
+    if (isLost !== true && allows(turn.level, "unreadable_tables")) continue;
+    for (const replica of turn.replicas.overlapping(swap.key, keyAfter(swap.key))) {
+      if (replica.damaged !== undefined && replica.damaged.cause === undefined) continue;
+      const { file, offset } = turn.damage.at(-1)!;
+      drive(turn, quarantine(turn, replica, { file, offset, detail }), {
+        type: "request_snapshot",
+      });
+    }
   }
 }
 

@@ -4,8 +4,6 @@
  * released if its files prove that it lacks nothing.
  */
 import { idKey } from "../../base/big-endian.ts";
-import { keyAfter } from "../../base/bytes.ts";
-import { allows } from "../../base/features.ts";
 import type { LogIndex, RegionId } from "../../base/ids.ts";
 import { intersecting, keyRangeOf } from "../../base/range-set.ts";
 import { EVERYWHERE } from "../../base/range.ts";
@@ -15,10 +13,10 @@ import { exposed, findDamage, needsNoTable } from "../../region/damage.ts";
 import { applyDeferred } from "../../region/deferred-swaps.ts";
 import { epochOf } from "../../region/descriptor.ts";
 import { drive } from "../../region/drive.ts";
-import { quarantine, quarantinedBefore } from "../../region/quarantine.ts";
+import { quarantinedBefore } from "../../region/quarantine.ts";
 import { findTable, tablesMeeting } from "../../storage/lsm/damage.ts";
 import type { Recovered } from "../../storage/types.ts";
-import { quarantineDamaged } from "./damage.ts";
+import { quarantineDamaged, quarantineLostSwaps } from "./damage.ts";
 import { stepDisk } from "./io.ts";
 import type { DiskTurn } from "./turn.ts";
 import { unite } from "../../storage/lsm/range-tombstones.ts";
@@ -99,19 +97,4 @@ function replayedSources(
     const target = turn.replicas.tombstone(region.id as RegionId)?.mergedInto;
     return target !== undefined && (target === id || region.id === id) ? [region] : [];
   });
-}
-
-/** Below feature level 9 a flush cannot record a deferred swap. */
-function quarantineLostSwaps(turn: DiskTurn): void {
-  const detail = "a compare-and-swap in the log could not read its key";
-  for (const { swap, isLost } of turn.deferredSwaps) {
-    if (isLost !== true && allows(turn.level, "unreadable_tables")) continue;
-    const { file, offset } = turn.damage.at(-1)!;
-    for (const replica of turn.replicas.overlapping(swap.key, keyAfter(swap.key))) {
-      if (replica.damaged !== undefined) continue;
-      drive(turn, quarantine(turn, replica, { file, offset, detail }), {
-        type: "request_snapshot",
-      });
-    }
-  }
 }
