@@ -64,6 +64,8 @@ function appliedProblem(step: StoreStep, before: Replica, after: Replica): Probl
   ) {
     return `replaces its log before the split or merge at entry ${before.splitAt} is flushed`;
   }
+  if (after.splitAt < before.splitAt && before.splitAt > flushedIndex(step.after, region.id))
+    return `takes the split or merge at entry ${before.splitAt} for flushed before the manifest holds it`;
   const decided = after.pending.find(({ index, term }) => index <= applied || term < appliedTerm);
   if (decided !== undefined)
     return `keeps proposal ${decided.index} waiting, which entry ${applied} has decided`;

@@ -1,4 +1,6 @@
 /** States in which only a bare quorum has some data, so that no copy of it may be given up. */
+import { isJoint } from "../../../engine/raft/configuration.ts";
+import { configuration } from "../../../engine/raft/query.ts";
 import { below, pick, shuffled } from "../../base/random.ts";
 import { regionAt } from "../raft/placement.ts";
 import type { Node } from "../raft/stores.ts";
@@ -72,6 +74,28 @@ export const loggedSplit: Generator = (outer) => {
   if (below(random, 3) === 0) restart(run);
   isBack = true;
   return cluster.runUntil((isIdle) => isIdle && isSplit(logging), 2 * ELECTION_US);
+};
+
+/** During a joint change, the followers of only the old or only the new voters get its entries. */
+export const dividedChange: Generator = (run) => {
+  const { cluster, range, random } = run;
+  const voters = threeVoters(run);
+  if (voters === undefined) return false;
+  const [leader, staying] = voters;
+  const joining = cluster.nodes.find((node) => !voters.includes(node));
+  const isChanging = (): boolean => {
+    const replica = range.replicaOn(leader);
+    return replica !== undefined && isJoint(configuration(replica.raft));
+  };
+  const wanted = joining === undefined ? [leader] : [leader, staying, joining];
+  if (!changeVoters(run, (node) => wanted.includes(node))) return false;
+  for (const node of pick(random, [voters, wanted]))
+    if (node !== leader) drop(run, node, isChanging);
+  if (!cluster.runUntil(isChanging, JOB_US)) return false;
+  run.node = leader;
+  startClient(run, "raw write");
+  cluster.runUntil(() => false, 0);
+  return true;
 };
 
 /** One follower gets only the tables of an ingestion, and the other only its entry. */

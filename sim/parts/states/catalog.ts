@@ -4,7 +4,7 @@ import { isJoint } from "../../../engine/raft/configuration.ts";
 import { configuration } from "../../../engine/raft/query.ts";
 import { isInitialized } from "../../../engine/region/descriptor.ts";
 import { pick } from "../../base/random.ts";
-import { dividedIngestion, loggedIngestion, loggedSplit } from "./bare-quorums.ts";
+import { dividedChange, dividedIngestion, loggedIngestion, loggedSplit } from "./bare-quorums.ts";
 import {
   addPeer,
   anyWork,
@@ -72,6 +72,8 @@ export const GENERATORS: Readonly<Record<string, Generator>> = {
     LOG,
     /vote/,
   ]),
+  "split during a flush": (run) =>
+    stopBefore(clients("large write"), FLUSH)(run) && split(run) && awaitOperators(run),
   "missed split": missed(split),
   "logged split": loggedSplit,
   "truncated log": missed(truncateLog),
@@ -98,6 +100,7 @@ export const GENERATORS: Readonly<Record<string, Generator>> = {
     APPENDS,
     LOG,
   ]),
+  "divided change": dividedChange,
   "uncommitted change": stopAt(move, ({ raft }) => raft.history.at(-1)!.index > raft.commit, [
     APPENDS,
     LOG,

@@ -41,6 +41,7 @@ const WEIGHTS: Readonly<Record<string, number>> = {
   "interrupted work": 4,
   "logged split": 4,
   "divided ingestion": 7,
+  "divided change": 3,
   "logged ingestion": 3,
   "unreported peer": 2,
 };
