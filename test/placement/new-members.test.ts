@@ -185,6 +185,38 @@ test("from level 9, all catalogs record the URLs of members that move, whichever
   }
 });
 
+test("after any moves and restarts, each catalog has each member's last URLs", async () => {
+  const anyRestart = fc.record({
+    id: fc.constantFrom(1, 2),
+    host: fc.constantFrom("a", "b", "c"),
+    thenMs: fc.constantFrom(0, 100, 1500, 4000),
+  });
+  const property = fc.asyncProperty(fc.array(anyRestart, { maxLength: 6 }), async (restarts) => {
+    const site = new Site();
+    const { cluster } = site;
+    await site.join();
+    const members = [...membersOf(cluster.stateOf(1))];
+    for (const { id, host, thenMs } of restarts) {
+      const url = `http://${host}-${id}`;
+      const moved = { ...members[id - 1]!, peerUrls: [`${url}:1`], clientUrls: [`${url}:2`] };
+      members[id - 1] = moved;
+      cluster.settings.set(id, { members: [moved], joins: id === 2 });
+      cluster.crash(id);
+      cluster.start(id);
+      cluster.run(thenMs);
+    }
+    cluster.run(10_000);
+    for (const id of [1, 2]) {
+      const recorded = cluster.stateOf(id).catalog.peers.map(({ address }) => address?.peerUrls);
+      assert.equal(
+        recorded,
+        members.map(({ peerUrls }) => peerUrls),
+      );
+    }
+  });
+  await fc.assert(property, { numRuns: 15 });
+});
+
 test("another directory cannot move a member", async () => {
   const site = new Site();
   const { cluster } = site;

@@ -10,13 +10,16 @@ import { watchReadWork } from "../../sim/checkers/read-work.ts";
 import { checkInputIsHandled } from "../../sim/checkers/resources/ignored-input.ts";
 import { inventoryOf } from "../../sim/checkers/resources/inventory.ts";
 import { checkLogRetention } from "../../sim/checkers/resources/sizes.ts";
+import { noteDetached, replacedRangesOf, survivingKeysOf } from "../../sim/checkers/survivors.ts";
 import { faultyReader, type ReadFault } from "../../sim/disk/read-fault.ts";
 import { STORE_STEPPED } from "../../sim/kernel/events.ts";
+import { refuseToStart } from "../../sim/kernel/machines/process.ts";
 import { emit } from "../../sim/kernel/run-state.ts";
 import type { World } from "../../sim/kernel/world.ts";
 import { mayFollowClose } from "../../sim/parts/client/injection.ts";
 import { SimulatedCluster } from "../client/simulated.ts";
 import { suite } from "../harness.ts";
+import { filled, keyOf } from "../store/damage-kit.ts";
 import { violation } from "./running.ts";
 
 const test = suite("sim/checkers: limits of exemptions");
@@ -101,6 +104,37 @@ test("an orphan file is excused only if a fault has left that file out of a list
   assert.equal(orphansAfter("absent_file", true), ["the orphan file b"]);
   assert.equal(orphansAfter("absent_file", false), both);
   assert.equal(orphansAfter("read_error", true), both);
+});
+
+test("a failed start is excused only while reads are faulty", async () => {
+  const simulated = new SimulatedCluster("starts", 1);
+  await simulated.run(async (txn) => assert.is(await txn.get("k"), undefined));
+  const { world } = simulated;
+  const store = world.stores[0]!;
+  const problem = { reason: "corrupt", file: "log", offset: 0, detail: "damaged" };
+  store.disk.readFault = {
+    kind: "read_error",
+    affects: () => true,
+    period: 1,
+    reads: 0,
+    onHit() {},
+  };
+  refuseToStart(world, store, problem);
+  assert.is(violation(world), "none");
+  store.disk.readFault = undefined;
+  refuseToStart(world, store, problem);
+  assert.match(violation(world), "cannot open its data");
+});
+
+test("unsafe recovery must keep a survivor's keys outside the injected damage", () => {
+  const { leader, cluster } = filled(1);
+  const replica = cluster.replicaAt(leader, "");
+  verdict((world) => {
+    const machine = leader as never;
+    replacedRangesOf(world).set(machine, { start: Key(keyOf(1)), end: Key(keyOf(99)) });
+    noteDetached(world, machine, replica, replica);
+    assert.equal([...survivingKeysOf(world)], [keyOf(0), keyOf(99)]);
+  });
 });
 
 test("after a close only a backup or a restore may read, and only without keys", () => {

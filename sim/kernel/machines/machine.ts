@@ -39,6 +39,7 @@ export function start(world: World, machine: Machine): void {
   machine.turnDue = false;
   machine.busyUntilUs = world.timeUs;
   guarded(world, machine, () => {
+    machine.disk.hidden.clear();
     const keys = machine.disk instanceof EncryptedDisk ? machine.disk.unlock() : "ok";
     if (keys === "retry") stopped(world, machine, "it cannot write its key dictionary");
     else if (keys !== "ok") {
