@@ -113,7 +113,9 @@ const FEATURES = {
   required_tables: 9,
   /** The manifest lists unreadable tables, and unsafe recovery keeps what is still readable. */
   unreadable_tables: 9,
-  /** One event answers such a request for all idle subscriptions of the watch. */
+  /** An empty file records how far the log and the manifest must reach. */
+  marker_file: 9,
+  /** One event answers a request for a round for all idle subscriptions of the watch. */
   resolve_all: 9,
 } as const;
 

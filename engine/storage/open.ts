@@ -28,6 +28,7 @@ import { replayManifest } from "./lsm/manifest/manifest.ts";
 import type { ManifestReplay } from "./lsm/manifest/manifest.ts";
 import { recoveredTree } from "./lsm/recovery.ts";
 import { allTables } from "./lsm/version.ts";
+import { type Marker, markerFile, markersIn } from "./marker.ts";
 import { initial, stackOf } from "./state.ts";
 import type { StorageState } from "./state.ts";
 import { tableFile, tableNumber } from "./table/file.ts";
@@ -66,7 +67,8 @@ export function open(
   const log = replayLog(reader, files.segments, wire);
   if (!log.ok) return log;
   const { replay } = log;
-  const mismatch = checkManifest(replay, manifest);
+  const marker = files.markers.at(-1);
+  const mismatch = checkManifest(replay, manifest) ?? checkMarker(marker, replay, number);
   if (mismatch !== undefined) return mismatch;
   const facts = manifest?.facts ?? noFacts();
   const applied: AppliedIndex = (region) =>
@@ -93,7 +95,7 @@ export function open(
   const settled: StorageState = {
     ...initial(config, wire),
     identity: replay.identity,
-    log: logOf(replay),
+    log: { ...logOf(replay), marker },
     tree: recoveredTree(facts, manifest?.manifest, config.lsm, {
       numbers: [...named.keys(), ...files.tables],
       damaged: damage.filter((one) => !isCovered(facts.version, one)),
@@ -151,6 +153,7 @@ interface Files {
   readonly manifests: readonly number[];
   readonly tables: readonly number[];
   readonly checkpoints: readonly FileName[];
+  readonly markers: readonly Marker[];
   /** Manifests that were never finished. */
   readonly drafts: readonly FileName[];
 }
@@ -172,7 +175,7 @@ function filesOf(listed: readonly FileName[]): Files {
     if (isCheckpoint(file)) checkpoints.push(file);
     if (fileNumber("manifest", finalName(file) ?? "") !== undefined) drafts.push(file);
   }
-  return { segments, manifests, tables, checkpoints, drafts };
+  return { segments, manifests, tables, checkpoints, drafts, markers: markersIn(listed) };
 }
 
 /** All tables that the manifest or a `restore` record refers to, by number. */
@@ -243,6 +246,20 @@ function checkManifest(replay: Replay, read: ManifestReplay | undefined): Damage
   return corrupt(...endOf(replay), detail);
 }
 
+function checkMarker(
+  marker: Marker | undefined,
+  replay: Replay,
+  manifest: number = 0,
+): Damage | undefined {
+  if (marker === undefined) return undefined;
+  const file = markerFile(marker);
+  if (manifest < marker.manifest)
+    return corrupt(manifestFile(marker.manifest), 0, `the manifest that ${file} names is missing`);
+  if (marker.batch <= replay.sequence) return undefined;
+  const detail = `the log ends with batch ${replay.sequence}, and ${file} needs batch ${marker.batch}`;
+  return corrupt(...endOf(replay), detail);
+}
+
 /** The last segment and its size: the location reported for a log that is too short. */
 function endOf(replay: Replay): [FileName, number] {
   const last = replay.segments[replay.segments.length - 1];
@@ -309,6 +326,7 @@ function repairs(
   // A killed process may not have synced the name of the manifest that makes other files obsolete.
   if (files.manifests.length > 1) operations.push({ type: "sync_directory" });
   for (const file of files.drafts) remove(file);
+  for (const marker of files.markers.slice(0, -1)) remove(markerFile(marker));
   for (const number of files.manifests.slice(0, -1)) remove(manifestFile(number));
   for (const number of files.tables) if (!named.has(number)) remove(tableFile(number));
   for (const number of files.segments)

@@ -19,11 +19,9 @@ import { enterTreeInput } from "./lsm/inputs.ts";
 import { failTreeWrite, finishTreeWrite } from "./lsm/lane.ts";
 import { isIdle } from "./lsm/state.ts";
 import { beginTreeWork } from "./lsm/work.ts";
-import { withLog, withTree } from "./state.ts";
+import { withLog } from "./state.ts";
 import type { StorageState } from "./state.ts";
 import type { StorageEffect, StorageInput } from "./types.ts";
-import { allows } from "../base/features.ts";
-import { durableSequence } from "./log/state.ts";
 
 export interface Step {
   readonly state: StorageState;
@@ -69,16 +67,7 @@ function onWritten(state: StorageState, ticket: Ticket, effects: StorageEffect[]
   if (tree.writing?.ticket === ticket) return finishTreeWrite(state, effects);
   assert(log.writing?.ticket === ticket, "only a write under way can be done");
   const next = withLog(state, finishLog(log, effects));
-  if (log.writing.type === "repairs") return { ...next, opened: true };
-  const beginsSegment = log.writing.type === "records" && log.writing.behind === undefined;
-  return beginsSegment ? withSegmentRecorded(next) : next;
-}
-
-/** The log cannot show that its last segment is absent, so the manifest names a batch of it. */
-function withSegmentRecorded(state: StorageState): StorageState {
-  const { log, tree } = state;
-  if (tree.manifest === undefined || !allows(log.level, "unreadable_tables")) return state;
-  return withTree(state, { ...tree, neededBatch: durableSequence(log) });
+  return log.writing.type === "repairs" ? { ...next, opened: true } : next;
 }
 
 function onWriteFailed(

@@ -45,9 +45,11 @@ export async function* salvageDatabase(
       if (effect.type === "log" && effect.message === TAIL_CUT)
         warn(`${join(path, String(effect.fields["file"]))}: ${TAIL_CUT}`);
     }
-    // A clean stop writes one more batch, which would have begun another segment.
-    const last = state.storage.log.segments.at(-1)!;
-    if (last.size >= config.storage.segmentBytes)
+    // Only a marker shows that a segment is missing. A clean stop writes one more batch, which
+    // would have begun another segment.
+    const { marker, segments } = state.storage.log;
+    const last = segments.at(-1)!;
+    if (marker === undefined && last.size >= config.storage.segmentBytes)
       warn(
         `${join(path, last.file)} is full. If a later log file is missing, values may be outdated`,
       );

@@ -44,6 +44,8 @@ export class EncryptedDisk extends SimulatedDisk {
   #writes = 0;
   /** Whether some starts have another method, or none. */
   changesMethod = false;
+  /** Whether some starts have a new master key. Such a start needs space for the dictionary. */
+  changesMasterKey = true;
   #wasPlain = false;
   /** Left by a process without encryption. Recovery may write a part of one again. */
   #plainFiles: ReadonlySet<FileName> = new Set();
@@ -80,7 +82,7 @@ export class EncryptedDisk extends SimulatedDisk {
     if (isLocked && open({ ...other, previousMasterKey: undefined }).ok) {
       return { problem: "a wrong master key is accepted" };
     }
-    if (this.#config.previousMasterKey === undefined && random() < 0.3) {
+    if (this.changesMasterKey && this.#config.previousMasterKey === undefined && random() < 0.3) {
       this.#config = { ...other, previousMasterKey: this.#config.masterKey };
     }
     if (this.changesMethod && random() < 0.4) this.#changeMethod();

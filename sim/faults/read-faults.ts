@@ -4,6 +4,8 @@
  */
 import type { FileName } from "../../engine/storage/disk.ts";
 import { fileNumber } from "../../engine/storage/files.ts";
+import { decodeHeader, HEADER_BYTES } from "../../engine/storage/frame.ts";
+import { isMarkerFile, markersIn } from "../../engine/storage/marker.ts";
 import { tableNumber } from "../../engine/storage/table/file.ts";
 import { chance, pick } from "../base/random.ts";
 import { FAULTS_ENDED } from "../cluster/phases.ts";
@@ -20,7 +22,7 @@ export interface BadReads {
   readonly kind: ReadFault["kind"];
   readonly machines: readonly string[];
   /** `all files` includes the log, the manifest and PD's catalog, which only a start reads. */
-  readonly files: "all files" | "all tables" | "some tables";
+  readonly files: "all files" | "newest files" | "all tables" | "some tables";
   readonly period: number;
   readonly restarts: boolean;
 }
@@ -40,15 +42,15 @@ export const BAD_READS: TimedFault<{ readonly type: "bad_reads" }, BadReads> = {
     },
   },
   draw({ servers, stores }, random) {
-    const files = pick(random, ["all files", "all tables", "some tables"] as const);
-    const among: readonly Machine[] = files === "all files" ? servers : stores;
+    const files = pick(random, ["all files", "newest files", "all tables", "some tables"] as const);
+    const among: readonly Machine[] = files.endsWith("files") ? servers : stores;
     return {
       type: "bad_reads",
       kind: pick(random, READ_FAULTS),
       machines: (chance(random, 500_000) ? among : [pick(random, among)]).map(({ name }) => name),
       files,
       period: pick(random, [1, 1, 2, 3, 7]),
-      restarts: files === "all files" || chance(random, 250_000),
+      restarts: files.endsWith("files") || chance(random, 250_000),
     };
   },
   inject(world, event) {
@@ -71,10 +73,15 @@ export const BAD_READS: TimedFault<{ readonly type: "bad_reads" }, BadReads> = {
 /** Returns what ends the fault. */
 function begin(machine: Machine, { kind, files, period }: BadReads): () => void {
   const { disk } = machine;
+  // Only the marker shows that a newest file is absent, and only once it names that file.
+  const mayAffect = (file: FileName): boolean =>
+    kind !== "absent_file" ||
+    (!isMarkerFile(file) && (!isNewest(machine, file) || isMarked(machine, file)));
   const affects = (file: FileName): boolean => {
     const table = tableNumber(file);
+    if (files === "newest files") return isNewest(machine, file) && mayAffect(file);
     if (table !== undefined) return files !== "some tables" || table % 3 === period % 3;
-    return files === "all files" && (kind !== "absent_file" || !isNewest(machine, file));
+    return files === "all files" && mayAffect(file);
   };
   const fault: ReadFault = { kind, affects, period, reads: 0, onHit: (one) => disk.noteHarm(one) };
   disk.readFault = fault;
@@ -85,7 +92,15 @@ function begin(machine: Machine, { kind, files, period }: BadReads): () => void 
   };
 }
 
-/** The newest segment and manifest stay: just after their creation, nothing refers to them. */
+function isMarked({ disk }: Machine, file: FileName): boolean {
+  const marker = markersIn(disk.list()).at(-1);
+  if (fileNumber("log", file) === undefined)
+    return marker?.manifest === fileNumber("manifest", file);
+  const read = disk.observer().read(file, 0, HEADER_BYTES);
+  const head = read.ok ? decodeHeader("log", read.bytes) : read;
+  return head.ok && head.header.sequence <= (marker?.batch ?? 0);
+}
+
 const isNewest = ({ disk }: Machine, file: FileName): boolean =>
   (["log", "manifest"] as const).some(
     (kind) => disk.list().findLast((one) => fileNumber(kind, one) !== undefined) === file,

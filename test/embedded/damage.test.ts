@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
 import { inRange, type Key } from "../../engine/base/bytes.ts";
 import { EVERYWHERE, type KeyRange } from "../../engine/base/range.ts";
+import { HEADER_BYTES } from "../../engine/storage/frame.ts";
 import { type Database, open } from "../../runtime/embedded/index.ts";
 import { salvageDatabase } from "../../runtime/embedded/salvage.ts";
 import { suite } from "../harness.ts";
@@ -76,6 +77,7 @@ test("whatever is damaged, only current values are saved, and a block costs only
       flip(path, fraction);
       const lost = await lostKeys();
       if (fraction < 1 && bytes.length > 10_000) assert.ok(lost < KEYS / 8, `${lost} keys`);
+      if (fraction === 1) assert.is(lost, 0, "a footer holds no key");
       total += lost;
       writeFileSync(path, bytes);
     }
@@ -109,6 +111,31 @@ test("open names the export, which changes no file, and succeeds when the damage
   for (const path of damaged) flip(path, 0.5);
   await using(directory, readAll, { readOnly: true });
   await using(directory, readAll);
+});
+
+test("without the end of its log or its manifest, a database is neither opened nor exported", async () => {
+  await fill();
+  const newest = (kind: string): string =>
+    join(
+      store,
+      readdirSync(store)
+        .sort()
+        .findLast((file) => file.startsWith(kind))!,
+    );
+  const harms = [
+    ["manifest", (path: string) => rmSync(path)],
+    ["log", (path: string) => rmSync(path)],
+    ["log", (path: string) => writeFileSync(path, readFileSync(path).fill(0, HEADER_BYTES))],
+  ] as const;
+  for (const [kind, harm] of harms) {
+    const path = newest(kind);
+    const bytes = readFileSync(path);
+    harm(path);
+    assert.match(await failureOf(lostKeys()), "no value is known to be current");
+    assert.match(await failureOf(open(directory)), /is missing|needs batch|has no log/);
+    writeFileSync(path, bytes);
+    assert.is(await lostKeys(), 0);
+  }
 });
 
 test.run();

@@ -1,4 +1,4 @@
-/** Ways in which 0.8.0 gave up readable data. */
+/** Planted bugs in the handling of unreadable data. */
 import type { Edit, PlantedBug } from "./bug.ts";
 
 const bug = (id: string, name: string, scenario: string, edit: Edit): PlantedBug => ({
@@ -33,4 +33,17 @@ export const PASSING_FAULT_BUGS: readonly PlantedBug[] = [
     turn.data.perform({ type: "delete_range", cf: "default", ...range });
   turn.emptyRanges = NO_EMPTY_RANGES;`,
   }),
+  bug("PF5", "a start takes an absent last segment for the end of the log", "bad-reads", {
+    file: "engine/storage/open.ts",
+    find: "if (marker.batch <= replay.sequence)",
+    replace: "if (marker.batch >= 0)",
+  }),
+  {
+    ...bug("PF6", "an export saves an older value in place of a lost one", "damaged-exports", {
+      file: "engine/store/recovery/salvage.ts",
+      find: "summary.newestTs < put.commitTs",
+      replace: "summary.newestTs !== put.commitTs",
+    }),
+    source: "the guarantee of `--skip-damaged`",
+  },
 ];

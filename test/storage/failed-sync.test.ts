@@ -108,8 +108,9 @@ test("a rewrite that fails on a full disk is retried when there is space", () =>
 });
 
 test("plain or encrypted, a log that restarts on a full disk takes a vote each time", () => {
-  for (const seed of [2, 3]) {
+  for (const seed of [2, 3, 7, 11, 15]) {
     const rig = started(seed);
+    if (rig.disk instanceof EncryptedDisk) rig.disk.changesMasterKey = false;
     for (let index = 2; index <= 4; index++) {
       rig.disk.become({ ...HEALTHY_DISK, capacityBytes: rig.disk.usedBytes });
       restart(rig, index % 2 === 0 ? "process" : "power");

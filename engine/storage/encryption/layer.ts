@@ -19,6 +19,7 @@ import type {
   ReadFailure,
 } from "../disk.ts";
 import { fileNumber } from "../files.ts";
+import { isMarkerFile } from "../marker.ts";
 import { decodeHeader, FRAME_BYTES, HEADER_BYTES } from "../frame.ts";
 import { type Cipher, IV_BYTES } from "./cipher.ts";
 import { type DataKey, isDictionaryFile } from "./dictionary.ts";
@@ -136,7 +137,7 @@ export class EncryptionLayer implements DiskReader {
     for (const operation of operations) {
       switch (operation.type) {
         case "create":
-          this.#create(operation.file);
+          if (!isMarkerFile(operation.file)) this.#create(operation.file);
           sizes.set(operation.file, 0);
           real.push(operation);
           break;

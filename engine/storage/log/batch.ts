@@ -17,6 +17,7 @@ import { GroupsEdit } from "./groups-edit.ts";
 import { encodeBatch } from "./record.ts";
 import type { LogState, Segment } from "./state.ts";
 import { segmentFile } from "../files.ts";
+import type { Marker } from "../marker.ts";
 import type { StorageState } from "../state.ts";
 import type { StorageConfig } from "../types.ts";
 
@@ -73,11 +74,19 @@ export function nextBatch(state: StorageState): BatchWrite {
     seed: log.seed,
     level: log.level,
     segmentLevel: log.segmentLevel,
+    marker: markerAfter(state, log !== state.log),
     groups: edit.groups(),
   };
   const room = log === state.log ? undefined : state.log.segments.at(-1)?.roomBytes;
   const zeros = mayHaveZeros ? preallocation(state.config, current, frame.length, room) : undefined;
   return { log: next, operations, zeros };
+}
+
+function markerAfter(state: StorageState, beginsSegment: boolean): Marker | undefined {
+  const { marker, level, sequence } = state.log;
+  const manifest = state.tree.manifest?.number ?? 0;
+  const isDue = beginsSegment || marker?.manifest !== manifest;
+  return isDue && allows(level, "marker_file") ? { batch: sequence + 1, manifest } : marker;
 }
 
 /**

@@ -20,6 +20,7 @@
 import { assert, unreachable } from "../../base/assert.ts";
 import type { Ticket } from "../../base/ids.ts";
 import type { DiskOperation, FileName } from "../disk.ts";
+import { isMarkerFile, replaceMarker } from "../marker.ts";
 import type { StorageState } from "../state.ts";
 import type { LogRecord, StorageEffect } from "../types.ts";
 import { nextBatch } from "./batch.ts";
@@ -82,7 +83,9 @@ export function nextLogWrite(state: StorageState): LogWrite | undefined {
   if (!log.due) return undefined;
   assert(state.opened, "a batch is written after the repairs are durable");
   assert(log.pendingTicket !== undefined, "a due batch completes a ticket");
-  const { log: next, operations, zeros } = nextBatch(state);
+  const { log: next, operations: batch, zeros } = nextBatch(state);
+  const operations =
+    next.marker === log.marker ? batch : [...batch, ...replaceMarker(log.marker, next.marker!)];
   const writing: LogWriting = {
     type: "records",
     ticket,
@@ -92,7 +95,7 @@ export function nextLogWrite(state: StorageState): LogWrite | undefined {
     stage: "under_way",
   };
   // A write that is repeated for lack of space leaves out the zeros.
-  const all = zeros === undefined ? operations : operations.toSpliced(-1, 0, zeros);
+  const all = zeros === undefined ? operations : operations.toSpliced(batch.length - 1, 0, zeros);
   return { log: withWriting(next, writing), operations: all };
 }
 
@@ -105,7 +108,13 @@ export function closingBatch(state: StorageState): readonly DiskOperation[] | un
   const { log } = state;
   if (!state.opened || state.closed || log.segments.length === 0 || isRefused(log))
     return undefined;
-  return nextBatch({ ...state, log: withQueue(log, [], undefined, false) }).operations;
+  const { log: next, operations } = nextBatch({
+    ...state,
+    log: withQueue(log, [], undefined, false),
+  });
+  // The empty batch holds nothing that recovery needs.
+  const marker = next.marker && { ...next.marker, batch: log.sequence };
+  return marker === undefined ? operations : [...operations, ...replaceMarker(log.marker, marker)];
 }
 
 /** The end of the last segment. */
@@ -125,6 +134,12 @@ export function refuseLog(log: LogState, file: FileName): LogState | undefined {
   // repairs can be repeated.
   const rewrites = (one: DiskOperation): boolean => one.type === "append" && one.file === file;
   if (writing.type === "repairs" && !writing.operations.some(rewrites)) return undefined;
+  if (writing.type === "records" && isMarkerFile(file)) {
+    // The batch itself is synced, and stays.
+    const at = writing.operations.findLastIndex(({ type }) => type === "create");
+    const operations = writing.operations.slice(at);
+    return withWriting(log, { ...writing, operations, behind: undefined, stage: "refused" });
+  }
   return withWriting(log, { ...writing, stage: "refused" });
 }
 
@@ -162,6 +177,7 @@ function removal(log: LogState): DiskOperation[] {
   const operations: DiskOperation[] = [];
   for (const segment of log.segments) {
     if (segment.number >= log.oldest) break;
+    assert(segment.holders === 0, "no group needs a segment that is deleted");
     operations.push({ type: "remove", file: segment.file });
     operations.push({ type: "sync_directory" });
   }

@@ -2,6 +2,7 @@
 import type { Ticket } from "../../base/ids.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { DiskOperation, FileName } from "../disk.ts";
+import type { Marker } from "../marker.ts";
 import type { LogRecord } from "../types.ts";
 import type { GroupLog } from "./group.ts";
 import { BASE_LEVEL, type FeatureLevel } from "../../base/features.ts";
@@ -27,6 +28,8 @@ export interface LogState {
   /** The feature level of this node. The next batch starts a segment if the last one's is lower. */
   readonly level: FeatureLevel;
   readonly segmentLevel: FeatureLevel;
+  /** As of the write in flight. */
+  readonly marker: Marker | undefined;
   /** The log of each region. */
   readonly groups: idMap.IdMap<GroupLog>;
 }
@@ -84,6 +87,7 @@ export const emptyLog = (): LogState => ({
   seed: 0,
   level: BASE_LEVEL,
   segmentLevel: BASE_LEVEL,
+  marker: undefined,
   groups: idMap.empty(),
 });
 
@@ -114,6 +118,7 @@ export function withQueue(
     seed: log.seed,
     level: log.level,
     segmentLevel: log.segmentLevel,
+    marker: log.marker,
     groups: log.groups,
   };
 }
@@ -132,6 +137,7 @@ export function withWriting(log: LogState, writing: LogWriting | undefined): Log
     seed: log.seed,
     level: log.level,
     segmentLevel: log.segmentLevel,
+    marker: log.marker,
     groups: log.groups,
   };
 }

@@ -36,8 +36,6 @@ export interface TreeState extends Facts {
   readonly toRelease: readonly RegionId[];
   /** What `unreadable` is to become. */
   readonly toVerify: readonly number[];
-  /** `batch` is to become at least this. */
-  readonly neededBatch: number;
   /** The progress of the oldest layer's flush. */
   readonly flush: Flush;
   /** Compactions that run, or whose result waits for its edit. */
@@ -203,7 +201,6 @@ export const shaped = (tree: TreeState): TreeState => ({
   toQuarantine: tree.toQuarantine,
   toRelease: tree.toRelease,
   toVerify: tree.toVerify,
-  neededBatch: tree.neededBatch,
   flush: tree.flush,
   compactions: tree.compactions,
   extractions: tree.extractions,
@@ -235,7 +232,6 @@ export const emptyTree = (): TreeState => ({
   toQuarantine: new Set(),
   toRelease: [],
   toVerify: NO_NUMBERS,
-  neededBatch: 0,
   flush: IDLE,
   compactions: [],
   extractions: [],
@@ -285,6 +281,5 @@ export const isIdle = (now: TreeState): boolean =>
       now.undeleted.length === 0 &&
       now.compactions.length === 0 &&
       now.toQuarantine.size + now.toRelease.length === 0 &&
-      now.neededBatch <= now.batch &&
       now.toVerify === now.unreadable &&
       now.staged.length + now.staging.length === 0;

@@ -46,7 +46,7 @@ import { KEPT_FRACTION } from "./jobs/job.ts";
 import { BOUNDARY_FRACTION } from "./jobs/output.ts";
 import type { Extraction, TreeState, TreeWriting } from "./state.ts";
 import type { ExtractJob, Job, JobCommon, JobFailure, TreeInput } from "./types.ts";
-import { dataBytes } from "./version.ts";
+import { dataBytes, tableNumbered } from "./version.ts";
 import { consults } from "./compaction/purge.ts";
 import type { Merge } from "./compaction/choices.ts";
 
@@ -285,6 +285,8 @@ function beginWrite(state: StorageState, effects: StorageEffect[]): StorageState
   const numbers = removable(now);
   if (numbers.length > 0) {
     for (const number of numbers) effects.push({ type: "removed", number });
+    const isListed = (number: number): boolean => tableNumbered(now.version, number) !== undefined;
+    assert(!numbers.some(isListed), "the manifest lists no table that is deleted");
     const operations = numbers.map(
       (number) => ({ type: "remove", file: tableFile(number) }) as const,
     );

@@ -4,7 +4,7 @@
  * at a later tick. The first region is durable before PD learns of it, and its Raft group starts
  * only after PD's response. After a crash in between, the unstarted group marks it as unconfirmed.
  */
-import { unreachable } from "../../base/assert.ts";
+import { assert, unreachable } from "../../base/assert.ts";
 import type { RegionId, StoreId, Ticket } from "../../base/ids.ts";
 import {
   Peer,
@@ -355,6 +355,7 @@ function firstReplica(turn: PdTurn, region: Region): Replica {
 /** Another store bootstrapped the cluster first: destroys the prepared region. */
 function discard(turn: PdTurn, region: Region): Registration {
   const replica = turn.replicas.get(idOf(region)) ?? firstReplica(turn, region);
+  assert(replica.applied === INITIAL_INDEX, "a discarded first region has never served");
   turn.replicas.put(replica);
   destroy(turn, replica, { confVer: 1, version: 1 });
   return { type: "put_store" };

@@ -6,6 +6,7 @@ import type { PlacementState } from "../../../engine/placement/state.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import { manifestFile } from "../../../engine/storage/files.ts";
+import { markerFile } from "../../../engine/storage/marker.ts";
 import { allTables } from "../../../engine/storage/lsm/version.ts";
 import type { StorageState } from "../../../engine/storage/state.ts";
 import { tableFile } from "../../../engine/storage/table/file.ts";
@@ -154,10 +155,11 @@ function* placementItems(
 }
 
 function* orphanFiles({ disk }: Machine, storage: StorageState, used: readonly string[]): Items {
-  const { segments, oldest } = storage.log;
+  const { segments, oldest, marker } = storage.log;
   const owned = new Set([
     ...used,
     ...segments.filter(({ number }) => number >= oldest).map(({ file }) => file),
+    marker && markerFile(marker),
     manifestFile(storage.tree.manifest?.number ?? 0),
   ]);
   // A file that a fault has hidden from one start is deleted by the next.

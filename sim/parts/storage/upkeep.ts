@@ -7,6 +7,7 @@ import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { stackView } from "../../../engine/storage/lsm/reading/view.ts";
 import { isSameIngestion, waitingTables } from "../../../engine/storage/lsm/staged.ts";
 import { allTables } from "../../../engine/storage/lsm/version.ts";
+import { markerFile } from "../../../engine/storage/marker.ts";
 import { ENTRY_WORK, ReadBudget } from "../../../engine/storage/read-budget.ts";
 import { stackOf } from "../../../engine/storage/state.ts";
 import { candidatesIn } from "../../../engine/store/gc/candidates.ts";
@@ -181,7 +182,7 @@ export function checkLeaks(node: Node): void {
   }
   rest(node);
   const { tree, log } = node.state;
-  const files = node.disk.list();
+  const files = node.disk.list().filter((file) => file !== (log.marker && markerFile(log.marker)));
   const needed = [...allTables(tree.version)].length + Math.min(log.segments.length, 3) + 1;
   model.check(
     "disk space",

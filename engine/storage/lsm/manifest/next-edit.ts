@@ -46,7 +46,6 @@ export function nextEdit(state: StorageState): NextEdit | undefined {
   }
   const facts = plainEdit(now);
   const isDue =
-    facts.batch > now.batch ||
     facts.quarantined.length + facts.repaired.length > 0 ||
     (facts.staged ?? facts.unreadable) !== undefined;
   return isDue ? { edit: facts, purpose: { type: "other" } } : undefined;
@@ -175,7 +174,7 @@ function compactionEdit(now: TreeState, running: RunningCompaction): ManifestEdi
 
 /** An edit with only the pending quarantines and staged tables. */
 const plainEdit = (now: TreeState): ManifestEdit => ({
-  batch: Math.max(now.batch, now.neededBatch),
+  batch: now.batch,
   nextNumber: now.nextNumber,
   added: [],
   removed: [],
