@@ -11,7 +11,7 @@ import {
   isCallFault,
   isTimedFault,
 } from "../../sim/frontends/simulation/faults.ts";
-import type { CompleteOptions } from "../../sim/frontends/simulation/options.ts";
+import { AIMED_CRASHES, type CompleteOptions } from "../../sim/frontends/simulation/options.ts";
 import { findCaller } from "./callers.ts";
 // Through the index, so that the bundle keeps `callers.ts` in one file with the traps.
 import { SimulationError } from "./index.ts";
@@ -79,16 +79,14 @@ const noShrink = <T>(
   arbitrary: fc.Arbitrary<T> & { noShrink?: () => fc.Arbitrary<T> },
 ): fc.Arbitrary<T> => arbitrary.noShrink?.() ?? fc.noShrink(arbitrary);
 
-/** Tests ask for `process-crashes` to learn whether a process may crash. */
 function namingCrashes(
   scenario: Scenario,
   { maxFaults = Infinity }: ScenarioConstraints,
-): Scenario & Partial<Pick<CompleteOptions, "generatedFaults">> {
+): Scenario {
   const faults = scenario.faults as readonly AnyFaultName[];
   if (!faults.includes("call-crashes") || maxFaults < 2) return scenario;
   const others = faults.filter((name) => name !== "call-crashes").slice(0, maxFaults - 2);
-  const named: AnyFaultName[] = [...others, "call-crashes", "process-crashes"];
-  return { ...scenario, faults: named, generatedFaults: [...named] };
+  return { ...scenario, faults: [...others, ...AIMED_CRASHES] };
 }
 
 /** One run in so many has a larger cluster, which costs ten times as much. */

@@ -17,7 +17,11 @@ import { type Caller, findCaller } from "./callers.ts";
 import { routeCalls, sharedClients } from "./clients.ts";
 import { type Inside, inside, unlessCrashed, withContext } from "./context.ts";
 import { type Steps, Turns } from "./outside.ts";
-import type { SimulatedProcess } from "../../sim/frontends/simulation/process.ts";
+import {
+  type ConnectedProcess,
+  CONNECTION,
+  type SimulatedProcess,
+} from "../../sim/frontends/simulation/process.ts";
 import type { Simulation, Watch } from "../../sim/frontends/simulation/simulation.ts";
 import { lifeOf } from "../../sim/frontends/simulation/supervisor.ts";
 import { errorText, messageOf } from "./report/text.ts";
@@ -212,7 +216,7 @@ export class Guard implements Watch {
     // Node.js 20 leaves a microtask's context before it reports the microtask's error.
     if (matter === "microtask") return (act: () => void) => void Promise.resolve().then(act);
     if (matter === "network" && !isRealFetch(original!))
-      return (...args) => withContext({ isInMock: true }, () => original!(...args));
+      return (...args) => callMock(process, () => original!(...args));
     // MSW and nock use timers and random ids.
     const isSimulated = this.#ambient === "simulate" || inside.getStore()?.isInMock === true;
     const own = isSimulated ? simulated(name, process) : undefined;
@@ -226,6 +230,13 @@ export class Guard implements Watch {
     this.#caught ??= error;
     return error;
   }
+}
+
+/** Calls a replacement of `fetch`, after a pause if the process has one there. */
+function callMock(process: SimulatedProcess, mock: () => unknown): unknown {
+  if (inside.getStore()?.isInMock === true) return mock();
+  const call = (): unknown => withContext({ isInMock: true }, mock);
+  return (process as ConnectedProcess)[CONNECTION].beforeFetch()?.then(call) ?? call();
 }
 
 /** The error message for awaiting real I/O. */

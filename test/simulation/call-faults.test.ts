@@ -181,7 +181,7 @@ test("scenarios in which a process may crash list process-crashes", () => {
       .filter(({ faults }) => faults.includes("call-crashes"));
     assert.ok(all.length > 0);
     for (const { faults } of all)
-      assert.ok(faults.includes("process-crashes") && faults.length <= (maxFaults ?? 4));
+      assert.ok(faults.includes("process-crashes") && new Set(faults).size <= (maxFaults ?? 4));
   }
   const timed: readonly FaultName[] | "drawn" = fc.sample(
     arbitraryScenario({ faults: FAULT_NAMES }),
@@ -201,11 +201,13 @@ test("a written list keeps its timed crashes, and printed options repeat either 
   };
   const generated = fc
     .sample(arbitraryScenario(), { seed: 1, numRuns: 20 })
-    .find(({ faults }) => faults.length === 4)!;
+    .find(({ faults }) => new Set(faults).size === 4)!;
   const faults = ["call-crashes", "process-crashes"] as const;
   for (const [options, outcome] of [
     [generated, "slept"],
     [{ ...generated, faults }, "crashed"],
+    [{ ...generated, faults: [...(generated.faults as FaultName[]), faults[1]] }, "crashed"],
+    [{ ...SMALL, seed: generated.seed, faults: generated.faults }, "slept"],
     [{ ...SMALL, faults }, "crashed"],
   ] as const) {
     const report = await simulate(body, options).then(() => "", String);

@@ -1,6 +1,6 @@
 import { runInThisContext } from "node:vm";
 import * as assert from "uvu/assert";
-import { CALL_FAULT_NAMES, simulate, type Simulation } from "rutile/sim";
+import { CALL_FAULT_NAMES, type CallFaultName, simulate, type Simulation } from "rutile/sim";
 import { suite } from "../harness.ts";
 import { failureOf, SMALL } from "./programs.ts";
 
@@ -20,6 +20,41 @@ test("the last writes of a loop fail about as often as the first, even of one ke
     );
   }
   assert.ok(Math.min(...failures) > 0.6 * Math.max(...failures), String(failures));
+});
+
+/** Counts the faults in each quarter of 400 rounds, which have far more than 30 at one source. */
+async function faultsByQuarter(
+  fault: CallFaultName,
+  round: (sim: Simulation, i: number) => Promise<unknown>,
+): Promise<number[]> {
+  const counts = [0, 0, 0, 0];
+  for (let seed = 1; seed <= 8; seed++) {
+    await simulate(
+      async (sim) => {
+        for (let i = 0; i < 400; i++) {
+          const fromMs = sim.nowMs();
+          await round(sim, i).catch(String);
+          if (sim.nowMs() - fromMs > 80) counts[Math.floor(i / 100)]! += 1;
+        }
+      },
+      { ...SMALL, seed, faults: [fault] },
+    );
+  }
+  return counts;
+}
+
+test("a long loop has failures until its end", async () => {
+  const counts = await faultsByQuarter("call-failures", ({ raw }, i) =>
+    raw.put("key", `${i}`, { timeoutMs: 100 }),
+  );
+  assert.ok(Math.min(...counts) > 0.6 * Math.max(...counts), String(counts));
+});
+
+test("a key that is set and deleted in turn has holds until the end", async () => {
+  const counts = await faultsByQuarter("interleavings", ({ raw }, i) =>
+    i % 2 === 0 ? raw.put("key", "x") : raw.delete("key"),
+  );
+  assert.ok(Math.min(...counts) > 0.5 * Math.max(...counts), String(counts));
 });
 
 const programOf = (prefix: string, filename: string, lineOffset: number) =>
@@ -76,6 +111,22 @@ test("work that starts again after each fault ends", async () => {
       { ...SMALL, seed, faults: ["call-failures", "call-crashes"] },
     );
     assert.ok(attempts < 50, `${attempts} attempts`);
+  }
+});
+
+test("a long job ends, although each of its attempts writes new keys", async () => {
+  for (let seed = 1; seed <= 4; seed++) {
+    let writes = 0;
+    await simulate(
+      async ({ raw }) => {
+        const work = async (): Promise<void> => {
+          for (let i = 0; i < 40; i++) await raw.put(`k${writes++}`, "x", { timeoutMs: 100 });
+        };
+        while (await work().catch(String));
+      },
+      { ...SMALL, seed, faults: ["call-failures"] },
+    );
+    assert.ok(writes < 2000, `${writes} writes`);
   }
 });
 

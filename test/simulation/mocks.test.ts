@@ -7,7 +7,7 @@ import timers, { setTimeout as pause } from "node:timers/promises";
 import { promisify } from "node:util";
 import { brotliCompress, brotliDecompress, gunzip, gzip } from "node:zlib";
 import * as assert from "uvu/assert";
-import { simulate, type Simulation } from "rutile/sim";
+import { simulate, simulateEachFault, type Simulation } from "rutile/sim";
 import { suite } from "../harness.ts";
 import { failureOf, SMALL } from "./programs.ts";
 
@@ -32,6 +32,24 @@ test("a replaced fetch answers, with simulated timers, and stays in place", asyn
   await simulate(() => fetch("http://127.0.0.1:1"), { ...SMALL, setup });
   await simulate(async () => void (globalThis.fetch = realFetch), SMALL);
   assert.is(fetch, realFetch);
+});
+
+test("a pause before a fetch lets a later one arrive first, and the mock sees no abort yet", async () => {
+  const { coverage } = await simulateEachFault(
+    async ({ process, sometimes }) => {
+      const arrived: unknown[] = [];
+      globalThis.fetch = async (path, init) => {
+        assert.not.ok(init?.signal?.aborted);
+        arrived.push(path);
+        return new Response();
+      };
+      const send = (path: string) => process(() => fetch(path, { signal: AbortSignal.timeout(5) }));
+      await Promise.all([send("charge"), send("refund")]);
+      sometimes(arrived.join());
+    },
+    { ambient: "simulate" },
+  ).finally(() => (globalThis.fetch = realFetch));
+  coverage.demand("charge,refund", "refund,charge");
 });
 
 test("a mock that passes a request on is refused, even if the program stops waiting", async () => {

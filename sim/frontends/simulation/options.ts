@@ -20,11 +20,6 @@ export interface SimulationOptions {
    * because many at once mask each other.
    */
   readonly faults?: readonly AnyFaultName[] | "drawn" | undefined;
-  /**
-   * Set by `arbitraryScenario`. While `faults` equals this list, its `process-crashes` only says
-   * that processes crash at calls, and adds no timed crashes on one store.
-   */
-  readonly generatedFaults?: readonly AnyFaultName[] | undefined;
   /** The number of stores. If it is 1, a greater `replicas` raises it. Default: 3. */
   readonly stores?: number | undefined;
   /** Members of the placement driver: 1 or 3. Default: 3. */
@@ -69,7 +64,6 @@ export type CompleteOptions = {
 export const DEFAULTS: CompleteOptions = {
   seed: 1,
   faults: "drawn",
-  generatedFaults: [],
   stores: 3,
   members: 3,
   replicas: 3,
@@ -95,11 +89,20 @@ export function completed(options: SimulationOptions): CompleteOptions {
   };
 }
 
-/** Generated scenarios list both kinds of crash, for tests that ask for `process-crashes`. */
+/**
+ * Stands for `call-crashes` in generated scenarios, because tests ask for `process-crashes` to
+ * learn whether a process may crash. The repeated name tells it from a list that wants both kinds.
+ */
+export const AIMED_CRASHES: readonly AnyFaultName[] = [
+  "call-crashes",
+  "process-crashes",
+  "call-crashes",
+];
+
 function withAimedCrashes(options: CompleteOptions): CompleteOptions["faults"] {
   const given = options.faults;
-  if (!Array.isArray(given) || String(given) !== String(options.generatedFaults)) return given;
-  const faults = (given as readonly AnyFaultName[]).filter((name) => name !== "process-crashes");
+  if (!Array.isArray(given) || !String(given).includes(String(AIMED_CRASHES))) return given;
+  const faults = (given as readonly AnyFaultName[]).toSpliced(given.indexOf("process-crashes"), 1);
   return testsOnlyProgram({ ...options, faults }) ? faults : given;
 }
 

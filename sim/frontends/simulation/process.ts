@@ -64,6 +64,10 @@ export interface Connection {
   readonly endpoints: readonly string[];
   /** None with API version 1. */
   readonly keyspaces: readonly string[];
+  /** Whether a fault may still crash the process. */
+  readonly canCrash: () => boolean;
+  /** See `Interceptor.beforeFetch`. */
+  readonly beforeFetch: () => Promise<void> | undefined;
 }
 
 export interface ConnectedProcess extends SimulatedProcess {
@@ -106,7 +110,13 @@ export function processOf(
   const series = life === 1 ? `program/${name}` : `program/${name}/${life}`;
   const random = seededDraws(world.decisions, series);
   return {
-    [CONNECTION]: { ports, endpoints, keyspaces: world.members[0]?.config.keyspaces ?? [] },
+    [CONNECTION]: {
+      ports,
+      endpoints,
+      keyspaces: world.members[0]?.config.keyspaces ?? [],
+      canCrash: () => guest.crash !== undefined && reachedIn(world).countsCalls,
+      beforeFetch: () => interceptor?.beforeFetch(),
+    },
     name,
     raw: new RawClient(new Cluster(ports, endpoints, "raw", firstKeyspace(world))),
     txn: new TxnClient(cluster),

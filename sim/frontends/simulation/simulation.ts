@@ -126,7 +126,7 @@ export async function runSimulation<T>(
   startServers(world, world.stores);
   await converge(world, RECOVERY_MS, "the cluster was started");
   const listed = options.faults === "drawn" ? [] : options.faults;
-  callFaults(world).enable(listed.filter(isCallFault), caller, onTarget);
+  callFaults(world).enable(listed.filter(isCallFault), options.limitMs, caller, onTarget);
   reviewer.start(world);
   const course = new Course(world, options, observer, skipsTime);
   const program = async (): Promise<T> => {

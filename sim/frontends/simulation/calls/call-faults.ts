@@ -6,6 +6,7 @@ import type { Client, World } from "../../../kernel/world.ts";
 import type { CallFaultName } from "../faults.ts";
 import type { AimedFault, Target } from "./choices.ts";
 import { type Draw, drawingFaults } from "./draws.ts";
+import { drawingExcess } from "./excess.ts";
 import { HeldWrites } from "./held-writes.ts";
 import { describeRequest, type Request } from "./requests.ts";
 import { type Caller, Targets } from "./targets.ts";
@@ -42,15 +43,17 @@ export class CallFaults {
   /** Must precede the first process. */
   enable(
     names: readonly CallFaultName[],
+    limitMs: number,
     caller: Caller,
     onTarget?: (target: Target) => void,
   ): void {
     const { decisions } = this.#world;
     const { strikes } = decisions.schedule;
     this.#planned = strikes.filter((one): one is AimedFault => isRequestFault(one.strike));
-    this.#draws = names
+    const hasTime = (): boolean => this.#world.timeUs - this.waits.totalUs < (limitMs * 1000) / 2;
+    this.#draws = [...new Set(names)]
       .filter((name) => isDrawn(decisions, `fault/${name}`))
-      .map((name) => drawingFaults(decisions, name));
+      .map((name) => drawingFaults(decisions, name, drawingExcess(decisions, hasTime)));
     this.#onTarget = onTarget;
     this.#caller = caller;
     this.isEnabled = names.length + this.#planned.length > 0;
@@ -110,7 +113,7 @@ export class CallFaults {
 
   noteAccess(client: Client, access: Access): void {
     if (access.hasWritten) {
-      this.#targets.noteWrite(client);
+      this.#targets.noteWrite(client, access);
       this.noteChange();
     }
     this.waits.notify(access);

@@ -13,6 +13,12 @@ export interface Target extends Pick<RequestFault, "client" | "site" | "number">
   readonly rank: number;
   /** Equal for a request and its retries. */
   readonly series: number;
+  /** The number of series that the run has begun. */
+  readonly position: number;
+  /** Whether most of the requests that `rank` counts were retries, polls or heartbeats. */
+  readonly isRepetitive: boolean;
+  /** Counts the process's writes of this source and these keys since one has succeeded, from 1. */
+  readonly attempt: number;
   /** How often the process has sent this request since the program last wrote. */
   readonly repeats: number;
   /** How many requests the process has sent since it last wrote. */
@@ -47,6 +53,12 @@ const COLLECTED = [660];
 
 /** Lets a write overlap with as many others as it can without a conflict. */
 export const OVERLAP: Choice = [1, "hold", "request", "rival", HOLD];
+
+/** Lets the others do all that they can between a call's reads and its write. */
+export const OVERTAKEN: Choice = [1, "hold", "request", "time", HOLD];
+
+/** Lets the requests of others reach an outside service first, also after a lease has ended. */
+const BEFORE_FETCH: Choice = [1, "pause", "request", "time", [70, 15, 35, 70]];
 
 const CHOICES: Readonly<Record<CallFaultName, readonly Choice[]>> = {
   "call-failures": [
@@ -110,8 +122,10 @@ export function faultOf(
   };
 }
 
-export const choicesOf = (target: Target, name: CallFaultName): readonly Choice[] =>
-  CHOICES[name].filter((choice) => isPossible(target, choice));
+export function choicesOf(target: Target, name: CallFaultName): readonly Choice[] {
+  if (target.request.kind === "fetch") return name === "call-pauses" ? [BEFORE_FETCH] : [];
+  return CHOICES[name].filter((choice) => isPossible(target, choice));
+}
 
 export const everyFault = (target: Target, names: readonly CallFaultName[]): AimedFault[] =>
   names

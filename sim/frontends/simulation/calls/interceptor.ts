@@ -91,6 +91,13 @@ export class Interceptor {
     if (fault !== undefined) void this.#atAnswer(fault, sleep, UNLIMITED);
   }
 
+  /** Returns the pause that a request to an outside service must wait for, if it has one. */
+  beforeFetch(): Promise<void> | undefined {
+    const request = this.#faults.withCaller({ kind: "fetch", keys: [], tables: [] });
+    const fault = this.process.isCutOff ? undefined : this.#faultAt(request);
+    return fault && this.process.apply(fault, request, UNLIMITED).then(() => this.#whenRunning());
+  }
+
   /** A commit request counts only if it decides its transaction. */
   #requestOf(call: Call): Request | undefined {
     if (

@@ -22,6 +22,8 @@ export type RequestKind =
   | "write"
   | "status check"
   | "watch"
+  /** A request to the mock of an outside service. */
+  | "fetch"
   /** Stands for the work that a process does between its calls. */
   | "sleep";
 
@@ -34,6 +36,8 @@ export interface Request {
   readonly range?: KeyRange | undefined;
   /** Of the values that it writes. */
   readonly checksum?: number;
+  /** True for a prewrite that has no effect without a commit request. */
+  readonly needsCommit?: boolean;
   /** The number of the place in the program that makes the call. */
   readonly source?: number;
   readonly isEmbedded?: boolean;
@@ -106,6 +110,8 @@ export function requestOf(call: TikvCall | PdCall): Request | undefined {
     prefixBytes,
     range: kind === "scan" ? rangeOf(fields) : undefined,
     checksum: checksumOf(items ?? [fields]),
+    needsCommit:
+      call.method === "KvPrewrite" && !call.request.tryOnePc && !call.request.useAsyncCommit,
     tables: [...tables].sort(byText).slice(0, MAX_TABLES),
   };
 }

@@ -1,6 +1,7 @@
 /**
  * Numbers a run's requests, and tells new work from repetitions (docs/design/042-call-faults.md).
  */
+import type { Key } from "../../../../engine/base/bytes.ts";
 import { ensure } from "../../../base/collections.ts";
 import type { Client, World } from "../../../kernel/world.ts";
 import type { Target } from "./choices.ts";
@@ -19,26 +20,39 @@ interface Series {
   id: number;
   content: number | undefined;
   repeats: number;
-  /** The program's number of writes at the last request. */
+  attempts: number;
+  /** The program's numbers of writes and of sleeps at the last request. */
   writes: number;
+  sleeps: number;
 }
 
 /** Mutable. */
 interface Counts {
   readonly bySite: Map<string, number>;
   readonly bySource: Map<string, number>;
+  readonly seriesBySource: Map<string, number>;
   readonly series: Map<string, Series>;
   sinceWrite: number;
   /** The number of series of writes that the process has begun. */
   progress: number;
 }
 
+/** A source with more requests for each series is repetitive. */
+const REQUESTS_PER_SERIES = 3;
+
+const sourceOf = ({ source, kind }: Request): string => `${source} ${kind}`;
+
 export class Targets {
   readonly #world: World;
   readonly #waits: Waits;
   readonly #counts = new Map<string, Counts>();
   readonly #sources = new Map<string, number>();
+  readonly #lastWrites = new Map<
+    Key,
+    { readonly source: Request["source"]; readonly number: number }
+  >();
   #writes = 0;
+  #sleeps = 0;
   #series = 0;
 
   constructor(world: World, waits: Waits) {
@@ -51,21 +65,32 @@ export class Targets {
     return ensure(this.#sources, source, () => this.#sources.size);
   }
 
-  noteWrite({ name }: Client): void {
-    this.#writes += 1;
-    this.#countsOf(name).sinceWrite = 0;
+  noteWrite({ name }: Client, { source, kind, keys }: Request): void {
+    const counts = this.#countsOf(name);
+    const write = { source, number: (this.#writes += 1) };
+    counts.sinceWrite = 0;
+    for (const key of keys) this.#lastWrites.set(key, write);
+    const series = counts.series.get(
+      `${source} ${kind === "commit" ? "prewrite" : kind} ${keys.join()}`,
+    );
+    if (series !== undefined) series.attempts = 0;
   }
 
   count({ name, guest }: Client, request: Request, held: Target["held"]): Target {
     const counts = this.#countsOf(name);
     const site = siteOf(request);
-    const { id, repeats } = this.#seriesOf(counts, request);
+    if (request.kind === "sleep") this.#sleeps += 1;
+    const { id, repeats, attempts } = this.#seriesOf(counts, request);
+    const rank = increment(counts.bySource, sourceOf(request));
     return {
       client: name,
       site,
       number: increment(counts.bySite, site),
-      rank: increment(counts.bySource, `${request.source} ${request.kind}`),
+      rank,
       series: id,
+      position: this.#series,
+      isRepetitive: rank > REQUESTS_PER_SERIES * counts.seriesBySource.get(sourceOf(request))!,
+      attempt: attempts,
       repeats,
       sinceWrite: counts.sinceWrite++,
       request,
@@ -84,14 +109,25 @@ export class Targets {
       id: 0,
       content: 0,
       repeats: 0,
+      attempts: 0,
       writes: -1,
+      sleeps: 0,
     }));
     const content = isWrite(request) ? checksum : counts.progress;
-    if (series.id === 0 || (content !== series.content && !isStalling)) {
+    const isReplaced = (key: Key): boolean => {
+      const last = this.#lastWrites.get(key);
+      return last !== undefined && last.source !== source && last.number > series.writes;
+    };
+    const isNew = content !== series.content || (isWrite(request) && keys.some(isReplaced));
+    const isPeriodic = isStalling && series.sleeps !== this.#sleeps;
+    if (series.id === 0 || (isNew && !isPeriodic)) {
+      increment(counts.seriesBySource, sourceOf(request));
       series.id = this.#series += 1;
       counts.progress += Number(isWrite(request));
     }
     series.content = content;
+    series.attempts += 1;
+    series.sleeps = this.#sleeps;
     series.repeats = series.writes === this.#writes ? series.repeats + 1 : 0;
     series.writes = this.#writes;
     return series;
@@ -101,6 +137,7 @@ export class Targets {
     return ensure(this.#counts, process, () => ({
       bySite: new Map(),
       bySource: new Map(),
+      seriesBySource: new Map(),
       series: new Map(),
       sinceWrite: Infinity,
       progress: 0,
