@@ -17,6 +17,8 @@ const LAST = 8;
 const NOTED = 0.5;
 /** A read counts less than a write, and so does an attempt that has not committed. */
 const NO_EFFECT = 0.4;
+/** The last write of a key counts more if it has replaced that of another process. */
+const REPLACED = 2.5;
 /** Room is not filled with entries that weigh less than this part of one that did not fit. */
 const FILLER = 0.5;
 
@@ -73,6 +75,11 @@ function weightsOf(entries: readonly Entry[], versions: Versions, concern: Conce
     entries.map((one) => (isOwn(one) ? one.line.replace(/^ *\S+/, "") : "")),
   );
   const [reads, writes] = [new Map<Key, number>(), new Map<Key, number>()];
+  const hasEffect = (activity: Activity): boolean =>
+    activity.kind === "raw call" || versions.commitTsOf(activity) !== undefined;
+  const replacers = lastReplacers(
+    entries.flatMap(({ activity }) => activity ?? []).filter(hasEffect),
+  );
   let later = 0;
   // The latest accesses of a key count most, so that one busy key does not fill the room.
   const weigh = (keys: readonly Key[], counts: Map<Key, number>): number =>
@@ -84,10 +91,11 @@ function weightsOf(entries: readonly Entry[], versions: Versions, concern: Conce
   for (const [i, entry] of [...entries.entries()].reverse()) {
     const { activity, isUncertain = isUndetermined(entry.line) } = entry;
     if (activity !== undefined) {
-      const hasEffect = activity.kind === "raw call" || versions.commitTsOf(activity) !== undefined;
+      const replaced = writtenBy(activity).filter((key) => replacers.get(key) === activity);
       weights[i] = Math.max(
         NO_EFFECT * weigh(keysOf(activity), reads),
-        hasEffect ? weigh(writtenBy(activity), writes) : 0,
+        hasEffect(activity) ? weigh(writtenBy(activity), writes) : 0,
+        REPLACED * weigh(replaced, new Map()),
       );
     }
     if (activity !== undefined || isOwn(entry)) weights[i]! += LAST / (later += 1);
@@ -97,6 +105,19 @@ function weightsOf(entries: readonly Entry[], versions: Versions, concern: Conce
   }
   weighFaults(entries, weights);
   return weights;
+}
+
+/** By key, its last writer, if the one before was another process. */
+function lastReplacers(writers: readonly Activity[]): Map<Key, Activity> {
+  const [processes, replacers] = [new Map<Key, string>(), new Map<Key, Activity>()];
+  for (const writer of writers) {
+    for (const key of new Set(writtenBy(writer))) {
+      if ((processes.get(key) ?? writer.process) === writer.process) replacers.delete(key);
+      else replacers.set(key, writer);
+      processes.set(key, writer.process);
+    }
+  }
+  return replacers;
 }
 
 /** Adds the faults, and the activities of the same process just before and after each. */
