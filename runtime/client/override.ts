@@ -18,6 +18,8 @@ export interface SimulatedHost {
   readonly supervisor: Ports | undefined;
   /** The ports of the other processes that have not crashed. */
   readonly others: () => readonly Ports[];
+  /** Called when the first process begins to use a client that this process has connected. */
+  readonly noteUseByFirst: () => void;
   /** Backs up an embedded database. The host supplies it, because simulated code cannot import. */
   readonly backUp: (
     source: Cluster,
@@ -59,7 +61,7 @@ export function share<
 >(connect: () => Connection): Shared<Connection> {
   const first = connect();
   const byProcess = new WeakMap<object, Connection>([[simulatedHost()?.ports ?? first, first]]);
-  const isSimulated = simulatedHost() !== undefined;
+  const owner = simulatedHost();
   // By the ports of a run's first process: a closed connection, or nothing while it is closing.
   const closedRuns = new WeakMap<Ports, Connection | undefined>();
   const ofCaller = (): Connection => {
@@ -68,6 +70,7 @@ export function share<
     const { ports, supervisor = ports } = host;
     if (!byProcess.has(ports)) {
       byProcess.set(ports, closedRuns.get(supervisor) ?? connect());
+      if (ports === owner?.supervisor && byProcess.get(ports)!.close) owner.noteUseByFirst();
       if (closedRuns.has(supervisor)) void byProcess.get(ports)!.close?.();
     }
     return byProcess.get(ports)!;
@@ -79,7 +82,7 @@ export function share<
     const closeOwn = (): Promise<void> => own.close?.() ?? Promise.resolve();
     if (host === undefined) return closeOwn();
     const { ports, supervisor = ports } = host;
-    if (!isSimulated && ports !== supervisor) return closeOwn();
+    if (owner === undefined && ports !== supervisor) return closeOwn();
     if (!closedRuns.has(supervisor)) closedRuns.set(supervisor, undefined);
     for (const other of host.others()) void byProcess.get(other)?.close?.();
     return closeOwn().then(() => void closedRuns.set(supervisor, own));

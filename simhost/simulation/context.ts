@@ -69,7 +69,7 @@ const databases = new WeakMap<object, (string | symbol)[]>();
 overrideHost(() => {
   const here = inside.getStore();
   if (here === undefined) return undefined;
-  const { ports, endpoints, keyspaces } = (here.process as ConnectedProcess)[CONNECTION];
+  const { ports, endpoints, keyspaces, canCrash } = (here.process as ConnectedProcess)[CONNECTION];
   const portsOfDatabase = (name: string | symbol): Ports => {
     const opened = databases.get(here.simulation) ?? [];
     databases.set(here.simulation, opened);
@@ -90,9 +90,23 @@ overrideHost(() => {
     portsOfDatabase,
     supervisor,
     others,
+    noteUseByFirst: () => void (canCrash() && warnOfHandler(here.process.name)),
     backUp: backUpToNowhere,
   };
 });
+
+let hasWarned = false;
+
+/** Nothing tells a server's handler from a module that the server happened to use first. */
+function warnOfHandler(owner: string): void {
+  if (hasWarned) return;
+  hasWarned = true;
+  const text =
+    `The first process uses a client that ${owner} has connected, so these calls never crash. ` +
+    `If they are a handler of ${owner}, wrap it there in AsyncResource.bind() of node:async_hooks. ` +
+    "If the client is a module's, connect it in setup.";
+  inside.exit(() => process.emitWarning(text, { code: "RUTILE_CALLS_NEVER_CRASH" }));
+}
 
 const EMBEDDED = { isEmbedded: true };
 

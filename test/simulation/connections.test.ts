@@ -1,4 +1,5 @@
 /** `open`, `connectTxn` and `connectRaw` behave in a simulation as they do outside. */
+import { AsyncResource } from "node:async_hooks";
 import * as assert from "uvu/assert";
 import { type ClientError, connectTxn, type TxnClient } from "rutile/client";
 import { open } from "rutile/embedded";
@@ -119,6 +120,30 @@ for (const kind of ["txn", "raw"] as const) {
     coverage.demand("0 keys", "1 keys", "2 keys");
   });
 }
+
+test("a handler with a connected client crashes if it is bound, and otherwise warns", async () => {
+  const warnings: string[] = [];
+  const collect = ({ message }: Error): void => void warnings.push(message);
+  const program = (isBound: boolean) => async (sim: Simulation) => {
+    let handle!: () => Promise<unknown>;
+    const server = sim.process(() => {
+      const { client } = connectTxn("127.0.0.1:1");
+      handle = () => client.put("order", "x").then(() => client.put("mail", "x"));
+      if (isBound) handle = AsyncResource.bind(handle);
+      return new Promise(() => undefined);
+    });
+    await Promise.race([handle(), server]);
+    await sim.heal();
+    sim.sometimes(`${(await sim.txn.batchGet(["order", "mail"])).length} keys`);
+  };
+  process.on("warning", collect);
+  const { coverage } = await simulateEachFault(program(true), { faults: ["call-crashes"] });
+  coverage.demand("0 keys", "1 keys", "2 keys");
+  assert.equal(warnings, []);
+  await simulateEachFault(program(false), { faults: ["call-crashes"] });
+  process.off("warning", collect);
+  assert.match(warnings.join(), /process 2 has connected, so these calls never crash.*bind/);
+});
 
 for (const keyspace of [[], ["shop"]]) {
   test(`databases are separate, with ${keyspace.length} keyspaces`, async () => {
