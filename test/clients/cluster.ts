@@ -18,7 +18,7 @@ export type { Cluster, Node };
  * directory and log, is removed afterwards unless `body` threw: then the error names it.
  */
 export async function withCluster(
-  nodes: Pick<ClusterPlan, "pds" | "stores" | "storeConfig" | "pdConfig">,
+  nodes: Pick<ClusterPlan, "pds" | "stores" | "storeConfig" | "pdConfig" | "env">,
   body: (cluster: Cluster, directory: string) => Promise<void>,
 ): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), "rutile-clients-"));

@@ -19,6 +19,7 @@ interface Options {
   readonly minutes: number;
   readonly seed: string;
   readonly restarts: boolean;
+  readonly leak: number;
 }
 
 const RUN = fileURLToPath(new URL("run.js", import.meta.url));
@@ -38,18 +39,25 @@ const program = commandLine("npm run soak --")
     ),
   )
   .option("--no-restarts", "inject no faults, and check that memory and descriptors stay level")
+  .option(
+    "--leak <MiB>",
+    "with --no-restarts: plant a leak of this much a day in one store",
+    whole(0, 100_000),
+    0,
+  )
   .action(soak);
 const wrong = await statusOf(program.parseAsync());
 if (wrong > 0) process.exitCode = wrong;
 
-async function soak({ minutes, seed, restarts }: Options): Promise<void> {
+async function soak({ minutes, seed, restarts, leak }: Options): Promise<void> {
   const tally = createTally();
   if (!restarts) {
     if (minutes < MIN_SAMPLES)
       program.error(`error: --no-restarts needs at least ${MIN_SAMPLES} minutes`);
-    await soakWithoutRestarts(minutes, tally);
+    await soakWithoutRestarts(minutes, leak, tally);
     return tally.end();
   }
+  if (leak > 0) program.error("error: --leak needs --no-restarts");
   const env = isolatedEnv();
   if (env === undefined) {
     tally.skipped("soak", ISOLATION_NEEDS);

@@ -1,63 +1,88 @@
 /**
  * The soak test without restarts. The data keeps its size, while clients, transactions, watches and
- * regions come and go. The memory and the file descriptors of each process must stay level.
+ * regions come and go. The live heap, the resident memory and the file descriptors of each process
+ * must stay level.
  */
-import { readdirSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { waitFor } from "../../bench/cluster/processes.ts";
 import { splitAt } from "../../bench/cluster/split.ts";
 import { residentMemory } from "../../bench/storage/resources.ts";
 import { Key } from "../../engine/base/bytes.ts";
 import { connectTxn, type TxnClient } from "../../runtime/client/index.ts";
 import { type Cluster, withCluster } from "../clients/cluster.ts";
 import type { Tally } from "../clients/tally.ts";
-import { PATIENT } from "./cluster.ts";
-import { growthOf } from "./growth.ts";
+import { PATIENCE_MS, PATIENT } from "./cluster.ts";
+import { judge, LIMITS, MINUTES_PER_DAY, type Sample } from "./growth.ts";
+import { HeapProbes, liveBytes } from "./live-heap.ts";
 
 const ROUND_MS = 60_000;
-const MAX_GROWTH = { mib: 16, descriptors: 10 } as const;
+const MIB = 2 ** 20;
 const REGIONS = 10;
-/**
- * The memtables and the cache fill, and GC and merges begin, within the first minutes. With a
- * larger memory limit, this load would need most of an hour to cause one full collection of V8.
- */
+/** The stores have default settings. PD's make GC and merges begin within the first minutes. */
 const PLAN = {
   pds: 1,
   stores: 3,
-  storeConfig: `
-memory-usage-limit = "256MiB"
-storage.block-cache.capacity = "4MiB"
-rocksdb.defaultcf.write-buffer-size = "1MiB"`,
   pdConfig: `
 gc.life-time = "3m"
 gc.run-interval = "1m"
 schedule.split-merge-interval = "20s"`,
 } as const;
 
-type Sample = Readonly<Record<keyof typeof MAX_GROWTH, number>>;
-
 const keyOf = (i: number): string => `k${i % REGIONS}/${i % 500}`;
 
-export async function soakWithoutRestarts(minutes: number, tally: Tally): Promise<void> {
+/** `leakMibPerDay` is planted in the last store. */
+export async function soakWithoutRestarts(
+  minutes: number,
+  leakMibPerDay: number,
+  tally: Tally,
+): Promise<void> {
   const samples = new Map<string, Sample[]>();
-  const run = (): Promise<void> =>
-    withCluster(PLAN, (cluster) => runRounds(cluster, minutes, samples));
-  if (!(await tally.check("no call fails", run))) return;
+  const directory = mkdtempSync(join(tmpdir(), "rutile-heaps-"));
+  const probes = new HeapProbes(directory);
+  const sampleAll = async ({ pds, stores }: Cluster, round: number): Promise<void> => {
+    probes.request({ pid: stores.at(-1)!.pid()!, bytes: (leakMibPerDay * MIB) / MINUTES_PER_DAY });
+    const pids = new Map([...pds, ...stores].map((node) => [node.name, node.pid()!]));
+    const texts: string[] = [];
+    for (const [name, pid] of pids.set("client", process.pid)) {
+      const one = await sample(probes, pid);
+      samples.set(name, [...(samples.get(name) ?? []), one]);
+      texts.push(`${name} ${one.liveMib.toFixed(2)}/${one.residentMib}/${one.descriptors}`);
+    }
+    console.log(`# round ${round}, live MiB/resident MiB/descriptors: ${texts.join(", ")}`);
+  };
+  const hasRun = await tally.check("no call fails", () =>
+    withCluster({ ...PLAN, env: probes.env }, (cluster) => runRounds(cluster, minutes, sampleAll)),
+  );
+  rmSync(directory, { recursive: true });
+  if (!hasRun) return;
   for (const [name, own] of samples) {
-    const mib = growthOf(own.map((one) => one.mib));
-    const descriptors = growthOf(own.map((one) => one.descriptors));
-    const title = `${name} stays level: it grew by ${mib} MiB and ${descriptors} descriptors`;
-    if (mib <= MAX_GROWTH.mib && descriptors <= MAX_GROWTH.descriptors) tally.passed(title);
-    else tally.failed(title, `the limits are ${MAX_GROWTH.mib} and ${MAX_GROWTH.descriptors}`);
+    const { isLevel, growth } = judge(own);
+    const title = `${name} stays level: it grew by ${growth}`;
+    if (isLevel) tally.passed(title);
+    else tally.failed(title, `the limits are ${LIMITS}`);
   }
+}
+
+async function sample(probes: HeapProbes, pid: number): Promise<Sample> {
+  let bytes = pid === process.pid ? await liveBytes() : undefined;
+  await waitFor(`each thread of process ${pid} reports its heap`, PATIENCE_MS, async () =>
+    Promise.resolve((bytes ??= probes.bytesOf(pid)) !== undefined),
+  );
+  return {
+    liveMib: bytes! / MIB,
+    residentMib: Math.round(residentMemory(pid) / MIB),
+    descriptors: readdirSync(`/proc/${pid}/fd`).length,
+  };
 }
 
 async function runRounds(
   cluster: Cluster,
   rounds: number,
-  samples: Map<string, Sample[]>,
+  afterRound: (cluster: Cluster, round: number) => Promise<void>,
 ): Promise<void> {
-  const pids = new Map([...cluster.pds, ...cluster.stores].map((node) => [node.name, node.pid()!]));
-  pids.set("client", process.pid);
   const { client, close } = connectTxn(cluster.endpoints);
   const watch = async (): Promise<void> => {
     for await (const _ of client.watch({ prefix: "k" }));
@@ -66,13 +91,7 @@ async function runRounds(
   const load = async (): Promise<void> => {
     for (let round = 1; round <= rounds; round += 1) {
       await Promise.all([runLoad(cluster, client, round), sleep(ROUND_MS)]);
-      const texts = [...pids].map(([name, pid]) => {
-        const mib = Math.round(residentMemory(pid) / 2 ** 20);
-        const descriptors = readdirSync(`/proc/${pid}/fd`).length;
-        samples.set(name, [...(samples.get(name) ?? []), { mib, descriptors }]);
-        return `${name} ${mib}/${descriptors}`;
-      });
-      console.log(`# round ${round}, resident MiB/descriptors: ${texts.join(", ")}`);
+      await afterRound(cluster, round);
     }
   };
   await Promise.race([load(), watch()]).finally(close);
