@@ -1,34 +1,31 @@
-/** What an operation of the client ends with if it does not end well. */
+/** The errors of the client's operations. */
 import type { Timestamp } from "../base/timestamp.ts";
 import type { Signal } from "./ports.ts";
 
-/** In which way an operation failed. What to do about it follows from this, not from a message. */
+/** Why an operation failed. Programs should test this instead of the message. */
 export type FailureReason =
-  /** Time ran out. A transaction has not happened; a raw write may have, as it is repeated. */
+  /** Time ran out. A transaction has not committed, but a raw write may have taken effect. */
   | "timeout"
-  /** The outcome is unknown: it may have been carried out, or may still be. */
+  /** The outcome is unknown: the operation may have taken effect, or still may. */
   | "undetermined"
-  /** By the caller's signal, whose reason is the error's `cause`. */
+  /** `close` or the caller's signal ended it. The signal's reason is the error's `cause`. */
   | "cancelled"
-  /** The cluster understood the request and will not do it; trying again is of no use. */
+  /** The cluster rejects the request, and a retry will not help. */
   | "refused"
-  /** Another transaction has changed what this one rests on. It has not happened: do it again. */
+  /** Another transaction changed a key that this one depends on. Nothing was committed: retry. */
   | "conflict"
-  /** It waits for others that wait for it. It has not happened: do it again. */
+  /** Transactions wait for each other's locks. This one has not committed: retry. */
   | "deadlock"
-  /** A key that was to be inserted is there already. The transaction has not happened. */
+  /** The key of an `insert` already exists. Nothing was committed. */
   | "exists"
-  /**
-   * It reads, or began, further in the past than versions are kept. The transaction has not
-   * happened: do it again, in less time.
-   */
+  /** The snapshot is older than the versions that are kept. Nothing was committed: retry. */
   | "expired"
   /** An ingestion or a range deletion has changed keys of a watch. Begin again with a snapshot. */
   | "gap"
-  /** The client was used in a way that it does not offer. */
+  /** An argument is wrong, or the call is not allowed, as on a transaction that has ended. */
   | "misuse";
 
-/** What became of a commit. One that has not committed never will. */
+/** The outcome of a commit. A transaction that has not committed never will. */
 export type CommitOutcome =
   | { readonly committed: true; readonly commitTs: Timestamp }
   | { readonly committed: false; readonly commitTs?: undefined };
@@ -41,9 +38,9 @@ export interface OutcomeOptions {
   readonly signal?: Signal | undefined;
 }
 
-/** The one class of errors that operations reject with. */
+/** Every failed operation rejects with an error of this class. */
 export class ClientError extends Error {
-  /** For programs; the message is for people. */
+  /** The kind of failure. The message has the details. */
   readonly reason: FailureReason;
   /** The key that caused `exists`, `conflict` or `deadlock`, where a single one did. */
   readonly key: Uint8Array | undefined;
@@ -64,8 +61,8 @@ export class ClientError extends Error {
   outcome(options?: OutcomeOptions): Promise<CommitOutcome>;
   /** The error of a commit overrides this. */
   outcome(): Promise<CommitOutcome> {
-    const advice = this.reason === "undetermined" ? "that of a raw call" : this.reason;
-    const text = `outcome() needs the undetermined error of a commit, and this is ${advice}`;
+    const actual = this.reason === "undetermined" ? "that of a raw call" : this.reason;
+    const text = `outcome() needs the undetermined error of a commit, and this is ${actual}`;
     return Promise.reject(new ClientError("misuse", text));
   }
 }

@@ -58,10 +58,12 @@ export const WIPE_MEMBER: TimedFault<{ readonly type: "wipe_member" }, MemberWip
     machine.losses.push({
       timeUs: world.timeUs,
       store: 0 as StoreId,
-      incarnation: ALL_INCARNATIONS,
+      incarnation: machine.incarnation,
+      isRemoval: true,
       why: "it was removed",
     });
     const run = (): void => {
+      // The loss of the disk replaces the record of the removal.
       machine.losses.pop();
       erase(world, machine, faultEvent, lastsUs);
     };
@@ -74,11 +76,8 @@ export const WIPE_MEMBER: TimedFault<{ readonly type: "wipe_member" }, MemberWip
   install: (world) => on(world, AWAITING_CONVERGENCE, replaceLostMembers),
 };
 
-/** Marks the loss of a member that the operator is removing: no later start of it counts either. */
-const ALL_INCARNATIONS = Infinity;
-
 export const isBeingRemoved = ({ losses }: PlacementMachine): boolean =>
-  losses.at(-1)?.incarnation === ALL_INCARNATIONS;
+  losses.at(-1)?.isRemoval === true;
 
 export function loseMemberDisk(world: World, machine: PlacementMachine): void {
   if (world.knobs.founders > 0) machine.config = withJoin(machine.config);
@@ -97,14 +96,14 @@ function erase(
 ): void {
   loseMemberDisk(world, machine);
   startLater(world, machine, lastsUs);
-  const tell = (): void => {
-    if (!isReplaced(world, machine)) later(world, AGAIN_US, "operator", tell);
+  const declareLost = (): void => {
+    if (!removeLostPeer(world, machine)) later(world, RETRY_US, "operator", declareLost);
   };
-  later(world, faultEvent.toldUs, "operator", tell);
+  later(world, faultEvent.toldUs, "operator", declareLost);
 }
 
 /** How long the operator waits before an order is repeated. */
-const AGAIN_US = 1_000_000;
+const RETRY_US = 1_000_000;
 
 const wipeable = (world: World): readonly PlacementMachine[] =>
   world.members.filter(
@@ -117,10 +116,10 @@ const wipeable = (world: World): readonly PlacementMachine[] =>
   );
 
 /**
- * Whether the leader knows of any lost disk of `machine`. If not, the operator declares it lost,
- * which is refused if the old peer was active recently.
+ * Returns true if the leader no longer counts on a lost disk of `machine`. Otherwise it orders the
+ * removal of the old peer, which is refused if that was active recently.
  */
-function isReplaced(world: World, machine: PlacementMachine): boolean {
+function removeLostPeer(world: World, machine: PlacementMachine): boolean {
   const leader = leaderOf(world);
   const peer = leader?.state?.catalog.peers.find(({ id }) => memberOf(id) === machine.id);
   if (leader === undefined || peer === undefined) return false;
@@ -131,7 +130,7 @@ function isReplaced(world: World, machine: PlacementMachine): boolean {
 
 /** Removes the lost peers, so that all members can rejoin. */
 function replaceLostMembers(world: World): void {
-  for (const machine of world.members) if (machine.losses.length > 0) isReplaced(world, machine);
+  for (const machine of world.members) if (machine.losses.length > 0) removeLostPeer(world, machine);
 }
 
 /** Whether the peer's disk is lost. */

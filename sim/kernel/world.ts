@@ -266,6 +266,8 @@ export interface Loss {
   readonly store: StoreId;
   /** Incarnations up to this one have lost their data. */
   readonly incarnation: number;
+  /** The operator is removing this placement member, so its later incarnations are lost too. */
+  readonly isRemoval?: true;
   /** In words, as in `its disk was lost`. */
   readonly why: string;
 }

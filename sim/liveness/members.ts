@@ -2,6 +2,7 @@
 import type { PeerId } from "../../engine/base/ids.ts";
 import { memberOf } from "../../engine/placement/catalog/peers.ts";
 import type { PlacementMachine, World } from "../kernel/world.ts";
+import { isLostBy } from "./exemptions/gone.ts";
 import { committedConfiguration } from "./exemptions/lost-quorum.ts";
 import { groupChecker } from "../checkers/group.ts";
 
@@ -21,6 +22,6 @@ export function wholeMembers(world: World): readonly PlacementMachine[] {
 /** Whether the machine still has the disk with which it was this peer. */
 export function hasPeer(world: World, machine: PlacementMachine, peer: PeerId): boolean {
   const seen = groupChecker(world).groups.get(0)?.members.get(peer);
-  const lost = machine.losses.at(-1)?.incarnation ?? -1;
-  return seen !== undefined && seen.incarnation > lost;
+  const loss = machine.losses.at(-1);
+  return seen !== undefined && (loss === undefined || !isLostBy(loss, seen.incarnation));
 }

@@ -42,7 +42,7 @@ const leaderOf = ({ world }: LiveCluster): string | undefined =>
       store.status === "up" && replicasOf(store).some(({ raft }) => raft.role === "leader"),
   )?.name;
 
-const lastTold = ({ console }: LiveCluster): string | undefined => console.told.at(-1)?.text;
+const lastResult = ({ console }: LiveCluster): string | undefined => console.results.at(-1)?.text;
 
 /** A course with everything in it that could be told apart: steps, several deeds of one moment. */
 async function course(): Promise<LiveCluster> {
@@ -66,11 +66,11 @@ async function course(): Promise<LiveCluster> {
 
 test("the same play is the same course, in whatever pieces it is played", async () => {
   const first = await course();
-  assert.is(lastTold(first), "a = 2");
+  assert.is(lastResult(first), "a = 2");
   for (const most of [7, 500, Infinity]) {
     const again = await played(playOf(first), 7_000_000, most);
     assert.is(traceOf(again), traceOf(first), `${most} events at a time`);
-    assert.equal(again.console.told, first.console.told);
+    assert.equal(again.console.results, first.console.results);
   }
 });
 
@@ -108,7 +108,7 @@ test("when the leader crashes another leads, and what was written is there", asy
   assert.ok(next !== undefined && next !== leader, next);
   await act(one, { type: "get", mode: "raw", key: "k" });
   await run(one, 7_000_000);
-  assert.is(lastTold(one), "before");
+  assert.is(lastResult(one), "before");
   await act(one, { type: "start", machine: leader ?? "" });
   await run(one, 7_500_000);
   assert.is(one.world.stores.find(({ name }) => name === leader)?.status, "up");
@@ -123,10 +123,10 @@ test("a partitioned client gets no success, and a healed link delivers again", a
   assert.ok(isCut(one.world.network, one.world.clients.at(-1)?.node ?? 0, 0));
   await act(one, { type: "put", mode: "raw", key: "k", value: "v" });
   await run(one, 4_000_000);
-  assert.is(one.console.told.at(-1)?.end, "open");
+  assert.is(one.console.results.at(-1)?.end, "open");
   await act(one, { type: "mend", links });
   await run(one, 8_000_000);
-  assert.is(lastTold(one), "written");
+  assert.is(lastResult(one), "written");
 });
 
 test("deeds of one moment come one after another, whether anything was run between them or not", async () => {

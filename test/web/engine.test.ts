@@ -1,6 +1,6 @@
 import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
-import { Course } from "../../web/live/course.ts";
+import { Branch } from "../../web/live/branch.ts";
 import { Engine } from "../../web/live/engine.ts";
 import type { Now } from "../../web/live/live.ts";
 import type { WorkerRequest } from "../../web/live/messages.ts";
@@ -15,7 +15,7 @@ const test = suite("the two ends of the live page");
 
 interface Ends {
   readonly engine: Engine;
-  readonly course: () => Course;
+  readonly branch: () => Branch;
   /** Grants what was wished for, as the worker does, and tells the page how things stand. */
   readonly settle: () => Promise<Now>;
 }
@@ -24,22 +24,22 @@ interface Ends {
 function ends(): Ends {
   const workerRequests: WorkerRequest[] = [];
   const engine = new Engine((workerRequest) => workerRequests.push(workerRequest), 1);
-  const begun = { course: 0, play: { cluster: FIRST_PLAN, actions: [] }, untilUs: 0 };
-  const last = { perSecond: 1, stretch: { us: 1_000_000 } };
-  let course = new Course({ ...begun, running: false }, last, () => drain());
+  const begun = { branch: 0, play: { cluster: FIRST_PLAN, actions: [] }, untilUs: 0 };
+  const last = { perSecond: 1, view: { us: 1_000_000 } };
+  let branch = new Branch({ ...begun, running: false }, last, () => drain());
   const grant = async (workerRequest: WorkerRequest): Promise<void> => {
     if (workerRequest.type === "begin") {
-      course = new Course(workerRequest, course, () => drain());
-      while (course.isReplaying) await course.drive(() => 0);
+      branch = new Branch(workerRequest, branch, () => drain());
+      while (branch.isReplaying) await branch.drive(() => 0);
     } else if (workerRequest.type === "act") {
-      await course.act(workerRequest.deed);
+      await branch.act(workerRequest.deed);
     } else if (workerRequest.type === "step") {
-      await course.step();
+      await branch.step();
     }
   };
   return {
     engine,
-    course: () => course,
+    branch: () => branch,
     async settle() {
       for (
         let workerRequest = workerRequests.shift();
@@ -47,7 +47,7 @@ function ends(): Ends {
         workerRequest = workerRequests.shift()
       )
         await grant(workerRequest);
-      engine.take(course.news(true));
+      engine.take(branch.toUpdate(true));
       const now = engine.now();
       if (now === undefined) throw new Error("nothing was told");
       return now;
@@ -71,14 +71,14 @@ test("another deed a moment earlier takes the place of the one that was there", 
 });
 
 test("where nothing is left to happen, a step does nothing", async () => {
-  const { engine, course, settle } = ends();
+  const { engine, branch, settle } = ends();
   const cluster = { seed: 1, stores: 1, members: 1, clients: 0, network: 0 };
   engine.begin({ cluster, actions: [] }, 1_500_000, false);
   for (const machine of ["store 1", "pd 1"]) engine.deed({ type: "crash", machine, power: false });
   await settle();
-  for (let i = 0; i < 200; i++) await course().step();
+  for (let i = 0; i < 200; i++) await branch().step();
   const { atUs, events } = await settle();
-  await course().step();
+  await branch().step();
   const then = await settle();
   assert.ok(Number.isFinite(atUs));
   assert.equal([then.atUs, then.events], [atUs, events]);
@@ -88,19 +88,19 @@ test("waiting for a replay does not block other commands", () => {
   const act: WorkerRequest = { type: "act", deed: cut("store 2") };
   const speed: WorkerRequest = { type: "speed", perSecond: 2 };
   const play = { cluster: FIRST_PLAN, actions: [] };
-  const begin: WorkerRequest = { type: "begin", course: 2, play, untilUs: 0, running: true };
+  const begin: WorkerRequest = { type: "begin", branch: 2, play, untilUs: 0, running: true };
   const workerRequests: WorkerRequest[] = [act, speed, act];
   assert.is(takeWorkerRequest(workerRequests, true), speed);
   assert.is(takeWorkerRequest(workerRequests, true), undefined);
   assert.equal(workerRequests, [act, act]);
   assert.is(takeWorkerRequest(workerRequests, false), act);
-  // Deeds are for the course in which they were wished for.
+  // Deeds are for the branch in which they were wished for.
   workerRequests.push(begin, act);
   assert.is(takeWorkerRequest(workerRequests, true), begin);
   assert.equal(workerRequests, [act]);
 });
 
-test("a course that is left while it is played again is kept as a whole", async () => {
+test("a branch that is left while it is played again is kept as a whole", async () => {
   const { engine, settle } = ends();
   engine.begin({ cluster: FIRST_PLAN, actions: [] }, 1_500_000, false);
   await settle();
@@ -108,9 +108,9 @@ test("a course that is left while it is played again is kept as a whole", async 
   const { actions } = await settle();
   engine.begin({ cluster: FIRST_PLAN, actions }, 9_000_000, false);
   engine.begin({ cluster: FIRST_PLAN, actions: [] }, 1_500_000, false);
-  const { courses } = await settle();
+  const { branches } = await settle();
   assert.equal(
-    courses.map(({ play, untilUs }) => [play.actions.length, untilUs]),
+    branches.map(({ play, untilUs }) => [play.actions.length, untilUs]),
     [
       [1, 9_000_000],
       [1, 1_500_000],
@@ -134,12 +134,12 @@ test("nothing is done where a violation has ended the run, but a moment before i
   engine.deed({ type: "cut", links });
   await settle();
   engine.begin(engine.play(), 9_000_000, false);
-  const { timeline, course } = await settle();
+  const { timeline, branch } = await settle();
   assert.is(timeline.violation?.check, "disjoint leases");
   assert.is(engine.deed({ type: "heal" }), "over");
   engine.goTo(timeline.endUs);
   assert.is(engine.deed({ type: "heal" }), "over");
-  assert.is((await settle()).course, course);
+  assert.is((await settle()).branch, branch);
   engine.goTo(timeline.endUs - 1000);
   assert.is(engine.deed({ type: "heal" }), "begun");
   assert.is(engine.deed({ type: "heal" }), "done", "while that is played again");

@@ -39,7 +39,7 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
   let names: readonly string[] = [];
   let widgets: Widget[] = [];
   let types = 0;
-  let course = 0;
+  let branch = 0;
   /** The time that the panels show. */
   let toldUs = -1;
 
@@ -159,11 +159,11 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
   const figures = element("span", { class: "soft", id: "figures" });
 
   /** Builds the components that depend on the set of nodes. */
-  const furnish = ({ timeline, cluster, course: now }: Now): void => {
+  const furnish = ({ timeline, cluster, branch: now }: Now): void => {
     const { stores, members, seed } = cluster;
     setText(title, `Rutile, live: ${stores} stores, ${members} pd, seed ${seed}`);
-    if (now !== course) types = 0;
-    course = now;
+    if (now !== branch) types = 0;
+    branch = now;
     const present = timeline.nodes.map(({ name }) => name);
     if (present.join() === names.join()) return;
     names = present;
@@ -344,8 +344,8 @@ function userActionOf(
 function addressKeeper(live: Live): (now: Now) => void {
   let timer: ReturnType<typeof setTimeout> | undefined;
   let kept = "";
-  return ({ atUs, running, actions, course }) => {
-    const state = `${running ? "" : atUs} ${course} ${actions.length}`;
+  return ({ atUs, running, actions, branch }) => {
+    const state = `${running ? "" : atUs} ${branch} ${actions.length}`;
     if (state === kept) return;
     kept = state;
     clearTimeout(timer);

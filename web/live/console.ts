@@ -1,5 +1,5 @@
 /** The console: writes and reads keys as a client of the cluster. */
-import type { Told } from "../../sim/frontends/live/console.ts";
+import type { ConsoleResult } from "../../sim/frontends/live/console.ts";
 import {
   describeUserAction,
   type Mode,
@@ -62,8 +62,8 @@ export function consoleWidget(live: Live): ConsoleWidget {
     live.deed(operation);
   });
   let shown = "";
-  const refresh = ({ told, atUs }: Now): void => {
-    const past = told.filter(({ beginUs }) => beginUs <= atUs).slice(-MOST);
+  const refresh = ({ results, atUs }: Now): void => {
+    const past = results.filter(({ beginUs }) => beginUs <= atUs).slice(-MOST);
     const rows = past.map((one) => rowOf(one, atUs));
     const text = rows.map((row) => row.join(" ")).join("\n");
     if (text === shown) return;
@@ -82,7 +82,7 @@ function operationOf(what: string, mode: Mode, key: string, value: string): Oper
 type Row = readonly [end: string, asked: string, answer: string];
 
 /** The row as of the viewed time. */
-function rowOf({ operation, beginUs, endUs, end, text }: Told, atUs: number): Row {
+function rowOf({ operation, beginUs, endUs, end, text }: ConsoleResult, atUs: number): Row {
   const asked = `${clockText(beginUs)}  ${describeUserAction(operation)}`;
   if (endUs === undefined || endUs > atUs) return ["open", asked, "…"];
   const took = `(${lengthText(endUs - beginUs)})`;

@@ -4,7 +4,7 @@ import type { UserAction } from "../../sim/frontends/live/user-action.ts";
 import { FIRST_PLAN, type Play, playUntil } from "../../sim/frontends/live/play.ts";
 import type { Window } from "../../sim/runs/timeline/cut.ts";
 import type { Live, Now, Kept } from "./live.ts";
-import type { News, Picture, WorkerRequest } from "./messages.ts";
+import type { Update, Picture, WorkerRequest } from "./messages.ts";
 
 /** When a new cluster is first looked at: its leaders are elected by then. */
 export const WARM_US = 1_500_000;
@@ -26,17 +26,17 @@ export class Engine {
   readonly head: Head;
   readonly #wish: (workerRequest: WorkerRequest) => void;
   /** During a replay, these still describe the previous branch. */
-  #news: News | undefined;
+  #update: Update | undefined;
   #picture: Picture | undefined;
   /** The end of the replay in progress. */
   replayUntilUs: number | undefined;
-  #courses: readonly Kept[] = [];
+  #branches: readonly Kept[] = [];
   #troubles: Now["activeFaults"] = activeFaultsAt([], 0);
   #troublesOf = "";
   /** The last requested window. */
   #asked: Window | { readonly us: number } | undefined;
   /** The current branch number. Updates for other branches are stale. */
-  #course = 0;
+  #branch = 0;
   #begun: Kept = { play: { cluster: FIRST_PLAN, actions: [] }, untilUs: 0 };
   /** The time to show after the replay. */
   #goalUs: number | undefined;
@@ -47,24 +47,24 @@ export class Engine {
   }
 
   /** Handles a worker update. Returns the new timeline, if any. */
-  take(news: News): Picture | undefined {
-    if (news.course !== this.#course) {
+  take(update: Update): Picture | undefined {
+    if (update.branch !== this.#branch) {
       // The worker sends no further timeline until this one is acknowledged.
-      if (news.picture !== undefined) this.taken(0);
+      if (update.picture !== undefined) this.taken(0);
       return undefined;
     }
-    this.replayUntilUs = news.replayUntilUs;
-    if (news.picture === undefined && this.#news?.course !== news.course) return undefined;
-    this.#news = news;
-    if (news.picture === undefined) return undefined;
-    this.#picture = news.picture;
-    const { violation } = news.picture.timeline;
+    this.replayUntilUs = update.replayUntilUs;
+    if (update.picture === undefined && this.#update?.branch !== update.branch) return undefined;
+    this.#update = update;
+    if (update.picture === undefined) return undefined;
+    this.#picture = update.picture;
+    const { violation } = update.picture.timeline;
     if (violation !== undefined && this.head.isFollowing) this.head.isPlaying = false;
-    if (this.#goalUs !== undefined && news.replayUntilUs === undefined) {
+    if (this.#goalUs !== undefined && update.replayUntilUs === undefined) {
       if (this.#goalUs < this.edgeUs) this.goTo(this.#goalUs);
       this.#goalUs = undefined;
     }
-    return news.picture;
+    return update.picture;
   }
 
   get picture(): Picture | undefined {
@@ -81,31 +81,31 @@ export class Engine {
 
   /** The current state; undefined before the first update. */
   now(): Now | undefined {
-    const [news, picture] = [this.#news, this.#picture];
-    if (news === undefined || picture === undefined) return undefined;
+    const [update, picture] = [this.#update, this.#picture];
+    if (update === undefined || picture === undefined) return undefined;
     const { head, atUs, edgeUs } = this;
-    const done = news.actions.filter((one) => one.atUs <= atUs).length;
+    const done = update.actions.filter((one) => one.atUs <= atUs).length;
     // A branch's actions are append-only.
-    const activeFaultsOf = `${news.course} ${done}`;
+    const activeFaultsOf = `${update.branch} ${done}`;
     if (activeFaultsOf !== this.#troublesOf) {
       this.#troublesOf = activeFaultsOf;
-      this.#troubles = activeFaultsAt(news.actions, atUs);
+      this.#troubles = activeFaultsAt(update.actions, atUs);
     }
     return {
       timeline: picture.timeline,
-      course: news.course,
-      cluster: news.cluster,
+      branch: update.branch,
+      cluster: update.cluster,
       atUs,
       edgeUs,
       isPast: !head.isFollowing,
       running: head.isPlaying,
       perSecond: head.perSecond,
-      events: news.events,
-      trace: news.trace,
-      actions: news.actions,
+      events: update.events,
+      trace: update.trace,
+      actions: update.actions,
       activeFaults: this.#troubles,
-      told: news.told,
-      courses: this.#courses,
+      results: update.results,
+      branches: this.#branches,
     };
   }
 
@@ -115,10 +115,10 @@ export class Engine {
 
   /** The branch to save, including any part not yet replayed. */
   #kept(): Kept {
-    const news = this.#news;
-    const isThere = news?.course === this.#course && news.replayUntilUs === undefined;
+    const update = this.#update;
+    const isThere = update?.branch === this.#branch && update.replayUntilUs === undefined;
     if (!isThere) return this.#begun;
-    return { play: { cluster: news.cluster, actions: news.actions }, untilUs: this.edgeUs };
+    return { play: { cluster: update.cluster, actions: update.actions }, untilUs: this.edgeUs };
   }
 
   /**
@@ -128,7 +128,7 @@ export class Engine {
   deed(userAction: UserAction): "done" | "begun" | "over" {
     const { isFollowing, atUs } = this.head;
     // During a replay the timeline is still that of the previous branch.
-    const isThere = this.#news?.course === this.#course;
+    const isThere = this.#update?.branch === this.#branch;
     const isViolated = isThere && this.#picture?.timeline.violation !== undefined;
     if (isViolated && this.atUs >= this.edgeUs) return "over";
     if (!isFollowing) this.begin(playUntil(this.play(), atUs), atUs, true);
@@ -142,20 +142,20 @@ export class Engine {
   begin(play: Play, untilUs: number, isRunning: boolean, atUs?: number): void {
     const left = this.#kept();
     if (left.play.actions.length > 0) {
-      this.#courses = [left, ...this.#courses].slice(0, MOST_KEPT);
+      this.#branches = [left, ...this.#branches].slice(0, MOST_KEPT);
     }
     this.#begun = { play, untilUs };
     this.#goalUs = atUs;
     this.head.isFollowing = true;
     this.head.isPlaying = isRunning;
     this.#asked = undefined;
-    this.#course += 1;
-    this.#wish({ type: "begin", course: this.#course, play, untilUs, running: isRunning });
+    this.#branch += 1;
+    this.#wish({ type: "begin", branch: this.#branch, play, untilUs, running: isRunning });
   }
 
   /** Restarts the cluster after the worker has failed. */
   restart(): void {
-    const cluster = this.#news?.cluster ?? FIRST_PLAN;
+    const cluster = this.#update?.cluster ?? FIRST_PLAN;
     this.begin({ cluster, actions: [] }, WARM_US, true);
     this.speed(this.head.perSecond);
   }
@@ -209,9 +209,9 @@ export class Engine {
     if (!isIn) this.#ask({ beginUs: beginUs - length, endUs: endUs + length });
   }
 
-  #ask(stretch: Window | { readonly us: number }): void {
-    this.#asked = stretch;
-    this.#wish({ type: "look", stretch });
+  #ask(view: Window | { readonly us: number }): void {
+    this.#asked = view;
+    this.#wish({ type: "look", view });
   }
 
   taken(ms: number): void {

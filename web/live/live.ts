@@ -1,6 +1,6 @@
 /** The interface between the live page and its components. */
 import type { Timeline } from "../../sim/runs/timeline/timeline.ts";
-import type { Told } from "../../sim/frontends/live/console.ts";
+import type { ConsoleResult } from "../../sim/frontends/live/console.ts";
 import type { UserAction } from "../../sim/frontends/live/user-action.ts";
 import type { ActiveFaults } from "../../sim/frontends/live/active-faults.ts";
 import type { Action, ClusterPlan, Play } from "../../sim/frontends/live/play.ts";
@@ -9,7 +9,7 @@ import type { Action, ClusterPlan, Play } from "../../sim/frontends/live/play.ts
 export interface Now {
   readonly timeline: Timeline;
   /** The branch number. Branches differ in actions and possibly in nodes. */
-  readonly course: number;
+  readonly branch: number;
   readonly cluster: ClusterPlan;
   /** The viewed time and the latest time. */
   readonly atUs: number;
@@ -22,8 +22,8 @@ export interface Now {
   readonly trace: string;
   readonly actions: readonly Action[];
   readonly activeFaults: ActiveFaults;
-  readonly told: readonly Told[];
-  readonly courses: readonly Kept[];
+  readonly results: readonly ConsoleResult[];
+  readonly branches: readonly Kept[];
 }
 
 /** An earlier branch that can be restored. */

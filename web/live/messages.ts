@@ -2,7 +2,7 @@
 import type { Window } from "../../sim/runs/timeline/cut.ts";
 import type { Timeline } from "../../sim/runs/timeline/timeline.ts";
 import type { Overview } from "../../sim/runs/timeline/overview.ts";
-import type { Told } from "../../sim/frontends/live/console.ts";
+import type { ConsoleResult } from "../../sim/frontends/live/console.ts";
 import type { UserAction } from "../../sim/frontends/live/user-action.ts";
 import type { Action, ClusterPlan, Play } from "../../sim/frontends/live/play.ts";
 import type { Recording } from "../../sim/base/trace/trace.ts";
@@ -13,7 +13,7 @@ export type WorkerRequest =
   | {
       readonly type: "begin";
       /** The branch number, echoed in updates. */
-      readonly course: number;
+      readonly branch: number;
       readonly play: Play;
       readonly untilUs: number;
       readonly running: boolean;
@@ -25,7 +25,7 @@ export type WorkerRequest =
   | { readonly type: "step" }
   | { readonly type: "act"; readonly deed: UserAction }
   /** The timeline window: fixed, or the latest `us`. */
-  | { readonly type: "look"; readonly stretch: Window | { readonly us: number } }
+  | { readonly type: "look"; readonly view: Window | { readonly us: number } }
   /** Acknowledges a timeline, with the time that the page spent on it. */
   | { readonly type: "taken"; readonly ms: number }
   | Proving;
@@ -44,9 +44,9 @@ export interface Proving {
 }
 
 /** A state update from the worker. */
-export interface News {
-  readonly type: "news";
-  readonly course: number;
+export interface Update {
+  readonly type: "update";
+  readonly branch: number;
   readonly cluster: ClusterPlan;
   readonly timeUs: number;
   readonly events: number;
@@ -55,7 +55,7 @@ export interface News {
   /** The end of the replay in progress. */
   readonly replayUntilUs: number | undefined;
   readonly actions: readonly Action[];
-  readonly told: readonly Told[];
+  readonly results: readonly ConsoleResult[];
   /** Omitted when rate-limited. */
   readonly picture: Picture | undefined;
 }
@@ -68,7 +68,7 @@ export interface Picture {
 }
 
 export type Reply =
-  | News
+  | Update
   | {
       readonly type: "proved";
       readonly scenario: string;

@@ -44,7 +44,7 @@ function main(): void {
       app.take(reply);
       return;
     }
-    const picture = reply.type === "news" ? engine.take(reply) : undefined;
+    const picture = reply.type === "update" ? engine.take(reply) : undefined;
     if (picture === undefined) return;
     app = appOf(engine, picture, scenarios);
     engine.taken(0);

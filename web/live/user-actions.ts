@@ -11,13 +11,13 @@ const MOST = 200;
 
 export function userActionsWidget(live: Live): Widget & { readonly dialog: HTMLElement } {
   const list = element("ul", { class: "deeds" });
-  const courses = element("select", { "aria-label": "Earlier branches", hidden: "" });
-  let kept: Now["courses"] = [];
-  courses.addEventListener("change", () => {
-    const chosen = kept[Number(courses.value)];
-    if (courses.value !== "" && chosen !== undefined)
+  const branches = element("select", { "aria-label": "Earlier branches", hidden: "" });
+  let kept: Now["branches"] = [];
+  branches.addEventListener("change", () => {
+    const chosen = kept[Number(branches.value)];
+    if (branches.value !== "" && chosen !== undefined)
       live.begin(chosen.play, chosen.untilUs, false);
-    courses.value = "";
+    branches.value = "";
   });
   let atUs = 0;
   const { dialog, open } = sharing(live, () => atUs);
@@ -25,12 +25,12 @@ export function userActionsWidget(live: Live): Widget & { readonly dialog: HTMLE
     "div",
     {},
     list,
-    element("div", { class: "acts" }, button("Share…", "Share or load a recording", open), courses),
+    element("div", { class: "acts" }, button("Share…", "Share or load a recording", open), branches),
   );
   let shown = "";
   const refresh = (now: Now): void => {
     atUs = now.atUs;
-    const all = `${now.course} ${now.actions.length}`;
+    const all = `${now.branch} ${now.actions.length}`;
     if (shown !== all) {
       shown = all;
       list.replaceChildren(...itemsOf(now, live));
@@ -40,10 +40,10 @@ export function userActionsWidget(live: Live): Widget & { readonly dialog: HTMLE
       const time = Number((item as HTMLElement).dataset["at"]);
       item.classList.toggle("later", time > now.atUs);
     }
-    if (kept === now.courses) return;
-    kept = now.courses;
-    courses.hidden = kept.length === 0;
-    courses.replaceChildren(
+    if (kept === now.branches) return;
+    kept = now.branches;
+    branches.hidden = kept.length === 0;
+    branches.replaceChildren(
       element("option", { value: "" }, `earlier branches: ${kept.length}`),
       ...kept.map(({ play: { cluster, actions }, untilUs }, i) =>
         element(

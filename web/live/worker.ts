@@ -6,7 +6,7 @@ import { SCENARIOS } from "../../scenarios/index.ts";
 import { DEFAULT_OPTIONS } from "../../sim/build.ts";
 import { FIRST_PLAN } from "../../sim/frontends/live/play.ts";
 import { runSeed } from "../../sim/run.ts";
-import { Course } from "./course.ts";
+import { Branch } from "./branch.ts";
 import type { Proving, Reply, WorkerRequest } from "./messages.ts";
 import { takeWorkerRequest } from "./requests.ts";
 
@@ -69,37 +69,37 @@ interface Post {
   isOwed: boolean;
 }
 
-async function grant(workerRequest: WorkerRequest, course: Course, post: Post): Promise<Course> {
+async function grant(workerRequest: WorkerRequest, branch: Branch, post: Post): Promise<Branch> {
   if (workerRequest.type !== "taken") post.isOwed = true;
   switch (workerRequest.type) {
     case "begin":
       post.nextPictureMs = 0;
-      return new Course(workerRequest, course, drain);
+      return new Branch(workerRequest, branch, drain);
     case "run":
-      course.running = workerRequest.running;
+      branch.running = workerRequest.running;
       break;
     case "speed":
-      course.perSecond = workerRequest.perSecond;
+      branch.perSecond = workerRequest.perSecond;
       break;
     case "step":
-      await course.step();
+      await branch.step();
       break;
     case "act":
-      await course.act(workerRequest.deed);
+      await branch.act(workerRequest.deed);
       break;
     case "look":
-      course.stretch = workerRequest.stretch;
+      branch.view = workerRequest.view;
       break;
     case "taken":
       post.isTaken = true;
       post.nextPictureMs = clock() + Math.min(2000, workerRequest.ms * SHARE);
-      return course;
+      return branch;
     default:
       await prove(workerRequest);
   }
   // Show the effect of a user action immediately.
   post.nextReportMs = 0;
-  return course;
+  return branch;
 }
 
 async function prove(request: Proving): Promise<void> {
@@ -116,27 +116,27 @@ async function prove(request: Proving): Promise<void> {
 }
 
 /** Sends an update if flow control allows. Returns when the next one is due. */
-function report(course: Course, post: Post): number {
+function report(branch: Branch, post: Post): number {
   const now = clock();
   if (!post.isOwed) return Infinity;
   if (now < post.nextReportMs) return post.nextReportMs - now;
   const isDue = post.isTaken && now >= post.nextPictureMs;
-  const isPictured = isDue && !(course.isReplaying && post.isFurnished);
-  scope.postMessage(course.news(isPictured));
+  const withPicture = isDue && !(branch.isReplaying && post.isFurnished);
+  scope.postMessage(branch.toUpdate(withPicture));
   post.nextReportMs = now + REPORT_MS;
-  if (isPictured) post.isTaken = false;
-  if (isPictured && !course.isReplaying) post.isFurnished = true;
+  if (withPicture) post.isTaken = false;
+  if (withPicture && !branch.isReplaying) post.isFurnished = true;
   // The update stays pending until it includes a timeline.
-  post.isOwed = !isPictured;
+  post.isOwed = !withPicture;
   if (!post.isOwed) return Infinity;
   return post.isTaken ? Math.max(REPORT_MS, post.nextPictureMs - now) : Infinity;
 }
 
 async function main(): Promise<void> {
-  const first = { perSecond: 1, stretch: { us: 1_000_000 } };
+  const first = { perSecond: 1, view: { us: 1_000_000 } };
   const nothing = { cluster: FIRST_PLAN, actions: [] };
-  const begun = { course: 0, play: nothing, untilUs: 0, running: false };
-  let course = new Course(begun, first, drain);
+  const begun = { branch: 0, play: nothing, untilUs: 0, running: false };
+  let branch = new Branch(begun, first, drain);
   const post: Post = {
     isTaken: true,
     isFurnished: false,
@@ -145,18 +145,18 @@ async function main(): Promise<void> {
     isOwed: false,
   };
   const next = (): WorkerRequest | undefined =>
-    takeWorkerRequest(workerRequests, course.isReplaying);
+    takeWorkerRequest(workerRequests, branch.isReplaying);
   // Wait for the page's first request.
   await rest(Infinity);
   for (;;) {
     for (let workerRequest = next(); workerRequest !== undefined; workerRequest = next()) {
-      course = await grant(workerRequest, course, post);
+      branch = await grant(workerRequest, branch, post);
     }
     // Also where the run ends within this slice, as it does with a violation.
-    if (course.goesOn) post.isOwed = true;
-    await course.drive(clock);
-    const restMs = report(course, post);
-    if (workerRequests.length === 0) await rest(course.goesOn ? RUNNING_REST_MS : restMs);
+    if (branch.hasWork) post.isOwed = true;
+    await branch.drive(clock);
+    const restMs = report(branch, post);
+    if (workerRequests.length === 0) await rest(branch.hasWork ? RUNNING_REST_MS : restMs);
     // Requests that wait for a replay must not block new ones.
     else await drain();
   }

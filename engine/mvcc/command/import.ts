@@ -62,6 +62,7 @@ function checkLock(
   return undefined;
 }
 
+/** Returns why the version is refused, if it is. `isEmpty` is true if no key has versions yet. */
 function importVersion(work: Work, version: ImportedVersion, isEmpty: boolean): string | undefined {
   const { reader, draft } = work;
   const { key, commitTs, value } = version;
@@ -69,6 +70,7 @@ function importVersion(work: Work, version: ImportedVersion, isEmpty: boolean): 
   const newest = isEmpty ? undefined : versions.newest();
   let at: Version | undefined = newest;
   let nextChangeTs = ZERO_TIMESTAMP;
+  // Walk down to the place of the version, and reset the pointers that would skip it.
   for (; at !== undefined && at.commitTs > commitTs; at = versions.older()) {
     if (isChange(at.write)) nextChangeTs = at.commitTs;
     if (!skips(at.write.lastChange, commitTs)) continue;
@@ -97,11 +99,27 @@ function importVersion(work: Work, version: ImportedVersion, isEmpty: boolean): 
     expiresAtMs: version.expiresAtMs,
   };
   draft.putWrite(key, commitTs, imported);
-  // A commit without a value, as a range deletion leaves it, must still decide its transaction. The
-  // first record makes the replicas note a gap of the change feed; the fence marks an old commit.
-  if (startTs !== commitTs)
-    draft.putWrite(key, commitTs, { ...imported, startTs, gcFence: nextChangeTs });
+  if (startTs !== commitTs) keepCommit(work, version, imported, startTs, nextChangeTs);
   return undefined;
+}
+
+/**
+ * The import has replaced the commit record of the transaction `startTs`: one without a value, as a
+ * range deletion leaves it. The locks of that transaction are resolved by this record, so it is
+ * written again, with the imported value and the transaction's start timestamp. The fence makes
+ * point reads look for newer versions.
+ *
+ * The overwritten put must stay in the log entry. Replicas recognize an ingestion only by a put
+ * whose two timestamps are equal, and then record a gap of the change feed (`region/feed-gaps.ts`).
+ */
+function keepCommit(
+  { draft }: Work,
+  { key, commitTs }: ImportedVersion,
+  imported: Write,
+  startTs: Timestamp,
+  nextChangeTs: Timestamp,
+): void {
+  draft.putWrite(key, commitTs, { ...imported, startTs, gcFence: nextChangeTs });
 }
 
 function isSame({ reader }: Work, version: ImportedVersion, write: Write): boolean {

@@ -100,6 +100,7 @@ export function resumeWokenReads(turn: ReadsTurn, woken: ReadonlySet<Ticket>): v
     const runs = woken.has(task.ticket) && task.bytes === 0 && work.newReads < stepWork;
     const rest = runs ? resume(turn, task, "newReads") : task;
     if (rest === undefined) continue;
+    // Without memory for what the slice has read, the task repeats that slice later.
     tasks.push(held >= replyBytes ? task : rest);
     if (runs) held += rest.bytes;
   }
@@ -115,19 +116,24 @@ export function resumeReads(turn: ReadsTurn): void {
   // When partial replies fill their memory, the largest finishes first.
   const isFull = heldBytes(queue) >= replyBytes;
   if (isFull) queue.sort((a, b) => b.bytes - a.bytes);
-  let at = 0;
+  let next = 0;
   const waiting: ReadTask[] = [];
-  while (at < queue.length && work.resumedReads < resumeWork) {
-    const task = queue[at++]!;
+  while (next < queue.length && work.resumedReads < resumeWork) {
+    const task = queue[next++]!;
     if (awaitsDisk(turn, task) || (!isFull && yieldsToClients(turn, task))) {
       waiting.push(task);
       if (isFull) break;
       continue;
     }
     const rest = resume(turn, task, "resumedReads");
-    if (rest !== undefined) queue[isFull ? --at : queue.length] = rest;
+    if (rest === undefined) continue;
+    if (isFull) {
+      // The largest read keeps its place at the head of the queue.
+      next -= 1;
+      queue[next] = rest;
+    } else queue.push(rest);
   }
-  turn.readPool = { ...turn.readPool, tasks: waiting.concat(queue.slice(at)) };
+  turn.readPool = { ...turn.readPool, tasks: waiting.concat(queue.slice(next)) };
 }
 
 /** Beside large partial replies, small reads get the first half of the budget. Returns the rest. */
@@ -141,7 +147,9 @@ function resumeSmallReads(turn: ReadsTurn, tasks: ReadTask[]): ReadTask[] {
       return task;
     const rest = resume(turn, task, "resumedReads");
     if (rest === undefined) return [];
-    return held < replyBytes || isSmallRead(rest) ? rest : { ...task, isLarge: true };
+    if (held < replyBytes || isSmallRead(rest)) return rest;
+    // There is no memory for its growing reply, so it repeats the slice as a large read.
+    return { ...task, isLarge: true };
   });
 }
 
@@ -162,10 +170,8 @@ function canResume(turn: ReadsTurn, tasks: readonly ReadTask[]): boolean {
   if (heldBytes(tasks) < turn.work.config.replyBytes)
     return tasks.some((task) => isReady(turn, task));
   if (tasks.some((task) => isSmallRead(task) && isReady(turn, task))) return true;
-  return !awaitsDisk(
-    turn,
-    tasks.reduce((largest, task) => (task.bytes > largest.bytes ? task : largest)),
-  );
+  const largest = tasks.reduce((most, task) => (task.bytes > most.bytes ? task : most));
+  return !awaitsDisk(turn, largest);
 }
 
 /** Queues what this step has suspended, and asks the driver for another step. */
@@ -209,6 +215,7 @@ export function failWaitingReads(
   turn.readPool = { ...turn.readPool, tasks };
 }
 
+/** Which of the step's two budgets pays for a slice. */
 type Account = "newReads" | "resumedReads";
 
 function resume(turn: ReadsTurn, task: ReadTask, account: Account): ReadTask | undefined {
@@ -219,8 +226,8 @@ function resume(turn: ReadsTurn, task: ReadTask, account: Account): ReadTask | u
 }
 
 /**
- * Runs one slice. Returns the rest of the task, or undefined if it has been answered. `isNew`: its
- * snapshot was taken just now.
+ * Runs one slice. Returns the rest of the task, or undefined if it has been answered. `isNew` is
+ * true if its snapshot was taken just now.
  */
 function run(
   turn: ReadsTurn,

@@ -21,8 +21,8 @@ export const CONSOLE_NAME = "console";
 /** Pairs that a scan gives at most. */
 export const MOST_PAIRS = 20;
 
-/** What the console asked for, and what it was told. Mutable until it is over. */
-export interface Told {
+/** What the console asked for, and the answer. Mutable until it is over. */
+export interface ConsoleResult {
   readonly operation: Operation;
   readonly beginUs: number;
   /** Undefined while nothing is known. */
@@ -34,7 +34,7 @@ export interface Told {
 
 /** One for each cluster. */
 export interface Console {
-  readonly told: Told[];
+  readonly results: ConsoleResult[];
   readonly raw: RawClient;
   readonly transactional: TxnClient;
 }
@@ -43,7 +43,7 @@ export function consoleOf(world: World): Console {
   const ports = join(world, CONSOLE_NAME);
   const endpoints = endpointsOf(world);
   return {
-    told: [],
+    results: [],
     raw: new RawClient(new Cluster(ports, endpoints, "raw")),
     transactional: new TxnClient(new Cluster(ports, endpoints, "transactional")),
   };
@@ -51,13 +51,13 @@ export function consoleOf(world: World): Console {
 
 /** Begins an operation; what comes of it is noted where it is known. */
 export function begin(world: World, console: Console, operation: Operation): void {
-  const told: Told = { operation, beginUs: world.timeUs, endUs: undefined, end: "open", text: "" };
-  console.told.push(told);
-  const settled = (end: Told["end"], text: string): void => {
+  const result: ConsoleResult = { operation, beginUs: world.timeUs, endUs: undefined, end: "open", text: "" };
+  console.results.push(result);
+  const settled = (end: ConsoleResult["end"], text: string): void => {
     const endUs = world.timeUs;
-    Object.assign(told, { endUs, end, text });
+    Object.assign(result, { endUs, end, text });
     const whole = `${describeUserAction(operation)}${text === "" ? "" : `: ${text}`}`;
-    const noted = { client: CONSOLE_NAME, beginUs: told.beginUs, endUs, text: whole, end };
+    const noted = { client: CONSOLE_NAME, beginUs: result.beginUs, endUs, text: whole, end };
     activeRecorder(world)?.operations.push(noted);
   };
   world.needsDrain = true;

@@ -8,6 +8,9 @@ import { placedReplicas } from "../../cluster/replicas.ts";
 /** Descriptions of a group's lost peers. */
 export type Gone = ReadonlyMap<PeerId, string>;
 
+export const isLostBy = (loss: Loss, incarnation: number): boolean =>
+  loss.isRemoval === true || incarnation <= loss.incarnation;
+
 /** Peers seen before the loss, and peers assigned to a lost store even if never created there. */
 export function goneFrom(world: World, group: Group): Gone {
   const gone = new Map<PeerId, string>();
@@ -16,7 +19,7 @@ export function goneFrom(world: World, group: Group): Gone {
     gone.set(peer, `peer ${peer} on ${server} (${loss.why} at ${seconds(loss.timeUs)})`);
   };
   for (const { peer, machine, incarnation } of group.members.values()) {
-    const loss = machine.losses.find((one) => incarnation <= one.incarnation);
+    const loss = machine.losses.find((one) => isLostBy(one, incarnation));
     add(peer, machine.name, loss);
   }
   for (const { replica } of placedReplicas(world).get(group.region) ?? []) {

@@ -63,16 +63,16 @@ function reaching(beginUs: number[], lastsUs: number[], window: Window, open: bo
 }
 
 /**
- * Rows of states within the window, and what held when it began: last row and last turn of each.
+ * The rows of states within the window, and each member's last row and last role change before it.
  */
-function statesIn({ states, turns }: Recorder, window: Window): number[] {
+function statesIn({ states, roleChanges }: Recorder, window: Window): number[] {
   const { timeUs, node, group } = states.columns;
   const first = firstAt(timeUs, window.beginUs);
   const end = firstAt(timeUs, window.endUs + 1);
   const member = (row: number): number =>
     (node[row] as number) * 0x1000000 + (group[row] as number);
   const began = new Map<number, number>();
-  for (const number of turns) {
+  for (const number of roleChanges) {
     const row = number - states.dropped;
     if (row >= first) break;
     if (row >= 0) began.set(member(row), row);

@@ -33,9 +33,9 @@ import { EVENT_HANDLED, PACKET_SENT, CALL_ENDED } from "../../kernel/events.ts";
 import { FAULT_INJECTED } from "../../faults/definition.ts";
 import type { Packet } from "../../network/state.ts";
 
-/** Rows of a kind that are kept: some hundred megabytes of memory at most. */
-export const MOST_ROWS = 400_000;
-/** How often clocks are looked at, and what change of one is worth a row. */
+/** Each table keeps this many rows. Together they take at most a few hundred megabytes. */
+export const MAX_ROWS = 400_000;
+/** Clocks are sampled at this interval, and get a row when their offset has changed by the step. */
 const CLOCK_EVERY_US = 50_000;
 const CLOCK_STEP_US = 5000;
 
@@ -56,8 +56,8 @@ export interface Recorder {
   readonly operations: NotedOperation[];
   readonly transactions: TransactionNotes;
   /** Rows of `states`, by number, at which a member takes another role or term. */
-  readonly turns: number[];
-  /** By node: as last seen. */
+  readonly roleChanges: number[];
+  /** The last recorded values, indexed by node. */
   readonly lastStatus: Status[];
   readonly lastClock: number[];
   readonly lastReplicas: unknown[];
@@ -69,8 +69,17 @@ export interface Recorder {
 
 interface Member {
   readonly raft: RaftState;
-  /** The row it was written with. */
-  readonly row: readonly number[];
+  readonly state: MemberState;
+}
+
+/** What the table `states` records of a member of a Raft group. */
+interface MemberState {
+  readonly role: MemberRole;
+  readonly term: number;
+  readonly leader: number;
+  readonly commit: number;
+  readonly applied: number;
+  readonly hasLease: boolean;
 }
 
 export const recorderOf = (): Recorder => ({
@@ -95,7 +104,7 @@ export const recorderOf = (): Recorder => ({
   faults: [],
   operations: [],
   transactions: transactionNotes(),
-  turns: [],
+  roleChanges: [],
   lastStatus: [],
   lastClock: [],
   lastReplicas: [],
@@ -104,7 +113,7 @@ export const recorderOf = (): Recorder => ({
   healedUs: undefined,
 });
 
-/** Notes a packet that sets out, and when its copies arrive. */
+/** Records a sent packet. `copies` has the arrival time of each copy, and is empty if it is lost. */
 function notePacket(
   timeline: Recorder,
   timeUs: number,
@@ -133,9 +142,9 @@ function notePacket(
   const [first] = copies;
   const delay = first === undefined ? -1 : first - timeUs;
   const values = [timeUs, from, to, wordOf(timeline, type), group, term, id, delay];
-  const row = addRow(timeline.messages, MOST_ROWS, values);
+  const row = addRow(timeline.messages, MAX_ROWS, values);
   for (let i = 1; i < counted; i++) {
-    addRow(timeline.copies, MOST_ROWS, [row, (copies[i] as number) - timeUs]);
+    addRow(timeline.copies, MAX_ROWS, [row, (copies[i] as number) - timeUs]);
   }
 }
 
@@ -143,8 +152,10 @@ function noteCall(timeline: Recorder, timeUs: number, call: Call, group: number)
   noteAsked(timeline.transactions, timeUs, call);
   const method = wordOf(timeline, call.request.method);
   const { from, to } = call;
-  const row = [call.id, timeUs, -1, from, to.node, method, group, 0, 0];
-  timeline.open.set(call.id, addRow(timeline.calls, MOST_ROWS, row));
+  // `endCall` replaces these three values.
+  const [lastsUs, end, note] = [-1, 0, 0];
+  const row = [call.id, timeUs, lastsUs, from, to.node, method, group, end, note];
+  timeline.open.set(call.id, addRow(timeline.calls, MAX_ROWS, row));
 }
 
 /** Notes what the caller was told. */
@@ -175,7 +186,7 @@ function endCall(timeline: Recorder, timeUs: number, id: number, end: CallEnd, n
   columns.note[at] = wordOf(timeline, note);
 }
 
-/** Looks at the world after an event. */
+/** Records the statuses, Raft states and clocks that an event has changed. */
 export function noteEvent(timeline: Recorder, world: World, event: WorldEvent): void {
   if (world.phase !== "safety") timeline.healedUs ??= world.timeUs;
   for (const machine of world.servers) {
@@ -207,7 +218,7 @@ function noteStatus(
   { node, status }: Pick<Machine, "node" | "status">,
 ): void {
   timeline.lastStatus[node] = status;
-  addRow(timeline.statuses, MOST_ROWS, [timeUs, node, STATUSES.indexOf(status)]);
+  addRow(timeline.statuses, MAX_ROWS, [timeUs, node, STATUSES.indexOf(status)]);
   if (status !== "down") return;
   timeline.lastMembers[node]?.clear();
   timeline.lastReplicas[node] = undefined;
@@ -218,7 +229,7 @@ function noteClock(timeline: Recorder, timeUs: number, { node, clock }: Machine)
   const last = timeline.lastClock[node];
   if (last !== undefined && Math.abs(last - offsetUs) < CLOCK_STEP_US) return;
   timeline.lastClock[node] = offsetUs;
-  addRow(timeline.clocks, MOST_ROWS, [timeUs, node, offsetUs]);
+  addRow(timeline.clocks, MAX_ROWS, [timeUs, node, offsetUs]);
 }
 
 function noteMembers(timeline: Recorder, world: World, machine: Machine): void {
@@ -239,12 +250,11 @@ function noteMembers(timeline: Recorder, world: World, machine: Machine): void {
   }
   if (members.size <= count) return;
   const present = new Set<number>(idMap.values(replicas).map(({ region }) => region.id));
-  for (const [group, { row }] of members) {
+  for (const [group, { state }] of members) {
     if (present.has(group)) continue;
     members.delete(group);
-    const [, , , , ...rest] = row;
-    const gone = [world.timeUs, machine.node, group, ROLES.indexOf("gone"), ...rest];
-    timeline.turns.push(addRow(timeline.states, MOST_ROWS, gone));
+    const gone = stateRow(world, machine, group, { ...state, role: "gone" });
+    timeline.roleChanges.push(addRow(timeline.states, MAX_ROWS, gone));
   }
 }
 
@@ -258,18 +268,24 @@ function noteMember(
   applied: number,
 ): void {
   const last = members.get(group);
-  if (last?.raft === raft && last.row[7] === applied) return;
-  const role: MemberRole = raft.role;
+  if (last?.raft === raft && last.state.applied === applied) return;
+  const { role, term, leader, commit } = raft;
   const now = readClock(machine.clock, world.timeUs).monotonicMs;
-  const lease = role === "leader" && leaseValid(raft, now) ? 1 : 0;
-  const { term, leader, commit } = raft;
-  const { node } = machine;
-  const at = ROLES.indexOf(role);
-  const row = [world.timeUs, node, group, at, term, leader, commit, applied, lease];
-  members.set(group, { raft, row });
-  if (last !== undefined && row.every((value, i) => i === 0 || value === last.row[i])) return;
-  const number = addRow(timeline.states, MOST_ROWS, row);
-  if (last === undefined || last.row[3] !== at || last.row[4] !== term) timeline.turns.push(number);
+  const hasLease = role === "leader" && leaseValid(raft, now);
+  const state: MemberState = { role, term, leader, commit, applied, hasLease };
+  members.set(group, { raft, state });
+  if (last !== undefined && isSameState(last.state, state)) return;
+  const number = addRow(timeline.states, MAX_ROWS, stateRow(world, machine, group, state));
+  if (last?.state.role !== role || last.state.term !== term) timeline.roleChanges.push(number);
+}
+
+const isSameState = (a: MemberState, b: MemberState): boolean =>
+  (Object.keys(a) as (keyof MemberState)[]).every((field) => a[field] === b[field]);
+
+function stateRow(world: World, { node }: Machine, group: number, state: MemberState): number[] {
+  const { term, leader, commit, applied, hasLease } = state;
+  const role = ROLES.indexOf(state.role);
+  return [world.timeUs, node, group, role, term, leader, commit, applied, Number(hasLease)];
 }
 
 /** At which server an event happens, if any. */
@@ -287,7 +303,7 @@ function groupOf({ request: { request } }: Call): number {
   return context === undefined ? -1 : Number(context.regionId ?? -1);
 }
 
-/** The error that an answer carries, in a word or two; nothing where it carries none. */
+/** A short name for the error in a response, or "" if it has none. */
 function problemOf(response: Readonly<Record<string, unknown>>): string {
   const region = response["regionError"];
   if (typeof region === "object" && region !== null) return `region error: ${fieldOf(region)}`;

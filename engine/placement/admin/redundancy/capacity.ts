@@ -18,7 +18,7 @@ export interface Shortage {
   readonly text: string;
 }
 
-/** What two replicas must not share. */
+/** Returns a store's failure domain, such as its node or zone. Two replicas must not share one. */
 export type Domain = (store: Store) => unknown;
 
 const nodeOf =
@@ -37,9 +37,19 @@ export function isolationOf({ locationLabels, isolationLevel }: Rule): Domain {
 const matches = (store: Store, rule: Rule): boolean =>
   matchesConstraints(store.labels, rule.constraints);
 
+/** Whether `store` matches `rule`, and is isolated from the `holders` of its other replicas. */
+function admits(rule: Rule, store: Store, holders: readonly Store[], node: Domain): boolean {
+  if (!matches(store, rule)) return false;
+  const location = isolationOf(rule);
+  return holders
+    .filter((holder) => matches(holder, rule))
+    .every((holder) => node(holder) !== node(store) && location(holder) !== location(store));
+}
+
 /** How many replicas of `rules` can each have a domain of their own: a maximum matching. */
 function placeable(rules: readonly Rule[], stores: readonly Store[], domainOf: Domain): number {
   const holders = new Map<unknown, readonly unknown[]>();
+  // Gives a replica a free domain, or one whose replica can move to another of its own choices.
   const place = (choices: readonly unknown[], seen: Set<unknown>): boolean =>
     choices.some((domain) => {
       if (seen.has(domain)) return false;
@@ -104,7 +114,8 @@ export function moveProblems(
     if (shortage !== undefined) shortages.add(shortage.text);
   }
   if (shortages.size > 0) return [...shortages];
-  const [left, node] = [new Map<number, number>(room), nodeOf(nodesOf(stores))];
+  const left = new Map<number, number>(room);
+  const node = nodeOf(nodesOf(stores));
   const roomOf = ({ id }: Store): number => left.get(id) ?? 0;
   const holders = new Map<Region, Store[]>();
   const unplaced: Move[] = [];
@@ -115,17 +126,10 @@ export function moveProblems(
       stores.filter(({ id }) => region.peers.some(({ storeId }) => storeId === id));
     holders.set(region, held);
     const rules = itemsAt(index, region.startKey);
-    const own = rules.filter((rule) => matches(from, rule));
-    const admits = (rule: Rule, store: Store): boolean =>
-      matches(store, rule) &&
-      held.every(
-        (other) =>
-          !matches(other, rule) ||
-          (node(other) !== node(store) && isolationOf(rule)(other) !== isolationOf(rule)(store)),
-      );
-    const targets = stores.filter(
-      (store) => !held.includes(store) && own.some((rule) => admits(rule, store)),
-    );
+    const rulesOfReplica = rules.filter((rule) => matches(from, rule));
+    const targets = stores
+      .filter((store) => !held.includes(store))
+      .filter((store) => rulesOfReplica.some((rule) => admits(rule, store, held, node)));
     // Without a target or an empty place, the rules are satisfied by the other replicas.
     if (targets.length === 0 || storeShortages(rules, held).length === 0) continue;
     const target = targets.reduce((best, store) => (roomOf(store) > roomOf(best) ? store : best));

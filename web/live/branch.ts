@@ -15,47 +15,49 @@ import {
 } from "../../sim/frontends/live/live-cluster.ts";
 import type { Drain } from "../../sim/kernel/world.ts";
 import { traceText } from "../../sim/base/trace/trace.ts";
-import type { News, Picture, WorkerRequest } from "./messages.ts";
+import type { Update, Picture, WorkerRequest } from "./messages.ts";
 
 /** Milliseconds of work between checks for requests. */
 const SLICE_MS = 12;
-/** Events between clock reads. */
-const PIECE = 200;
-/** Lag beyond this is dropped. */
-const MOST_LAG_MS = 100;
-/** Maximum console results per report. */
-const MOST_TOLD = 40;
+const EVENTS_PER_CLOCK_READ = 200;
+/** A simulation that falls further behind the real time does not catch up. */
+const MAX_LAG_MS = 100;
+/** An update carries only the newest results. */
+const MAX_CONSOLE_RESULTS = 40;
 
-export class Course {
+export class Branch {
   readonly #number: number;
   readonly #live: LiveCluster;
   readonly #play: Play;
   readonly #untilUs: number;
   #replaying = true;
   running: boolean;
+  /** Virtual seconds per real second. Infinity is the maximum speed. */
   perSecond: number;
-  stretch: Window | { readonly us: number };
-  /** When the simulation last advanced, and its backlog of virtual time. */
+  /** What the page shows: a fixed window, or the latest `us` microseconds. */
+  view: Window | { readonly us: number };
+  /** The real time at which the simulation last advanced. */
   #lastMs: number | undefined;
-  #dueUs = 0;
+  /** The virtual time that it should have reached at its speed. */
+  #targetUs = 0;
   #violation: TimelineViolation | undefined;
 
   constructor(
-    { course, play, untilUs, running }: Omit<Extract<WorkerRequest, { type: "begin" }>, "type">,
-    last: Pick<Course, "perSecond" | "stretch">,
+    { branch, play, untilUs, running }: Omit<Extract<WorkerRequest, { type: "begin" }>, "type">,
+    last: Pick<Branch, "perSecond" | "view">,
     drain: Drain,
   ) {
-    this.#number = course;
+    this.#number = branch;
     this.#live = liveClusterOf(play.cluster, drain);
     this.#play = play;
     this.#untilUs = untilUs;
     this.running = running;
     this.perSecond = last.perSecond;
-    this.stretch = last.stretch;
+    this.view = last.view;
   }
 
   /** True while running or replaying. */
-  get goesOn(): boolean {
+  get hasWork(): boolean {
     return this.#replaying || (this.running && !this.#isOver);
   }
 
@@ -77,29 +79,29 @@ export class Course {
   async #replay(clock: () => number): Promise<void> {
     const end = clock() + 4 * SLICE_MS;
     while (this.#replaying && clock() < end) {
-      this.#replaying = !(await follow(this.#live, this.#play, this.#untilUs, PIECE));
+      this.#replaying = !(await follow(this.#live, this.#play, this.#untilUs, EVENTS_PER_CLOCK_READ));
     }
   }
 
   async #run(clock: () => number): Promise<void> {
     const { world } = this.#live;
     const now = clock();
-    const passedMs = Math.min(MOST_LAG_MS, now - (this.#lastMs ?? now));
+    const passedMs = Math.min(MAX_LAG_MS, now - (this.#lastMs ?? now));
     this.#lastMs = now;
-    this.#dueUs = Math.max(this.#dueUs, world.timeUs) + passedMs * 1000 * this.perSecond;
-    const dueUs = Number.isFinite(this.perSecond) ? Math.floor(this.#dueUs) : Infinity;
-    while (world.timeUs < dueUs && clock() < now + SLICE_MS && !this.#isOver) {
+    this.#targetUs = Math.max(this.#targetUs, world.timeUs) + passedMs * 1000 * this.perSecond;
+    const targetUs = Number.isFinite(this.perSecond) ? Math.floor(this.#targetUs) : Infinity;
+    while (world.timeUs < targetUs && clock() < now + SLICE_MS && !this.#isOver) {
       // Use bounded steps even at maximum speed, or an idle cluster would never yield.
-      const untilUs = Math.min(dueUs, world.timeUs + 1_000_000);
-      await goOn(this.#live, untilUs, world.events + PIECE);
+      const untilUs = Math.min(targetUs, world.timeUs + 1_000_000);
+      await goOn(this.#live, untilUs, world.events + EVENTS_PER_CLOCK_READ);
     }
-    this.#dueUs = Math.min(this.#dueUs, world.timeUs + 1000 * MOST_LAG_MS * this.perSecond);
-    if (!Number.isFinite(this.perSecond)) this.#dueUs = world.timeUs;
+    this.#targetUs = Math.min(this.#targetUs, world.timeUs + 1000 * MAX_LAG_MS * this.perSecond);
+    if (!Number.isFinite(this.perSecond)) this.#targetUs = world.timeUs;
   }
 
   async step(): Promise<void> {
     await step(this.#live);
-    this.#dueUs = this.#live.world.timeUs;
+    this.#targetUs = this.#live.world.timeUs;
   }
 
   async act(userAction: UserAction): Promise<void> {
@@ -107,14 +109,15 @@ export class Course {
     await act(this.#live, userAction);
     // Run the events of the same instant, so that the effect shows while paused.
     await goOn(this.#live, world.timeUs, Infinity);
-    this.#dueUs = Math.max(this.#dueUs, world.timeUs);
+    this.#targetUs = Math.max(this.#targetUs, world.timeUs);
   }
 
-  news(isPictured: boolean): News {
+  /** Returns the message that brings the page up to date. */
+  toUpdate(withPicture: boolean): Update {
     const { world, cluster, actions, console } = this.#live;
     return {
-      type: "news",
-      course: this.#number,
+      type: "update",
+      branch: this.#number,
       cluster,
       timeUs: world.timeUs,
       events: world.events,
@@ -122,16 +125,16 @@ export class Course {
       running: this.running && !this.#isOver,
       replayUntilUs: this.#replaying ? this.#untilUs : undefined,
       actions,
-      told: console.told.slice(-MOST_TOLD),
-      picture: isPictured ? this.#picture() : undefined,
+      results: console.results.slice(-MAX_CONSOLE_RESULTS),
+      picture: withPicture ? this.#picture() : undefined,
     };
   }
 
   #picture(): Picture {
     const { world, timeline } = this.#live;
-    const { stretch } = this;
+    const { view } = this;
     const window =
-      "us" in stretch ? { beginUs: world.timeUs - stretch.us, endUs: world.timeUs } : stretch;
+      "us" in view ? { beginUs: world.timeUs - view.us, endUs: world.timeUs } : view;
     this.#violation ??= violationIn(world, timeline);
     return {
       timeline: cutOut(world, timeline, "live", window, this.#violation),
