@@ -14,6 +14,7 @@ export interface Command {
   readonly file: string;
   readonly args: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
+  readonly cwd?: string;
   /** Both output streams are appended here, so that a restart keeps what came before. */
   readonly log: string;
   /** Whom it runs as; like this process where it is not given. */
@@ -59,6 +60,7 @@ export function startProcess(command: Command): ServerProcess {
   const child = spawn(command.file, command.args, {
     stdio: ["ignore", log, log, ...(command.hasChannel === true ? ["ipc" as const] : [])],
     env: { ...process.env, ...command.env },
+    cwd: command.cwd,
     ...command.user,
   });
   closeSync(log);

@@ -20,7 +20,7 @@ import {
 import { observer } from "../client/tracing.ts";
 import type { BackupOptions } from "./backup-options.ts";
 import type { BackupSummary } from "./backup.ts";
-import { withPermissionProblem } from "./directory.ts";
+import { withPermissionProblem, withSharingAdvice } from "./directory.ts";
 import { realClock, startNodes } from "./nodes.ts";
 import { withoutWrites } from "./read-only-calls.ts";
 
@@ -126,8 +126,10 @@ export async function openDatabase(
       clock.close();
     },
   });
-  if (typeof nodes === "string")
-    throw new ClientError("refused", readOnly ? nodes : withPermissionProblem(path, nodes));
+  if (typeof nodes === "string") {
+    const problem = readOnly ? nodes : withPermissionProblem(path, nodes);
+    throw new ClientError("refused", withSharingAdvice(problem));
+  }
   const { transport, direct, endpoints } = nodes;
   const ports = { transport, direct, clock, wallMs, random: chance, log: undefined, warn };
   const stop = (): Promise<void> => nodes.stop();

@@ -20,6 +20,13 @@ export const entriesOf = (directory: string): readonly string[] =>
     (name) => !name.startsWith(".") && !name.startsWith(CLAIM_PREFIX) && !IGNORED.includes(name),
   );
 
+const SHARING_ADVICE =
+  "Open it once and share the client, or run a local server for several processes. " +
+  "For reloads and scripts, see rutile/docs/build/embedded.md#during-development";
+
+export const withSharingAdvice = (problem: string): string =>
+  problem.includes(" is in use by ") ? `${problem}. ${SHARING_ADVICE}` : problem;
+
 /** The engine knows a denied permission only as `io_error`. */
 export function withPermissionProblem(directory: string, problem: string): string {
   if (!problem.includes("io_error")) return problem;

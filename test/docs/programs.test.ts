@@ -14,7 +14,6 @@ const test = suite("programs of the documentation");
 const PAGES = [
   "docs/reference/schemas.md",
   "README.md",
-  "docs/start/install.md",
   "docs/build/recipes.md",
   "docs/build/isolation.md",
   "docs/build/typed-data.md",
@@ -35,7 +34,8 @@ interface Program {
 
 async function compile(pages: readonly string[], options: readonly string[]): Promise<Program[]> {
   const programs = pages.flatMap((page) => {
-    const blocks = blocksOf(page, "ts");
+    // Blocks that name their file belong together, and `test/runners/dev-server.ts` runs them.
+    const blocks = blocksOf(page, "ts").filter((text) => !/^\/\/ \w+\.ts\n/.test(text));
     assert.ok(blocks.length > 0, page);
     return blocks.map((text, index) => {
       const folder = makeFolder();

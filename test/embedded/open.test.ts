@@ -159,7 +159,10 @@ test("old versions expire, and the latest stays", () =>
 test("a directory is opened once at a time", async () => {
   const directory = scratch();
   await using(directory, async (database) => {
-    assert.match(await failureOf(open(directory)), /^refused: .* is in use by this process/);
+    assert.match(
+      await failureOf(open(directory)),
+      /^refused: .* is in use by this process.*embedded\.md#during-development$/,
+    );
     await put(database, "key", "value");
   });
   const racing = await Promise.allSettled([open(directory), open(directory)]);

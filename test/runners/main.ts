@@ -21,6 +21,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { createTally } from "../clients/tally.ts";
 import { withNodes } from "../../bench/cluster/nodes.ts";
+import { checkLocalServer, checkReloads } from "./dev-server.ts";
 
 const exec = promisify(execFile);
 const root = fileURLToPath(new URL("../../../", import.meta.url));
@@ -38,8 +39,10 @@ const PACKAGES = [
   "jest@30.5.2",
   "msw@3.0.13",
   "nock@14.0.17",
+  "tsx@4.23.18",
   "typescript@5.9.3",
   "uvu@0.5.6",
+  "vite@8.4.6",
   "vitest@4.1.12",
 ];
 
@@ -169,6 +172,8 @@ try {
   await check("the programs of docs/simulate/testing.md pass TypeScript", checkGuide);
   for (const runner of RUNNERS) await check(`simulations run in ${runner.name}`, () => run(runner));
   await check("rutile/embedded has strict types, and runs from both module systems", checkEmbedded);
+  await check("an embedded database survives Vite's reloads", () => checkReloads(project));
+  await check("a local server lets scripts run beside Vite", () => checkLocalServer(project));
   await check("the example runs embedded, on a cluster and simulated", runExample);
   await check("the example's property fails only with snapshot isolation", testExample);
   await check("MSW and nock answer a simulated fetch", checkMocks);
