@@ -71,4 +71,19 @@ export const COST_BUGS: readonly PlantedBug[] = [
     find: "const gathered = all\n",
     replace: "const gathered = all || level > 0\n",
   }),
+  waste("E11", "an idle store skips no tick", "020", {
+    file: "engine/store/idle-ticks.ts",
+    find: "longest - 1, MAX_SKIPPED)",
+    replace: "longest - 1, MAX_SKIPPED, 0)",
+  }),
+  waste("E12", "stores send keepalives at every tick", "020", {
+    file: "engine/store/leases/liveness.ts",
+    find: "setLeases(turn, { keepaliveAt: now })",
+    replace: "setLeases(turn, { keepaliveAt })",
+  }),
+  waste("E13", "hibernating regions report to PD as often as awake ones", "020", {
+    file: "engine/store/leases/tick.ts",
+    find: "  HEARTBEAT_INTERVALS * regionHeartbeatMs;",
+    replace: "  Math.min(1, HEARTBEAT_INTERVALS) * regionHeartbeatMs;",
+  }),
 ];

@@ -1,6 +1,6 @@
 /**
  * The budgets of each phase of the cost scenario, for all stores together. Each states a rule of
- * the design. Counts that depend on timing, such as heartbeats, have no budget.
+ * the design. Ticks and heartbeats have budgets only while the cluster is idle.
  */
 import { COUNTS, type PhaseName } from "./phases.ts";
 import { ROW_BYTES } from "./rows.ts";
@@ -73,6 +73,31 @@ function fullBackup(facts: Facts): Amounts {
 const sweptBytes = (garbageBytes: number): number =>
   2 * REPLICAS * (garbageBytes + FAMILIES * TABLE_BYTES);
 
+/** The periodic work of an idle cluster. Only its slowest timers cost anything for each region. */
+function idleTimers(facts: Facts): Amounts {
+  const { regions } = facts;
+  const every = (...periodsInSeconds: readonly number[]): number =>
+    periodsInSeconds.reduce((sum, one) => sum + Math.ceil(usedOf(facts, "seconds") / one), 0);
+  // A region is awake for a few seconds after a split or an election. Its stores then skip no tick.
+  const changes = unit.regionChanges(facts);
+  const awakeSeconds = 5 * changes;
+  // Each store sends each other one keepalives and resolved timestamps. A leader sends its
+  // followers leader checks, and heartbeats while it is awake. Each request has a response.
+  const requests = REPLICAS * every(0.2, 20) + regions * every(30) + awakeSeconds / 0.2;
+  const messages = 2 * FOLLOWERS * requests;
+  return {
+    // A store ticks five times a second for its keepalives, and twice for all slower timers.
+    "store.ticks": REPLICAS * (7 * every(1) + 20 * awakeSeconds),
+    "control.messages": messages,
+    "control.sentBytes": messages * unit.CONTROL_MESSAGE_BYTES,
+    // A store's heartbeat, the safe point, the oracle's time, and the two calls of a resolved
+    // timestamp. A region reports once a minute, and a few times after a change.
+    "placement.messages": REPLICAS * every(3, 10, 15, 20, 20) + regions * every(60) + 8 * changes,
+    // The oracle renews its window of a second when half has passed.
+    "pd.syncs": every(0.5) + 2 * changes,
+  };
+}
+
 const BUDGETS: Readonly<Record<PhaseName, (facts: Facts) => Amounts>> = {
   // The merge keeps the table, and rewrites only the block of the two keys around it.
   "enclosed table": () => ({ "compaction.writtenBytes": REPLICAS * BLOCK_BYTES }),
@@ -120,6 +145,7 @@ const BUDGETS: Readonly<Record<PhaseName, (facts: Facts) => Amounts>> = {
   // A new safe point alone makes no store use its disk.
   idle: (facts) => ({
     ...logEntries(facts, 0),
+    ...idleTimers(facts),
     "gc.readBytes": 0,
     "sampling.readBytes": 0,
     "flush.writtenBytes": 0,

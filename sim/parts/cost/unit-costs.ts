@@ -42,6 +42,9 @@ const OPENING_BYTES = 8 << 10;
 /** A Bloom filter passes 1 % of absent keys, in each of up to five sorted runs. */
 export const FALSE_POSITIVES: number = 5 * 0.01;
 
+/** The mean size of a keepalive and its response. */
+export const CONTROL_MESSAGE_BYTES = 40;
+
 /** A record has so many bytes beside its value. */
 const RECORD_BYTES = 60;
 /** A long value has a second record. */

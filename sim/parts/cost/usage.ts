@@ -16,7 +16,7 @@ export type Item =
   | `${Cause}.${Measure | "jobs"}`
   | `client.${"requests" | "timestamps" | "pdCalls" | "slowestGetMs"}`
   /** `readWork` is in the units of `ReadBudget`. `entries` are those that leaders append. */
-  | `store.${"readWork" | "entries" | "elections" | "splits"}`
+  | `store.${"ticks" | "readWork" | "entries" | "elections" | "splits"}`
   /** `hotTransfers` are the leaders that the hot scheduler has moved. */
   | `pd.${"writtenBytes" | "syncs" | "hotTransfers"}`
   /** The size of the files at the end of a phase. */
@@ -88,7 +88,8 @@ export class Usage {
     return { ...total, ...this.#seen, "pd.writtenBytes": writtenBytes, "pd.syncs": syncs };
   }
 
-  #countStep({ effects, readWork, changes }: StoreTransition): void {
+  #countStep({ inputs, effects, readWork, changes }: StoreTransition): void {
+    if (inputs.some(({ type }) => type === "tick")) this.add("store.ticks", 1);
     if (readWork > 0) this.add("store.readWork", readWork);
     for (const effect of effects)
       if (effect.type === "job") this.add(`${causeOfJob(effect.job)}.jobs`, 1);
