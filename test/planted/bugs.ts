@@ -69,7 +69,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     id: "S01",
-    name: "who loses the leadership sends its clients away while their writes may still be committed",
+    name: "a deposed leader rejects pending writes that may still commit",
     source: "CockroachDB #39064, #35261; TiKV #16818",
     tier: 2,
     edits: [
@@ -94,7 +94,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
   },
   {
     id: "S03",
-    name: "merged tables are removed before it is durable that nobody needs them",
+    name: "a compaction's input tables are deleted before its manifest edit is durable",
     source: "CockroachDB #36414, #114191",
     tier: 2,
     edits: [
@@ -120,7 +120,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
   },
   {
     id: "S04",
-    name: "an applied index becomes durable before the data that it speaks of",
+    name: "an applied index becomes durable before the applied data",
     source: "etcd #13766 (postmortem of 3.5)",
     tier: 1,
     edits: [
@@ -135,7 +135,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
   },
   {
     id: "S05",
-    name: "rewriting the manifest falls back to the applied indices of the edit before",
+    name: "a rewritten manifest has the applied indexes of the previous edit",
     source: "etcd #14685, #17780",
     tier: 2,
     edits: [
@@ -163,7 +163,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
   },
   {
     id: "S08",
-    name: "a snapshot that begins to come in takes the files of the one before, which are in use",
+    name: "an incoming snapshot reuses the files of the previous one, which are still in use",
     source: "etcd #18055",
     tier: 1,
     edits: [
@@ -191,7 +191,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
   },
   {
     id: "S14",
-    name: "a record of which a part never reached the disk is taken for whole",
+    name: "a partly written record is accepted as complete",
     source: "etcd #6378",
     tier: 1,
     edits: [
@@ -220,7 +220,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
   },
   {
     id: "S16",
-    name: "what is being flushed is read from its tables before they are part of the version",
+    name: "reads skip a flushing memtable before its tables are in the version",
     source: "TiKV #17645",
     tier: 2,
     edits: [

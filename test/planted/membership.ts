@@ -18,7 +18,7 @@ export const MEMBERSHIP_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "R03",
-    name: "a new leader goes by the members that it has applied, not by those of its log",
+    name: "a new leader uses its applied configuration instead of the latest in its log",
     source: "NuRaft #67; RedisLabs/raft #62",
     tier: 2,
     edits: [
@@ -40,7 +40,7 @@ export const MEMBERSHIP_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "R04",
-    name: "a truncation that takes the first change of the log does not know what was before it",
+    name: "truncating the log's first configuration change does not restore the earlier configuration",
     source: "ScyllaDB #30984, #31257",
     tier: 2,
     edits: [
@@ -73,7 +73,7 @@ export const MEMBERSHIP_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "R10",
-    name: "who comes back between two configurations knows one majority of the two",
+    name: "a peer that restarts in a joint configuration requires only one of the two majorities",
     source: "etcd-io/raft e515a67",
     tier: 2,
     edits: [
@@ -93,7 +93,7 @@ export const MEMBERSHIP_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "R12",
-    name: "who is no voter any more stands for election when a late message tells it to",
+    name: "a peer that is no longer a voter campaigns after a late TimeoutNow",
     source: "etcd-io/raft 816fc51; CockroachDB #8535",
     tier: 2,
     edits: [
@@ -117,7 +117,7 @@ export const MEMBERSHIP_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "R24",
-    name: "who asks whether it could lead counts on voters that were removed",
+    name: "a pre-candidate counts the votes of removed peers",
     source: "openraft #1796",
     tier: 2,
     edits: [
@@ -134,7 +134,7 @@ export const MEMBERSHIP_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "M07",
-    name: "the end of a replica without data makes its store forget earlier removals",
+    name: "destroying an uninitialized replica makes its store forget earlier removals",
     source: "TiKV #10533, #11457",
     tier: 3,
     edits: [
@@ -148,7 +148,7 @@ export const MEMBERSHIP_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "M08",
-    name: "a replica that has missed its removal stays, where no member is left to tell it",
+    name: "a replica that has missed its removal stays if no former peer is left to tell it",
     source: "TiKV #15919, #16111",
     tier: 2,
     edits: [
@@ -163,7 +163,7 @@ export const MEMBERSHIP_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "W02",
-    name: "a promotion that is applied again at a start is not taken into the region's members",
+    name: "a promotion that is replayed at a start does not update the region's peers",
     source: "etcd #19557, #21694",
     tier: 2,
     edits: [

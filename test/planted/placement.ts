@@ -18,7 +18,7 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "P02",
-    name: "a member that leads again goes on with the timestamps of its last leadership",
+    name: "a re-elected member continues from the timestamps of its previous term",
     source: "PD 9fa4852, #3423, #3424",
     tier: 1,
     edits: [
@@ -77,7 +77,7 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "P05",
-    name: "a placement member that has lost its disk votes as if it had never been",
+    name: "a placement member that has lost its disk votes like a new member",
     source: 'what etcd prevents by "has already been bootstrapped" (#11410)',
     tier: 2,
     edits: [
@@ -105,7 +105,7 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "P22",
-    name: "of two clocks the earlier counts, although it is known to be slow",
+    name: "PD follows the earlier of two clocks, although it is known to be slow",
     source: "Rutile 0.5.0",
     tier: 1,
     edits: [

@@ -20,7 +20,7 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "R06",
-    name: "a message of an earlier term is dropped without a word",
+    name: "a message of an earlier term is dropped without a response",
     source: "etcd #8334, #9586, #10355; raft-rs #84",
     tier: 1,
     edits: [
@@ -37,7 +37,7 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "R07",
-    name: "a leader that hears no quorum goes on, and those who hear it vote for nobody else",
+    name: "a leader without a quorum does not step down, so its followers refuse other candidates",
     source: "openraft #2080; Cloudflare 2020; OmniPaxos",
     tier: 2,
     edits: [
@@ -65,7 +65,7 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "R14",
-    name: "a read is confirmed by any answer to its number, which the next reads have as well",
+    name: "reads share a request number, so an old response confirms a later read",
     source: "etcd #20418 (etcd-io/raft #397); TiKV #5213",
     tier: 3,
     edits: [
@@ -95,7 +95,7 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "R16",
-    name: "the commit index on disk falls back to the page that was handed out",
+    name: "the stored commit index falls back to the end of the last batch of applied entries",
     source: "etcd-io/raft 8ecce32; CockroachDB #28918",
     tier: 1,
     edits: [
@@ -177,7 +177,7 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "R22",
-    name: "the hard state of a replica that is no voter (yet) is not written",
+    name: "a non-voter does not persist its hard state",
     source: "TiKV #3572, #8381, #9579",
     tier: 3,
     edits: [
@@ -206,7 +206,7 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "R26",
-    name: "any value is taken for the flag of a rejected append",
+    name: "the reject flag of an append response accepts any value",
     source: "a guard that no seed had needed",
     tier: 1,
     edits: [

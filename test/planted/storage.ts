@@ -19,7 +19,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "C04",
-    name: "a handover that was given up is still taken for leave to elect somebody else",
+    name: "an aborted leader transfer still permits an election during the lease",
     source: "CockroachDB #101836",
     tier: 2,
     edits: [
@@ -33,7 +33,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "S09",
-    name: "a start deletes the range of a region that is gone after it has loaded a newer one there",
+    name: "a start deletes a destroyed region's range after it has loaded a newer region there",
     source: "TiKV #17258",
     tier: 2,
     edits: [
@@ -54,7 +54,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "S10",
-    name: "tables of locks go with any range that was ever deleted around them, be it older",
+    name: "a range deletion also drops newer tables of locks within its range",
     source: "TiKV #18091",
     tier: 2,
     edits: [

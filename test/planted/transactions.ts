@@ -4,7 +4,7 @@ import type { PlantedBug } from "./bug.ts";
 export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   {
     id: "T01",
-    name: "a calculated commit timestamp is not held above what had been committed before",
+    name: "a calculated commit timestamp is not kept above earlier commits",
     source: "TiKV #8589; TiDB #20276",
     tier: 1,
     edits: [
@@ -82,7 +82,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "T09",
-    name: "the record of a primary's rollback makes place for the next one, which refuses nobody",
+    name: "a primary's rollback record is collapsed by the next one, so a late prewrite succeeds",
     source: "TiKV #16620, #5575, #7364",
     tier: 2,
     edits: [
@@ -109,7 +109,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "T10",
-    name: "whoever is told that a transaction has no lock leaves no record of it",
+    name: "a status check that finds no lock writes no rollback record",
     source: "TiKV #5673",
     tier: 1,
     edits: [
@@ -154,7 +154,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "T14",
-    name: "who asks for a secondary that is not locked yet leaves no record: its client goes on and reports success",
+    name: "a check of an unlocked secondary writes no rollback record, so its client still reports success",
     source: "TiDB #33641; client-go #492",
     tier: 2,
     edits: [
@@ -172,7 +172,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "T15",
-    name: "a secondary that has fallen back to two phases is taken for one that commits asynchronously",
+    name: "a secondary that has fallen back to two-phase commit is treated as an async commit",
     source: "TiDB #24384, #59494",
     tier: 2,
     edits: [
@@ -201,7 +201,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "T20",
-    name: "a prewrite takes its pessimistic lock for there, though it was lost and others wrote",
+    name: "a prewrite succeeds although its pessimistic lock was lost and others have written the key",
     source: "TiKV RFC 77, #11577, #11883, #18453",
     tier: 1,
     edits: [
@@ -230,7 +230,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "T22",
-    name: "a commit of which no word came is taken for one that failed",
+    name: "a commit without a response is reported as failed",
     source: "client-go #1298, #1641; TiKV #9113",
     tier: 1,
     edits: [
@@ -244,7 +244,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "T24",
-    name: "locks that one snapshot may pass are passed by the snapshots after it",
+    name: "later snapshots ignore the locks that only an earlier one may ignore",
     source: "client-go #233; TiKV #10570",
     tier: 1,
     edits: [
@@ -264,7 +264,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "T25",
-    name: "a compaction leaves out a delete, under which older versions lie elsewhere",
+    name: "a compaction drops a delete although other tables hold older versions",
     source: "TiKV #8339, #9054",
     tier: 2,
     edits: [
@@ -278,7 +278,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "T27",
-    name: "a store believes any timestamp, and calculates every commit above it",
+    name: "a store accepts any timestamp as max_ts, and calculates every commit above it",
     source: "TiKV #10443",
     tier: 1,
     edits: [
@@ -292,7 +292,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "T29",
-    name: "one heartbeat that fails is the last one of its transaction",
+    name: "a transaction stops its heartbeats after one has failed",
     source: "client-go #1522, #1903",
     tier: 1,
     edits: [
@@ -307,7 +307,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "T30",
-    name: "a prewrite that comes after the locks were looked for commits below the safe point",
+    name: "a prewrite that arrives after GC's scan for locks commits below the safe point",
     source: "TiKV #9526, #9558",
     tier: 3,
     edits: [
@@ -321,7 +321,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "T32",
-    name: "a repeated prewrite raises its commit timestamp, when somebody has counted the locks",
+    name: "a repeated prewrite raises min_commit_ts after a resolver has read the locks",
     source: "CockroachDB #46431, #46596, #38117, #149911",
     tier: 3,
     edits: [
@@ -340,7 +340,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "T33",
-    name: "a client is told another least commit timestamp than the lock has",
+    name: "a prewrite returns a min_commit_ts that differs from the lock's",
     source: "TiKV #8657, #8672",
     tier: 1,
     edits: [

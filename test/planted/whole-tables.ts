@@ -89,7 +89,7 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
   },
   {
     id: "G07",
-    name: "snapshots ignore the rate limit, and take the time of clients",
+    name: "snapshots ignore the rate limit, and delay clients",
     source: "design note 038",
     tier: 1,
     edits: [
