@@ -130,7 +130,8 @@ function removeLostPeer(world: World, machine: PlacementMachine): boolean {
 
 /** Removes the lost peers, so that all members can rejoin. */
 function replaceLostMembers(world: World): void {
-  for (const machine of world.members) if (machine.losses.length > 0) removeLostPeer(world, machine);
+  for (const machine of world.members)
+    if (machine.losses.length > 0) removeLostPeer(world, machine);
 }
 
 /** Whether the peer's disk is lost. */

@@ -250,7 +250,8 @@ test("through a wrapped codec, a copy of a read is recognized under another key"
     const read = (await items.get(client, [1]))!;
     await items.put(client, [2], { ...read });
     await items.put(cluster.clientOf(ports), [3], { ...read });
-    await subspace("wrapped", { key, value: codec }).put(client, [4], { ...read });
+    // With the codec itself, a new input of 300 euros is not mistaken for the 300 cents just read.
+    await subspace("wrapped", { key, value: codec }).put(client, [4], { price: 300 });
     const prices = (await items.batchGet(client, [[2], [3], [4]])).map((item) => item?.price);
     assert.equal(prices, [300, 300, 30_000]);
   }));

@@ -51,7 +51,13 @@ export function consoleOf(world: World): Console {
 
 /** Begins an operation; what comes of it is noted where it is known. */
 export function begin(world: World, console: Console, operation: Operation): void {
-  const result: ConsoleResult = { operation, beginUs: world.timeUs, endUs: undefined, end: "open", text: "" };
+  const result: ConsoleResult = {
+    operation,
+    beginUs: world.timeUs,
+    endUs: undefined,
+    end: "open",
+    text: "",
+  };
   console.results.push(result);
   const settled = (end: ConsoleResult["end"], text: string): void => {
     const endUs = world.timeUs;

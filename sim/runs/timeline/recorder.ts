@@ -113,7 +113,7 @@ export const recorderOf = (): Recorder => ({
   healedUs: undefined,
 });
 
-/** Records a sent packet. `copies` has the arrival time of each copy, and is empty if it is lost. */
+/** Records a sent packet. `copies` has the arrival times, and is empty if it is lost. */
 function notePacket(
   timeline: Recorder,
   timeUs: number,
