@@ -79,7 +79,12 @@ export class Branch {
   async #replay(clock: () => number): Promise<void> {
     const end = clock() + 4 * SLICE_MS;
     while (this.#replaying && clock() < end) {
-      this.#replaying = !(await follow(this.#live, this.#play, this.#untilUs, EVENTS_PER_CLOCK_READ));
+      this.#replaying = !(await follow(
+        this.#live,
+        this.#play,
+        this.#untilUs,
+        EVENTS_PER_CLOCK_READ,
+      ));
     }
   }
 
@@ -133,8 +138,7 @@ export class Branch {
   #picture(): Picture {
     const { world, timeline } = this.#live;
     const { view } = this;
-    const window =
-      "us" in view ? { beginUs: world.timeUs - view.us, endUs: world.timeUs } : view;
+    const window = "us" in view ? { beginUs: world.timeUs - view.us, endUs: world.timeUs } : view;
     this.#violation ??= violationIn(world, timeline);
     return {
       timeline: cutOut(world, timeline, "live", window, this.#violation),

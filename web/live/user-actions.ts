@@ -25,7 +25,12 @@ export function userActionsWidget(live: Live): Widget & { readonly dialog: HTMLE
     "div",
     {},
     list,
-    element("div", { class: "acts" }, button("Share…", "Share or load a recording", open), branches),
+    element(
+      "div",
+      { class: "acts" },
+      button("Share…", "Share or load a recording", open),
+      branches,
+    ),
   );
   let shown = "";
   const refresh = (now: Now): void => {
