@@ -1,6 +1,6 @@
 import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";
-import { growthOf } from "./growth.ts";
+import { growthOf, judge, MINUTES_PER_DAY, type Sample } from "./growth.ts";
 
 const test = suite("soak: growth");
 
@@ -16,6 +16,21 @@ test("one low sample neither counts as growth nor hides a leak", () => {
   assert.is(growthOf(level.with(39, 87)), 0);
   assert.is(growthOf(leak), 20);
   assert.is(growthOf(leak.with(59, 87)), 19);
+});
+
+/** The heap warms up, and holds a log that is compacted every seven minutes. */
+const hourWith = (leak: Partial<Sample>): Sample[] =>
+  Array.from({ length: 60 }, (_, minute) => ({
+    liveMib: 47 - 1 / (minute + 1) + 0.05 * (minute % 7) + minute * (leak.liveMib ?? 0),
+    residentMib: 160 + minute * (leak.residentMib ?? 0),
+    descriptors: 54 + minute * (leak.descriptors ?? 0),
+  }));
+
+test("an hour shows a leak of 100 MiB a day, and one of native memory or descriptors", () => {
+  assert.ok(judge(hourWith({})).isLevel);
+  assert.not(judge(hourWith({ liveMib: 100 / MINUTES_PER_DAY })).isLevel);
+  assert.not(judge(hourWith({ residentMib: 1 })).isLevel);
+  assert.not(judge(hourWith({ descriptors: 1 })).isLevel);
 });
 
 test("too few samples are refused", () => {
