@@ -1,7 +1,7 @@
 /** Judges whether a resource that was sampled at regular times has stayed level. */
 
 /** With fewer samples in a third of the run, one late garbage collection would decide. */
-export const MIN_SAMPLES = 9;
+const MIN_SAMPLES = 9;
 
 export const MINUTES_PER_DAY = 1440;
 

@@ -12,7 +12,6 @@ import { commandLine, statusOf } from "../../runtime/cli/command-line.ts";
 import { whole } from "../../runtime/cli/numbers.ts";
 import { createTally } from "../clients/tally.ts";
 import { ISOLATION_NEEDS, isolatedEnv, UNSHARE } from "../cluster/namespaces/isolate.ts";
-import { MIN_SAMPLES } from "./growth.ts";
 import { soakWithoutRestarts } from "./uptime.ts";
 
 interface Options {
@@ -22,6 +21,8 @@ interface Options {
   readonly leak: number;
 }
 
+/** In a shorter run, the warm-up of V8's compiler would count as a leak. */
+const MIN_UPTIME_MINUTES = 40;
 const RUN = fileURLToPath(new URL("run.js", import.meta.url));
 
 const program = commandLine("npm run soak --")
@@ -52,8 +53,8 @@ if (wrong > 0) process.exitCode = wrong;
 async function soak({ minutes, seed, restarts, leak }: Options): Promise<void> {
   const tally = createTally();
   if (!restarts) {
-    if (minutes < MIN_SAMPLES)
-      program.error(`error: --no-restarts needs at least ${MIN_SAMPLES} minutes`);
+    if (minutes < MIN_UPTIME_MINUTES)
+      program.error(`error: --no-restarts needs at least ${MIN_UPTIME_MINUTES} minutes`);
     await soakWithoutRestarts(minutes, leak, tally);
     return tally.end();
   }
