@@ -20,7 +20,8 @@ const configureServer = (server) => void server.middlewares.use(async (request, 
   console.log(text);
   response.end("config ${edition}, " + text);
 });
-export default { plugins: [{ name: "app", configureServer }] };`;
+const config = { plugins: [{ name: "app", configureServer }] };
+export { config as default };`;
 
 const APP = `
 import { client, edition } from "./db.js";
