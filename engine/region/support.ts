@@ -20,6 +20,7 @@ import {
   type StoreContact,
   type LeaderStart,
   type ReceivedSupport,
+  type Withdrawal,
   withContactOf,
 } from "./activity.ts";
 import { regionId, type Replica, storeOf } from "./replica.ts";
@@ -39,20 +40,40 @@ export const creditedRaft = (activity: Activity, replica: Replica, nowMs: number
   withContact(
     replica.raft,
     nowMs,
-    (peer) =>
-      leaderRestart(activity, replica)?.earlierSeenAt ??
-      contactOf(activity, replica, peer)?.seenAt ??
-      NEVER_MS,
+    (peer) => creditedAt(contactOf(activity, replica, peer), replica.raft),
     (follower) => supportEcho(activity, replica, follower),
   );
 
-/** Rule 4. Defined if the store of this follower's leader has restarted since it was heard. */
-export function leaderRestart(activity: Activity, replica: Replica): LeaderStart | undefined {
-  const { raft } = replica;
-  const start = isLeader(raft)
-    ? undefined
-    : contactOf(activity, replica, raft.leader)?.given?.start;
+/** When the last message of a store arrived that counts as one of its peer. */
+export const creditedAt = (contact: StoreContact | undefined, raft: RaftState): number =>
+  laterStart(contact, raft)?.earlierSeenAt ?? contact?.seenAt ?? NEVER_MS;
+
+/** Defined if the store of this follower's leader has restarted since it was heard. */
+export const leaderRestart = (activity: Activity, replica: Replica): LeaderStart | undefined =>
+  laterStart(contactOf(activity, replica, replica.raft.leader), replica.raft);
+
+function laterStart(contact: StoreContact | undefined, raft: RaftState): LeaderStart | undefined {
+  const start = isLeader(raft) ? undefined : contact?.given?.start;
   return start !== undefined && raft.heardMs < start.since ? start : undefined;
+}
+
+/** Rule 4. Returns the same contact if it gives no support, or gives it to this start already. */
+export function withStart(
+  contact: StoreContact,
+  incarnation: number,
+  nowMs: number,
+  newEpoch: () => number,
+): StoreContact {
+  if (contact.given === undefined || contact.given.start.incarnation === incarnation)
+    return contact;
+  const { seenAt, neededAt, received } = contact;
+  const given = {
+    epoch: newEpoch(),
+    lastResponse: contact.given.lastResponse,
+    withdrawn: idMap.empty<Withdrawal>(),
+    start: { incarnation, since: nowMs, earlierSeenAt: seenAt },
+  };
+  return { seenAt, neededAt, given, received };
 }
 
 function supportEcho(

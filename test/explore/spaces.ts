@@ -71,6 +71,16 @@ export const SMALL: Readonly<Record<string, Space>> = {
     hibernates: true,
     events: [...anyOf(3, "wait", "keepalive", "restart"), ["campaign"]],
   }),
+  "earlier-start": group({
+    voters: 3,
+    hibernates: true,
+    events: [
+      ...inOrder("wait", "keepalive", "late_keepalive", "late_keepalive"),
+      ...anyOf(4, "wait", "keepalive", "campaign"),
+      ["campaign"],
+    ],
+    losses: 0,
+  }),
   "slow-disk": group({ voters: 3, events: inOrder("write", "restart"), delays: 1 }),
   conflicts: databases([
     { plans: [plan("two_phase", FIRST), plan("async", SECOND)] },
@@ -98,6 +108,16 @@ export const LARGE: Readonly<Record<string, Space>> = {
     voters: 3,
     hibernates: true,
     events: [...anyOf(4, "wait", "keepalive", "restart", "wake", "hibernate"), ["campaign"]],
+  }),
+  "earlier-starts": group({
+    voters: 3,
+    hibernates: true,
+    events: [
+      ...inOrder("wait", "late_keepalive", "late_keepalive"),
+      ...anyOf(4, "wait", "keepalive", "late_keepalive", "hibernate"),
+      ["campaign"],
+    ],
+    losses: 1,
   }),
   "aborted-transfer": group({
     voters: 3,

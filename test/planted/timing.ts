@@ -117,6 +117,34 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
     scenarios: ["raft-groups", "lease-support"],
   },
   {
+    id: "LS1",
+    name: "a store keeps its epoch of support after a message from another start of the leader's store",
+    source: "design note 020",
+    tier: 3,
+    edits: [
+      {
+        file: "engine/region/support.ts",
+        find: "epoch: newEpoch(),",
+        replace: "epoch: contact.given.epoch || newEpoch(),",
+      },
+    ],
+    scenarios: ["lease-support"],
+  },
+  {
+    id: "LS2",
+    name: "a follower forgets its promise after a message from another start of the leader's store",
+    source: "design note 020",
+    tier: 3,
+    edits: [
+      {
+        file: "engine/region/support.ts",
+        find: "earlierSeenAt: seenAt }",
+        replace: "earlierSeenAt: NEVER_MS }",
+      },
+    ],
+    scenarios: ["lease-support"],
+  },
+  {
     id: "D09",
     name: "a leader keeps the support of its followers through a transfer",
     source: "the guarantees of leader leases",

@@ -49,6 +49,8 @@ export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: stri
   ["R10", ["raft/membership", "a joint configuration survives a crash and a snapshot"]],
   ["S15", ["storage/crash", "a batch written after recovery from a torn tail"]],
   ["S09", ["store/merge", "power loss at any write of a merge by snapshot"]],
+  ["LS1", ["explore/small", "all states of earlier-start"]],
+  ["LS2", ["explore/small", "all states of earlier-start"]],
   ["D21", ["store/unequal-timeouts", "awake: a restart with a shorter timeout"]],
   ["L04", ["store/space", "idleness flushes a large memtable only after deletes"]],
   ["L10", ["bench/idle-counts", "every message and call keeps its time"]],

@@ -25,6 +25,7 @@ import type {
   SupportResponse,
 } from "../../region/lease-messages.ts";
 import { type Replica, withRaft } from "../../region/replica.ts";
+import { withStart } from "../../region/support.ts";
 import { recordRoundTrip } from "./grace.ts";
 import { olderProtocol } from "./older-levels.ts";
 import { setLeases } from "./state.ts";
@@ -56,15 +57,10 @@ export function leaseRequest(
  */
 export function noteStart(turn: LeasesTurn, from: StoreId, incarnation: number): void {
   const contact = turn.replicas.activity.contacts.get(from);
-  if (contact?.given === undefined || contact.given.start.incarnation === incarnation) return;
-  const { seenAt, neededAt, received } = contact;
-  const given = {
-    epoch: nextSerial(turn),
-    lastResponse: contact.given.lastResponse,
-    withdrawn: idMap.empty<Withdrawal>(),
-    start: { incarnation, since: turn.now.monotonicMs, earlierSeenAt: seenAt },
-  };
-  setContact(turn, from, { seenAt, neededAt, given, received });
+  if (contact === undefined) return;
+  const next = withStart(contact, incarnation, turn.now.monotonicMs, () => nextSerial(turn));
+  if (next === contact) return;
+  setContact(turn, from, next);
   setLeases(turn, { isFailoverDue: true });
 }
 

@@ -34,6 +34,8 @@ export type EventKind =
   | "restart"
   | "hibernate"
   | "keepalive"
+  /** A keepalive from an earlier start of the leader's store arrives at a follower. */
+  | "late_keepalive"
   | "wake";
 
 /** The time that passes before an event. After `timeout`, even a learner may campaign. */
@@ -65,6 +67,10 @@ export function inputsOf(
   if (kind === "restart") return [{ type: kind }];
   if (kind === "wake") return store.hibernates ? [{ type: kind }] : [];
   if (kind === "campaign") return isLeader(raft) ? [] : [{ type: kind }];
+  if (kind === "late_keepalive") {
+    if (isLeader(raft) || raft.leader === 0) return [];
+    return [{ type: "hibernate_request", from: raft.leader, start: 0, sentAt: 0, idle: undefined }];
+  }
   if (!isLeader(raft)) return [];
   if (kind === "heartbeat") return [{ type: "tick" }];
   if (kind === "keepalive") return [{ type: kind }];

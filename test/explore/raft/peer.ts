@@ -98,6 +98,6 @@ function restarted({ raft, disk, store }: Peer, nowMs: number): Peer {
     raft: restore(raft.config, durable, nowMs),
     disk,
     writes: [],
-    store: { ...hibernation.NEW_STORE, responses: store.responses },
+    store: { ...hibernation.NEW_STORE, start: store.start + 1, responses: store.responses },
   };
 }
