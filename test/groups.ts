@@ -52,6 +52,7 @@ export const PATHS: Readonly<Record<Group, readonly string[]>> = {
     "runtime/lost-store",
     "runtime/playground",
     "runtime/sim-workers",
+    "runtime/starting-store",
     "sim/never-run",
     "simulation/",
     "specification/recipes",

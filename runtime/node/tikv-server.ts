@@ -98,23 +98,29 @@ async function startOnDisk(
     },
     rejected,
   };
-  const client = await listen(settings.addr, clientPort, settings.tls);
-  if (!client.ok) return client;
+  const bound = await listen(settings.addr, clientPort, settings.tls);
+  if (!bound.ok) return bound;
   const statusPort: Protocols = { http1: (socket) => give(socket, store?.http), rejected };
   const status = await listen(settings.statusAddr, statusPort, settings.tls);
   if (!status.ok) {
-    client.listener.stop();
+    bound.listener.stop();
     return status;
   }
   const refused = (detail: string): Started => {
-    client.listener.stop();
+    bound.listener.stop();
     status.listener.stop();
     return { ok: false, detail };
   };
-  const config = settings.store(client.listener.address, status.listener.address);
+  const config = settings.store(bound.listener.address, status.listener.address);
   const files = [...plugins.files.keys()];
+  // Recovery blocks the thread, and callers that are refused try another store instead of waiting.
+  // Nobody knows a port that the system has chosen, and another process could get it.
+  const isPortKnown = settings.addr.port !== 0;
+  if (isPortKnown) bound.listener.stop();
   const opened = await openBesideOlder(settings, disk, { ...config, plugins: files }, logger);
   if (typeof opened === "string") return refused(opened);
+  const client = isPortKnown ? await listen(settings.addr, clientPort, settings.tls) : bound;
+  if (!client.ok) return refused(client.detail);
   store = new Store(settings, opened, logger, failed, plugins.files);
   store.start();
   const endpoints = { addr: config.address, "status-addr": config.statusAddress };
