@@ -37,7 +37,7 @@ export const SILENT_STORE = "a store does not answer Raft messages";
 export const WRONG_CLOCK = "the store's clock differs from the timestamps";
 
 /** Subjects that are kept for one message. */
-const MAX_SUBJECTS = 4;
+export const MAX_SUBJECTS = 4;
 const LOG_EVERY_MS = 60_000;
 /** How long a problem is kept after its last observation. */
 const KEPT_MS = 60_000;

@@ -74,6 +74,7 @@ class Stores extends RunningCluster {
 const sum = (counts: readonly number[]): number => counts.reduce((a, b) => a + b, 0);
 const leadersOn = ({ state }: Node): number =>
   replicas(state!).filter(({ raft }) => isLeader(raft)).length;
+const applied = ({ state }: Node): number[] => replicas(state!).map((one) => one.applied);
 const hibernatingOn = ({ state }: Node): number => state!.replicas.activity.hibernating.size;
 
 const raftMessages = (type: string) => (effect: StoreEffect) =>
@@ -129,7 +130,6 @@ test("the commit indexes of scattered writes go with the keepalives", () => {
   });
   assert.is(sum(polls), 2 * 40);
   assert.ok(polls.filter((count) => count > 0).length <= 21);
-  const applied = ({ state }: Node): number[] => replicas(state!).map((one) => one.applied);
   assert.equal(applied(stores.followers[0]), applied(stores.leader));
 });
 
@@ -250,6 +250,98 @@ test("a clean stop transfers all leaders: a few in each tick beside clients, or 
     assert.equal([sum(transfers), Math.max(...transfers), leadersOn(leader)], [REGIONS, most, 0]);
     assert.ok(isDrained(leader.state!));
   }
+});
+
+test("beside clients, a clean stop waits for stores that fall behind, but still ends", () => {
+  const stores = new Stores();
+  const { leader, followers } = stores;
+  for (const node of followers) node.misses = ({ type }) => type === "hibernate_response";
+  leader.misses = (one) => one.type === "hibernate_request" && one.regions.length > 0;
+  leader.inbox.push({ type: "drain" });
+  const transfers = (ms: number): number =>
+    sum(stores.count(ms, raftMessages("timeout_now"), () => stores.get(leader, "z")));
+  assert.is(transfers(1000), 48 + 1, "the region with requests does not count");
+  transfers(7000);
+  assert.is(leadersOn(leader), 0);
+});
+
+test("beside clients, leaders wake for a returned store only as fast as it catches up", () => {
+  const stores = new Stores();
+  const {
+    leader,
+    followers: [node],
+  } = stores;
+  stores.crash(node);
+  stores.run(3000);
+  for (const key of KEYS) stores.put([`${key}x`]);
+  stores.run(1000);
+  stores.startAgain(node);
+  for (const one of stores.nodes) one.misses = (sent) => sent.type === "raft";
+  stores.count(900, heartbeats, () => stores.get(leader, "a"));
+  assert.is(leader.state!.leases.slots.size, 16);
+  for (const one of stores.nodes) one.misses = () => false;
+  stores.count(6000, heartbeats, () => stores.get(leader, "a"));
+  assert.equal(applied(node), applied(leader));
+});
+
+test("leaders from the queue hibernate without waiting for a dead store, and update it later", () => {
+  const stores = new Stores();
+  const { leader, followers } = stores;
+  stores.crash(leader);
+  stores.count(2200, heartbeats, () => followers.forEach((node) => stores.get(node, "a")));
+  assert.ok(sum(followers.map(leadersOn)) > 150);
+  assert.ok(followers[0].state!.replicas.activity.awake.size <= 24);
+  stores.startAgain(leader);
+  stores.run(5000);
+  assert.equal(applied(leader), applied(followers[0]));
+});
+
+test("a follower names its leader, unless it has waited in the queue to replace it", () => {
+  const stores = new Stores();
+  const [node] = stores.followers;
+  const hintAt = (key: string): number | undefined => {
+    const reply = stores.call(node, getCall(contextOf(stores.replicaAt(node, key)), key, 1n));
+    assert.ok(reply.method === "KvGet");
+    return reply.response.regionError!.notLeader!.leader?.storeId;
+  };
+  assert.is(hintAt("z"), stores.leader.state!.identity!.store);
+  stores.crash(stores.leader);
+  stores.count(2000, heartbeats, () => stores.followers.forEach((one) => stores.get(one, "a")));
+  const { queued } = node.state!.replicas.activity;
+  const key = KEYS.find((one) => idMap.has(queued, stores.replicaAt(node, `${one}x`).region.id));
+  assert.is(hintAt(`${key!}x`), undefined);
+});
+
+test("a round of GC scans a few regions in each tick, and reaches all", () => {
+  const stores = new Stores();
+  stores.placement.safePoints = { transaction: 1n, gc: 1n };
+  const scanned: number[] = [];
+  stores.count(40_000, heartbeats, () => scanned.push(stores.leader.state!.gc.scanned.size));
+  assert.is(scanned.at(-1), REGIONS);
+  assert.ok(scanned.every((size, tick) => size - (scanned[tick - 1] ?? 0) <= 32));
+});
+
+test("a minimum resolved ts that many regions hold back is reported seldom, until it rises", () => {
+  const stores = new Stores();
+  const { store } = stores.followers[0].state!.identity!;
+  const reports = (effect: StoreEffect): number =>
+    Number(
+      effect.type === "ask_placement" &&
+        effect.call.method === "ReportMinResolvedTS" &&
+        effect.call.request.storeId === store,
+    );
+  stores.crash(stores.followers[0]);
+  stores.startAgain(stores.followers[0]);
+  stores.followers[0].misses = ({ type }) => type === "shared_ts" || type === "safe_timestamps";
+  // Its followers hibernate during this time, and each change of a role asks for a report.
+  const times = stores
+    .count(3000, reports)
+    .flatMap((count, tick) => (count > 0 ? tick * TICK_MS : []));
+  assert.is(times[1]! - times[0]!, 1000);
+  assert.is(stores.resolved.get(store), 0n);
+  stores.followers[0].misses = () => false;
+  stores.run(6000);
+  assert.ok(stores.resolved.get(store)! > 0n);
 });
 
 test.run();

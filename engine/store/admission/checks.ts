@@ -22,7 +22,7 @@ import {
 import { closedFor } from "../../region/flashback.ts";
 import type { Replica } from "../../region/replica.ts";
 import { refusedByMerge } from "../../region/merge/propose.ts";
-import { prepareForRequest } from "../../region/wake.ts";
+import { isJustDequeued, prepareForRequest } from "../../region/wake.ts";
 import { apiVersionOf, refuseVersion } from "./api-version.ts";
 import type { AdmissionTurn } from "./turn.ts";
 import { refuse, answerError, diskFailureError } from "./errors.ts";
@@ -91,7 +91,8 @@ export function checkContext(
   const peer = context.peer?.id ?? 0;
   if (peer !== 0 && peer !== replica.peer.id) return mismatchPeerId(peer, replica.peer.id);
   if (!isInitialized(replica.region)) return regionNotInitialized(context.regionId);
-  if (byLeader && !isLeader(replica.raft)) return notLeader(context.regionId, leaderOf(replica));
+  if (byLeader && !isLeader(replica.raft))
+    return notLeader(context.regionId, leaderOf(turn, replica));
   // A request may be one term behind just after an election.
   if (context.term !== 0 && context.term + 1 < term(replica.raft)) return staleCommand();
   if (context.regionEpoch?.version !== epochOf(replica.region).version) {
@@ -100,7 +101,11 @@ export function checkContext(
   return undefined;
 }
 
-function leaderOf(replica: Replica): ReturnType<typeof peerById> {
+/** A follower that has waited in the wake queue sends no client back to its silent leader. */
+function leaderOf(turn: AdmissionTurn, replica: Replica): ReturnType<typeof peerById> {
+  const { heardMs, timeoutMs } = replica.raft;
+  if (isJustDequeued(turn, replica) && turn.now.monotonicMs - heardMs >= timeoutMs)
+    return undefined;
   const id = leader(replica.raft);
   return id === undefined ? undefined : peerById(replica.region, id);
 }

@@ -3,7 +3,9 @@
  * leaders, so that no transaction loses a lock and no region waits for an election timeout.
  */
 import { idKey } from "../../base/big-endian.ts";
+import * as idMap from "../../base/id-map.ts";
 import * as tree from "../../base/tree.ts";
+import { NEVER_MS } from "../../raft/progress.ts";
 import { isLeader, quorumActive } from "../../raft/query.ts";
 import { drive } from "../../region/drive.ts";
 import { regionId, type Replica } from "../../region/replica.ts";
@@ -26,6 +28,13 @@ const TRANSFERS_IN_FLIGHT = 128;
  */
 const TRANSFERS_PER_SECOND = 160;
 const SPREAD_MS = 8000;
+/**
+ * A transferred region costs heartbeats until it hibernates again. So stores that fall behind get
+ * no further leaders while so many replicas have just woken: beside clients, and otherwise.
+ */
+const [AWAKE_BESIDE_CLIENTS, MAX_AWAKE] = [48, 512];
+/** After this time the transfers go first, because the runtime stops waiting for them at 20 s. */
+const CLIENTS_FIRST_MS = 15_000;
 
 export function beginDrain(turn: DrainTurn): void {
   const leaders = leadersAmong(turn.replicas.all());
@@ -79,15 +88,25 @@ const leadersAmong = (replicas: readonly Replica[]): readonly RegionId[] =>
 /** Wakes the leaders whose turn has come, and returns the next `Drain.woken`. */
 function wakeLeaders(turn: DrainTurn, { leaders, woken }: Drain, elapsedMs: number): number {
   const perMs = Math.max(TRANSFERS_PER_SECOND / 1000, leaders.length / SPREAD_MS);
-  const due = hasClients(turn) ? Math.ceil(perMs * elapsedMs) : leaders.length;
+  const yields = hasClients(turn) && elapsedMs < CLIENTS_FIRST_MS;
+  const due = yields ? Math.ceil(perMs * elapsedMs) : leaders.length;
   const inFlight = turn.replicas.active().filter(({ raft }) => raft.transfer !== undefined).length;
-  const next = leaders.slice(
-    woken,
-    Math.min(due, woken + Math.max(0, TRANSFERS_IN_FLIGHT - inFlight)),
+  const room = Math.min(
+    TRANSFERS_IN_FLIGHT - inFlight,
+    (yields ? AWAKE_BESIDE_CLIENTS : MAX_AWAKE) - justWoken(turn),
   );
+  const next = leaders.slice(woken, Math.min(due, woken + Math.max(0, room)));
   for (const region of next) {
     const replica = turn.replicas.get(region);
     if (replica !== undefined && isLeader(replica.raft)) wake(turn, replica);
   }
   return woken + next.length;
+}
+
+/** Those that requests keep awake do not count. */
+function justWoken({ replicas, now, regionConfig }: DrainTurn): number {
+  const sinceMs = now.monotonicMs - regionConfig.raft.electionMs;
+  const awake = idMap.values(replicas.activity.awake);
+  return awake.filter(({ busyAt, requestedAt }) => busyAt > sinceMs && requestedAt === NEVER_MS)
+    .length;
 }

@@ -1,7 +1,12 @@
 /** Finds replicas that make no progress, for the log and for `ctl health`. */
 import * as idMap from "../../base/id-map.ts";
 import type { StoreId } from "../../base/ids.ts";
-import { describeProblems, SILENT_STORE, withoutProblems } from "../../base/problems.ts";
+import {
+  describeProblems,
+  MAX_SUBJECTS,
+  SILENT_STORE,
+  withoutProblems,
+} from "../../base/problems.ts";
 import { firstIndex, isLeader, leader } from "../../raft/query.ts";
 import type { Progress } from "../../raft/progress.ts";
 import { isInitialized } from "../../region/descriptor.ts";
@@ -26,8 +31,13 @@ const SILENT_TIMEOUTS = 2;
 
 /** Runs with each store heartbeat, and returns the problems that it is to carry. */
 export function checkStalls(turn: HeartbeatsTurn, replicas: readonly Replica[]): readonly string[] {
+  const known = new Set(turn.problems.map(({ subject }) => subject));
+  let leaderless = 0;
   for (const replica of replicas) {
-    if (isInitialized(replica.region) && !isDetached(replica)) checkReplica(turn, replica);
+    if (!isInitialized(replica.region) || isDetached(replica)) continue;
+    // After a start no replica has a leader, but only a few subjects are kept.
+    const isSurplus = leader(replica.raft) === undefined && ++leaderless > MAX_SUBJECTS;
+    if (!isSurplus || known.has(`region ${replica.region.id}`)) checkReplica(turn, replica);
   }
   checkSilentStores(turn);
   const { now } = turn;

@@ -1,7 +1,7 @@
 /** Whether a replica can do without ticks. */
 import type { PeerId } from "../../base/ids.ts";
 import { isJoint } from "../../raft/configuration.ts";
-import type { Progress } from "../../raft/progress.ts";
+import { NEVER_MS, type Progress } from "../../raft/progress.ts";
 import { configuration, isLeader } from "../../raft/query.ts";
 import { isQuiescent } from "../../raft/quiescence.ts";
 import { quorumValue } from "../../raft/quorum.ts";
@@ -57,10 +57,20 @@ export function liveFollowers(
 }
 
 /** True if the follower or its store was heard within an election timeout. */
-export function isAlive(turn: LeasesTurn, leader: Replica, { peer, heardMs }: Progress): boolean {
+export function isAlive(
+  turn: LeasesTurn,
+  leader: Replica,
+  { peer, heardMs, echoedMs }: Progress,
+): boolean {
   const now = turn.now.monotonicMs;
   const { electionMs } = leader.raft.config;
-  return now - heardMs < electionMs || now - seenAt(turn, leader, peer) < electionMs;
+  const storeSeenAt = seenAt(turn, leader, peer);
+  if (now - storeSeenAt < electionMs) return true;
+  // A new leader begins as if it had heard all. Queued replicas need its slot, so it does not wait
+  // for a store that has fallen silent. It wakes when that store returns.
+  const isUnheard = echoedMs === NEVER_MS && storeSeenAt !== NEVER_MS;
+  if (isUnheard && turn.replicas.activity.queued.size > 0) return false;
+  return now - heardMs < electionMs;
 }
 
 /** True if a hibernating replica has lost its leader or its quorum, or a live follower lags. */

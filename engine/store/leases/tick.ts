@@ -18,7 +18,7 @@ import { tickPromises } from "./promises.ts";
 import { canPoll, expirePolls, pollFollowers } from "./polls.ts";
 import type { LeasesConfig, StoreConfig } from "../types.ts";
 import { type Pass, setLeases } from "./state.ts";
-import { isBatchDue, isPaced, wakeInTurn } from "./wake-queue.ts";
+import { hasClients, isBatchDue, isPaced, wakeInTurn } from "./wake-queue.ts";
 import type { LeasesTurn } from "./turn.ts";
 
 /** Per tick. Waking is slow enough that elections do not delay the keepalives. */
@@ -121,13 +121,9 @@ function resolveChangedLeaders(turn: LeasesTurn): void {
   if (resolveFrom === 0 && ts === checkedTs) return;
   const leased: Replica[] = [];
   const unleased: Replica[] = [];
-  let visits = 0;
+  let left = visitsPerTick(turn, hasClients(turn) ? turn.storeConfig.resolveMs : 0);
   const next = idMap.findId(turn.replicas.worklists.unresolved, resolveFrom, (region) => {
-    if (
-      visits++ === turn.storeConfig.limits.maxVisits ||
-      unleased.length === turn.storeConfig.limits.maxPolls
-    )
-      return true;
+    if (left-- === 0 || unleased.length === turn.storeConfig.limits.maxPolls) return true;
     const replica = turn.replicas.get(region);
     if (replica === undefined || !isLeader(replica.raft) || safeTsOf(turn, replica) >= ts)
       return false;
@@ -186,12 +182,15 @@ function advance(
 ): Pass {
   if (pass.after === undefined && !isDue) return pass;
   const startedAt = pass.after === undefined ? turn.now.monotonicMs : pass.startedAt;
-  const { tickMs, limits } = turn.storeConfig;
   const { byId } = turn.replicas.done();
-  const spread = Math.ceil((byId.size * tickMs) / (PASS_SHARE * periodMs));
-  let left = Math.min(limits.maxVisits, Math.max(MIN_VISITS, spread));
+  let left = visitsPerTick(turn, periodMs);
   const isLast = (replica: Replica): boolean => !visit(replica) || --left === 0;
   return { startedAt, after: idMap.findId(byId, (pass.after ?? 0) + 1, isLast) };
+}
+
+function visitsPerTick({ replicas, storeConfig }: LeasesTurn, periodMs: number): number {
+  const spread = Math.ceil((replicas.count() * storeConfig.tickMs) / (PASS_SHARE * periodMs));
+  return Math.min(storeConfig.limits.maxVisits, Math.max(MIN_VISITS, spread));
 }
 
 /** Makes every hibernating leader send a region heartbeat. */

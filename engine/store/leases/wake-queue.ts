@@ -26,6 +26,12 @@ import { DEFAULT_MAX_ELECTIONS } from "../defaults.ts";
 const STARTS_PER_TICK = 16;
 /** The same while clients use the store, and while its processor is also busy. */
 const [STARTS_BESIDE_CLIENTS, STARTS_WHEN_BUSY] = [4, 2];
+/**
+ * Beside clients, no replica leaves the queue while so many regions with a leader are still awake
+ * after their recent start. The rate thus follows the slowest peer, such as a store that returns.
+ */
+const MAX_CATCHING_UP = 16;
+const RECENT_TIMEOUTS = 2;
 /** Clients count as present for this long after their last request or write. */
 const CLIENTS_MS = 1000;
 /** A region that does not hibernate gives up its slot after this many election timeouts. */
@@ -110,8 +116,17 @@ export function tickWakeQueue(turn: LeasesTurn, sinceTickMs: number, isBusy: boo
 }
 
 function startsOf(turn: LeasesTurn, isBusy: boolean): number {
-  if (hasClients(turn)) return isBusy ? STARTS_WHEN_BUSY : STARTS_BESIDE_CLIENTS;
-  return isRequestWaiting(turn) ? STARTS_BESIDE_CLIENTS : STARTS_PER_TICK;
+  if (!hasClients(turn)) return isRequestWaiting(turn) ? STARTS_BESIDE_CLIENTS : STARTS_PER_TICK;
+  const catchingUp = idMap.values(turn.leases.slots).filter((slot) => isCatchingUp(turn, slot));
+  const starts = isBusy ? STARTS_WHEN_BUSY : STARTS_BESIDE_CLIENTS;
+  return Math.min(starts, MAX_CATCHING_UP - catchingUp.length);
+}
+
+/** Regions without a quorum, and those that stay awake, must not hold up the others. */
+function isCatchingUp({ replicas, now }: LeasesTurn, { region, since }: Slot): boolean {
+  const raft = replicas.get(region)?.raft;
+  if (raft === undefined || leader(raft) === undefined) return false;
+  return now.monotonicMs - since < RECENT_TIMEOUTS * raft.config.electionMs;
 }
 
 /** Call at each tick, before the flow is summed. A store that only follows sees clients' writes. */

@@ -10,8 +10,27 @@ import { epochOf } from "../../region/descriptor.ts";
 import { regionId, type Replica } from "../../region/replica.ts";
 import type { UnchangedRegion } from "../../region/shared-ts-messages.ts";
 import { withLists } from "../../region/worklists.ts";
-import { leastSafeTs, setResolver } from "./safe-ts.ts";
+import { isBeingAdded, leastSafeTs, safeTsOf, setResolver } from "./safe-ts.ts";
 import type { ResolverTurn } from "./turn.ts";
+
+/** The list is longer than this for a round or two after a store has failed or started. */
+const MANY_UNSHARED = 256;
+
+/** True if the list is long, and one of its replicas shows that the minimum has not risen. */
+export function isMinimumHeld(turn: ResolverTurn): boolean {
+  const { unshared } = turn.replicas.worklists;
+  const { reported } = turn.resolver;
+  if (unshared.size <= MANY_UNSHARED || reported === undefined) return false;
+  // A new PD leader has no report.
+  if (turn.now.monotonicMs - reported.at >= turn.storeConfig.resolveMs / 2) return false;
+  const holds = (region: RegionId): boolean => {
+    const replica = turn.replicas.get(region);
+    return (
+      replica !== undefined && !isBeingAdded(replica) && safeTsOf(turn, replica) === reported.ts
+    );
+  };
+  return idMap.findId(unshared, 0, holds) !== undefined;
+}
 
 export function minSafeTs(turn: ResolverTurn): Timestamp {
   const others = pruneUnshared(turn);

@@ -18,7 +18,7 @@ import { boundInData, boundInMemory } from "../../concurrency/resolved-ts.ts";
 import { header } from "../pd/header.ts";
 import { callPdOnce, isPdCallPending } from "../pd/calls.ts";
 import { requestTimestamp } from "../timestamps/oracle.ts";
-import { minSafeTs, pruneUnshared } from "./minimum.ts";
+import { isMinimumHeld, minSafeTs, pruneUnshared } from "./minimum.ts";
 import { nextReportAt, onSafeTimestamps, setResolver } from "./safe-ts.ts";
 import {
   addToSharedTs,
@@ -49,7 +49,8 @@ export function tickResolvedTs(turn: ResolverTurn): void {
   const isReportDue = monotonicMs >= resolver.reportAt && turn.pd.registration.type === "joined";
   if (isReportDue && !isPdCallPending(turn, { type: "resolved_report" })) {
     setResolver(turn, { reportAt: Number.POSITIVE_INFINITY });
-    reportMinResolvedTs(turn);
+    if (isMinimumHeld(turn)) setResolver(turn, { reportAt: nextReportAt(turn) });
+    else reportMinResolvedTs(turn);
   }
   if (turn.storeConfig.resolveMs === 0 && monotonicMs - resolver.askedAt >= PRUNE_MS) {
     setResolver(turn, { askedAt: monotonicMs });
@@ -189,6 +190,7 @@ const isWholeAndCurrent = (turn: ResolverTurn, { region }: Replica, scan: LockSc
 
 function reportMinResolvedTs(turn: ResolverTurn): void {
   const minResolvedTs = minSafeTs(turn);
+  setResolver(turn, { reported: { ts: minResolvedTs, at: turn.now.monotonicMs } });
   const request = ReportMinResolvedTsRequest.make({
     header: header(turn),
     storeId: turn.store,

@@ -46,7 +46,7 @@ export function leastSafeTs(
   return least ?? ZERO_TIMESTAMP;
 }
 
-const isBeingAdded = ({ region, peer, raft }: Replica): boolean =>
+export const isBeingAdded = ({ region, peer, raft }: Replica): boolean =>
   !isInitialized(region) || (peer.role === PeerRole.Learner && !isLeader(raft));
 
 /** See `Turn.inheritSafeTs`. */
@@ -112,6 +112,7 @@ export function setResolver(turn: ResolverTurn, change: Partial<Resolver>): void
     ts: change.ts ?? resolver.ts,
     askedAt: change.askedAt ?? resolver.askedAt,
     reportAt: change.reportAt ?? resolver.reportAt,
+    reported: change.reported ?? resolver.reported,
     resolved: change.resolved ?? resolver.resolved,
     shared: change.shared ?? resolver.shared,
     sharers: change.sharers ?? resolver.sharers,

@@ -15,6 +15,8 @@ export interface Resolver {
   readonly askedAt: number;
   /** Monotonic time at which changes are reported to PD; infinity if there are none. */
   readonly reportAt: number;
+  /** The minimum and the time of the last report. */
+  readonly reported: { readonly ts: Timestamp; readonly at: number } | undefined;
   /** The resolved timestamps, by region. */
   readonly resolved: idMap.IdMap<readonly ResolvedTs[]>;
   /** By the store that leads the regions, which may be this one. */
@@ -58,6 +60,7 @@ export const newResolver = (): Resolver => ({
   ts: ZERO_TIMESTAMP,
   askedAt: Number.NEGATIVE_INFINITY,
   reportAt: Number.POSITIVE_INFINITY,
+  reported: undefined,
   resolved: idMap.empty(),
   shared: new Map(),
   sharers: new Map(),
