@@ -83,5 +83,9 @@ export class LogFile {
 
 function openAppending(path: string): number {
   fs.mkdirSync(dirname(path), { recursive: true });
-  return fs.openSync(path, "a");
+  const fd = fs.openSync(path, "a");
+  if (!fs.fstatSync(fd).isDirectory()) return fd;
+  // Windows opens a directory too, and refuses only the writes.
+  fs.closeSync(fd);
+  throw new Error(`${path} is a directory`);
 }

@@ -60,6 +60,16 @@ test("a server or `open` can select every switch of the engine", () => {
   assert.equal(unselectableSwitches(sources), []);
 });
 
+test("one module of the product asks which system it runs on", () => {
+  const asking = sources
+    .filter(({ path }) => !/^(test|bench)\//.test(path))
+    .filter(({ lines }) => lines.some((line) => line.includes("process.platform")));
+  assert.equal(
+    asking.map(({ path }) => path),
+    ["runtime/system.ts"],
+  );
+});
+
 test("there are sources to be tidy about", () => {
   assert.ok(sources.length > 20, `${sources.length} files`);
   assert.ok(sources.some(({ path }) => path === "sim/specification/operations.ts"));

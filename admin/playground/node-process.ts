@@ -5,6 +5,7 @@
  */
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
+import { askToStop } from "../../runtime/system.ts";
 
 const CLI = fileURLToPath(new URL("../../runtime/cli.js", import.meta.url));
 /** A node that takes longer to stop is ended. */
@@ -56,7 +57,7 @@ export function startNode(
     ended: () => end?.sentence,
     async stop() {
       if (end !== undefined) return end.clean;
-      child.kill("SIGTERM");
+      askToStop(child, listening);
       const timer = setTimeout(() => child.kill("SIGKILL"), STOP_WITHIN_MS);
       const clean = await closed;
       clearTimeout(timer);

@@ -21,7 +21,8 @@ function fail(message: string): void {
   process.stderr.write(message, () => process.exit(1));
 }
 
-process.on("SIGTERM", stop).once("disconnect", stop);
+// The only message is that of `askToStop`.
+process.on("SIGTERM", stop).on("message", stop).once("disconnect", stop);
 tidb.once("spawn", () => process.send?.("started"));
 tidb.once("error", (error) => fail(error.message));
 tidb.once("exit", (status, signal) => {

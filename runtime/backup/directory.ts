@@ -17,6 +17,7 @@ import { createDirectory, type FileCalls, LocalStorage } from "../objects/local.
 import { type ObjectStorage, StorageError } from "../objects/storage.ts";
 import { problemOf } from "../problem.ts";
 import { BACKUP_HEADER_BYTES, type BackupKey, isEncryptedFile } from "./encryption.ts";
+import { isFileBrowserEntry, withSlashes } from "../system.ts";
 
 export type OpenBucket = (bucket: string, prefix: string) => ObjectStorage;
 
@@ -76,7 +77,7 @@ export class BackupDirectory implements Directory {
 
   async list(): Promise<readonly string[]> {
     const names = await attempt("list", () => this.#storage.list());
-    return names.filter((name) => !IGNORED.test(name));
+    return names.filter((name) => !IGNORED.test(name) && !isFileBrowserEntry(name));
   }
 
   async read(name: string, maxBytes: number, into?: Uint8Array): Promise<Uint8Array | undefined> {
@@ -111,7 +112,8 @@ export class BackupDirectory implements Directory {
   /** Not relative if the two lie in different storages. */
   pathTo({ path }: Directory): string {
     if (S3_URL.exec(path)?.[1] !== this.#bucket) return withoutLinks(path);
-    if (this.#bucket === undefined) return relative(withoutLinks(this.path), withoutLinks(path));
+    if (this.#bucket === undefined)
+      return withSlashes(relative(withoutLinks(this.path), withoutLinks(path)));
     return posix.relative(prefixOf(this.path), prefixOf(path));
   }
 

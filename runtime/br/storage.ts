@@ -13,6 +13,7 @@ import { fileThreads } from "../objects/file-threads.ts";
 import { type FileCalls, LocalStorage } from "../objects/local.ts";
 import { type S3Options, S3Storage } from "../objects/s3.ts";
 import { type ObjectStorage, StorageError } from "../objects/storage.ts";
+import { withSlashes } from "../system.ts";
 
 /** Each allowed directory has its own threads, so a mount that hangs does not stop the others. */
 const threadsByRoot = new Map<string, FileCalls>();
@@ -44,7 +45,9 @@ export function openStorage(
 
 function openLocal(allowed: readonly AllowedStorage[], given: string): ObjectStorage {
   const path = resolve(given);
-  const root = allowed.find((one) => one.type === "local" && isWithin(path, one.path));
+  const root = allowed.find(
+    (one) => one.type === "local" && isWithin(withSlashes(path), withSlashes(one.path)),
+  );
   if (!isAbsolute(given) || root?.type !== "local") return notAllowed(`local://${given}`);
   if (!threadsByRoot.has(root.path)) threadsByRoot.set(root.path, fileThreads());
   return new LocalStorage(path, threadsByRoot.get(root.path));

@@ -9,6 +9,7 @@ import { waitForFileCalls } from "../objects/file-threads.ts";
 import { RUTILE_VERSION } from "../version.ts";
 import { printable, printableJson } from "../printable.ts";
 import { keepHiddenClasses, limitInlining, optimiseEarly } from "./v8-flags.ts";
+import { STOP_MESSAGE } from "../system.ts";
 
 /** The exit status of a node that failed to start, or had a fatal error. */
 export const FAILED_STATUS = 1;
@@ -55,10 +56,6 @@ export async function serve(
   ignored: readonly string[],
   start: (logger: Logger, failed: Failed) => Promise<Started>,
 ): Promise<void> {
-  if (process.platform === "win32") {
-    printError(`error: ${name} does not run on Windows. Run it in WSL 2 or in a container.\n`);
-    return process.exit(FAILED_STATUS);
-  }
   const logger = openLogOrEnd(settings);
   const end = (status: number): never => {
     // `process.exit` joins all threads, so it would wait for ever for a mount that hangs.
@@ -109,7 +106,9 @@ export async function serve(
   };
   process.on("SIGTERM", stop);
   process.on("SIGINT", stop);
-  process.on("message", ({ target }: PageRequest) => {
+  process.on("message", (message: PageRequest | typeof STOP_MESSAGE) => {
+    if (message === STOP_MESSAGE) return stop("SIGTERM");
+    const { target } = message;
     void started.node
       .page?.(target)
       .then((page) => notifyParent({ target, page } satisfies PageReply));

@@ -5,6 +5,7 @@ import { CLAIM_PREFIX } from "../files/lock.ts";
 import { permissionProblem } from "../files/owner.ts";
 import { PLACEHOLDER_FILE } from "../files/placeholder.ts";
 import { problemOf } from "../problem.ts";
+import { isFileBrowserEntry, withSlashes } from "../system.ts";
 
 export const MEMBER_DIRECTORY = "pd";
 export const STORE_DIRECTORY = "store";
@@ -17,7 +18,11 @@ const IGNORED = [PLACEHOLDER_FILE, "lost+found"];
 /** Without those, locks, and what version control and file browsers leave behind. */
 export const entriesOf = (directory: string): readonly string[] =>
   readdirSync(directory).filter(
-    (name) => !name.startsWith(".") && !name.startsWith(CLAIM_PREFIX) && !IGNORED.includes(name),
+    (name) =>
+      !name.startsWith(".") &&
+      !name.startsWith(CLAIM_PREFIX) &&
+      !IGNORED.includes(name) &&
+      !isFileBrowserEntry(name),
   );
 
 const SHARING_ADVICE =
@@ -54,7 +59,7 @@ export function layoutProblem(directory: string, mayCreate: boolean): string | u
       names.includes(name) ? entriesOf(join(directory, name)).map((file) => join(name, file)) : [],
     );
     // Both directories exist before either has a log.
-    if (files.some((file) => /\/log-[0-9a-f]+$/.test(file)))
+    if (files.some((file) => /\/log-[0-9a-f]+$/.test(withSlashes(file))))
       return missing && `the database in ${directory} lacks its directory "${missing}"`;
     const foreign = other ?? files[0];
     if (foreign === undefined) return absent;

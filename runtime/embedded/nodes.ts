@@ -88,8 +88,6 @@ const isLogging = ({ driver }: MemberHost | StoreHost): boolean =>
 
 /** A string says why the database cannot be opened. Nothing is left open then. */
 export async function startNodes(options: NodesOptions): Promise<Nodes | string> {
-  if (process.platform === "win32")
-    return "rutile/embedded does not run on Windows. Run it in WSL 2 or in a container";
   const disks: NodeDisk[] = [];
   const nodes = await openNodes(options, disks).catch(describeError);
   if (typeof nodes === "string") {

@@ -121,7 +121,9 @@ export class AsyncReader {
       const inChild = JSON.stringify({ ...this.#directory, fd: CHANNEL_FD + 1 });
       child = spawn(process.execPath, ["--max-semi-space-size=1", entry, inChild], {
         env: { ...process.env, UV_THREADPOOL_SIZE: String(MAX_READS) },
-        stdio: ["ignore", "ignore", "inherit", "pipe", this.#directory.fd],
+        // A pipe that the child can read and write at once, also on Windows.
+        stdio: ["ignore", "ignore", "inherit", "overlapped", this.#directory.fd],
+        windowsHide: true,
       });
     } catch (error) {
       return this.#onChildFailed(describeError(error));

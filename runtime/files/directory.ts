@@ -3,7 +3,16 @@
  * no `openat`. On Linux a path through `/proc/self/fd` follows the directory wherever it is moved.
  * Elsewhere each use first checks that the path still leads to it.
  */
-import { constants, existsSync, fstatSync, openSync, statSync } from "node:fs";
+import {
+  closeSync,
+  constants,
+  existsSync,
+  fstatSync,
+  fsyncSync,
+  openSync,
+  statSync,
+} from "node:fs";
+import { HAS_STABLE_DEVICE_IDS, SYNCS_DIRECTORIES } from "../system.ts";
 
 /** Plain data, so that it can be sent to a thread. Valid until its owner closes `fd`. */
 export interface PinnedDirectory {
@@ -41,5 +50,16 @@ export const isReachable = ({ path, fd, follows }: PinnedDirectory): boolean =>
 function leadsTo(path: string, fd: number): boolean {
   const pinned = fstatSync(fd, { bigint: true });
   const found = statSync(path, { bigint: true, throwIfNoEntry: false });
-  return found?.dev === pinned.dev && found.ino === pinned.ino;
+  return found?.ino === pinned.ino && (found.dev === pinned.dev || !HAS_STABLE_DEVICE_IDS);
+}
+
+/** Makes the directory's entries durable, if the system can. */
+export function syncEntries(directory: Directory): void {
+  if (!SYNCS_DIRECTORIES) return;
+  const fd = openSync(pathOf(directory), "r");
+  try {
+    fsyncSync(fd);
+  } finally {
+    closeSync(fd);
+  }
 }

@@ -3,7 +3,7 @@
  * another in the order they were given; the lanes, the slices of jobs and `read` effects run side
  * by side. Blocking reads are timed, so that the engine can choose between the two kinds.
  */
-import { closeSync, constants, fsyncSync, mkdirSync, openSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import type { Crc32 } from "../../engine/base/checksum.ts";
 import type { Xxh32 } from "../../engine/base/xxhash.ts";
@@ -28,8 +28,8 @@ import type {
 import { inMicrotask } from "../microtask.ts";
 import { AsyncReader } from "./async-reader.ts";
 import { withBlockingSyncs } from "./blocking-syncs.ts";
-import type { PinnedDirectory } from "./directory.ts";
-import { performOperations } from "./operations.ts";
+import { type PinnedDirectory, syncEntries } from "./directory.ts";
+import { finishRemovals, performOperations } from "./operations.ts";
 import type { FileCalls, OperationFailure, OperationsDone } from "./operations.ts";
 import { inheritOwner } from "./owner.ts";
 import { FilePool, MAX_OPEN } from "./pool.ts";
@@ -87,6 +87,7 @@ export function openDisk(
     makeDirectory(directory);
     const locked = lockDirectory(directory, probes);
     if (!locked.ok) return locked;
+    finishRemovals(locked.pinned);
     return { ok: true, disk: new FileDisk(locked.pinned, locked.lock, logger, maxOpen) };
   } catch (error) {
     const { message } = error as Error;
@@ -350,8 +351,6 @@ function makeDirectory(directory: string): void {
   while (made[0]!.length > resolve(first).length) made.unshift(dirname(made[0]!));
   for (const path of made) {
     inheritOwner(path);
-    const fd = openSync(dirname(path), constants.O_RDONLY);
-    fsyncSync(fd);
-    closeSync(fd);
+    syncEntries(dirname(path));
   }
 }

@@ -1,12 +1,14 @@
 /**
  * The part of the directory lock that the kernel holds: a listening Unix socket in the directory.
- * Connections to it are refused exactly when its thread has ended, whatever the PID namespace.
+ * On Linux connections to it are refused exactly when its thread has ended, whatever the PID
+ * namespace.
  */
 import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { closeSync, existsSync, openSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { join, resolve } from "node:path";
+import { HAS_UNIX_SOCKETS } from "../system.ts";
 
 const PROBE_TIMEOUT_MS = 60_000;
 const ENDED = ["ECONNREFUSED", "ENOENT", "ENOTSOCK"];
@@ -19,6 +21,7 @@ const PROBE = `require("node:net").connect(process.argv.at(-1), () => process.ex
  * only a socket that stays behind shows that the thread's claim is stale.
  */
 export function listenIn(directory: string, draft: string, name: string): (() => void) | undefined {
+  if (!HAS_UNIX_SOCKETS) return undefined;
   const server = createServer((connection) => connection.destroy()).unref();
   // A failed bind shows in `listening`; a failed accept does not affect the lock.
   server.on("error", () => undefined);
@@ -42,10 +45,11 @@ export function listenIn(directory: string, draft: string, name: string): (() =>
 }
 
 /**
- * False only if the socket's process has certainly ended. Node has no synchronous connect, so a
+ * False only if the socket is gone or refuses a connection. Node has no synchronous connect, so a
  * child process tries. That is needed only after a crash and when the directory is in use.
  */
 export function isListening(directory: string, name: string): boolean {
+  if (!HAS_UNIX_SOCKETS) return false;
   const { stdout, error } = spawnSync(process.execPath, ["-e", PROBE, `./${name}`], {
     cwd: directory,
     env: { ...process.env, NODE_OPTIONS: "" },
@@ -58,6 +62,7 @@ export function isListening(directory: string, name: string): boolean {
 
 /** As `isListening`, without a child process. */
 export async function probeSocket(directory: string, name: string): Promise<boolean> {
+  if (!HAS_UNIX_SOCKETS) return false;
   const short = shortPathTo(directory);
   try {
     // Deno reads the path only after `connect` has returned.

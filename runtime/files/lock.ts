@@ -1,6 +1,6 @@
 /**
- * Keeps two processes out of one data directory. Node has no flock, so a process creates two
- * entries there. Neither needs a data block, so locking works on a full disk.
+ * Keeps two processes out of one data directory. On Linux Node has no flock, so a process creates
+ * two entries there. Neither needs a data block, so locking works on a full disk.
  *
  * ```
  * lock.<boot>.<pid>.<start>.<random>   a listening socket: holds across containers
@@ -12,9 +12,13 @@
  * neither kill -9 nor a reused process id blocks a restart. A process creates its entry before it
  * looks for others: of two that start at once, at least one is refused.
  *
+ * On macOS and Windows the only entry is `lock.0.<pid>.<random>`, a claim that the kernel has
+ * locked. Where it cannot, a process creates the entries above, which then hold while its id is in
+ * use.
+ *
  * The lock holds on one machine only. See docs/operate/operations.md for claims without a socket.
  */
-import { randomBytes } from "node:crypto";
+import { randomBytes, randomInt } from "node:crypto";
 import {
   closeSync,
   existsSync,
@@ -29,6 +33,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isMainThread } from "node:worker_threads";
 import { isReachable, pathOf, type PinnedDirectory, pinDirectory } from "./directory.ts";
 import { isListening, listenIn, probeSocket } from "./lock-socket.ts";
+import { createLocked, isLocked, removeUnlocked } from "./lock-file.ts";
+import { OPEN_LOCKS, REFUSAL_PROVES_NO_LISTENER } from "../system.ts";
 
 /** Names of claims start so; no other file of a store does. */
 export const CLAIM_PREFIX = "lock.";
@@ -52,7 +58,7 @@ interface Claim {
   readonly start: string;
 }
 
-/** Whether the lock sockets of a directory had a listener a moment ago, by name. */
+/** Whether the lock sockets of a directory had a holder a moment ago, by name. */
 export type Probes = ReadonlyMap<string, boolean>;
 
 /** Spares `lockDirectory` its child processes. It reports any error itself. */
@@ -66,7 +72,8 @@ export async function probeLocks(directory: string): Promise<Probes> {
       if (claim === undefined || !names.includes(claimNameOf(name))) continue;
       const listens = await probeSocket(directory, name);
       probes.set(name, listens);
-      if (!listens) await awaitWrites(join(directory, claimNameOf(name)), claim);
+      if (!listens)
+        probes.set(name, await mayStillWrite(join(directory, claimNameOf(name)), claim));
     }
   } catch {
     // The directory may not exist yet, and not every system shows open files.
@@ -77,9 +84,10 @@ export async function probeLocks(directory: string): Promise<Probes> {
 /**
  * A thread that is ended closes its socket first, then waits for its writes in the thread pool,
  * and closes its claim last. Without `trackUnmanagedFds` it never does, so the wait has a limit.
+ * No wait helps while its process is suspended.
  */
-async function awaitWrites(claimFile: string, claim: Claim): Promise<void> {
-  if (!isAlive(claim)) return;
+async function mayStillWrite(claimFile: string, claim: Claim): Promise<boolean> {
+  if (!isAlive(claim)) return false;
   const { dev, ino } = statSync(claimFile);
   const descriptors = `/proc/${claim.pid}/fd`;
   const isClaim = (fd: string): boolean => {
@@ -87,8 +95,14 @@ async function awaitWrites(claimFile: string, claim: Claim): Promise<void> {
     return file?.dev === dev && file.ino === ino;
   };
   const deadline = performance.now() + ENDING_THREAD_MS;
-  while (readdirSync(descriptors).some(isClaim) && performance.now() < deadline) await sleep(10);
+  while (readdirSync(descriptors).some(isClaim) && performance.now() < deadline) {
+    if (isSuspended(claim.pid)) return true;
+    await sleep(10);
+  }
+  return false;
 }
+
+const isSuspended = (pid: number): boolean => statOf(pid)?.[0] === "T";
 
 /** The directories that this thread has locked, by the name of their socket. */
 const ownSockets = new Map<string, PinnedDirectory>();
@@ -121,6 +135,8 @@ export function lockDirectory(path: string, probes?: Probes): LockResult {
   const socket = socketName();
   let closeSocket: (() => void) | undefined;
   let claimFd: number | undefined;
+  const lockedClaim = nameOf({ boot: "0", pid: process.pid, start: String(randomInt(1, 2 ** 48)) });
+  let lockedFd: number | undefined;
   let isReleased = false;
   ownSockets.set(socket, pinned);
   const release = (): void => {
@@ -128,8 +144,10 @@ export function lockDirectory(path: string, probes?: Probes): LockResult {
     isReleased = true;
     ownSockets.delete(socket);
     if (ownSockets.size === 0) process.off("exit", removeOwnSockets);
+    if (lockedFd !== undefined) closeSync(lockedFd);
     // Otherwise the entries stay, as after a crash.
     if (isReachable(pinned)) {
+      if (lockedFd !== undefined) removeUnlocked(join(pathOf(pinned), lockedClaim));
       if (claimFd !== undefined) removeStale(join(pathOf(pinned), own));
       if (closeSocket !== undefined) removeStale(join(pathOf(pinned), socket));
     }
@@ -138,12 +156,18 @@ export function lockDirectory(path: string, probes?: Probes): LockResult {
     closeSync(pinned.fd);
   };
   const findHolder = (directory: string): string | undefined => {
-    closeSocket = listenIn(directory, socketName(), socket);
+    lockedFd = createLocked(join(directory, lockedClaim));
+    if (lockedFd === undefined) closeSocket = listenIn(directory, socketName(), socket);
     const listener = socketHolder(directory, socket, removeStale, probes);
     if (listener !== undefined) return listener;
+    if (lockedFd !== undefined) {
+      const holder = claimHolder(directory, (name) => name === lockedClaim, removeUnlocked);
+      // Another process may have taken the claim for stale between its creation and its lock.
+      return holder ?? (existsSync(join(directory, lockedClaim)) ? undefined : "another process");
+    }
     // Another process took the socket for stale between bind and listen.
     if (closeSocket !== undefined && !existsSync(join(directory, socket))) return "another process";
-    if (existsSync(join(directory, own))) return describeHolder(process.pid, own);
+    if (existsSync(join(directory, own))) return describeHolder(claimOf(own)!);
     claimFd = openSync(join(directory, own), "wx", 0o644);
     return claimHolder(directory, (name) => name === own, removeStale);
   };
@@ -184,8 +208,8 @@ function socketHolder(
     const claimName = claimNameOf(name);
     const claim = name === own ? undefined : claimOf(claimName);
     if (claim === undefined) continue;
-    if (probes?.get(name) ?? isListening(directory, name))
-      return describeHolder(claim.pid, claimName);
+    if (!REFUSAL_PROVES_NO_LISTENER && isAlive(claim)) return describeHolder(claim);
+    if (probes?.get(name) ?? isListening(directory, name)) return describeHolder(claim);
     onStale(join(directory, claimName));
     onStale(join(directory, name));
   }
@@ -204,8 +228,9 @@ function claimHolder(
     const claim = isSkipped(name) ? undefined : claimOf(name);
     if (claim === undefined) continue;
     const path = join(directory, name);
-    const holder = describeHolder(claim.pid, name);
-    if (isAlive(claim) || isAliveInContainer(claim)) return holder;
+    const holder = describeHolder(claim);
+    const locked = wasLocked(claim) ? isLocked(path) : undefined;
+    if (locked ?? (isAlive(claim) || isAliveInContainer(claim))) return holder;
     // Only release 0.1.0 writes text into its claim.
     if (predatesContainer(claim) && (statSync(path, { throwIfNoEntry: false })?.size ?? 0) > 0) {
       return `${holder} of release 0.1.0 outside this container; if it has ended, remove that file`;
@@ -215,8 +240,15 @@ function claimHolder(
   return undefined;
 }
 
-const describeHolder = (pid: number, name: string): string =>
-  name === ownClaim() ? `this process, ${pid}` : `another process, ${pid} (claim ${name})`;
+/** Whether the kernel had locked the claim. On those systems all others have the start time 0. */
+const wasLocked = ({ boot, start }: Claim): boolean =>
+  OPEN_LOCKS !== undefined && boot === "0" && start !== "0";
+
+function describeHolder(claim: Claim): string {
+  const [{ pid }, name] = [claim, nameOf(claim)];
+  const isOwn = wasLocked(claim) ? pid === process.pid : name === ownClaim();
+  return isOwn ? `this process, ${pid}` : `another process, ${pid} (claim ${name})`;
+}
 
 const ownClaim = (): string =>
   nameOf({ boot: bootId(), pid: process.pid, start: startOf(process.pid) ?? "0" });

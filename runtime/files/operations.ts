@@ -3,14 +3,18 @@
  * and changes of the directory. By default small appends are synchronous, because a hop to a thread
  * and back takes 20 microseconds and the write 3.
  */
+import { randomUUID } from "node:crypto";
 import { constants, fdatasync, fsync, ftruncate, open, rename, unlink, writev } from "node:fs";
-import { writevSync } from "node:fs";
+import { readdirSync, unlinkSync, writevSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { unreachable } from "../../engine/base/assert.ts";
 import type { DiskFailure, DiskOperation, FileName } from "../../engine/storage/disk.ts";
 import { fileNumber } from "../../engine/storage/files.ts";
 import { inheritOwner } from "./owner.ts";
 import { isOutOfDescriptors } from "./pool.ts";
 import type { FilePool, OpenFile } from "./pool.ts";
+import { type Directory, pathOf } from "./directory.ts";
+import { OPEN_FILES_KEEP_NAMES, SYNCS_DIRECTORIES } from "../system.ts";
 
 /** Which operation failed and how. */
 export interface OperationFailure {
@@ -121,18 +125,20 @@ function start(
       return cut ? calls.fsync(file.fd, ended) : calls.fdatasync(file.fd, ended);
     }
     case "rename":
+      if (OPEN_FILES_KEEP_NAMES) pool.drop(operation.to);
       return calls.rename(pool.path(operation.file), pool.path(operation.to), (error) => {
         if (!error) pool.renamed(operation.file, operation.to);
         after(error);
       });
     case "remove":
+      if (OPEN_FILES_KEEP_NAMES) return renameAndRemove(pool, operation.file, after, calls);
       if (fileNumber("log", operation.file) !== undefined) openIfPossible(pool, operation.file);
       return calls.unlink(pool.path(operation.file), (error) => {
         if (!error) pool.drop(operation.file);
         after(error);
       });
     case "sync_directory":
-      return calls.fsync(directoryFd, after);
+      return SYNCS_DIRECTORIES ? calls.fsync(directoryFd, after) : after(null);
     default:
       return unreachable(operation);
   }
@@ -147,6 +153,32 @@ function openIfPossible(pool: FilePool, file: FileName): void {
     pool.get(file, "read");
   } catch {
     // `unlink` needs no descriptor, and reports a missing file.
+  }
+}
+
+/** Names with an underscore are not listed as files of a store. */
+const REMOVED_PREFIX = ".removed_";
+
+/** Frees the name at once, even if a job or a read still has the file open. */
+function renameAndRemove(pool: FilePool, file: FileName, after: After, calls: FileCalls): void {
+  const path = pool.path(file);
+  const removed = join(dirname(path), REMOVED_PREFIX + randomUUID());
+  calls.rename(path, removed, (error) => {
+    if (error) return after(error);
+    pool.drop(file);
+    return calls.unlink(removed, after);
+  });
+}
+
+/** Removes the files that a crash in `renameAndRemove` has left. */
+export function finishRemovals(directory: Directory): void {
+  if (!OPEN_FILES_KEEP_NAMES) return;
+  try {
+    const path = pathOf(directory);
+    for (const name of readdirSync(path))
+      if (name.startsWith(REMOVED_PREFIX)) unlinkSync(join(path, name));
+  } catch {
+    // A reader still has one open. They only take space, and the next start tries again.
   }
 }
 

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { assert } from "../../engine/base/assert.ts";
 import type { FileName } from "../../engine/storage/disk.ts";
 import { type Directory, pathOf } from "./directory.ts";
+import { OPEN_FILES_KEEP_NAMES } from "../system.ts";
 
 export interface OpenFile {
   readonly fd: number;
@@ -91,7 +92,7 @@ export class FilePool {
     if (handle === undefined) return;
     this.#files.delete(file);
     handle.dropped = true;
-    if (handle.busy === 0) closeInBackground(handle.fd);
+    if (handle.busy === 0) closeDropped(handle.fd);
   }
 
   dropAll(): void {
@@ -106,7 +107,7 @@ export class FilePool {
   release(file: OpenFile): void {
     assert(file.busy > 0, "a released file was held");
     file.busy -= 1;
-    if (file.busy === 0 && file.dropped) closeInBackground(file.fd);
+    if (file.busy === 0 && file.dropped) closeDropped(file.fd);
   }
 
   /** Closes all files. No operation may be in flight. */
@@ -161,7 +162,11 @@ export class FilePool {
 export const isOutOfDescriptors = (error: unknown): boolean =>
   ["EMFILE", "ENFILE"].includes((error as NodeJS.ErrnoException | null)?.code ?? "");
 
-/** Freeing the blocks of a large removed file is slow, so it is closed in the background. */
-function closeInBackground(fd: number): void {
-  close(fd, () => undefined);
+/**
+ * Freeing the blocks of a large removed file is slow, so it is closed in the background, unless a
+ * later rename could fail for that.
+ */
+function closeDropped(fd: number): void {
+  if (OPEN_FILES_KEEP_NAMES) closeSync(fd);
+  else close(fd, () => undefined);
 }

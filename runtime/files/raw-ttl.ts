@@ -3,10 +3,10 @@
  * values do not show whether they end with an expiry time, so a store with the wrong setting would
  * misread and delete them.
  */
-import { closeSync, existsSync, fsyncSync, openSync, unlinkSync } from "node:fs";
+import { closeSync, existsSync, openSync, unlinkSync } from "node:fs";
 import { join } from "node:path";
 import { fileNumber } from "../../engine/storage/files.ts";
-import { type Directory, nameOf, pathOf } from "./directory.ts";
+import { type Directory, nameOf, pathOf, syncEntries } from "./directory.ts";
 import { listFiles } from "./reader.ts";
 
 const MARK = "raw-ttl";
@@ -37,8 +37,6 @@ function setMark(directory: Directory, mark: string, wanted: boolean): boolean {
   if (listFiles(directory).some((file) => fileNumber("log", file) !== undefined)) return false;
   if (written) unlinkSync(path);
   else closeSync(openSync(path, "w"));
-  const changed = openSync(pathOf(directory), "r");
-  fsyncSync(changed);
-  closeSync(changed);
+  syncEntries(directory);
   return true;
 }

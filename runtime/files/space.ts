@@ -2,6 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { realpathSync, statfsSync } from "node:fs";
 import { StoredBytes } from "../../engine/base/sizes.ts";
+import { HAS_TWO_BLOCK_SIZES } from "../system.ts";
 
 export interface Space {
   readonly capacity: StoredBytes;
@@ -37,7 +38,7 @@ const bounded = (bytes: number): StoredBytes =>
   StoredBytes(Math.min(Math.max(bytes, 0), MAX_BYTES));
 
 function blockSize(path: string, { type, bsize }: FileSystemStats): number {
-  if (process.platform !== "linux" || bsize <= USUAL_BLOCK_BYTES) return bsize;
+  if (!HAS_TWO_BLOCK_SIZES || bsize <= USUAL_BLOCK_BYTES) return bsize;
   const key = `${type} ${bsize} ${path}`;
   if (!blockSizes.has(key)) blockSizes.set(key, askStat(path) ?? bsize);
   return blockSizes.get(key)!;

@@ -4,6 +4,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import { runStoreJob } from "../../engine/store/disk/jobs.ts";
 import type { PinnedDirectory } from "../files/directory.ts";
 import { serveJobs } from "./thread.ts";
+import { HAS_THREAD_PRIORITIES } from "../system.ts";
 
 /** On a busy core, jobs get a third of the time that a thread with requests gets. */
 const NICENESS = 5;
@@ -20,7 +21,6 @@ function lowerPriority(): void {
 }
 
 if (parentPort !== null) {
-  // Only on Linux does each thread have a priority of its own.
-  if (process.platform === "linux") lowerPriority();
+  if (HAS_THREAD_PRIORITIES) lowerPriority();
   serveJobs(parentPort, workerData as PinnedDirectory, runStoreJob);
 }

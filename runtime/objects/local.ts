@@ -16,6 +16,7 @@ import {
   type WriteOptions,
   WRITTEN_BY_ANOTHER,
 } from "./storage.ts";
+import { SYNCS_DIRECTORIES } from "../system.ts";
 
 /** The calls of `node:fs/promises` that are used here. `file-threads.ts` has them too. */
 export interface FileCalls {
@@ -134,6 +135,7 @@ export class LocalStorage implements ObjectStorage {
  */
 export async function createDirectory(path: string, files: FileCalls = promises): Promise<boolean> {
   const first = await files.mkdir(path, { recursive: true });
+  if (!SYNCS_DIRECTORIES) return first !== undefined;
   const { dev } = await files.stat(path);
   for (let at = path; at !== dirname(at); at = dirname(at)) {
     const parent = dirname(at);
@@ -181,6 +183,7 @@ async function readRange(
 }
 
 export async function syncDirectory(path: string, files: FileCalls = promises): Promise<void> {
+  if (!SYNCS_DIRECTORIES) return;
   const directory = await files.open(path, "r");
   await directory.sync().finally(() => directory.close());
 }

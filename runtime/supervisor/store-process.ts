@@ -8,6 +8,7 @@ import type { TikvFile, TikvFlags } from "../config/tikv.ts";
 import type { Page } from "../http/server.ts";
 import type { Logger } from "../log.ts";
 import type { PageReply, PageRequest } from "../node/node.ts";
+import { askToStop } from "../system.ts";
 
 /** Plain data, so that it can be sent to a thread or a process. */
 export interface StoreLaunch {
@@ -125,11 +126,12 @@ export class StoreProcess {
   /** False if the process failed or had to be killed. */
   async stop(): Promise<boolean> {
     clearTimeout(this.#timer);
-    if (this.#child === undefined) return true;
+    const child = this.#child;
+    if (child === undefined) return true;
     this.#timer = setTimeout(() => this.signal("SIGKILL"), STOP_TIMEOUT_MS);
     return new Promise((resolve) => {
       this.#stopped = resolve;
-      this.signal("SIGTERM");
+      askToStop(child, this.state === "running");
     });
   }
 

@@ -3,12 +3,12 @@ import {
   closeSync,
   existsSync,
   fdatasyncSync,
-  ftruncateSync,
   mkdirSync,
   openSync,
   readSync,
   readdirSync,
   renameSync,
+  truncateSync,
   writeFileSync,
   writeSync,
 } from "node:fs";
@@ -19,6 +19,7 @@ import { bundled, pageOf } from "../pages/page.ts";
 import { problemOf } from "../../runtime/problem.ts";
 import { withInvocation } from "../cli/invocation.ts";
 import { build, origin } from "./build.ts";
+import { isFileBrowserEntry } from "../../runtime/system.ts";
 
 const JOURNAL = "runs.jsonl";
 /** Bytes per read. */
@@ -60,7 +61,9 @@ function refusing(directory: string, body: () => CampaignOpened): CampaignOpened
 
 function open(directory: string): CampaignOpened {
   makeDirectory(directory);
-  const stranger = readdirSync(directory).find((name) => !name.startsWith(CLAIM_PREFIX));
+  const stranger = readdirSync(directory).find(
+    (name) => !name.startsWith(CLAIM_PREFIX) && !isFileBrowserEntry(name),
+  );
   if (stranger !== undefined && !existsSync(join(directory, JOURNAL))) {
     const problem = `${directory} is not a campaign directory: it holds ${stranger}, no ${JOURNAL}`;
     return { ok: false, problem };
@@ -71,7 +74,8 @@ function open(directory: string): CampaignOpened {
   }
   try {
     const fd = openSync(join(directory, JOURNAL), "a+");
-    ftruncateSync(fd, wholeLength(fd));
+    // Windows does not truncate through a descriptor that appends.
+    truncateSync(join(directory, JOURNAL), wholeLength(fd));
     return { ok: true, files: filesOf(directory, fd, () => locked.lock.release()) };
   } catch (error) {
     locked.lock.release();
@@ -91,7 +95,7 @@ function openReports(directory: string): CampaignOpened {
 function makeDirectory(directory: string): void {
   const path = resolve(directory);
   if (existsSync(path)) return;
-  makeDirectory(dirname(path));
+  if (dirname(path) !== path) makeDirectory(dirname(path));
   try {
     mkdirSync(path);
   } catch (error) {

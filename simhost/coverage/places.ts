@@ -9,6 +9,7 @@ import { pathToFileURL } from "node:url";
 import { type AnyNode, parse } from "acorn";
 import { fullAncestor } from "acorn-walk";
 import { FINDERS, isFunction, type Path, type PlaceKind } from "./finders.ts";
+import { withSlashes } from "../../runtime/system.ts";
 
 /** The part `from`..`to` of the function `start`..`end`, as offsets in the compiled file. */
 export interface RanBlock {
@@ -47,6 +48,7 @@ export function listPlaces(
   for (const block of ran) byUrl.get(block.url)!.push(block);
   return (
     readdirSync(compiled, { recursive: true, encoding: "utf8" })
+      .map(withSlashes)
       .map((file) => file.replaceAll("\\", "/"))
       .filter((file) => file.endsWith(".js"))
       // The compiler leaves the output of deleted sources.

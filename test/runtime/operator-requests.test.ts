@@ -117,12 +117,4 @@ test("a plugin worker keeps its heap limit when the store's heap is raised", () 
   assert.ok(Number(worker) < 512 && Number(store) >= 8192, output);
 });
 
-test("a node refuses to start on Windows", () => {
-  const result = runNode(`const { serve } = await import(${urlOf("cli/serve")});
-    Object.defineProperty(process, "platform", { value: "win32" });
-    await serve("the store", {}, [], () => console.log("started"));`);
-  assert.is(result.status, 1);
-  assert.match(result.output, /^error: the store does not run on Windows\. .*WSL 2.*\n$/);
-});
-
 test.run();

@@ -15,6 +15,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
     module: "runtime/",
     layers: [
       "version.ts",
+      "system.ts",
       "problem.ts",
       "text.ts",
       "printable.ts",
