@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
 import { GROUPS, TIMEOUT_SECONDS } from "./groups.ts";
 import { suite } from "./harness.ts";
+import { needsLinux } from "./systems/needs.ts";
 
 const test = suite("ci");
 
@@ -15,6 +16,7 @@ const env = { PATH: process.env["PATH"] };
 const SETUP = `set -uo pipefail; work=$(mktemp -d); trap 'rm -r "$work"' EXIT; source "$0"`;
 
 function bash(script: string, ...args: string[]): { status: number | null; stdout: string } {
+  needsLinux("Bash 4 and GNU's tools");
   return spawnSync("bash", ["-c", `${SETUP}; ${script}`, STEPS, ...args], {
     encoding: "utf8",
     env,

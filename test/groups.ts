@@ -72,7 +72,7 @@ export const PATHS: Readonly<Record<Group, readonly string[]>> = {
     "simulation/guide",
     "store/",
   ],
-  cluster: ["cluster/"],
+  cluster: ["cluster/", "systems/uses"],
   browser: ["web/live", "web/picture"],
   tidb: ["tidb/"],
 };
@@ -95,6 +95,7 @@ export const RELEASE_ONLY: readonly string[] = [
   "cluster/pd-ctl",
   "cluster/upgrade-others",
   "cluster/zones",
+  "systems/uses",
   // Pages.
   "cluster/dashboard",
   "live/",

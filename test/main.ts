@@ -6,6 +6,7 @@
  * core and at most four, and only progress, skips and failures are printed. `--ci` leaves out the
  * files of the release check. `--record` runs the files in one process, and records their CPU
  * times. A run of a whole group appends them to `CPU_TIMES_LOG`; `--record=LOG` then records those.
+ * `--update` sets `UPDATE=1`, with which tests rewrite the files that they compare.
  */
 import { existsSync, readdirSync } from "node:fs";
 import { availableParallelism } from "node:os";
@@ -37,11 +38,13 @@ const times = readCpuTimes();
 const only = GROUPS.find((group) => process.argv.includes(`--${group}`));
 const records = process.argv.includes("--record");
 const isCi = process.argv.includes("--ci");
+if (process.argv.includes("--update")) process.env["UPDATE"] = "1";
 const claims = valueOf("--claims=");
 const wanted = process.argv
   .slice(2)
   .filter(
-    (argument) => ![`--${only}`, "--ci", "--record", `--claims=${claims}`].includes(argument),
+    (argument) =>
+      ![`--${only}`, "--ci", "--record", "--update", `--claims=${claims}`].includes(argument),
   );
 const timesLog = wanted.length === 0 ? process.env["CPU_TIMES_LOG"] : undefined;
 const names = readdirSync(root, { recursive: true, encoding: "utf8" })

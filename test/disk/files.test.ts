@@ -1,6 +1,5 @@
 import { spawnSync } from "node:child_process";
 import {
-  existsSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -11,7 +10,6 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
 import { Ticket } from "../../engine/base/ids.ts";
 import type { DiskInput, DiskOperation } from "../../engine/storage/disk.ts";
@@ -23,6 +21,7 @@ import { skip, suite } from "../harness.ts";
 import { bytes, conforms } from "./conformance.ts";
 import type { Subject } from "./conformance.ts";
 import { conformsInLanes } from "./lanes.ts";
+import { needsLinux, needsUnix } from "../systems/needs.ts";
 
 const test = suite("files");
 
@@ -30,7 +29,6 @@ const scratch = (): string => mkdtempSync(join(tmpdir(), "rutile-disk-"));
 
 /** What this process has open there. */
 function openFilesBelow(directory: string): number {
-  if (!existsSync("/proc/self/fd")) skip("this system does not list open files");
   const links = readdirSync("/proc/self/fd").map((fd) => {
     try {
       return readlinkSync(`/proc/self/fd/${fd}`);
@@ -71,6 +69,7 @@ conforms(test, "files", onFiles);
 conformsInLanes(test, "files", onFiles);
 
 test("more files are read and written than are kept open", async () => {
+  needsLinux("/proc");
   const directory = scratch();
   const disk = opened(directory, 256);
   const names = Array.from({ length: 600 }, (_, i) => `table-${1000 + i}`);
@@ -99,6 +98,7 @@ test("more files are read and written than are kept open", async () => {
 });
 
 test("a file that cannot be opened ends the process: only a missing one is damage", async () => {
+  needsUnix("symbolic links");
   const directory = scratch();
   const disk = opened(directory);
   symlinkSync("table-1", join(directory, "table-1"));
@@ -110,6 +110,7 @@ test("a file that cannot be opened ends the process: only a missing one is damag
 });
 
 test("a file that this process must not write to can be read", async () => {
+  needsUnix("symbolic links");
   const directory = scratch();
   const disk = opened(directory);
   // The system lets nobody write to a program that runs.
@@ -120,8 +121,9 @@ test("a file that this process must not write to can be read", async () => {
 });
 
 test("when connections take all descriptors, files are still made, written and read", () => {
+  needsUnix("a Unix shell");
   const directory = scratch();
-  const module = fileURLToPath(new URL("../../runtime/files/disk.js", import.meta.url));
+  const module = new URL("../../runtime/files/disk.js", import.meta.url);
   const script = `
     import { openSync } from "node:fs";
     import { openDisk } from ${JSON.stringify(module)};
@@ -145,8 +147,9 @@ test("when connections take all descriptors, files are still made, written and r
 });
 
 test("a write waits for a file descriptor when the disk has none of its own to close", () => {
+  needsUnix("a Unix shell");
   const directory = scratch();
-  const module = fileURLToPath(new URL("../../runtime/files/disk.js", import.meta.url));
+  const module = new URL("../../runtime/files/disk.js", import.meta.url);
   const script = `
     import { closeSync, openSync, writeSync } from "node:fs";
     import { openDisk } from ${JSON.stringify(module)};
@@ -198,6 +201,7 @@ test("another reader of a locked directory sees its files, and what it holds ope
   assert.equal(reader.read("table-1", 1, 9), { ok: true, bytes: bytes(2, 3) });
   await run(2, { type: "remove", file: "table-1" });
   assert.equal(reader.read("table-1", 0, 1), { ok: true, bytes: bytes(1) });
+  assert.equal(disk.list(), []);
   reader.close();
   assert.equal(reader.read("table-1", 0, 1), { ok: false, reason: "missing" });
   await disk.close();
@@ -211,7 +215,7 @@ test("a directory in use is refused by name and holder, in this process and in a
   const again = openDisk(directory);
   assert.ok(!again.ok && again.detail.includes(directory));
   assert.ok(!again.ok && again.detail.includes(String(process.pid)));
-  const module = fileURLToPath(new URL("../../runtime/files/disk.js", import.meta.url));
+  const module = new URL("../../runtime/files/disk.js", import.meta.url);
   const script = `
     import { openDisk } from ${JSON.stringify(module)};
     const result = openDisk(${JSON.stringify(directory)});
@@ -229,13 +233,14 @@ test("a directory in use is refused by name and holder, in this process and in a
   // The child got in, and left its claim behind as a killed process does: it blocks nobody.
   assert.is(other().status, 0);
   const successor = opened(directory);
-  assert.equal(readdirSync(directory).length, 2);
+  assert.equal(readdirSync(directory).length, before.length);
   await successor.close();
   assert.equal(readdirSync(directory), []);
   rmSync(directory, { recursive: true });
 });
 
 test("a disk that is closed again leaves its successor's descriptor and claim alone", async () => {
+  needsLinux("/proc");
   const directory = scratch();
   const disk = opened(directory);
   await disk.close();
@@ -252,17 +257,17 @@ test("a disk that is closed again leaves its successor's descriptor and claim al
 test("a claim of an earlier boot, or of a process whose id was reused, is stale", async () => {
   const directory = scratch();
   const disk = opened(directory);
-  const [own] = readdirSync(directory);
+  const entries = readdirSync(directory);
+  const [own] = entries;
   await disk.close();
-  const [, boot] = own!.split(".");
+  const [, boot, , start] = own!.split(".");
+  if (start === "0") skip("this system has neither /proc nor locks of files");
   writeFileSync(join(directory, `lock.0123456789abcdef.${process.pid}.77`), "");
   writeFileSync(join(directory, `lock.${boot}.${process.pid}.1`), "");
   const successor = opened(directory);
-  assert.equal(
-    readdirSync(directory).filter((name) => !name.startsWith(`${own}.`)),
-    [own],
-  );
+  assert.is(readdirSync(directory).length, entries.length);
   await successor.close();
+  assert.equal(readdirSync(directory), []);
   rmSync(directory, { recursive: true });
 });
 
@@ -284,7 +289,7 @@ test("a directory that cannot be made is named", () => {
 });
 
 test("an error of the disk is no_space or io_error, and the queue goes on", async () => {
-  if (!existsSync("/dev/full")) skip("this system has no /dev/full");
+  needsLinux("/dev/full");
   const directory = scratch();
   const disk = opened(directory);
   mkdirSync(join(directory, "folder"));

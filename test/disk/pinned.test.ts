@@ -11,7 +11,8 @@ import { openDisk } from "../../runtime/files/disk.ts";
 import { lockDirectory, probeLocks } from "../../runtime/files/lock.ts";
 import { DirectoryReader } from "../../runtime/files/reader.ts";
 import { DirectoryWriter } from "../../runtime/files/writer.ts";
-import { afterRun, skip, suite } from "../harness.ts";
+import { afterRun, suite } from "../harness.ts";
+import { needsLinux } from "../systems/needs.ts";
 
 const test = suite("pinned directories");
 
@@ -20,10 +21,10 @@ afterRun(() => rmSync(root, { recursive: true }));
 const scratch = (): string => mkdtempSync(join(root, "data-"));
 
 test("a disk whose directory is replaced touches neither the files nor the lock of the new one", async () => {
+  needsLinux("/proc");
   const path = scratch();
   const first = openDisk(path);
   assert.ok(first.ok);
-  if (!first.disk.pinned.follows) skip("this system has no paths for descriptors");
   renameSync(path, `${path}-moved`);
   const second = openDisk(path);
   assert.ok(second.ok);
@@ -43,6 +44,8 @@ test("where a directory cannot be followed, its use fails without reporting lost
   const pinned = { ...pinDirectory(path), follows: false };
   const [reader, writer] = [new DirectoryReader(pinned), new DirectoryWriter(pinned)];
   assert.is(writer.perform([{ type: "create", file: "table-1" }]), undefined);
+  // Windows moves no directory with an open file.
+  writer.closeFiles();
   renameSync(path, `${path}-moved`);
   for (const change of [() => undefined, () => mkdirSync(path)]) {
     change();
@@ -50,7 +53,6 @@ test("where a directory cannot be followed, its use fails without reporting lost
     assert.is(writer.perform([{ type: "create", file: "table-2" }])?.reason, "io_error");
   }
   assert.equal(readdirSync(path), []);
-  writer.closeFiles();
   closeSync(pinned.fd);
 });
 
@@ -75,6 +77,15 @@ test("a lock holds while its thread lives, and ends with it", async () => {
     locked.lock.release();
     assert.equal(readdirSync(path), []);
   }
+});
+
+test("only on Linux is a claim stale because its socket refuses while its process id is in use", async () => {
+  const path = scratch();
+  const claim = join(path, `lock.0.${process.ppid}.0`);
+  for (const entry of [claim, `${claim}.0a0b0c0d`]) writeFileSync(entry, "");
+  const locked = lockDirectory(path, await probeLocks(path));
+  if (locked.ok) locked.lock.release();
+  assert.is(locked.ok, process.platform === "linux");
 });
 
 test.run();

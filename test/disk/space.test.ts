@@ -3,7 +3,8 @@ import { statfsSync } from "node:fs";
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { spaceAt } from "../../runtime/files/space.ts";
-import { skip, suite } from "../harness.ts";
+import { suite } from "../harness.ts";
+import { needsLinux } from "../systems/needs.ts";
 
 const test = suite("file system space");
 
@@ -23,7 +24,7 @@ test("blocks are counted in frsize, whatever the preferred size of a transfer", 
 });
 
 test("without frsize, a large bsize does not inflate the space", () => {
-  if (process.platform !== "linux") skip("only Linux has two block sizes");
+  needsLinux("two block sizes");
   const { type, bsize, blocks, bavail } = statfsSync(tmpdir());
   const stats = { type, bsize, blocks, bavail };
   assert.equal(spaceAt(tmpdir(), { ...stats, bsize: 256 * bsize }), spaceAt(tmpdir(), stats));

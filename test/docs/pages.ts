@@ -2,6 +2,7 @@
 import { readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { withSlashes } from "../../runtime/system.ts";
 
 export const ROOT: string = fileURLToPath(new URL("../../../", import.meta.url));
 /** Under `npm run docs`, tests first rewrite what a page shows. */
@@ -18,7 +19,7 @@ export function write(path: string, text: string): void {
 export function filesIn(folder: string, extension: string): readonly string[] {
   return readdirSync(join(ROOT, folder), { recursive: true, encoding: "utf8" })
     .filter((name) => name.endsWith(extension))
-    .map((name) => `${folder}/${name}`);
+    .map((name) => `${folder}/${withSlashes(name)}`);
 }
 
 /** Pages that lie beside the code that they describe. */

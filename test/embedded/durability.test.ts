@@ -29,7 +29,7 @@ async function closedDatabase(): Promise<string> {
 test("after a close, damage to the last commit is refused", async () => {
   const directory = await closedDatabase();
   damage(join(directory, "store"), (bytes) => bytes.lastIndexOf("the last commit"));
-  assert.match(await failureOf(open(directory)), /^refused: .*store\/log-.* a batch is damaged/);
+  assert.match(await failureOf(open(directory)), /^refused: .*store[/\\]log-.* a batch is damaged/);
 });
 
 test("a tail that is cut is logged, and after a close it holds no commit", async () => {

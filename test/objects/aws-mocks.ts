@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
 import { afterRun } from "../harness.ts";
+import { IS_WINDOWS } from "../systems/needs.ts";
 
 const root = mkdtempSync(join(tmpdir(), "rutile-aws-"));
 afterRun(() => rmSync(root, { recursive: true }));
@@ -53,6 +54,10 @@ export async function startIssuer(): Promise<Issuer> {
   const issuer: Issuer = { url, requests: 0, suffix: "" };
   return issuer;
 }
+
+/** The setting of a profile whose credentials a process prints from this file. */
+export const printingProcess = (path: string): string =>
+  `credential_process = ${IS_WINDOWS ? "type" : "/bin/cat"} "${path}"\n`;
 
 /** Runs `body` with only these variables. A connection to another host is withheld, and listed. */
 export async function isolated<T>(

@@ -9,7 +9,7 @@ import * as assert from "uvu/assert";
 import { currentCredentials } from "../../runtime/objects/credentials.ts";
 import type { S3Credentials } from "../../runtime/objects/storage.ts";
 import { suite } from "../harness.ts";
-import { homeWith, isolated, startIssuer } from "./aws-mocks.ts";
+import { homeWith, isolated, startIssuer, printingProcess } from "./aws-mocks.ts";
 import { failure, FakeS3 } from "./fake-s3.ts";
 
 const test = suite("objects: credentials");
@@ -111,7 +111,7 @@ test("credentials come from the source that AWS's chain chooses, or need its pac
       "role_arn = role\nsource_profile = other\n",
       "role_arn = role\ncredential_source = EcsContainer\n",
       "role_arn = role\nweb_identity_token_file = $HOME/token\n",
-      "credential_process = /bin/cat $HOME/printed\n",
+      printingProcess(join("$HOME", "printed")),
     ],
     { maxLength: 2 },
   );
@@ -199,7 +199,7 @@ test("credentials that S3 calls expired are renewed, and the request is repeated
   const [accepted, late] = [fc.integer({ min: 1, max: 5 }), fc.nat(1)];
   const property = fc.asyncProperty(source, code, accepted, late, (kind, error, left, delay) => {
     const config =
-      kind === "process" ? "[default]\ncredential_process = /bin/cat $HOME/printed" : "";
+      kind === "process" ? `[default]\n${printingProcess(join("$HOME", "printed"))}` : "";
     const HOME = homeWith({ token: "jwt", ".aws/config": config });
     const issue = (id: string): void => {
       issuer.suffix = id;

@@ -10,6 +10,7 @@ import { openStorage } from "../../runtime/br/storage.ts";
 import { fileThreads, waitForFileCalls } from "../../runtime/objects/file-threads.ts";
 import { LocalStorage } from "../../runtime/objects/local.ts";
 import { afterRun, suite } from "../harness.ts";
+import { needsUnix } from "../systems/needs.ts";
 
 const test = suite("objects: file threads");
 
@@ -40,6 +41,7 @@ test("files of any chunks are written and read at once, and failures name their 
 
 /** Opening a FIFO keeps its thread until a writer comes. */
 async function whileHung(open: typeof files.open, work: () => Promise<unknown>): Promise<void> {
+  needsUnix("FIFOs");
   const fifo = join(mkdtempSync(join(root, "hung-")), "fifo");
   execFileSync("mkfifo", [fifo]);
   const hung = Array.from({ length: 8 }, () => open(fifo, "r"));

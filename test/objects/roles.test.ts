@@ -9,6 +9,7 @@ import * as assert from "uvu/assert";
 import { currentCredentials, sharedCredentials } from "../../runtime/objects/credentials.ts";
 import { afterRun, suite } from "../harness.ts";
 import { FakeS3 } from "./fake-s3.ts";
+import { printingProcess } from "./aws-mocks.ts";
 
 const test = suite("objects: roles");
 
@@ -130,7 +131,7 @@ test("container credentials serve through an outage of their provider, until the
 
 test("a profile's credential_process is run", () => {
   const keys = fileOf("keys", '{"Version":1,"AccessKeyId":"printed","SecretAccessKey":"s"}');
-  const config = fileOf("process", `[profile a]\ncredential_process = /bin/cat ${keys}\n`);
+  const config = fileOf("process", `[profile a]\n${printingProcess(keys)}`);
   return withProvider(
     () => ({ AWS_CONFIG_FILE: config, AWS_PROFILE: "a" }),
     async (provider) => assert.is(await provider.write(), "printed"),

@@ -13,6 +13,7 @@ import { elementsOf } from "../../runtime/objects/xml.ts";
 import { PART_BYTES } from "../../runtime/objects/s3.ts";
 import { afterRun, suite } from "../harness.ts";
 import { failure, FakeS3 } from "./fake-s3.ts";
+import { IS_WINDOWS } from "../systems/needs.ts";
 
 const test = suite("objects/storage");
 
@@ -175,7 +176,8 @@ test("a local write syncs its file and the path to it, and fails with any of the
   };
   syncBuiltinESMExports();
   try {
-    for (failing of [join(folder, "a.tmp"), folder, base, root]) {
+    // Windows syncs no directory.
+    for (failing of [join(folder, "a.tmp"), ...(IS_WINDOWS ? [] : [folder, base, root])]) {
       const outcome = await outcomeOf(new LocalStorage(base).write("1/a", ONE));
       assert.match(outcome, "the sync failed", failing);
     }

@@ -73,7 +73,7 @@ async function copying<T>(
       copyFolder(join(root, subdirectory), join(copy, subdirectory), BUILT.includes(subdirectory));
     for (const file of ["package.json", "dist/package.json", "tsconfig.base.json"])
       copyFileSync(join(root, file), join(copy, file));
-    symlinkSync(realpathSync(join(root, "node_modules")), join(copy, "node_modules"));
+    symlinkSync(realpathSync(join(root, "node_modules")), join(copy, "node_modules"), "junction");
     return await work(copy);
   } finally {
     process.off("exit", remove);

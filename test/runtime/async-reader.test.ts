@@ -6,6 +6,7 @@ import { AsyncReader } from "../../runtime/files/async-reader.ts";
 import { pinDirectory } from "../../runtime/files/directory.ts";
 import { FilePool } from "../../runtime/files/pool.ts";
 import { suite } from "../harness.ts";
+import { IS_WINDOWS } from "../systems/needs.ts";
 
 const test = suite("runtime: asynchronous reads");
 
@@ -45,7 +46,7 @@ test("reads give the same outcomes here and in the child process, and survive it
       await new Promise((resolve) => setTimeout(resolve, 20));
     }
     await burst();
-    process.kill(reader.childId, "SIGSTOP");
+    if (!IS_WINDOWS) process.kill(reader.childId, "SIGSTOP");
     const interrupted = burst();
     process.kill(reader.childId, "SIGKILL");
     await interrupted;

@@ -5,6 +5,7 @@ import * as assert from "uvu/assert";
 import { buildName } from "../../simhost/campaign/build.ts";
 import { CAMPAIGNS } from "../../simhost/campaign/files.ts";
 import { suite } from "../harness.ts";
+import { needsLinux } from "../systems/needs.ts";
 
 const test = suite("runtime/campaign-files");
 
@@ -61,12 +62,16 @@ test("a conflicting file and a missing campaign are reported, not thrown", () =>
     writeFileSync(file, "");
     const result = CAMPAIGNS.open(file);
     assert.not(result.ok);
-    assert.not(CAMPAIGNS.open("/proc/no/such").ok, "a file system that makes no directories");
     assert.not(CAMPAIGNS.read(join(directory, "nowhere")).ok);
     mkdirSync(join(directory, "own"));
     opened(join(directory, "own")).close();
     assert.not(CAMPAIGNS.openReports(join(directory, "own")).ok, "a campaign's own directory");
   }));
+
+test("a file system that makes no directories is reported", () => {
+  needsLinux("/proc");
+  assert.not(CAMPAIGNS.open("/proc/no/such").ok);
+});
 
 test("a build is named by all code that a run needs, and by nothing else", () =>
   inDirectory((directory) => {

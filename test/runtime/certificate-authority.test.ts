@@ -20,8 +20,10 @@ function newDirectory(): string {
 }
 
 function openssl(cwd: string, command: string): string {
-  const { error, stdout, stderr } = spawnSync("openssl", command.split(" "), { cwd });
-  if (error !== undefined) skip("needs openssl");
+  // macOS has LibreSSL under this name.
+  if (!String(spawnSync("openssl", ["version"]).stdout).startsWith("OpenSSL"))
+    skip("OpenSSL is not installed");
+  const { stdout, stderr } = spawnSync("openssl", command.split(" "), { cwd });
   return `${String(stdout)}${String(stderr)}`;
 }
 

@@ -8,6 +8,7 @@ import { ResponseHeader, StatusResponse } from "../../engine/protocol/gen/etcdse
 import { Store } from "../../engine/protocol/gen/metapb.ts";
 import { suite } from "../harness.ts";
 import { ctlWith } from "./ctl-command.ts";
+import { needsLinux } from "../systems/needs.ts";
 
 const test = suite("runtime/ctl-checks");
 
@@ -53,6 +54,7 @@ test("a name stands for all stores of its node, and a host for its member", () =
 });
 
 test("bash completes commands, options and choices", async () => {
+  needsLinux("Bash 4 and GNU's tools");
   const script = (await ctlWith()("completion bash")).slice(2);
   const complete = (...words: readonly string[]): string => {
     const call = 'COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _rutile; echo "${COMPREPLY[*]}"';

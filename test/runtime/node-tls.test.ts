@@ -1,6 +1,6 @@
 /** Nodes with certificates: nobody is served in the clear, or without a certificate. */
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, sep } from "node:path";
 import * as assert from "uvu/assert";
 import { ClientError, connectTxn } from "../../runtime/client/index.ts";
 import type { TlsOptions } from "../../runtime/client/index.ts";
@@ -87,7 +87,7 @@ test("certificates that do not belong together are refused in words", async () =
   const { ca, cert, key, directory } = certificates;
   const store = (file: Parameters<typeof tikvSettings>[1]): string => {
     const made = tikvSettings({}, file, 1);
-    return made.ok ? "" : made.detail.replaceAll(directory, "");
+    return made.ok ? "" : made.detail.replaceAll(directory + sep, "/");
   };
   const whole = { "security.ca-path": ca, "security.cert-path": cert, "security.key-path": key };
   assert.is(store(whole), "");

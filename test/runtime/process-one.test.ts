@@ -2,6 +2,7 @@
 import { spawnSync } from "node:child_process";
 import * as assert from "uvu/assert";
 import { skip, suite } from "../harness.ts";
+import { needsLinux } from "../systems/needs.ts";
 
 const test = suite("runtime/cli: process 1");
 const MODULE = new URL("../../runtime/cli/command-line.js", import.meta.url).href;
@@ -9,6 +10,7 @@ const UNSHARE = ["--user", "--map-root-user", "--pid", "--fork", "--kill-child"]
 
 /** Process 1 runs `setup` and sends itself SIGTERM. It ends with 0 if that has no effect. */
 function statusAfterSignal(setup: string): number | null {
+  needsLinux("PID namespaces");
   if (spawnSync("unshare", [...UNSHARE, "true"]).status !== 0) skip("needs a PID namespace");
   const program = `(await import(${JSON.stringify(MODULE)})).endOnSignalAsProcessOne();
     ${setup}
