@@ -16,7 +16,7 @@ type Schemas = readonly [input: StandardSchema, output: StandardSchema];
 const spaceOf = ([schema, output]: Schemas, codec = codecs.json) =>
   subspace("any", { key: ["integer"], value: codec<any>(schema), output });
 
-/** What a read returns after the change, and the number of warnings of two reads. */
+/** What a read returns after the change, and the warnings. A backfill must keep that value. */
 async function migrate(
   before: Schemas,
   input: unknown,
@@ -28,6 +28,8 @@ async function migrate(
   let value: unknown;
   const warnings = await warningsOf(async () => {
     for (let i = 0; i < 2; i++) value = await space.get(client, [1]);
+    await space.putOutput(client, [1], value);
+    if (codec === codecs.json) deepStrictEqual(await space.get(client, [1]), value);
   });
   return [value, warnings.length];
 }
@@ -119,6 +121,27 @@ test("a field from which the schema would overwrite a stored one is kept with a 
   const schema = z.union([v1.transform(({ tag }) => ({ name: tag })), named]);
   const input = { ...gold, name: "ring" };
   deepStrictEqual(await migrate([old, old], input, [schema, named]), [input, 1]);
+});
+
+test("backfills keep an undecided field until the caller leaves it out, and store no other", async () => {
+  const old = z.array(v1.extend({ name: text }));
+  const restarted = () => {
+    const named = z.object({ name: text });
+    const schema = z.union([v1.transform(({ tag }) => ({ name: tag })), named]);
+    return spaceOf([z.array(schema), z.array(named)]);
+  };
+  const [client, item] = [clientOf({}), { ...gold, name: "ring" }];
+  await spaceOf([old, old]).putInput(client, [1], [item]);
+  const warnings = await warningsOf(async () => {
+    for (const space of [restarted(), restarted()]) {
+      const read = (await space.get(client, [1])).at(-1);
+      await space.putOutput(client, [1], [{ name: "new" }, { ...read, password: "secret" }]);
+      deepStrictEqual(await space.get(client, [1]), [{ name: "new" }, item]);
+    }
+    await restarted().putOutput(client, [1], [{ name: "ring" }]);
+    deepStrictEqual(await restarted().get(client, [1]), [{ name: "ring" }]);
+  });
+  assert.is(warnings.length, 2);
 });
 
 test("an application's codec gets the field that it converts", async () => {

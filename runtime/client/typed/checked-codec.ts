@@ -6,6 +6,7 @@ import { decodeStored, type Format } from "./envelope.ts";
 import { storeWithInstances } from "./instances.ts";
 import { copyOf, differences, fieldAt, isSame, type Path, pathText } from "./fields.ts";
 import { PlainPut } from "./guessing/plain-put.ts";
+import { encodePlainRecord } from "./plain-record.ts";
 import {
   completeConverted,
   type Encoded,
@@ -15,7 +16,7 @@ import {
   unrecordedWarning,
   withRecord,
 } from "./recorded-output.ts";
-import { readRemovedFields } from "./removed-fields.ts";
+import { readRemovedFields, undecidedWarning } from "./removed-fields.ts";
 import {
   errorOf,
   isSchema,
@@ -25,6 +26,7 @@ import {
   validated,
 } from "./schema.ts";
 import { type Read, readOutput, writeOf, type Write } from "./stored-output.ts";
+import { UndecidedFields } from "./undecided-fields.ts";
 
 /** Paths that a warning names. */
 const MAX_PATHS = 5;
@@ -58,10 +60,12 @@ class CheckedCodec {
 
   encode(value: unknown, call: CodecCall | undefined): Uint8Array {
     const write = this.#validate(value, call);
-    const { bytes, read, inputs } = storeWithInstances(this.#schema, this.#format, write);
     const output = call?.side === undefined ? undefined : call.output;
+    const plain = output && encodePlainRecord(this.#schema, output, this.#format, write);
+    if (plain !== undefined) return plain;
+    const { bytes, read, inputs } = storeWithInstances(this.#schema, this.#format, write);
     if (output !== undefined && inputs.length === 0)
-      return this.#record(write, bytes, read(), output);
+      return this.#record(write, bytes, read(), output, call?.undecided);
     if (hasInstances(write.output))
       this.#checkTypes(write, this.#read(bytes.slice()).output, output);
     if (inputs.length > 0) this.#warnOnce("inputs", inputsWarning(inputs));
@@ -85,9 +89,12 @@ class CheckedCodec {
     const reader = { schema: this.#schema, output: call.output, isWrapped };
     const migrated = readRemovedFields(reader, stored.notes, read);
     if (migrated !== undefined) {
-      const { value, warning } = migrated;
-      if (warning !== undefined) this.#warnOnce("removed", warning);
+      const { value } = migrated;
       read = { ...read, output: value, changed: differences(read.stored, value) };
+    }
+    for (const path of [...(stored.notes.output.undecided ?? []), ...(migrated?.undecided ?? [])]) {
+      call.undecided?.add(path);
+      this.#warnOnce("removed", undecidedWarning(path));
     }
     this.#plainPut.rememberRecorded(read, call);
     return read.output;
@@ -102,11 +109,22 @@ class CheckedCodec {
   }
 
   /** Adds the record of an output to `bytes`, or warns that `output` cannot read them. */
-  #record(write: Write, bytes: Uint8Array, read: Read, output: StandardSchema): Uint8Array {
+  #record(
+    write: Write,
+    bytes: Uint8Array,
+    read: Read,
+    output: StandardSchema,
+    undecided: UndecidedFields | undefined,
+  ): Uint8Array {
     const fields = this.#plainPut.fieldsOf(read);
     let result: Encoded = { bytes, read: read.output };
     try {
-      result = withRecord(output, this.#format, { ...result, written: write.output, fields });
+      result = withRecord(output, this.#format, {
+        ...result,
+        written: write.output,
+        fields,
+        undecided,
+      });
     } catch (error) {
       result = { ...result, warning: unrecordedWarning(error) };
     }
@@ -174,11 +192,12 @@ function ownOutput(schema: StandardSchema, value: unknown): unknown {
   throw new Error(`${problem}; ${remedy}`, { cause: issues });
 }
 
-/** The result of a subspace's `output` schema. */
+/** The result of a subspace's `output` schema, with the fields that reads have kept. */
 export function checkedOutput(outputSchema: unknown, value: unknown): unknown {
   if (!isSchema(outputSchema)) throw new Error("`output` must be a Standard Schema");
   const output = validated(outputSchema, value);
-  if (reproduces(outputSchema, output)) return output;
+  if (reproduces(outputSchema, output))
+    return UndecidedFields.of(outputSchema).restore(value, output);
   throw new Error(
     "the schema `output` must accept its own result unchanged: remove its transforms",
   );

@@ -3,6 +3,7 @@
  * and `decode`, because it must also pass through an application's codec that wraps them.
  */
 import type { StandardSchema } from "./schema.ts";
+import type { UndecidedFields } from "./undecided-fields.ts";
 
 /** What the caller has said of a value that it writes. A plain `put` says nothing. */
 export type Side = "input" | "output";
@@ -13,6 +14,7 @@ export interface CodecCall {
   readonly codec: object;
   /** The subspace's schema of stored values, if it has one. */
   readonly output?: StandardSchema | undefined;
+  readonly undecided?: UndecidedFields | undefined;
   readonly side?: Side | undefined;
   /** The subspace's schema `output` has accepted the value. */
   readonly isChecked?: boolean;

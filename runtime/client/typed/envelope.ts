@@ -29,6 +29,8 @@ export interface Notes extends Lists {
     readonly defaults?: readonly (readonly [Path, unknown])[];
     /** The fields that it would have changed or removed. A read returns them as they are stored. */
     readonly kept?: readonly Path[];
+    /** Those of `kept` that come from an earlier schema, and that `putOutput` keeps too. */
+    readonly undecided?: readonly Path[];
   };
 }
 

@@ -35,6 +35,7 @@ import {
   type StandardSchema,
   validated,
 } from "./schema.ts";
+import type { UndecidedFields } from "./undecided-fields.ts";
 
 export interface RecordedRead extends FinalFields {
   readonly stored: unknown;
@@ -52,6 +53,7 @@ export interface Unrecorded {
   readonly read: unknown;
   /** What a plain `put` has to remember of a read. Finding that out takes the input schema. */
   readonly fields?: FinalFields;
+  readonly undecided?: UndecidedFields | undefined;
 }
 
 export interface Encoded extends Pick<Unrecorded, "bytes" | "read"> {
@@ -159,8 +161,12 @@ export function withRecord(
       fieldAt(trial.stored, path) !== undefined &&
       !isSame(fieldAt(expected, path), fieldAt(trial.output, path)),
   );
+  const undecided = unrecorded.undecided?.among(kept) ?? [];
   if (kept.length > 0)
-    bytes = encodeEnvelope(format, value, { ...notes, output: { ...record, kept } });
+    bytes = encodeEnvelope(format, value, {
+      ...notes,
+      output: { ...record, ...recordOf({ kept, undecided }) },
+    });
   const read = withFinal(trial.output, trial.stored, kept);
   // An instance may lose its class only if it also does so without the record.
   const lost = lostFields(expected, read);
@@ -171,7 +177,8 @@ export function withRecord(
     if (!losesOnlyClass || lostAnyway.indexOf(path) === undefined)
       throw new Error(`${pathText(path)} would be changed or removed`);
   }
-  return { bytes, read, warning: kept[0] && keptWarning(kept[0]) };
+  const unexpected = kept.find((path) => !undecided.includes(path));
+  return { bytes, read, warning: unexpected && keptWarning(unexpected) };
 }
 
 const undefinedFieldsIn = (value: unknown): readonly Path[] =>

@@ -58,7 +58,7 @@ export function readRemovedFields(
   { schema, output, isWrapped }: Reader,
   notes: Notes,
   read: RecordedRead,
-): { readonly value: unknown; readonly warning?: string } | undefined {
+): { readonly value: unknown; readonly undecided: readonly Path[] } | undefined {
   const { stored } = read;
   const removed = read.changed.filter((path) => !has(read.output, path));
   const replaced = read.changed.filter((path) =>
@@ -79,12 +79,11 @@ export function readRemovedFields(
       ? withFinal(validated(output, merged), stored, notes.output?.kept ?? [])
       : read.output;
   const isPassedOn = isWrapped && removed.some((path) => has(converted, path));
-  const kept = [
+  const undecided = [
     ...(ofRemoved.isDecided && isAccepted && !isPassedOn ? [] : removed),
     ...(ofReplaced.isDecided && isAccepted ? [] : replaced),
   ];
-  if (kept.length === 0) return { value };
-  return { value: withFinal(value, stored, kept), warning: undecidedWarning(kept[0]!) };
+  return { value: withFinal(value, stored, undecided), undecided };
 }
 
 function trialsOf(
@@ -268,7 +267,7 @@ function leavesOf(value: unknown): readonly unknown[] {
   return children.length === 0 ? [value] : children.flatMap(([, child]) => leavesOf(child));
 }
 
-const undecidedWarning = (path: Path): string =>
+export const undecidedWarning = (path: Path): string =>
   `the schema \`output\` would remove or replace the stored field ${pathText(path)}, and it is not clear ` +
-  "whether the input schema has converted it. Reads return it as it is stored, but putOutput() " +
-  "removes it: convert it in your own code first, if you still need it";
+  "whether the input schema has converted it. Reads and putOutput() keep it: convert it in your " +
+  "own code if you still need it, and leave it out of the value that you write";

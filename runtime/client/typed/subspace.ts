@@ -42,6 +42,7 @@ import type {
   SubspaceWatchOptions,
 } from "./subspace-types.ts";
 import { afterTuple, type KeyOf, type KeyPart, type KeyPartTypes, TupleFormat } from "./tuple.ts";
+import { UndecidedFields } from "./undecided-fields.ts";
 
 /**
  * The keys that begin with `prefix`, followed by elements of the types in `key`, with values of the
@@ -350,7 +351,8 @@ export class Subspace<Key, Value, Input = Value> {
 
   #callOf(key: Uint8Array, side?: Side, isChecked: boolean = false): CodecCall {
     const output = isSchema(this.#output) ? this.#output : undefined;
-    return { key, codec: this.#codec, output, side, isChecked };
+    const undecided = output && UndecidedFields.of(output);
+    return { key, codec: this.#codec, output, undecided, side, isChecked };
   }
 
   #decodeIfAny(key: Uint8Array, bytes: Uint8Array | undefined): Value | undefined {

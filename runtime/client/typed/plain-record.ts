@@ -1,0 +1,42 @@
+/**
+ * The usual explicit write: plain data that the input schema reproduces, and to which `output` at
+ * most adds defaults. Both formats give such data back as it is, so it is encoded once, without the
+ * trial reads of `stored-output.ts` and `recorded-output.ts`. The bytes are the same.
+ */
+import { encodeEnvelope, type Format } from "./envelope.ts";
+import { copyOf, differences, fieldAt, isPlainData } from "./fields.ts";
+import { reproduces, resultOf, type StandardSchema } from "./schema.ts";
+import type { Write } from "./stored-output.ts";
+import { timesIn } from "./times.ts";
+
+/** Undefined for any other write. */
+export function encodePlainRecord(
+  schema: StandardSchema,
+  output: StandardSchema,
+  format: Format,
+  write: Write,
+): Uint8Array | undefined {
+  const value = write.output;
+  if (!write.isReproduced || !isPlainData(value) || needsNotes(schema, write)) return undefined;
+  try {
+    const { issues, value: checked } = resultOf(output, copyOf(value));
+    if (issues !== undefined) return undefined;
+    const changed = differences(value, checked);
+    if (changed.length === 0) return encodeEnvelope(format, value, { output: {} });
+    if (changed.some((path) => fieldAt(value, path) !== undefined)) return undefined;
+    if (!isPlainData(checked) || !reproduces(output, checked)) return undefined;
+    const defaults = changed.map((path) => [path, fieldAt(checked, path)] as const);
+    return encodeEnvelope(format, value, { output: { defaults } });
+  } catch {
+    // The trial reads meet the same error, and explain it.
+    return undefined;
+  }
+}
+
+/** Whether the schema may read the clock, or depend on the identity of the input's objects. */
+function needsNotes(schema: StandardSchema, { input, output, hasInput }: Write): boolean {
+  const made = hasInput ? differences(input, output) : [[]];
+  if (made.length === 0) return !reproduces(schema, output);
+  const fields = made.map((path) => fieldAt(output, path));
+  return timesIn(fields, []).length > 0;
+}
