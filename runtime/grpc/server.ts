@@ -51,7 +51,7 @@ export interface GrpcServer {
 /** The flow-control windows of a stream and of a connection. */
 const STREAM_WINDOW_BYTES = 1 << 20;
 const SESSION_WINDOW_BYTES = 16 << 20;
-const MAX_STREAMS = 8192;
+const MAX_STREAMS = 10_240;
 const MAX_HEADER_BYTES = 64 << 10;
 const MIB = 1 << 20;
 /** A message may have one field for this many bytes of the message limit. */

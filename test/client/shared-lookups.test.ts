@@ -7,7 +7,7 @@ import { RawClient } from "../../engine/client/raw/raw-client.ts";
 import { SharedLookups } from "../../engine/client/calls/shared-lookups.ts";
 import { Ending } from "../../engine/client/calls/signals.ts";
 import { TxnClient } from "../../engine/client/txn/txn-client.ts";
-import { MAX_WRITES_PER_REGION } from "../../engine/client/raw/write-fence.ts";
+import { MAX_RANGES_PER_REGION } from "../../engine/client/raw/write-fence.ts";
 import { observer } from "../../runtime/client/tracing.ts";
 import { withTikv } from "../../sim/workloads/calls.ts";
 import { suite } from "../harness.ts";
@@ -171,18 +171,30 @@ test("an old read does not rely on a safe point that was requested before its re
   assert.equal(await mock.run(reads), ["none", "expired"]);
 });
 
-test("range deletions beyond the bound wait in order, and those that give up keep no permit", async () => {
+test("range deletions beyond the bound wait for half their time, and keep no permit", async () => {
   const mock = Object.assign(new MockCluster("raw", 1), { roundTripMs: 10 });
   const client = new RawClient(mock.connect());
   await mock.run(client.get("a"));
   for (const timeoutMs of [25, 1000]) {
     mock.mostInFlight = 0;
-    const reasons = await mock.run(
-      burst(2000, (key) => client.deleteRange(key, "l", { timeoutMs })),
+    const deletions = burst(6500, (key) => client.deleteRange(key, "l", { timeoutMs }));
+    assert.equal(distinct(await mock.run(deletions)), ["none"]);
+    assert.is(
+      mock.mostInFlight,
+      timeoutMs === 25 ? 6500 - MAX_RANGES_PER_REGION : MAX_RANGES_PER_REGION,
     );
-    assert.is(mock.mostInFlight, MAX_WRITES_PER_REGION);
-    assert.is(reasons.indexOf("timeout"), timeoutMs === 25 ? 2 * MAX_WRITES_PER_REGION : -1);
   }
+});
+
+test("8,192 compare-and-swaps need only one long round trip", async () => {
+  const mock = new MockCluster("raw", 1);
+  const client = new RawClient(mock.connect());
+  await mock.run(client.get("a"));
+  mock.roundTripMs = 900;
+  const swaps = burst(8192, (key) =>
+    client.compareAndSwap(key, undefined, "v", { timeoutMs: 1300 }),
+  );
+  assert.equal(distinct(await mock.run(swaps)), ["none"]);
 });
 
 test("compare-and-swaps are bounded for each store, whatever their regions", async () => {
@@ -201,7 +213,7 @@ test("compare-and-swaps that get no reply do not block the store's other regions
     return ports.transport.tikv(address, call, options);
   });
   const client = new RawClient(mock.connect({ transport }));
-  const slow = burst(8000, () => client.compareAndSwap("a", undefined, "v"));
+  const slow = burst(10_000, () => client.compareAndSwap("a", undefined, "v"));
   const other = mock
     .sleep(1400)
     .then(() => reasonOf(client.compareAndSwap("z", undefined, "v", { timeoutMs: 10 })));
@@ -216,7 +228,7 @@ test("a compare-and-swap does not wait for the backlog of many other regions", a
     return ports.transport.tikv(address, call, options);
   });
   const client = new RawClient(mock.connect({ transport }));
-  const slow = burst(9000, (_, i) => client.compareAndSwap(rowKey(i * 10), undefined, "v"));
+  const slow = burst(11_000, (_, i) => client.compareAndSwap(rowKey(i * 8), undefined, "v"));
   const other = mock
     .sleep(400)
     .then(() => reasonOf(client.compareAndSwap("z", undefined, "v", { timeoutMs: 1000 })));
@@ -231,7 +243,7 @@ test("each compare-and-swap that times out in a store's queue names the limit", 
     return ports.transport.tikv(address, call, options);
   });
   const client = new RawClient(mock.connect({ transport }));
-  const slow = burst(8000, (key) => client.compareAndSwap(key, undefined, "v"));
+  const slow = burst(10_000, (key) => client.compareAndSwap(key, undefined, "v"));
   const late = mock
     .sleep(500)
     .then(() => client.compareAndSwap("z", undefined, "v", { timeoutMs: 200 }))

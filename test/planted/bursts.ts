@@ -62,9 +62,9 @@ export const BURST_BUGS: readonly PlantedBug[] = [
   bug(
     "Y56",
     "the oldest call that was held back is sent first",
-    "routing/congestion",
-    'enter(id, "first",',
-    'enter(id, "last",',
+    "routing/call-permits",
+    'enter(window, "first",',
+    'enter(window, "last",',
   ),
   bug(
     "Y57",

@@ -70,18 +70,29 @@ export class Limiter<Id = number> {
     return waiter && awaitPermit(waiter, backoff, cause);
   }
 
-  /** Passes the permit on. A new `limit` holds until the id has no work in progress. */
-  release(id: Id, limit?: number): void {
+  /** Passes the permit on. */
+  release(id: Id): void {
     const usage = this.#usages.get(id)!;
     usage.taken -= 1;
-    usage.limit = limit ?? usage.limit;
+    this.#wake(usage);
+    if (usage.taken === 0) this.#usages.delete(id);
+  }
+
+  /** The limit holds until the id has no work in progress. */
+  setLimit(id: Id, limit: number): void {
+    const usage = this.#usages.get(id);
+    if (usage === undefined) return;
+    usage.limit = limit;
+    this.#wake(usage);
+  }
+
+  #wake(usage: Usage): void {
     while (usage.taken < usage.limit && usage.head?.next !== usage.head) {
       const waiter = usage.head!.next;
       usage.taken += 1;
       waiter.leave();
       waiter.abort();
     }
-    if (usage.taken === 0) this.#usages.delete(id);
   }
 }
 

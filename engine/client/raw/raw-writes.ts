@@ -15,7 +15,7 @@ import type { Backoff } from "../calls/backoff.ts";
 import { type Batch, forEachBatch } from "../routing/batches.ts";
 import type { Cluster, Located } from "../routing/cluster.ts";
 import type { FencedWrite } from "./write-fence.ts";
-import { KINDS } from "../routing/congestion.ts";
+import { KINDS } from "../routing/call-permits.ts";
 import type { SharedWrites } from "./shared-writes.ts";
 import {
   fencedOptions,
@@ -65,13 +65,23 @@ function writeInTurn(
   makeCall: (context: Context) => KeysCall,
   alone: (located: Located) => Promise<boolean>,
 ): Promise<boolean> {
-  const [{ congestion, regions }, { route }] = [shared.cluster, located];
-  const write = (hasWaited: boolean): Promise<boolean> => {
-    if (hasWaited && regions.hasMoved(route)) return Promise.resolve(false);
-    if (!shared.isNeeded(route.region.id)) return alone(located);
-    return shared.write(backoff, located, makeCall(NO_CONTEXT)).then(() => true);
-  };
-  return congestion.run(backoff, route.peer, KINDS.write, write, (isWritten) =>
+  return inWindow(shared.cluster, backoff, located, () =>
+    shared.isNeeded(located.route.region.id)
+      ? shared.write(backoff, located, makeCall(NO_CONTEXT)).then(() => true)
+      : alone(located),
+  );
+}
+
+/** Calls `write` when the congestion window allows it, unless the route has changed by then. */
+function inWindow(
+  { congestion, regions }: Cluster,
+  backoff: Backoff,
+  { route }: Located,
+  write: () => Promise<boolean>,
+): Promise<boolean> {
+  const send = (hasWaited: boolean): Promise<boolean> =>
+    hasWaited && regions.hasMoved(route) ? Promise.resolve(false) : write();
+  return congestion.run(backoff, route, KINDS.write, send, (isWritten) =>
     isWritten ? "served" : "other",
   );
 }
@@ -139,7 +149,7 @@ export async function writeRange(
   for (let remaining = range; !isEmptyRange(remaining);) {
     const located = await cluster.locate(backoff, remaining.start);
     const part = within(remaining, located);
-    const isWritten = await cluster.fencing.once(async (write) => {
+    const send = async (write: FencedWrite): Promise<boolean> => {
       const sent = await cluster.sendTo<"RawDeleteRange">(
         backoff,
         located,
@@ -151,7 +161,12 @@ export async function writeRange(
         await writeRange(cluster, backoff, part, makeCall, write);
       else return false;
       return true;
-    }, parent);
+    };
+    const isWritten = await (parent === undefined
+      ? inWindow(cluster, backoff, located, () =>
+          cluster.fencing.onceForRange(backoff, located.route.region.id, send),
+        )
+      : cluster.fencing.once(send, parent));
     if (!isWritten) continue;
     if (part.end === remaining.end) return;
     remaining = { start: part.end, end: remaining.end };

@@ -18,10 +18,10 @@ const UNTIMED_SWAPS = 64;
 /**
  * A call that has no reply after this time exchanges both its permits for one of the store's
  * further ones. So a burst opens its streams gradually, but a long round trip does not limit the
- * rate. A store accepts 8,192 streams, of which some stay for the permits of each region.
+ * rate. A store accepts 10,240 streams, of which some stay for the permits of each region.
  */
 const EXCHANGE_MS = 20;
-const MAX_FURTHER_SWAPS = 6144;
+const MAX_FURTHER_SWAPS = 8192;
 
 const REGION_FULL = waitedBehind(MAX_SWAPS, "or more compare-and-swaps in the region");
 const STORE_FULL = waitedBehind(MAX_SWAPS, "or more compare-and-swaps at the store");

@@ -12,6 +12,7 @@ import {
 import type { Context } from "../../protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../protocol/services.ts";
 import type { Backoff } from "../calls/backoff.ts";
+import { eitherOf } from "../calls/signals.ts";
 import { ClientError } from "../errors.ts";
 import type { Answer, Ports } from "../ports.ts";
 import { Limiter, waitedBehind } from "../calls/limiter.ts";
@@ -22,6 +23,10 @@ const MAX_REGIONS = 65_536;
 const MAX_FREE_SLOTS = 4096;
 /** Each write takes a slot, and a full record forgets the writes of other clients too. */
 export const MAX_WRITES_PER_REGION = 512;
+/** Range deletions cannot share a request. With the other writes, so many do not fill a record. */
+export const MAX_RANGES_PER_REGION = 3072;
+/** A range deletion waits for a permit for half its time, and at most this long. */
+const MAX_RANGE_WAIT_MS = 10_000;
 
 const WAITED = waitedBehind(MAX_WRITES_PER_REGION, "requests with raw writes to the region");
 const FORGOTTEN =
@@ -38,8 +43,8 @@ export interface FencedWrite {
   /** Whether an attempt without a slot was lost. Only an older store applies such a one. */
   hasUnrecordedLoss: boolean;
   slot: { readonly id: number; readonly freeSlots: number[] } | undefined;
-  /** A part of a divided write uses the permit of the whole, which waits for it. */
-  readonly isPart: boolean;
+  /** False for a range deletion, and for a part of a divided write, whose whole has the permit. */
+  readonly needsPermit: boolean;
   /** The id of the region whose permit it holds. */
   admittedTo: number | undefined;
 }
@@ -63,6 +68,7 @@ export class Fencing {
   /** The leaders, by region id. */
   readonly #leaders = new Map<number, Leader>();
   readonly #permits = new Limiter(MAX_WRITES_PER_REGION);
+  readonly #rangePermits = new Limiter(MAX_RANGES_PER_REGION);
 
   constructor(ports: Pick<Ports, "random" | "clock">, warn: (message: string) => void) {
     this.#ports = ports;
@@ -73,13 +79,17 @@ export class Fencing {
    * At most one of the attempts that `run` sends takes effect. None may add a key. If
    * the keys are some of the keys of `whole`, none takes effect after an attempt of that.
    */
-  async once<T>(run: (write: FencedWrite) => Promise<T>, whole?: FencedWrite): Promise<T> {
+  async once<T>(
+    run: (write: FencedWrite) => Promise<T>,
+    whole?: FencedWrite,
+    needsPermit: boolean = whole === undefined,
+  ): Promise<T> {
     const { lost = [], hasUnrecordedLoss = false } = whole ?? {};
     const write: FencedWrite = {
       lost,
       hasUnrecordedLoss,
       slot: undefined,
-      isPart: whole !== undefined,
+      needsPermit,
       admittedTo: undefined,
     };
     try {
@@ -93,11 +103,33 @@ export class Fencing {
   }
 
   /**
+   * As `once`, for a range deletion. One that gets no permit in time goes without: a full record
+   * only fails the writes whose replies are lost, while further waiting would fail this one.
+   */
+  async onceForRange<T>(
+    backoff: Backoff,
+    region: number,
+    run: (write: FencedWrite) => Promise<T>,
+  ): Promise<T> {
+    const waiter = this.#rangePermits.enter(region);
+    if (waiter !== undefined) {
+      const waitMs = Math.min(Math.max(0, backoff.leftMs / 2), MAX_RANGE_WAIT_MS);
+      await this.#ports.clock.sleep(waitMs, eitherOf(waiter, backoff.signal));
+      waiter.leave();
+    }
+    try {
+      return await this.once(run, undefined, false);
+    } finally {
+      if (waiter?.aborted !== false) this.#rangePermits.release(region);
+    }
+  }
+
+  /**
    * Call this before each attempt. It returns a promise if the write must wait for a permit. A
    * write keeps its permit between attempts at one region, because it also keeps its slot.
    */
   admit(backoff: Backoff, write: FencedWrite, region: number): Promise<void> | undefined {
-    if (write.isPart || write.admittedTo === region) return undefined;
+    if (!write.needsPermit || write.admittedTo === region) return undefined;
     if (write.admittedTo !== undefined) this.#permits.release(write.admittedTo);
     const waiting = this.#permits.take(backoff, region, WAITED);
     write.admittedTo = waiting === undefined ? region : undefined;

@@ -92,7 +92,7 @@ export class Cluster {
     const probes = new Probes(this, space === "raw");
     this.congestion = new Congestion(ports);
     this.health = new StoreHealth(this, probes);
-    this.#slowCalls = new SlowCalls(ports, probes);
+    this.#slowCalls = new SlowCalls(ports, probes, (id) => this.congestion.permits.holdsBack(id));
     this.#swaps = new SwapPermits(ports.clock);
     this.#lookups = new RegionLookups(ports, this.placement, this.regions);
     const read = emptyRead(space === "raw");
@@ -291,7 +291,7 @@ export class Cluster {
         ? this.#swaps.run(backoff, route, hasMoved, send)
         : send();
     };
-    return this.congestion.send(backoff, route.peer, call, admitted);
+    return this.congestion.send(backoff, route, call, admitted);
   }
 
   #located(route: Route): Located {

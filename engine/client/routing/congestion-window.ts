@@ -1,23 +1,37 @@
 /**
- * How many calls of one kind a peer can answer before their callers give up. There is no limit
- * until most calls expire in the peer's queue. As in TCP, the limit is then halved, and it grows
- * with each reply. The reasons are in docs/design/030-overload.md.
+ * How many calls of one kind a store can answer before their callers give up. There is no limit
+ * until most calls expire in the store's queue. The window then lets the queue drain, resumes at
+ * the rate that the store has last served, and grows with each reply. The reasons are in
+ * docs/design/030-overload.md.
  */
+import { LateRegions } from "./late-regions.ts";
 
-const MIN_LIMIT = 4;
-/** The limit falls after so many expired calls, or this share of the calls in flight if greater. */
-const MIN_EXPIRED = 8;
+/** A drain begins after so many expired calls, or this share of the calls in flight if greater. */
+const MIN_EXPIRED = 4;
 const EXPIRED_SHARE = 1 / 8;
 /** Under a limit, a reply makes up for this many expired calls. Without one, for a whole call. */
 const REPLY_WEIGHT = 1 / 8;
-/** The limit grows quickly until the peer's queue uses this share of the callers' spare time. */
+/** The weight of a reply in the moving averages. */
+const SMOOTHING = 1 / 8;
+/** The limit grows quickly until the store's queue uses this share of the callers' spare time. */
 const QUEUE_SHARE = 1 / 2;
+/** A queue below this share counts as empty. */
+const EMPTY_SHARE = 1 / 8;
 /** Calls that wait much longer cause further ones, such as heartbeats and probes. */
 const MAX_QUEUE_MS = 500;
-/** It grows by at least this share in each round trip, and so finds a greater capacity. */
+/** The limit grows by at least this share in each round trip, and so finds a greater capacity. */
 const MIN_GROWTH = 1 / 128;
+/** In one round trip, the limit moves this share of the way to its target. */
+const GAIN = 1 / 2;
+/** Each client adds this to its target, so that the limits of several clients converge. */
+const EXTRA_CALLS = 1 / 2;
+/** A period outlasts the growth of a queue, unless the load is barely above the capacity. */
+const PERIOD_ROUND_TRIPS = 16;
+/** An overload is over when no call has expired or waited for so many deadlines. */
+const QUIET_DEADLINES = 4;
 
 export interface SentCall {
+  readonly regionId: number;
   /** Calls are numbered in the order in which they are sent. */
   readonly number: number;
   /** The calls that were in flight then, with this one. */
@@ -30,54 +44,134 @@ export class CongestionWindow {
   limit: number = Infinity;
   /** The longest time after which a caller has given up during this overload. */
   patienceMs = 0;
-  /** It outlasts its calls until then. */
-  keptUntilMs: number = -Infinity;
+  readonly late: LateRegions = new LateRegions();
+  #endsMs = Infinity;
+  #isDraining = false;
+  /** The replies had stopped without becoming slower first, so the load may not be the cause. */
+  #wasStall = false;
+  #nextTrialMs = 0;
   #lastSent = 0;
-  #lastReplyMs = -Infinity;
   #lastAnswered = 0;
-  /** The calls up to this number were sent before the limit last fell. */
-  #loweredAt = 0;
-  #fastestMs: number | undefined;
-  /** The recent expired calls, less what replies have made up for, and the greatest depth. */
+  /** The calls up to this number were sent before the last drain. */
+  #drainedAt = 0;
+  /** The recent expired calls, less what replies have made up for. */
   #expired = 0;
-  #expiredDepth = 0;
+  /** The fastest reply of the last two periods, and of the current one. A drain begins a period. */
+  #fastestMs = Infinity;
+  #recentFastestMs = Infinity;
+  #periodStartMs = -Infinity;
+  /** Averages of the answered calls. By Little's law, their ratio is the store's rate. */
+  #meanDepth = 0;
+  #meanTookMs = 0;
 
-  onSend(arrivedMs: number, sentMs: number, depth: number): SentCall {
-    return { number: ++this.#lastSent, depth, arrivedMs, sentMs };
+  /** How long recent calls have taken. */
+  get usualMs(): number {
+    return this.#meanTookMs;
   }
 
-  onReply({ number, depth, sentMs }: SentCall, nowMs: number): void {
-    const tookMs = nowMs - sentMs;
-    this.#lastReplyMs = nowMs;
-    const fastestMs = (this.#fastestMs = Math.min(this.#fastestMs ?? tookMs, tookMs));
+  /** Notes that the overload goes on. */
+  prolong(nowMs: number, forMs: number = QUIET_DEADLINES * this.patienceMs): void {
+    this.#endsMs = Math.max(this.#endsMs === Infinity ? 0 : this.#endsMs, nowMs + forMs);
+  }
+
+  /** Removes the limit and returns true if an overload has just ended. */
+  endIfQuiet(nowMs: number): boolean {
+    if (nowMs < this.#endsMs) return false;
+    this.limit = this.#endsMs = Infinity;
+    this.#isDraining = false;
+    this.#expired = 0;
+    this.late.clear();
+    return true;
+  }
+
+  /** Whether a call may go although the window is full, because its region may not be affected. */
+  exempts(regionId: number, nowMs: number): boolean {
+    if (!this.late.mayInclude(regionId)) return true;
+    // A busy region that never answers could otherwise take the only permit of a drain each time.
+    if (!this.#isDraining || nowMs < this.#nextTrialMs || regionId === this.late.last) return false;
+    this.#nextTrialMs = nowMs + QUIET_DEADLINES * this.patienceMs;
+    return true;
+  }
+
+  onSend(regionId: number, arrivedMs: number, sentMs: number, depth: number): SentCall {
+    return { regionId, number: ++this.#lastSent, depth, arrivedMs, sentMs };
+  }
+
+  onReply({ regionId, number, depth, sentMs }: SentCall, nowMs: number): void {
+    const tookMs = Math.max(1, nowMs - sentMs);
+    this.#noteFastest(tookMs, nowMs);
     this.#lastAnswered = Math.max(this.#lastAnswered, number);
     this.#expired = Math.max(0, this.#expired - (this.limit === Infinity ? 1 : REPLY_WEIGHT));
-    // Replies to calls under the old limit would undo its halving.
-    if (this.limit === Infinity || number <= this.#loweredAt) return;
-    const targetMs =
-      fastestMs + Math.min(MAX_QUEUE_MS, (this.patienceMs - fastestMs) * QUEUE_SHARE);
-    // By Little's law, so many calls in flight take at most the target time.
-    const safeDepth = (depth * targetMs) / Math.max(1, tookMs);
-    this.limit += Math.max(MIN_GROWTH, Math.min(1, safeDepth - this.limit));
+    this.late.onReply(regionId, this.limit < Infinity);
+    if (this.limit < Infinity) this.#adjustLimit(number > this.#drainedAt, depth, tookMs);
+    this.#meanDepth += (depth - this.#meanDepth) * SMOOTHING;
+    this.#meanTookMs += (tookMs - this.#meanTookMs) * SMOOTHING;
   }
 
   /** The caller has given up while its call was in flight. */
-  onExpiry({ number, depth, arrivedMs, sentMs }: SentCall, nowMs: number): void {
-    // A call that was overtaken has waited for something else than the queue, such as a lock.
-    if (number < this.#lastAnswered) return;
+  onExpiry({ regionId, number, depth, arrivedMs, sentMs }: SentCall, nowMs: number): void {
+    // A shorter queue would not have saved a call that had so little time.
+    if (this.#fastestMs < Infinity && nowMs - sentMs < this.#fastestMs) return;
+    // A call that was overtaken has waited for something else than the store's queue.
+    if (number < this.#lastAnswered) return this.late.onOvertaken(regionId);
     if (this.limit === Infinity && this.#expired === 0) this.patienceMs = 0;
     this.patienceMs = Math.max(this.patienceMs, nowMs - arrivedMs);
-    if (number <= this.#loweredAt) return;
-    // A shorter queue would not have saved a call that had so little time.
-    const isStuck = this.limit < Infinity && this.#lastReplyMs < sentMs;
-    const neededMs = isStuck ? 0 : (this.#fastestMs ?? 0);
-    if (nowMs - sentMs < Math.max(neededMs, this.patienceMs / 4)) return;
-    this.#expiredDepth = Math.max(this.#expired === 0 ? 0 : this.#expiredDepth, depth);
-    const inFlight = Math.min(this.limit, this.#expiredDepth);
-    if (++this.#expired < Math.max(MIN_EXPIRED, inFlight * EXPIRED_SHARE)) return;
-    this.limit = Math.max(MIN_LIMIT, inFlight / 2);
-    this.#loweredAt = this.#lastSent;
-    this.#fastestMs = undefined;
+    if (nowMs - sentMs < this.patienceMs / 2) return;
+    this.late.onExpiry(regionId);
+    this.prolong(nowMs);
+    if (this.#isDraining || number <= this.#drainedAt) return;
+    if (++this.#expired >= Math.max(MIN_EXPIRED, depth * EXPIRED_SHARE)) this.#drain(nowMs);
+  }
+
+  /** Old replies are forgotten, because a disk or a link may have become slower for good. */
+  #noteFastest(tookMs: number, nowMs: number): void {
+    if (this.limit === Infinity && nowMs - this.#periodStartMs > PERIOD_ROUND_TRIPS * tookMs) {
+      this.#fastestMs = this.#recentFastestMs;
+      this.#recentFastestMs = Infinity;
+      this.#periodStartMs = nowMs;
+    }
+    this.#fastestMs = Math.min(this.#fastestMs, tookMs);
+    this.#recentFastestMs = Math.min(this.#recentFastestMs, tookMs);
+  }
+
+  /** One call at a time finds out when the store has worked off its backlog. */
+  #drain(nowMs: number): void {
+    this.limit = 1;
+    this.#isDraining = true;
+    this.#wasStall = this.#isPrompt(this.#meanTookMs);
+    this.#drainedAt = this.#lastSent;
+    this.#nextTrialMs = nowMs + QUIET_DEADLINES * this.patienceMs;
+    this.#recentFastestMs = Infinity;
     this.#expired = 0;
+  }
+
+  #adjustLimit(isAfterDrain: boolean, depth: number, tookMs: number): void {
+    const isQueueEmpty = this.#isPrompt(tookMs);
+    if (!isAfterDrain && !isQueueEmpty) return;
+    const targetMs = this.#withQueue(this.#recentFastestMs, QUEUE_SHARE);
+    if (this.#isDraining) {
+      // This reply may have waited for the end of the backlog, so its target may be too long.
+      const firstTargetMs = Math.min(targetMs, (this.#fastestMs + this.patienceMs) / 2);
+      this.limit = Math.max(1, (this.#meanDepth * firstTargetMs) / Math.max(1, this.#meanTookMs));
+      this.#isDraining = false;
+    }
+    if (this.#wasStall && isQueueEmpty) {
+      this.limit = Math.max(this.limit, Math.min(this.limit + 1, 2 * depth));
+      return;
+    }
+    // By Little's law, so many calls in flight take the target time.
+    const wanted = (depth * targetMs) / tookMs + EXTRA_CALLS;
+    const step = (GAIN * (wanted - this.limit)) / this.limit;
+    const isLate = tookMs > (this.#recentFastestMs + this.patienceMs) / 2;
+    this.limit = Math.max(1, this.limit + Math.min(1, isLate ? step : Math.max(MIN_GROWTH, step)));
+  }
+
+  #isPrompt(tookMs: number): boolean {
+    return tookMs <= this.#fastestMs || tookMs <= this.#withQueue(this.#fastestMs, EMPTY_SHARE);
+  }
+
+  /** The time of a call that takes `baseMs`, and waits for a share of its spare time. */
+  #withQueue(baseMs: number, share: number): number {
+    return baseMs + share * Math.min(this.patienceMs - baseMs, MAX_QUEUE_MS / QUEUE_SHARE);
   }
 }

@@ -1,36 +1,29 @@
 /**
- * Keeps an overloaded store from working only on calls that have expired. Calls beyond a peer's
- * window wait in the client, and the newest goes first because it has the most time left. The
- * others fail without being sent.
+ * Keeps an overloaded store from working only on calls that have expired. This decides which calls
+ * need a permit (`call-permits.ts`), and how long they keep it.
  */
-import type { Peer } from "../../protocol/gen/metapb.ts";
 import type { TikvCall, TikvReply } from "../../protocol/services.ts";
 import type { Backoff } from "../calls/backoff.ts";
-import { Limiter, type Waiter } from "../calls/limiter.ts";
-import { eitherOf, Ending } from "../calls/signals.ts";
-import { causedBy, ClientError } from "../errors.ts";
-import { CongestionWindow, type SentCall } from "./congestion-window.ts";
-import type { Answer, Ports } from "../ports.ts";
+import { Ending } from "../calls/signals.ts";
 import { startTsOf } from "../pd/leader-finder.ts";
+import type { Answer, Ports } from "../ports.ts";
+import {
+  type CallEnd,
+  CallPermits,
+  heldBack,
+  type Kind,
+  KINDS,
+  type Permit,
+  type Target,
+} from "./call-permits.ts";
 
-/** A caller that waits this many times as long as those that gave up is not held back. */
-const PATIENT = 1.5;
-/** A limit ends when less than this share of it is in use. */
-const UNUSED_SHARE = 1 / 4;
-/** Diverted reads do not wait, so they show for this long that their window is still needed. */
-const KEPT_MS = 15_000;
 /** A transaction without a call in flight loses its permit after this time, if others wait. */
 const MAX_IDLE_MS = 1500;
 const IDLE_CHECK_MS = 100;
 
-/** Each kind has its own window, because a store may answer one kind while another is queued. */
-export const KINDS = { get: 0, scan: 1, write: 2, swap: 3, lock: 4, transaction: 5 } as const;
-export type Kind = (typeof KINDS)[keyof typeof KINDS];
-const KIND_COUNT = Object.keys(KINDS).length;
-
 /**
  * Undefined for a call that continues or ends a transaction with locks, which is never held back.
- * Raw puts and deletes enter their window before they become requests.
+ * Other raw writes enter their window before they become requests.
  */
 function kindOf({ method, request }: TikvCall): Kind | undefined {
   switch (method) {
@@ -55,9 +48,6 @@ function kindOf({ method, request }: TikvCall): Kind | undefined {
   }
 }
 
-/** Only a result and an expiry say anything about the peer's queue. */
-export type CallEnd = "served" | "expired" | "other";
-
 function endOfCall(answer: Answer<TikvReply> | undefined): CallEnd {
   if (answer?.ok !== true) return "other";
   const { regionError } = answer.reply.response as { readonly regionError?: unknown };
@@ -67,14 +57,6 @@ function endOfCall(answer: Answer<TikvReply> | undefined): CallEnd {
 /** A replica read has a time limit of its own, after which the leader is asked. */
 export const endOfReplicaRead = (answer: Answer<TikvReply>): CallEnd =>
   !answer.ok && answer.reason === "lost" ? "expired" : endOfCall(answer);
-
-interface Permit {
-  readonly id: number;
-  readonly window: CongestionWindow;
-  readonly call: SentCall;
-  /** False for a patient caller, which has gone ahead of the limit. */
-  readonly isCounted: boolean;
-}
 
 interface RunningTransaction {
   permit: Permit | undefined;
@@ -93,36 +75,19 @@ type Send<T> = (hasWaited: boolean) => Promise<T>;
 
 export class Congestion {
   readonly #ports: Ports;
-  readonly #permits = new Limiter(Infinity);
-  /** A window ends with its last call. */
-  readonly #windows = new Map<number, CongestionWindow>();
+  readonly permits: CallPermits;
   /** By start timestamp. */
   readonly #transactions = new Map<bigint | undefined, RunningTransaction>();
   #nextIdleCheckMs = -Infinity;
 
   constructor(ports: Ports) {
     this.#ports = ports;
+    this.permits = new CallPermits(ports.clock);
   }
 
-  /** The calls of all kinds that are in flight at the peer. */
-  inFlight(peer: Peer): number {
-    return Object.values(KINDS).reduce<number>(
-      (sum, kind) => sum + this.#permits.taken(idOf(peer, kind)),
-      0,
-    );
-  }
-
-  /**
-   * Whether a replica read should go to the leader at once: the window of `peer` is full, and its
-   * reads have expired only after `timeoutMs`, so their callers have then asked the leader anyway.
-   */
-  diverts(peer: Peer, call: TikvCall, timeoutMs: number): boolean {
-    const id = idOf(peer, kindOf(call) ?? KINDS.scan);
-    const window = this.#windows.get(id);
-    if (window === undefined || window.patienceMs < timeoutMs) return false;
-    if (this.#permits.taken(id) + 1 <= window.limit) return false;
-    window.keptUntilMs = this.#ports.clock.nowMs() + KEPT_MS;
-    return true;
+  /** Whether a replica read should go to the leader at once. */
+  diverts(target: Target, call: TikvCall, timeoutMs: number): boolean {
+    return this.permits.diverts(target, kindOf(call) ?? KINDS.scan, timeoutMs);
   }
 
   /**
@@ -144,13 +109,14 @@ export class Congestion {
   endTransaction(startTs: bigint, end: CallEnd): void {
     const { permit, hasExpired = false } = this.#transactions.get(startTs) ?? {};
     this.#transactions.delete(startTs);
-    this.#release(permit, end === "other" && hasExpired ? "expired" : end);
+    if (permit !== undefined)
+      this.permits.release(permit, end === "other" && hasExpired ? "expired" : end);
   }
 
   /** Sends `call` in its turn. */
   send<T extends Answer<TikvReply> | undefined>(
     backoff: Backoff,
-    peer: Peer,
+    target: Target,
     call: TikvCall,
     send: Send<T>,
     endOf: (answer: T) => CallEnd = endOfCall,
@@ -161,14 +127,14 @@ export class Congestion {
     const startTs = this.#transactions.size === 0 ? undefined : startTsOf(call);
     const transaction = this.#transactions.get(startTs);
     if (transaction === undefined)
-      return kind === undefined ? send(false) : this.run(backoff, peer, kind, send, endOf);
+      return kind === undefined ? send(false) : this.run(backoff, target, kind, send, endOf);
     if (call.method === "KvPessimisticLock" && call.request.waitTimeout > 0n) return send(false);
     const counted = (hasWaited: boolean): Promise<T> =>
       this.#count(backoff, transaction, send(hasWaited));
     if (kind === undefined) return counted(false);
     const turn = transaction.isAdmitted
       ? undefined
-      : this.#admit(backoff, peer, startTs, transaction);
+      : this.#admit(backoff, target, startTs, transaction);
     // Without a limit, it has been admitted at once.
     return transaction.isAdmitted ? counted(false) : turn!.then(() => counted(true));
   }
@@ -176,12 +142,12 @@ export class Congestion {
   /** Calls `send` in its turn. */
   async run<T>(
     backoff: Backoff,
-    peer: Peer,
+    target: Target,
     kind: Kind,
     send: Send<T>,
     endOf: (result: T) => CallEnd,
   ): Promise<T> {
-    const taking = this.#take(backoff, peer, kind);
+    const taking = this.permits.take(backoff, target, kind);
     const permit = "window" in taking ? taking : await taking;
     let end: CallEnd = "other";
     try {
@@ -189,7 +155,7 @@ export class Congestion {
       end = endOf(result);
       return result;
     } finally {
-      this.#release(permit, end === "other" && backoff.isAbandoned ? "expired" : end);
+      this.permits.release(permit, end === "other" && backoff.isAbandoned ? "expired" : end);
     }
   }
 
@@ -218,29 +184,29 @@ export class Congestion {
       if (permit === undefined || permit.window.limit === Infinity || calls > 0) continue;
       if (nowMs - idleSinceMs < Math.min(permit.window.patienceMs, MAX_IDLE_MS)) continue;
       transaction.permit = undefined;
-      this.#release(permit, "other");
+      this.permits.release(permit, "other");
     }
   }
 
   async #admit(
     backoff: Backoff,
-    peer: Peer,
+    target: Target,
     startTs: bigint | undefined,
     transaction: RunningTransaction,
   ): Promise<void> {
     while (transaction.decided !== undefined) {
       const { decided } = transaction;
       await backoff.waitFor(decided);
-      if (!decided.aborted) heldBack(backoff, peer);
+      if (!decided.aborted) heldBack(backoff, target);
       if (transaction.isAdmitted) return;
     }
     const decided = (transaction.decided = new Ending());
     try {
-      const taking = this.#take(backoff, peer, KINDS.transaction);
+      const taking = this.permits.take(backoff, target, KINDS.transaction);
       if (!("window" in taking)) this.#releaseIdle();
       const permit = "window" in taking ? taking : await taking;
       if (this.#transactions.has(startTs)) transaction.permit = permit;
-      else this.#release(permit, "other");
+      else this.permits.release(permit, "other");
       // Without a signal, a later call may have less time than this one.
       transaction.isAdmitted = permit.isCounted || backoff.signal !== undefined;
     } finally {
@@ -248,66 +214,4 @@ export class Congestion {
       decided.abort();
     }
   }
-
-  #take(backoff: Backoff, peer: Peer, kind: Kind): Permit | Promise<Permit> {
-    const { clock } = this.#ports;
-    const id = idOf(peer, kind);
-    const [known, arrivedMs] = [this.#windows.get(id), clock.nowMs()];
-    const isKept = known && (this.#permits.taken(id) > 0 || arrivedMs < known.keptUntilMs);
-    const window = isKept === true ? known : new CongestionWindow();
-    this.#windows.set(id, window);
-    const permitAt = (nowMs: number, isCounted: boolean): Permit => ({
-      isCounted,
-      id,
-      window,
-      call: window.onSend(arrivedMs, nowMs, this.#permits.taken(id)),
-    });
-    const waiter = this.#permits.enter(id, "first", Math.floor(window.limit));
-    if (waiter === undefined) return permitAt(arrivedMs, true);
-    return awaitTurn(backoff, peer, window, waiter).then((hasPermit) =>
-      permitAt(clock.nowMs(), hasPermit),
-    );
-  }
-
-  #release(permit: Permit | undefined, end: CallEnd): void {
-    if (permit === undefined) return;
-    const [{ id, window, call }, permits] = [permit, this.#permits];
-    const nowMs = this.#ports.clock.nowMs();
-    if (end === "served") window.onReply(call, nowMs);
-    else if (end === "expired") window.onExpiry(call, nowMs);
-    if (!permit.isCounted) return;
-    const isWanted = nowMs < window.keptUntilMs || permits.hasWaiters(id);
-    if (!isWanted && permits.taken(id) < window.limit * UNUSED_SHARE) window.limit = Infinity;
-    permits.release(id, Math.floor(window.limit));
-    if (!isWanted && permits.taken(id) === 0) this.#windows.delete(id);
-  }
-}
-
-const idOf = (peer: Peer, kind: Kind): number => peer.id * KIND_COUNT + kind;
-
-/** Returns false if the caller is patient, and so goes without a permit. */
-async function awaitTurn(
-  backoff: Backoff,
-  peer: Peer,
-  { patienceMs }: CongestionWindow,
-  waiter: Waiter,
-): Promise<boolean> {
-  const { signal, leftMs, ports } = backoff;
-  const holdMs = PATIENT * patienceMs;
-  if (leftMs <= holdMs) await backoff.waitFor(waiter);
-  // A signal does not tell when it will be aborted.
-  else if (signal !== undefined) await ports.clock.sleep(holdMs, eitherOf(waiter, signal));
-  waiter.leave();
-  if (waiter.aborted || !backoff.isAbandoned) return waiter.aborted;
-  return heldBack(backoff, peer);
-}
-
-/** Throws the error of a call that was never sent. */
-function heldBack(backoff: Backoff, { storeId }: Peer): never {
-  const { signal } = backoff;
-  const cause = `store ${storeId} does not keep up with the calls to the region, so the client held this one back`;
-  if (signal?.aborted === true)
-    throw causedBy(signal, new ClientError("cancelled", `cancelled: ${cause}`));
-  backoff.noteFailure(cause);
-  return backoff.giveUp();
 }

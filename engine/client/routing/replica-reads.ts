@@ -63,13 +63,14 @@ export async function readAtReplica(
     replicaRead: !stale && peer.id !== route.peer.id,
   });
   placement.checkTimestamp(call);
-  if (congestion.diverts(peer, call, FULL_WAIT_MS)) return undefined;
+  const target = { region: route.region, peer };
+  if (congestion.diverts(target, call, FULL_WAIT_MS)) return undefined;
   const [{ signal }, sentMs] = [backoff, clock.nowMs()];
   const send = (): Promise<Answer<TikvReply>> => {
     const timeoutMs = backoff.timeoutMs(Math.min(options.timeoutMs, REPLICA_READ_MS));
     return ports.transport.tikv(address, call, { timeoutMs, signal });
   };
-  const answer = await congestion.send(backoff, peer, call, send, endOfReplicaRead);
+  const answer = await congestion.send(backoff, target, call, send, endOfReplicaRead);
   if (!answer.ok) {
     const final = finalFailure(answer);
     if (final instanceof MessageTooLarge) throw final;

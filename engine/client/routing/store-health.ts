@@ -39,6 +39,8 @@ class Health {
   lateSinceMs: number | undefined;
   fastestReadMs: number | undefined;
   replies = 0;
+  /** The probes of its routes that are running. */
+  routeProbes = 0;
   /** When all routes last turned from it, when it confirmed one, and when its reads were probed. */
   turnedMs = -Infinity;
   confirmedMs = -Infinity;
@@ -94,10 +96,16 @@ export class StoreHealth {
 
   /** A caller has stopped waiting for the route's peer. */
   suspect(route: Route): void {
-    const { isDown, confirmedMs } = this.#of(route.peer.storeId);
-    if (isDown) this.#routing.regions.turnTo(route, undefined);
-    if (this.#nowMs() - confirmedMs < CONFIRMED_MS) return;
-    this.#routeProbes.start(route.peer.id, (backoff) => this.#probeRoute(backoff, route));
+    const { id, storeId } = route.peer;
+    const health = this.#of(storeId);
+    if (health.isDown) this.#routing.regions.turnTo(route, undefined);
+    if (this.#nowMs() - health.confirmedMs < CONFIRMED_MS) return;
+    // A probe for each region would add to an overload, and one suffices to find a failed store.
+    if (health.routeProbes > 0 && this.#isBusy(storeId)) return;
+    this.#routeProbes.start(id, (backoff) => {
+      health.routeProbes += 1;
+      return this.#probeRoute(backoff, route).finally(() => (health.routeProbes -= 1));
+    });
   }
 
   /** A replica read or a feed has failed at the store. */
@@ -111,8 +119,11 @@ export class StoreHealth {
     this.suspect(route);
     const [health, nowMs] = [this.#of(peer.storeId), this.#nowMs()];
     const lateMs = nowMs - (health.lateSinceMs ??= nowMs);
-    const isBusy = this.#routing.congestion.inFlight(peer) >= BUSY_CALLS;
-    if (isBusy && lateMs < Math.min(BACKLOG_DEADLINES * waitedMs, MAX_BACKLOG_MS)) return;
+    if (
+      this.#isBusy(peer.storeId) &&
+      lateMs < Math.min(BACKLOG_DEADLINES * waitedMs, MAX_BACKLOG_MS)
+    )
+      return;
     const { replies, fastestReadMs } = health;
     const firstMs = waitedMs < MIN_SLOW_READ_MS ? PROBE_MS : 0;
     const usualMs = fastestReadMs === undefined ? firstMs : 2 * fastestReadMs;
@@ -197,6 +208,11 @@ export class StoreHealth {
     if (this.#nowMs() - health.turnedMs < PROBE_MS) return;
     health.turnedMs = this.#nowMs();
     this.#routing.regions.turnFrom(storeId);
+  }
+
+  #isBusy(storeId: number): boolean {
+    const { permits } = this.#routing.congestion;
+    return permits.holdsBack(storeId) || permits.inFlight(storeId) >= BUSY_CALLS;
   }
 
   #of(storeId: number): Health {

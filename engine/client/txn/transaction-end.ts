@@ -35,6 +35,7 @@ export class TransactionEnd {
   }
 
   commit(backoff: Backoff): Promise<Timestamp | undefined> {
+    this.#dependencies.heartbeat.commitCalls = backoff.sent;
     this.result = this.#runCommit(backoff).finally(() => {
       this.#dependencies.heartbeat.stop();
       this.#dependencies.retryLocks?.heartbeat.stop();

@@ -1,4 +1,4 @@
-/** The kinds of call that a service makes. Call `i` has keys of its own, so none conflicts. */
+/** The kinds of call that a service makes. A call's keys begin with its `id`, so none conflicts. */
 import type { RawClient } from "../../../engine/client/raw/raw-client.ts";
 import type { ReplicaOptions } from "../../../engine/client/routing/reading.ts";
 import type { ReadOptions } from "../../../engine/client/txn/snapshot.ts";
@@ -13,7 +13,7 @@ export interface CallKind {
   /** The round trips and syncs that one call waits for, at most. */
   readonly roundTrips: number;
   readonly syncs: number;
-  readonly call: (clients: Clients, i: number, options: ReadOptions) => Promise<unknown>;
+  readonly call: (clients: Clients, id: string, options: ReadOptions) => Promise<unknown>;
 }
 
 const kind = (roundTrips: number, syncs: number, call: CallKind["call"]): CallKind => ({
@@ -23,30 +23,33 @@ const kind = (roundTrips: number, syncs: number, call: CallKind["call"]): CallKi
 });
 
 const get = (roundTrips: number, from: ReplicaOptions): CallKind =>
-  kind(roundTrips, 0, ({ txn }, i, options) => txn.get(`a${i}`, { ...options, ...from }));
+  kind(roundTrips, 0, ({ txn }, id, options) => txn.get(`${id}a`, { ...options, ...from }));
 
 export const CALLS: Readonly<Record<string, CallKind>> = {
-  "raw get": kind(1, 0, ({ raw }, i, options) => raw.get(`z${i}`, options)),
-  "raw put": kind(1, 1, ({ raw }, i, options) => raw.put(`z${i}`, "v", options)),
-  "raw delete": kind(1, 1, ({ raw }, i, options) => raw.delete(`z${i}`, options)),
-  "raw batch put": kind(1, 1, ({ raw }, i, options) =>
-    raw.batchPut(new Map([`y${i}`, `z${i}`].map((key) => [key, "v"])), options),
+  "raw get": kind(1, 0, ({ raw }, id, options) => raw.get(`${id}z`, options)),
+  "raw put": kind(1, 1, ({ raw }, id, options) => raw.put(`${id}z`, "v", options)),
+  "raw delete": kind(1, 1, ({ raw }, id, options) => raw.delete(`${id}z`, options)),
+  "raw batch put": kind(1, 1, ({ raw }, id, options) =>
+    raw.batchPut(new Map([`${id}y`, `${id}z`].map((key) => [key, "v"])), options),
   ),
-  "compare-and-swap": kind(1, 1, ({ raw }, i, options) =>
-    raw.compareAndSwap(`z${i}`, undefined, "v", options),
+  "raw delete range": kind(1, 1, ({ raw }, id, options) =>
+    raw.deleteRange(`${id}y`, `${id}z`, options),
+  ),
+  "compare-and-swap": kind(1, 1, ({ raw }, id, options) =>
+    raw.compareAndSwap(`${id}z`, undefined, "v", options),
   ),
   // A timestamp may wait for the request that is in flight, and so takes two round trips.
   get: get(3, {}),
   "follower get": get(3, { replicaRead: "follower" }),
   "get from any replica": get(3, { replicaRead: "any" }),
   "stale get": get(4, { staleRead: true }),
-  "batch get": kind(3, 0, ({ txn }, i, options) => txn.batchGet([`a${i}`, `b${i}`], options)),
-  scan: kind(3, 0, ({ txn }, i, options) => txn.scan({ prefix: `a${i}/`, ...options }).next()),
-  put: kind(5, 1, ({ txn }, i, options) => txn.put(`a${i}`, "v", options)),
-  transaction: kind(6, 1, ({ txn }, i, options) =>
-    txn.transaction(async (t) => t.put(`a${i}`, (await t.get(`a${i}`, options)) ?? "v"), options),
+  "batch get": kind(3, 0, ({ txn }, id, options) => txn.batchGet([`${id}a`, `${id}b`], options)),
+  scan: kind(3, 0, ({ txn }, id, options) => txn.scan({ prefix: `${id}a/`, ...options }).next()),
+  put: kind(5, 1, ({ txn }, id, options) => txn.put(`${id}a`, "v", options)),
+  transaction: kind(6, 1, ({ txn }, id, options) =>
+    txn.transaction(async (t) => t.put(`${id}a`, (await t.get(`${id}a`, options)) ?? "v"), options),
   ),
-  "pessimistic put": kind(8, 2, ({ txn }, i, options) =>
-    txn.put(`a${i}`, "v", { ...options, pessimistic: true }),
+  "pessimistic put": kind(8, 2, ({ txn }, id, options) =>
+    txn.put(`${id}a`, "v", { ...options, pessimistic: true }),
   ),
 };

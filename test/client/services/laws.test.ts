@@ -19,6 +19,8 @@ const anyConditions = fc.record<Conditions>({
   deadlineBy: fc.constantFrom("option", "signal"),
 });
 
+const anySpread = fc.record({ regions: fc.constantFrom(6, 24), clients: fc.constantFrom(1, 2, 4) });
+
 /** Shrinking would take many whole runs. */
 const forSome = <T>(
   numRuns: number,
@@ -51,6 +53,13 @@ test("above the capacity only the excess fails", () =>
 for (const kind of ["raw get", "pessimistic put"])
   test(`three times the capacity of ${kind} does not lower it`, () => checkOverload(near(kind), 3));
 
+test("an overload from several clients over many regions does not lower the capacity", () =>
+  forSome(2, anySpread, ({ kind, deadlineBy }, spread) =>
+    // Longer deadlines scale the links down so far that the clients' probes fill them.
+    // `spread-load.test.ts` has those deadlines, and more regions and clients.
+    checkOverload({ ...near(kind), deadlineBy, ...spread }, 2),
+  ));
+
 test("after a failover calls succeed, whatever their deadlines", () => {
   const perSecond = fc.constantFrom(0.5, 5, 30);
   return forSome(
@@ -70,7 +79,7 @@ for (const [kind, server] of [
 
 test("a watch leaves a frozen store that its client's calls have found", () =>
   withService(near("get"), async (service, world) => {
-    const [{ txn }, { clock }] = [service.clients, service.ports];
+    const [{ txn }, { clock }] = [service.clients[0]!, service.ports];
     const events = txn.watch({ prefix: "w" });
     const next = events.next();
     await clock.sleep(3000, undefined);

@@ -39,8 +39,10 @@ export const checkOverload = (conditions: Conditions, load: number): Promise<voi
   withService(conditions, async (service, world) => {
     const deadlineMs = deadlineOf(conditions, 4);
     // The stores then serve 50 to 200 calls within a deadline, which keeps the run short.
-    if (deadlineMs <= MAX_STEP_MS) slowDown(world.stores, deadlineMs / 2);
-    else service.linkUs = deadlineMs * 20;
+    // A processor so slow would spend its time on the Raft messages of many regions.
+    const hasOneRegion = (conditions.regions ?? 1) === 1;
+    if (hasOneRegion && deadlineMs <= MAX_STEP_MS) slowDown(world.stores, deadlineMs / 2);
+    else service.linkUs = deadlineMs * (hasOneRegion ? 20 : 30);
     const capacity = await service.capacity(deadlineMs);
     assert.ok(capacity > 0);
     service.mostPending = 0;

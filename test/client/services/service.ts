@@ -1,6 +1,7 @@
 /**
  * A service in the simulator. Its calls arrive at their own rate, and do not wait for each other.
  */
+import type { Key } from "../../../engine/base/bytes.ts";
 import { Ending } from "../../../engine/client/calls/signals.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
@@ -11,6 +12,7 @@ import { endpointsOf } from "../../../sim/kernel/endpoints.ts";
 import type { Machine, World } from "../../../sim/kernel/world.ts";
 import { inCluster } from "../../store/failover/cluster.ts";
 import { CALLS, type Clients } from "./calls.ts";
+import { send } from "../../../sim/workloads/calls.ts";
 import { storeAt } from "../../../sim/workloads/async-client.ts";
 
 export interface Conditions {
@@ -20,6 +22,9 @@ export interface Conditions {
   readonly roundTripMs: number;
   readonly syncMs: number;
   readonly deadlineBy: "option" | "signal";
+  /** The calls are spread over so many regions and clients. Default: 1. */
+  readonly regions?: number;
+  readonly clients?: number;
 }
 
 export interface Result {
@@ -35,7 +40,7 @@ export function latencyMs({ kind, roundTripMs, syncMs }: Conditions): number {
   return roundTrips * (roundTripMs + 2) + syncs * 4 * (syncMs + 2);
 }
 
-/** Runs `body` with a service whose client knows its routes. */
+/** Runs `body` with a service whose clients know their routes. */
 export const withService = (
   conditions: Conditions,
   body: (service: Service, world: World) => Promise<void>,
@@ -46,7 +51,7 @@ export const withService = (
       // The first region gets its three replicas meanwhile.
       await ports.clock.sleep(8000, undefined);
       const service = new Service(world, ports, conditions);
-      for (let i = 0; i < 20; i++) await service.call(20_000);
+      await service.prepare();
       const us = conditions.syncMs * 1000;
       for (const { disk } of world.stores)
         disk.become({ ...disk.model, syncUs: { minimumUs: us, meanUs: us } });
@@ -63,6 +68,8 @@ export function setRoundTrip({ network, servers }: World, { node }: Machine, ms:
   network.distances[node * network.size + client] = ms * 500;
 }
 
+const prefixOf = (region: number): Key => `r${String(region).padStart(3, "0")}` as Key;
+
 export class Service {
   /** The requests that the client has sent. */
   requests = 0;
@@ -73,7 +80,8 @@ export class Service {
   linkUs = 0;
   readonly ports: Ports;
   readonly #conditions: Conditions;
-  readonly clients: Clients;
+  readonly clients: readonly Clients[];
+  readonly #admin: Cluster;
   #calls = 0;
 
   constructor(world: World, ports: Ports, conditions: Conditions) {
@@ -94,20 +102,43 @@ export class Service {
         },
       },
     };
-    this.clients = {
+    this.#admin = new Cluster(ports, endpointsOf(world), "transactional");
+    this.clients = Array.from({ length: conditions.clients ?? 1 }, () => ({
       raw: new RawClient(new Cluster(counted, endpointsOf(world), "raw")),
       txn: new TxnClient(new Cluster(counted, endpointsOf(world), "transactional")),
-    };
+    }));
+  }
+
+  /** Splits the regions, and lets each client call each of them. */
+  async prepare(): Promise<void> {
+    const { regions = 1, kind } = this.#conditions;
+    const splitKeys = Array.from({ length: regions - 1 }, (_, i) => prefixOf(i + 1));
+    if (regions > 1) {
+      await send(this.#admin, prefixOf(0), "SplitRegion", { splitKeys });
+      // PD spreads the leaders meanwhile, which changes the capacity.
+      await this.ports.clock.sleep(20_000, undefined);
+    }
+    for (const clients of this.clients) {
+      const calls = Array.from({ length: Math.max(regions, 20) }, (_, i) =>
+        CALLS[kind]!.call(clients, this.#nextId(i % regions), {}),
+      );
+      await Promise.all(calls);
+    }
   }
 
   /** Makes one call, and returns its error. */
   async call(deadlineMs: number): Promise<ClientError | undefined> {
-    const { kind, deadlineBy } = this.#conditions;
+    const { kind, deadlineBy, regions = 1 } = this.#conditions;
+    const below = (count: number): number => Math.floor(this.ports.random.next() * count);
     const signal = deadlineBy === "signal" ? new Ending() : undefined;
     if (signal) void this.ports.clock.sleep(deadlineMs, undefined).then(() => signal.abort());
     const options = signal ? { signal } : { timeoutMs: deadlineMs };
     try {
-      await CALLS[kind]!.call(this.clients, this.#calls++, options);
+      await CALLS[kind]!.call(
+        this.clients[below(this.clients.length)]!,
+        this.#nextId(below(regions)),
+        options,
+      );
       return undefined;
     } catch (error) {
       if (error instanceof ClientError) return error;
@@ -153,6 +184,10 @@ export class Service {
       if (longestMs > withinMs) return best;
       best = Math.max(best, (callers * 1000) / eachMs);
     }
+  }
+
+  #nextId(region: number): string {
+    return `${prefixOf(region)}/${this.#calls++}`;
   }
 
   #count<T>(work: Promise<T>, requests: number): Promise<T> {
