@@ -151,4 +151,18 @@ test("transactions that wait in their own code hold no others back after a stall
   );
 });
 
+test("nested transactions succeed after a stall", async () => {
+  const mock = new MockCluster("transactional", 1);
+  const transport = delaying(mock, (to) => (to === "s1" && mock.nowMs < 500 ? Infinity : 0));
+  const txn = new TxnClient(mock.connect({ transport }));
+  const options = { timeoutMs: 300 };
+  const calls = Array.from({ length: 100 }, async (_, i) => {
+    await mock.sleep(20 * i);
+    return reasonOf(
+      txn.transaction((t) => t.get("a", options).then(() => txn.put("b", "v", options))),
+    );
+  });
+  assert.equal([...new Set((await mock.run(Promise.all(calls))).slice(45))], ["none"]);
+});
+
 test.run();

@@ -126,6 +126,12 @@ export class CallPermits {
     return backoff.isAbandoned ? heldBack(backoff, target) : false;
   }
 
+  /** Lets the next call go, while the holder goes on and still reports its end. */
+  passOn(permit: Permit): Permit {
+    this.#limiter.release(permit.window);
+    return { ...permit, isCounted: false };
+  }
+
   #isFull(window: CongestionWindow): boolean {
     return this.#limiter.taken(window) + 1 > window.limit;
   }

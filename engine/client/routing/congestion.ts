@@ -16,6 +16,7 @@ import {
   type Permit,
   type Target,
 } from "./call-permits.ts";
+import type { CongestionWindow } from "./congestion-window.ts";
 
 /** A transaction without a call in flight loses its permit after this time, if others wait. */
 const MAX_IDLE_MS = 1500;
@@ -169,9 +170,25 @@ export class Congestion {
       transaction.calls -= 1;
       transaction.idleSinceMs = this.#ports.clock.nowMs();
       transaction.hasExpired ||= answer?.ok === false && backoff.isAbandoned;
+      const window = transaction.permit?.window;
+      if (answer?.ok === true && window !== undefined) this.#keepOneCall(window);
     };
     void answering.then(onEnd, () => onEnd());
     return answering;
+  }
+
+  /**
+   * Frees a permit if no holder has a call in flight. They may all wait for nested transactions.
+   */
+  #keepOneCall(window: CongestionWindow): void {
+    if (window.limit === Infinity) return;
+    let idle: RunningTransaction | undefined;
+    for (const transaction of this.#transactions.values()) {
+      if (transaction.permit?.window !== window) continue;
+      if (transaction.calls > 0) return;
+      if (transaction.permit.isCounted) idle ??= transaction;
+    }
+    if (idle !== undefined) idle.permit = this.permits.passOn(idle.permit!);
   }
 
   /** Transactions that wait for a lock or for their own code must not keep others from a store. */
