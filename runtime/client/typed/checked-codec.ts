@@ -13,6 +13,7 @@ import {
   readRecorded,
   rejectedWarning,
   type RecordedRead,
+  type Unrecorded,
   unrecordedWarning,
   withRecord,
 } from "./recorded-output.ts";
@@ -62,10 +63,10 @@ class CheckedCodec {
     const write = this.#validate(value, call);
     const output = call?.side === undefined ? undefined : call.output;
     const plain = output && encodePlainRecord(this.#schema, output, this.#format, write);
-    if (plain !== undefined) return plain;
+    if (plain?.bytes !== undefined) return plain.bytes;
     const { bytes, read, inputs } = storeWithInstances(this.#schema, this.#format, write);
     if (output !== undefined && inputs.length === 0)
-      return this.#record(write, bytes, read(), output, call?.undecided);
+      return this.#record(write, bytes, read(), output, { ...plain, undecided: call?.undecided });
     if (hasInstances(write.output))
       this.#checkTypes(write, this.#read(bytes.slice()).output, output);
     if (inputs.length > 0) this.#warnOnce("inputs", inputsWarning(inputs));
@@ -114,7 +115,7 @@ class CheckedCodec {
     bytes: Uint8Array,
     read: Read,
     output: StandardSchema,
-    undecided: UndecidedFields | undefined,
+    { undecided, validation }: Pick<Unrecorded, "undecided" | "validation">,
   ): Uint8Array {
     const fields = this.#plainPut.fieldsOf(read);
     let result: Encoded = { bytes, read: read.output };
@@ -124,6 +125,7 @@ class CheckedCodec {
         written: write.output,
         fields,
         undecided,
+        validation,
       });
     } catch (error) {
       result = { ...result, warning: unrecordedWarning(error) };

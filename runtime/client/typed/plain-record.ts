@@ -5,31 +5,35 @@
  */
 import { encodeEnvelope, type Format } from "./envelope.ts";
 import { copyOf, differences, fieldAt, isPlainData } from "./fields.ts";
-import { reproduces, resultOf, type StandardSchema } from "./schema.ts";
+import { reproduces, type Result, resultOf, type StandardSchema } from "./schema.ts";
 import type { Write } from "./stored-output.ts";
 import { timesIn } from "./times.ts";
 
-/** Undefined for any other write. */
+/**
+ * Any other write gets no bytes. It must use the `validation` by `output` if there is one, or a
+ * default such as a counter would be drawn twice.
+ */
 export function encodePlainRecord(
   schema: StandardSchema,
   output: StandardSchema,
   format: Format,
   write: Write,
-): Uint8Array | undefined {
+): { readonly bytes?: Uint8Array; readonly validation?: Result } {
   const value = write.output;
-  if (!write.isReproduced || !isPlainData(value) || needsNotes(schema, write)) return undefined;
+  if (!write.isReproduced || !isPlainData(value) || needsNotes(schema, write)) return {};
   try {
-    const { issues, value: checked } = resultOf(output, copyOf(value));
-    if (issues !== undefined) return undefined;
+    const validation = resultOf(output, copyOf(value));
+    const { issues, value: checked } = validation;
+    if (issues !== undefined) return { validation };
     const changed = differences(value, checked);
-    if (changed.length === 0) return encodeEnvelope(format, value, { output: {} });
-    if (changed.some((path) => fieldAt(value, path) !== undefined)) return undefined;
-    if (!isPlainData(checked) || !reproduces(output, checked)) return undefined;
+    if (changed.length === 0) return { bytes: encodeEnvelope(format, value, { output: {} }) };
+    const onlyAdds = changed.every((path) => fieldAt(value, path) === undefined);
+    if (!onlyAdds || !isPlainData(checked) || !reproduces(output, checked)) return { validation };
     const defaults = changed.map((path) => [path, fieldAt(checked, path)] as const);
-    return encodeEnvelope(format, value, { output: { defaults } });
+    return { bytes: encodeEnvelope(format, value, { output: { defaults } }) };
   } catch {
     // The trial reads meet the same error, and explain it.
-    return undefined;
+    return {};
   }
 }
 

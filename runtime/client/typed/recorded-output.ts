@@ -30,6 +30,7 @@ import { withFinal } from "./revalidation.ts";
 import {
   errorOf,
   passes,
+  type Result,
   resultKeepingInput,
   resultOf,
   type StandardSchema,
@@ -54,6 +55,8 @@ export interface Unrecorded {
   /** What a plain `put` has to remember of a read. Finding that out takes the input schema. */
   readonly fields?: FinalFields;
   readonly undecided?: UndecidedFields | undefined;
+  /** The result of `output` for a copy of `written`, if it is known. */
+  readonly validation?: Result | undefined;
 }
 
 export interface Encoded extends Pick<Unrecorded, "bytes" | "read"> {
@@ -126,7 +129,7 @@ export function withRecord(
   // For plain data, one validation of the stored form also shows what a read returns.
   const isStoredAsItIs = isPlain && isSame(written, value);
   const { issues, value: checked } = isStoredAsItIs
-    ? resultOf(output, copyOf(value))
+    ? (unrecorded.validation ?? resultOf(output, copyOf(value)))
     : resultKeepingInput(output, written);
   if (issues !== undefined) throw errorOf(issues);
   const changed = differences(written, checked);
