@@ -49,6 +49,8 @@ export class CongestionWindow {
   #isDraining = false;
   /** The replies had stopped without becoming slower first, so the load may not be the cause. */
   #wasStall = false;
+  /** The rate at which calls resume after the drain. */
+  #callsPerMs = 0;
   #nextTrialMs = 0;
   #lastSent = 0;
   #lastAnswered = 0;
@@ -120,7 +122,7 @@ export class CongestionWindow {
     this.late.onExpiry(regionId);
     this.prolong(nowMs);
     if (this.#isDraining || number <= this.#drainedAt) return;
-    if (++this.#expired >= Math.max(MIN_EXPIRED, depth * EXPIRED_SHARE)) this.#drain(nowMs);
+    if (++this.#expired >= Math.max(MIN_EXPIRED, depth * EXPIRED_SHARE)) this.#drain(nowMs, depth);
   }
 
   /** Old replies are forgotten, because a disk or a link may have become slower for good. */
@@ -135,7 +137,10 @@ export class CongestionWindow {
   }
 
   /** One call at a time finds out when the store has worked off its backlog. */
-  #drain(nowMs: number): void {
+  #drain(nowMs: number, expiredDepth: number): void {
+    // The earlier replies may have been to cheaper calls, but the expired one bounds the rate too.
+    const served = this.#meanDepth / Math.max(1, this.#meanTookMs);
+    this.#callsPerMs = Math.min(served, expiredDepth / Math.max(1, this.patienceMs));
     this.limit = 1;
     this.#isDraining = true;
     this.#wasStall = this.#isPrompt(this.#meanTookMs);
@@ -152,7 +157,7 @@ export class CongestionWindow {
     if (this.#isDraining) {
       // This reply may have waited for the end of the backlog, so its target may be too long.
       const firstTargetMs = Math.min(targetMs, (this.#fastestMs + this.patienceMs) / 2);
-      this.limit = Math.max(1, (this.#meanDepth * firstTargetMs) / Math.max(1, this.#meanTookMs));
+      this.limit = Math.max(1, this.#callsPerMs * firstTargetMs);
       this.#isDraining = false;
     }
     if (this.#wasStall && isQueueEmpty) {

@@ -156,6 +156,14 @@ test("commits that are held back send no heartbeats, which would prolong the ove
     assert.ok(results.at(-1)!.filter((text) => text === "").length >= 0.4 * CAPACITY);
   }));
 
+test("a store whose calls have become costly is not resumed at its earlier rate", () => {
+  const costly = queue();
+  const store: Store = (now, regionId) => (now < 2 ? now + 0.01 : costly(now, regionId));
+  return withStore({ ...GETS, clients: 8 }, store, async (offer) => {
+    assertCapacity((await offer({ from: 0, until: 14, perDeadline: 3 * CAPACITY })).slice(8));
+  });
+});
+
 for (const silent of [1, 3, 20])
   test(`${silent} silent regions do not delay a burst to the others of a distant store`, () =>
     withStore(
