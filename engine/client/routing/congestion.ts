@@ -55,9 +55,14 @@ function endOfCall(answer: Answer<TikvReply> | undefined): CallEnd {
   return regionError === undefined ? "served" : "other";
 }
 
-/** A replica read has a time limit of its own, after which the leader is asked. */
-export const endOfReplicaRead = (answer: Answer<TikvReply>): CallEnd =>
-  !answer.ok && answer.reason === "lost" ? "expired" : endOfCall(answer);
+/**
+ * A replica read has a time limit of its own, after which the leader is asked. A refusal counts as
+ * a result, because a replica that lags may give nothing else.
+ */
+export function endOfReplicaRead(answer: Answer<TikvReply>): CallEnd {
+  if (answer.ok) return "served";
+  return answer.reason === "lost" ? "expired" : "other";
+}
 
 interface RunningTransaction {
   permit: Permit | undefined;

@@ -8,22 +8,24 @@
  * affected regions have had none.
  */
 const SPREAD_REGIONS = 4;
-/** A region is slow by itself after so many overtaken calls without a reply. */
-const MAX_OVERTAKEN = 4;
+/** A region is slow by itself if so many calls in a row expire, and the last was overtaken. */
+const MAX_UNANSWERED = 4;
 
 export class LateRegions {
   /** The region of the last expired call. */
   last: number | undefined;
   readonly #expired = new Set<number>();
   readonly #expiredOnce = new Set<number>();
-  readonly #overtaken = new Map<number, number>();
+  /** The expired calls of each region since its last reply. */
+  readonly #unanswered = new Map<number, { count: number; wasOvertaken: boolean }>();
 
   mayInclude(regionId: number): boolean {
     return this.#expired.has(regionId) || this.#expiredOnce.size >= SPREAD_REGIONS;
   }
 
   isSlowByItself(regionId: number): boolean {
-    return (this.#overtaken.get(regionId) ?? 0) >= MAX_OVERTAKEN;
+    const calls = this.#unanswered.get(regionId);
+    return calls !== undefined && calls.wasOvertaken && calls.count >= MAX_UNANSWERED;
   }
 
   onExpiry(regionId: number): void {
@@ -31,27 +33,33 @@ export class LateRegions {
     else this.#expiredOnce.add(regionId);
     this.#expired.add(regionId);
     this.last = regionId;
+    this.#count(regionId, false);
   }
 
   /** A call has expired although a later one was answered. */
   onOvertaken(regionId: number): void {
-    this.#overtaken.set(regionId, (this.#overtaken.get(regionId) ?? 0) + 1);
+    this.#count(regionId, true);
   }
 
   /** A reply under a limit does not show that the region can do without it. */
   onReply(regionId: number, isLimited: boolean): void {
-    if (isLimited) this.#overtaken.delete(regionId);
+    if (isLimited) this.#unanswered.delete(regionId);
     else this.forget(regionId);
   }
 
   forget(regionId: number): void {
-    this.#overtaken.delete(regionId);
+    this.#unanswered.delete(regionId);
     if (this.#expired.delete(regionId)) this.#expiredOnce.delete(regionId);
   }
 
   clear(): void {
     this.#expired.clear();
     this.#expiredOnce.clear();
-    this.#overtaken.clear();
+    this.#unanswered.clear();
+  }
+
+  #count(regionId: number, wasOvertaken: boolean): void {
+    const count = (this.#unanswered.get(regionId)?.count ?? 0) + 1;
+    this.#unanswered.set(regionId, { count, wasOvertaken });
   }
 }

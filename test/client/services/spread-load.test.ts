@@ -50,7 +50,7 @@ async function withStore(
   const { kind, regions, deadlineMs, deadlineBy } = setting;
   const isRaw = /raw|swap/.test(kind);
   const mock = new MockCluster(isRaw ? "raw" : "transactional", regions);
-  const { pd, tikv } = mock.connect().ports.transport;
+  const { transport } = mock.connect().ports;
   let startMs = Infinity;
   const queued: Transport["tikv"] = async (to, call, options) => {
     const now = (mock.nowMs - startMs) / deadlineMs;
@@ -58,11 +58,11 @@ async function withStore(
     const ms = now < 0 || to !== "s1" ? 0 : (store(now, regionId) - now) * deadlineMs;
     await mock.sleep(Math.min(ms, options.timeoutMs), options.signal);
     if (options.signal?.aborted === true) return CANCELLED;
-    return ms >= options.timeoutMs ? LOST : tikv(to, call, options);
+    return ms >= options.timeoutMs ? LOST : transport.tikv(to, call, options);
   };
   const keyIn = (regionId: number): string => rowKey(Math.ceil(((regionId - 1) * ROWS) / regions));
   const clients = Array.from({ length: setting.clients }, (): Clients => {
-    const cluster = mock.connect({ transport: { pd, tikv: queued } });
+    const cluster = mock.connect({ transport: { ...transport, tikv: queued } });
     return { raw: new RawClient(cluster), txn: new TxnClient(cluster) };
   });
   for (const one of clients) await mock.run(CALLS[kind]!.call(one, keyIn(1), {}));
