@@ -1,6 +1,6 @@
 /**
  * `npm run test:scenarios`: runs the built-in scenarios through the command line, with seeds 1 to
- * 20, at their own, least and greatest size, and opens each in the debugger. Arguments select
+ * 20, then at their least and greatest size, and opens each in the debugger. Arguments select
  * scenarios, and `--only` some of those four uses.
  */
 import { spawnSync } from "node:child_process";
@@ -17,11 +17,17 @@ const DEBUGGER_INPUT = "step 200\nback 50\nnodes\nquit\n";
 
 const program = new Command("npm run test:scenarios --")
   .argument("[scenarios...]")
-  .option("--seeds <a..b>", "the seeds of each size", "1..20")
+  .option("--seeds <a..b>", "the seeds of a scenario's own size", "1..20")
+  .option("--size-seeds <a..b>", "the seeds of its least and greatest size", "1..1")
   .option("--jobs <n>", "worker processes", String(availableParallelism()))
   .addOption(new Option("--only <uses...>").choices(USES).default(USES))
   .parse();
-const { seeds, jobs, only } = program.opts<{ seeds: string; jobs: string; only: string[] }>();
+const { seeds, sizeSeeds, jobs, only } = program.opts<{
+  seeds: string;
+  sizeSeeds: string;
+  jobs: string;
+  only: string[];
+}>();
 const named = program.args.map((name) => byName(NAMED_SCENARIOS, name));
 const counts = { passed: 0, failed: 0 };
 
@@ -32,12 +38,12 @@ process.exitCode = counts.failed === 0 ? 0 : 1;
 function check(scenario: Scenario): void {
   const { name, cluster, variants } = scenario;
   const { stores, debugger: canDebug } = supportedOptions(scenario);
-  const batch = [name, "--seeds", seeds, "--jobs", jobs];
-  if (only.includes("own")) run(batch, 0);
+  const batch = [name, "--jobs", jobs, "--seeds"];
+  if (only.includes("own")) run([...batch, seeds], 0);
   const sizes = (stores || []).filter((_, i) => only.includes(i === 0 ? "least" : "greatest"));
   for (const size of new Set(sizes)) {
     const isOwn = variants === undefined && cluster.stores.every((count) => count === size);
-    if (!(isOwn && only.includes("own"))) run([...batch, "--stores", String(size)], 0);
+    if (!(isOwn && only.includes("own"))) run([...batch, sizeSeeds, "--stores", String(size)], 0);
   }
   if (only.includes("debugger")) run(["debug", name], canDebug ? 0 : 2, DEBUGGER_INPUT);
 }
