@@ -83,6 +83,9 @@ export function raftGroups(world: World): PartRun {
     converge(stores);
     for (const { key } of registers) {
       if (world.checks.violation !== undefined) return;
+      // A leader that a fault has just isolated steps down unless it hears from its followers.
+      for (let ticks = 0; ticks < 2; ticks++) stores.tick(stores.timeUs + TICK_US);
+      converge(stores);
       awaitAll(stores, "does not become ready for an upload", isReadyForUpload);
       const checkReplicas = upload(stores, key, fault);
       converge(stores);
