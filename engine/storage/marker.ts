@@ -18,7 +18,7 @@ export const markerFile = ({ batch, manifest }: Marker): FileName => `current-${
 
 export const isMarkerFile = (file: FileName): boolean => NAME.test(file);
 
-/** Oldest first. There are several only if a start has not seen the one that existed. */
+/** Oldest first. A directory has several if a copy of it was put back over its files. */
 export const markersIn = (files: readonly FileName[]): readonly Marker[] =>
   files
     .flatMap((file) => {

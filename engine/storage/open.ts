@@ -67,7 +67,8 @@ export function open(
   const log = replayLog(reader, files.segments, wire);
   if (!log.ok) return log;
   const { replay } = log;
-  const marker = files.markers.at(-1);
+  const fits = (one: Marker): boolean => checkMarker(one, replay, number) === undefined;
+  const marker = files.markers.findLast(fits) ?? files.markers[0];
   const mismatch = checkManifest(replay, manifest) ?? checkMarker(marker, replay, number);
   if (mismatch !== undefined) return mismatch;
   const facts = manifest?.facts ?? noFacts();
@@ -85,7 +86,7 @@ export function open(
     checkUnnamed(files, named, replay, manifest) ?? confirmReads(reader, listed, replay, manifest);
   if (doubt !== undefined) return doubt;
   const tails = tailRepairs(reader, replay, manifest);
-  const others = repairs(replay, manifest, files, named);
+  const others = repairs(replay, manifest, files, named, marker);
   const operations = [...tails, ...others];
   const ticket = Ticket(1);
   const effects: StorageEffect[] =
@@ -308,6 +309,7 @@ function repairs(
   read: ManifestReplay | undefined,
   files: Files,
   named: ReadonlyMap<number, TableMeta>,
+  marker: Marker | undefined,
 ): DiskOperation[] {
   const operations: DiskOperation[] = [];
   const remove = (file: FileName): void => void operations.push({ type: "remove", file });
@@ -326,7 +328,7 @@ function repairs(
   // A killed process may not have synced the name of the manifest that makes other files obsolete.
   if (files.manifests.length > 1) operations.push({ type: "sync_directory" });
   for (const file of files.drafts) remove(file);
-  for (const marker of files.markers.slice(0, -1)) remove(markerFile(marker));
+  for (const other of files.markers) if (other !== marker) remove(markerFile(other));
   for (const number of files.manifests.slice(0, -1)) remove(manifestFile(number));
   for (const number of files.tables) if (!named.has(number)) remove(tableFile(number));
   for (const number of files.segments)

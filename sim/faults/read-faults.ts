@@ -93,7 +93,7 @@ function begin(machine: Machine, { kind, files, period }: BadReads): () => void 
 }
 
 function isMarked({ disk }: Machine, file: FileName): boolean {
-  const marker = markersIn(disk.list()).at(-1);
+  const marker = markersIn(disk.list()).at(0);
   if (fileNumber("log", file) === undefined)
     return marker?.manifest === fileNumber("manifest", file);
   const read = disk.observer().read(file, 0, HEADER_BYTES);

@@ -1,7 +1,7 @@
 /** An embedded database whose tables are damaged, for a while or for good. */
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
@@ -136,6 +136,15 @@ test("without the end of its log or its manifest, a database is neither opened n
     writeFileSync(path, bytes);
     assert.is(await lostKeys(), 0);
   }
+});
+
+test("a copy may be put back over the files of a small database", async () => {
+  const [own, copy] = [scratch(), scratch()];
+  await using(own, ({ client }) => client.put("k", "copied"));
+  cpSync(own, copy, { recursive: true });
+  await using(own, ({ client }) => client.put("k", "later"));
+  cpSync(copy, own, { recursive: true });
+  assert.is(await using(own, (database) => get(database, "k")), "copied");
 });
 
 test.run();
