@@ -81,6 +81,12 @@ export const postponed = <W extends Window>(window: W, now: number): W => ({
   sentAt: now,
 });
 
+/** A received table under this store's number. Its checksums still depend on its first number. */
+export function renumbered(received: TableMeta, number: number, level: FeatureLevel): TableMeta {
+  const { writtenAs = received.number, ...table } = received;
+  return { ...table, number, ...(allows(level, "unreadable_tables") && { writtenAs }) };
+}
+
 /** Where a piece lies. */
 export interface PiecePlace {
   readonly table: TableMeta;

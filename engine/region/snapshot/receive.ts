@@ -11,7 +11,14 @@ import { type IncomingSnapshot, type Replica, regionId, withReplica } from "../r
 import { isLater } from "./attempt.ts";
 import { decodeHead, holdsOwnRange } from "./head.ts";
 import { mayReceive } from "./limit.ts";
-import { AFTER_HEAD, creations, isNoticeDue, takePieces, withPiece } from "../transfer.ts";
+import {
+  AFTER_HEAD,
+  creations,
+  isNoticeDue,
+  takePieces,
+  withPiece,
+  renumbered,
+} from "../transfer.ts";
 import type { Turn } from "../turn.ts";
 import type { SnapshotAck, SnapshotChunk } from "../types.ts";
 import { isRangeAvailable, overlappedBy } from "./overlap.ts";
@@ -98,7 +105,7 @@ function begin(turn: Turn, replica: Replica, chunk: SnapshotChunk, from: StoreId
     return replica;
   }
   const free = withoutIncoming(turn, replica);
-  const tables = head.tables.map((table) => ({ ...table, number: turn.tree.reserve() }));
+  const tables = head.tables.map((table) => renumbered(table, turn.tree.reserve(), turn.level));
   turn.tree.expect(tables, head.region);
   const ticket = turn.tree.files(regionId(replica), creations(tables));
   return withReplica(free, {

@@ -5,6 +5,7 @@
  */
 import { readSafeU64, readU32 } from "../../base/big-endian.ts";
 import { EMPTY_BYTES, type Key, keyAfter, keyFromRange } from "../../base/bytes.ts";
+import type { DiskReader } from "../disk.ts";
 import { BlockEntries } from "./block-entries.ts";
 import { decodeBlock } from "./block-reader.ts";
 import { RESTART_BYTES, RESTARTS_AT } from "./block.ts";
@@ -22,7 +23,7 @@ const FIRST_READ_BYTES = 16 << 10;
 
 /** Each fails as its original in `open-table.ts` does if not even the first block is intact. */
 export interface RebuiltIndexes {
-  readonly sections: (disk: TableReader, meta: TableMeta) => Checked<Sections>;
+  readonly sections: (disk: DiskReader, meta: TableMeta) => Checked<Sections>;
   readonly partition: typeof readPartition;
 }
 
@@ -37,14 +38,17 @@ export function rebuiltIndexes(): RebuiltIndexes {
   return {
     sections(disk, meta) {
       const read = readSectionsOf(disk, meta);
-      // Intact sections that do not match the manifest belong to another table.
-      if (read.ok || readSections(disk, meta.number, meta.size).ok) return read;
-      // A table from another store was written under the number in its footer.
+      if (read.ok) return read;
+      // A longer file, or intact sections that do not match the manifest, show another table.
+      const size = disk.size(tableFile(meta.number)) ?? 0;
+      if (size > meta.size || readSections(disk, meta.number, size).ok) return read;
+      // Below feature level 9, only the footer has the first number of a received table.
       const footer = readPrefix(disk, meta, meta.size - FOOTER_BYTES, 8);
       const written = footer.length === 8 ? readSafeU64(footer, 0) : undefined;
       const under = (number: number): Sections | undefined =>
         scan(disk, { meta, seed: tableSeed(number), start: meta.smallest, from: 0, to: meta.size });
-      const value = under(meta.number) ?? under(written ?? meta.number);
+      const value =
+        under(meta.writtenAs ?? meta.number) ?? under(meta.writtenAs ?? written ?? meta.number);
       return value === undefined ? read : { ok: true, value };
     },
     partition(disk, table, ordinal, room) {

@@ -47,6 +47,8 @@ export interface TableMeta {
   readonly crc32: number;
   /** Absent in tables that were written below feature level 6. Only the manifest has it. */
   readonly summary?: TableSummary;
+  /** From feature level 9, the number in the footer of a table that another store has written. */
+  readonly writtenAs?: number;
 }
 
 /** What background work needs to know of a table's values, so that it need not read them. */

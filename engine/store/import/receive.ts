@@ -23,6 +23,7 @@ import {
   type Receipt,
   takePieces,
   withPiece,
+  renumbered,
 } from "../../region/transfer.ts";
 import type { DiskOperation } from "../../storage/disk.ts";
 import { isSameIngestion, waitingTables } from "../../storage/lsm/staged.ts";
@@ -94,7 +95,7 @@ function begin(turn: ImportTurn, chunk: IngestChunk, sender: IncomingTables["sen
   if (described.length === 0 || totalBytes(described) > roomBytes) {
     return answer(turn, chunk, sender, REFUSED);
   }
-  const tables = described.map((table) => ({ ...table, number: turn.tree.reserve() }));
+  const tables = described.map((table) => renumbered(table, turn.tree.reserve(), turn.level));
   const staged = { region: chunk.region, term: chunk.term, id: chunk.id, tables };
   const writing = write(turn, creations(tables));
   setIncoming(turn, { ...waiting(turn, staged), sender, receipt: AFTER_HEAD, writing });

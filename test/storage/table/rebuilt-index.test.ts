@@ -1,6 +1,8 @@
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, inRange, Key } from "../../../engine/base/bytes.ts";
+import { renumbered } from "../../../engine/region/transfer.ts";
+import { readTable, tableToTuple } from "../../../engine/storage/lsm/manifest/table-codec.ts";
 import { TableCache } from "../../../engine/storage/table/cache.ts";
 import { tableFile } from "../../../engine/storage/table/file.ts";
 import { decodeFooter, FOOTER_BYTES } from "../../../engine/storage/table/footer.ts";
@@ -71,10 +73,19 @@ test("a cut inside a large block costs that block and the later ones", () => {
 test("the blocks of another table are not used", () => {
   const disk = new MemoryDisk();
   const meta = build(disk, 7, large("a"));
-  for (const prefix of ["b", "longer"]) {
-    build(disk, 7, large(prefix));
+  const shorter = { ...large("a"), entries: large("a").entries.slice(0, 3) };
+  for (const other of [large("b"), large("longer"), shorter]) {
+    build(disk, 7, other);
     assert.is(countReadable(disk, meta, large("a")), 0);
   }
+});
+
+test("a table that was received twice needs no footer", () => {
+  const disk = new MemoryDisk();
+  const received = renumbered(renumbered(build(disk, 3, large("a")), 5, 9), 7, 9);
+  disk.files.set(FILE, disk.files.get(tableFile(3))!.slice(0, -FOOTER_BYTES));
+  assert.is(countReadable(disk, readTable(tableToTuple(received)), large("a")), 4);
+  assert.not("writtenAs" in renumbered(received, 8, 8));
 });
 
 test.run();

@@ -3,8 +3,8 @@
  *
  * ```
  * table  [number, family, size, entries, tombstones, [[start, end], …], smallest, largest,
- *         largest is exclusive, crc32, summary?]      family: 0 default, 1 lock, 2 write
- *                                                     crc32: 0 if it was not computed
+ *         largest is exclusive, crc32, summary?,      family: 0 default, 1 lock, 2 write
+ *         written as?]                                crc32: 0 if it was not computed
  * summary  [oldest ts, newest ts, garbage ts, expiry, data size, is compressible, has raw keys]
  * ```
  */
@@ -25,6 +25,7 @@ import type { ColumnFamily } from "../../types.ts";
 import { UncompressedBytes } from "../../../base/sizes.ts";
 
 export function tableToTuple(meta: TableMeta): readonly unknown[] {
+  const summary = meta.summary === undefined ? null : summaryToTuple(meta.summary);
   return [
     meta.number,
     familyNumber(meta.cf),
@@ -36,7 +37,7 @@ export function tableToTuple(meta: TableMeta): readonly unknown[] {
     keyToBytes(meta.largest),
     meta.largestExclusive,
     meta.crc32,
-    ...(meta.summary === undefined ? [] : [summaryToTuple(meta.summary)]),
+    ...(meta.writtenAs !== undefined ? [summary, meta.writtenAs] : summary ? [summary] : []),
   ];
 }
 
@@ -52,8 +53,9 @@ const summaryToTuple = (summary: TableSummary): readonly unknown[] => [
 
 /** For use within `decodeWith`. The result has no views of the decoded bytes. */
 export function readTable(value: unknown): TableMeta {
-  const hasSummary = Array.isArray(value) && value.length === 11;
-  const tuple = expectTuple(value, hasSummary ? 11 : 10, "table");
+  const length = Array.isArray(value) ? Math.min(Math.max(value.length, 10), 12) : 10;
+  const tuple = expectTuple(value, length, "table");
+  const hasSummary = length === 11 || (length === 12 && tuple[10] !== null);
   return {
     number: expectCount(tuple[0], "table number"),
     cf: readFamily(tuple[1]),
@@ -66,6 +68,7 @@ export function readTable(value: unknown): TableMeta {
     largestExclusive: expectBoolean(tuple[8], "largest is exclusive"),
     crc32: expectCount(tuple[9], "table checksum"),
     ...(hasSummary && { summary: readSummary(tuple[10]) }),
+    ...(length === 12 && { writtenAs: expectCount(tuple[11], "first table number") }),
   };
 }
 
