@@ -20,7 +20,7 @@ export interface WatchedSystem {
 
 type Entry = readonly [name: string, start: (directory: string) => Promise<WatchedSystem>];
 
-const PEER_RELEASE = "0.7.0";
+const PEER_RELEASE = "0.8.0";
 const PREFIX = Key("k");
 const REGIONS = 8;
 
