@@ -144,6 +144,18 @@ test("backfills keep an undecided field until the caller leaves it out, and stor
   assert.is(warnings.length, 2);
 });
 
+test("an undecided field does not exempt its name elsewhere from the output schema", async () => {
+  const old = v1.extend({ name: text });
+  const [owner, label] = [z.object({}), z.object({ tag: z.coerce.number() })];
+  const named = z.object({ name: text, owner: owner.optional(), label: label.optional() });
+  const space = spaceOf([z.union([v1.transform(({ tag }) => ({ name: tag })), named]), named]);
+  const [client, item] = [clientOf({}), { ...gold, name: "ring" }];
+  await spaceOf([old, old]).putInput(client, [1], item);
+  await warningsOf(async () => deepStrictEqual(await space.get(client, [1]), item));
+  await space.putOutput(client, [2], { name: "a", owner: { tag: "secret" }, label: { tag: "1" } });
+  deepStrictEqual(await space.get(client, [2]), { name: "a", owner: {}, label: { tag: 1 } });
+});
+
 test("an application's codec gets the field that it converts", async () => {
   const wrap = (schema: StandardSchema) => {
     const { encode, decode } = codecs.json<any>(schema);
