@@ -73,26 +73,26 @@ export class CallPermits {
   take(backoff: Backoff, target: Target, kind: Kind): Permit | Promise<Permit> {
     const [regionId, arrivedMs] = [target.region.id, this.#clock.nowMs()];
     const window = this.#windowOf(target, kind, arrivedMs);
-    const permitAt = (nowMs: number, isCounted: boolean): Permit => ({
-      window,
-      call: window.onSend(regionId, arrivedMs, nowMs, this.#limiter.taken(window)),
-      isCounted,
-    });
+    const permitAt = (nowMs: number, isCounted: boolean): Permit => {
+      const call = window.onSend(regionId, arrivedMs, nowMs, this.#limiter.taken(window));
+      if (isCounted) window.counted.add(call);
+      return { window, call, isCounted };
+    };
+    if (this.#isFull(window)) this.#uncountPatient(window, arrivedMs);
     if (this.#isFull(window) && window.exempts(regionId, arrivedMs))
       return permitAt(arrivedMs, false);
     const waiter = this.#limiter.enter(window, "first", Math.floor(window.limit));
     if (waiter === undefined) return permitAt(arrivedMs, true);
-    window.prolong(arrivedMs);
     return this.#awaitTurn(backoff, target, window, waiter).then((hasPermit) =>
       permitAt(this.#clock.nowMs(), hasPermit),
     );
   }
 
-  release({ window, call, isCounted }: Permit, end: CallEnd): void {
+  release({ window, call }: Permit, end: CallEnd): void {
     if (end === "served") window.onReply(call, this.#clock.nowMs());
     else if (end === "expired") window.onExpiry(call, this.#clock.nowMs());
     this.#limiter.setLimit(window, Math.floor(window.limit));
-    if (isCounted) this.#limiter.release(window);
+    this.#uncount(window, call);
   }
 
   /** Returns false if the caller is patient, and so goes without a permit. */
@@ -109,6 +109,7 @@ export class CallPermits {
       waiter.leave();
       return false;
     }
+    if (isHurried) window.prolong(arrivedMs);
     // A signal does not tell when it will be aborted, so the other callers' deadline is assumed.
     const deadlineMs = arrivedMs + (isHurried ? leftMs : patienceMs);
     const hold = (until: Ending): Promise<void> =>
@@ -123,13 +124,27 @@ export class CallPermits {
       this.#limiter.release(window);
       await hold(new Ending());
     }
-    return backoff.isAbandoned ? heldBack(backoff, target) : false;
+    if (!backoff.isAbandoned) return false;
+    // Patient callers do not prolong the limit, or they would keep delaying each other.
+    if (!isHurried) window.prolong(arrivedMs);
+    return heldBack(backoff, target);
   }
 
   /** Lets the next call go, while the holder goes on and still reports its end. */
-  passOn(permit: Permit): Permit {
-    this.#limiter.release(permit.window);
-    return { ...permit, isCounted: false };
+  passOn(permit: Permit): void {
+    this.#uncount(permit.window, permit.call);
+  }
+
+  /** Long calls of patient callers could otherwise fill the window of an idle store for ever. */
+  #uncountPatient(window: CongestionWindow, nowMs: number): void {
+    for (const call of window.counted) {
+      if (nowMs - call.sentMs <= PATIENT * window.patienceMs) return;
+      this.#uncount(window, call);
+    }
+  }
+
+  #uncount(window: CongestionWindow, call: SentCall): void {
+    if (window.counted.delete(call)) this.#limiter.release(window);
   }
 
   #isFull(window: CongestionWindow): boolean {

@@ -27,7 +27,7 @@ const GAIN = 1 / 2;
 const EXTRA_CALLS = 1 / 2;
 /** A period outlasts the growth of a queue, unless the load is barely above the capacity. */
 const PERIOD_ROUND_TRIPS = 16;
-/** An overload is over when no call has expired or waited for so many deadlines. */
+/** An overload is over when no impatient call has expired or waited for so many deadlines. */
 const QUIET_DEADLINES = 4;
 
 export interface SentCall {
@@ -45,6 +45,8 @@ export class CongestionWindow {
   /** The longest time after which a caller has given up during this overload. */
   patienceMs = 0;
   readonly late: LateRegions = new LateRegions();
+  /** The calls that count towards the limit, oldest first. */
+  readonly counted: Set<SentCall> = new Set();
   #endsMs = Infinity;
   #isDraining = false;
   /** The replies had stopped without becoming slower first, so the load may not be the cause. */
@@ -65,10 +67,11 @@ export class CongestionWindow {
   /** Averages of the answered calls. By Little's law, their ratio is the store's rate. */
   #meanDepth = 0;
   #meanTookMs = 0;
+  #lastTookMs = 0;
 
-  /** How long recent calls have taken. */
+  /** How long a call takes now. The average may still include slow calls from before the drain. */
   get usualMs(): number {
-    return this.#meanTookMs;
+    return this.#isPrompt(this.#lastTookMs) ? this.#lastTookMs : this.#meanTookMs;
   }
 
   /** Notes that the overload goes on. */
@@ -105,7 +108,12 @@ export class CongestionWindow {
     this.#lastAnswered = Math.max(this.#lastAnswered, number);
     this.#expired = Math.max(0, this.#expired - (this.limit === Infinity ? 1 : REPLY_WEIGHT));
     this.late.onReply(regionId, this.limit < Infinity);
-    if (this.limit < Infinity) this.#adjustLimit(number > this.#drainedAt, depth, tookMs);
+    if (this.limit < Infinity) {
+      // Such a call may be slow by itself. If the queue is that long, other calls expire in it.
+      if (tookMs > this.patienceMs || (number < this.#lastAnswered && this.#isLate(tookMs))) return;
+      this.#adjustLimit(number > this.#drainedAt, depth, tookMs);
+    }
+    this.#lastTookMs = tookMs;
     this.#meanDepth += (depth - this.#meanDepth) * SMOOTHING;
     this.#meanTookMs += (tookMs - this.#meanTookMs) * SMOOTHING;
   }
@@ -148,6 +156,7 @@ export class CongestionWindow {
     this.#nextTrialMs = nowMs + QUIET_DEADLINES * this.patienceMs;
     this.#recentFastestMs = Infinity;
     this.#expired = 0;
+    if (this.#meanTookMs > this.patienceMs) this.#meanDepth = this.#meanTookMs = 0;
   }
 
   #adjustLimit(isAfterDrain: boolean, depth: number, tookMs: number): void {
@@ -167,8 +176,12 @@ export class CongestionWindow {
     // By Little's law, so many calls in flight take the target time.
     const wanted = (depth * targetMs) / tookMs + EXTRA_CALLS;
     const step = (GAIN * (wanted - this.limit)) / this.limit;
-    const isLate = tookMs > (this.#recentFastestMs + this.patienceMs) / 2;
+    const isLate = this.#isLate(tookMs);
     this.limit = Math.max(1, this.limit + Math.min(1, isLate ? step : Math.max(MIN_GROWTH, step)));
+  }
+
+  #isLate(tookMs: number): boolean {
+    return tookMs > (this.#recentFastestMs + this.patienceMs) / 2;
   }
 
   #isPrompt(tookMs: number): boolean {

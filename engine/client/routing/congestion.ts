@@ -191,9 +191,9 @@ export class Congestion {
     for (const transaction of this.#transactions.values()) {
       if (transaction.permit?.window !== window) continue;
       if (transaction.calls > 0) return;
-      if (transaction.permit.isCounted) idle ??= transaction;
+      if (window.counted.has(transaction.permit.call)) idle ??= transaction;
     }
-    if (idle !== undefined) idle.permit = this.permits.passOn(idle.permit!);
+    if (idle !== undefined) this.permits.passOn(idle.permit!);
   }
 
   /** Transactions that wait for a lock or for their own code must not keep others from a store. */
