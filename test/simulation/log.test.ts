@@ -32,6 +32,20 @@ test("a message has the commits next to each other line, and the story has all",
   assert.match(message, /\["orders",60\].*\n.* has \d+ more events/);
 });
 
+test("a message has the delete of another process's value, although many writes follow", async () => {
+  const messageIf = async (isOther: boolean): Promise<string> => {
+    const { message } = await failureOf(async ({ txn, process }) => {
+      await txn.put("job/b1", "refund");
+      await (isOther ? process((worker) => worker.txn.delete("job/b1")) : txn.delete("job/b1"));
+      for (let i = 0; i < 40; i++) await txn.put(`event/b1/${i}`, "x");
+      throw new Error("b1 is not refunded");
+    });
+    return message;
+  };
+  assert.match(await messageIf(true), /delete "?job\/b1/);
+  assert.not.match(await messageIf(false), /delete "?job\/b1/);
+});
+
 test("a shortened log uses its room, counts what it omits, and keeps related commits", () => {
   const anyLine = fc.oneof(
     { weight: 12, arbitrary: fc.nat(40).map((k) => `a: commit of j, k${k} has succeeded`) },
