@@ -15,13 +15,10 @@ import {
 } from "./ambience.ts";
 import { type Caller, findCaller } from "./callers.ts";
 import { routeCalls, sharedClients } from "./clients.ts";
-import { type Inside, inside, unlessCrashed, withContext } from "./context.ts";
+import { type Inside, inside, unlessCrashed } from "./context.ts";
+import { callMock } from "./mocked-fetch.ts";
 import { type Steps, Turns } from "./outside.ts";
-import {
-  type ConnectedProcess,
-  CONNECTION,
-  type SimulatedProcess,
-} from "../../sim/frontends/simulation/process.ts";
+import type { SimulatedProcess } from "../../sim/frontends/simulation/process.ts";
 import type { Simulation, Watch } from "../../sim/frontends/simulation/simulation.ts";
 import { lifeOf } from "../../sim/frontends/simulation/supervisor.ts";
 import { errorText, messageOf } from "./report/text.ts";
@@ -216,7 +213,7 @@ export class Guard implements Watch {
     // Node.js 20 leaves a microtask's context before it reports the microtask's error.
     if (matter === "microtask") return (act: () => void) => void Promise.resolve().then(act);
     if (matter === "network" && !isRealFetch(original!))
-      return (...args) => callMock(process, () => original!(...args));
+      return (...args) => callMock(process, original!, args);
     // MSW and nock use timers and random ids.
     const isSimulated = this.#ambient === "simulate" || inside.getStore()?.isInMock === true;
     const own = isSimulated ? simulated(name, process) : undefined;
@@ -230,13 +227,6 @@ export class Guard implements Watch {
     this.#caught ??= error;
     return error;
   }
-}
-
-/** Calls a replacement of `fetch`, after a pause if the process has one there. */
-function callMock(process: SimulatedProcess, mock: () => unknown): unknown {
-  if (inside.getStore()?.isInMock === true) return mock();
-  const call = (): unknown => withContext({ isInMock: true }, mock);
-  return (process as ConnectedProcess)[CONNECTION].beforeFetch()?.then(call) ?? call();
 }
 
 /** The error message for awaiting real I/O. */

@@ -52,6 +52,45 @@ test("a pause before a fetch lets a later one arrive first, and the mock sees no
   coverage.demand("charge,refund", "refund,charge");
 });
 
+test("a paused fetch sends its arguments as they were at the call", async () => {
+  const { coverage } = await simulateEachFault(async ({ process, sometimes }) => {
+    const arrived: string[] = [];
+    globalThis.fetch = async (url, init) => {
+      const [header, body] = [new Headers(init!.headers).get("id"), init!.body as Uint8Array];
+      arrived.push(`${(url as URL).pathname} ${header} ${body[0]}`);
+      return new Response();
+    };
+    const url = new URL("http://127.0.0.1:1");
+    const init = { method: "POST", headers: { id: "" }, body: new Uint8Array(1) };
+    const send = (id: number): Promise<Response> => {
+      url.pathname = init.headers.id = `${id}`;
+      init.body[0] = id;
+      return fetch(url, init);
+    };
+    await process(() => Promise.all([send(1), send(2)]));
+    sometimes(arrived.join());
+  }).finally(() => (globalThis.fetch = realFetch));
+  coverage.demand("/1 1 1,/2 2 2", "/2 2 2,/1 1 1");
+});
+
+test("a fetch that is aborted during its pause rejects", async () => {
+  const { coverage } = await simulateEachFault(
+    async ({ process, sleep, sometimes }) => {
+      globalThis.fetch = (_, init) =>
+        new Promise((_resolve, reject) =>
+          init!.signal!.addEventListener("abort", () => reject(new Error("in the mock"))),
+        );
+      const stop = new AbortController();
+      const poll = process(() => fetch("poll", { signal: stop.signal }).then(() => "", String));
+      await sleep(1000);
+      stop.abort("before the mock");
+      sometimes(String(await poll));
+    },
+    { faults: ["call-pauses"] },
+  ).finally(() => (globalThis.fetch = realFetch));
+  coverage.demand("Error: in the mock", "before the mock");
+});
+
 test("a mock that passes a request on is refused, even if the program stops waiting", async () => {
   const server = createServer((_, response) => response.end()).listen(0, "127.0.0.1");
   await once(server, "listening");
