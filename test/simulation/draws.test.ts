@@ -130,4 +130,20 @@ test("a long job ends, although each of its attempts writes new keys", async () 
   }
 });
 
+test("holds go on in a queue for a lock, but do not add up to a timeout", async () => {
+  const work = async ({ txn, sleep }: Pick<Simulation, "txn" | "sleep">): Promise<void> => {
+    for (let i = 0; i < 6; i++) {
+      await txn.transaction((t) => t.put("key", `${i}`), { pessimistic: true });
+      await sleep(2000);
+    }
+  };
+  for (const seed of [5, 12, 30]) {
+    const { story } = await simulate(
+      ({ process }) => Promise.all([1, 2, 3].map(() => process(work))),
+      { ...SMALL, seed, faults: ["interleavings"] },
+    );
+    assert.ok(story.filter((line) => line.includes(" is held ")).length > 1);
+  }
+});
+
 test.run();

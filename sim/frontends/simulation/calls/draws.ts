@@ -7,6 +7,7 @@ import { CERTAIN, chance, pick, pickWeighted, quickRandom } from "../../../base/
 import type { CallFaultName } from "../faults.ts";
 import { type AimedFault, choicesOf, faultOf, OVERLAP, OVERTAKEN, type Target } from "./choices.ts";
 import { type AllowsExcess, EXCESS_FACTOR } from "./excess.ts";
+import { LockWaits } from "./lock-waits.ts";
 import { isWrite } from "./requests.ts";
 import { increment } from "./targets.ts";
 
@@ -102,13 +103,23 @@ export function drawingFaults(
     if (choice === OVERTAKEN || kind === "fetch") overtakenUntilUs = fault.atUs + fault.lastsUs;
     return fault;
   };
-  return (target) => {
+  const drawAny: Draw = (target) => {
     const { client, request } = target;
     if (pairs !== undefined && isWrite(request)) return pairs(target);
     const [fault, last] = [draw(target), recent.get(client)];
     if (fault !== undefined) recent.set(client, { faults: (last?.faults ?? 0) + 1, requests: 0 });
     else if (last && (isWrite(request) || ++last.requests === RECOVERY)) recent.delete(client);
     return fault;
+  };
+  return isHold ? unlessLockIsDelayed(drawAny) : drawAny;
+}
+
+function unlessLockIsDelayed(draw: Draw): Draw {
+  const waits = new LockWaits();
+  return (target) => {
+    const hold = waits.allowsHold(target) ? draw(target) : undefined;
+    if (hold !== undefined) waits.noteHold(hold);
+    return hold;
   };
 }
 

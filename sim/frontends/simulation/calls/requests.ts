@@ -38,6 +38,8 @@ export interface Request {
   readonly checksum?: number;
   /** True for a prewrite that has no effect without a commit request. */
   readonly needsCommit?: boolean;
+  /** For a lock, the start timestamp of its transaction. */
+  readonly lockerTs?: bigint | undefined;
   /** The number of the place in the program that makes the call. */
   readonly source?: number;
   readonly isEmbedded?: boolean;
@@ -112,6 +114,7 @@ export function requestOf(call: TikvCall | PdCall): Request | undefined {
     checksum: checksumOf(items ?? [fields]),
     needsCommit:
       call.method === "KvPrewrite" && !call.request.tryOnePc && !call.request.useAsyncCommit,
+    lockerTs: call.method === "KvPessimisticLock" ? call.request.startVersion : undefined,
     tables: [...tables].sort(byText).slice(0, MAX_TABLES),
   };
 }
