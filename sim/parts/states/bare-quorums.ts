@@ -27,6 +27,7 @@ import type { Hold } from "./cluster.ts";
 /** Returns the leader and the two followers, after making them the region's only peers. */
 function threeVoters(run: Run): readonly [Node, Node, Node] | undefined {
   const { cluster, range, random } = run;
+  if (cluster.nodes.length < 3) return undefined;
   // These states take many steps, which the holds of an earlier state would mostly prevent.
   endFaults(cluster);
   const lacksRange = (node: Node): number => Number(range.replicaOn(node) === undefined);
