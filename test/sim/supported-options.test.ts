@@ -2,6 +2,11 @@
 import { readFileSync } from "node:fs";
 import * as assert from "uvu/assert";
 import { NAMED_SCENARIOS } from "../../scenarios/index.ts";
+import {
+  dividedChange,
+  dividedIngestion,
+  loggedIngestion,
+} from "../../sim/parts/states/bare-quorums.ts";
 import { exceededRange } from "../../sim/runs/supported-options.ts";
 import { suite } from "../harness.ts";
 import { type Ended, machine, onMachine } from "./campaign/machine.ts";
@@ -86,6 +91,11 @@ test("a failure names a setting that no seed draws", async () => {
   const { status, err } = await sim("replay file", `${EXAMPLE}set memoryBytes=1\n`);
   assert.is(status, 1);
   assert.match(err, "memoryBytes is outside the tested range");
+});
+
+test("the states that need three voters are not generated on fewer stores", () => {
+  for (const generate of [dividedChange, dividedIngestion, loggedIngestion])
+    assert.is(generate({ cluster: { nodes: [{}, {}] } } as never), false);
 });
 
 test.run();
