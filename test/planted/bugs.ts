@@ -155,8 +155,8 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
     edits: [
       {
         file: "engine/storage/open.ts",
-        find: "repairs(replay, manifest, files, named);",
-        replace: "repairs(replay, manifest, files, tablesNamed(facts, []));",
+        find: "repairs(replay, manifest, files, named, marker);",
+        replace: "repairs(replay, manifest, files, tablesNamed(facts, []), marker);",
       },
     ],
     scenarios: ["mvcc-storage", "struck-snapshots"],
