@@ -148,7 +148,7 @@ export function lz4End(source: Uint8Array, start: number, size: number): number 
   let at = start;
   const extended = (count: number): number => {
     let sum = count;
-    for (let more = 255; count === 15 && more === 255;) sum += more = source[at++] ?? 0;
+    for (let more = count === 15 ? 255 : 0; more === 255;) sum += more = source[at++] ?? 0;
     return sum;
   };
   for (let out = 0; at < source.length && out < size;) {
