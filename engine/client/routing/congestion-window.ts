@@ -91,7 +91,9 @@ export class CongestionWindow {
 
   /** Whether a call may go although the window is full, because its region may not be affected. */
   exempts(regionId: number, nowMs: number): boolean {
-    if (!this.late.mayInclude(regionId)) return true;
+    // Replies that have become slower and slower in several regions show a queue that all share.
+    const isShared = !this.#wasStall && this.late.areSeveral;
+    if (!isShared && !this.late.mayInclude(regionId)) return true;
     // A busy region that never answers could otherwise take the only permit of a drain each time.
     if (!this.#isDraining || nowMs < this.#nextTrialMs || regionId === this.late.last) return false;
     this.#nextTrialMs = nowMs + QUIET_DEADLINES * this.patienceMs;
@@ -162,7 +164,9 @@ export class CongestionWindow {
   #adjustLimit(isAfterDrain: boolean, depth: number, tookMs: number): void {
     const isQueueEmpty = this.#isPrompt(tookMs);
     if (!isAfterDrain && !isQueueEmpty) return;
-    const targetMs = this.#withQueue(this.#recentFastestMs, QUEUE_SHARE);
+    // Since the drain, every reply may have waited behind the calls of other clients.
+    const earlierMs = this.#wasStall ? this.#recentFastestMs : this.#fastestMs;
+    const targetMs = this.#withQueue((earlierMs + this.#recentFastestMs) / 2, QUEUE_SHARE);
     if (this.#isDraining) {
       // This reply may have waited for the end of the backlog, so its target may be too long.
       const firstTargetMs = Math.min(targetMs, (this.#fastestMs + this.patienceMs) / 2);

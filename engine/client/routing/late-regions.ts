@@ -19,6 +19,10 @@ export class LateRegions {
   /** The expired calls of each region since its last reply. */
   readonly #unanswered = new Map<number, { count: number; wasOvertaken: boolean }>();
 
+  get areSeveral(): boolean {
+    return this.#expired.size >= SPREAD_REGIONS;
+  }
+
   mayInclude(regionId: number): boolean {
     return this.#expired.has(regionId) || this.#expiredOnce.size >= SPREAD_REGIONS;
   }

@@ -143,7 +143,11 @@ test("above the capacity only the excess fails, and below it nothing", () => {
       assert.equal(errorsOf([...before, ...after.slice(2)]), []);
     });
   return fc.assert(fc.asyncProperty(anySetting, fc.constantFrom(1.5, 2, 3), law), {
-    numRuns: Number(process.env["RUNS"] ?? 8),
+    numRuns: Number(process.env["RUNS"] ?? 10),
+    examples: [
+      [{ ...GETS, clients: 16, deadlineMs: 2000, deadlineBy: "signal" }, 2],
+      [{ ...GETS, clients: 16, deadlineMs: 100, regions: 10 }, 1.5],
+    ],
     unbiased: true,
     endOnFailure: true,
   });
