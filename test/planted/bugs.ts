@@ -243,6 +243,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
         find: '    { type: "sync", file },\n    { type: "sync_directory" },\n  );',
         replace: '    { type: "sync", file },\n  );',
       },
+      { file: "engine/storage/marker.ts", find: ', { type: "sync_directory" }]', replace: "]" },
     ],
     scenarios: ["mvcc-storage", "power-loss", "crash-storm"],
   },

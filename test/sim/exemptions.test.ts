@@ -247,7 +247,7 @@ test("data that nobody has whole is an excuse only where the run itself has dama
   if (region === undefined || group === undefined) throw new Error("there is a region");
   assert.is(lostData(world, group), undefined);
   const damage = (machine: StoreMachine): string => {
-    const [file = ""] = machine.disk.list();
+    const file = machine.disk.list().find((one) => one.startsWith("log"))!;
     for (const replica of replicasOf(machine)) {
       const damaged = { file, offset: 0, detail: "does not match", sinceMs: 0 };
       machine.seen.set(replica.region.id, withReplica(replica, { damaged }));
