@@ -70,7 +70,7 @@ export function onTick(turn: StoreTurn, skipped: number, isBusy: boolean): void 
   checkReplication(turn);
   pollSettledLeaders(turn);
   tickReplicas(turn);
-  tickWakeQueue(turn, sinceTickMs, isBusy);
+  tickWakeQueue(turn, sinceTickMs);
   tickDrain(turn);
   limitSnapshots(turn);
   turn.tables.reads.expire(turn.now.monotonicMs);

@@ -1,4 +1,4 @@
-/** The work of a store follows its active regions, and that for idle ones yields to clients. */
+/** The work of a store follows its active regions, and clients do not delay its recovery. */
 import * as assert from "uvu/assert";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import * as idMap from "../../engine/base/id-map.ts";
@@ -18,6 +18,8 @@ const test = suite("store: many regions");
 
 const REGIONS = 300;
 const KEYS = numberedKeys(REGIONS - 1);
+/** The elections of so many regions take longer than an election timeout. */
+const LONG_QUEUE = numberedKeys(899);
 const TICK_MS = 50;
 
 /** One store leads all regions. */
@@ -25,10 +27,10 @@ class Stores extends RunningCluster {
   readonly leader: Node;
   readonly followers: readonly [Node, Node];
 
-  constructor() {
+  constructor(keys: readonly string[] = KEYS) {
     const hibernation = { idleMs: 2000, checkMs: 30_000 };
     super(3, { hibernation, resolveMs: 2000, freezeLogBytes: 1 << 30 }, LATEST_LEVEL);
-    this.split(KEYS);
+    this.split(keys);
     this.run(5000);
     this.leader = this.leaderAt("a").node;
     this.followers = this.nodes.filter((node) => node !== this.leader) as [Node, Node];
@@ -166,7 +168,7 @@ test("regions with a dead follower share a resolved ts, which stops without a qu
   assert.ok(resolvedTs() <= last);
 });
 
-test("idle regions elect their leaders more slowly beside clients, but all do", () => {
+test("idle regions elect their leaders as fast beside clients as without", () => {
   const [alone, beside] = [false, true].map((hasClients) => {
     const stores = new Stores();
     stores.crash(stores.leader);
@@ -174,18 +176,18 @@ test("idle regions elect their leaders more slowly beside clients, but all do", 
       for (const node of hasClients ? stores.followers : []) stores.get(node, "a");
     });
     assert.is(sum(stores.followers.map(leadersOn)), REGIONS);
-    return Math.max(...votes);
+    return votes.findLastIndex((count) => count > 0);
   });
-  assert.ok(beside! <= alone! / 3, `${beside} votes in a tick, and ${alone} without clients`);
+  assert.ok(beside! <= alone! + 4, `${beside} ticks, and ${alone} without clients`);
 });
 
 test("a request for a region that waits in the queue gets a leader at the next tick", () => {
-  const stores = new Stores();
+  const stores = new Stores(LONG_QUEUE);
   stores.crash(stores.leader);
   stores.count(2000, heartbeats, () => stores.followers.forEach((node) => stores.get(node, "a")));
   const isQueued = (node: Node, key: string): boolean =>
     idMap.has(node.state!.replicas.activity.queued, stores.replicaAt(node, key).region.id);
-  const keys = KEYS.map((key) => `${key}x`).filter((key) =>
+  const keys = LONG_QUEUE.map((key) => `${key}x`).filter((key) =>
     stores.followers.every((node) => isQueued(node, key)),
   );
   assert.ok(keys.length > 50);
@@ -211,7 +213,7 @@ test("the followers of a store that restarts at once elect leaders although they
 });
 
 test("a late message of an earlier start ends the leases together with the promises", () => {
-  const stores = new Stores();
+  const stores = new Stores(LONG_QUEUE);
   const { leader, followers } = stores;
   const support = { start: 77, sentAt: 0, isHeard: true, ackedStart: 0, ackedNumber: 0 };
   const message = { type: "hibernate_request", ts: ZERO_TIMESTAMP, regions: [], support } as const;
@@ -233,39 +235,31 @@ test("a late message of an earlier start ends the leases together with the promi
     assert.not(leaseValid(creditedRaft(activity, replica, stores.nowMs), stores.nowMs));
   for (const node of stores.nodes) node.misses = () => false;
   stores.run(6000);
-  assert.is(sum(stores.nodes.map(leadersOn)), REGIONS);
+  assert.is(sum(stores.nodes.map(leadersOn)), LONG_QUEUE.length + 1);
 });
 
-test("a clean stop transfers all leaders: a few in each tick beside clients, or else at once", () => {
-  for (const [hasClients, ms, most] of [
-    [true, 2200, 8],
-    [false, 250, 128],
-  ] as const) {
-    const stores = new Stores();
-    const { leader } = stores;
-    leader.inbox.push({ type: "drain" });
-    const transfers = stores.count(ms, raftMessages("timeout_now"), () => {
-      if (hasClients) stores.get(leader, "z");
-    });
-    assert.equal([sum(transfers), Math.max(...transfers), leadersOn(leader)], [REGIONS, most, 0]);
-    assert.ok(isDrained(leader.state!));
-  }
-});
-
-test("beside clients, a clean stop waits for stores that fall behind, but still ends", () => {
+test("a clean stop beside clients transfers all leaders at once", () => {
   const stores = new Stores();
-  const { leader, followers } = stores;
-  for (const node of followers) node.misses = ({ type }) => type === "hibernate_response";
-  leader.misses = (one) => one.type === "hibernate_request" && one.regions.length > 0;
+  const { leader } = stores;
   leader.inbox.push({ type: "drain" });
-  const transfers = (ms: number): number =>
-    sum(stores.count(ms, raftMessages("timeout_now"), () => stores.get(leader, "z")));
-  assert.is(transfers(1000), 48 + 1, "the region with requests does not count");
-  transfers(7000);
-  assert.is(leadersOn(leader), 0);
+  const transfers = stores.count(250, raftMessages("timeout_now"), () => stores.get(leader, "z"));
+  assert.equal([sum(transfers), Math.max(...transfers), leadersOn(leader)], [REGIONS, 128, 0]);
+  assert.ok(isDrained(leader.state!));
 });
 
-test("beside clients, leaders wake for a returned store only as fast as it catches up", () => {
+test("a clean stop does not wait for leaders that no peer can replace", () => {
+  const hibernation = { idleMs: 2000, checkMs: 30_000 };
+  const cluster = new RunningCluster(1, { hibernation }, LATEST_LEVEL);
+  cluster.split(LONG_QUEUE);
+  cluster.run(5000);
+  cluster.put(["a"]);
+  const { node } = cluster.leaderAt("a");
+  node.inbox.push({ type: "drain" });
+  cluster.run(500);
+  assert.ok(isDrained(node.state!));
+});
+
+test("beside clients, leaders wake for a returned store without waiting for each other", () => {
   const stores = new Stores();
   const {
     leader,
@@ -278,26 +272,26 @@ test("beside clients, leaders wake for a returned store only as fast as it catch
   stores.startAgain(node);
   for (const one of stores.nodes) one.misses = (sent) => sent.type === "raft";
   stores.count(900, heartbeats, () => stores.get(leader, "a"));
-  assert.is(leader.state!.leases.slots.size, 16);
+  assert.ok(leader.state!.leases.slots.size > 128);
   for (const one of stores.nodes) one.misses = () => false;
   stores.count(6000, heartbeats, () => stores.get(leader, "a"));
   assert.equal(applied(node), applied(leader));
 });
 
 test("leaders from the queue hibernate without waiting for a dead store, and update it later", () => {
-  const stores = new Stores();
+  const stores = new Stores(LONG_QUEUE);
   const { leader, followers } = stores;
   stores.crash(leader);
   stores.count(2200, heartbeats, () => followers.forEach((node) => stores.get(node, "a")));
-  assert.ok(sum(followers.map(leadersOn)) > 150);
-  assert.ok(followers[0].state!.replicas.activity.awake.size <= 24);
+  assert.ok(sum(followers.map(leadersOn)) > 600);
+  assert.ok(followers[0].state!.replicas.activity.awake.size <= 6 * 16, "a few ticks of starts");
   stores.startAgain(leader);
   stores.run(5000);
   assert.equal(applied(leader), applied(followers[0]));
 });
 
 test("a follower names its leader, unless it has waited in the queue to replace it", () => {
-  const stores = new Stores();
+  const stores = new Stores(LONG_QUEUE);
   const [node] = stores.followers;
   const hintAt = (key: string): number | undefined => {
     const reply = stores.call(node, getCall(contextOf(stores.replicaAt(node, key)), key, 1n));
@@ -308,7 +302,9 @@ test("a follower names its leader, unless it has waited in the queue to replace 
   stores.crash(stores.leader);
   stores.count(2000, heartbeats, () => stores.followers.forEach((one) => stores.get(one, "a")));
   const { queued } = node.state!.replicas.activity;
-  const key = KEYS.find((one) => idMap.has(queued, stores.replicaAt(node, `${one}x`).region.id));
+  const key = LONG_QUEUE.find((one) =>
+    idMap.has(queued, stores.replicaAt(node, `${one}x`).region.id),
+  );
   assert.is(hintAt(`${key!}x`), undefined);
 });
 

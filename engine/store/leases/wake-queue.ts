@@ -24,14 +24,6 @@ import { DEFAULT_MAX_ELECTIONS } from "../defaults.ts";
 
 /** Replicas that leave the queue in a tick that is on time. */
 const STARTS_PER_TICK = 16;
-/** The same while clients use the store, and while its processor is also busy. */
-const [STARTS_BESIDE_CLIENTS, STARTS_WHEN_BUSY] = [4, 2];
-/**
- * Beside clients, no replica leaves the queue while so many regions with a leader are still awake
- * after their recent start. The rate thus follows the slowest peer, such as a store that returns.
- */
-const MAX_CATCHING_UP = 16;
-const RECENT_TIMEOUTS = 2;
 /** Clients count as present for this long after their last request or write. */
 const CLIENTS_MS = 1000;
 /** A region that does not hibernate gives up its slot after this many election timeouts. */
@@ -94,7 +86,7 @@ export function deferElection(turn: LeasesTurn, replica: Replica): boolean {
 }
 
 /** Hands free slots to queued replicas: fewer, the longer ago the previous tick was. */
-export function tickWakeQueue(turn: LeasesTurn, sinceTickMs: number, isBusy: boolean): void {
+export function tickWakeQueue(turn: LeasesTurn, sinceTickMs: number): void {
   releaseSlots(turn);
   const { size } = turn.replicas.activity.queued;
   if (size === 0) {
@@ -102,7 +94,7 @@ export function tickWakeQueue(turn: LeasesTurn, sinceTickMs: number, isBusy: boo
     return;
   }
   const { tickMs } = turn.storeConfig;
-  const starts = startsOf(turn, isBusy);
+  const starts = isRequestWaiting(turn) ? STARTS_PER_TICK / 4 : STARTS_PER_TICK;
   const share = Math.ceil((starts * tickMs) / Math.max(tickMs, sinceTickMs));
   let free = Math.min(share, limitOf(turn) - turn.leases.slots.size);
   if (free <= 0) return;
@@ -113,20 +105,6 @@ export function tickWakeQueue(turn: LeasesTurn, sinceTickMs: number, isBusy: boo
     if (dequeue(turn, round[roundAt] as RegionId)) free -= 1;
   }
   setLeases(turn, { round, roundAt });
-}
-
-function startsOf(turn: LeasesTurn, isBusy: boolean): number {
-  if (!hasClients(turn)) return isRequestWaiting(turn) ? STARTS_BESIDE_CLIENTS : STARTS_PER_TICK;
-  const catchingUp = idMap.values(turn.leases.slots).filter((slot) => isCatchingUp(turn, slot));
-  const starts = isBusy ? STARTS_WHEN_BUSY : STARTS_BESIDE_CLIENTS;
-  return Math.min(starts, MAX_CATCHING_UP - catchingUp.length);
-}
-
-/** Regions without a quorum, and those that stay awake, must not hold up the others. */
-function isCatchingUp({ replicas, now }: LeasesTurn, { region, since }: Slot): boolean {
-  const raft = replicas.get(region)?.raft;
-  if (raft === undefined || leader(raft) === undefined) return false;
-  return now.monotonicMs - since < RECENT_TIMEOUTS * raft.config.electionMs;
 }
 
 /** Call at each tick, before the flow is summed. A store that only follows sees clients' writes. */
