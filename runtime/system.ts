@@ -79,6 +79,23 @@ export function askToStop(child: ChildProcess, readsMessages: boolean): void {
 /** The spelling of a path that every system reads. */
 export const withSlashes = (path: string): string => path.replaceAll(sep, "/");
 
+/** Quotes an argument for the usual shell: a POSIX one, or PowerShell on Windows. */
+export function shellWord(text: string, forPowerShell: boolean = IS_WINDOWS): string {
+  if (forPowerShell) return `'${text.replaceAll(/['\u2018-\u201b]/g, "$&$&")}'`;
+  return /^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+}
+
+/** The command of that shell that sets environment variables. */
+export function exportCommand(
+  variables: Readonly<Record<string, string>>,
+  forPowerShell: boolean = IS_WINDOWS,
+): string {
+  const pairs = Object.entries(variables).map(
+    ([name, value]) => `${name}=${shellWord(value, forPowerShell)}`,
+  );
+  return forPowerShell ? `$env:${pairs.join("; $env:")}` : `export ${pairs.join(" ")}`;
+}
+
 /** Whether Finder or Explorer may have left this file in a folder that is otherwise empty. */
 export const isFileBrowserEntry = (name: string): boolean =>
   [".DS_Store", "desktop.ini", "Thumbs.db"].includes(name);

@@ -15,6 +15,7 @@ import { painted, type Style, wantsColour } from "../../runtime/cli/tint.ts";
 import { checkTidb, planTidb, type TidbPlan } from "../playground/tidb.ts";
 import { preAllocProblem } from "../../runtime/config/keyspaces.ts";
 import { ADMIN, certificatesIn, pathsOf } from "../playground/secure.ts";
+import { exportCommand, shellWord } from "../../runtime/system.ts";
 
 interface Options {
   readonly once?: true;
@@ -129,11 +130,9 @@ function sayPlan(playground: Playground): void {
 
 function sayAccess(directory: string): void {
   const { ca, cert, key } = pathsOf(directory, ADMIN);
-  const word = (path: string): string =>
-    /^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`;
   say("Clients need a certificate and a role. To act as the administrator, and to add a user:");
-  say(`  export RUTILE_CACERT=${word(ca)} RUTILE_CERT=${word(cert)} RUTILE_KEY=${word(key)}`);
-  say(`  rutile cert client alice --dir ${word(certificatesIn(directory))}`);
+  say(`  ${exportCommand({ RUTILE_CACERT: ca, RUTILE_CERT: cert, RUTILE_KEY: key })}`);
+  say(`  rutile cert client alice --dir ${shellWord(certificatesIn(directory))}`);
   say("  rutile ctl user add alice");
 }
 

@@ -39,6 +39,7 @@ import { ReadOnlyTime } from "./read-only-time.ts";
 import { Ticker } from "./ticker.ts";
 import { TimeSlices } from "./time-slices.ts";
 import { LocalTransport } from "./transport.ts";
+import { shellWord } from "../system.ts";
 
 /** The client takes its clock from here, where fake timers do not reach: see `real-timers.ts`. */
 export const realClock = (): MonotonicClock =>
@@ -293,7 +294,7 @@ class LocalNodes implements Nodes {
     if (damage === undefined) return undefined;
     const place = damage.file && ` in ${join(STORE_DIRECTORY, damage.file)}`;
     const retry = damage.cause === undefined ? "" : "It opens again once that file is readable. ";
-    const command = `rutile ctl export FILE --data-dir ${this.#options.directory} --skip-damaged`;
+    const command = `rutile ctl export FILE --data-dir ${shellWord(this.#options.directory)} --skip-damaged`;
     return `its data is corrupt${place}: ${damage.detail}. ${retry}To save the readable keys, run: ${command}`;
   }
 
