@@ -31,16 +31,17 @@ export function routeCalls(): void {
 type Clients = Pick<SimulatedProcess, "raw" | "txn">;
 
 /**
- * The current process's clients. Any other process that uses them gets its own from `clientsOf`,
- * except the first process of this run: it never crashes, so its calls stay with the owner.
+ * The current process's clients. Their calls stay with this owner, so that a server's handler
+ * crashes with it. If only the caller can crash, or in a later run, the caller gets its own from
+ * `clientsOf`.
  */
 export function sharedClients(clientsOf: (process: SimulatedProcess) => Clients): Clients {
   const owner = inside.getStore()!;
-  const canCrash = lifeOf(owner.process) !== undefined;
+  const life = lifeOf(owner.process);
   const ofCaller = (): Clients => {
     const { process, simulation } = inside.getStore()!;
-    const isFirst = simulation === owner.simulation && lifeOf(process) === undefined;
-    return clientsOf(canCrash && isFirst ? owner.process : process);
+    if (life === undefined || simulation !== owner.simulation) return clientsOf(process);
+    return clientsOf(life.hasFinished && lifeOf(process) !== undefined ? process : owner.process);
   };
   const shared = <Kind extends keyof Clients>(kind: Kind): Clients[Kind] =>
     share(() => ({ client: ofCaller()[kind] })).ofCaller().client;

@@ -46,6 +46,7 @@ const SHARED: Record<string, (first: Simulation) => Promise<TxnClient>> = {
   "connected on first use": async () => (lazy ??= connectTxn("127.0.0.1:1").client),
   "opened on first use": async () => (embedded ??= (await open(":memory:")).client),
   "of the first process": async ({ txn }) => txn,
+  "of a finished process": async ({ process }) => (await process(async ({ txn }) => txn))!,
   "of a keyspace": async ({ keyspace }) => keyspace("shop").txn,
 };
 
@@ -120,6 +121,38 @@ for (const kind of ["txn", "raw"] as const) {
     coverage.demand("0 keys", "1 keys", "2 keys");
   });
 }
+
+test("a handler stops with its server, also if a third process has called it", async () => {
+  const { value } = await simulate(async (sim) => {
+    let handle!: () => Promise<unknown>;
+    const server = sim.process(({ txn }) => {
+      handle = async () => {
+        await txn.put("order", "x");
+        server.kill();
+        await txn.put("mail", "x");
+      };
+      return new Promise(() => undefined);
+    });
+    void sim.process(handle);
+    await sim.sleep(2000);
+    return sim.txn.batchGet(["order", "mail"]);
+  }, SMALL);
+  assert.is(value.length, 1);
+});
+
+test("the first process survives the worker that has connected a module's client", async () => {
+  const { coverage } = await simulateEachFault(
+    async (sim) => {
+      let client: TxnClient | undefined;
+      const db = (): TxnClient => (client ??= connectTxn("127.0.0.1:1").client);
+      const worker = sim.process(() => reasonOf(db().get("job")));
+      sim.sometimes("crashed", (await worker) === undefined);
+      await db().put("order", "x");
+    },
+    { faults: ["call-crashes"] },
+  );
+  coverage.demand("crashed");
+});
 
 test("a handler with a connected client crashes if it is bound, and otherwise warns", async () => {
   const warnings: string[] = [];

@@ -25,6 +25,8 @@ export interface RunningProcess<T> extends Promise<T> {
 /** Mutable: a process from one start until its crash. */
 export interface Life {
   hasCrashed: boolean;
+  /** Its body has ended without a crash, so it can have none any more. */
+  hasFinished: boolean;
   readonly atCrash: (() => void)[];
 }
 
@@ -94,7 +96,7 @@ export class Supervisor {
   #live<T>(seat: Seat, life: number, guest: Guest, body: Body<T>): Promise<End<T>> {
     const world = this.#world;
     return new Promise((resolve, reject) => {
-      const state: Life = { hasCrashed: false, atCrash: [] };
+      const state: Life = { hasCrashed: false, hasFinished: false, atCrash: [] };
       const process = { ...processOf(world, seat, life, guest, this.#observer), [LIFE]: state };
       const client = world.clients[seat.place] as Client;
       guest.crash = (downUs) => {
@@ -111,7 +113,10 @@ export class Supervisor {
       };
       const run = async (): Promise<T> => body(process);
       run()
-        .finally(() => (guest.crash = undefined))
+        .finally(() => {
+          guest.crash = undefined;
+          state.hasFinished = !state.hasCrashed;
+        })
         .then((value) => resolve({ type: "returned", value }), fail);
     });
   }
