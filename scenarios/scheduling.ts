@@ -72,6 +72,4 @@ export const administration: Scenario = {
   extreme: ["spreadsReplicas", "placementCheckpointEntries"],
   knobs: { tickMs: 100, heartbeatMs: 300, storeLimit: 60 },
   scheduling: "checked-administrator",
-  // The administrator's rules ask for a store in each of three racks.
-  supports: { stores: [3, MAX_STORES] },
 };

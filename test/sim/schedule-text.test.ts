@@ -110,7 +110,7 @@ test("a wrong edit is refused with the file, the line and the remedy", async () 
     ["stores=3", "stores=0", 4, "a whole number from 1"],
     ["stores=3", "stores 3", 4, "write name=value"],
     ["stores=3", "memtableBytes=8k", 4, "must be a number"],
-    ["stores=3", "blockBytes=0", 4, "at least 1"],
+    ["stores=3", "blockBytes=0", 4, "above 0"],
     ["stores=3", "idBatch=1.5", 4, "whole"],
     ["stores=3", "tickMs=0", 4, "above 0"],
     ["stores=3", "network={}", 4, 'such as {"latency"'],

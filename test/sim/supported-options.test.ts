@@ -87,6 +87,17 @@ test("settings that contradict each other are refused with their line", async ()
   }
 });
 
+test("fractions and zeros that a cluster can run with are accepted", async () => {
+  const settings = ["levelGrowth=1.5", "tableBytes=1000.5", "sliceBytes=0", "catalogChunkBytes=0"];
+  const { status, err } = await sim("replay file", `${EXAMPLE}set ${settings.join("\nset ")}\n`);
+  assert.equal([status, err], [0, ""]);
+});
+
+test("the administrator sets no rule that two stores cannot satisfy", async () => {
+  const { status, out, err } = await sim("administration --stores 2 --duration 5s");
+  assert.is(status, 0, out + err);
+});
+
 test("a failure names a setting that no seed draws", async () => {
   const { status, err } = await sim("replay file", `${EXAMPLE}set memoryBytes=1\n`);
   assert.is(status, 1);

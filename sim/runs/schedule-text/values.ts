@@ -49,19 +49,16 @@ const STRUCTURED_FIELDS: ReadonlyMap<string, Rule> = new Map([
 const CHOICE: Rule = [isChoice, "a number, text, true or false"];
 const AMOUNT: Rule = [(value) => isNumber(value) && Number(value) >= 0, "a number, at least 0"];
 const COUNT: Rule = [isCount, "a whole number"];
-const POSITIVE: Rule = [
+const POSITIVE_COUNT: Rule = [
   (value) => isCount(value) && value !== 0,
   "a number that is whole and at least 1",
 ];
 /** With 0, a server fails an assertion or makes no progress. */
-const POSITIVE_SETTINGS =
-  `blockBytes catalogChunkBytes chunkBytes electionMs featureLevel firstLevel
-  idBatch levelBytes levelGrowth levelZeroTables maxAppendBytes maxApplyBytes maxInflightBytes
+const POSITIVE_SETTINGS = `blockBytes chunkBytes electionMs featureLevel heartbeatMs
+  levelBytes levelZeroTables maxAppendBytes maxApplyBytes maxInflightBytes
   maxInflightMessages maxUncommittedBytes memoryBytes memtableBytes partitionBlocks
-  placementCheckpointEntries readSliceWork restartInterval sliceBytes slots tableBytes`.split(
-    /\s+/,
-  );
-const PERIOD: Rule = [(value) => isNumber(value) && Number(value) > 0, "a number above 0"];
+  placementCheckpointEntries readSliceWork restartInterval slots tableBytes tickMs`.split(/\s+/);
+const POSITIVE: Rule = [(value) => isNumber(value) && Number(value) > 0, "a number above 0"];
 const NODE_COUNT: Rule = [
   (value) => isCount(value) && value !== 0 && Number(value) <= 1000,
   "a whole number from 1 to 1000",
@@ -81,8 +78,7 @@ const SETTING_RULES: ReadonlyMap<string, Rule> = new Map<string, Rule>([
       [name, isNumber(usual) ? AMOUNT : FIELD_KINDS[isFlag(usual) ? "flag" : "text"]] as const,
   ),
   ...POSITIVE_SETTINGS.map((name) => [name, POSITIVE] as const),
-  ["tickMs", PERIOD],
-  ["heartbeatMs", PERIOD],
+  ["idBatch", POSITIVE_COUNT],
   ["windowMs", COUNT],
   ["hosts", COUNT],
   ["stores", NODE_COUNT],

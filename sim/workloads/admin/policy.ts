@@ -14,7 +14,7 @@ import type { PolicyChange } from "../../../engine/placement/policy/policy.ts";
 import { labelsOf } from "../../../engine/placement/policy/region-labels.ts";
 import { bundleEdits, DEFAULT_RULE, type Rule } from "../../../engine/placement/policy/rules.ts";
 import { settingsOf } from "../../../engine/placement/schedule/cluster/view.ts";
-import { RACK } from "../../cluster/configs.ts";
+import { RACK, RACKS } from "../../cluster/configs.ts";
 import type { World } from "../../kernel/world.ts";
 import { between, chance, pick, type Random } from "../../base/random.ts";
 
@@ -68,12 +68,15 @@ export function drawChanges(
   const locations = flag ? [RACK, "host"] : [RACK];
   // Only the first store is evicted, so every rack keeps a store that can lead.
   const evicted = stores[0]!.id;
-  const rack = flag ? pick(random, ["0", "1", "2"]) : "";
+  const evict = flag && stores.length > 1;
+  // The rules need a store in each rack.
+  const hasRules = flag && stores.length >= RACKS;
+  const rack = hasRules ? pick(random, ["0", "1", "2"]) : "";
   const edits = bundleEdits({
     id: GROUP,
     index: 1,
     override: true,
-    rules: flag ? rulesFor(rack) : [],
+    rules: hasRules ? rulesFor(rack) : [],
   });
   const weight = flag ? 1 : 2;
   return [
@@ -113,8 +116,8 @@ export function drawChanges(
       sets: {},
     },
     {
-      change: { type: "evict_leader", store: evicted, evict: flag },
-      sets: { evicted: flag ? String(evicted) : "" },
+      change: { type: "evict_leader", store: evicted, evict },
+      sets: { evicted: evict ? String(evicted) : "" },
     },
     { change: { type: "edit_rules", edits }, sets: { "leader rack": rack } },
     { change: regionLabel("owner", text, 0), sets: { owner: text } },
