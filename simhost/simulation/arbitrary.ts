@@ -7,7 +7,6 @@ import {
   CALL_FAULT_NAMES,
   FAULT_NAMES,
   type AnyFaultName,
-  type FaultName,
   isCallFault,
   isTimedFault,
 } from "../../sim/frontends/simulation/faults.ts";
@@ -29,8 +28,6 @@ export interface ScenarioConstraints {
 }
 
 type Drawn = "seed" | "faults" | "stores" | "members" | "settings";
-/** Its methods still accept the name of any fault. */
-type TimedFaults = readonly AnyFaultName[] & readonly FaultName[];
 type Scenario = Pick<CompleteOptions, Drawn>;
 
 /**
@@ -38,12 +35,6 @@ type Scenario = Pick<CompleteOptions, Drawn>;
  * others have faults of a larger cluster. It shrinks to fewer faults, a smaller cluster and default
  * settings. The seed is not shrunk: a smaller seed is not a simpler run.
  */
-export function arbitraryScenario(
-  constraints: ScenarioConstraints & { readonly faults: readonly FaultName[] },
-): fc.Arbitrary<Omit<Scenario, "faults"> & { readonly faults: TimedFaults | "drawn" }>;
-export function arbitraryScenario(
-  constraints?: ScenarioConstraints,
-): fc.Arbitrary<Pick<CompleteOptions, Drawn>>;
 export function arbitraryScenario(
   constraints: ScenarioConstraints = {},
 ): fc.Arbitrary<Pick<CompleteOptions, Drawn>> {

@@ -183,11 +183,10 @@ test("scenarios in which a process may crash list process-crashes", () => {
     for (const { faults } of all)
       assert.ok(faults.includes("process-crashes") && new Set(faults).size <= (maxFaults ?? 4));
   }
-  const timed: readonly FaultName[] | "drawn" = fc.sample(
-    arbitraryScenario({ faults: FAULT_NAMES }),
-    1,
-  )[0]!.faults;
-  assert.not.ok(timed.includes("call-crashes" as FaultName));
+  const timed = fc.sample(arbitraryScenario({ faults: FAULT_NAMES }), 1)[0]!.faults;
+  assert.not.ok(timed.includes("call-crashes"));
+  // Programs of 0.8.0 add faults at calls to such a scenario, so its type must allow them.
+  void (["call-pauses"] satisfies typeof timed);
 });
 
 test("a written list keeps its timed crashes, and printed options repeat either kind", async () => {
