@@ -156,6 +156,21 @@ test("an undecided field does not exempt its name elsewhere from the output sche
   deepStrictEqual(await space.get(client, [2]), { name: "a", owner: {}, label: { tag: 1 } });
 });
 
+test("at another key, an undecided field is kept only with the content that was read", async () => {
+  const [old, named] = [v1.extend({ name: text }), z.object({ name: text })];
+  const space = spaceOf([z.union([v1.transform(({ tag }) => ({ name: tag })), named]), named]);
+  const client = clientOf({});
+  const storedTag = async (key: number, tag: string): Promise<unknown> => {
+    await space.putOutput(client, [key], { name: "ring", tag });
+    return (await space.get(client, [key])).tag;
+  };
+  await spaceOf([old, old]).putInput(client, [1], { ...gold, name: "ring" });
+  await warningsOf(() => space.get(client, [1]));
+  assert.is(await storedTag(2, "secret"), undefined);
+  assert.is(await storedTag(3, "gold"), "gold");
+  assert.is(await storedTag(1, "silver"), "silver");
+});
+
 test("an application's codec gets the field that it converts", async () => {
   const wrap = (schema: StandardSchema) => {
     const { encode, decode } = codecs.json<any>(schema);

@@ -66,7 +66,7 @@ class CheckedCodec {
     if (plain?.bytes !== undefined) return plain.bytes;
     const { bytes, read, inputs } = storeWithInstances(this.#schema, this.#format, write);
     if (output !== undefined && inputs.length === 0)
-      return this.#record(write, bytes, read(), output, { ...plain, undecided: call?.undecided });
+      return this.#record(write, bytes, read(), output, { ...plain, call });
     if (hasInstances(write.output))
       this.#checkTypes(write, this.#read(bytes.slice()).output, output);
     if (inputs.length > 0) this.#warnOnce("inputs", inputsWarning(inputs));
@@ -94,7 +94,7 @@ class CheckedCodec {
       read = { ...read, output: value, changed: differences(read.stored, value) };
     }
     for (const path of [...(stored.notes.output.undecided ?? []), ...(migrated?.undecided ?? [])]) {
-      call.undecided?.add(path);
+      call.undecided?.add(call.key, read.output, path);
       this.#warnOnce("removed", undecidedWarning(path));
     }
     this.#plainPut.rememberRecorded(read, call);
@@ -115,7 +115,7 @@ class CheckedCodec {
     bytes: Uint8Array,
     read: Read,
     output: StandardSchema,
-    { undecided, validation }: Pick<Unrecorded, "undecided" | "validation">,
+    { call, validation }: Pick<Unrecorded, "call" | "validation">,
   ): Uint8Array {
     const fields = this.#plainPut.fieldsOf(read);
     let result: Encoded = { bytes, read: read.output };
@@ -124,7 +124,7 @@ class CheckedCodec {
         ...result,
         written: write.output,
         fields,
-        undecided,
+        call,
         validation,
       });
     } catch (error) {
@@ -195,11 +195,11 @@ function ownOutput(schema: StandardSchema, value: unknown): unknown {
 }
 
 /** The result of a subspace's `output` schema, with the fields that reads have kept. */
-export function checkedOutput(outputSchema: unknown, value: unknown): unknown {
+export function checkedOutput(outputSchema: unknown, key: Uint8Array, value: unknown): unknown {
   if (!isSchema(outputSchema)) throw new Error("`output` must be a Standard Schema");
   const output = validated(outputSchema, value);
   if (reproduces(outputSchema, output))
-    return UndecidedFields.of(outputSchema).restore(value, output);
+    return UndecidedFields.of(outputSchema).restore(key, value, output);
   throw new Error(
     "the schema `output` must accept its own result unchanged: remove its transforms",
   );

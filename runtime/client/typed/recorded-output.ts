@@ -5,6 +5,7 @@
  * `output` read the same value by ignoring the record.
  */
 import { isPackable, pack, unpack } from "./built-ins.ts";
+import type { CodecCall } from "./codec-call.ts";
 import { lostFields } from "./declared-types.ts";
 import {
   decodeStored,
@@ -36,7 +37,6 @@ import {
   type StandardSchema,
   validated,
 } from "./schema.ts";
-import type { UndecidedFields } from "./undecided-fields.ts";
 
 export interface RecordedRead extends FinalFields {
   readonly stored: unknown;
@@ -54,7 +54,7 @@ export interface Unrecorded {
   readonly read: unknown;
   /** What a plain `put` has to remember of a read. Finding that out takes the input schema. */
   readonly fields?: FinalFields;
-  readonly undecided?: UndecidedFields | undefined;
+  readonly call?: CodecCall | undefined;
   /** The result of `output` for a copy of `written`, if it is known. */
   readonly validation?: Result | undefined;
 }
@@ -116,7 +116,7 @@ export function withRecord(
   format: Format,
   unrecorded: Unrecorded,
 ): Encoded {
-  const { written, fields } = unrecorded;
+  const { written, fields, call } = unrecorded;
   const isPlain = isPlainData(written);
   const { value, notes = {} }: Stored =
     isPlain && !hasEnvelopeHeader(format, unrecorded.bytes)
@@ -164,7 +164,7 @@ export function withRecord(
       fieldAt(trial.stored, path) !== undefined &&
       !isSame(fieldAt(expected, path), fieldAt(trial.output, path)),
   );
-  const undecided = unrecorded.undecided?.among(kept) ?? [];
+  const undecided = kept.filter((path) => call?.undecided?.has(call.key, written, path) === true);
   if (kept.length > 0)
     bytes = encodeEnvelope(format, value, {
       ...notes,

@@ -333,7 +333,7 @@ export class Subspace<Key, Value, Input = Value> {
     const packed = this.pack(key);
     try {
       const isChecked = side === "output" && !isAbsent(this.#output);
-      const given = isChecked ? checkedOutput(this.#output, value) : value;
+      const given = isChecked ? checkedOutput(this.#output, packed, value) : value;
       const call = this.#callOf(packed, side, isChecked);
       return [packed, during(call, () => this.#codec.encode(given as Input))];
     } catch (error) {

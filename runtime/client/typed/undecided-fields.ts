@@ -1,42 +1,65 @@
 /**
- * The paths of the fields that reads have kept although `output` would remove or replace them
- * (`removed-fields.ts`). `putOutput` keeps such a field while its caller passes it, because a
- * backfill would otherwise lose it. Other fields that `output` does not know may be secrets, and
- * are removed.
+ * The fields that reads have kept although `output` would remove or replace them
+ * (`removed-fields.ts`). `putOutput` keeps such a field at the key that was read, and with the same
+ * content at any key, because a backfill or a move would otherwise lose it. Other fields that
+ * `output` does not know may be secrets, and are removed.
  */
+import { createHash } from "node:crypto";
+import { pack } from "./built-ins.ts";
 import { differences, fieldAt, type Path, shapeOf } from "./fields.ts";
 import { withFinal } from "./revalidation.ts";
 import type { StandardSchema } from "./schema.ts";
 
 /** Only the keys of a record can be so many. The least recently read path is forgotten. */
 const MAX_SHAPES = 100_000;
+/** A further field is kept in every value, because forgetting it could lose it. */
+const MAX_DIGESTS = 200_000;
 
 const BY_OUTPUT = new WeakMap<StandardSchema, UndecidedFields>();
 
 export class UndecidedFields {
-  /** Without indexes, because an item may have moved within its list since the read. */
-  readonly #shapes = new Set<string>();
+  /**
+   * Whether all reads of a path are in `#digests`. Paths have no indexes, because an item may have
+   * moved within its list since the read.
+   */
+  readonly #shapes = new Map<string, boolean>();
+  readonly #digests = new Set<string>();
 
   static of(output: StandardSchema): UndecidedFields {
     if (!BY_OUTPUT.has(output)) BY_OUTPUT.set(output, new UndecidedFields());
     return BY_OUTPUT.get(output)!;
   }
 
-  add(path: Path): void {
+  add(key: Uint8Array, value: unknown, path: Path): void {
     const shape = shapeOf(path);
+    const isListed = this.#digests.size < MAX_DIGESTS;
+    if (isListed) for (const digest of digestsOf(key, value, path)) this.#digests.add(digest);
     this.#shapes.delete(shape);
-    this.#shapes.add(shape);
-    if (this.#shapes.size > MAX_SHAPES) this.#shapes.delete(this.#shapes.values().next().value!);
+    this.#shapes.set(shape, isListed);
+    if (this.#shapes.size > MAX_SHAPES) this.#shapes.delete(this.#shapes.keys().next().value!);
   }
 
-  among(paths: readonly Path[]): readonly Path[] {
-    return paths.filter((path) => this.#shapes.has(shapeOf(path)));
+  has(key: Uint8Array, value: unknown, path: Path): boolean {
+    const isListed = this.#shapes.get(shapeOf(path));
+    if (isListed === undefined) return false;
+    return !isListed || digestsOf(key, value, path).some((digest) => this.#digests.has(digest));
   }
 
   /** Adds the undecided fields of `given` to what `output` has made of it. */
-  restore(given: unknown, checked: unknown): unknown {
+  restore(key: Uint8Array, given: unknown, checked: unknown): unknown {
     if (this.#shapes.size === 0) return checked;
-    const lost = differences(given, checked).filter((path) => fieldAt(given, path) !== undefined);
-    return withFinal(checked, given, this.among(lost));
+    const lost = differences(given, checked).filter(
+      (path) => fieldAt(given, path) !== undefined && this.has(key, given, path),
+    );
+    return withFinal(checked, given, lost);
   }
 }
+
+/** One for the path at this key, and one for the path with this content. */
+const digestsOf = (key: Uint8Array, value: unknown, path: Path): readonly string[] =>
+  [key, JSON.stringify(pack(fieldAt(value, path)))].map((part, i) =>
+    createHash("sha256")
+      .update(`${i}${shapeOf(path)}`)
+      .update(part)
+      .digest("binary"),
+  );
