@@ -2,12 +2,14 @@
  * Gives out the permits of the congestion windows. Calls beyond a window wait in the client, and
  * the newest goes first because it has the most time left. The others fail without being sent.
  */
+import { Background, FAILOVER_MS } from "../calls/background.ts";
 import type { Backoff } from "../calls/backoff.ts";
 import { Limiter, type Waiter } from "../calls/limiter.ts";
 import { eitherOf, Ending } from "../calls/signals.ts";
 import { causedBy, ClientError } from "../errors.ts";
-import type { Clock } from "../ports.ts";
+import type { Clock, Ports } from "../ports.ts";
 import { CongestionWindow, type SentCall } from "./congestion-window.ts";
+import { PROBE_MS, type Probes } from "./probes.ts";
 import type { Route } from "./regions.ts";
 
 /** A caller that waits this many times as long as those that gave up is not held back. */
@@ -31,20 +33,32 @@ export type Target = Pick<Route, "region" | "peer">;
 
 export interface Permit {
   readonly window: CongestionWindow;
+  readonly target: Target;
+  readonly kind: Kind;
   readonly call: SentCall;
   /** False for a call that has gone ahead of the limit. */
   readonly isCounted: boolean;
 }
 
+export interface TransactionCalls {
+  /** The time in which it had no call in flight. */
+  idleMs: number;
+  hasOnlyRead: boolean;
+}
+
 export class CallPermits {
   readonly #clock: Clock;
+  readonly #probes: Probes;
+  readonly #probing: Background<CongestionWindow>;
   readonly #limiter = new Limiter<CongestionWindow>(Infinity);
   readonly #storeWindows = new Map<number, CongestionWindow>();
   /** For the regions that are slow while their store is not. */
   readonly #peerWindows = new Map<number, CongestionWindow>();
 
-  constructor(clock: Clock) {
-    this.#clock = clock;
+  constructor(ports: Ports, probes: Probes) {
+    this.#clock = ports.clock;
+    this.#probes = probes;
+    this.#probing = new Background(ports, FAILOVER_MS);
   }
 
   /** The calls of all kinds that are in flight at the store. */
@@ -76,7 +90,7 @@ export class CallPermits {
     const permitAt = (nowMs: number, isCounted: boolean): Permit => {
       const call = window.onSend(regionId, arrivedMs, nowMs, this.#limiter.taken(window));
       if (isCounted) window.counted.add(call);
-      return { window, call, isCounted };
+      return { window, target, kind, call, isCounted };
     };
     if (this.#isFull(window)) this.#uncountPatient(window, arrivedMs);
     if (this.#isFull(window) && window.exempts(regionId, arrivedMs))
@@ -88,11 +102,32 @@ export class CallPermits {
     );
   }
 
-  release({ window, call }: Permit, end: CallEnd): void {
-    if (end === "served") window.onReply(call, this.#clock.nowMs());
-    else if (end === "expired") window.onExpiry(call, this.#clock.nowMs());
+  release(permit: Permit, end: CallEnd, transaction?: TransactionCalls): void {
+    const { window, kind, call } = permit;
+    const idleMs = transaction?.idleMs ?? 0;
+    const isRead = transaction?.hasOnlyRead ?? (kind === KINDS.get || kind === KINDS.scan);
+    if (end === "served") window.onReply(call, this.#clock.nowMs(), idleMs);
+    else if (end === "expired" && window.onExpiry(call, this.#clock.nowMs(), isRead))
+      this.#probing.start(window, (backoff) => this.#probe(backoff, permit));
     this.#limiter.setLimit(window, Math.floor(window.limit));
     this.#uncount(window, call);
+  }
+
+  /** Tells calls that are slow by themselves from a stall, and finds the end of the stall. */
+  async #probe(backoff: Backoff, { window, target, call }: Permit): Promise<void> {
+    const clock = this.#clock;
+    for (let timeoutMs = Math.ceil(window.promptMs); !backoff.hasEnded;) {
+      const sentMs = clock.nowMs();
+      const reply = await this.#probes.ask(target.region, target.peer, timeoutMs);
+      const nowMs = clock.nowMs();
+      window.onProbe(reply !== undefined && nowMs - sentMs <= window.promptMs, call, nowMs);
+      this.#limiter.setLimit(window, Math.floor(window.limit));
+      // A refused connection fails at once.
+      if (reply === undefined)
+        await clock.sleep(Math.max(0, sentMs + timeoutMs - nowMs), undefined);
+      if (!window.isStalled(clock.nowMs())) return;
+      timeoutMs = Math.max(timeoutMs, PROBE_MS);
+    }
   }
 
   /** Returns false if the caller is patient, and so goes without a permit. */
@@ -163,7 +198,10 @@ export class CallPermits {
     if (!shared.late.isSlowByItself(region.id)) return shared;
 
     shared.late.forget(region.id);
-    this.#peerWindows.set(peerKey, (own = new CongestionWindow()));
+    this.#peerWindows.set(
+      peerKey,
+      (own = new CongestionWindow(shared.late.overtakenMs(region.id))),
+    );
     own.prolong(nowMs, PEER_WINDOW_MS);
     if (this.#peerWindows.size > MAX_PEER_WINDOWS)
       this.#peerWindows.delete(this.#peerWindows.keys().next().value!);

@@ -90,7 +90,7 @@ export class Cluster {
     this.keys = new KeyFormat(space, this.placement, ports.keys);
     this.fencing = new Fencing(ports, (message) => this.options.warnOnce(message));
     const probes = new Probes(this, space === "raw");
-    this.congestion = new Congestion(ports);
+    this.congestion = new Congestion(ports, probes);
     this.health = new StoreHealth(this, probes);
     this.#slowCalls = new SlowCalls(ports, probes, (id) => this.congestion.permits.holdsBack(id));
     this.#swaps = new SwapPermits(ports.clock);
@@ -236,10 +236,11 @@ export class Cluster {
         backoff.sent.started = true;
         return this.#slowCalls.send(route, address, one, { timeoutMs, signal: backoff.signal });
       };
-      const answer = await this.#inTurn(backoff, route, call, () =>
+      // The time to live of a lock must count from when its request is sent.
+      const answer = await this.#inTurn(backoff, route, call, (hasWaited) =>
         options.isFenced === true
           ? this.fencing.send(call, send, options.write, remake)
-          : send(call),
+          : send(hasWaited ? remake() : call),
       );
       if (answer === undefined) return { type: "moved" };
       backoff.sent.reached = true;
@@ -282,14 +283,14 @@ export class Cluster {
     backoff: Backoff,
     route: Route,
     call: TikvCall,
-    send: () => Promise<Answer<TikvReply>>,
+    send: (hasWaited: boolean) => Promise<Answer<TikvReply>>,
   ): Promise<Answer<TikvReply> | undefined> {
     const hasMoved = (): boolean => this.regions.hasMoved(route);
     const admitted = (hasWaited: boolean): Promise<Answer<TikvReply> | undefined> => {
       if (hasWaited && hasMoved()) return Promise.resolve(undefined);
       return call.method === "RawCompareAndSwap"
-        ? this.#swaps.run(backoff, route, hasMoved, send)
-        : send();
+        ? this.#swaps.run(backoff, route, hasMoved, () => send(hasWaited))
+        : send(hasWaited);
     };
     return this.congestion.send(backoff, route, call, admitted);
   }

@@ -1,8 +1,8 @@
 /**
  * How many calls of one kind a store can answer before their callers give up. There is no limit
  * until most calls expire in the store's queue. The window then lets the queue drain, resumes at
- * the rate that the store has last served, and grows with each reply. The reasons are in
- * docs/design/030-overload.md.
+ * the rate that the store has last served, and grows with each reply. After a mere stall, the next
+ * reply removes the limit. The reasons are in docs/design/030-overload.md.
  */
 import { LateRegions } from "./late-regions.ts";
 
@@ -51,6 +51,20 @@ export class CongestionWindow {
   #isDraining = false;
   /** The replies had stopped without becoming slower first, so the load may not be the cause. */
   #wasStall = false;
+  /** No overload has preceded this drain, so the next reply removes the limit. */
+  #isStalled = false;
+  /** Reads have begun this drain, and a probe may show that they were slow by themselves. */
+  #isUnconfirmed = false;
+  #stallEndMs = -Infinity;
+  /** The time of a region's last reply before it got this window, until it has another. */
+  #earlierTookMs: number;
+  /** The reply to the newest call that has one. */
+  #newest = { atMs: -Infinity, tookMs: 0 };
+  /** That reply was slow, and a call that waited behind it has expired. */
+  #hasQueueGrown = false;
+  /** The least time that a transaction has spent outside its calls. */
+  #leastIdleMs = Infinity;
+  #lastEndMs = 0;
   /** The rate at which calls resume after the drain. */
   #callsPerMs = 0;
   #nextTrialMs = 0;
@@ -69,9 +83,23 @@ export class CongestionWindow {
   #meanTookMs = 0;
   #lastTookMs = 0;
 
+  constructor(earlierTookMs: number = 0) {
+    this.#earlierTookMs = earlierTookMs;
+  }
+
   /** How long a call takes now. The average may still include slow calls from before the drain. */
   get usualMs(): number {
     return this.#isPrompt(this.#lastTookMs) ? this.#lastTookMs : this.#meanTookMs;
+  }
+
+  /** A reply within this time shows that the store has no queue. */
+  get promptMs(): number {
+    if (this.#fastestMs >= this.patienceMs) return this.patienceMs;
+    return this.#withQueue(this.#fastestMs, EMPTY_SHARE);
+  }
+
+  isStalled(nowMs: number): boolean {
+    return this.#isStalled && nowMs < this.#endsMs;
   }
 
   /** Notes that the overload goes on. */
@@ -81,10 +109,10 @@ export class CongestionWindow {
 
   /** Removes the limit and returns true if an overload has just ended. */
   endIfQuiet(nowMs: number): boolean {
-    if (nowMs < this.#endsMs) return false;
-    this.limit = this.#endsMs = Infinity;
-    this.#isDraining = false;
-    this.#expired = 0;
+    const isIdle = this.counted.size === 0 && nowMs - this.#lastEndMs > this.patienceMs;
+    if (nowMs < this.#endsMs && !(isIdle && this.limit < Infinity)) return false;
+    this.#endsMs = Infinity;
+    this.#removeLimit();
     this.late.clear();
     return true;
   }
@@ -104,12 +132,21 @@ export class CongestionWindow {
     return { regionId, number: ++this.#lastSent, depth, arrivedMs, sentMs };
   }
 
-  onReply({ regionId, number, depth, sentMs }: SentCall, nowMs: number): void {
+  /** `idleMs` is the time in which a transaction had no call in flight. */
+  onReply({ regionId, number, depth, sentMs }: SentCall, nowMs: number, idleMs: number): void {
     const tookMs = Math.max(1, nowMs - sentMs);
     this.#noteFastest(tookMs, nowMs);
-    this.#lastAnswered = Math.max(this.#lastAnswered, number);
+    this.#lastEndMs = nowMs;
+    this.#leastIdleMs = Math.min(this.#leastIdleMs, idleMs);
+    if (this.#isStalled && tookMs <= this.patienceMs) this.#endStall(nowMs);
+    this.#earlierTookMs = 0;
+    if (number > this.#lastAnswered) {
+      this.#lastAnswered = number;
+      this.#newest = { atMs: nowMs, tookMs: tookMs - idleMs + this.#leastIdleMs };
+      this.#hasQueueGrown = false;
+    }
     this.#expired = Math.max(0, this.#expired - (this.limit === Infinity ? 1 : REPLY_WEIGHT));
-    this.late.onReply(regionId, this.limit < Infinity);
+    this.late.onReply(regionId, this.limit < Infinity, number < this.#lastAnswered ? tookMs : 0);
     if (this.limit < Infinity) {
       // Such a call may be slow by itself. If the queue is that long, other calls expire in it.
       if (tookMs > this.patienceMs || (number < this.#lastAnswered && this.#isLate(tookMs))) return;
@@ -120,19 +157,57 @@ export class CongestionWindow {
     this.#meanTookMs += (tookMs - this.#meanTookMs) * SMOOTHING;
   }
 
-  /** The caller has given up while its call was in flight. */
-  onExpiry({ regionId, number, depth, arrivedMs, sentMs }: SentCall, nowMs: number): void {
+  /** The caller has given up while its call was in flight. Returns true if a probe is needed. */
+  onExpiry(call: SentCall, nowMs: number, isRead: boolean): boolean {
+    const { regionId, number, depth, arrivedMs, sentMs } = call;
+    this.#lastEndMs = nowMs;
     // A shorter queue would not have saved a call that had so little time.
-    if (this.#fastestMs < Infinity && nowMs - sentMs < this.#fastestMs) return;
+    if (this.#fastestMs < Infinity && nowMs - sentMs < this.#fastestMs) return false;
     // A call that was overtaken has waited for something else than the store's queue.
-    if (number < this.#lastAnswered) return this.late.onOvertaken(regionId);
+    if (number < this.#lastAnswered) {
+      this.late.onOvertaken(regionId);
+      return false;
+    }
     if (this.limit === Infinity && this.#expired === 0) this.patienceMs = 0;
     this.patienceMs = Math.max(this.patienceMs, nowMs - arrivedMs);
-    if (nowMs - sentMs < this.patienceMs / 2) return;
+    if (nowMs - sentMs < this.patienceMs / 2) return false;
     this.late.onExpiry(regionId);
     this.prolong(nowMs);
-    if (this.#isDraining || number <= this.#drainedAt) return;
-    if (++this.#expired >= Math.max(MIN_EXPIRED, depth * EXPIRED_SHARE)) this.#drain(nowMs, depth);
+    if (this.#isDraining || number <= this.#drainedAt) return false;
+    const { atMs, tookMs } = this.#newest;
+    this.#hasQueueGrown ||= atMs >= sentMs && !this.#isPrompt(tookMs);
+    if (++this.#expired < Math.max(MIN_EXPIRED, depth * EXPIRED_SHARE)) return false;
+    if (!this.#hasQueueGrown) return true;
+    // A probe is a read, so it does not wait in a queue of writes.
+    this.#isUnconfirmed = isRead && this.limit === Infinity;
+    this.#drain(nowMs, depth);
+    return this.#isUnconfirmed;
+  }
+
+  /** The result of a probe that was sent after `expired` had been given up. */
+  onProbe(isPrompt: boolean, expired: SentCall, nowMs: number): void {
+    if (isPrompt && this.#isStalled) this.#endStall(nowMs);
+    else if (isPrompt && this.#isUnconfirmed) this.#removeLimit();
+    else if (isPrompt) this.#expired = 0;
+    else if (!this.#isDraining && expired.number > Math.max(this.#lastAnswered, this.#drainedAt)) {
+      // If calls expire again right after a stall, their number is the cause.
+      const isRepeated = expired.sentMs - this.#stallEndMs < this.patienceMs;
+      const wasSlow = this.#earlierTookMs > this.patienceMs / 2;
+      this.#isStalled = this.limit === Infinity && !isRepeated && !wasSlow;
+      this.#drain(nowMs, expired.depth);
+    }
+    this.#isUnconfirmed = false;
+  }
+
+  #endStall(nowMs: number): void {
+    this.#stallEndMs = nowMs;
+    this.#removeLimit();
+  }
+
+  #removeLimit(): void {
+    this.limit = Infinity;
+    this.#isDraining = this.#isStalled = this.#hasQueueGrown = false;
+    this.#expired = 0;
   }
 
   /** Old replies are forgotten, because a disk or a link may have become slower for good. */
@@ -153,7 +228,7 @@ export class CongestionWindow {
     this.#callsPerMs = Math.min(served, expiredDepth / Math.max(1, this.patienceMs));
     this.limit = 1;
     this.#isDraining = true;
-    this.#wasStall = this.#isPrompt(this.#meanTookMs);
+    this.#wasStall = this.#isStalled || this.#isPrompt(this.#meanTookMs);
     this.#drainedAt = this.#lastSent;
     this.#nextTrialMs = nowMs + QUIET_DEADLINES * this.patienceMs;
     this.#recentFastestMs = Infinity;

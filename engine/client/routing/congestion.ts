@@ -2,6 +2,7 @@
  * Keeps an overloaded store from working only on calls that have expired. This decides which calls
  * need a permit (`call-permits.ts`), and how long they keep it.
  */
+import type { KeyError } from "../../protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../protocol/services.ts";
 import type { Backoff } from "../calls/backoff.ts";
 import { Ending } from "../calls/signals.ts";
@@ -15,8 +16,10 @@ import {
   KINDS,
   type Permit,
   type Target,
+  type TransactionCalls,
 } from "./call-permits.ts";
 import type { CongestionWindow } from "./congestion-window.ts";
+import type { Probes } from "./probes.ts";
 
 /** A transaction without a call in flight loses its permit after this time, if others wait. */
 const MAX_IDLE_MS = 1500;
@@ -55,6 +58,16 @@ function endOfCall(answer: Answer<TikvReply> | undefined): CallEnd {
   return regionError === undefined ? "served" : "other";
 }
 
+function meetsLock({ response }: TikvReply): boolean {
+  const { error, errors, pairs } = response as {
+    readonly error?: KeyError;
+    readonly errors?: readonly KeyError[];
+    readonly pairs?: readonly { readonly error?: KeyError }[];
+  };
+  const first = error ?? errors?.[0] ?? pairs?.find((pair) => pair.error !== undefined)?.error;
+  return first?.locked !== undefined;
+}
+
 /**
  * A replica read has a time limit of its own, after which the leader is asked. A refusal counts as
  * a result, because a replica that lags may give nothing else.
@@ -64,7 +77,7 @@ export function endOfReplicaRead(answer: Answer<TikvReply>): CallEnd {
   return answer.reason === "lost" ? "expired" : "other";
 }
 
-interface RunningTransaction {
+interface RunningTransaction extends TransactionCalls {
   permit: Permit | undefined;
   /** Set while one of its calls waits for the permit. */
   decided: Ending | undefined;
@@ -86,9 +99,9 @@ export class Congestion {
   readonly #transactions = new Map<bigint | undefined, RunningTransaction>();
   #nextIdleCheckMs = -Infinity;
 
-  constructor(ports: Ports) {
+  constructor(ports: Ports, probes: Probes) {
     this.#ports = ports;
-    this.permits = new CallPermits(ports.clock);
+    this.permits = new CallPermits(ports, probes);
   }
 
   /** Whether a replica read should go to the leader at once. */
@@ -107,16 +120,24 @@ export class Congestion {
       isAdmitted: false,
       calls: 0,
       idleSinceMs: Infinity,
+      idleMs: 0,
+      hasOnlyRead: true,
       hasExpired: false,
     });
   }
 
   /** A timeout behind a lock or in the caller's own code says nothing about the store's queue. */
   endTransaction(startTs: bigint, end: CallEnd): void {
-    const { permit, hasExpired = false } = this.#transactions.get(startTs) ?? {};
+    const transaction = this.#transactions.get(startTs);
     this.#transactions.delete(startTs);
-    if (permit !== undefined)
-      this.permits.release(permit, end === "other" && hasExpired ? "expired" : end);
+    if (transaction?.permit === undefined) return;
+    const { permit, hasExpired } = transaction;
+    transaction.idleMs = this.#idleMsOf(transaction);
+    this.permits.release(permit, end === "other" && hasExpired ? "expired" : end, transaction);
+  }
+
+  #idleMsOf({ calls, idleMs, idleSinceMs }: RunningTransaction): number {
+    return calls > 0 ? idleMs : idleMs + Math.max(0, this.#ports.clock.nowMs() - idleSinceMs);
   }
 
   /** Sends `call` in its turn. */
@@ -135,6 +156,7 @@ export class Congestion {
     if (transaction === undefined)
       return kind === undefined ? send(false) : this.run(backoff, target, kind, send, endOf);
     if (call.method === "KvPessimisticLock" && call.request.waitTimeout > 0n) return send(false);
+    transaction.hasOnlyRead &&= kind === KINDS.get || kind === KINDS.scan;
     const counted = (hasWaited: boolean): Promise<T> =>
       this.#count(backoff, transaction, send(hasWaited));
     if (kind === undefined) return counted(false);
@@ -170,13 +192,18 @@ export class Congestion {
     transaction: RunningTransaction,
     answering: Promise<T>,
   ): Promise<T> {
+    transaction.idleMs = this.#idleMsOf(transaction);
     transaction.calls += 1;
     const onEnd = (answer?: T): void => {
       transaction.calls -= 1;
       transaction.idleSinceMs = this.#ports.clock.nowMs();
       transaction.hasExpired ||= answer?.ok === false && backoff.isAbandoned;
-      const window = transaction.permit?.window;
-      if (answer?.ok === true && window !== undefined) this.#keepOneCall(window);
+      const { permit } = transaction;
+      if (answer?.ok !== true || permit === undefined) return;
+      if (!meetsLock(answer.reply)) return this.#keepOneCall(permit.window);
+      // From now on its time depends on the lock's holder.
+      transaction.permit = undefined;
+      this.permits.release(permit, "other");
     };
     void answering.then(onEnd, () => onEnd());
     return answering;
@@ -196,7 +223,7 @@ export class Congestion {
     if (idle !== undefined) this.permits.passOn(idle.permit!);
   }
 
-  /** Transactions that wait for a lock or for their own code must not keep others from a store. */
+  /** Transactions that wait for their own code must not keep others from a store. */
   #releaseIdle(): void {
     const nowMs = this.#ports.clock.nowMs();
     if (nowMs < this.#nextIdleCheckMs) return;

@@ -18,6 +18,8 @@ export class LateRegions {
   readonly #expiredOnce = new Set<number>();
   /** The expired calls of each region since its last reply. */
   readonly #unanswered = new Map<number, { count: number; wasOvertaken: boolean }>();
+  /** The time of a region's last reply, if a later call had overtaken it. */
+  readonly #overtakenMs = new Map<number, number>();
 
   get areSeveral(): boolean {
     return this.#expired.size >= SPREAD_REGIONS;
@@ -30,6 +32,10 @@ export class LateRegions {
   isSlowByItself(regionId: number): boolean {
     const calls = this.#unanswered.get(regionId);
     return calls !== undefined && calls.wasOvertaken && calls.count >= MAX_UNANSWERED;
+  }
+
+  overtakenMs(regionId: number): number {
+    return this.#overtakenMs.get(regionId) ?? 0;
   }
 
   onExpiry(regionId: number): void {
@@ -46,7 +52,9 @@ export class LateRegions {
   }
 
   /** A reply under a limit does not show that the region can do without it. */
-  onReply(regionId: number, isLimited: boolean): void {
+  onReply(regionId: number, isLimited: boolean, overtakenMs: number): void {
+    if (overtakenMs > 0) this.#overtakenMs.set(regionId, overtakenMs);
+    else this.#overtakenMs.delete(regionId);
     if (isLimited) this.#unanswered.delete(regionId);
     else this.forget(regionId);
   }
