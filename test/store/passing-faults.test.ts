@@ -187,7 +187,7 @@ test("a start refuses a wrong read of the log or manifest, and the absence of su
     open(reader, leader.config.storage, cluster.wire).ok;
   assert.ok(opens(leader.disk));
   const framed = leader.disk.list().filter((file) => /^(log|manifest)/.test(file));
-  for (const file of framed) {
+  const assertRefusals = (file: string): void => {
     const affects = (one: string): boolean => one === file;
     assert.not(opens(under(leader, { kind: "absent_file", affects })), file);
     for (let period = 1; period < 20; period++)
@@ -195,8 +195,12 @@ test("a start refuses a wrong read of the log or manifest, and the absence of su
         opens(under(leader, { kind: "wrong_read", affects, period, reads: period - 1 })),
         file,
       );
-  }
+  };
+  framed.forEach(assertRefusals);
   assert.not(opens(under(leader, { kind: "absent_file", affects: (one) => framed.includes(one) })));
+  // The marker file names only the first batch, so only a second read protects the next one.
+  put(cluster, keyOf(0), valueOf(0));
+  assertRefusals(leader.state!.storage.log.segments.at(-1)!.file);
 });
 
 test("an obsolete segment that was absent at its deletion does not prevent a start", () => {
