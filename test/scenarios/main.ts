@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import { Command, Option } from "commander";
 import { NAMED_SCENARIOS } from "../../scenarios/index.ts";
 import { byName, type Scenario } from "../../sim/runs/scenario.ts";
-import { supportedOptions } from "../../sim/runs/supported-options.ts";
+import { MAX_STORES, supportedOptions } from "../../sim/runs/supported-options.ts";
 
 const CLI = fileURLToPath(new URL("../../runtime/cli.js", import.meta.url));
 const USES = ["own", "least", "greatest", "debugger"];
@@ -30,22 +30,28 @@ const { seeds, sizeSeeds, jobs, only } = program.opts<{
 }>();
 const named = program.args.map((name) => byName(NAMED_SCENARIOS, name));
 const counts = { passed: 0, failed: 0 };
+const scenarios = named.length > 0 ? named : NAMED_SCENARIOS;
 
-for (const scenario of named.length > 0 ? named : NAMED_SCENARIOS) check(scenario);
+for (const batch of new Set(scenarios.flatMap(batchesOf)))
+  run([...batch.split(" "), "--jobs", jobs], 0);
+for (const scenario of only.includes("debugger") ? scenarios : [])
+  run(["debug", scenario.name], supportedOptions(scenario).debugger ? 0 : 2, DEBUGGER_INPUT);
 console.log(`${counts.passed} passed, ${counts.failed} failed`);
 process.exitCode = counts.failed === 0 ? 0 : 1;
 
-function check(scenario: Scenario): void {
-  const { name, cluster, variants } = scenario;
-  const { stores, debugger: canDebug } = supportedOptions(scenario);
-  const batch = [name, "--jobs", jobs, "--seeds"];
-  if (only.includes("own")) run([...batch, seeds], 0);
-  const sizes = (stores || []).filter((_, i) => only.includes(i === 0 ? "least" : "greatest"));
-  for (const size of new Set(sizes)) {
+/** Scenarios share the batch `all` where they can, because each process compiles the engine anew. */
+function batchesOf(scenario: Scenario): readonly string[] {
+  const { name, cluster, variants, runsOnlyByName } = scenario;
+  const shared = named.length > 0 || runsOnlyByName === true ? name : "all";
+  const batches = only.includes("own") ? [`${shared} --seeds ${seeds}`] : [];
+  for (const [i, size] of (supportedOptions(scenario).stores || []).entries()) {
+    if (!only.includes(i === 0 ? "least" : "greatest")) continue;
     const isOwn = variants === undefined && cluster.stores.every((count) => count === size);
-    if (!(isOwn && only.includes("own"))) run([...batch, sizeSeeds, "--stores", String(size)], 0);
+    if (isOwn && only.includes("own")) continue;
+    const selected = size === 1 || size === MAX_STORES ? shared : name;
+    batches.push(`${selected} --seeds ${sizeSeeds} --stores ${size}`);
   }
-  if (only.includes("debugger")) run(["debug", name], canDebug ? 0 : 2, DEBUGGER_INPUT);
+  return batches;
 }
 
 function run(args: readonly string[], expected: number, input: string = ""): void {
