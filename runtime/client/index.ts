@@ -81,6 +81,11 @@ export type { ReplicaOptions } from "../../engine/client/routing/reading.ts";
 export interface ConnectOptions {
   /** The keyspace to use in a cluster with API version 2. Every such cluster has `DEFAULT`. */
   readonly keyspace?: string | undefined;
+  /**
+   * Holds back the calls that an overloaded store cannot serve in time, so that the others succeed.
+   * It can also fail a few calls right after a store has stalled. Default: false.
+   */
+  readonly loadShedding?: boolean | undefined;
   /** Receives the client's events, for debugging. */
   readonly log?: ((event: ClientEvent) => void) | undefined;
   /** Counts what the client does. */
@@ -147,6 +152,7 @@ const keyspaceOf = (options: ConnectOptions | undefined): string | undefined =>
 
 const CONNECT_RULES: OptionRules = {
   keyspace: rule(`a name of ${KEYSPACE_NAME_RULE}`, isKeyspaceName, "keyspaceName namespace"),
+  loadShedding: rule("true or false", (value) => typeof value === "boolean"),
   log: rule("a function", (value) => typeof value === "function"),
   metrics: rule("a ClientMetrics", (value) => isObject(value) && "measured" in value),
   tls: rule(
@@ -165,9 +171,10 @@ function connect(
 ): { readonly cluster: Cluster; readonly close: Closer } {
   const ending = new AbortController();
   const cleanUps = new CleanUps();
+  const loadShedding = options?.loadShedding === true;
   const host = simulatedHost();
   if (host !== undefined) {
-    const ports = { ...simulatedPorts(host.ports), closed: ending.signal, cleanUps };
+    const ports = { ...simulatedPorts(host.ports), closed: ending.signal, cleanUps, loadShedding };
     const cluster = new Cluster(ports, host.endpoints, space, keyspaceOf(options) ?? host.keyspace);
     return { cluster, close: closerOf(ending, cleanUps, ports.transport, ports.clock) };
   }
@@ -196,6 +203,7 @@ function connect(
     observer,
     closed: ending.signal,
     cleanUps,
+    loadShedding,
   };
   const cluster = new Cluster(ports, addresses, space, keyspaceOf(options));
   return { cluster, close: closerOf(ending, cleanUps, transport, clock) };

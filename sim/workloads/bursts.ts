@@ -41,10 +41,14 @@ function burstClient(context: ClientContext): Client {
   clientState(world).isTransactional = true;
   const keyOf = (i: number): string => `${tidbPrefix(world)}~burst/${name}/${i}`;
   return asyncClient(world, node, name, (ports, operate) => {
-    const connect = (): Library & { readonly raw: RawClient } => ({
-      ...libraryOf(world, withLookupChecks(world, name, ports)),
-      raw: new RawClient(rawClusterOf(world, withLookupChecks(world, name, ports))),
-    });
+    const shedding = seededDraws(world.decisions, `client/${name}/shedding`);
+    const connect = (): Library & { readonly raw: RawClient } => {
+      const own = { ...ports, loadShedding: below(shedding, 2) === 0 };
+      return {
+        ...libraryOf(world, withLookupChecks(world, name, own)),
+        raw: new RawClient(rawClusterOf(world, withLookupChecks(world, name, own))),
+      };
+    };
     let library = connect();
     const arrivals = seededDraws(world.decisions, `client/${name}/arrivals`);
     return operate(THINK_US, async (random, number) => {

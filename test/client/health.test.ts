@@ -108,7 +108,7 @@ test("calls that cannot succeed hold back neither patient ones nor other regions
   const transport = delaying(mock, (_, request) =>
     "key" in request && request.key === "z" ? Infinity : 0,
   );
-  const raw = new RawClient(mock.connect({ transport }));
+  const raw = new RawClient(mock.connect({ transport, loadShedding: true }));
   await mock.run(raw.batchGet(["a", "y"]));
   const calls = Array.from({ length: 400 }, async (_, i) => {
     await mock.sleep(10 * i);
@@ -137,7 +137,7 @@ test("transactions that wait in their own code hold no others back after a stall
   const transport = delaying(mock, (_, request) =>
     "key" in request && request.key === "z" ? Infinity : 0,
   );
-  const txn = new TxnClient(mock.connect({ transport }));
+  const txn = new TxnClient(mock.connect({ transport, loadShedding: true }));
   const options = { timeoutMs: 300 };
   for (let i = 0; i < 20; i++)
     void mock
@@ -154,7 +154,7 @@ test("transactions that wait in their own code hold no others back after a stall
 test("nested transactions succeed after a stall", async () => {
   const mock = new MockCluster("transactional", 1);
   const transport = delaying(mock, (to) => (to === "s1" && mock.nowMs < 500 ? Infinity : 0));
-  const txn = new TxnClient(mock.connect({ transport }));
+  const txn = new TxnClient(mock.connect({ transport, loadShedding: true }));
   const options = { timeoutMs: 300 };
   const calls = Array.from({ length: 100 }, async (_, i) => {
     await mock.sleep(20 * i);

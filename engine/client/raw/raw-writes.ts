@@ -74,11 +74,12 @@ function writeInTurn(
 
 /** Calls `write` when the congestion window allows it, unless the route has changed by then. */
 function inWindow(
-  { congestion, regions }: Cluster,
+  { congestion, regions, ports }: Cluster,
   backoff: Backoff,
   { route }: Located,
   write: () => Promise<boolean>,
 ): Promise<boolean> {
+  if (ports.loadShedding !== true) return write();
   const send = (hasWaited: boolean): Promise<boolean> =>
     hasWaited && regions.hasMoved(route) ? Promise.resolve(false) : write();
   return congestion.run(backoff, route, KINDS.write, send, (isWritten) =>

@@ -1,6 +1,7 @@
 /**
  * Keeps an overloaded store from working only on calls that have expired. This decides which calls
- * need a permit (`call-permits.ts`), and how long they keep it.
+ * need a permit (`call-permits.ts`), and how long they keep it. Without the option
+ * `loadShedding`, it only counts the calls in flight.
  */
 import type { KeyError } from "../../protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../protocol/services.ts";
@@ -98,15 +99,23 @@ export class Congestion {
   /** By start timestamp. */
   readonly #transactions = new Map<bigint | undefined, RunningTransaction>();
   #nextIdleCheckMs = -Infinity;
+  readonly #shedsLoad: boolean;
+  /** By store id: the calls in flight of a client that takes no permits. */
+  readonly #unlimited = new Map<number, number>();
 
   constructor(ports: Ports, probes: Probes) {
     this.#ports = ports;
     this.permits = new CallPermits(ports, probes);
+    this.#shedsLoad = ports.loadShedding === true;
+  }
+
+  inFlight(storeId: number): number {
+    return this.#unlimited.get(storeId) ?? this.permits.inFlight(storeId);
   }
 
   /** Whether a replica read should go to the leader at once. */
   diverts(target: Target, call: TikvCall, timeoutMs: number): boolean {
-    return this.permits.diverts(target, kindOf(call) ?? KINDS.scan, timeoutMs);
+    return this.#shedsLoad && this.permits.diverts(target, kindOf(call) ?? KINDS.scan, timeoutMs);
   }
 
   /**
@@ -114,6 +123,7 @@ export class Congestion {
    * spend its time on the reads of transactions whose commits then expire.
    */
   beginTransaction(startTs: bigint): void {
+    if (!this.#shedsLoad) return;
     this.#transactions.set(startTs, {
       permit: undefined,
       decided: undefined,
@@ -148,9 +158,10 @@ export class Congestion {
     send: Send<T>,
     endOf: (answer: T) => CallEnd = endOfCall,
   ): Promise<T> {
-    const kind = kindOf(call);
     // An embedded database shares its thread with its callers, so no queue grows between them.
     if (this.#ports.direct !== undefined) return send(false);
+    if (!this.#shedsLoad) return this.#countUnlimited(target.peer.storeId, send(false));
+    const kind = kindOf(call);
     const startTs = this.#transactions.size === 0 ? undefined : startTsOf(call);
     const transaction = this.#transactions.get(startTs);
     if (transaction === undefined)
@@ -167,7 +178,15 @@ export class Congestion {
     return transaction.isAdmitted ? counted(false) : turn!.then(() => counted(true));
   }
 
-  /** Calls `send` in its turn. */
+  #countUnlimited<T>(storeId: number, answering: Promise<T>): Promise<T> {
+    const counts = this.#unlimited;
+    counts.set(storeId, (counts.get(storeId) ?? 0) + 1);
+    const onEnd = (): unknown => counts.set(storeId, counts.get(storeId)! - 1);
+    void answering.then(onEnd, onEnd);
+    return answering;
+  }
+
+  /** Calls `send` in its turn. Only for a client that sheds load. */
   async run<T>(
     backoff: Backoff,
     target: Target,

@@ -211,8 +211,8 @@ export class StoreHealth {
   }
 
   #isBusy(storeId: number): boolean {
-    const { permits } = this.#routing.congestion;
-    return permits.holdsBack(storeId) || permits.inFlight(storeId) >= BUSY_CALLS;
+    const { congestion } = this.#routing;
+    return congestion.permits.holdsBack(storeId) || congestion.inFlight(storeId) >= BUSY_CALLS;
   }
 
   #of(storeId: number): Health {

@@ -25,9 +25,12 @@ function keyOf({ method, request }: TikvCall): string | undefined {
 }
 
 /** The key "locked" cannot be written. */
-function serviceOf(delayMs: (call: TikvCall, nowMs: number) => number = () => 0) {
+function serviceOf(
+  delayMs: (call: TikvCall, nowMs: number) => number = () => 0,
+  loadShedding = true,
+) {
   const mock = new MockCluster("transactional", 1);
-  const { ports } = mock.connect();
+  const { ports } = mock.connect(loadShedding ? { loadShedding } : {});
   const { transport } = ports;
   const tikv: Transport["tikv"] = async (to, call, options) => {
     const ms = ROUND_TRIP_MS + (to === "s1" ? delayMs(call, mock.nowMs) : 0);
@@ -113,6 +116,17 @@ test("the time for which a prewrite is held back does not shorten its lock's lif
   void offer(0, 70, 50, put);
   await mock.run(offer(startMs, 1, 0, () => client.put("held", "v", { signal: new Ending() })));
   assert.ok(sent.heldMs > 300 && sent.lifeMs > 2990, JSON.stringify(sent));
+});
+
+test("by default no call fails after a stall, however the round trips vary", async () => {
+  let draws = 0;
+  const { mock, offer, get } = serviceOf(
+    (_, nowMs) => (nowMs >= 2000 && nowMs < 4000 ? 4000 - nowMs : 0) + ((++draws * 155) % 251),
+    false,
+  );
+  const stalled = offer(0, 400, 10, get);
+  assert.is(await mock.run(offer(4000, 300, 10, get)), 0);
+  assert.ok((await stalled) >= 100);
 });
 
 test.run();

@@ -40,8 +40,11 @@ const near = (kind: string): Conditions => ({
   deadlineBy: "signal",
 });
 
-test("below the capacity no call fails", () =>
-  forSome(5, fc.constantFrom(3, 30, 300, 800), checkBelowCapacity));
+for (const loadShedding of [false, true])
+  test(`below the capacity no call fails, with loadShedding ${loadShedding}`, () =>
+    forSome(5, fc.constantFrom(3, 30, 300, 800), (conditions, concurrency) =>
+      checkBelowCapacity({ ...conditions, loadShedding }, concurrency),
+    ));
 
 for (const kind of ["raw put", "raw batch put", "compare-and-swap"])
   test(`a long round trip does not limit the rate of ${kind}`, () =>
@@ -65,7 +68,10 @@ test("after a failover calls succeed, whatever their deadlines", () => {
   return forSome(
     12,
     fc.record({ server: nameOf(SERVERS), fault: nameOf(FAULTS), perSecond }),
-    checkFailover,
+    async (conditions, failure) => {
+      await checkFailover(conditions, failure);
+      await checkFailover({ ...conditions, loadShedding: true }, failure);
+    },
   );
 });
 

@@ -26,7 +26,9 @@ async function lateFailures(patient: Call, impatient: Call): Promise<number> {
     await mock.sleep(Math.min(ms, options.timeoutMs));
     return ms >= options.timeoutMs ? LOST : transport.tikv(to, call, options);
   };
-  const client = new TxnClient(mock.connect({ transport: { ...transport, tikv } }));
+  const client = new TxnClient(
+    mock.connect({ transport: { ...transport, tikv }, loadShedding: true }),
+  );
   async function every(ms: number, count: number, call: () => Promise<unknown>): Promise<void> {
     const calls: Promise<unknown>[] = [];
     for (; mock.nowMs < END_MS; await mock.sleep(ms))

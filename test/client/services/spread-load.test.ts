@@ -62,7 +62,7 @@ async function withStore(
   };
   const keyIn = (regionId: number): string => rowKey(Math.ceil(((regionId - 1) * ROWS) / regions));
   const clients = Array.from({ length: setting.clients }, (): Clients => {
-    const cluster = mock.connect({ transport: { ...transport, tikv: queued } });
+    const cluster = mock.connect({ transport: { ...transport, tikv: queued }, loadShedding: true });
     return { raw: new RawClient(cluster), txn: new TxnClient(cluster) };
   });
   for (const one of clients) await mock.run(CALLS[kind]!.call(one, keyIn(1), {}));
