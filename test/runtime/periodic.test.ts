@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { every } from "../../runtime/periodic.ts";
 import { suite } from "../harness.ts";
@@ -26,6 +26,8 @@ test("each pause that exceeds the period is followed by one call", async () => {
     const before = calls;
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, pauseMs);
     await sleep(1);
+    // Other timers that are due may run after that one.
+    await setImmediate();
     counts.push(calls - before);
   }
   stop();
