@@ -42,7 +42,7 @@ import { pollSettledLeaders, tickLeases } from "./leases/tick.ts";
 import { checkReplication } from "./leases/replication.ts";
 import { graceOf } from "./leases/grace.ts";
 import { discountStall } from "./leases/stall.ts";
-import { deferElection, noteClients, tickWakeQueue } from "./leases/wake-queue.ts";
+import { deferElection, tickWakeQueue } from "./leases/wake-queue.ts";
 import { adjustBulkRate } from "./load/bulk-rate.ts";
 import { sumFlow } from "./load/flow.ts";
 import { inspectDisk } from "./load/health.ts";
@@ -63,7 +63,6 @@ export function onTick(turn: StoreTurn, skipped: number, isBusy: boolean): void 
   tickDamage(turn);
   tickIdle(turn);
   adjustBulkRate(turn, isBusy);
-  noteClients(turn);
   sumFlow(turn);
   inspectDisk(turn, turn.before.waiters);
   if (turn.load.health.read?.isHung === true) redirectDiskWaiters(turn, turn.before.waiters);

@@ -308,13 +308,26 @@ test("a follower names its leader, unless it has waited in the queue to replace 
   assert.is(hintAt(`${key!}x`), undefined);
 });
 
-test("a round of GC scans a few regions in each tick, and reaches all", () => {
+test("only the records of a batch limit the regions that GC scans in a tick", () => {
   const stores = new Stores();
   stores.placement.safePoints = { transaction: 1n, gc: 1n };
   const scanned: number[] = [];
   stores.count(40_000, heartbeats, () => scanned.push(stores.leader.state!.gc.scanned.size));
-  assert.is(scanned.at(-1), REGIONS);
-  assert.ok(scanned.every((size, tick) => size - (scanned[tick - 1] ?? 0) <= 32));
+  assert.equal([...new Set(scanned)], [0, 64, 128, 192, 256, REGIONS]);
+});
+
+test("beside clients, a round of resolved timestamps visits all leaders in one tick", () => {
+  const stores = new Stores();
+  let mostUnresolved = 0;
+  // The lapse of a store's support makes the next round visit every region.
+  stores.crash(stores.followers[0]);
+  stores.count(6000, heartbeats, () => {
+    stores.get(stores.leader, "a");
+    const { leases, replicas: all } = stores.leader.state!;
+    mostUnresolved = Math.max(mostUnresolved, all.worklists.unresolved.size);
+    assert.is(leases.resolveFrom, 0);
+  });
+  assert.is(mostUnresolved, REGIONS);
 });
 
 test("a minimum resolved ts that many regions hold back is reported seldom, until it rises", () => {

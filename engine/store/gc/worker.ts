@@ -26,8 +26,6 @@ import { assert } from "../../base/assert.ts";
 
 /** A tick takes no further region once those that it has scanned have so many tables. */
 const TABLES_PER_TICK = 512;
-/** On a store with more than `FEW_REGIONS`, a batch also ends after so many scans, or visits. */
-const [FEW_REGIONS, SCANS_PER_BATCH, VISITS_PER_BATCH] = [256, 4, 256];
 
 export function startGcRound(turn: GcTurn): void {
   const { safePoint, keyspaces } = turn.gc;
@@ -42,17 +40,14 @@ export function tickGc(turn: GcTurn): void {
   if (!admitsDeletes(turn) || throttlingOf(turn).type === "slow") return;
   assert(round.safePoint <= turn.gc.safePoint, "the GC safe point never falls");
   if (turn.gc.probes !== undefined) return tickProbes(turn, turn.gc.probes);
-  const batches = batchesOf(turn, round);
-  let left = batches * turn.storeConfig.collection.sweepRecords;
-  let visits = turn.replicas.count() > FEW_REGIONS ? batches * VISITS_PER_BATCH : Infinity;
+  let left = batchRecords(turn, round);
   const reader = new BackgroundReader();
   let tables = 0;
   for (const replica of turn.replicas.after(round.done)) {
-    if (left <= 0 || visits <= 0 || tables >= TABLES_PER_TICK) return;
+    if (left <= 0 || tables >= TABLES_PER_TICK) return;
     const { scanned } = turn.gc;
     left -= scanRegion(turn, round, replica, left, reader);
     if (turn.gc.scanned !== scanned) tables += tableCountOf(turn, replica);
-    visits -= turn.gc.scanned === scanned ? 1 : VISITS_PER_BATCH / SCANS_PER_BATCH;
   }
   if (left > 0) endRound(turn, round);
 }
@@ -60,11 +55,12 @@ export function tickGc(turn: GcTurn): void {
 const tableCountOf = ({ storage }: GcTurn, { region }: Replica): number =>
   tablesIn(storage.tree.version, { start: region.startKey, end: region.endKey }).length;
 
-/** A tick does several on an idle store, on a full disk, and when the next round is overdue. */
-function batchesOf(turn: GcTurn, round: GcRound): number {
+/** Batches are larger on an idle store, on a full disk, and when the next round is overdue. */
+function batchRecords(turn: GcTurn, round: GcRound): number {
+  const { collection, space } = turn.storeConfig;
   const isUrgent = throttlingOf(turn).type === "full" || turn.gc.safePoint > round.safePoint;
   const isIdle = turn.disk.idle.notified && !isBusyWithClients(turn);
-  return isUrgent || isIdle ? turn.storeConfig.space.gcSpeedup : 1;
+  return collection.sweepRecords * (isUrgent || isIdle ? space.gcSpeedup : 1);
 }
 
 /**

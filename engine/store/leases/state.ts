@@ -31,9 +31,6 @@ export interface LeasesState {
   /** The order in which queued replicas get slots, and the position in it. */
   readonly round: readonly RegionId[];
   readonly roundAt: number;
-  /** The last tick that found clients' work, and the size of the memtable then. */
-  readonly clientsAt: number;
-  readonly memtableBytes: number;
   readonly tickedAt: number | undefined;
   /** The write of the length of promises. A start needs one at most. */
   readonly promiseWrite: Ticket | undefined;
@@ -75,8 +72,6 @@ export const initialLeases = (): LeasesState => ({
   slots: idMap.empty(),
   round: [],
   roundAt: 0,
-  clientsAt: Number.NEGATIVE_INFINITY,
-  memtableBytes: 0,
   tickedAt: undefined,
   promiseWrite: undefined,
 });
@@ -98,8 +93,6 @@ export function setLeases(turn: { leases: LeasesState }, change: Partial<LeasesS
     slots: change.slots ?? old.slots,
     round: change.round ?? old.round,
     roundAt: change.roundAt ?? old.roundAt,
-    clientsAt: change.clientsAt ?? old.clientsAt,
-    memtableBytes: change.memtableBytes ?? old.memtableBytes,
     tickedAt: change.tickedAt ?? old.tickedAt,
     promiseWrite: change.promiseWrite ?? old.promiseWrite,
   };

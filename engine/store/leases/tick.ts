@@ -18,7 +18,7 @@ import { tickPromises } from "./promises.ts";
 import { canPoll, expirePolls, pollFollowers } from "./polls.ts";
 import type { LeasesConfig, StoreConfig } from "../types.ts";
 import { type Pass, setLeases } from "./state.ts";
-import { hasClients, isBatchDue, isPaced, wakeInTurn } from "./wake-queue.ts";
+import { isBatchDue, isPaced, wakeInTurn } from "./wake-queue.ts";
 import type { LeasesTurn } from "./turn.ts";
 
 /** Per tick. Waking is slow enough that elections do not delay the keepalives. */
@@ -121,7 +121,7 @@ function resolveChangedLeaders(turn: LeasesTurn): void {
   if (resolveFrom === 0 && ts === checkedTs) return;
   const leased: Replica[] = [];
   const unleased: Replica[] = [];
-  let left = visitsPerTick(turn, hasClients(turn) ? turn.storeConfig.resolveMs : 0);
+  let left = turn.storeConfig.limits.maxVisits;
   const next = idMap.findId(turn.replicas.worklists.unresolved, resolveFrom, (region) => {
     if (left-- === 0 || unleased.length === turn.storeConfig.limits.maxPolls) return true;
     const replica = turn.replicas.get(region);

@@ -24,8 +24,6 @@ import { DEFAULT_MAX_ELECTIONS } from "../defaults.ts";
 
 /** Replicas that leave the queue in a tick that is on time. */
 const STARTS_PER_TICK = 16;
-/** Clients count as present for this long after their last request or write. */
-const CLIENTS_MS = 1000;
 /** A region that does not hibernate gives up its slot after this many election timeouts. */
 const SLOT_TIMEOUTS = 10;
 
@@ -106,18 +104,6 @@ export function tickWakeQueue(turn: LeasesTurn, sinceTickMs: number): void {
   }
   setLeases(turn, { round, roundAt });
 }
-
-/** Call at each tick, before the flow is summed. A store that only follows sees clients' writes. */
-export function noteClients(turn: LeasesTurn): void {
-  const { bytes } = turn.storage.memtable;
-  if (!isPaced(turn)) return;
-  if (turn.load.events !== undefined || (bytes > 0 && bytes !== turn.leases.memtableBytes))
-    setLeases(turn, { clientsAt: turn.now.monotonicMs, memtableBytes: bytes });
-}
-
-/** It is false on a store that is not paced. */
-export const hasClients = ({ now, leases }: Pick<LeasesTurn, "now" | "leases">): boolean =>
-  now.monotonicMs - leases.clientsAt < CLIENTS_MS;
 
 /** True if a region with a request is electing its leader. Other elections would delay it. */
 function isRequestWaiting(turn: LeasesTurn): boolean {
