@@ -5,6 +5,7 @@ import { Ending } from "../../engine/client/calls/signals.ts";
 import type { Ports, Transport } from "../../engine/client/ports.ts";
 import { RawClient } from "../../engine/client/raw/raw-client.ts";
 import { splitBySize } from "../../engine/client/routing/batches.ts";
+import { commandOf } from "../../engine/client/transport/batch-commands.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { splitAt, withTikv } from "../../sim/workloads/calls.ts";
 import { LOST } from "../../sim/workloads/delayed-writes.ts";
@@ -128,9 +129,28 @@ test("a burst takes one round trip, and each put keeps its TTL and column family
   assert.ok(sent.toSorted((a, b) => (a < b ? -1 : 1)).join() === wanted.join());
 });
 
-test("a large item has a batch of its own", () => {
+test("all writes of a large burst travel in the store's stream, in the order of their calls", async () => {
+  const mock = Object.assign(new MockCluster("raw", 1), { roundTripMs: 200 });
+  const { ports } = mock.connect();
+  const streamed: string[] = [];
+  const { transport } = withTikv(ports, (address, call, options) => {
+    if (call.method === "RawPut") streamed.push(call.request.key);
+    if (call.method === "RawBatchPut" && commandOf(call) !== undefined)
+      streamed.push(...call.request.pairs.map(({ key }) => key));
+    return ports.transport.tikv(address, call, options);
+  });
+  const raw = new RawClient(mock.connect({ transport }));
+  await mock.run(raw.get("a"));
+  const keys = Array.from({ length: 5000 }, (_, i) => rowKey(i));
+  await mock.run(Promise.all(keys.map((key) => raw.put(key, new Uint8Array(4000)))));
+  assert.ok(streamed.join() === keys.join());
+});
+
+test("only an item near the smallest limit of an entry has a batch of its own", () => {
   const sizes = [8000, 8 << 20, 8000, 8000, 8000];
   assert.equal(splitBySize(sizes, Number), [[8000], [8 << 20], [8000, 8000, 8000]]);
+  assert.is(splitBySize([8000, (1 << 20) - 4096], Number).length, 2);
+  assert.is(splitBySize([50, 500_000], Number).length, 1);
 });
 
 test.run();

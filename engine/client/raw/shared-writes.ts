@@ -19,8 +19,6 @@ const GATHER_MS_PER_REQUEST = 1 / 8;
 const MAX_KEYS = 512;
 /** Requests of this size travel in the store's stream, and so keep their order. */
 const MAX_BYTES = 60 << 10;
-/** The size once half of the permits for shared requests are taken. */
-const MAX_LARGE_BYTES = 1 << 20;
 
 /** The writes that leave together, in one request for each of their kinds. */
 interface Gathering {
@@ -69,8 +67,7 @@ export class SharedWrites {
 
   #fits(open: Gathering, { route: { region } }: Located, write: WaitingWrite): boolean {
     const { kind, items, bytes } = write;
-    const maxBytes = this.#excess(region.id) < MAX_SINGLE_WRITES / 2 ? MAX_BYTES : MAX_LARGE_BYTES;
-    if (open.keys + items.length > MAX_KEYS || open.bytes + bytes > maxBytes) return false;
+    if (open.keys + items.length > MAX_KEYS || open.bytes + bytes > MAX_BYTES) return false;
     if (open.located.route.region.regionEpoch?.version !== region.regionEpoch?.version)
       return false;
     // A put and a delete of one key are sent in the order of their calls.

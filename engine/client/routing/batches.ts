@@ -10,8 +10,8 @@ import { type Cluster, type Located, REPEATABLE, type ResponseOf } from "./clust
 
 const BATCH_BYTES = 16 * 1024;
 const BATCH_ITEMS = 512;
-/** Such an item goes alone, because with others it might exceed the limit of a Raft entry. */
-const LARGE_ITEM_BYTES = 64 << 10;
+/** Such an item goes alone: with others it might exceed a Raft entry's limit, 1 MiB or more. */
+const LARGE_ITEM_BYTES = 768 << 10;
 
 /** What lies in one region. */
 export interface Batch<T> {
