@@ -78,9 +78,9 @@ overrideHost(() => {
   };
   const others = (): Ports[] =>
     here.processes
-      .filter((one) => lifeOf(one)?.hasCrashed !== true)
-      .map((one) => (one as ConnectedProcess)[CONNECTION].ports)
-      .filter((theirs) => theirs !== ports);
+      .map((one) => (one as ConnectedProcess)[CONNECTION])
+      .filter((theirs) => theirs.ports !== ports && !theirs.hasCrashed())
+      .map((theirs) => theirs.ports);
   const supervisor = (here.processes[0] as ConnectedProcess | undefined)?.[CONNECTION].ports;
   const [keyspace] = keyspaces;
   return {

@@ -150,8 +150,13 @@ export class Guard implements Watch {
     };
   }
 
-  #run<P extends SimulatedProcess, R>(process: P, body: (process: P) => R): R {
+  /** Call at each start of a process. The first one must never crash. */
+  add(process: SimulatedProcess): void {
     this.#processes.push(process);
+  }
+
+  #run<P extends SimulatedProcess, R>(process: P, body: (process: P) => R): R {
+    this.add(process);
     const untrap = guards.has(this) ? trapNewFetch(asked) : undefined;
     if (untrap !== undefined) undo.push(untrap);
     const sleep = (ms: number): Promise<void> => {

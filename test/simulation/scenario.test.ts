@@ -1,6 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
+import { type ClientError, connectTxn } from "../../runtime/client/index.ts";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { DEFAULT_OPTIONS, type Options } from "../../sim/build.ts";
 import { type RunResult, runSeed } from "../../sim/run.ts";
@@ -169,6 +170,29 @@ test("operations call the scenario's plugins", async () => {
     },
   });
   assert.equal([...answers], ["hello"]);
+});
+
+test("close ends the watches of all clients that share a connection, and wakes no crashed one", async () => {
+  const ends: string[] = [];
+  let watches = 0;
+  const { violation } = await run({
+    faults: [{ type: "crash", target: "client 1", at: "1s", for: "100ms" }],
+    state: () => connectTxn("127.0.0.1:1"),
+    workload: {
+      clients: 2,
+      interval: "10ms",
+      operations: {
+        async watch({ state: { client, close }, sleep }) {
+          if (++watches > 3) return;
+          if (watches === 3) void sleep(200).then(close);
+          const event = client.watch({ prefix: "k" }).next();
+          await event.catch((error: ClientError) => ends.push(error.reason));
+        },
+      },
+    },
+  });
+  assert.is(violation, undefined);
+  assert.equal(ends, ["cancelled", "cancelled"]);
 });
 
 test.run();

@@ -47,6 +47,7 @@ export interface Program {
 /** The host's detection of real clocks, timers, randomness and I/O in the user's code. */
 export interface DeterminismGuard extends Watch {
   readonly caught: Error | undefined;
+  add(process: SimulatedProcess): void;
   within<R>(process: SimulatedProcess, body: () => R): R;
   end(): void;
 }
@@ -89,6 +90,7 @@ export class ProgramDriver implements WorkloadDriver {
     const guest: Guest = { clock: clockOf(0, 0, 0), restarts: false, crash: undefined };
     const checker = processOf(world, { name: CHECKER, place: 0 }, 1, guest);
     this.#run = { world, checker };
+    this.#guard.add(checker);
     const { profile } = world.network;
     world.network.profile = CALM;
     await converge(world, RECOVERY_MS, "the cluster was started");
@@ -168,6 +170,7 @@ export class ProgramDriver implements WorkloadDriver {
     const clock = world.clients[place]?.guest?.clock ?? clockOf(0, 0, 0);
     const guest: Guest = { clock, restarts: true, crash: undefined };
     const process = processOf(world, { name, place }, incarnation, guest);
+    this.#guard.add(process);
     guest.crash = (downUs) => {
       guest.crash = undefined;
       world.pausedClients.set(world.clients[place] as Client, Infinity);

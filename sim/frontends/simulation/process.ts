@@ -66,6 +66,7 @@ export interface Connection {
   readonly keyspaces: readonly string[];
   /** Whether a fault may still crash the process. */
   readonly canCrash: () => boolean;
+  readonly hasCrashed: () => boolean;
   /** See `Interceptor.beforeFetch`. */
   readonly beforeFetch: () => Promise<void> | undefined;
 }
@@ -115,6 +116,7 @@ export function processOf(
       endpoints,
       keyspaces: world.members[0]?.config.keyspaces ?? [],
       canCrash: () => guest.crash !== undefined && reachedIn(world).countsCalls,
+      hasCrashed: () => isGone(world, client),
       beforeFetch: () => interceptor?.beforeFetch(),
     },
     name,
