@@ -5,6 +5,7 @@ import * as assert from "uvu/assert";
 import * as v from "valibot";
 import { z } from "zod";
 import { codecs, type StandardSchema, subspace } from "../../runtime/client/index.ts";
+import { UndecidedFields } from "../../runtime/client/typed/undecided-fields.ts";
 import { suite } from "../harness.ts";
 import { anyMigration } from "../releases/migrations.ts";
 import { clientOf, warningsOf } from "./schema-support.ts";
@@ -229,6 +230,18 @@ test("a field is converted within a map, and in place of a fallback value", asyn
     z.object({ tag: z.array(text).catch([]) }),
   ] as const;
   deepStrictEqual(await migrate([v1, v1], gold, after), [{ tag: ["gold"] }, 0]);
+});
+
+test("beyond 100,000 undecided fields none is lost, and other paths are still removed", () => {
+  const fields = new UndecidedFields();
+  const read = (i: number): void => fields.add(Buffer.from(`${i}`), { tag: i }, ["tag"]);
+  const kept = (i: number): unknown =>
+    fields.restore(Buffer.from(`${i}`), { tag: "changed", password: "x" }, {});
+  for (let i = 0; i < 100_000; i++) read(i);
+  assert.equal([0, 99_999, 100_000].map(kept), [{ tag: "changed" }, { tag: "changed" }, {}]);
+  read(100_000);
+  read(0);
+  assert.equal([0, 100_000].map(kept), [{ tag: "changed" }, { tag: "changed" }]);
 });
 
 test.run();
