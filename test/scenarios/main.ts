@@ -39,7 +39,7 @@ for (const scenario of only.includes("debugger") ? scenarios : [])
 console.log(`${counts.passed} passed, ${counts.failed} failed`);
 process.exitCode = counts.failed === 0 ? 0 : 1;
 
-/** Scenarios share the batch `all` where they can, because each process compiles the engine anew. */
+/** Scenarios share the batch `all` if they can, because each process compiles the engine anew. */
 function batchesOf(scenario: Scenario): readonly string[] {
   const { name, cluster, variants, runsOnlyByName } = scenario;
   const shared = named.length > 0 || runsOnlyByName === true ? name : "all";
