@@ -79,6 +79,17 @@ test("erased disks excuse missing copies only if a fault has erased them", async
   assert.match(violation(world), /a quorum of the 3 voters of region \d+ cannot rebuild it/);
 });
 
+test("only a store that is restored from a copy may lack the source of a merge", async () => {
+  for (const count of [3, 2]) {
+    const world = await running();
+    for (const { disk } of world.stores.slice(0, count)) disk.restore(disk.clone());
+    for (const { region, index, dependencies } of historiesOf(world).groups.values())
+      if (region) dependencies.push({ index: index + 1, source: 999, preparedAt: 1 });
+    await runUntil(world, world.timeUs + 500_000);
+    assert.match(violation(world), count === 3 ? /^none$/ : /store 3 .* data of region 999/);
+  }
+});
+
 test("a harmed file excuses a later quarantine only in the range that it has damaged", async () => {
   const world = await running(THREE, false);
   const store = world.stores[0]!;

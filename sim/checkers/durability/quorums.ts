@@ -1,7 +1,7 @@
 /**
  * Every quorum of a group's voters has a disk that can rebuild all acknowledged writes. This is
  * checked whenever an entry is first applied, and after each disk operation that takes something
- * away. Only a disk that a fault has erased or damaged counts for more than it holds.
+ * away. Only a disk that a fault has erased, damaged or restored counts for more than it holds.
  */
 import { PeerId } from "../../../engine/base/ids.ts";
 import { memberOf } from "../../../engine/placement/catalog/peers.ts";
@@ -39,11 +39,18 @@ interface Disks {
   readonly present: Map<Machine, SyncedFiles>;
   /** What erased disks held at last. */
   lost: SyncedFiles[];
+  /** The disks that a fault has restored from an older copy. */
+  readonly restored: Set<SyncedFiles>;
   /** The groups with a quorum whose only copy a fault has destroyed. */
   readonly excused: Set<number>;
 }
 
-const disksOf: PerRun<Disks> = perRun(() => ({ present: new Map(), lost: [], excused: new Set() }));
+const disksOf: PerRun<Disks> = perRun(() => ({
+  present: new Map(),
+  lost: [],
+  restored: new Set(),
+  excused: new Set(),
+}));
 
 /** Whether the group has yet to make up for a copy that a fault has destroyed. */
 export const lacksCopyByFault = (world: World, group: number): boolean =>
@@ -98,6 +105,7 @@ function watchDisk(world: World, machine: Machine): void {
     replaced() {
       disks.lost.push(files);
       disks.present.set(machine, (files = new SyncedFiles(machine, world.wire)));
+      if (files.owner !== 0) disks.restored.add(files);
     },
   };
 }
@@ -136,7 +144,7 @@ function checkResponse(
 }
 
 function checkQuorums(world: World, acknowledged: Acknowledged): void {
-  const { group, index, region, configuration, event } = acknowledged;
+  const { group, index, region, configuration } = acknowledged;
   const { ended, splits } = historiesOf(world);
   const { present, lost, excused } = disksOf(world);
   excused.delete(group);
@@ -153,10 +161,8 @@ function checkQuorums(world: World, acknowledged: Acknowledged): void {
   };
   if (isInEveryQuorum(configuration, hasCopy)) return passed(world, DURABLE_COPIES);
   const disks = [...present.values(), ...lost];
-  const lackOf = (files: SyncedFiles): string | undefined => {
-    const isDamaged = region !== undefined && wasDamagedSince(world, files.owner, region, event);
-    return lackOfCopy(world, files, group, acknowledged, isDamaged);
-  };
+  const lackOf = (files: SyncedFiles): string | undefined =>
+    lackOfCopy(world, files, group, acknowledged, mayLackData(world, files, acknowledged));
   const hadCopy = (voter: PeerId): boolean =>
     disks.some((files) => isOf(voter, files) && lackOf(files) === undefined);
   if (isInEveryQuorum(configuration, hadCopy)) {
@@ -178,11 +184,11 @@ function checkQuorums(world: World, acknowledged: Acknowledged): void {
  * such a voter must have one even if the others would suffice.
  */
 function checkCopy(world: World, files: SyncedFiles, acknowledged: Acknowledged): boolean {
-  const { group, region, index, term, event } = acknowledged;
+  const { group, region, index, term } = acknowledged;
   const lack = lackOfCopy(world, files, group, acknowledged);
   if (lack === undefined) return true;
   const isLogged = termIn(files.logs.get(group), index) === term;
-  if (isLogged && region !== undefined && !wasDamagedSince(world, files.owner, region, event))
+  if (isLogged && region !== undefined && !mayLackData(world, files, acknowledged))
     verify(
       { world, machine: files.machine },
       DURABLE_COPIES,
@@ -191,6 +197,13 @@ function checkCopy(world: World, files: SyncedFiles, acknowledged: Acknowledged)
     );
   return false;
 }
+
+/**
+ * A restored disk can log a merge again, but not get its source back. PD soon refuses the store.
+ */
+const mayLackData = (world: World, files: SyncedFiles, { region, event }: Acknowledged): boolean =>
+  region !== undefined &&
+  (disksOf(world).restored.has(files) || wasDamagedSince(world, files.owner, region, event));
 
 /** Whether every quorum has a voter that `matches`. It does not use the engine's arithmetic. */
 export function isInEveryQuorum(
