@@ -169,6 +169,11 @@ export const ERRORS: readonly InjectedError[] = [
     backoff: "not_ready",
   }),
   regionError("a disk that stays full", () => errors.diskFull(1, ""), final(STORE, "timeout")),
+  regionError(
+    "a region that stays missing",
+    ({ id }) => errors.regionNotFound(id),
+    final(/^KvScanLock$/, "timeout"),
+  ),
   regionError("FlashbackInProgress", errors.flashbackInProgress, final(STORE, "refused")),
   regionError(
     "RaftEntryTooLarge",
