@@ -69,7 +69,7 @@ export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: stri
   ["G05", ["store/bulk", "GC reads no table without garbage"]],
   ["G06", ["storage/tree/merge", "an extraction has the values of its range"]],
   ["G07", ["store/bulk-rate", "beside clients a snapshot has the full rate"]],
-  ["lagging-successor", ["raft/membership", "the voter that has entries in flight"]],
+  ["lagging-successor", ["raft/successor", "the voter that has entries in flight"]],
   ["only-voter", ["raft/lease", "the only voter keeps its quiet period"]],
   ["unprobed-copy", ["raft/lost-data", "finds a member that got its data elsewhere"]],
   ["G08", ["sim/slow-work", "repeat no piece"]],

@@ -187,20 +187,6 @@ test("thesis 4.2.2: a leader that has removed itself lets another campaign at on
   is(leader.sent("timeout_now").length, 1);
 });
 
-test("a removed leader names the voter that has entries in flight", () => {
-  const leader = settledLeader();
-  leader.input(change(remove(1)));
-  leader.finish();
-  leader.receive(2, accepted(1, 2));
-  leader.input({ type: "unreachable", peer: id(2) });
-  for (const text of ["a", "b"]) leader.propose(text);
-  leader.receive(3, accepted(1, 2));
-  equal(
-    leader.sent("timeout_now").map(({ to }) => to),
-    [3],
-  );
-});
-
 test("thesis 4.2.2, Figure 4.6: a server that only an uncommitted entry removes still starts elections", () => {
   // Voter 2 has removed itself, and voter 1 has not heard of it: only 2 can be elected.
   const group = new Cluster({ voters: 2 });
