@@ -1,4 +1,5 @@
 /** Situations of a correct engine that a workload or a checker must accept. */
+import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import { Backoff } from "../../engine/client/calls/backoff.ts";
@@ -11,6 +12,7 @@ import {
   Mutation,
   RawBatchPutRequest,
 } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { PART_SCENARIOS } from "../../scenarios/parts.ts";
 import { seededDraws } from "../../sim/base/decisions/decisions.ts";
 import { matches } from "../../sim/checkers/protocol/match.ts";
 import { checkRecords } from "../../sim/checkers/record-audit.ts";
@@ -18,6 +20,8 @@ import { excessSpace, LOOSE } from "../../sim/checkers/space.ts";
 import { endpointsOf } from "../../sim/kernel/endpoints.ts";
 import { awaitSpaceBound } from "../../sim/liveness/leaks.ts";
 import { withoutGarbage } from "../../sim/parts/storage/model.ts";
+import { runSeed } from "../../sim/run.ts";
+import { byName } from "../../sim/runs/scenario.ts";
 import { Volume } from "../../sim/workloads/backup/directory.ts";
 import { markOf, simulatedRun } from "../../sim/workloads/backup/host.ts";
 import { takeLog } from "../../sim/workloads/backup/keyspace-client.ts";
@@ -173,6 +177,11 @@ test("the specification's callers take shared locks only from feature level 2 on
     await simulated.run((txn, { clock }) => txn.get("k").then(() => clock.sleep(3000, undefined)));
     assert.is(acceptsSharedLocks(simulated.world), maxLevel === 2);
   }
+});
+
+test("a story of GC may follow one whose closed client has left a live lock", async () => {
+  const result = await runSeed(byName(PART_SCENARIOS, "client-errors"), "3002", drain);
+  assert.is(result.violation?.text, undefined);
 });
 
 test.run();

@@ -24,6 +24,9 @@ import {
 import { ERRORS } from "./errors.ts";
 import { tellErrors } from "./injection.ts";
 
+/** Longer than any lock lives without a heartbeat. */
+const LOCKS_EXPIRE_MS = 21_000;
+
 const text = (value: Uint8Array | undefined): string => (value ? keyFromBytes(value) : "none");
 
 function transaction(
@@ -156,6 +159,8 @@ const OPERATIONS: readonly OperationFactory[] = [
   ),
   operation("transactional", "GC", true, INITIAL_CONTENTS, async (c) => {
     const { story, ports, signal } = c.caller;
+    // An earlier story may have left live locks, which would rightly hold the safe point back.
+    if (story.faults === 1) await story.sleep(LOCKS_EXPIRE_MS);
     await leaveLocks(c, c.variant.locks ?? "undecided");
     const round = await collect(
       libraryOf(story.world, ports).cluster,
