@@ -53,7 +53,7 @@ test("a refused write fails alone, and the writes of one key keep their order", 
         const long = "a".repeat(9000);
         const writes = [
           raw.put("a1", "v"),
-          raw.put(long, "v"),
+          raw.put("a4", "v", { ttlSeconds: 5 }),
           raw.batchPut([
             ["a2", "v"],
             ["a3", "v"],
@@ -61,6 +61,7 @@ test("a refused write fails alone, and the writes of one key keep their order", 
         ];
         assert.equal(await Promise.all(writes.map(reasonOf)), ["none", "refused", "none"]);
         await Promise.all([
+          reasonOf(raw.put(long, "v")).then((reason) => assert.is(reason, "refused")),
           raw.put("a1", "x"),
           raw.delete("a1"),
           raw.put("a1", "y"),

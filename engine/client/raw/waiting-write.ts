@@ -11,6 +11,12 @@ import { Ending } from "../calls/signals.ts";
 import type { KeysCall } from "./write-calls.ts";
 import type { Fencing } from "./write-fence.ts";
 
+/**
+ * A store refuses a longer key by default. The other writes of its request would then be repeated
+ * after later ones.
+ */
+const LONG_KEY_BYTES = 8 << 10;
+
 export interface Item {
   readonly write: WaitingWrite;
   readonly key: Key;
@@ -39,8 +45,9 @@ export class WaitingWrite {
     this.#cf = request.cf;
     if (method === "RawPut") this.#ttl = request.ttl;
     else if (method === "RawBatchPut") this.#ttl = request.ttls[0] ?? 0n;
-    this.kind = (this.#ttl === undefined ? "delete " : "put ") + request.cf;
     this.items = pairsOf(call).map(({ key, value = EMPTY_BYTES }) => ({ write: this, key, value }));
+    const hasLongKey = this.items.some(({ key }) => key.length > LONG_KEY_BYTES);
+    this.kind = `${this.#ttl === undefined ? "delete" : "put"} ${request.cf} ${hasLongKey}`;
     this.bytes = this.items.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
     this.#unwritten = this.items.length;
   }
