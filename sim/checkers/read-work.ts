@@ -1,5 +1,8 @@
 /** No step of a store reads much more than its budget, or waits for a slow disk. */
+import * as idMap from "../../engine/base/id-map.ts";
+import { regionId } from "../../engine/region/replica.ts";
 import { MAX_HELD_BYTES } from "../../engine/storage/table/read-memory.ts";
+import { damagedReplicas } from "../cluster/injected-damage.ts";
 import type { World } from "../kernel/world.ts";
 import { passed, skipped, violated } from "./verdict.ts";
 import { type PerRun, perRun, on } from "../kernel/run-state.ts";
@@ -36,7 +39,8 @@ function checkReadWork(world: World, { machine, readWork: work }: StoreTransitio
   violated(world, "work per step", text, { nodes: [name] });
 }
 
-function checkBlockingReads(world: World, { machine, before, effects }: StoreTransition): void {
+function checkBlockingReads(world: World, step: StoreTransition): void {
+  const { machine, before, effects } = step;
   const { name, state, timedReads } = machine;
   if (timedReads === undefined) return;
   const [file] = timedReads.needless.splice(0);
@@ -47,6 +51,8 @@ function checkBlockingReads(world: World, { machine, before, effects }: StoreTra
   // Recovery blocks: an operator's plan, and the swaps that a start could not replay.
   if (before.recovery?.type === "executing" || before.deferredSwaps.length > 0)
     return skipped(world, "blocking reads", "the store is recovering");
+  if (appliesPastDamage(world, step))
+    return skipped(world, "blocking reads", "a replica that a fault has damaged applies a split");
   // A snapshot that found no room on the disk builds its tables while it sends them.
   const builds = state?.storage.tree.extractions.some(({ job }) => job?.unwritten !== undefined);
   if (
@@ -57,3 +63,11 @@ function checkBlockingReads(world: World, { machine, before, effects }: StoreTra
   const text = `${name} waits for a read of ${file} in a step, although its disk is slow`;
   violated(world, "blocking reads", text, { nodes: [name] });
 }
+
+/** Before a split, a quarantined replica applies its entries as a start does. */
+const appliesPastDamage = (world: World, { machine, before, after }: StoreTransition): boolean =>
+  damagedReplicas(world).some(({ store }) => store === machine.id) &&
+  idMap.values(before.replicas.byId).some((replica) => {
+    const now = idMap.get(after.replicas.byId, regionId(replica));
+    return replica.damaged !== undefined && now !== undefined && now.applied > replica.applied;
+  });

@@ -1,6 +1,7 @@
 /** Each test shows a check what it excuses, and the nearest behaviour that it must reject. */
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
+import * as idMap from "../../engine/base/id-map.ts";
 import { LogIndex, Term } from "../../engine/base/ids.ts";
 import { append, emptyLog } from "../../engine/raft/log.ts";
 import { encodeEntry } from "../../engine/region/command.ts";
@@ -11,6 +12,7 @@ import { checkInputIsHandled } from "../../sim/checkers/resources/ignored-input.
 import { inventoryOf } from "../../sim/checkers/resources/inventory.ts";
 import { checkLogRetention } from "../../sim/checkers/resources/sizes.ts";
 import { noteDetached, replacedRangesOf, survivingKeysOf } from "../../sim/checkers/survivors.ts";
+import { damagedReplicas } from "../../sim/cluster/injected-damage.ts";
 import { faultyReader, type ReadFault } from "../../sim/disk/read-fault.ts";
 import { STORE_STEPPED } from "../../sim/kernel/events.ts";
 import { refuseToStart } from "../../sim/kernel/machines/process.ts";
@@ -73,7 +75,7 @@ test("a flush keeps the log of a quarantined replica, and of no other", () => {
   assert.match(flush(undefined, 89), "keeps its log from 89");
 });
 
-test("a read may block only while a recovery plan is executed or a swap is deferred", () => {
+test("a read may block while a recovery plan is executed or a swap is deferred", () => {
   const blockingRead = (state: object): string =>
     verdict((world) => {
       watchReadWork(world);
@@ -85,6 +87,29 @@ test("a read may block only while a recovery plan is executed or a swap is defer
   assert.is(blockingRead({ deferredSwaps: [{}] }), "none");
   assert.match(blockingRead({ recovery: { type: "syncing" } }), "waits for a read of a table");
   assert.match(blockingRead({}), "waits for a read of a table");
+});
+
+test("a quarantined replica may block only after a fault, in a step that applies its entries", () => {
+  const blockingRead = (faultyStore: number, damaged: object | undefined, entries: number) =>
+    verdict((world) => {
+      watchReadWork(world);
+      damagedReplicas(world).push({ store: faultyStore } as never);
+      const machine = { ...MACHINE, id: 1, timedReads: { needless: ["a table"] } };
+      const [before, after] = [5, 5 + entries].map((applied) => ({
+        deferredSwaps: [],
+        replicas: {
+          byId: idMap.set(idMap.empty<object>(), 3, { region: { id: 3 }, damaged, applied }),
+        },
+      }));
+      emit(world, STORE_STEPPED, { machine, before, after, effects: [], readWork: 0 } as never);
+    });
+  assert.is(blockingRead(1, {}, 1), "none");
+  for (const text of [
+    blockingRead(2, {}, 1),
+    blockingRead(1, undefined, 1),
+    blockingRead(1, {}, 0),
+  ])
+    assert.match(text, "waits for a read of a table");
 });
 
 test("an orphan file is excused only if a fault has left that file out of a listing", async () => {
@@ -150,22 +175,28 @@ test("after a close only a backup or a restore may read, and only without keys",
   assert.not(maySend("restore", "RawBatchDelete"));
 });
 
+const tables = { region: 1, term: 2, id: 7 };
+
+function entriesWithIngestion({ wire }: World) {
+  const { id, term } = tables;
+  const ingest = encodeEntry(
+    { type: "ingest", version: 1, id, start: Key("a"), end: Key("b") },
+    wire,
+  );
+  return [new Uint8Array(), ingest, new Uint8Array()].map((data, at) => ({
+    type: "normal",
+    index: at + 1,
+    term,
+    data,
+  }));
+}
+
 test("a follower appends all entries before the first one whose tables it has not staged", () => {
-  const tables = { region: 1, term: 2, id: 7 };
   /** The follower receives three entries, of which the second ingests `tables`. */
   const appending = (count: number, ...staged: object[]): string =>
     verdict((world) => {
-      const ingest = encodeEntry(
-        { type: "ingest", version: 1, id: tables.id, start: Key("a"), end: Key("b") },
-        world.wire,
-      );
       const { region, term } = tables;
-      const entries = [new Uint8Array(), ingest, new Uint8Array()].map((data, at) => ({
-        type: "normal",
-        index: at + 1,
-        term,
-        data,
-      }));
+      const entries = entriesWithIngestion(world);
       const message = { type: "append_request", term, previousIndex: 0, previousTerm: 0, entries };
       const inputs = [
         { type: "received", message: { type: "raft", region, from: 1, to: 2, message } },
@@ -182,6 +213,27 @@ test("a follower appends all entries before the first one whose tables it has no
   assert.is(appending(3, tables), "none");
   for (const text of [appending(0), appending(1, tables), appending(2, tables)])
     assert.match(text, "does not append matching entries");
+});
+
+test("a leader whose log suffices waits for a snapshot only for tables that it has ingested", () => {
+  /** The second of three entries is an ingestion. The follower acknowledges entry `index`. */
+  const waiting = (index: number, pendingSnapshot: number, ...staged: object[]): string =>
+    verdict((world) => {
+      const [region, term] = [1, 2];
+      const message = { type: "append_response", term, index, rejected: false };
+      const inputs = [
+        { type: "received", message: { type: "raft", region, from: 2, to: 1, message } },
+      ];
+      const storage = { tree: { staged, staging: staged, layers: [] } };
+      const step = { world, machine: MACHINE, inputs, before: { storage } };
+      const log = append(emptyLog(LogIndex(0), Term(0)), entriesWithIngestion(world) as never);
+      const peers = [{ peer: 2, state: "snapshot", matched: index, pendingSnapshot }];
+      const leader = { role: "leader", term, commit: 3, config: { id: 1 }, log, peers };
+      checkInputIsHandled({ step, region, before: leader, after: leader } as never);
+    });
+  assert.is(waiting(1, 2), "none");
+  for (const text of [waiting(2, 2), waiting(2, 3), waiting(1, 2, tables)])
+    assert.match(text, "still waits for a snapshot");
 });
 
 test.run();

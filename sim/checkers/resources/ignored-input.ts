@@ -1,6 +1,6 @@
 /** A Raft peer acts on a valid message of its term. A timeout would hide it if it did not. */
 import type { RegionId } from "../../../engine/base/ids.ts";
-import { termAt } from "../../../engine/raft/log.ts";
+import { entryAt, termAt } from "../../../engine/raft/log.ts";
 import type { Progress } from "../../../engine/raft/progress.ts";
 import type { Entry, RaftMessage } from "../../../engine/raft/types.ts";
 import { ingestionIn } from "../../../engine/region/ingest.ts";
@@ -140,11 +140,12 @@ function leaderProblem(peer: PeerStep, from: number, message: RaftMessage): Prob
 }
 
 function responseProblem(
-  { step, before, after }: PeerStep,
+  peer: PeerStep,
   old: Progress,
   progress: Progress,
   { index, rejected, hintIndex }: Message<"append_response">,
 ): Problem {
+  const { step, before, after } = peer;
   if (rejected) {
     const isCurrent =
       index > old.matched &&
@@ -154,7 +155,8 @@ function responseProblem(
     const limit = Math.max(old.matched + 1, Math.min(index, hintIndex + 1));
     return progress.next > limit && !after.dataLost ? "does not lower its next index" : undefined;
   }
-  if (progress.state === "snapshot" && index >= after.log.base) return "still waits for a snapshot";
+  if (progress.state === "snapshot" && !needsSnapshot(peer, progress, index))
+    return "still waits for a snapshot";
   const isReady = after.transfer?.to === old.peer && index === before.log.last;
   return isReady && !sends(step, old.peer, "timeout_now")
     ? "does not complete its transfer"
@@ -187,6 +189,16 @@ const sends = ({ effects }: Step, to: number, type: RaftMessage["type"]): boolea
       effect.message.to === to &&
       effect.message.message.type === type,
   );
+
+/** A log that ends at `index` lacks a truncated entry, or an ingestion whose tables are gone. */
+function needsSnapshot(
+  { step, region, after: { log, commit } }: PeerStep,
+  { pendingSnapshot: needed }: Progress,
+  index: number,
+): boolean {
+  if (index < log.base) return true;
+  return index < needed && needed <= commit && lacksTables(step, region, entryAt(log, needed));
+}
 
 /** A follower appends an ingest entry only when it has staged the tables. */
 function lacksTables({ world, before }: Step, region: number, entry: Entry): boolean {
