@@ -38,6 +38,8 @@ export function takeOutOfService(turn: Turn, replica: Replica, damage: Finding):
   const reason = "the replica is quarantined because its data is corrupt";
   abandon(turn, replica, reason, regionNotFound(regionId(replica)));
   const cause = "table" in damage ? damage : damage.cause;
+  // Until the next flush, a replay finds the cause again. An earlier record would also quarantine
+  // the regions of an unflushed split.
   if (cause === undefined) turn.tree.quarantine(replica.region);
   const damaged: Damaged = {
     cause,

@@ -126,7 +126,7 @@ export interface TreePort {
   ingest(tables: readonly TableMeta[], applyState: ApplyState, staged?: StagedTables): void;
   /** The durable tables that wait for this ingestion. */
   staged(ingestion: IngestionId): StagedTables | undefined;
-  /** Remembers durably that this region's data may be incomplete, until a snapshot replaces it. */
+  /** The next flush records that the region's data may be incomplete, until it has a snapshot. */
   quarantine(region: Region): void;
   /** Tables that were made for followers are not needed any more. */
   release(ticket: Ticket): void;

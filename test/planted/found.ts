@@ -186,6 +186,11 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
     find: "for (const { peer, matched, next } of peers)",
     replace: "for (const { peer, matched, matched: next } of peers)",
   }),
+  found("early-quarantine", "a quarantine is recorded before an earlier split", "rare-states", {
+    file: "engine/store/disk/io.ts",
+    find: '"quarantine_with_flush"',
+    replace: '"quarantine"',
+  }),
   found("probed-commit", "a poll is not recorded for a peer that is probed", "raft-groups", {
     file: "engine/raft/quiescence.ts",
     find: "({ commitSent }) => commitSent >= state.commit",

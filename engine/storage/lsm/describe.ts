@@ -29,6 +29,7 @@ export function describeTreeInput(input: TreeInput): string {
       return `job_failed ticket=${input.ticket} ${reason} ${file}`;
     }
     case "quarantine":
+    case "quarantine_with_flush":
     case "end_quarantine":
       return `${input.type} region=${input.region}`;
     case "unreadable":

@@ -1,6 +1,7 @@
 /**
  * Applies the owner's inputs to the LSM state. `work.ts` then starts the work that they make due.
  */
+import { withoutQuarantine, withQuarantine, withQuarantineAtFlush } from "./quarantine.ts";
 import { assert, unreachable } from "../../base/assert.ts";
 import type { RegionId, Ticket } from "../../base/ids.ts";
 import type { FileName } from "../disk.ts";
@@ -54,8 +55,11 @@ export function enterTreeInput(
     case "job_failed":
       return withTree(state, onJobFailed(tree, input.ticket, input.failure, effects));
     case "quarantine":
+      return withTree(state, withQuarantine(tree, input.region));
+    case "quarantine_with_flush":
+      return withTree(state, withQuarantineAtFlush(tree, input.region));
     case "end_quarantine":
-      return withTree(state, withQuarantine(tree, input.region, input.type === "quarantine"));
+      return withTree(state, withoutQuarantine(tree, input.region));
     case "unreadable":
       return withTree(state, { ...tree, toVerify: input.tables });
     case "readable": {
@@ -102,12 +106,14 @@ function freeze(
   }
   const sequence = sequenceOfNow(log);
   const layer = { type: "memtable", memtable, applyStates, removed, deferred, sequence } as const;
+  // A destroyed replica needs no quarantine.
+  const exists = (region: RegionId): boolean => !isDestroyedIn(layer, region);
   return withTree(withMemtable(state, emptyMemtable()), {
     ...tree,
-    layers: [layer, ...tree.layers],
+    layers: [{ ...layer, quarantined: tree.toQuarantineWithFlush.filter(exists) }, ...tree.layers],
     boundaries,
-    // A destroyed replica needs no quarantine.
-    toQuarantine: new Set([...tree.toQuarantine].filter((region) => !isDestroyedIn(layer, region))),
+    toQuarantine: new Set([...tree.toQuarantine].filter(exists)),
+    toQuarantineWithFlush: [],
     stalled: false,
     settled: false,
     isStoreIdle: false,
@@ -142,14 +148,6 @@ function ingest(
   if (staged === undefined) toQuarantine.delete(applyState.region);
   const layers = [layer, ...tree.layers];
   return withTree(state, { ...tree, layers, expected, toQuarantine, isStoreIdle: false });
-}
-
-function withQuarantine(tree: TreeState, region: RegionId, isQuarantined: boolean): TreeState {
-  const toQuarantine = new Set(tree.toQuarantine);
-  const toRelease = tree.toRelease.filter((other) => other !== region);
-  if (isQuarantined) toQuarantine.add(region);
-  else if (toQuarantine.delete(region) || tree.quarantined.has(region)) toRelease.push(region);
-  return { ...tree, toQuarantine, toRelease };
 }
 
 /**

@@ -34,6 +34,8 @@ export interface TreeState extends Facts {
   readonly toQuarantine: ReadonlySet<RegionId>;
   /** Those that it removes, although no snapshot has replaced them. */
   readonly toRelease: readonly RegionId[];
+  /** The replicas that the next frozen memtable quarantines. */
+  readonly toQuarantineWithFlush: readonly RegionId[];
   /** What `unreadable` is to become. */
   readonly toVerify: readonly number[];
   /** The progress of the oldest layer's flush. */
@@ -199,6 +201,7 @@ export const shaped = (tree: TreeState): TreeState => ({
   layers: tree.layers,
   manifest: tree.manifest,
   toQuarantine: tree.toQuarantine,
+  toQuarantineWithFlush: tree.toQuarantineWithFlush,
   toRelease: tree.toRelease,
   toVerify: tree.toVerify,
   flush: tree.flush,
@@ -230,6 +233,7 @@ export const emptyTree = (): TreeState => ({
   layers: [],
   manifest: undefined,
   toQuarantine: new Set(),
+  toQuarantineWithFlush: [],
   toRelease: [],
   toVerify: NO_NUMBERS,
   flush: IDLE,

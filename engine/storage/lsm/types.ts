@@ -57,6 +57,8 @@ export type Layer =
       readonly applyStates: readonly ApplyState[];
       readonly removed?: readonly RegionId[] | undefined;
       readonly deferred?: readonly Uint8Array[] | undefined;
+      /** The replicas that the layer's edit quarantines. */
+      readonly quarantined?: readonly RegionId[];
       /** The log batch that must be durable before the apply states are written to the manifest. */
       readonly sequence: number;
     }
@@ -309,6 +311,8 @@ export type TreeInput =
   | { readonly type: "job_failed"; readonly ticket: Ticket; readonly failure: JobFailure }
   /** Records durably that this replica's data may be incomplete, until it ingests a snapshot. */
   | { readonly type: "quarantine"; readonly region: RegionId }
+  /** Records the same in the edit of the next flush, together with the replica's apply state. */
+  | { readonly type: "quarantine_with_flush"; readonly region: RegionId }
   /** Removes that record without a snapshot. */
   | { readonly type: "end_quarantine"; readonly region: RegionId }
   /** Replaces the ascending list of the tables that the next start must verify. */

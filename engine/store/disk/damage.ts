@@ -93,6 +93,8 @@ export function quarantineLostSwaps(turn: DiskTurn): void {
     for (const replica of turn.replicas.overlapping(swap.key, keyAfter(swap.key))) {
       if (replica.damaged !== undefined && replica.damaged.cause === undefined) continue;
       const { file, offset } = turn.damage.at(-1)!;
+      // A memtable that lacks the swap may be frozen already.
+      stepDisk(turn, { type: "quarantine", region: regionId(replica) });
       drive(turn, quarantine(turn, replica, { file, offset, detail }), {
         type: "request_snapshot",
       });

@@ -169,7 +169,7 @@ export class TurnTree implements TreePort {
   }
 
   quarantine({ id }: Region): void {
-    stepDisk(this.turn!, { type: "quarantine", region: RegionId(id) });
+    stepDisk(this.turn!, { type: "quarantine_with_flush", region: RegionId(id) });
   }
 
   release(ticket: Ticket): void {

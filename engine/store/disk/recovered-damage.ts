@@ -14,6 +14,7 @@ import { applyDeferred } from "../../region/deferred-swaps.ts";
 import { epochOf } from "../../region/descriptor.ts";
 import { drive } from "../../region/drive.ts";
 import { quarantinedBefore } from "../../region/quarantine.ts";
+import { regionId } from "../../region/replica.ts";
 import { findTable, tablesMeeting } from "../../storage/lsm/damage.ts";
 import type { Recovered } from "../../storage/types.ts";
 import { quarantineDamaged, quarantineLostSwaps } from "./damage.ts";
@@ -54,7 +55,7 @@ export function recoverQuarantine(
   }
   for (const { startKey, endKey } of incomplete) {
     for (const replica of turn.replicas.overlapping(startKey, endKey)) {
-      turn.tree.quarantine(replica.region);
+      stepDisk(turn, { type: "quarantine", region: regionId(replica) });
       drive(turn, quarantinedBefore(replica, lost, turn.now.wallMs), { type: "request_snapshot" });
     }
   }

@@ -16,9 +16,8 @@ export function isFreezeDue(turn: SpaceTurn): boolean {
   const { storeConfig: config } = turn;
   const { memtable, layers } = stackOf(turn.storage);
   if (memtable.bytes >= config.memtableBytes) return true;
-  return (
-    layers.length === 0 && (turn.wantsFreeze || turn.disk.loggedBytes >= config.freezeLogBytes)
-  );
+  const isWanted = turn.wantsFreeze || turn.storage.tree.toQuarantineWithFlush.length > 0;
+  return layers.length === 0 && (isWanted || turn.disk.loggedBytes >= config.freezeLogBytes);
 }
 
 /** These apply states are durable: each group forgets what they hold. */

@@ -37,6 +37,27 @@ test("a replica stays quarantined until it is replaced or destroyed", () => {
   assert.equal(quarantined(rig.crash()), [1]);
 });
 
+test("a quarantine that waits for a flush is recorded with it, unless it has ended", () => {
+  const rig = new TreeRig().start();
+  const freeze = (applied: number) =>
+    rig.input({ type: "freeze", applyStates: [1, 2, 3, 4].map((id) => applyState(id, applied)) });
+  const give = (type: "quarantine_with_flush" | "end_quarantine", ...regions: number[]) => {
+    for (const region of regions) rig.input({ type, region: RegionId(region) });
+  };
+  freeze(3);
+  give("quarantine_with_flush", 1);
+  rig.settle();
+  assert.equal(rig.crash().quarantined, []);
+  rig.settle();
+  give("quarantine_with_flush", 1, 2, 3, 4);
+  give("end_quarantine", 2);
+  freeze(5);
+  give("end_quarantine", 3);
+  rig.input({ type: "ingest", tables: [], applyState: applyState(4, 9) });
+  rig.settle();
+  assert.equal(rig.crash().quarantined, [1]);
+});
+
 /** A store with one table. With a second one over the same keys it is due for level 1. */
 function withTable(): { rig: TreeRig; keys: readonly string[]; victim: TableMeta } {
   const rig = new TreeRig(SMALL_STORE, generator(4)).start();

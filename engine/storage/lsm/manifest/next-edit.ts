@@ -14,6 +14,7 @@ import type { TableMeta } from "../../table/types.ts";
 import { COLUMN_FAMILIES } from "../../types.ts";
 import { unite, NO_RANGE_TOMBSTONES } from "../range-tombstones.ts";
 import type { ManifestEdit } from "./edit.ts";
+import { quarantinedBy } from "../quarantine.ts";
 import { isEmpty } from "../memtable/memtable.ts";
 import { tablesWithin } from "../hidden.ts";
 import { busyTables } from "../compaction/picking.ts";
@@ -111,6 +112,9 @@ function layerEdit(now: TreeState, layer: Layer): ManifestEdit {
     ...(deferred.length + now.deferred.length > 0 && { deferred }),
     ...plainEdit(staged === undefined ? now : withoutStaged(now, staged)),
     batch: layer.sequence,
+    quarantined: [...new Set([...now.toQuarantine, ...quarantinedBy(layer)])].filter(
+      (region) => !now.quarantined.has(region),
+    ),
     applyStates: applyStates.filter((applyState) => !isKnown(now, applyState)),
     forgotten: layer.type === "memtable" ? forgotten(now, layer) : [],
     repaired: [...now.quarantined].filter(
