@@ -1,6 +1,8 @@
 /** A store executes the plans of unsafe recovery, with a power loss at every disk operation. */
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
+import { previousIndex } from "../../engine/base/ids.ts";
+import { entryAt } from "../../engine/raft/log.ts";
 import { Peer, Region } from "../../engine/protocol/gen/metapb.ts";
 import {
   ErrorType,
@@ -12,6 +14,8 @@ import {
   type ReplicaReport,
   ReplicaStatus,
 } from "../../engine/protocol/gen/recoverypb.ts";
+import { encodeEntry } from "../../engine/region/command.ts";
+import { epochOf } from "../../engine/region/descriptor.ts";
 import { replicas } from "../../engine/store/index.ts";
 import { suite } from "../harness.ts";
 import type { Cluster, Node } from "./harness.ts";
@@ -157,6 +161,29 @@ test("the only survivor is damaged, and loses only the keys of its unreadable bl
     }
   });
 });
+
+for (const name of ["a malformed entry", "an ingestion without tables"]) {
+  test(`the only survivor has logged ${name}, and keeps the writes of its other entries`, () => {
+    const cluster = new MergeCluster();
+    const node = cluster.follower();
+    hideCommits(cluster, node, () => true);
+    for (const key of ["n", "o", "p"]) cluster.put(key, "kept");
+    for (const other of cluster.nodes) if (other !== node) cluster.crash(other);
+    const { region, raft } = cluster.replicaAt(node, "z");
+    const { version } = epochOf(region);
+    const ingest = { type: "ingest", version, id: 7, start: Key("o"), end: Key("p") } as const;
+    const data = name.endsWith("entry") ? Uint8Array.of(0xc1) : encodeEntry(ingest, cluster.wire);
+    Object.assign(entryAt(raft.log, previousIndex(raft.log.last)), { data });
+    const reports = execute(cluster, { round: 1, detach: [region.id] });
+    assert.ok(reports.find(({ start }) => start === "m")!.damaged);
+    execute(cluster, { round: 2, create: [regionOn(node, 900, "m", "")] });
+    assert.is(cluster.replicaAt(node, "z").region.id, 900);
+    assert.equal(
+      ["n", "o", "p"].map((key) => storedOn(node, key)),
+      ["kept", "", "kept"],
+    );
+  });
+}
 
 test("a source with unnoticed damage replaces no other copy, and a bad filter costs no key", () => {
   const { cluster, leader: node } = filled(1);

@@ -51,7 +51,8 @@ export function detach(turn: RecoveryTurn, found: Replica): void {
 
 /**
  * Only the data changes. Splits, merges and membership changes happen in a scratch registry, so
- * that they void the same entries as on other replicas, but create and destroy nothing.
+ * that they void the same entries as on other replicas, but create and destroy nothing. An entry
+ * that cannot be applied is left out and quarantines the replica, so that PD prefers another one.
  */
 export function applyRemainingLog(turn: RecoveryTurn, replica: Replica): void {
   const { log } = replica.raft;
@@ -67,6 +68,7 @@ export function applyRemainingLog(turn: RecoveryTurn, replica: Replica): void {
   if (source !== undefined)
     replicas.put(withReplica(source, { flushed: source.applied, damaged: undefined }));
   let current = replica;
+  let { damaged } = replica;
   for (const entry of slice(log, nextIndex(replica.applied), log.last)) {
     const next = applyEntries(
       { ...scratch, tree: treeFor(turn, replica), data: turn.data },
@@ -74,12 +76,16 @@ export function applyRemainingLog(turn: RecoveryTurn, replica: Replica): void {
       [entry],
     );
     assert(next !== undefined, "a detached replica is not destroyed by its log");
-    if (next.damaged !== undefined)
-      return turn.replicas.put(withReplica(replica, { damaged: next.damaged }));
+    if (next.damaged !== undefined) {
+      damaged ??= next.damaged;
+      current = withApplied(current, entry.index, entry.term, []);
+      continue;
+    }
     if (next === current || isStranger(next)) break;
     current = next;
   }
-  turn.replicas.put(withStoppedRaft(turn, withApplied(replica, log.last, log.lastTerm, [])));
+  const applied = withApplied(replica, log.last, log.lastTerm, []);
+  turn.replicas.put(withStoppedRaft(turn, withReplica(applied, { damaged })));
 }
 
 /** An ingestion records the apply state of the real replica, and not that of the scratch one. */
