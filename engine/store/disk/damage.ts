@@ -91,10 +91,10 @@ export function quarantineLostSwaps(turn: DiskTurn): void {
   for (const { swap, isLost } of turn.deferredSwaps) {
     if (isLost !== true && allows(turn.level, "unreadable_tables")) continue;
     for (const replica of turn.replicas.overlapping(swap.key, keyAfter(swap.key))) {
-      if (replica.damaged !== undefined && replica.damaged.cause === undefined) continue;
-      const { file, offset } = turn.damage.at(-1)!;
       // A memtable that lacks the swap may be frozen already.
       stepDisk(turn, { type: "quarantine", region: regionId(replica) });
+      if (replica.damaged !== undefined && replica.damaged.cause === undefined) continue;
+      const { file, offset } = turn.damage.at(-1)!;
       drive(turn, quarantine(turn, replica, { file, offset, detail }), {
         type: "request_snapshot",
       });
