@@ -19,6 +19,9 @@ const test = suite("client: shared raw writes");
 
 const simulated = new SimulatedCluster("shared writes", 1);
 
+/** The store refuses each request with this key, which the client cannot foresee. */
+const REFUSED_KEY = "a/refused";
+
 type Send = () => ReturnType<Transport["tikv"]>;
 
 /** Runs `body` with a client whose writes share requests. `first` sends the first of these. */
@@ -30,6 +33,8 @@ async function sharing(
 ): Promise<void> {
   let shared = 0;
   const own = withTikv(ports, (address, call, options) => {
+    if (call.method === "RawBatchPut" && call.request.pairs.some((one) => one.key === REFUSED_KEY))
+      call = { ...call, request: { ...call.request, cf: "unknown" } };
     const send: Send = () => ports.transport.tikv(address, call, options);
     return call.method === "RawBatchPut" && shared++ === 0 ? first(send) : send();
   });
@@ -53,7 +58,7 @@ test("a refused write fails alone, and the writes of one key keep their order", 
         const long = "a".repeat(9000);
         const writes = [
           raw.put("a1", "v"),
-          raw.put("a4", "v", { ttlSeconds: 5 }),
+          raw.put(REFUSED_KEY, "v"),
           raw.batchPut([
             ["a2", "v"],
             ["a3", "v"],
@@ -61,7 +66,9 @@ test("a refused write fails alone, and the writes of one key keep their order", 
         ];
         assert.equal(await Promise.all(writes.map(reasonOf)), ["none", "refused", "none"]);
         await Promise.all([
-          reasonOf(raw.put(long, "v")).then((reason) => assert.is(reason, "refused")),
+          ...[raw.put(long, "v"), raw.put("a4", "v", { ttlSeconds: 5 })].map(async (write) =>
+            assert.is(await reasonOf(write), "refused"),
+          ),
           raw.put("a1", "x"),
           raw.delete("a1"),
           raw.put("a1", "y"),

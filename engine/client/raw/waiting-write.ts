@@ -11,10 +11,7 @@ import { Ending } from "../calls/signals.ts";
 import type { KeysCall } from "./write-calls.ts";
 import type { Fencing } from "./write-fence.ts";
 
-/**
- * A store refuses a longer key by default. The other writes of its request would then be repeated
- * after later ones.
- */
+/** A store refuses a longer key by default. */
 const LONG_KEY_BYTES = 8 << 10;
 
 export interface Item {
@@ -46,8 +43,10 @@ export class WaitingWrite {
     if (method === "RawPut") this.#ttl = request.ttl;
     else if (method === "RawBatchPut") this.#ttl = request.ttls[0] ?? 0n;
     this.items = pairsOf(call).map(({ key, value = EMPTY_BYTES }) => ({ write: this, key, value }));
+    // A refusal of a TTL or a key makes the request's other writes repeat, after later ones.
+    const type = this.#ttl === undefined ? "delete" : this.#ttl === 0n ? "put" : "put with TTL";
     const hasLongKey = this.items.some(({ key }) => key.length > LONG_KEY_BYTES);
-    this.kind = `${this.#ttl === undefined ? "delete" : "put"} ${request.cf} ${hasLongKey}`;
+    this.kind = `${type} ${request.cf} ${hasLongKey}`;
     this.bytes = this.items.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
     this.#unwritten = this.items.length;
   }
