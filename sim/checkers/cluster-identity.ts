@@ -1,10 +1,27 @@
 /** A client that has been given a region never calls another cluster, or uses its timestamps. */
-import { physicalOf, Timestamp } from "../../engine/base/timestamp.ts";
+import { composeTimestamp, physicalOf, Timestamp } from "../../engine/base/timestamp.ts";
 import { startTsOf } from "../../engine/client/pd/leader-finder.ts";
-import type { RequestHeader } from "../../engine/protocol/gen/pdpb.ts";
+import type { RequestHeader, TsoResponse } from "../../engine/protocol/gen/pdpb.ts";
 import type { PdCall, TikvCall } from "../../engine/protocol/services.ts";
+import { type PerRun, perRun } from "../kernel/run-state.ts";
 import type { Outcome, World } from "../kernel/world.ts";
 import { violated } from "./verdict.ts";
+
+/**
+ * The cluster whose placement driver a fault has erased, and the timestamps that new clients got
+ * from the empty one. The latter belong to another cluster, and so have no order with the rest.
+ */
+export const erasedPlacement: PerRun<{
+  cluster?: bigint | undefined;
+  readonly timestamps: Set<bigint>;
+}> = perRun(() => ({ timestamps: new Set() }));
+
+function noteTimestamps(world: World, { header, timestamp, count }: TsoResponse): void {
+  const { cluster, timestamps } = erasedPlacement(world);
+  if (cluster === undefined || header?.clusterId === cluster || timestamp === undefined) return;
+  for (let i = 0; i < count; i++)
+    timestamps.add(composeTimestamp(timestamp.physical, timestamp.logical - i));
+}
 
 /** Is shown one client's calls to the placement driver, and their outcomes. */
 export interface IdentityWatch {
@@ -36,6 +53,7 @@ export function watchIdentity(world: World, name: string): IdentityWatch {
       if (outcome.reply.method === "Tso" && own === undefined) {
         const { header, timestamp } = outcome.reply.response;
         if (timestamp !== undefined) issuers.set(timestamp.physical, header?.clusterId);
+        noteTimestamps(world, outcome.reply.response);
       }
       if (outcome.reply.method !== "GetRegion") return;
       const { header, region } = outcome.reply.response;

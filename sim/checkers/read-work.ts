@@ -1,6 +1,8 @@
 /** No step of a store reads much more than its budget, or waits for a slow disk. */
 import * as idMap from "../../engine/base/id-map.ts";
-import { regionId } from "../../engine/region/replica.ts";
+import { overlaps } from "../../engine/region/descriptor.ts";
+import { pendingSplit } from "../../engine/region/pending-split.ts";
+import { regionId, type Replica } from "../../engine/region/replica.ts";
 import { MAX_HELD_BYTES } from "../../engine/storage/table/read-memory.ts";
 import { damagedReplicas } from "../cluster/injected-damage.ts";
 import type { World } from "../kernel/world.ts";
@@ -65,9 +67,15 @@ function checkBlockingReads(world: World, step: StoreTransition): void {
 }
 
 /** Before a split, a quarantined replica applies its entries as a start does. */
-const appliesPastDamage = (world: World, { machine, before, after }: StoreTransition): boolean =>
-  damagedReplicas(world).some(({ store }) => store === machine.id) &&
-  idMap.values(before.replicas.byId).some((replica) => {
-    const now = idMap.get(after.replicas.byId, regionId(replica));
-    return replica.damaged !== undefined && now !== undefined && now.applied > replica.applied;
-  });
+function appliesPastDamage(world: World, { machine, before, after }: StoreTransition): boolean {
+  const faults = damagedReplicas(world).filter(
+    ({ store, repairedAt }) => store === machine.id && repairedAt >= world.events,
+  );
+  const applies = (replica: Replica): boolean =>
+    replica.damaged !== undefined &&
+    (idMap.get(after.replicas.byId, regionId(replica))?.applied ?? 0) > replica.applied &&
+    pendingSplit({ wire: world.wire, level: after.storage.log.level }, replica) !== undefined;
+  return faults.some(({ region }) =>
+    idMap.values(before.replicas.byId).some((one) => overlaps(one.region, region) && applies(one)),
+  );
+}

@@ -163,6 +163,8 @@ export class History {
   readonly roots: Set<string> = new Set();
   /** Other keys that they have read. */
   readonly foreign: Set<string> = new Set();
+  /** The timestamps of another cluster. The host checks that no store receives one. */
+  foreignTimestamps: ReadonlySet<bigint> = new Set();
   /** A flashback makes its regions refuse all calls for a while. */
   hasFlashback = false;
   /** The greatest new timestamp. */
@@ -171,6 +173,7 @@ export class History {
   #expiries: number[] = [];
 
   add(entry: Entry): void {
+    if (entry.type === "timestamp" && this.foreignTimestamps.has(entry.ts)) return;
     this.entries.push(entry);
     if (entry.type === "timestamp" && entry.ts > this.latest) this.latest = entry.ts;
     if (entry.type === "attempt") this.#lastCommit = entry.commitTs ?? this.#lastCommit;

@@ -4,6 +4,7 @@ import { allows } from "../../engine/base/features.ts";
 import { Ending } from "../../engine/client/calls/signals.ts";
 import { causeLog } from "../checkers/client/causes.ts";
 import { isQuietSince } from "../checkers/client/ended-transactions.ts";
+import { erasedPlacement } from "../checkers/cluster-identity.ts";
 import { watchExpiredGarbage } from "../checkers/expired-garbage.ts";
 import { countOutcome } from "../checkers/history.ts";
 import { transactionSafePoint } from "../checkers/safe-points.ts";
@@ -33,6 +34,7 @@ export const SPECIFIED: CheckName = checkName("specification");
 
 const runHistory = perRun((world) => {
   const history = new History();
+  history.foreignTimestamps = erasedPlacement(world).timestamps;
   const archive = archiveOf(world);
   watchExpiredGarbage(world);
   atEnd(world, () => {

@@ -6,6 +6,7 @@ import { LogIndex, Term } from "../../engine/base/ids.ts";
 import { append, emptyLog } from "../../engine/raft/log.ts";
 import { encodeEntry } from "../../engine/region/command.ts";
 import { DETACHED_TERM } from "../../engine/region/detached.ts";
+import { erasedPlacement, watchIdentity } from "../../sim/checkers/cluster-identity.ts";
 import { checkLeader } from "../../sim/checkers/published/leader.ts";
 import { watchReadWork } from "../../sim/checkers/read-work.ts";
 import { checkInputIsHandled } from "../../sim/checkers/resources/ignored-input.ts";
@@ -19,6 +20,8 @@ import { refuseToStart } from "../../sim/kernel/machines/process.ts";
 import { emit } from "../../sim/kernel/run-state.ts";
 import type { World } from "../../sim/kernel/world.ts";
 import { mayFollowClose } from "../../sim/parts/client/injection.ts";
+import { History } from "../../sim/specification/history.ts";
+import { judge } from "../../sim/specification/judge.ts";
 import { SimulatedCluster } from "../client/simulated.ts";
 import { suite } from "../harness.ts";
 import { filled, keyOf } from "../store/damage-kit.ts";
@@ -89,27 +92,43 @@ test("a read may block while a recovery plan is executed or a swap is deferred",
   assert.match(blockingRead({}), "waits for a read of a table");
 });
 
-test("a quarantined replica may block only after a fault, in a step that applies its entries", () => {
-  const blockingRead = (faultyStore: number, damaged: object | undefined, entries: number) =>
+test("a quarantined replica may block only after a fault, while it applies up to a split", () => {
+  const region = {
+    id: 3,
+    startKey: "a",
+    endKey: "c",
+    peers: [{ id: 4 }],
+    regionEpoch: { version: 1 },
+  };
+  const usual = { fault: {}, damaged: { cause: {} } as object | undefined, entries: 1, version: 1 };
+  const blockingRead = (change: Partial<typeof usual>) =>
     verdict((world) => {
+      const { fault, damaged, entries, version } = { ...usual, ...change };
       watchReadWork(world);
-      damagedReplicas(world).push({ store: faultyStore } as never);
+      damagedReplicas(world).push({ store: 1, region, repairedAt: Infinity, ...fault } as never);
+      const children = [{ key: Key("b"), region: 9, peers: [10] }];
+      const data = encodeEntry({ type: "split", version, confVer: 1, children }, world.wire);
+      const split = { type: "normal", index: 1, term: 1, data };
+      const raft = { log: append(emptyLog(LogIndex(0), Term(0)), [split as never]), commit: 1 };
+      const replica = { region, peer: region.peers[0], raft, damaged };
       const machine = { ...MACHINE, id: 1, timedReads: { needless: ["a table"] } };
-      const [before, after] = [5, 5 + entries].map((applied) => ({
+      const [before, after] = [0, entries].map((applied) => ({
         deferredSwaps: [],
-        replicas: {
-          byId: idMap.set(idMap.empty<object>(), 3, { region: { id: 3 }, damaged, applied }),
-        },
+        storage: { log: { level: 9 } },
+        replicas: { byId: idMap.set(idMap.empty<object>(), 3, { ...replica, applied }) },
       }));
       emit(world, STORE_STEPPED, { machine, before, after, effects: [], readWork: 0 } as never);
     });
-  assert.is(blockingRead(1, {}, 1), "none");
-  for (const text of [
-    blockingRead(2, {}, 1),
-    blockingRead(1, undefined, 1),
-    blockingRead(1, {}, 0),
+  assert.is(blockingRead({}), "none");
+  for (const change of [
+    { fault: { store: 2 } },
+    { fault: { repairedAt: -1 } },
+    { fault: { region: { startKey: "c", endKey: "d" } } },
+    { damaged: undefined },
+    { entries: 0 },
+    { version: 0 },
   ])
-    assert.match(text, "waits for a read of a table");
+    assert.match(blockingRead(change), "waits for a read of a table");
 });
 
 test("an orphan file is excused only if a fault has left that file out of a listing", async () => {
@@ -234,6 +253,34 @@ test("a leader whose log suffices waits for a snapshot only for tables that it h
   assert.is(waiting(1, 2), "none");
   for (const text of [waiting(2, 2), waiting(2, 3), waiting(1, 2, tables)])
     assert.match(text, "still waits for a snapshot");
+});
+
+test("only an erased PD may give an old timestamp, to a new client that never uses it", () => {
+  const OLD = 5n << 18n;
+  const judged = (erased: bigint | undefined, issuer: bigint, isNew: boolean, isUsed = false) => {
+    const history = new History();
+    const misuse = verdict((world) => {
+      if (erased !== undefined) erasedPlacement(world).cluster = erased;
+      history.foreignTimestamps = erasedPlacement(world).timestamps;
+      const watch = watchIdentity(world, "client");
+      const hear = (method: string, clusterId: bigint): void => {
+        const timestamp = { physical: 5, logical: 1 };
+        const response = { header: { clusterId }, region: {}, timestamp, count: 2 };
+        watch.heard({ type: "reply", reply: { method, response } } as never);
+      };
+      if (!isNew) hear("GetRegion", 1n);
+      hear("Tso", issuer);
+      hear("GetRegion", 1n);
+      if (isUsed) watch.askedStore({ method: "KvGet", request: { version: OLD } } as never);
+    });
+    for (const [start, ts] of [2n * OLD, OLD].entries())
+      history.add({ type: "timestamp", what: "", ts, span: { start } as never });
+    return judge(history, [], true) ?? misuse;
+  };
+  assert.is(judged(1n, 2n, true), "none");
+  assert.match(judged(1n, 2n, true, true), "of cluster 2 in cluster 1");
+  for (const text of [judged(undefined, 2n, true), judged(1n, 1n, true), judged(1n, 2n, false)])
+    assert.match(text, "after another call had");
 });
 
 test.run();

@@ -13,6 +13,7 @@ import {
 import { RebuiltCatalog, type StoreInventory } from "../../../engine/protocol/gen/recoverypb.ts";
 import { view } from "../../../engine/store/query.ts";
 import { RECORDS_START, REPLICAS_START, inventoryPage } from "../../../engine/store/inventory.ts";
+import { erasedPlacement } from "../../checkers/cluster-identity.ts";
 import { forgetPlacementCopies } from "../../checkers/durability/quorums.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
 import { readClock, stepWall } from "../../clock/clock.ts";
@@ -42,6 +43,7 @@ export function* losePlacement(world: World, random: Random): Script {
   while ((lost = leaderCatalog(world)) === undefined) yield "a PD leader";
   // Without a stored timestamp, only the clocks bound the lost oracle.
   const setsClocksBack = world.stores.filter(hasVersions).length > 1 && chance(random, 600_000);
+  erasedPlacement(world).cluster = lost.clusterId;
   eraseMembers(world, random);
   if (setsClocksBack) for (const { clock } of world.servers) stepWall(clock, -HOUR_US);
   const restarts = below(random, 3) * 500_000;
