@@ -122,6 +122,7 @@ test("a release check refuses wrong paths and arguments before it installs anyth
   assert.is(refusalOf("BR=$BASH"), "# the tests of BR also need TIDB_SERVER\n");
   assert.match(refusalOf("TIDB_PORT=4000"), "# unset TIDB_PORT");
   assert.match(refusalOf("SEED=today"), "SEED must be a whole number");
+  assert.match(refusalOf("SCENARIO_SEEDS=5"), "SCENARIO_SEEDS must be a range");
   assert.match(refusalOf("", "--br"), "takes variables, not arguments");
 });
 
