@@ -37,7 +37,8 @@ const PACKAGES = [
   "fast-check@4.10.2",
   "hono@4.13.28",
   "jest@30.5.2",
-  "msw@3.0.13",
+  // MSW 3 needs Node 22.
+  process.versions.node.startsWith("20.") ? "msw@2.15.0" : "msw@3.0.13",
   "nock@14.0.17",
   "tsx@4.23.18",
   "typescript@5.9.3",
