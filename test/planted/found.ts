@@ -191,6 +191,11 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
     find: '"quarantine_with_flush"',
     replace: '"quarantine"',
   }),
+  found("frozen-feed", "a watch keeps subscribing at a store that is down", "change-feed", {
+    file: "engine/client/feed/consumer.ts",
+    find: "cluster.regions.turnFrom(connection.store);",
+    replace: "",
+  }),
   found("probed-commit", "a poll is not recorded for a peer that is probed", "raft-groups", {
     file: "engine/raft/quiescence.ts",
     find: "({ commitSent }) => commitSent >= state.commit",

@@ -208,8 +208,12 @@ class Consumer {
   async #checkStalled(backoff: Backoff): Promise<void> {
     const cluster = this.#cluster;
     const { clock } = cluster.ports;
-    for (const connection of this.#spans.connections.values())
-      if (cluster.health.isDown(connection.store)) this.#spans.disconnect(connection);
+    for (const connection of this.#spans.connections.values()) {
+      if (!cluster.health.isDown(connection.store)) continue;
+      // A follower may have named the store as its leader after it was found to be down.
+      cluster.regions.turnFrom(connection.store);
+      this.#spans.disconnect(connection);
+    }
     // A call that runs out of time would cost a probe of its store.
     const lastStartMs = clock.nowMs() + backoff.timeoutMs(CALLS_MS) / 2;
     const now = await cluster.placement.timestamp(backoff);
