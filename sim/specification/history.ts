@@ -163,7 +163,7 @@ export class History {
   readonly roots: Set<string> = new Set();
   /** Other keys that they have read. */
   readonly foreign: Set<string> = new Set();
-  /** The timestamps of another cluster. The host checks that no store receives one. */
+  /** The timestamps of another cluster. The host checks that nobody reads or locks at one. */
   foreignTimestamps: ReadonlySet<bigint> = new Set();
   /** A flashback makes its regions refuse all calls for a while. */
   hasFlashback = false;

@@ -78,6 +78,9 @@ export function applyRemainingLog(turn: RecoveryTurn, replica: Replica): void {
     assert(next !== undefined, "a detached replica is not destroyed by its log");
     if (next.damaged !== undefined) {
       damaged ??= next.damaged;
+      const message = "unsafe recovery left out an entry that it cannot apply";
+      const fields = { region: regionId(replica), index: entry.index, detail: next.damaged.detail };
+      turn.effects.push({ type: "log", level: "warn", message, fields });
       current = withApplied(current, entry.index, entry.term, []);
       continue;
     }
