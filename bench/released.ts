@@ -16,6 +16,7 @@ export const RELEASES = {
   "0.6.0": { commit: "5c99a400", level: 6, variable: "RUTILE_RELEASED_0_6_0" },
   "0.7.0": { commit: "3dd1d455", level: 7, variable: "RUTILE_RELEASED_0_7_0" },
   "0.8.0": { commit: "114a27f8", level: 8, variable: "RUTILE_RELEASED_0_8_0" },
+  "0.9.0": { commit: "8a0e4458", level: 9, variable: "RUTILE_RELEASED_0_9_0" },
 } as const;
 
 export type Release = keyof typeof RELEASES;
