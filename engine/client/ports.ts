@@ -23,8 +23,6 @@ export interface Ports {
   readonly observer?: Observer | undefined;
   /** Receives each new client and transaction, so that a simulation can record their calls. */
   readonly instrument?: (target: object, transaction?: TransactionFacts) => void;
-  /** Whether the client holds calls back from an overloaded store. */
-  readonly loadShedding?: boolean;
   /** Sent with each request to a store. */
   readonly requestSource?: string;
   /** Confines a transactional client to a part of the keys. */

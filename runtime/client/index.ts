@@ -81,10 +81,7 @@ export type { ReplicaOptions } from "../../engine/client/routing/reading.ts";
 export interface ConnectOptions {
   /** The keyspace to use in a cluster with API version 2. Every such cluster has `DEFAULT`. */
   readonly keyspace?: string | undefined;
-  /**
-   * Holds back the calls that an overloaded store cannot serve in time, so that the others succeed.
-   * It can also fail a few calls right after a store has stalled. Default: false.
-   */
+  /** Has no effect, because stores now refuse the calls that they cannot serve in time. */
   readonly loadShedding?: boolean | undefined;
   /** Receives the client's events, for debugging. */
   readonly log?: ((event: ClientEvent) => void) | undefined;
@@ -171,10 +168,9 @@ function connect(
 ): { readonly cluster: Cluster; readonly close: Closer } {
   const ending = new AbortController();
   const cleanUps = new CleanUps();
-  const loadShedding = options?.loadShedding === true;
   const host = simulatedHost();
   if (host !== undefined) {
-    const ports = { ...simulatedPorts(host.ports), closed: ending.signal, cleanUps, loadShedding };
+    const ports = { ...simulatedPorts(host.ports), closed: ending.signal, cleanUps };
     const cluster = new Cluster(ports, host.endpoints, space, keyspaceOf(options) ?? host.keyspace);
     return { cluster, close: closerOf(ending, cleanUps, ports.transport, ports.clock) };
   }
@@ -203,7 +199,6 @@ function connect(
     observer,
     closed: ending.signal,
     cleanUps,
-    loadShedding,
   };
   const cluster = new Cluster(ports, addresses, space, keyspaceOf(options));
   return { cluster, close: closerOf(ending, cleanUps, transport, clock) };

@@ -41,14 +41,10 @@ function burstClient(context: ClientContext): Client {
   clientState(world).isTransactional = true;
   const keyOf = (i: number): string => `${tidbPrefix(world)}~burst/${name}/${i}`;
   return asyncClient(world, node, name, (ports, operate) => {
-    const shedding = seededDraws(world.decisions, `client/${name}/shedding`);
-    const connect = (): Library & { readonly raw: RawClient } => {
-      const own = { ...ports, loadShedding: below(shedding, 2) === 0 };
-      return {
-        ...libraryOf(world, withLookupChecks(world, name, own)),
-        raw: new RawClient(rawClusterOf(world, withLookupChecks(world, name, own))),
-      };
-    };
+    const connect = (): Library & { readonly raw: RawClient } => ({
+      ...libraryOf(world, withLookupChecks(world, name, ports)),
+      raw: new RawClient(rawClusterOf(world, withLookupChecks(world, name, ports))),
+    });
     let library = connect();
     const arrivals = seededDraws(world.decisions, `client/${name}/arrivals`);
     return operate(THINK_US, async (random, number) => {
@@ -57,7 +53,7 @@ function burstClient(context: ClientContext): Client {
       const kind = pick(random, KINDS);
       if (number === 1) await failureOf(splitAt(cluster, keyOf(LOCKED_KEYS / 2)));
       if (kind === "locks") return lockRivals(context, txn, random, keyOf);
-      // The calls of a service arrive steadily with one deadline, and meet its congestion windows.
+      // The calls of a service arrive steadily with one deadline.
       const steady =
         below(arrivals, 4) === 0 ? limitOf(arrivals, ["abort", "deadline"]) : undefined;
       const calls = Array.from({ length: steady ? 2 * CALLS : CALLS }, async (_, i) => {

@@ -103,22 +103,6 @@ test("replica reads avoid a slow follower until it is fast again", async () => {
   assert.ok(sent.slice(-10).includes("s2 KvGet") && !sent.includes("s1 KvGet"));
 });
 
-test("calls that cannot succeed hold back neither patient ones nor other regions", async () => {
-  const mock = Object.assign(new MockCluster("raw", 2), { roundTripMs: 300 });
-  const transport = delaying(mock, (_, request) =>
-    "key" in request && request.key === "z" ? Infinity : 0,
-  );
-  const raw = new RawClient(mock.connect({ transport, loadShedding: true }));
-  await mock.run(raw.batchGet(["a", "y"]));
-  const calls = Array.from({ length: 400 }, async (_, i) => {
-    await mock.sleep(10 * i);
-    for (const key of ["a", "a", "z"])
-      void reasonOf(raw.get(key, within(mock, key === "a" ? 100 : 400)));
-    return reasonOf(raw.get("a", i % 2 === 0 ? { timeoutMs: 320 } : within(mock, 500)));
-  });
-  assert.equal([...new Set(await mock.run(Promise.all(calls)))], ["none"]);
-});
-
 test("reads that are aborted early do not move replica reads to the leader", async () => {
   const mock = Object.assign(new MockCluster("transactional", 1), { roundTripMs: 200 });
   const sent: string[] = [];
@@ -130,39 +114,6 @@ test("reads that are aborted early do not move replica reads to the leader", asy
     ["s1", "s2", "s3"].map((to) => sent.slice(-12).includes(`${to} KvGet`)),
     [false, true, true],
   );
-});
-
-test("transactions that wait in their own code hold no others back after a stall", async () => {
-  const mock = new MockCluster("transactional", 1);
-  const transport = delaying(mock, (_, request) =>
-    "key" in request && request.key === "z" ? Infinity : 0,
-  );
-  const txn = new TxnClient(mock.connect({ transport, loadShedding: true }));
-  const options = { timeoutMs: 300 };
-  for (let i = 0; i < 20; i++)
-    void mock
-      .sleep(4 * i)
-      .then(() => txn.transaction((t) => t.get("a").then(() => mock.sleep(9000))));
-  for (let i = 0; i < 12; i++)
-    void reasonOf(mock.sleep(100 + 4 * i).then(() => txn.transaction((t) => t.get("z", options))));
-  assert.is(
-    await mock.run(reasonOf(mock.sleep(500).then(() => txn.put("b", "v", options)))),
-    "none",
-  );
-});
-
-test("nested transactions succeed after a stall", async () => {
-  const mock = new MockCluster("transactional", 1);
-  const transport = delaying(mock, (to) => (to === "s1" && mock.nowMs < 500 ? Infinity : 0));
-  const txn = new TxnClient(mock.connect({ transport, loadShedding: true }));
-  const options = { timeoutMs: 300 };
-  const calls = Array.from({ length: 100 }, async (_, i) => {
-    await mock.sleep(20 * i);
-    return reasonOf(
-      txn.transaction((t) => t.get("a", options).then(() => txn.put("b", "v", options))),
-    );
-  });
-  assert.equal([...new Set((await mock.run(Promise.all(calls))).slice(45))], ["none"]);
 });
 
 test.run();

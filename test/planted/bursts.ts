@@ -60,13 +60,6 @@ export const BURST_BUGS: readonly PlantedBug[] = [
     "if (avoided === undefined || peer.id > 0) return true;",
   ),
   bug(
-    "Y56",
-    "the oldest call that was held back is sent first",
-    "routing/call-permits",
-    'enter(window, "first",',
-    'enter(window, "last",',
-  ),
-  bug(
     "Y57",
     "a write that leaves its shared request is not fenced",
     "raw/waiting-write",

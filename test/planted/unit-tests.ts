@@ -24,7 +24,6 @@ export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: stri
   ["Y53", ["client/health", "one aborted call finds the successor"]],
   ["Y54", ["client/health", "the probes of pd1:1 end"]],
   ["Y55", ["client/health", "avoid a slow follower"]],
-  ["Y56", ["client/services/laws", "three times the capacity of raw get"]],
   ["Y57", ["client/shared-writes", "does not overwrite its caller's next one"]],
   ["Y58", ["client/shared-writes", "does not overwrite its caller's next one"]],
   ["Y59", ["client/shared-writes", "that was applied takes effect once"]],

@@ -18,7 +18,6 @@ export class Waiter extends Ending {
 
 interface Usage {
   taken: number;
-  limit: number;
   /** Its `next` is the first waiter, and its `previous` the last. */
   head: Waiter | undefined;
 }
@@ -36,19 +35,11 @@ export class Limiter<Id = number> {
     return this.#usages.get(id)?.taken ?? 0;
   }
 
-  hasWaiters(id: Id): boolean {
-    const head = this.#usages.get(id)?.head;
-    return head?.next !== head;
-  }
-
-  /**
-   * Takes a permit, or else returns a place at that end of the queue. `limit` applies if the id has
-   * no work in progress.
-   */
-  enter(id: Id, place: "first" | "last" = "last", limit: number = this.#limit): Waiter | undefined {
+  /** Takes a permit, or else returns a place at that end of the queue. */
+  enter(id: Id, place: "first" | "last" = "last"): Waiter | undefined {
     let usage = this.#usages.get(id);
-    if (usage === undefined) this.#usages.set(id, (usage = { taken: 0, limit, head: undefined }));
-    if (usage.taken < usage.limit) {
+    if (usage === undefined) this.#usages.set(id, (usage = { taken: 0, head: undefined }));
+    if (usage.taken < this.#limit) {
       usage.taken += 1;
       return undefined;
     }
@@ -78,16 +69,8 @@ export class Limiter<Id = number> {
     if (usage.taken === 0) this.#usages.delete(id);
   }
 
-  /** The limit holds until the id has no work in progress. */
-  setLimit(id: Id, limit: number): void {
-    const usage = this.#usages.get(id);
-    if (usage === undefined) return;
-    usage.limit = limit;
-    this.#wake(usage);
-  }
-
   #wake(usage: Usage): void {
-    while (usage.taken < usage.limit && usage.head?.next !== usage.head) {
+    while (usage.taken < this.#limit && usage.head?.next !== usage.head) {
       const waiter = usage.head!.next;
       usage.taken += 1;
       waiter.leave();

@@ -15,7 +15,6 @@ import type { Backoff } from "../calls/backoff.ts";
 import { type Batch, forEachBatch } from "../routing/batches.ts";
 import type { Cluster, Located } from "../routing/cluster.ts";
 import type { FencedWrite } from "./write-fence.ts";
-import { KINDS } from "../routing/call-permits.ts";
 import type { SharedWrites } from "./shared-writes.ts";
 import {
   fencedOptions,
@@ -48,10 +47,7 @@ export async function writeKey(
       throwIfRefused(error);
       return true;
     });
-  for (;;) {
-    const located = await cluster.locate(backoff, key);
-    if (await writeInTurn(shared, backoff, located, makeCall, alone)) return;
-  }
+  await writeInTurn(shared, backoff, await cluster.locate(backoff, key), makeCall, alone);
 }
 
 /**
@@ -65,26 +61,9 @@ function writeInTurn(
   makeCall: (context: Context) => KeysCall,
   alone: (located: Located) => Promise<boolean>,
 ): Promise<boolean> {
-  return inWindow(shared.cluster, backoff, located, () =>
-    shared.isNeeded(located.route.region.id)
-      ? shared.write(backoff, located, makeCall(NO_CONTEXT)).then(() => true)
-      : alone(located),
-  );
-}
-
-/** Calls `write` when the congestion window allows it, unless the route has changed by then. */
-function inWindow(
-  { congestion, regions, ports }: Cluster,
-  backoff: Backoff,
-  { route }: Located,
-  write: () => Promise<boolean>,
-): Promise<boolean> {
-  if (ports.loadShedding !== true) return write();
-  const send = (hasWaited: boolean): Promise<boolean> =>
-    hasWaited && regions.hasMoved(route) ? Promise.resolve(false) : write();
-  return congestion.run(backoff, route, KINDS.write, send, (isWritten) =>
-    isWritten ? "served" : "other",
-  );
+  return shared.isNeeded(located.route.region.id)
+    ? shared.write(backoff, located, makeCall(NO_CONTEXT)).then(() => true)
+    : alone(located);
 }
 
 /** Writes the items in concurrent batches, each of which lies in one region. */
@@ -164,9 +143,7 @@ export async function writeRange(
       return true;
     };
     const isWritten = await (parent === undefined
-      ? inWindow(cluster, backoff, located, () =>
-          cluster.fencing.onceForRange(backoff, located.route.region.id, send),
-        )
+      ? cluster.fencing.onceForRange(backoff, located.route.region.id, send)
       : cluster.fencing.once(send, parent));
     if (!isWritten) continue;
     if (part.end === remaining.end) return;

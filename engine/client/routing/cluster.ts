@@ -26,7 +26,6 @@ import { SharedLookups } from "../calls/shared-lookups.ts";
 import { Fencing } from "../raw/write-fence.ts";
 import { emptyRead, Probes } from "./probes.ts";
 import { StoreHealth } from "./store-health.ts";
-import { Congestion } from "./congestion.ts";
 import type { Peer } from "../../protocol/gen/metapb.ts";
 import { readAtReplica } from "./replica-reads.ts";
 
@@ -69,7 +68,6 @@ export class Cluster {
   readonly regions: RegionCache = new RegionCache();
   readonly stores: StoreCache;
   readonly health: StoreHealth;
-  readonly congestion: Congestion;
   readonly trace: Observer["trace"];
   readonly fencing: Fencing;
   readonly searches: LeaderSearches;
@@ -90,9 +88,8 @@ export class Cluster {
     this.keys = new KeyFormat(space, this.placement, ports.keys);
     this.fencing = new Fencing(ports, (message) => this.options.warnOnce(message));
     const probes = new Probes(this, space === "raw");
-    this.congestion = new Congestion(ports, probes);
     this.health = new StoreHealth(this, probes);
-    this.#slowCalls = new SlowCalls(ports, probes, (id) => this.congestion.permits.holdsBack(id));
+    this.#slowCalls = new SlowCalls(ports, probes);
     this.#swaps = new SwapPermits(ports.clock);
     this.#lookups = new RegionLookups(ports, this.placement, this.regions);
     const read = emptyRead(space === "raw");
@@ -236,11 +233,10 @@ export class Cluster {
         backoff.sent.started = true;
         return this.#slowCalls.send(route, address, one, { timeoutMs, signal: backoff.signal });
       };
-      // The time to live of a lock must count from when its request is sent.
-      const answer = await this.#inTurn(backoff, route, call, (hasWaited) =>
+      const answer = await this.#inTurn(backoff, route, call, () =>
         options.isFenced === true
           ? this.fencing.send(call, send, options.write, remake)
-          : send(hasWaited ? remake() : call),
+          : send(call),
       );
       if (answer === undefined) return { type: "moved" };
       backoff.sent.reached = true;
@@ -283,16 +279,13 @@ export class Cluster {
     backoff: Backoff,
     route: Route,
     call: TikvCall,
-    send: (hasWaited: boolean) => Promise<Answer<TikvReply>>,
+    send: () => Promise<Answer<TikvReply>>,
   ): Promise<Answer<TikvReply> | undefined> {
-    const hasMoved = (): boolean => this.regions.hasMoved(route);
-    const admitted = (hasWaited: boolean): Promise<Answer<TikvReply> | undefined> => {
-      if (hasWaited && hasMoved()) return Promise.resolve(undefined);
-      return call.method === "RawCompareAndSwap"
-        ? this.#swaps.run(backoff, route, hasMoved, () => send(hasWaited))
-        : send(hasWaited);
-    };
-    return this.congestion.send(backoff, route, call, admitted);
+    const answering: Promise<Answer<TikvReply> | undefined> =
+      call.method === "RawCompareAndSwap"
+        ? this.#swaps.run(backoff, route, () => this.regions.hasMoved(route), send)
+        : send();
+    return this.health.countCall(route.peer.storeId, answering);
   }
 
   #located(route: Route): Located {

@@ -7,7 +7,7 @@ import type { Backoff } from "../calls/backoff.ts";
 import { finalFailure, tooLargeFailure } from "../calls/call-errors.ts";
 import { causedBy, ClientError } from "../errors.ts";
 import type { Placement } from "../pd/placement.ts";
-import type { Answer, Ports } from "../ports.ts";
+import type { Ports } from "../ports.ts";
 import { nearestReader, type ReadFrom, readerOf } from "./reading.ts";
 import type { RegionCache, Route } from "./regions.ts";
 import { MessageTooLarge } from "./reply-size.ts";
@@ -15,7 +15,6 @@ import type { SendOptions } from "./send-options.ts";
 import type { StoreCache } from "./stores.ts";
 import type { KeyFormat } from "../keyspaces/key-format.ts";
 import { REPLICA_READ_MS, type StoreHealth } from "./store-health.ts";
-import { type Congestion, endOfReplicaRead } from "./congestion.ts";
 import type { Peer } from "../../protocol/gen/metapb.ts";
 
 /** A replica read that has waited this long has used up its time. Timers may fire early. */
@@ -28,7 +27,6 @@ interface Routing {
   readonly regions: RegionCache;
   readonly stores: StoreCache;
   readonly health: StoreHealth;
-  readonly congestion: Congestion;
 }
 
 interface ReplicaRead {
@@ -41,7 +39,7 @@ interface ReplicaRead {
 
 /** Tries a replica read or a stale read once. Undefined if the caller should ask the leader. */
 export async function readAtReplica(
-  { ports, placement, keys, regions, stores, health, congestion }: Routing,
+  { ports, placement, keys, regions, stores, health }: Routing,
   backoff: Backoff,
   { route, readFrom, options, contextAt, make }: ReplicaRead,
 ): Promise<TikvReply["response"] | undefined> {
@@ -63,14 +61,11 @@ export async function readAtReplica(
     replicaRead: !stale && peer.id !== route.peer.id,
   });
   placement.checkTimestamp(call);
-  const target = { region: route.region, peer };
-  if (congestion.diverts(target, call, FULL_WAIT_MS)) return undefined;
-  const [{ signal }, sentMs] = [backoff, clock.nowMs()];
-  const send = (): Promise<Answer<TikvReply>> => {
-    const timeoutMs = backoff.timeoutMs(Math.min(options.timeoutMs, REPLICA_READ_MS));
-    return ports.transport.tikv(address, call, { timeoutMs, signal });
-  };
-  const answer = await congestion.send(backoff, target, call, send, endOfReplicaRead);
+  const { signal } = backoff;
+  const sentMs = clock.nowMs();
+  const timeoutMs = backoff.timeoutMs(Math.min(options.timeoutMs, REPLICA_READ_MS));
+  const answering = ports.transport.tikv(address, call, { timeoutMs, signal });
+  const answer = await health.countCall(peer.storeId, answering);
   if (!answer.ok) {
     const final = finalFailure(answer);
     if (final instanceof MessageTooLarge) throw final;

@@ -24,7 +24,6 @@ type Call = readonly [replaced: Ending, route: Route];
 export class SlowCalls {
   readonly #ports: Ports;
   readonly #probes: Probes;
-  readonly #isOverloaded: (storeId: number) => boolean;
   /** The stores that have replied in this interval. */
   readonly #answering = new Set<number>();
   /** The calls in flight, by the signal that ends each. */
@@ -32,8 +31,7 @@ export class SlowCalls {
   /** Stops the timer, which runs only while there are calls. */
   #idle: Ending | undefined;
 
-  constructor(ports: Ports, probes: Probes, isOverloaded: (storeId: number) => boolean) {
-    this.#isOverloaded = isOverloaded;
+  constructor(ports: Ports, probes: Probes) {
     this.#ports = ports;
     this.#probes = probes;
   }
@@ -82,7 +80,7 @@ export class SlowCalls {
   async #checkStore(storeId: number, calls: readonly Call[], round: number): Promise<void> {
     const regions = [...groupBy(calls, ({ peer }) => peer.id).values()];
     // Checks of all regions would add to an overload, so they follow only if one has a new leader.
-    if (this.#answering.has(storeId) || this.#isOverloaded(storeId)) {
+    if (this.#answering.has(storeId)) {
       const [sample] = regions.splice(round % regions.length, 1);
       if (!(await this.#endIfReplaced(sample!))) return;
     }

@@ -10,7 +10,6 @@ import type { Ports } from "../ports.ts";
 import { PROBE_MS, type ProbeReply, type Probes } from "./probes.ts";
 import type { RegionCache, Route } from "./regions.ts";
 import type { StoreCache } from "./stores.ts";
-import type { Congestion } from "./congestion.ts";
 
 /** Longest wait for a replica that is asked instead of the leader. */
 export const REPLICA_READ_MS = 2000;
@@ -39,6 +38,7 @@ class Health {
   lateSinceMs: number | undefined;
   fastestReadMs: number | undefined;
   replies = 0;
+  callsInFlight = 0;
   /** The probes of its routes that are running. */
   routeProbes = 0;
   /** When all routes last turned from it, when it confirmed one, and when its reads were probed. */
@@ -51,7 +51,6 @@ interface Routing {
   readonly ports: Ports;
   readonly regions: RegionCache;
   readonly stores: StoreCache;
-  readonly congestion: Congestion;
 }
 
 export class StoreHealth {
@@ -76,6 +75,17 @@ export class StoreHealth {
 
   isDown(storeId: number): boolean {
     return this.#of(storeId).isDown;
+  }
+
+  /** Counts a call as in flight until `answering` settles, and returns `answering`. */
+  countCall<T>(storeId: number, answering: Promise<T>): Promise<T> {
+    // An embedded database is never probed.
+    if (this.#routing.ports.direct !== undefined) return answering;
+    const health = this.#of(storeId);
+    health.callsInFlight += 1;
+    const onEnd = (): void => void (health.callsInFlight -= 1);
+    void answering.then(onEnd, onEnd);
+    return answering;
   }
 
   noteReply(storeId: number): void {
@@ -211,8 +221,7 @@ export class StoreHealth {
   }
 
   #isBusy(storeId: number): boolean {
-    const { congestion } = this.#routing;
-    return congestion.permits.holdsBack(storeId) || congestion.inFlight(storeId) >= BUSY_CALLS;
+    return this.#of(storeId).callsInFlight >= BUSY_CALLS;
   }
 
   #of(storeId: number): Health {

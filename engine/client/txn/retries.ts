@@ -129,10 +129,7 @@ export class Retrier {
     if (typeof body !== "function") misuse("the body of a transaction", "a function", body);
     if (deadline === undefined) this.#cluster.options.check(given, RETRY_RULES);
     const limited = (): RetryOptions => deadline?.limit(given) ?? given;
-    const {
-      ports: { clock },
-      congestion,
-    } = this.#cluster;
+    const { clock } = this.#cluster.ports;
     let contention: Contention | undefined;
     try {
       for (let attempt = 1; ; attempt++) {
@@ -140,7 +137,6 @@ export class Retrier {
         const transaction = locks ? this.#beginAt(locks, given) : await this.#begin(limited());
         const begunMs = clock.nowMs();
         let bodyMs: number | undefined;
-        congestion.beginTransaction(transaction.startTs);
         try {
           const result = await body(transaction);
           bodyMs = clock.nowMs() - begunMs;
@@ -155,10 +151,6 @@ export class Retrier {
           if (attempt >= (given.attempts ?? ATTEMPTS)) throw failure;
           if (deadline !== undefined) deadline.lastFailure = failure;
         } catch (error) {
-          congestion.endTransaction(
-            transaction.startTs,
-            isUndetermined(error) ? "expired" : "other",
-          );
           bodyMs ??= clock.nowMs() - begunMs;
           await this.#rollBack(transaction, given, deadline?.leftMs() ?? rollbackMs);
           if (!mayPass(error) || (await mayHaveCommitted(transaction))) throw error;
@@ -171,8 +163,6 @@ export class Retrier {
           const waitMs = deadline?.leftMs() ?? given.timeoutMs ?? undefined;
           contention ??= await this.#enterQueue(key, bodyMs, given, waitMs);
           contention.keys = [...new Set([...contention.keys, key])].slice(-MAX_LOCKED_KEYS);
-        } finally {
-          congestion.endTransaction(transaction.startTs, "served");
         }
       }
     } finally {
@@ -289,6 +279,3 @@ function exhausted(error: ClientError, attempts: number): ClientError {
   const hint = `gave up after ${attempts} attempts: raise the option attempts, or lock contended keys with getForUpdate in a pessimistic transaction`;
   return new ClientError(error.reason, `${error.message} (${hint})`, error.key);
 }
-
-const isUndetermined = (error: unknown): boolean =>
-  error instanceof ClientError && error.reason === "undetermined";

@@ -35,7 +35,6 @@ export class TransactionEnd {
   }
 
   commit(backoff: Backoff): Promise<Timestamp | undefined> {
-    this.#dependencies.heartbeat.commitCalls = backoff.sent;
     this.result = this.#runCommit(backoff).finally(() => {
       this.#dependencies.heartbeat.stop();
       this.#dependencies.retryLocks?.heartbeat.stop();
@@ -86,7 +85,7 @@ export class TransactionEnd {
       const certain = error instanceof ClientError && error.reason !== "undetermined";
       if (certain) {
         this.#continueWith(async (later) => {
-          // A commit that was held back from an overloaded store must not cost it a rollback.
+          // An optimistic commit that has sent nothing has no locks.
           if (backoff.sent.started || plan.forUpdateTs > 0n) await committer.rollback(later);
           await this.#releaseUnwritten(later);
         });

@@ -25,12 +25,9 @@ function keyOf({ method, request }: TikvCall): string | undefined {
 }
 
 /** The key "locked" cannot be written. */
-function serviceOf(
-  delayMs: (call: TikvCall, nowMs: number) => number = () => 0,
-  loadShedding = true,
-) {
+function serviceOf(delayMs: (call: TikvCall, nowMs: number) => number = () => 0) {
   const mock = new MockCluster("transactional", 1);
-  const { ports } = mock.connect(loadShedding ? { loadShedding } : {});
+  const { ports } = mock.connect();
   const { transport } = ports;
   const tikv: Transport["tikv"] = async (to, call, options) => {
     const ms = ROUND_TRIP_MS + (to === "s1" ? delayMs(call, mock.nowMs) : 0);
@@ -104,25 +101,10 @@ test("a burst that was too large does not limit the next one", async () => {
   await assertBurst(1500, get, offer(200, 150, 0, get));
 });
 
-test("the time for which a prewrite is held back does not shorten its lock's life", async () => {
-  const [startMs, sent] = [2500, { heldMs: 0, lifeMs: 0 }];
-  const { mock, client, offer, put } = serviceOf((call, nowMs) => {
-    if (call.method === "KvPrewrite" && keyOf(call) === "held") {
-      sent.heldMs = nowMs - startMs;
-      sent.lifeMs = call.request.lockTtl - sent.heldMs;
-    }
-    return stall(call, nowMs);
-  });
-  void offer(0, 70, 50, put);
-  await mock.run(offer(startMs, 1, 0, () => client.put("held", "v", { signal: new Ending() })));
-  assert.ok(sent.heldMs > 300 && sent.lifeMs > 2990, JSON.stringify(sent));
-});
-
-test("by default no call fails after a stall, however the round trips vary", async () => {
+test("no call fails after a stall, however the round trips vary", async () => {
   let draws = 0;
   const { mock, offer, get } = serviceOf(
     (_, nowMs) => (nowMs >= 2000 && nowMs < 4000 ? 4000 - nowMs : 0) + ((++draws * 155) % 251),
-    false,
   );
   const stalled = offer(0, 400, 10, get);
   assert.is(await mock.run(offer(4000, 300, 10, get)), 0);

@@ -5,7 +5,7 @@ import { pause } from "../../../sim/kernel/machines/process.ts";
 import { leadingStore } from "../../store/failover/cluster.ts";
 import { suite } from "../../harness.ts";
 import { CALLS } from "./calls.ts";
-import { checkBelowCapacity, checkFailover, checkOverload, FAULTS, SERVERS } from "./laws.ts";
+import { checkBelowCapacity, checkFailover, FAULTS, SERVERS } from "./laws.ts";
 import { type Conditions, withService } from "./service.ts";
 
 const test = suite("client: services");
@@ -18,8 +18,6 @@ const anyConditions = fc.record<Conditions>({
   syncMs: anyMs,
   deadlineBy: fc.constantFrom("option", "signal"),
 });
-
-const anySpread = fc.record({ regions: fc.constantFrom(6, 24), clients: fc.constantFrom(1, 2, 4) });
 
 /** Shrinking would take many whole runs. */
 const forSome = <T>(
@@ -40,38 +38,19 @@ const near = (kind: string): Conditions => ({
   deadlineBy: "signal",
 });
 
-for (const loadShedding of [false, true])
-  test(`below the capacity no call fails, with loadShedding ${loadShedding}`, () =>
-    forSome(5, fc.constantFrom(3, 30, 300, 800), (conditions, concurrency) =>
-      checkBelowCapacity({ ...conditions, loadShedding }, concurrency),
-    ));
+test("below the capacity no call fails", () =>
+  forSome(5, fc.constantFrom(3, 30, 300, 800), checkBelowCapacity));
 
 for (const kind of ["raw put", "raw batch put", "compare-and-swap"])
   test(`a long round trip does not limit the rate of ${kind}`, () =>
     checkBelowCapacity({ ...near(kind), roundTripMs: 200 }, 800));
-
-test("above the capacity only the excess fails", () =>
-  forSome(3, fc.constantFrom(1.2, 2, 3), checkOverload));
-
-for (const kind of ["raw get", "pessimistic put"])
-  test(`three times the capacity of ${kind} does not lower it`, () => checkOverload(near(kind), 3));
-
-test("an overload from several clients over many regions does not lower the capacity", () =>
-  forSome(2, anySpread, ({ kind, deadlineBy }, spread) =>
-    // Longer deadlines scale the links down so far that the clients' probes fill them.
-    // `spread-load.test.ts` has those deadlines, and more regions and clients.
-    checkOverload({ ...near(kind), deadlineBy, ...spread }, 2),
-  ));
 
 test("after a failover calls succeed, whatever their deadlines", () => {
   const perSecond = fc.constantFrom(0.5, 5, 30);
   return forSome(
     12,
     fc.record({ server: nameOf(SERVERS), fault: nameOf(FAULTS), perSecond }),
-    async (conditions, failure) => {
-      await checkFailover(conditions, failure);
-      await checkFailover({ ...conditions, loadShedding: true }, failure);
-    },
+    checkFailover,
   );
 });
 

@@ -36,7 +36,7 @@ export const checkBelowCapacity = (conditions: Conditions, concurrency: number):
 
 /** Calls arrive at `load` times the capacity of stores with slow processors or narrow links. */
 export const checkOverload = (conditions: Conditions, load: number): Promise<void> =>
-  withService({ ...conditions, loadShedding: true }, async (service, world) => {
+  withService(conditions, async (service, world) => {
     const deadlineMs = deadlineOf(conditions, 4);
     // The stores then serve 50 to 200 calls within a deadline, which keeps the run short.
     // A processor so slow would spend its time on the Raft messages of many regions.

@@ -25,7 +25,6 @@ export interface Conditions {
   /** The calls are spread over so many regions and clients. Default: 1. */
   readonly regions?: number;
   readonly clients?: number;
-  readonly loadShedding?: boolean;
 }
 
 export interface Result {
@@ -47,7 +46,7 @@ export const withService = (
   body: (service: Service, world: World) => Promise<void>,
 ): Promise<void> =>
   inCluster(
-    JSON.stringify({ ...conditions, loadShedding: undefined }),
+    JSON.stringify(conditions),
     async (world, ports) => {
       // The first region gets its three replicas meanwhile.
       await ports.clock.sleep(8000, undefined);
@@ -91,7 +90,6 @@ export class Service {
     const { transport, clock } = ports;
     const counted: Ports = {
       ...ports,
-      loadShedding: conditions.loadShedding === true,
       clock: { ...clock, sleep: (ms, signal) => this.#count(clock.sleep(ms, signal), 0) },
       transport: {
         ...transport,

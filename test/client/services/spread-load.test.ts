@@ -1,5 +1,5 @@
 /**
- * The first two laws for more regions and clients than the simulator can afford. A mock store
+ * Calls below the capacity succeed, with more regions and clients than the simulator can afford. A mock store
  * serves its requests in order, also those whose callers have left.
  */
 import fc from "fast-check";
@@ -62,7 +62,7 @@ async function withStore(
   };
   const keyIn = (regionId: number): string => rowKey(Math.ceil(((regionId - 1) * ROWS) / regions));
   const clients = Array.from({ length: setting.clients }, (): Clients => {
-    const cluster = mock.connect({ transport: { ...transport, tikv: queued }, loadShedding: true });
+    const cluster = mock.connect({ transport: { ...transport, tikv: queued } });
     return { raw: new RawClient(cluster), txn: new TxnClient(cluster) };
   });
   for (const one of clients) await mock.run(CALLS[kind]!.call(one, keyIn(1), {}));
@@ -107,14 +107,6 @@ function queue(): Store {
 
 const errorsOf = (results: string[][]): string[] => results.flat().filter((text) => text !== "");
 
-function assertCapacity(results: string[][]): void {
-  const errors = errorsOf(results);
-  const share = (results.flat().length - errors.length) / results.length / CAPACITY;
-  assert.ok(share >= 0.8, `successes are ${Math.round(100 * share)} % of the capacity`);
-  const named = errors.filter((text) => text.includes("store 1 does not keep up"));
-  assert.ok(named.length >= 0.8 * errors.length, `${named.length} of ${errors.length} name it`);
-}
-
 const GETS: Setting = {
   kind: "raw get",
   regions: 100,
@@ -123,7 +115,7 @@ const GETS: Setting = {
   deadlineBy: "option",
 };
 
-test("above the capacity only the excess fails, and below it nothing", () => {
+test("below the capacity no call fails", () => {
   const anySetting = fc.record<Setting>({
     // Each of these is one request.
     kind: fc.constantFrom("raw get", "raw put", "raw delete range", "compare-and-swap", "get"),
@@ -132,39 +124,14 @@ test("above the capacity only the excess fails, and below it nothing", () => {
     deadlineMs: fc.constantFrom(100, 500, 2000),
     deadlineBy: fc.constantFrom("option", "signal"),
   });
-  const law = (setting: Setting, load: number): Promise<void> =>
+  const law = (setting: Setting): Promise<void> =>
     withStore(setting, queue(), async (offer) => {
-      const [before, during, after] = await Promise.all([
-        offer({ from: 0, until: 2, perDeadline: 0.9 * CAPACITY }),
-        offer({ from: 2, until: 20, perDeadline: load * CAPACITY }),
-        offer({ from: 20, until: 25, perDeadline: CAPACITY / 2 }),
-      ]);
-      assertCapacity(during.slice(8));
-      assert.equal(errorsOf([...before, ...after.slice(2)]), []);
+      assert.equal(errorsOf(await offer({ from: 0, until: 2, perDeadline: 0.9 * CAPACITY })), []);
     });
-  return fc.assert(fc.asyncProperty(anySetting, fc.constantFrom(1.5, 2, 3), law), {
+  return fc.assert(fc.asyncProperty(anySetting, law), {
     numRuns: Number(process.env["RUNS"] ?? 10),
-    examples: [
-      [{ ...GETS, clients: 16, deadlineMs: 2000, deadlineBy: "signal" }, 2],
-      [{ ...GETS, clients: 16, deadlineMs: 100, regions: 10 }, 1.5],
-    ],
     unbiased: true,
     endOnFailure: true,
-  });
-});
-
-test("commits that are held back send no heartbeats, which would prolong the overload", () =>
-  withStore({ ...GETS, kind: "put", deadlineMs: 2000 }, queue(), async (offer) => {
-    const results = await offer({ from: 0, until: 20, perDeadline: 2 * CAPACITY });
-    // The mock refuses a commit in one phase, so each takes two requests.
-    assert.ok(results.at(-1)!.filter((text) => text === "").length >= 0.4 * CAPACITY);
-  }));
-
-test("a store whose calls have become costly is not resumed at its earlier rate", () => {
-  const costly = queue();
-  const store: Store = (now, regionId) => (now < 2 ? now + 0.01 : costly(now, regionId));
-  return withStore({ ...GETS, clients: 8 }, store, async (offer) => {
-    assertCapacity((await offer({ from: 0, until: 14, perDeadline: 3 * CAPACITY })).slice(8));
   });
 });
 
@@ -184,46 +151,6 @@ for (const silent of [1, 3, 20])
         assert.equal(errorsOf(others), []);
       },
     ));
-
-test("a busy region that stays silent after a stall does not keep the others held back", () =>
-  withStore(
-    GETS,
-    (now, regionId) => (regionId === 1 || now < 2 ? Infinity : now + ROUND_TRIP),
-    async (offer) => {
-      void offer({ from: 0, until: 14, perDeadline: 100, lastRegion: 1 });
-      const other = await offer({
-        from: 0,
-        until: 14,
-        perDeadline: 3,
-        firstRegion: 2,
-        lastRegion: 2,
-      });
-      assert.equal(errorsOf(other.slice(8)), []);
-    },
-  ));
-
-test("an overloaded region keeps its capacity, and the store's others lose no call", () => {
-  const ofFirst = queue();
-  const store: Store = (now, regionId) => (regionId === 1 ? ofFirst(now, 1) : now + ROUND_TRIP);
-  return withStore(GETS, store, async (offer) => {
-    const first = offer({ from: 0, until: 16, perDeadline: 2 * CAPACITY, lastRegion: 1 });
-    assert.equal(
-      errorsOf(await offer({ from: 0, until: 16, perDeadline: 20, firstRegion: 2 })),
-      [],
-    );
-    assertCapacity((await first).slice(8));
-  });
-});
-
-test("an overloaded store keeps its capacity beside a silent region", () => {
-  const ofOthers = queue();
-  const store: Store = (now, regionId) => (regionId === 1 ? Infinity : ofOthers(now, regionId));
-  return withStore(GETS, store, async (offer) => {
-    void offer({ from: 0, until: 16, perDeadline: 50, lastRegion: 1 });
-    const others = await offer({ from: 0, until: 16, perDeadline: 2 * CAPACITY, firstRegion: 2 });
-    assertCapacity(others.slice(8));
-  });
-});
 
 for (const roundTrip of [0.05, 0.8])
   test(`all calls succeed soon after a stall, at a round trip of ${roundTrip} deadlines`, () =>
