@@ -12,7 +12,7 @@ import type { KeyValue, Pair } from "../../engine/client/bytes.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import { withKeyspaceName } from "../../engine/client/keyspaces/keyspace-errors.ts";
 import { RawClient, type RawOptions } from "../../engine/client/raw/raw-client.ts";
-import type { ReadOptions } from "../../engine/client/txn/snapshot.ts";
+import type { ReadOptions } from "../../engine/client/reads/snapshot.ts";
 import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { NEEDS_LEVEL } from "../../engine/mvcc/expiry.ts";
 import { withRun } from "../backup/host.ts";

@@ -1,6 +1,6 @@
 /** The errors of the client's operations. */
 import type { Timestamp } from "../base/timestamp.ts";
-import type { Signal } from "./ports.ts";
+import type { Signal } from "./signal.ts";
 
 /** Why an operation failed. Programs should test this instead of the message. */
 export type FailureReason =

@@ -1,8 +1,28 @@
 /** What the client library tells of itself: for a debug log, and to be counted. */
 import type { Key } from "../base/bytes.ts";
 import type { Timestamp } from "../base/timestamp.ts";
-import type { BackoffClass } from "./calls/backoff.ts";
 import type { FailureReason } from "./errors.ts";
+
+export type BackoffClass =
+  /** A store did not answer. */
+  | "store_rpc"
+  /** The placement driver did not answer. */
+  | "placement_rpc"
+  /** The cached region is out of date. */
+  | "region_miss"
+  /** The region has no leader at the moment. */
+  | "region_scheduling"
+  | "stale_command"
+  | "server_busy"
+  | "disk_full"
+  | "max_timestamp_not_synced"
+  | "not_ready"
+  /** Another transaction's lock blocks a write. */
+  | "lock"
+  /** Another transaction's lock blocks a read. */
+  | "lock_fast"
+  /** A lock's transaction has not written its primary lock yet. */
+  | "transaction_not_found";
 
 /**
  * An event for `log`, which is called synchronously and should return quickly. Times are in

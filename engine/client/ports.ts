@@ -8,6 +8,7 @@ import type { Timestamp } from "../base/timestamp.ts";
 import type { GetResponse } from "../protocol/gen/kvrpcpb.ts";
 import type { BytesLike } from "./bytes.ts";
 import type { ClientEvent } from "./events.ts";
+import type { Signal } from "./signal.ts";
 import type { PdCall, PdReply, TikvCall, TikvReply } from "../protocol/services.ts";
 import type { ChangeDataEvent, ChangeDataRequest } from "../protocol/gen/cdcpb.ts";
 
@@ -150,10 +151,4 @@ export interface Random {
   next(): number;
 }
 
-/** As much of an `AbortSignal` as is needed. */
-export interface Signal {
-  readonly aborted: boolean;
-  readonly reason?: unknown;
-  addEventListener(type: "abort", listener: () => void, options?: { once?: boolean }): void;
-  removeEventListener(type: "abort", listener: () => void): void;
-}
+export type { Signal };

@@ -42,7 +42,7 @@ export type { Transaction } from "../../engine/client/txn/transaction.ts";
 export type {
   PutOptions,
   TransactionOptions,
-} from "../../engine/client/txn/transaction-options.ts";
+} from "../../engine/client/writes/transaction-options.ts";
 export { codecs } from "./typed/codecs.ts";
 export type { Codec, Codecs } from "./typed/codecs.ts";
 export type { StandardSchema } from "./typed/schema.ts";
@@ -65,8 +65,8 @@ export type {
   Snapshot,
   SnapshotOptions,
   Versioned,
-} from "../../engine/client/txn/snapshot.ts";
-export type { CoprocessorOptions, RegionResult } from "../../engine/client/coprocessor.ts";
+} from "../../engine/client/reads/snapshot.ts";
+export type { CoprocessorOptions, RegionResult } from "../../engine/client/raw/coprocessor.ts";
 export type {
   CoprocessorPlugin,
   PluginCall,

@@ -1,7 +1,7 @@
 /** The reads that clients, snapshots and transactions have in common. */
 import type { KeyValue } from "../../engine/client/bytes.ts";
 import type { Signal } from "../../engine/client/ports.ts";
-import type { Snapshot } from "../../engine/client/txn/snapshot.ts";
+import type { Snapshot } from "../../engine/client/reads/snapshot.ts";
 import type { Transaction } from "../../engine/client/txn/transaction.ts";
 import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import {

@@ -2,7 +2,7 @@
 import type { CommitOutcome, FailureReason } from "../../engine/client/errors.ts";
 import type { Signal } from "../../engine/client/ports.ts";
 import type { Transaction } from "../../engine/client/txn/transaction.ts";
-import type { TransactionOptions } from "../../engine/client/txn/transaction-options.ts";
+import type { TransactionOptions } from "../../engine/client/writes/transaction-options.ts";
 import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import {
   anyKey,

@@ -6,7 +6,7 @@ import { keyFromBytes } from "../../engine/base/bytes.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import { RawClient } from "../../engine/client/raw/raw-client.ts";
 import { Ending } from "../../engine/client/calls/signals.ts";
-import type { ReadOptions } from "../../engine/client/txn/snapshot.ts";
+import type { ReadOptions } from "../../engine/client/reads/snapshot.ts";
 import type { Transaction } from "../../engine/client/txn/transaction.ts";
 import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { below, pick, type Random, sample } from "../base/random.ts";

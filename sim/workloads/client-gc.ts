@@ -4,7 +4,7 @@
  */
 import { composeTimestamp, physicalOf } from "../../engine/base/timestamp.ts";
 import type { Cluster } from "../../engine/client/routing/cluster.ts";
-import { clearLocks } from "../../engine/client/gc/gc-locks.ts";
+import { clearLocks } from "../../engine/client/locks/lock-scan.ts";
 import { DEFAULT_PLAN } from "../../engine/client/gc/collector.ts";
 import { collectorScopes, isServing } from "../../engine/placement/index.ts";
 import { pick } from "../base/random.ts";

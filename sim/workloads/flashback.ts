@@ -2,7 +2,7 @@
 import type { Key } from "../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
 import { within } from "../../engine/base/range.ts";
-import { clearLocks } from "../../engine/client/gc/gc-locks.ts";
+import { clearLocks } from "../../engine/client/locks/lock-scan.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import { FlashbackToVersionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";

@@ -10,7 +10,7 @@ import {
   type Timestamp,
 } from "../../engine/base/timestamp.ts";
 import { LockResolver } from "../../engine/client/locks/resolver.ts";
-import { Snapshot } from "../../engine/client/txn/snapshot.ts";
+import { Snapshot } from "../../engine/client/reads/snapshot.ts";
 import { pick } from "../base/random.ts";
 import { clientState } from "../cluster/client-state.ts";
 import { asynchronous } from "./async-client.ts";

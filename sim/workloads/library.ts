@@ -4,7 +4,7 @@ import { ClientError } from "../../engine/client/errors.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import type { ReplicaOptions } from "../../engine/client/routing/reading.ts";
 import { Ending } from "../../engine/client/calls/signals.ts";
-import type { TransactionOptions } from "../../engine/client/txn/transaction-options.ts";
+import type { TransactionOptions } from "../../engine/client/writes/transaction-options.ts";
 import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { pickNamed } from "../base/decisions/choices.ts";

@@ -29,7 +29,7 @@ import { noteRun } from "./unreached.ts";
 import { problemOfInvariant } from "./report/invariant.ts";
 import { Review } from "./report/review.ts";
 import { isSkip } from "./skips.ts";
-import type { Snapshot } from "../../engine/client/txn/snapshot.ts";
+import type { Snapshot } from "../../engine/client/reads/snapshot.ts";
 import { refuseNullOptions, warnUnknownOptions } from "./unknown-options.ts";
 import { displayName } from "../../sim/base/labels.ts";
 import type { CoprocessorPlugin } from "../../engine/plugin/types.ts";

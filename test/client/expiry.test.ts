@@ -3,7 +3,7 @@ import * as assert from "uvu/assert";
 import { physicalOf, Timestamp } from "../../engine/base/timestamp.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import type { Transaction } from "../../engine/client/txn/transaction.ts";
-import type { PutOptions } from "../../engine/client/txn/transaction-options.ts";
+import type { PutOptions } from "../../engine/client/writes/transaction-options.ts";
 import { NEEDS_LEVEL } from "../../engine/mvcc/expiry.ts";
 import { KeyError, PrewriteResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { codecs, subspace } from "../../runtime/client/typed/index.ts";

@@ -7,7 +7,7 @@ import type { Key } from "../../engine/base/bytes.ts";
 import { buildTag, LATEST_LEVEL } from "../../engine/base/features.ts";
 import { Cluster } from "../../engine/client/routing/cluster.ts";
 import type { Ports, Transport } from "../../engine/client/ports.ts";
-import type { Snapshot } from "../../engine/client/txn/snapshot.ts";
+import type { Snapshot } from "../../engine/client/reads/snapshot.ts";
 import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import {
   BatchGetResponse,

@@ -3,7 +3,7 @@ import * as assert from "uvu/assert";
 import { Cluster } from "../../engine/client/routing/cluster.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import type { Ports } from "../../engine/client/ports.ts";
-import type { ScanOptions } from "../../engine/client/txn/snapshot.ts";
+import type { ScanOptions } from "../../engine/client/reads/snapshot.ts";
 import type { Transaction } from "../../engine/client/txn/transaction.ts";
 import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";

@@ -7,7 +7,7 @@ import { RawClient } from "../../engine/client/raw/raw-client.ts";
 import { SharedLookups } from "../../engine/client/calls/shared-lookups.ts";
 import { Ending } from "../../engine/client/calls/signals.ts";
 import { TxnClient } from "../../engine/client/txn/txn-client.ts";
-import { MAX_RANGES_PER_REGION } from "../../engine/client/raw/write-fence.ts";
+import { MAX_RANGES_PER_REGION } from "../../engine/client/routing/write-fence.ts";
 import { observer } from "../../runtime/client/tracing.ts";
 import { withTikv } from "../../sim/workloads/calls.ts";
 import { suite } from "../harness.ts";

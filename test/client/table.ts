@@ -3,7 +3,7 @@ import * as assert from "uvu/assert";
 import { ClientError } from "../../engine/client/errors.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import type { Transaction } from "../../engine/client/txn/transaction.ts";
-import type { TransactionOptions } from "../../engine/client/txn/transaction-options.ts";
+import type { TransactionOptions } from "../../engine/client/writes/transaction-options.ts";
 import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
 
 /** A table of rows, and those who use it. */

@@ -34,7 +34,7 @@ export const BURST_BUGS: readonly PlantedBug[] = [
   bug(
     "Y52",
     "a key that was locked in a batch reads as absent",
-    "locks/locking",
+    "writes/locking",
     "if (at === undefined) return;",
     "if (at === undefined || at > 0n) return;",
   ),
@@ -69,7 +69,7 @@ export const BURST_BUGS: readonly PlantedBug[] = [
   bug(
     "Y58",
     "a shared request is sent again with the writes that have ended",
-    "raw/write-fence",
+    "routing/write-fence",
     "this.#sendOnce(remake(), send, write)",
     "this.#sendOnce(call, send, write)",
   ),

@@ -132,7 +132,7 @@ export const FEED_BUGS: readonly PlantedBug[] = [
     "a stalled watch scans the locks of the whole region, beyond its user's grant",
     "Rutile 0.3.0",
     {
-      file: "engine/client/gc/gc-locks.ts",
+      file: "engine/client/locks/lock-scan.ts",
       find: "startKey, endKey: keys.end,",
       replace: "startKey,",
     },

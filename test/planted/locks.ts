@@ -28,7 +28,7 @@ export const LOCK_BUGS: readonly PlantedBug[] = [
   bug(
     "T51",
     "a lock request waits in the store before it has seen that the lock has expired",
-    "client/locks/locking",
+    "client/writes/locking",
     "for (let waitMs = 0; ;)",
     "for (let waitMs = 1000; ;)",
   ),

@@ -208,7 +208,7 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/client/txn/snapshot.ts",
+        file: "engine/client/reads/snapshot.ts",
         find: "if (response.error === undefined) {",
         replace: "if (response.error?.locked === undefined) {",
       },

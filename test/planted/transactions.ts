@@ -255,7 +255,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
           "  readonly #statuses = new Map<bigint, Ended>();\n  readonly passed: Set<bigint> = new Set<bigint>();\n",
       },
       {
-        file: "engine/client/txn/snapshot.ts",
+        file: "engine/client/reads/snapshot.ts",
         find: "    this.#resolver = resolver;\n",
         replace: "    this.#resolver = resolver;\n    this.#resolved = resolver.passed;\n",
       },
@@ -297,7 +297,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/client/locks/heartbeat.ts",
+        file: "engine/client/writes/heartbeat.ts",
         find: '      log?.({ message: "heartbeat failed", because: String(error) });\n',
         replace:
           '      log?.({ message: "heartbeat failed", because: String(error) });\n      return;\n',

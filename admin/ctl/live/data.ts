@@ -3,7 +3,7 @@ import { keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
 import { physicalOf } from "../../../engine/base/timestamp.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import { RawClient } from "../../../engine/client/raw/raw-client.ts";
-import type { Snapshot } from "../../../engine/client/txn/snapshot.ts";
+import type { Snapshot } from "../../../engine/client/reads/snapshot.ts";
 import type { Transaction } from "../../../engine/client/txn/transaction.ts";
 import { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import { parseBytes } from "../../cli/bytes.ts";

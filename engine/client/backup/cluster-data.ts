@@ -8,9 +8,10 @@ import { type Cluster, type Located, REPEATABLE, type Sent } from "../routing/cl
 import { keyFailure } from "../locks/key-errors.ts";
 import { pageOf, type PageRequest } from "../routing/paging.ts";
 import { RegionReadAhead } from "../routing/region-scan.ts";
-import { MessageTooLarge, ReplySizer, TARGET_BYTES } from "../routing/reply-size.ts";
+import { MessageTooLarge } from "../calls/call-errors.ts";
+import { ReplySizer, TARGET_BYTES } from "../routing/reply-size.ts";
 import { LockResolver } from "../locks/resolver.ts";
-import { Snapshot } from "../txn/snapshot.ts";
+import { Snapshot } from "../reads/snapshot.ts";
 import { type Entries, type Entry, quoted } from "./entries.ts";
 import type { Scope } from "./manifest.ts";
 import { backoffOf, refuse, type Run } from "./ports.ts";

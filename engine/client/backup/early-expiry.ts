@@ -7,7 +7,7 @@ import { ClientError } from "../errors.ts";
 import type { Page } from "../routing/paging.ts";
 import { ReplySizer } from "../routing/reply-size.ts";
 import { LockResolver } from "../locks/resolver.ts";
-import { Snapshot } from "../txn/snapshot.ts";
+import { Snapshot } from "../reads/snapshot.ts";
 import { quoted } from "./entries.ts";
 import { callPd, clusterInfo } from "./pd-calls.ts";
 import { backoffOf, type Calling } from "./ports.ts";

@@ -12,7 +12,7 @@ import type { Store } from "../../protocol/gen/metapb.ts";
 import { GetAllStoresRequest } from "../../protocol/gen/pdpb.ts";
 import type { EntryCounts } from "../../storage/backup-file/format.ts";
 import { type Located, REPEATABLE, type Sent } from "../routing/cluster.ts";
-import { MessageTooLarge } from "../routing/reply-size.ts";
+import { MessageTooLarge } from "../calls/call-errors.ts";
 import type { ChainFiles } from "./chain-files.ts";
 import { type Chain, filesIn, openFile, type Stored } from "./chain.ts";
 import type { ClusterData } from "./cluster-data.ts";

@@ -2,28 +2,8 @@
  * The length of the pause after each class of error. Classes, bounds and jitter are those of the Go
  * client, so that a cluster gets the load it was built for.
  */
+import type { BackoffClass } from "../events.ts";
 import type { Random } from "../ports.ts";
-
-export type BackoffClass =
-  /** A store did not answer. */
-  | "store_rpc"
-  /** The placement driver did not answer. */
-  | "placement_rpc"
-  /** The cached region is out of date. */
-  | "region_miss"
-  /** The region has no leader at the moment. */
-  | "region_scheduling"
-  | "stale_command"
-  | "server_busy"
-  | "disk_full"
-  | "max_timestamp_not_synced"
-  | "not_ready"
-  /** Another transaction's lock blocks a write. */
-  | "lock"
-  /** Another transaction's lock blocks a read. */
-  | "lock_fast"
-  /** A lock's transaction has not written its primary lock yet. */
-  | "transaction_not_found";
 
 interface Class {
   readonly baseMs: number;

@@ -2,7 +2,8 @@
  * The pauses before retries: exponential for each class of error, with jitter, within one time
  * budget for the whole operation.
  */
-import { type BackoffClass, drawPauseMs } from "./backoff-classes.ts";
+import type { BackoffClass } from "../events.ts";
+import { drawPauseMs } from "./backoff-classes.ts";
 import type { Ports, Signal } from "../ports.ts";
 import { Budget, type PartOf, type Siblings } from "./budget.ts";
 import { SentCalls } from "./sent-calls.ts";

@@ -3,13 +3,19 @@ import type { Error as RegionError } from "../../protocol/gen/errorpb.ts";
 import * as status from "../../protocol/status.ts";
 import { ClientError } from "../errors.ts";
 import type { CallFailure } from "../ports.ts";
-import { MessageTooLarge } from "../routing/reply-size.ts";
 import {
   isEncodingFailure,
   isPermissionDenied,
   isSizeLimit,
   isUnissuedTimestamp,
 } from "./error-texts.ts";
+
+/** A request or its reply exceeds a size limit; sending it again cannot help. */
+export class MessageTooLarge extends ClientError {
+  constructor(message: string, key?: Uint8Array) {
+    super("refused", message, key);
+  }
+}
 
 const FINAL_STATUS: ReadonlySet<number> = new Set([
   status.PERMISSION_DENIED,

@@ -2,15 +2,15 @@
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/bytes.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
-import type { Buffer } from "../txn/buffer.ts";
+import type { Buffer } from "../writes/buffer.ts";
 import type { CommitPlan } from "./commit.ts";
-import type { Heartbeat } from "../locks/heartbeat.ts";
-import type { PessimisticLocks } from "../locks/locking.ts";
+import type { Heartbeat } from "../writes/heartbeat.ts";
+import type { PessimisticLocks } from "../writes/locking.ts";
 import { bytesOfWrites } from "./mutations.ts";
 import type { ReadValidation } from "./read-validation.ts";
-import type { RetryLocks } from "../txn/retry-locks.ts";
+import type { RetryLocks } from "./retry-locks.ts";
 import type { SerializableReads } from "./serializable.ts";
-import type { TransactionOptions } from "../txn/transaction-options.ts";
+import type { TransactionOptions } from "../writes/transaction-options.ts";
 
 /** The dependencies of a transaction that has writes. */
 export interface Committing {

@@ -24,7 +24,7 @@ import {
   PrewriteRequest_PessimisticAction as PessimisticAction,
 } from "../../protocol/gen/kvrpcpb.ts";
 import type { Backoff } from "../calls/backoff.ts";
-import { expiryOf, type Write } from "../txn/buffer.ts";
+import { expiryOf, type Write } from "../writes/buffer.ts";
 import { type Cluster, type Located, REPEATABLE } from "../routing/cluster.ts";
 import { ClientError } from "../errors.ts";
 import type { CommitMode } from "../events.ts";

@@ -1,7 +1,7 @@
 /** The writes of a commit as mutations, and the sizes that decide how it is committed. */
 import { EMPTY_BYTES, type Key } from "../../base/bytes.ts";
 import { Assertion, Mutation, Op } from "../../protocol/gen/kvrpcpb.ts";
-import type { Write } from "../txn/buffer.ts";
+import type { Write } from "../writes/buffer.ts";
 
 type Writes = readonly (readonly [Key, Write])[];
 

@@ -7,12 +7,12 @@ import { equalBytes, type Key, keyAfter } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import type { Backoff } from "../calls/backoff.ts";
 import { mapConcurrently, sizeOfKey, splitBySize } from "../routing/batches.ts";
-import type { Buffer } from "../txn/buffer.ts";
+import type { Buffer } from "../writes/buffer.ts";
 import { changedError } from "../locks/key-errors.ts";
-import { MIN_STEP_KEYS } from "../locks/lock-batches.ts";
-import type { PessimisticLocks } from "../locks/locking.ts";
+import { MIN_STEP_KEYS } from "../writes/lock-batches.ts";
+import type { PessimisticLocks } from "../writes/locking.ts";
 import { ReadSet } from "./read-set.ts";
-import type { Snapshot } from "../txn/snapshot.ts";
+import type { Snapshot } from "../reads/snapshot.ts";
 
 export class ReadValidation {
   readonly #snapshot: Snapshot;

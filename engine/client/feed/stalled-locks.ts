@@ -7,7 +7,7 @@ import { Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { type LockInfo, Op } from "../../protocol/gen/kvrpcpb.ts";
 import type { Backoff } from "../calls/backoff.ts";
 import type { Cluster } from "../routing/cluster.ts";
-import { clearLocks } from "../gc/gc-locks.ts";
+import { clearLocks } from "../locks/lock-scan.ts";
 import { ClientError } from "../errors.ts";
 import { LockResolver } from "../locks/resolver.ts";
 import type { Span } from "./spans.ts";

@@ -14,7 +14,7 @@ import { WATCH_RULES } from "../options.ts";
 import type { Signal } from "../ports.ts";
 import type { LockResolver } from "../locks/resolver.ts";
 import { eitherOf, Ending } from "../calls/signals.ts";
-import { Snapshot } from "../txn/snapshot.ts";
+import { Snapshot } from "../reads/snapshot.ts";
 import type { GapEvent } from "./assembler.ts";
 import { awaitChangeFeed } from "./availability.ts";
 import type { FeedChange } from "./backlog.ts";

@@ -22,7 +22,7 @@ import type { GcScope } from "../../protocol/collector.ts";
 import type { LockInfo } from "../../protocol/gen/kvrpcpb.ts";
 import { Backoff } from "../calls/backoff.ts";
 import type { Cluster } from "../routing/cluster.ts";
-import { type ClearedLocks, regionKeysOf, wholeRegions } from "./gc-locks.ts";
+import { type ClearedLocks, regionKeysOf, wholeRegions } from "../locks/lock-scan.ts";
 import { scanRanges } from "./gc-scan.ts";
 import type { SafePoints } from "../pd/placement.ts";
 import type { Signal } from "../ports.ts";

@@ -8,7 +8,7 @@ import { Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { type LockInfo, Op } from "../../protocol/gen/kvrpcpb.ts";
 import type { Backoff } from "../calls/backoff.ts";
 import { ClientError } from "../errors.ts";
-import { clearRegion, type LockQuery } from "../gc/gc-locks.ts";
+import { clearRegion, type LockQuery } from "./lock-scan.ts";
 import { forEachBatch, itself, sizeOfKey } from "../routing/batches.ts";
 import type { Cluster } from "../routing/cluster.ts";
 import type { LockResolver } from "./resolver.ts";

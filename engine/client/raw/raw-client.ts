@@ -31,7 +31,7 @@ import { pageOf, type RangeOptions, scan } from "../routing/paging.ts";
 import { forEachBatch, itself, sizeOfKey } from "../routing/batches.ts";
 import type { Signal } from "../ports.ts";
 import { readInPages, TARGET_BYTES, withLargestPair } from "../routing/reply-size.ts";
-import { type CoprocessorOptions, mapRegions, type RegionResult } from "../coprocessor.ts";
+import { type CoprocessorOptions, mapRegions, type RegionResult } from "./coprocessor.ts";
 import { writeBatches, writeKey, writeRange } from "./raw-writes.ts";
 import { SharedWrites } from "./shared-writes.ts";
 import { throwIfRefused } from "./write-calls.ts";

@@ -14,7 +14,7 @@ import type { TikvCall } from "../../protocol/services.ts";
 import type { Backoff } from "../calls/backoff.ts";
 import { type Batch, forEachBatch } from "../routing/batches.ts";
 import type { Cluster, Located } from "../routing/cluster.ts";
-import type { FencedWrite } from "./write-fence.ts";
+import type { FencedWrite } from "../routing/write-fence.ts";
 import type { SharedWrites } from "./shared-writes.ts";
 import {
   fencedOptions,

@@ -16,7 +16,7 @@ import {
   type KeysMethod,
   throwIfRefused,
 } from "./write-calls.ts";
-import type { FencedWrite } from "./write-fence.ts";
+import type { FencedWrite } from "../routing/write-fence.ts";
 
 type Parts = readonly Batch<Item>[];
 

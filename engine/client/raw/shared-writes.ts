@@ -10,7 +10,7 @@ import type { Cluster, Located } from "../routing/cluster.ts";
 import { sendShared } from "./shared-request.ts";
 import { type Item, WaitingWrite } from "./waiting-write.ts";
 import type { KeysCall } from "./write-calls.ts";
-import { MAX_WRITES_PER_REGION } from "./write-fence.ts";
+import { MAX_WRITES_PER_REGION } from "../routing/write-fence.ts";
 
 /** The region's other permits are kept for shared requests, so that these need not wait. */
 export const MAX_SINGLE_WRITES: number = MAX_WRITES_PER_REGION / 2;

@@ -9,7 +9,7 @@ import {
 import type { Backoff } from "../calls/backoff.ts";
 import { Ending } from "../calls/signals.ts";
 import type { KeysCall } from "./write-calls.ts";
-import type { Fencing } from "./write-fence.ts";
+import type { Fencing } from "../routing/write-fence.ts";
 
 /** A store refuses a longer key by default. */
 const LONG_KEY_BYTES = 8 << 10;

@@ -2,7 +2,7 @@
 import type { TikvCall } from "../../protocol/services.ts";
 import { ClientError } from "../errors.ts";
 import { REPEATABLE, type SendOptions } from "../routing/send-options.ts";
-import type { FencedWrite } from "./write-fence.ts";
+import type { FencedWrite } from "../routing/write-fence.ts";
 
 export type KeysMethod = "RawPut" | "RawDelete" | "RawBatchPut" | "RawBatchDelete";
 export type KeysCall = Extract<TikvCall, { readonly method: KeysMethod }>;

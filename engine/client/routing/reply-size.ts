@@ -6,19 +6,12 @@ import type { KvPair } from "../../protocol/gen/kvrpcpb.ts";
 import { payloadBytes } from "../../protocol/sizes.ts";
 import { type Key, keyToBytes } from "../../base/bytes.ts";
 import { keyText } from "../bytes.ts";
-import { ClientError } from "../errors.ts";
+import { MessageTooLarge } from "../calls/call-errors.ts";
 
 /** Rutile's stores end a scan's page at this size; TiKV ignores the field that asks for it. */
 export const TARGET_BYTES: number = 4 << 20;
 const SHRINK_FACTOR = 16;
 const GROWTH_FACTOR = 4;
-
-/** A request or its reply exceeds a size limit; sending it again cannot help. */
-export class MessageTooLarge extends ClientError {
-  constructor(message: string, key?: Uint8Array) {
-    super("refused", message, key);
-  }
-}
 
 /** Adds the largest of the written `pairs` to an error about size. Other errors are unchanged. */
 export function withLargestPair(

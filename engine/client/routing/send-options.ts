@@ -1,6 +1,6 @@
 /** How a call to a region is sent and repeated. */
 import type { ReadFrom } from "./reading.ts";
-import type { FencedWrite } from "../raw/write-fence.ts";
+import type { FencedWrite } from "./write-fence.ts";
 
 export interface SendOptions {
   /** The timeout of one call. */

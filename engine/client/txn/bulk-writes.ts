@@ -3,7 +3,7 @@
  * transaction would only conflict again, so it is halved instead. The transaction of a single key
  * is retried as usual, with that key locked.
  */
-import { MessageTooLarge } from "../routing/reply-size.ts";
+import { MessageTooLarge } from "../calls/call-errors.ts";
 import { mayPass, type RetryOptions } from "./retries.ts";
 
 /** Runs one transaction for `batch` with `options`, and returns a count. */

@@ -2,7 +2,7 @@
 import { TIMEOUT_MS } from "../calls/backoff.ts";
 import { ClientError } from "../errors.ts";
 import type { Clock } from "../ports.ts";
-import type { ReadOptions } from "./snapshot.ts";
+import type { ReadOptions } from "../reads/snapshot.ts";
 import { timedOutAfter } from "../calls/error-texts.ts";
 
 /** The default times of a beginning and of a commit together. */

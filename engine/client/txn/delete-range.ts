@@ -9,7 +9,7 @@ import { refuseIgnored } from "../delete-options.ts";
 import { ClientError } from "../errors.ts";
 import { DELETE_RANGE_RULES, type OptionChecker } from "../options.ts";
 import { type Body, mayPass, type RetryOptions } from "./retries.ts";
-import type { ScanOptions } from "./snapshot.ts";
+import type { ScanOptions } from "../reads/snapshot.ts";
 import type { Transaction } from "./transaction.ts";
 
 /** A range, given as `prefix` or as `start` and `end`, and the options of each transaction. */

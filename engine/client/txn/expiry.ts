@@ -2,7 +2,7 @@
 import type { Key } from "../../base/bytes.ts";
 import { physicalOf } from "../../base/timestamp.ts";
 import type { Backoff } from "../calls/backoff.ts";
-import type { Buffer } from "./buffer.ts";
+import type { Buffer } from "../writes/buffer.ts";
 import { ClientError } from "../errors.ts";
 import type { Placement } from "../pd/placement.ts";
 

@@ -15,12 +15,12 @@ import { UndeterminedCommit } from "../commit/outcome.ts";
 import type { Signal } from "../ports.ts";
 import type { ReplicaOptions } from "../routing/reading.ts";
 import type { LockResolver } from "../locks/resolver.ts";
-import { RetryLocks } from "./retry-locks.ts";
+import { RetryLocks } from "../commit/retry-locks.ts";
 import { MAX_TIMER_MS, RetryQueues } from "./retry-queue.ts";
 import { Ending, relayOf } from "../calls/signals.ts";
-import { Snapshot } from "./snapshot.ts";
+import { Snapshot } from "../reads/snapshot.ts";
 import { Transaction } from "./transaction.ts";
-import type { TransactionOptions } from "./transaction-options.ts";
+import type { TransactionOptions } from "../writes/transaction-options.ts";
 import { withWholeTime } from "../calls/error-texts.ts";
 
 /** Options of a transaction that is run again after a conflict. */

@@ -9,8 +9,8 @@ import { type Committing, planOf } from "../commit/commit-plan.ts";
 import { ClientError } from "../errors.ts";
 import { UndeterminedCommit } from "../commit/outcome.ts";
 import type { LockResolver } from "../locks/resolver.ts";
-import type { RetryLocks } from "./retry-locks.ts";
-import type { WriteLocks } from "../locks/write-locks.ts";
+import type { RetryLocks } from "../commit/retry-locks.ts";
+import type { WriteLocks } from "../writes/write-locks.ts";
 
 export const COMMIT_TIMEOUT_MS = 40_000;
 

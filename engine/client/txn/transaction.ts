@@ -7,7 +7,7 @@ import { type Key, keyToBytes } from "../../base/bytes.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import { isAbsent, isObject, listOf, whole } from "../arguments.ts";
 import { Backoff, TIMEOUT_MS } from "../calls/backoff.ts";
-import { Buffer, coveredBy, expiryOf, valueOf, type Write } from "./buffer.ts";
+import { Buffer, coveredBy, expiryOf, valueOf, type Write } from "../writes/buffer.ts";
 import {
   type Bytes,
   type BytesLike,
@@ -22,17 +22,17 @@ import { setConnection } from "../connection.ts";
 import { refuseIgnored } from "../delete-options.ts";
 import { ClientError } from "../errors.ts";
 import { correctExpiry, timeIn } from "./expiry.ts";
-import { Heartbeat } from "../locks/heartbeat.ts";
+import { Heartbeat } from "../writes/heartbeat.ts";
 import { existsError } from "../locks/key-errors.ts";
-import { lockInSteps } from "../locks/lock-batches.ts";
-import { PessimisticLocks } from "../locks/locking.ts";
+import { lockInSteps } from "../writes/lock-batches.ts";
+import { PessimisticLocks } from "../writes/locking.ts";
 import { CALL_RULES, isSignal, PUT_RULES, RETRY_RULES, SCAN_RULES } from "../options.ts";
 import { PAGE, type Page, type PageRequest, scan } from "../routing/paging.ts";
 import type { Signal } from "../ports.ts";
 import { ReadValidation } from "../commit/read-validation.ts";
 import type { ReplicaOptions } from "../routing/reading.ts";
 import type { LockResolver } from "../locks/resolver.ts";
-import type { RetryLocks } from "./retry-locks.ts";
+import type { RetryLocks } from "../commit/retry-locks.ts";
 import { SerializableReads } from "../commit/serializable.ts";
 import { endOrAbort, relayOf } from "../calls/signals.ts";
 import {
@@ -41,10 +41,10 @@ import {
   Snapshot,
   type Versioned,
   versionedOf,
-} from "./snapshot.ts";
+} from "../reads/snapshot.ts";
 import { COMMIT_TIMEOUT_MS, TransactionEnd } from "./transaction-end.ts";
-import type { PutOptions, TransactionOptions } from "./transaction-options.ts";
-import { WriteLocks } from "../locks/write-locks.ts";
+import type { PutOptions, TransactionOptions } from "../writes/transaction-options.ts";
+import { WriteLocks } from "../writes/write-locks.ts";
 import { withWholeTime } from "../calls/error-texts.ts";
 
 const NEEDS_PESSIMISTIC = "getForUpdate needs a transaction begun with { pessimistic: true }";

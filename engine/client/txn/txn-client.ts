@@ -32,9 +32,9 @@ import {
   type SnapshotOptions,
   type Versioned,
   versionedOf,
-} from "./snapshot.ts";
+} from "../reads/snapshot.ts";
 import { Transaction } from "./transaction.ts";
-import type { PutOptions, TransactionOptions } from "./transaction-options.ts";
+import type { PutOptions, TransactionOptions } from "../writes/transaction-options.ts";
 
 export type { RetryOptions };
 

@@ -1,6 +1,6 @@
 /** The options and results of a subspace's calls. */
 import type { WatchEvent, WatchOptions } from "../../../engine/client/feed/watch.ts";
-import type { ScanOptions } from "../../../engine/client/txn/snapshot.ts";
+import type { ScanOptions } from "../../../engine/client/reads/snapshot.ts";
 import type { RetryOptions } from "../../../engine/client/txn/txn-client.ts";
 import type { KeyPrefix } from "./tuple.ts";
 

@@ -24,9 +24,9 @@ import type {
   Snapshot,
   SnapshotOptions,
   Versioned,
-} from "../../../engine/client/txn/snapshot.ts";
+} from "../../../engine/client/reads/snapshot.ts";
 import type { Transaction } from "../../../engine/client/txn/transaction.ts";
-import type { PutOptions } from "../../../engine/client/txn/transaction-options.ts";
+import type { PutOptions } from "../../../engine/client/writes/transaction-options.ts";
 import type { RetryOptions, TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import { checkedOutput } from "./checked-codec.ts";
 import { type CodecCall, during, type Side } from "./codec-call.ts";

@@ -5,7 +5,7 @@
 import { type Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
 import { EVERYWHERE } from "../../../engine/base/range.ts";
 import { Timestamp } from "../../../engine/base/timestamp.ts";
-import { clearLocks } from "../../../engine/client/gc/gc-locks.ts";
+import { clearLocks } from "../../../engine/client/locks/lock-scan.ts";
 import { collect } from "../../../engine/client/gc/collector.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import type { RetryOptions } from "../../../engine/client/txn/retries.ts";

@@ -7,7 +7,7 @@ import type { Pair } from "../../../engine/client/bytes.ts";
 import type { Cluster } from "../../../engine/client/routing/cluster.ts";
 import type { Page, PageRequest } from "../../../engine/client/routing/paging.ts";
 import { LockResolver } from "../../../engine/client/locks/resolver.ts";
-import { checkedTimestamp, Snapshot } from "../../../engine/client/txn/snapshot.ts";
+import { checkedTimestamp, Snapshot } from "../../../engine/client/reads/snapshot.ts";
 import { GetResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import {
   countUpTo,

@@ -7,7 +7,7 @@ import { DEFAULT_KEYSPACE, keyspaceRange, stripPrefix } from "../../../engine/ba
 import { EVERYWHERE } from "../../../engine/base/range.ts";
 import { physicalOf, Timestamp } from "../../../engine/base/timestamp.ts";
 import { Cluster } from "../../../engine/client/routing/cluster.ts";
-import type { Snapshot } from "../../../engine/client/txn/snapshot.ts";
+import type { Snapshot } from "../../../engine/client/reads/snapshot.ts";
 import { idOfName } from "../../../engine/placement/keyspaces/keyspaces.ts";
 import type { CompleteOptions } from "../../../sim/frontends/simulation/options.ts";
 import { archiveOf } from "../../../sim/checkers/version-archive.ts";

@@ -2,7 +2,7 @@
 import { type BytesLike, bytesOf, type KeyValue, keyOf } from "../../../engine/client/bytes.ts";
 import { rangeOf, type RangeOptions } from "../../../engine/client/routing/paging.ts";
 import type { Cluster } from "../../../engine/client/routing/cluster.ts";
-import type { Versioned } from "../../../engine/client/txn/snapshot.ts";
+import type { Versioned } from "../../../engine/client/reads/snapshot.ts";
 import { type Activity, copyOf, MAX_PAIRS, type Scan, type Value } from "./activity.ts";
 import { type Recording, replace } from "./recording.ts";
 

@@ -1,6 +1,6 @@
 /** Records a program's calls, checks its invariant afterwards, and explains a failure. */
 import { RawClient } from "../../../engine/client/raw/raw-client.ts";
-import type { Snapshot } from "../../../engine/client/txn/snapshot.ts";
+import type { Snapshot } from "../../../engine/client/reads/snapshot.ts";
 import type { Transaction } from "../../../engine/client/txn/transaction.ts";
 import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import type { Line } from "../../../sim/base/trace/trace.ts";

@@ -5,9 +5,9 @@
 import { type BytesLike, bytesOf, keyOf } from "../../../engine/client/bytes.ts";
 import type { TransactionFacts } from "../../../engine/client/ports.ts";
 import type { Body } from "../../../engine/client/txn/retries.ts";
-import type { Snapshot } from "../../../engine/client/txn/snapshot.ts";
+import type { Snapshot } from "../../../engine/client/reads/snapshot.ts";
 import type { Transaction } from "../../../engine/client/txn/transaction.ts";
-import type { PutOptions } from "../../../engine/client/txn/transaction-options.ts";
+import type { PutOptions } from "../../../engine/client/writes/transaction-options.ts";
 import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import { captureStack } from "../callers.ts";
 import { inside, withContext } from "../context.ts";

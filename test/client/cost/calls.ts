@@ -2,7 +2,7 @@
 import * as assert from "uvu/assert";
 import { Timestamp } from "../../../engine/base/timestamp.ts";
 import type { RawClient } from "../../../engine/client/raw/raw-client.ts";
-import type { Snapshot } from "../../../engine/client/txn/snapshot.ts";
+import type { Snapshot } from "../../../engine/client/reads/snapshot.ts";
 import type { Transaction } from "../../../engine/client/txn/transaction.ts";
 import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import { codecs, subspace } from "../../../runtime/client/index.ts";

@@ -1,7 +1,7 @@
 /** The kinds of call that a service makes. A call's keys begin with its `id`, so none conflicts. */
 import type { RawClient } from "../../../engine/client/raw/raw-client.ts";
 import type { ReplicaOptions } from "../../../engine/client/routing/reading.ts";
-import type { ReadOptions } from "../../../engine/client/txn/snapshot.ts";
+import type { ReadOptions } from "../../../engine/client/reads/snapshot.ts";
 import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 
 export interface Clients {

@@ -1,6 +1,6 @@
 /**
- * Calls below the capacity succeed, with more regions and clients than the simulator can afford. A mock store
- * serves its requests in order, also those whose callers have left.
+ * Calls below the capacity succeed, with more regions and clients than the simulator can afford. A
+ * mock store serves its requests in order, also those whose callers have left.
  */
 import fc from "fast-check";
 import * as assert from "uvu/assert";

@@ -7,7 +7,7 @@ import type { Cluster } from "../../../engine/client/routing/cluster.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import type { RawClient } from "../../../engine/client/raw/raw-client.ts";
 import { contextOf } from "../../../engine/client/routing/regions.ts";
-import type { TransactionOptions } from "../../../engine/client/txn/transaction-options.ts";
+import type { TransactionOptions } from "../../../engine/client/writes/transaction-options.ts";
 import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import type { Error as RegionError } from "../../../engine/protocol/gen/errorpb.ts";
 import {

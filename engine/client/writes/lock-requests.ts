@@ -13,7 +13,7 @@ import {
 import type { Backoff } from "../calls/backoff.ts";
 import { forEachBatch, itself, sendAll, sizeOfKey } from "../routing/batches.ts";
 import { type Cluster, REPEATABLE } from "../routing/cluster.ts";
-import { MessageTooLarge } from "../routing/reply-size.ts";
+import { MessageTooLarge } from "../calls/call-errors.ts";
 
 /** A `wait_timeout` of 0 would mean the store's default. */
 const NO_WAIT = -1n;

@@ -8,16 +8,16 @@ import type { Key } from "../../base/bytes.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import { isExpiredAt } from "../../mvcc/expiry.ts";
 import { TIMEOUT_MS } from "../calls/backoff.ts";
-import type { Buffer } from "./buffer.ts";
-import { cleanUp } from "../commit/clean-ups.ts";
+import type { Buffer } from "../writes/buffer.ts";
+import { cleanUp } from "./clean-ups.ts";
 import type { Cluster } from "../routing/cluster.ts";
-import { Heartbeat } from "../locks/heartbeat.ts";
+import { Heartbeat } from "../writes/heartbeat.ts";
 import { existsError } from "../locks/key-errors.ts";
-import { PessimisticLocks } from "../locks/locking.ts";
+import { PessimisticLocks } from "../writes/locking.ts";
 import type { LockResolver } from "../locks/resolver.ts";
 import { Ending } from "../calls/signals.ts";
-import type { ReadOptions } from "./snapshot.ts";
-import type { TransactionOptions } from "./transaction-options.ts";
+import type { ReadOptions } from "../reads/snapshot.ts";
+import type { TransactionOptions } from "../writes/transaction-options.ts";
 
 export class RetryLocks {
   readonly startTs: Timestamp;

@@ -1,16 +1,16 @@
 /** Maps a coprocessor plugin over a key range, with one call per region. */
-import { keyToBytes, prefixEnd } from "../base/bytes.ts";
-import { isEmptyRange, type KeyRange, within } from "../base/range.ts";
-import { RawCoprocessorRequest } from "../protocol/gen/kvrpcpb.ts";
-import { misuse, whole } from "./arguments.ts";
-import { Backoff, TIMEOUT_MS } from "./calls/backoff.ts";
-import { type BytesLike, bytesOf, keyOf } from "./bytes.ts";
-import type { Cluster, SendOptions } from "./routing/cluster.ts";
-import { ClientError } from "./errors.ts";
-import { COPROCESSOR_RULES } from "./options.ts";
-import type { RangeOptions } from "./routing/paging.ts";
-import type { Signal } from "./ports.ts";
-import { eitherOf, Ending, relayOf } from "./calls/signals.ts";
+import { keyToBytes, prefixEnd } from "../../base/bytes.ts";
+import { isEmptyRange, type KeyRange, within } from "../../base/range.ts";
+import { RawCoprocessorRequest } from "../../protocol/gen/kvrpcpb.ts";
+import { misuse, whole } from "../arguments.ts";
+import { Backoff, TIMEOUT_MS } from "../calls/backoff.ts";
+import { type BytesLike, bytesOf, keyOf } from "../bytes.ts";
+import type { Cluster, SendOptions } from "../routing/cluster.ts";
+import { ClientError } from "../errors.ts";
+import { COPROCESSOR_RULES } from "../options.ts";
+import type { RangeOptions } from "../routing/paging.ts";
+import type { Signal } from "../ports.ts";
+import { eitherOf, Ending, relayOf } from "../calls/signals.ts";
 
 /** The key range of a plugin call, and how it is sent. */
 export interface CoprocessorOptions extends Pick<RangeOptions, "start" | "end" | "prefix"> {

@@ -6,8 +6,8 @@ import { Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { type LockInfo, ScanLockRequest } from "../../protocol/gen/kvrpcpb.ts";
 import type { Backoff } from "../calls/backoff.ts";
 import { type Cluster, type Located, REPEATABLE } from "../routing/cluster.ts";
-import { keyFailure } from "../locks/key-errors.ts";
-import { LockResolver } from "../locks/resolver.ts";
+import { keyFailure } from "./key-errors.ts";
+import { LockResolver } from "./resolver.ts";
 
 const LOCKS_PER_PAGE = 256;
 

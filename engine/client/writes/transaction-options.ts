@@ -1,5 +1,5 @@
 /** The options of a transaction. */
-import type { Isolation, ReadOptions } from "./snapshot.ts";
+import type { Isolation, ReadOptions } from "../reads/snapshot.ts";
 
 /** The options of one `put` or `insert`. */
 export interface PutOptions extends ReadOptions {

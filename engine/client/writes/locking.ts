@@ -5,15 +5,15 @@ import type { Key } from "../../base/bytes.ts";
 import { type Timestamp, maxTimestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { Backoff } from "../calls/backoff.ts";
 import { type Cluster, REPEATABLE } from "../routing/cluster.ts";
-import { describeLock, keyFailure } from "./key-errors.ts";
+import { describeLock, keyFailure } from "../locks/key-errors.ts";
 import { type AbandonedStep, LockOrder } from "./lock-order.ts";
 import { fenceLocks, type Holder, lockBatches, lockRequest, unlock } from "./lock-requests.ts";
-import { queueTimeMs } from "./lock-waits.ts";
+import { queueTimeMs } from "../locks/lock-waits.ts";
 import type { Signal } from "../ports.ts";
-import type { LockResolver } from "./resolver.ts";
+import type { LockResolver } from "../locks/resolver.ts";
 import { eitherOf, Ending, relayOf } from "../calls/signals.ts";
-import type { Snapshot } from "../txn/snapshot.ts";
-import { clearExpiredLocks } from "./expired-locks.ts";
+import type { Snapshot } from "../reads/snapshot.ts";
+import { clearExpiredLocks } from "../locks/expired-locks.ts";
 import type { LockInfo } from "../../protocol/gen/kvrpcpb.ts";
 
 /** What a key held when it was locked. */

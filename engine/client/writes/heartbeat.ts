@@ -9,7 +9,7 @@ import { Backoff } from "../calls/backoff.ts";
 import { type Cluster, REPEATABLE } from "../routing/cluster.ts";
 import type { Signal } from "../ports.ts";
 import { Ending } from "../calls/signals.ts";
-import { lockTtlOf, type TransactionOptions } from "../txn/transaction-options.ts";
+import { lockTtlOf, type TransactionOptions } from "./transaction-options.ts";
 
 export class Heartbeat {
   readonly #cluster: Cluster;

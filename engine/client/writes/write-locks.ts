@@ -2,12 +2,12 @@
 import type { Key } from "../../base/bytes.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import { TIMEOUT_MS } from "../calls/backoff.ts";
-import type { Buffer } from "../txn/buffer.ts";
+import type { Buffer } from "./buffer.ts";
 import type { Heartbeat } from "./heartbeat.ts";
 import type { Holder } from "./lock-requests.ts";
 import type { PessimisticLocks } from "./locking.ts";
 import type { Signal } from "../ports.ts";
-import type { ReadOptions } from "../txn/snapshot.ts";
+import type { ReadOptions } from "../reads/snapshot.ts";
 
 /** The dependencies of the transaction. */
 export interface LockOwner {

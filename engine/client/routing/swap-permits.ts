@@ -6,7 +6,7 @@
 import type { Backoff } from "../calls/backoff.ts";
 import { Limiter, waitedBehind } from "../calls/limiter.ts";
 import type { Clock } from "../ports.ts";
-import type { Route } from "../routing/regions.ts";
+import type { Route } from "./regions.ts";
 import { Ending } from "../calls/signals.ts";
 
 const MAX_SWAPS = 512;
