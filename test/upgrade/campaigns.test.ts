@@ -8,7 +8,11 @@ import { fixtureOf } from "./fixture.ts";
 
 const test = suite("upgrade/campaigns");
 
-for (const release of ["0.7.0", "0.8.0"] as const) {
+for (const [release, operations] of [
+  ["0.7.0", 307],
+  ["0.8.0", 307],
+  ["0.9.0", 306],
+] as const) {
   test(`a campaign of ${release} is reported with all its runs and operations`, async () => {
     const host = machine();
     const journal = readFileSync(join(fixtureOf(release, "campaign"), "runs.jsonl"), "utf8");
@@ -17,7 +21,7 @@ for (const release of ["0.7.0", "0.8.0"] as const) {
     assert.is(status, 0, err);
     const report = reportIn(host, "merged");
     assert.is(report["runs"], 3);
-    assert.match(JSON.stringify(report), '"operations":307');
+    assert.match(JSON.stringify(report), `"operations":${operations}`);
   });
 }
 
