@@ -131,7 +131,7 @@ export const COMMAND: Shape = either(
   ),
   tuple(is(27), atom, CATALOG_COMMAND),
 );
-const ADDRESS = tuple(atom, list(atom), list(atom), atom);
+export const ADDRESS: Shape = tuple(atom, list(atom), list(atom), atom);
 const PEERS = list(endingWith([atom, atom, is(0, 1, 2)], ADDRESS));
 
 export const PAGE: Shape = either(

@@ -42,7 +42,7 @@ const RECORDED_RAW_WRITE = bytes((data) => data[0] === 10);
 const FORGET_WRITES = tuple(is(11), atom);
 const BACKUP_MARK = tuple(is(12), ...atoms(5));
 const MERGE_WITH_WRITES = tuple(is(5), is(0, 1, 2, 3, 4, 5), ...atoms(3), APPLIED_WRITES);
-const REGION_ENTRY = either(
+export const REGION_ENTRY_7: Shape = either(
   REGION_ENTRY_3,
   logEntryOf(
     either(RECORDED_RAW_WRITE, encoded(either(FORGET_WRITES, BACKUP_MARK, MERGE_WITH_WRITES))),
@@ -52,14 +52,16 @@ const REGION_ENTRY = either(
 
 /** A replica's metadata and a snapshot's header may end with these two fields. */
 const MERGE_AND_WRITES = [either(is(null), MERGE_STATE), APPLIED_WRITES];
-const REPLICA_META_7 = either(
+export const REPLICA_META_7: Shape = either(
   REPLICA_META,
   encoded(tuple(is(0), ...atoms(2), ...MERGE_AND_WRITES)),
 );
-const SNAPSHOT_HEAD = either(
-  snapshotHeadOf(TABLE_6),
-  encoded(tuple(atom, SNAPSHOT_METADATA, list(TABLE_6), SNAPSHOT_SAFE_POINTS, ...MERGE_AND_WRITES)),
-);
+export const snapshotHead7Of = (table: Shape): Shape =>
+  either(
+    snapshotHeadOf(table),
+    encoded(tuple(atom, SNAPSHOT_METADATA, list(table), SNAPSHOT_SAFE_POINTS, ...MERGE_AND_WRITES)),
+  );
+const SNAPSHOT_HEAD = snapshotHead7Of(TABLE_6);
 
 /** The receiver of a snapshot or of ingested tables says that it still writes or waits. */
 const BUSY_ACK = either(tuple(is(2), ...atoms(6), is(3)), tuple(is(31), ...atoms(6), is(3, 4)));
@@ -90,11 +92,11 @@ export const LEVEL_7_FORMATS: LevelFormats = {
   ...LEVEL_6_FORMATS,
   store: {
     message: either(
-      appendBatchOf(2, REGION_ENTRY),
-      encoded(either(storeMessageOf(REGION_ENTRY, SNAPSHOT_HEAD), BUSY_ACK)),
+      appendBatchOf(2, REGION_ENTRY_7),
+      encoded(either(storeMessageOf(REGION_ENTRY_7, SNAPSHOT_HEAD), BUSY_ACK)),
       store.message,
     ),
-    log: logBatchOf(REGION_ENTRY, SNAPSHOT_HEAD, either(EMPTY_BYTES, REPLICA_META_7), TABLE_6),
+    log: logBatchOf(REGION_ENTRY_7, SNAPSHOT_HEAD, either(EMPTY_BYTES, REPLICA_META_7), TABLE_6),
     manifest: either(
       manifestEditWithTables(TABLE_6, REPLICA_META_7),
       manifestEditWithTables(TABLE_6, REPLICA_META_7, list(tuple(...atoms(3), list(TABLE_6)))),

@@ -67,9 +67,10 @@ const BY_LEVEL: Readonly<Record<number, readonly string[]>> = {
   6: ["clock-trouble", "struck-snapshots", "table-ingestion"],
   7: ["backups", "merges", "swarm-keyspaces"],
   8: ["table-ingestion", "struck-snapshots"],
+  9: ["table-ingestion"],
 };
 
-for (const featureLevel of [2, 3, 4, 5, 6, 7, 8]) {
+for (const featureLevel of [2, 3, 4, 5, 6, 7, 8, 9]) {
   for (const name of BY_LEVEL[featureLevel]!) {
     test(`${name} writes and sends only what the release of level ${featureLevel} reads`, async () => {
       const schedule = { ...QUICK.schedule, settings: { featureLevel } };

@@ -12,6 +12,8 @@ import { LEVEL_4_FORMATS } from "../../sim/checkers/level-4-formats.ts";
 import { LEVEL_5_FORMATS } from "../../sim/checkers/level-5-formats.ts";
 import { LEVEL_6_FORMATS } from "../../sim/checkers/level-6-formats.ts";
 import { LEVEL_7_FORMATS } from "../../sim/checkers/level-7-formats.ts";
+import { LEVEL_8_FORMATS } from "../../sim/checkers/level-8-formats.ts";
+import { LEVEL_9_FORMATS } from "../../sim/checkers/level-9-formats.ts";
 import { crash, startLater } from "../../sim/kernel/machines/process.ts";
 import { runUntil } from "../../sim/kernel/loop.ts";
 import { suite } from "../harness.ts";
@@ -156,7 +158,45 @@ test("level 7 has the marks, applied writes and safe points of release 0.7.0, an
   }
 });
 
-for (const firstLevel of [1, 2, 3, 4, 5, 8]) {
+test("level 9 has the moves, required tables and manifest lists of 0.9.0, and nothing later", () => {
+  const wire = createWire();
+  const batch = (...command: unknown[]): unknown => [
+    1,
+    [[1, 1, null, [[5, 2, 0, wire.encode(command)]]]],
+  ];
+  const edit = (added: unknown[], ...lists: unknown[]): unknown => [
+    1,
+    1,
+    added,
+    [],
+    [],
+    [],
+    [],
+    [],
+    [],
+    ...lists,
+  ];
+  const table = [1, 2, 3, 4, 0, [], "a", "b", false, 0, null, 7];
+  const address = ["pd", ["peer"], ["client"], 0];
+  const ids = [1, 2, 3, 4, 5, 6];
+  for (const [node, kind, added, later] of [
+    ["placement", "log", batch(17, 9), batch(17, 10)],
+    ["placement", "log", batch(39, 1, address), batch(40, 1, address)],
+    ["store", "message", [31, ...ids, 5], [31, ...ids, 6]],
+    ["store", "message", [33, ...ids, true, ""], [34, ...ids, true, ""]],
+    ["store", "manifest", edit([[0, table]]), edit([[0, [...table, 1]]])],
+    ["store", "manifest", edit([], null, [4]), edit([], null, [[4]])],
+    ["store", "manifest", edit([], null, null, [Uint8Array.of(1)]), edit([], null, null, [], [])],
+  ] as const) {
+    assert.not(LEVEL_8_FORMATS[node][kind](wire.encode(added), wire));
+    assert.ok(LEVEL_9_FORMATS[node][kind](wire.encode(added), wire));
+    assert.not(LEVEL_9_FORMATS[node][kind](wire.encode(later), wire));
+  }
+  assert.ok(LEVEL_9_FORMATS.fileName.test("current-48-1"));
+  assert.not(LEVEL_9_FORMATS.fileName.test("current-48-1-2"));
+});
+
+for (const firstLevel of [1, 2, 3, 4, 5, 9]) {
   test(`a store that takes the new level beside a node of level ${firstLevel} is caught`, async () => {
     const scenario = { ...THREE, faults: rollingUpgrade.faults };
     const schedule = { ...QUICK.schedule, settings: { firstLevel } };
