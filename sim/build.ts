@@ -217,6 +217,7 @@ const processOf = (world: World, node: number, name: string, scenario: Scenario)
   startedUs: 0,
   turnDue: false,
   busyUntilUs: 0,
+  busyUs: 0,
   outputAtUs: 0,
   cpuSlowdown: 1,
   logStalls: undefined,

@@ -36,12 +36,15 @@ export const defaultReads = (memoryBytes: number): ReadConfig => ({
 const replyLimit = (bytes: number): number =>
   Math.min(Math.max(Math.floor(bytes), 64 << 20), 1 << 30);
 
-/** TiKV's defaults. */
+/** The settings that TiKV also has keep its defaults. */
 export const DEFAULT_LOAD: LoadConfig = {
   splitQps: 3000,
   splitBytesPerSecond: 30 << 20,
   detectMs: 10_000,
   splitBalance: 0.25,
+  saturation: 0.75,
+  lightWork: 5000,
+  samplesPerPart: 128,
   inspectMs: 100,
   bulkBytesPerSecond: 100 * MIB,
 };

@@ -32,6 +32,7 @@ import { onGapTimestamp } from "./feed/gaps.ts";
 import { onWatchTimestamp } from "./feed/requested-rounds.ts";
 import { onFeedTimestamp } from "./feed/resolve.ts";
 import { onExpiryReported } from "./pd/expiry-report.ts";
+import { onLoadSplits } from "./load/split.ts";
 import { onAccessPolicy } from "./pd/access-policy.ts";
 
 export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, given: PlacementAnswer): void {
@@ -56,6 +57,7 @@ export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, given: Placem
       noteHeartbeatFailure(turn, answer);
       if (reply?.method === "StoreHeartbeat") onRecoveryNotice(turn, reply.response);
       if (reply?.method === "StoreHeartbeat") reportRequested(turn, reply.response.reportRegions);
+      if (reply?.method === "StoreHeartbeat") onLoadSplits(turn, reply.response.loadSplits);
       // A lost response may have carried the request.
       if (reply?.method !== "StoreHeartbeat" || reply.response.requireDetailedReport) {
         requestFullReport(turn);

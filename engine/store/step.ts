@@ -139,7 +139,7 @@ function handle(turn: StoreTurn, input: StoreInput): void {
     case "tick":
       turn.work.resumes = true;
       if (input.inTransit !== undefined) postponeTransfers(turn, input.inTransit);
-      onTick(turn, input.skipped ?? 0, input.isBusy === true);
+      onTick(turn, input.skipped ?? 0, input.isBusy === true, input.busyMs);
       return;
     case "resume":
       turn.work.resumes = true;

@@ -55,7 +55,12 @@ import { pollAccessPolicy } from "./pd/access-policy.ts";
 import { tickDamage } from "./disk/damage.ts";
 
 /** `idle-ticks.ts` must know when each subsystem has work. */
-export function onTick(turn: StoreTurn, skipped: number, isBusy: boolean): void {
+export function onTick(
+  turn: StoreTurn,
+  skipped: number,
+  isBusy: boolean,
+  busyMs: number | undefined,
+): void {
   const sinceTickMs = discountStall(turn, skipped);
   measureUsage(turn);
   if (isMemoryLow(turn)) truncateFlushedLogs(turn);
@@ -82,7 +87,7 @@ export function onTick(turn: StoreTurn, skipped: number, isBusy: boolean): void 
   if (turn.pd.registration.type === "joined") {
     tickOracle(turn);
     measureRegions(turn, skipped);
-    report(turn, isOverloaded(turn.delays, turn.now.monotonicMs));
+    report(turn, isOverloaded(turn.delays, turn.now.monotonicMs), busyMs);
     pollSafePoints(turn);
     pollAccessPolicy(turn);
     reportExpiry(turn);

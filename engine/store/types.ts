@@ -30,6 +30,8 @@ export type StoreInput =
       readonly type: "tick";
       readonly skipped?: number;
       readonly isBusy?: boolean;
+      /** For how long in all the thread has worked, or has waited for a processor. */
+      readonly busyMs?: number | undefined;
       readonly inTransit?: readonly PieceMessage[] | undefined;
     }
   | {
@@ -264,6 +266,14 @@ export interface LoadConfig {
   readonly detectMs: number;
   /** The most that the two sides of a split may differ, as a fraction of all sampled reads. */
   readonly splitBalance: number;
+  /**
+   * A store is saturated if its thread is busy for this fraction of the time, and its requests are
+   * more than `lightWork` a second (`protocol/work.ts`). With fewer, something else keeps it busy.
+   */
+  readonly saturation: number;
+  readonly lightWork: number;
+  /** The sampled requests that a saturated store needs for each part of a split. */
+  readonly samplesPerPart: number;
   /** A log write that takes longer counts towards the slow score. */
   readonly inspectMs: number;
   /** The most that snapshots and backups read while clients are served; 0 for no limit. */

@@ -9,31 +9,55 @@ const BUSY_FRACTION = 0.5;
 let schedstat: number | undefined;
 const line = Buffer.alloc(64);
 
-/** Linux counts how long the thread has waited for a processor. */
-function queuedMs(): number {
+/** Totals in milliseconds. Only Linux counts `running` and `queued`, the wait for a processor. */
+interface Times {
+  readonly now: number;
+  readonly active: number;
+  readonly running: number;
+  readonly queued: number;
+}
+
+function readTimes(): Times {
+  const [running = 0, queued = 0] = readSchedstat();
+  const { active } = performance.eventLoopUtilization();
+  return { now: performance.now(), active, running, queued };
+}
+
+function readSchedstat(): readonly number[] {
   try {
     schedstat ??= openSync("/proc/thread-self/schedstat", "r");
     const length = readSync(schedstat, line, 0, line.length, 0);
-    return Number(line.toString("latin1", 0, length).split(" ")[1]) / 1e6 || 0;
+    const fields = line.toString("latin1", 0, length).split(" ");
+    return fields.map((nanoseconds) => Number(nanoseconds) / 1e6 || 0);
   } catch {
-    return 0;
+    return [];
   }
 }
 
-const usedMs = (): number => performance.eventLoopUtilization().active + queuedMs();
-
 export class ProcessorLoad {
-  #since = performance.now();
-  #usedMs = usedMs();
+  #times = readTimes();
   #isBusy = false;
+  #busyMs = 0;
 
   /** The answer describes the last complete window. */
   isBusy(): boolean {
-    const now = performance.now();
-    if (now - this.#since < WINDOW_MS) return this.#isBusy;
-    const used = usedMs();
-    this.#isBusy = used - this.#usedMs > BUSY_FRACTION * (now - this.#since);
-    [this.#since, this.#usedMs] = [now, used];
+    this.#measure();
     return this.#isBusy;
+  }
+
+  /** For how long the thread has worked or waited for a processor, in all complete windows. */
+  busyMs(): number {
+    this.#measure();
+    return this.#busyMs;
+  }
+
+  #measure(): void {
+    const before = this.#times;
+    if (performance.now() - before.now < WINDOW_MS) return;
+    this.#times = readTimes();
+    const passed = (field: keyof Times): number => this.#times[field] - before[field];
+    this.#isBusy = passed("active") + passed("queued") > BUSY_FRACTION * passed("now");
+    // The event loop's time includes some of the wait, but not the wait after a wake-up.
+    this.#busyMs += Math.max(passed("active"), passed("running") + passed("queued"));
   }
 }

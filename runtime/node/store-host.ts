@@ -45,6 +45,7 @@ export interface StoreHostOptions
   readonly coprocessor?: Coprocessor;
   /** Whether the store has little processor time to spare. */
   readonly isBusy?: () => boolean;
+  readonly busyMs?: () => number;
   /** The pieces of tables that are on their way to other stores. */
   readonly inTransit?: () => readonly engine.PieceMessage[];
   readonly runPlugin?: (effect: EffectOf<"run_plugin">) => void;
@@ -103,6 +104,7 @@ export class StoreHost {
           type: "tick",
           skipped,
           isBusy: options.isBusy?.() === true,
+          busyMs: options.busyMs?.(),
           inTransit: options.inTransit?.(),
         }),
       },

@@ -204,6 +204,7 @@ class Store {
       coprocessor: coprocessorOf(platformPorts),
       askPlacement: (call) => this.#placement.ask(call),
       isBusy: () => processor.isBusy(),
+      busyMs: () => processor.busyMs(),
       inTransit: () => [...this.#inTransit],
       send: (effect) => this.#send(effect),
       runPlugin: ({ ticket, request }) => this.#plugins.submit(ticket, request),

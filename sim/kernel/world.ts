@@ -136,6 +136,8 @@ export interface Process {
   /** Whether a `turn` is scheduled, and until when the last one keeps the processor busy. */
   turnDue: boolean;
   busyUntilUs: number;
+  /** The duration of all its turns. */
+  busyUs: number;
   /** When the effects of the last step leave the process (`kernel/timing.ts`). */
   outputAtUs: number;
   /** Multiplies the cost of its steps: 1 without a fault. */

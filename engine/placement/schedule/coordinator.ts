@@ -9,7 +9,7 @@ import type { SchedulerName } from "../policy/policy.ts";
 import { patrol } from "./checkers/patrol.ts";
 import { minBy } from "./choice.ts";
 import { canSchedule, isSchedulerEnabled, viewOf } from "./cluster/view.ts";
-import { isClusterBusy } from "./filters/filters.ts";
+import { isBalancingPaused } from "./filters/filters.ts";
 import { refreshLoads } from "./hot-cache.ts";
 import { continueBulkJobs } from "./jobs/bulk-jobs.ts";
 import { continueSplitJobs } from "./jobs/split-jobs.ts";
@@ -47,8 +47,8 @@ const SCHEDULERS: readonly Scheduler[] = [
   { name: "evict-slow-store-scheduler", run: evictSlowStore, busyMs: 200 },
   {
     name: "balance-hot-region-scheduler",
-    run: (context) => !isClusterBusy(context) && balanceHotRegions(context),
-    busyMs: IDLE_MS,
+    run: (context) => !isBalancingPaused(context) && balanceHotRegions(context),
+    busyMs: 400,
   },
   {
     name: "balance-leader-scheduler",
@@ -123,9 +123,8 @@ function reviewOperators(context: ScheduleContext): void {
   if (isComplete) setTimer(context, "operators", IDLE_MS);
 }
 
-/** In an overloaded cluster each move adds work, and relieves no store. */
 const mayBalance = (context: ScheduleContext): boolean =>
-  isPrepared(context) && !isClusterBusy(context);
+  isPrepared(context) && !isBalancingPaused(context);
 
 /** Until regions have reported, their leaders and sizes are unknown and the scores are wrong. */
 function isPrepared({ leadership: { registry, sinceMs }, now }: ScheduleContext): boolean {

@@ -10,6 +10,7 @@ import type { Operator } from "./operators/operator.ts";
 import type { Order } from "./operators/order.ts";
 import { advance, type TakeId } from "./operators/progress.ts";
 import { activityOf, updateActivity } from "./operators/state.ts";
+import { loadSplits } from "./schedulers/load-splits.ts";
 import type { ScheduleContext } from "./state.ts";
 
 /** The order for a region that has just reported. `later`: ids have to be reserved first. */
@@ -45,5 +46,9 @@ export function onStoreHeartbeat(
   recordFlows(context, stats);
   const { toReport } = activityOf(context, storeId);
   if (toReport.length > 0) updateActivity(context, storeId, { toReport: [] });
-  return { reportRegions: toReport, requireDetailedReport: previous === undefined };
+  return {
+    reportRegions: toReport,
+    requireDetailedReport: previous === undefined,
+    loadSplits: loadSplits(context, stats),
+  };
 }

@@ -7,7 +7,8 @@ import { idKey } from "../../base/big-endian.ts";
 import * as tree from "../../base/tree.ts";
 import type { Tree } from "../../base/tree.ts";
 import type { QueryStats, StoreStats } from "../../protocol/gen/pdpb.ts";
-import { byId, type RegionInfo } from "../catalog/registry.ts";
+import { readWork, writeWork } from "../../protocol/work.ts";
+import { byId, type RegionInfo, versionOf } from "../catalog/registry.ts";
 import { viewOf, type ViewState } from "./cluster/view.ts";
 import type { Draft } from "./context.ts";
 import { runningOperator } from "./operators/controller.ts";
@@ -31,16 +32,20 @@ export interface RegionFlow extends Flow {
   readonly region: number;
   /** In how many reports in a row the region was above a threshold. */
   readonly degree: number;
+  /** The store of the last report, the region's version then, and the reports at that version. */
+  readonly store: number;
+  readonly version: number;
+  readonly reports: number;
 }
 
-/** A leader serves reads and writes; every peer applies the writes. */
-export type LoadKind = "leader" | "peer";
+/** What a store has of a region. `leadership` is what a leader has beyond a follower. */
+export type LoadKind = "leader" | "follower" | "leadership";
 
 export interface HotState {
   readonly regions: Tree<RegionFlow>;
   readonly stores: Tree<Flow>;
   /** By store, as of the last `refreshLoads`. */
-  readonly loads: ReadonlyMap<number, Readonly<Record<LoadKind, number>>>;
+  readonly loads: ReadonlyMap<number, number>;
   /** A region needs more load than this to enter a full cache. */
   readonly minLoad: number;
 }
@@ -55,18 +60,23 @@ export interface HotContext extends OperatorContext {
 
 const MAX_REGIONS = 512;
 const MAX_PEER_STATS = 128;
-/** So many bytes weigh as much as one request. */
-const BYTES_PER_QUERY = 4096;
+const AVERAGED_REPORTS = 3;
+/** A follower's work for a write, as a fraction of the leader's. `bench scaling` measures both. */
+const FOLLOWER_SHARE = 0.4;
+/** A region with less than this fraction of its store's load is not worth a move. */
+export const MIN_LOAD_SHARE = 0.02;
 /** PD's thresholds. */
 const THRESHOLDS: Readonly<Record<"read" | "write", Rates>> = {
   read: { bytes: 8192, keys: 128, queries: 128 },
   write: { bytes: 1024, keys: 32, queries: 32 },
 };
 
-const weigh = ({ bytes, queries }: Rates): number => queries + bytes / BYTES_PER_QUERY;
-
-export const loadOfFlow = (flow: Flow, kind: LoadKind): number =>
-  weigh(flow.write) + (kind === "leader" ? weigh(flow.read) : 0);
+export function loadOfFlow({ read, write }: Flow, kind: LoadKind): number {
+  const writing = writeWork(write.queries, write.keys, write.bytes);
+  if (kind === "follower") return FOLLOWER_SHARE * writing;
+  const leader = writing + readWork(read.queries, read.keys, read.bytes);
+  return kind === "leader" ? leader : leader - FOLLOWER_SHARE * writing;
+}
 
 export function exceedsThreshold(flow: Flow, kind: "read" | "write"): boolean {
   const [rates, least] = [flow[kind], THRESHOLDS[kind]];
@@ -80,11 +90,19 @@ export const isHot = (context: HotContext, region: number): boolean =>
   (flowOf(context, region)?.degree ?? 0) >=
   Math.max(viewOf(context).settings["hot-region-cache-hits-threshold"], 1);
 
-export const storeLoad = ({ scheduling }: HotContext, store: number, kind: LoadKind): number =>
-  scheduling.hot.loads.get(store)?.[kind] ?? 0;
+/** Whether the region is hot, and its rates are those of its present range. */
+export function isMeasuredHot(context: HotContext, { region }: RegionInfo): boolean {
+  const flow = flowOf(context, region.id);
+  return flow?.version === versionOf(region) && flow.reports > 1 && isHot(context, region.id);
+}
+
+export const storeLoad = ({ scheduling }: HotContext, store: number): number =>
+  scheduling.hot.loads.get(store) ?? 0;
 
 /** The hot scheduler acts only if the target stays below this fraction of the source's load. */
 export const HOT_TOLERANCE = 0.8;
+/** The same for a saturated source, which limits the cluster. */
+export const SATURATED_TOLERANCE = 0.9;
 
 /** Whether the hot scheduler would want to take this move back. */
 export function createsHotSpot(
@@ -96,11 +114,8 @@ export function createsHotSpot(
 ): boolean {
   const flow = flowOf(context, region);
   if (flow === undefined || flow.degree === 0) return false;
-  const margin = (1 + HOT_TOLERANCE) / 2;
-  return (
-    storeLoad(context, from, kind) <
-    margin * (storeLoad(context, to, kind) + loadOfFlow(flow, kind))
-  );
+  const margin = (1 + SATURATED_TOLERANCE) / 2;
+  return storeLoad(context, from) < margin * (storeLoad(context, to) + loadOfFlow(flow, kind));
 }
 
 /** A heartbeat with an empty interval carries no flow. */
@@ -115,40 +130,60 @@ export function recordFlows(context: HotContext, stats: StoreStats): void {
     keys: keys / seconds,
     queries: queries / seconds,
   });
+  const total = {
+    read: rates(stats.bytesRead, stats.keysRead, readQueries(stats.queryStats)),
+    write: rates(stats.bytesWritten, stats.keysWritten, writeQueries(stats.queryStats)),
+    expiresMs,
+  };
+  // Rates below the thresholds can saturate a slow store.
+  const hotLoad = stats.isSaturated ? MIN_LOAD_SHARE * loadOfFlow(total, "leader") : Infinity;
   const regions = tree.edit(hot.regions);
   for (const peer of stats.peerStats.slice(0, MAX_PEER_STATS)) {
     const key = idKey(peer.regionId);
     const old = regions.get(key);
-    const read = average(
-      old?.read,
-      rates(peer.readBytes, peer.readKeys, readQueries(peer.queryStats)),
-    );
-    const write = average(
-      old?.write,
-      rates(peer.writtenBytes, peer.writtenKeys, writeQueries(peer.queryStats)),
-    );
-    const flow = { read, write, expiresMs };
+    const latest = {
+      read: rates(peer.readBytes, peer.readKeys, readQueries(peer.queryStats)),
+      write: rates(peer.writtenBytes, peer.writtenKeys, writeQueries(peer.queryStats)),
+      expiresMs,
+    };
     if (
       old === undefined &&
-      (loadOfFlow(flow, "leader") <= hot.minLoad || hot.regions.size >= 2 * MAX_REGIONS)
+      (loadOfFlow(latest, "leader") <= hot.minLoad || hot.regions.size >= 2 * MAX_REGIONS)
     )
       continue;
-    if (byId(registry, peer.regionId)?.leader?.storeId !== stats.storeId) continue;
-    const isAbove = exceedsThreshold(flow, "read") || exceedsThreshold(flow, "write");
-    regions.set(key, {
-      read,
-      write,
-      expiresMs,
-      region: peer.regionId,
-      degree: isAbove ? (old?.degree ?? 0) + 1 : 0,
-    });
+    const info = byId(registry, peer.regionId);
+    if (info?.leader?.storeId !== stats.storeId) continue;
+    regions.set(key, withReport(old, latest, info, hotLoad));
   }
-  const stores = tree.set(hot.stores, idKey(stats.storeId), {
-    read: rates(stats.bytesRead, stats.keysRead, readQueries(stats.queryStats)),
-    write: rates(stats.bytesWritten, stats.keysWritten, writeQueries(stats.queryStats)),
-    expiresMs,
-  });
+  const stores = tree.set(hot.stores, idKey(stats.storeId), total);
   context.scheduling.hot = { ...hot, regions: regions.done(), stores };
+}
+
+/**
+ * The first report after a split, a merge or a change of leader covers only a part of its interval,
+ * or another range. It does not enter the average.
+ */
+function withReport(
+  old: RegionFlow | undefined,
+  latest: Flow,
+  { region, leader }: RegionInfo,
+  hotLoad: number,
+): RegionFlow {
+  const { expiresMs } = latest;
+  const store = leader!.storeId;
+  const version = versionOf(region);
+  if (old?.version === version && old.store !== store) return { ...old, store, expiresMs };
+  const reports = old?.version === version ? old.reports + 1 : 1;
+  const weight = 1 / Math.min(Math.max(reports - 1, 1), AVERAGED_REPORTS);
+  const read = average(old?.read, latest.read, weight);
+  const write = average(old?.write, latest.write, weight);
+  const flow = { read, write, expiresMs };
+  const isAbove =
+    exceedsThreshold(flow, "read") ||
+    exceedsThreshold(flow, "write") ||
+    loadOfFlow(flow, "leader") > hotLoad;
+  const degree = isAbove ? (old?.degree ?? 0) + 1 : 0;
+  return { read, write, expiresMs, region: region.id, degree, store, version, reports };
 }
 
 const readQueries = (q: QueryStats | undefined): number =>
@@ -165,9 +200,9 @@ const writeQueries = (q: QueryStats | undefined): number =>
       q.acquirePessimisticLock;
 
 /** An exponential moving average. */
-function average(old: Rates | undefined, next: Rates): Rates {
+function average(old: Rates | undefined, next: Rates, weight: number): Rates {
   if (old === undefined) return next;
-  const mix = (field: keyof Rates): number => (2 * old[field] + next[field]) / 3;
+  const mix = (field: keyof Rates): number => old[field] + weight * (next[field] - old[field]);
   return { bytes: mix("bytes"), keys: mix("keys"), queries: mix("queries") };
 }
 
@@ -180,17 +215,15 @@ export function refreshLoads(context: HotContext): readonly RegionFlow[] {
     .sort((a, b) => loadOfFlow(b, "leader") - loadOfFlow(a, "leader"))
     .slice(0, MAX_REGIONS);
   const regions = tree.edit(tree.empty<RegionFlow>());
-  const loads = new Map<number, Record<LoadKind, number>>();
+  const loads = new Map<number, number>();
   for (const flow of flows) {
     const info = byId(registry, flow.region);
     if (info === undefined) continue;
     regions.set(idKey(flow.region), flow);
     const { stores, leader } = finalPlacement(context, info);
     for (const store of stores) {
-      const load = loads.get(store) ?? { leader: 0, peer: 0 };
-      load.peer += loadOfFlow(flow, "peer");
-      if (store === leader) load.leader += loadOfFlow(flow, "leader");
-      loads.set(store, load);
+      const load = loadOfFlow(flow, store === leader ? "leader" : "follower");
+      loads.set(store, (loads.get(store) ?? 0) + load);
     }
   }
   const last = flows[MAX_REGIONS - 1];

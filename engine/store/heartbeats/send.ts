@@ -34,10 +34,10 @@ import { assert } from "../../base/assert.ts";
 import { withoutGaps } from "../../region/feed-gaps.ts";
 
 /** Sends the heartbeats that are due. `isBusy` tells PD that the store is overloaded. */
-export function report(turn: HeartbeatsTurn, isBusy: boolean): void {
+export function report(turn: HeartbeatsTurn, isBusy: boolean, busyMs: number | undefined): void {
   const { storeConfig: config } = turn;
   const now = turn.now.monotonicMs;
-  if (takeDueHeartbeat(turn)) reportStore(turn, isBusy);
+  if (takeDueHeartbeat(turn)) reportStore(turn, isBusy, busyMs);
   const changed = changedRegions(turn.events);
   for (const replica of turn.replicas.active()) {
     if (isLeader(replica.raft)) {
@@ -90,7 +90,7 @@ function heartbeatIntervalMs({ region, outgoing }: Replica, usualMs: number): nu
   return isGrowing && !outgoing.some(isLong) ? usualMs / 10 : usualMs;
 }
 
-function reportStore(turn: HeartbeatsTurn, isBusy: boolean): void {
+function reportStore(turn: HeartbeatsTurn, isBusy: boolean, busyMs: number | undefined): void {
   const replicas = turn.replicas.unsettled();
   const seconds = Math.floor(turn.now.wallMs / 1000);
   callPd(
@@ -114,7 +114,7 @@ function reportStore(turn: HeartbeatsTurn, isBusy: boolean): void {
           receivingSnapCount: replicas.filter(({ incoming }) => incoming !== undefined).length,
           startTime: turn.pd.startedSeconds,
           interval: TimeInterval.make({ startTimestamp: seconds, endTimestamp: seconds }),
-          ...takeLoadStats(turn),
+          ...takeLoadStats(turn, busyMs),
         }),
       }),
     },

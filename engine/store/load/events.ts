@@ -14,8 +14,6 @@ export function recordFlow(turn: LoadTurn, inputs: readonly StoreInput[]): void 
   if (!turn.disk.opened) return;
   const { window, health } = turn.load;
   const flow = new StepFlow(turn);
-  // With API version 2, raw keys are stored encoded like transactional ones.
-  const rawRead = turn.regionConfig.raw.apiV2 === true ? "read" : "raw_read";
   const replies = turn.effects.filter((effect) => effect.type === "reply");
   const unpaired: Reply[] = [];
   let at = 0;
@@ -30,13 +28,12 @@ export function recordFlow(turn: LoadTurn, inputs: readonly StoreInput[]): void 
       const region = call.request.context?.regionId ?? 0;
       const reply = replies[at]?.ticket === ticket ? replies[at]!.reply : undefined;
       if (reply?.method === call.method) {
-        const type = call.method === "RawGet" ? rawRead : "read";
-        flow.add(type, undefined, region, call.request.key, 1, reply.response.value.length);
+        flow.add("read", undefined, region, call, 1, reply.response.value.length);
         at += 1;
         continue;
       }
     }
-    addRequest(flow, ticket, call, rawRead);
+    addRequest(flow, ticket, call);
   }
   for (const { ticket, reply } of unpaired) addReply(flow, ticket, reply);
   for (; at < replies.length; at++) addReply(flow, replies[at]!.ticket, replies[at]!.reply);
@@ -45,7 +42,7 @@ export function recordFlow(turn: LoadTurn, inputs: readonly StoreInput[]): void 
 
 class StepFlow {
   /** The latest event of this step, which no state holds yet. */
-  newest: (Mutable<FlowEvent> & { readonly firstKeys: Key[] | undefined }) | undefined;
+  newest: (Mutable<FlowEvent> & { readonly calls: TikvCall[] | undefined }) | undefined;
   private readonly turn: LoadTurn;
 
   constructor(turn: LoadTurn) {
@@ -56,70 +53,55 @@ class StepFlow {
     type: FlowEvent["type"],
     ticket: Ticket | undefined,
     region: number,
-    key: Key | undefined,
+    call: TikvCall | undefined,
     keys: number,
     bytes: number,
   ): void {
-    const { load, regionConfig } = this.turn;
+    const { load } = this.turn;
     let event = this.newest;
     if (event?.type !== type || event.region !== region || (ticket ?? event.ticket) !== undefined) {
-      const isSampled = key !== undefined && load.window.candidates.has(region);
-      const firstKeys = isSampled ? [] : undefined;
+      const calls = load.window.candidates.has(region) ? [] : undefined;
       const previous = event ?? load.events;
-      event = { type, ticket, region, requests: 0, firstKeys, keys: 0, bytes: 0, previous };
+      event = { type, ticket, region, requests: 0, calls, keys: 0, bytes: 0, previous };
       this.newest = event;
     }
     if (type !== "result") event.requests += 1;
     event.keys += keys;
     event.bytes += bytes;
-    if (key !== undefined && key.length <= regionConfig.maxKeyBytes) event.firstKeys?.push(key);
+    if (call !== undefined) event.calls?.push(call);
   }
 }
 
-function addRequest(
-  flow: StepFlow,
-  ticket: Ticket,
-  { method, request }: TikvCall,
-  rawRead: FlowEvent["type"],
-): void {
-  const event = (type: FlowEvent["type"], key: Key | undefined, keys = 0, bytes = 0): void => {
-    const region = "context" in request ? (request.context?.regionId ?? 0) : 0;
-    flow.add(type, type === "write" ? undefined : ticket, region, key, keys, bytes);
-  };
+function addRequest(flow: StepFlow, ticket: Ticket, call: TikvCall): void {
+  const { method, request } = call;
+  const region = "context" in request ? (request.context?.regionId ?? 0) : 0;
+  const write = (keys: number, bytes: number): void =>
+    flow.add("write", undefined, region, call, keys, bytes);
   switch (method) {
     case "RawGet":
-      return event(rawRead, request.key);
     case "RawBatchGet":
-      return event(rawRead, request.keys[0]);
     case "RawScan":
-      return event(rawRead, request.startKey);
     case "RawBatchScan":
-      return event(rawRead, request.ranges[0]?.startKey);
     case "KvGet":
-      return event("read", request.key);
     case "KvBatchGet":
-      return event("read", request.keys[0]);
     case "KvScan":
-      return event("read", request.startKey);
     case "Coprocessor":
-      return event("read", request.ranges[0]?.start);
+      return flow.add("read", ticket, region, call, 0, 0);
     case "RawPut":
     case "RawCompareAndSwap":
-      return event("write", undefined, 1, request.key.length + request.value.length);
+      return write(1, request.key.length + request.value.length);
     case "RawDelete":
-      return event("write", undefined, 1, request.key.length);
+      return write(1, request.key.length);
     case "RawBatchPut":
-      return event("write", undefined, request.pairs.length, pairBytes(request.pairs));
+      return write(request.pairs.length, pairBytes(request.pairs));
     case "KvPrewrite":
     case "KvPessimisticLock":
     case "KvFlush":
-      return event("write", undefined, request.mutations.length, pairBytes(request.mutations));
+      return write(request.mutations.length, pairBytes(request.mutations));
     case "RawBatchDelete":
     case "KvCommit":
     case "KvBatchRollback":
-      return event(
-        "write",
-        undefined,
+      return write(
         request.keys.length,
         request.keys.reduce((sum, key) => sum + key.length, 0),
       );

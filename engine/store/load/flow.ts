@@ -2,8 +2,10 @@
 import type { RegionId } from "../../base/ids.ts";
 import * as idMap from "../../base/id-map.ts";
 import { PeerStat, QueryStats, type StoreStats } from "../../protocol/gen/pdpb.ts";
-import { splitByLoad, withSamples } from "./split.ts";
-import type { Counters, FlowEvent } from "./state.ts";
+import { DEFAULT_LOAD } from "../defaults.ts";
+import { withSamples, workOfFlow } from "./samples.ts";
+import { findHotspots, reviewCandidates } from "./split.ts";
+import type { Counters, FlowEvent, ProcessorUse } from "./state.ts";
 import { slowScoreOf } from "./health.ts";
 import type { LoadTurn } from "./turn.ts";
 
@@ -42,10 +44,10 @@ export function sumFlow(turn: LoadTurn): void {
   }
   const regions = idMap.edit(window.regions);
   for (const [region, counters] of changed) regions.set(region, counters);
-  const candidates = withSamples(window.candidates, events);
+  const candidates = withSamples(turn, events);
   turn.load = {
     events: undefined,
-    window: { sinceMs: window.sinceMs, regions: regions.done(), openReads, candidates },
+    window: { ...window, regions: regions.done(), openReads, candidates },
     health,
   };
 }
@@ -64,19 +66,30 @@ const copyOf = (region: number, old: Readonly<Counters> | undefined): Counters =
  * The load fields of a store heartbeat. Once a heartbeat interval has passed, they include the
  * flow, a new window begins, and regions that were read too much are split.
  */
-export function takeLoadStats(turn: LoadTurn): Partial<StoreStats> {
+export function takeLoadStats(turn: LoadTurn, busyMs: number | undefined): Partial<StoreStats> {
   const { events, window, health } = turn.load;
   const slowScore = slowScoreOf(health);
   const nowMs = turn.now.monotonicMs;
   const intervalMs = Math.max(turn.storeConfig.storeHeartbeatMs, 1000);
   const elapsedMs = window.sinceMs === undefined ? intervalMs : nowMs - window.sinceMs;
-  if (elapsedMs < intervalMs) return { slowScore };
-  const all = idMap.values(window.regions).sort((a, b) => weigh(b) - weigh(a));
+  if (elapsedMs < intervalMs) return { slowScore, ...processorStats(window.processor) };
+  const all = idMap.values(window.regions).sort((a, b) => workOfFlow(b) - workOfFlow(a));
   const busiest = all.slice(0, MAX_REPORTED_REGIONS);
-  const candidates = splitByLoad(turn, busiest, elapsedMs);
+  const work = all.reduce((sum, flow) => sum + workOfFlow(flow), 0);
+  const processor = busyMs === undefined ? undefined : processorUse(turn, busyMs, work, elapsedMs);
+  const ended = { flows: busiest, work, elapsedMs, processor };
+  const hotspots = findHotspots(turn, ended);
+  const candidates = reviewCandidates(turn, ended);
   turn.load = {
     events,
-    window: { sinceMs: nowMs, regions: idMap.empty(), openReads: window.openReads, candidates },
+    window: {
+      sinceMs: nowMs,
+      regions: idMap.empty(),
+      openReads: window.openReads,
+      candidates,
+      processor,
+      hotspots,
+    },
     health,
   };
   const total = (field: keyof Counters): number =>
@@ -84,6 +97,7 @@ export function takeLoadStats(turn: LoadTurn): Partial<StoreStats> {
   const endTimestamp = Math.floor(turn.now.wallMs / 1000);
   return {
     slowScore,
+    ...processorStats(processor),
     interval: {
       startTimestamp: Math.max(endTimestamp - Math.round(elapsedMs / 1000), 0),
       endTimestamp,
@@ -103,5 +117,22 @@ export function takeLoadStats(turn: LoadTurn): Partial<StoreStats> {
   };
 }
 
-const weigh = ({ reads, writes, readBytes, writtenBytes }: Counters): number =>
-  reads + writes + (readBytes + writtenBytes) / 4096;
+function processorUse(
+  turn: LoadTurn,
+  busyMs: number,
+  work: number,
+  elapsedMs: number,
+): ProcessorUse {
+  const { saturation, lightWork } = turn.storeConfig.load ?? DEFAULT_LOAD;
+  const before = turn.load.window.processor;
+  const latest = Math.min((busyMs - (before?.busyMs ?? busyMs)) / elapsedMs, 1);
+  const utilization = (2 * latest + (before?.utilization ?? 0)) / 3;
+  const isSaturated = utilization >= saturation && work * 1000 > lightWork * elapsedMs;
+  const sinceMs = before?.saturatedSinceMs ?? turn.now.monotonicMs - elapsedMs;
+  return { busyMs, utilization, saturatedSinceMs: isSaturated ? sinceMs : undefined };
+}
+
+const processorStats = (use: ProcessorUse | undefined): Partial<StoreStats> => ({
+  utilizationPercent: use === undefined ? 0 : Math.max(Math.round(100 * use.utilization), 1),
+  isSaturated: use?.saturatedSinceMs !== undefined,
+});

@@ -1,90 +1,168 @@
 /**
- * Load-based split. As in TiKV, only reads count, and a region is split only at a key that divides
- * them about evenly: a single hot key splits nothing.
+ * Splits by load. As in TiKV, a region whose reads exceed a threshold is halved. A saturated store
+ * also splits the regions that PD could spread, whatever their work, if that gains more than it
+ * costs (docs/design/022-scheduling.md).
  */
 import type { Key } from "../../base/bytes.ts";
 import type { RegionId } from "../../base/ids.ts";
-import { ceilMemcomparable, encodeMemcomparable } from "../../base/memcomparable.ts";
+import type { LogEffect } from "../../base/log.ts";
+import { ceilMemcomparable } from "../../base/memcomparable.ts";
+import type { LoadSplit } from "../../protocol/gen/pdpb.ts";
 import { isLeader } from "../../raft/query.ts";
 import { containsKey } from "../../region/descriptor.ts";
+import type { Replica } from "../../region/replica.ts";
 import { wakeForRequest } from "../../region/wake.ts";
-import { splitAt } from "../split/checker.ts";
-import type { Counters, FlowEvent, FlowWindow, SplitCandidate } from "./state.ts";
 import { DEFAULT_LOAD } from "../defaults.ts";
+import { splitAt } from "../split/checker.ts";
+import { splitKeysIn } from "../split/propose.ts";
+import { busiestBucket, compareKeys, type Histogram, histogramOf, planSplit } from "./histogram.ts";
+import { isRead, MAX_SAMPLES, weighBy, workOfFlow } from "./samples.ts";
+import type {
+  Counters,
+  FlowWindow,
+  Hotspot,
+  ProcessorUse,
+  Sample,
+  SplitCandidate,
+} from "./state.ts";
 import type { LoadTurn } from "./turn.ts";
 
-type Candidates = FlowWindow["candidates"];
+export interface EndedWindow {
+  /** Busiest first. */
+  readonly flows: readonly Readonly<Counters>[];
+  /** The work of all regions. */
+  readonly work: number;
+  readonly elapsedMs: number;
+  readonly processor: ProcessorUse | undefined;
+}
+
+export const SPLIT_TO_SPREAD = "splitting a region to spread its load";
 
 const MAX_CANDIDATES = 16;
-const SAMPLES_PER_TICK = 4;
+/** A saturated store samples the regions that have this fraction of its work. */
+const CANDIDATE_SHARE = 1 / 8;
 const MIN_SAMPLES = 20;
-const MAX_SAMPLES = 256;
+const MAX_READ_SAMPLES = 1024;
+/** A smaller estimated gain in capacity would be lost to smaller batches. */
+const MIN_GAIN = 1.25;
+/** No store serves so many reads. TiKV's users turn splits by load off with such a threshold. */
+const UNREACHABLE_QPS = 1_000_000;
 
-export function withSamples(candidates: Candidates, events: readonly FlowEvent[]): Candidates {
-  if (candidates.size === 0) return candidates;
+/** Splits the regions that have been read too much for long enough. Returns those to sample. */
+export function reviewCandidates(turn: LoadTurn, ended: EndedWindow): FlowWindow["candidates"] {
+  const { splitQps, splitBytesPerSecond } = turn.storeConfig.load ?? DEFAULT_LOAD;
+  const { flows, work, elapsedMs, processor } = ended;
+  const exceeds = (count: number, rate: number): boolean =>
+    rate > 0 && count * 1000 >= rate * elapsedMs;
+  const leastWork = processor?.saturatedSinceMs === undefined ? Infinity : CANDIDATE_SHARE * work;
+  const isReadMuch = ({ reads, readBytes }: Counters): boolean =>
+    exceeds(reads, splitQps) || exceeds(readBytes, splitBytesPerSecond);
+  const busy = flows.filter((flow) => isReadMuch(flow) || workOfFlow(flow) >= leastWork);
   const next = new Map<number, SplitCandidate>();
-  for (const [region, { sinceMs, samples }] of candidates) {
-    const reads = events.filter(
-      (event) => event.region === region && event.firstKeys !== undefined,
-    );
-    const count = reads.reduce((sum, { firstKeys }) => sum + firstKeys!.length, 0);
-    const stride = Math.ceil(count / SAMPLES_PER_TICK);
-    const added: Key[] = [];
-    let at = 0;
-    for (const { type, firstKeys = [] } of reads) {
-      for (; at < firstKeys.length; at += stride)
-        added.push(type === "read" ? encodeMemcomparable(firstKeys[at]!) : firstKeys[at]!);
-      at -= firstKeys.length;
-    }
-    next.set(region, { sinceMs, samples: [...samples, ...added].slice(-MAX_SAMPLES) });
+  for (const flow of busy.slice(0, MAX_CANDIDATES)) {
+    const replica = ledReplica(turn, flow.region);
+    if (replica === undefined) continue;
+    const old = turn.load.window.candidates.get(flow.region);
+    const sinceMs = old?.readSinceMs ?? turn.now.monotonicMs - elapsedMs;
+    const readSinceMs = isReadMuch(flow) ? sinceMs : undefined;
+    const candidate = { samples: [], bytes: 0, taken: 0, ...old, readSinceMs, flow };
+    if (!splitByReads(turn, replica, candidate, elapsedMs)) next.set(flow.region, candidate);
   }
   return next;
 }
 
-/** Splits the regions that have been busy for long enough. Returns those to keep sampling. */
-export function splitByLoad(
+function splitByReads(
   turn: LoadTurn,
-  flows: readonly Counters[],
+  replica: Replica,
+  candidate: SplitCandidate,
   elapsedMs: number,
-): Candidates {
-  const { splitQps, splitBytesPerSecond, detectMs, splitBalance } =
-    turn.storeConfig.load ?? DEFAULT_LOAD;
-  const nowMs = turn.now.monotonicMs;
-  const exceeds = (count: number, rate: number): boolean =>
-    rate > 0 && count * 1000 >= rate * elapsedMs;
-  const busy = flows.filter(
-    ({ reads, readBytes }) => exceeds(reads, splitQps) || exceeds(readBytes, splitBytesPerSecond),
+): boolean {
+  if (!hasLasted(turn, candidate.readSinceMs)) return false;
+  const { splitBalance } = turn.storeConfig.load ?? DEFAULT_LOAD;
+  const reads = samplesIn(replica, candidate).filter(isRead).slice(-MAX_READ_SAMPLES);
+  const boundary = balancedSplitKey(
+    reads.map(({ first }) => first),
+    splitBalance,
   );
-  const next = new Map<number, SplitCandidate>();
-  for (const { region, reads } of busy.slice(0, MAX_CANDIDATES)) {
-    const replica = turn.replicas.get(region as RegionId);
-    if (replica === undefined || !isLeader(replica.raft)) continue;
-    const candidate = turn.load.window.candidates.get(region) ?? {
-      sinceMs: nowMs - elapsedMs,
-      samples: [],
-    };
-    const samples = candidate.samples.filter((key) => containsKey(replica.region, key));
-    const boundary =
-      nowMs - candidate.sinceMs >= detectMs ? balancedSplitKey(samples, splitBalance) : undefined;
-    if (boundary === undefined || !splitAt(turn, wakeForRequest(turn, replica), [boundary])) {
-      next.set(region, candidate);
-      continue;
-    }
-    const fields = { region, qps: Math.round((reads * 1000) / elapsedMs) };
-    turn.effects.push({
-      type: "log",
-      level: "info",
-      message: "splitting a region by load",
-      fields,
-    });
+  if (boundary === undefined) return false;
+  const qps = Math.round((candidate.flow.reads * 1000) / elapsedMs);
+  return split(turn, replica, [boundary], "splitting a region by load", { qps });
+}
+
+/** Takes the splits that PD offers in its response to a store heartbeat, if they pay. */
+export function onLoadSplits(turn: LoadTurn, offers: readonly LoadSplit[]): void {
+  const { splitQps, splitBalance } = turn.storeConfig.load ?? DEFAULT_LOAD;
+  if (splitQps === 0 || splitQps >= UNREACHABLE_QPS) return;
+  if (!hasLasted(turn, turn.load.window.processor?.saturatedSinceMs)) return;
+  for (const { regionId, parts, gain } of offers.slice(0, MAX_CANDIDATES)) {
+    const replica = gain >= MIN_GAIN ? ledReplica(turn, regionId) : undefined;
+    const histogram = replica && sampledHistogram(turn, replica, parts);
+    if (replica === undefined || histogram === undefined) continue;
+    const { keys, largestShare, cost } = planSplit(histogram, parts);
+    if (largestShare > (1 + splitBalance) / 2) continue;
+    if (Math.min(gain, 1 / largestShare) < MIN_GAIN * cost) continue;
+    const boundaries = splitKeysIn(turn, replica, keys);
+    if (!split(turn, replica, boundaries, SPLIT_TO_SPREAD, { parts: keys.length + 1 })) continue;
+    const candidates = new Map(turn.load.window.candidates);
+    candidates.delete(regionId);
+    turn.load = { ...turn.load, window: { ...turn.load.window, candidates } };
   }
-  return next;
+}
+
+/** Finds a key, or a sequence of keys, with more than half of the work of a saturated store. */
+export function findHotspots(
+  turn: LoadTurn,
+  { flows: [flow], work, processor }: EndedWindow,
+): readonly Hotspot[] {
+  if (flow === undefined || !hasLasted(turn, processor?.saturatedSinceMs)) return [];
+  const leastShare = work / 2 / workOfFlow(flow);
+  const replica = leastShare < 1 ? ledReplica(turn, flow.region) : undefined;
+  const histogram = replica && sampledHistogram(turn, replica, 2);
+  if (histogram === undefined) return [];
+  const { share, ...hotspot } = busiestBucket(histogram);
+  return share > leastShare ? [{ regionId: flow.region as RegionId, ...hotspot }] : [];
+}
+
+/** Undefined until there are enough samples for so many parts. */
+function sampledHistogram(turn: LoadTurn, replica: Replica, parts: number): Histogram | undefined {
+  const { samplesPerPart } = turn.storeConfig.load ?? DEFAULT_LOAD;
+  const candidate = turn.load.window.candidates.get(replica.region.id);
+  if (candidate === undefined || candidate.taken < Math.min(parts * samplesPerPart, MAX_SAMPLES))
+    return undefined;
+  const samples = samplesIn(replica, candidate);
+  if (samples.length < MIN_SAMPLES) return undefined;
+  return histogramOf(samples, weighBy(candidate.flow, samples));
+}
+
+const samplesIn = ({ region }: Replica, { samples }: SplitCandidate): readonly Sample[] =>
+  samples.filter(({ first, last }) => containsKey(region, first) && containsKey(region, last));
+
+const hasLasted = ({ now, storeConfig }: LoadTurn, sinceMs: number | undefined): boolean =>
+  sinceMs !== undefined && now.monotonicMs - sinceMs >= (storeConfig.load ?? DEFAULT_LOAD).detectMs;
+
+function ledReplica(turn: LoadTurn, region: number): Replica | undefined {
+  const replica = turn.replicas.get(region as RegionId);
+  return replica !== undefined && isLeader(replica.raft) ? replica : undefined;
+}
+
+function split(
+  turn: LoadTurn,
+  replica: Replica,
+  boundaries: readonly Key[],
+  message: string,
+  details: LogEffect["fields"],
+): boolean {
+  if (boundaries.length === 0 || !splitAt(turn, wakeForRequest(turn, replica), boundaries))
+    return false;
+  const fields = { region: replica.region.id, ...details };
+  turn.effects.push({ type: "log", level: "info", message, fields });
+  return true;
 }
 
 /** The encoded key that divides `samples` most evenly, if the sides differ by at most `balance`. */
-export function balancedSplitKey(samples: readonly Key[], balance: number): Key | undefined {
+function balancedSplitKey(samples: readonly Key[], balance: number): Key | undefined {
   if (samples.length < MIN_SAMPLES) return undefined;
-  const sorted = samples.toSorted((a, b) => (a < b ? -1 : a > b ? 1 : 0));
+  const sorted = samples.toSorted(compareKeys);
   let best: Key | undefined;
   let least = balance * sorted.length;
   let before = 0;

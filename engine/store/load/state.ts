@@ -1,7 +1,8 @@
 /** What a store measures for the placement driver's schedulers: request flow and disk latency. */
 import type { Key } from "../../base/bytes.ts";
-import type { Ticket } from "../../base/ids.ts";
+import type { RegionId, Ticket } from "../../base/ids.ts";
 import * as idMap from "../../base/id-map.ts";
+import type { TikvCall } from "../../protocol/services.ts";
 
 export interface Load {
   /** Since the last tick, newest first. */
@@ -12,14 +13,14 @@ export interface Load {
 
 export interface FlowEvent {
   /** `result` is the reply to an open read, and has no region. */
-  readonly type: "raw_read" | "read" | "write" | "result";
+  readonly type: "read" | "write" | "result";
   /** Links a read whose reply is not in this event to the later event with that reply. */
   readonly ticket: Ticket | undefined;
   readonly region: number;
   /** Consecutive writes or answered gets of one region and step share an event. */
   readonly requests: number;
-  /** The first key of each read, if the region is a candidate for a split. */
-  readonly firstKeys: readonly Key[] | undefined;
+  /** The requests, if the region is a candidate for a split. */
+  readonly calls: readonly TikvCall[] | undefined;
   readonly keys: number;
   readonly bytes: number;
   readonly previous: FlowEvent | undefined;
@@ -41,14 +42,53 @@ export interface FlowWindow {
   readonly regions: idMap.IdMap<Readonly<Counters>>;
   /** The regions of reads that are not answered yet. */
   readonly openReads: ReadonlyMap<Ticket, number>;
-  /** By region: those whose reads exceed a split threshold. */
+  /** By region: those whose requests are sampled. */
   readonly candidates: ReadonlyMap<number, SplitCandidate>;
+  /** These two describe the earlier windows. */
+  readonly processor: ProcessorUse | undefined;
+  readonly hotspots: readonly Hotspot[];
+}
+
+export interface ProcessorUse {
+  /** The tick's `busyMs` when the window began. */
+  readonly busyMs: number;
+  /** A moving average, from 0 to 1. */
+  readonly utilization: number;
+  readonly saturatedSinceMs: number | undefined;
 }
 
 export interface SplitCandidate {
-  readonly sinceMs: number;
-  /** The stored keys of recent reads. */
-  readonly samples: readonly Key[];
+  /** Since when its reads exceed a split threshold. */
+  readonly readSinceMs: number | undefined;
+  /** Its flow in the last complete window. */
+  readonly flow: Readonly<Counters>;
+  /** Recent requests, oldest first, and the size of their keys. */
+  readonly samples: readonly Sample[];
+  readonly bytes: number;
+  /** Also counts the samples that have been dropped. */
+  readonly taken: number;
+}
+
+/** A request. Its keys are as stored: memcomparable, unless `isRaw`. */
+export interface Sample {
+  readonly type: "get" | "scan" | "write" | "one_phase_commit";
+  readonly isRaw: boolean;
+  /** Any one of its keys, the least and the greatest. A range counts as its start key. */
+  readonly key: Key;
+  readonly first: Key;
+  readonly last: Key;
+  readonly keys: number;
+  /** The size of the values that it writes. */
+  readonly bytes: number;
+}
+
+export interface Hotspot {
+  readonly regionId: RegionId;
+  /** `ascending` includes descending keys. */
+  readonly kind: "hot_key" | "ascending";
+  /** The hot key, or a recent one of the sequence, as stored: memcomparable, unless `isRaw`. */
+  readonly key: Key;
+  readonly isRaw: boolean;
 }
 
 export interface Health {
@@ -79,6 +119,8 @@ export const noLoad = (): Load => ({
     regions: idMap.empty(),
     openReads: new Map(),
     candidates: new Map(),
+    processor: undefined,
+    hotspots: [],
   },
   health: {
     slowScore: 1,

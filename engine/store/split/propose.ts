@@ -94,7 +94,11 @@ export function askForIds(
 }
 
 /** The new boundaries of a split at `wanted`. */
-function splitKeysIn(turn: SplitTurn, { region }: Replica, wanted: readonly Key[]): readonly Key[] {
+export function splitKeysIn(
+  turn: SplitTurn,
+  { region }: Replica,
+  wanted: readonly Key[],
+): readonly Key[] {
   const keys = splitKeys(region, wanted);
   return keepsRawSplitKeys(turn) ? keys : splitKeys(region, keys.flatMap(bordersFor));
 }

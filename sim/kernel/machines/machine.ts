@@ -67,7 +67,8 @@ function tickTimer(world: World, machine: StoreMachine): TickTimer | undefined {
     },
     tickMs: machine.tickMs,
     skippable: () => skippableTicks(machine.state!),
-    tick: (skipped) => machine.inbox.push({ type: "tick", skipped, isBusy: isBusy(world) }),
+    tick: (skipped) =>
+      machine.inbox.push({ type: "tick", skipped, isBusy: isBusy(world), busyMs: busyMs(machine) }),
   });
 }
 
@@ -93,6 +94,7 @@ export function turn(world: World, machine: Machine): void {
   )
     machine.ticks.stepped(readClock(machine.clock, world.timeUs).monotonicMs);
   machine.busyUntilUs += machine.disk.takeReadingUs();
+  machine.busyUs += machine.busyUntilUs - world.timeUs;
 }
 
 /** The disk has completed the first write of a track. */
@@ -105,6 +107,8 @@ export function diskDone(world: World, machine: Machine, track: Track): void {
 /** Periods in which stores are told that their processor is busy alternate with others. */
 const isBusy = ({ timeUs }: World): boolean => Math.floor(timeUs / 3_000_000) % 2 === 1;
 
+const busyMs = ({ busyUs }: Machine): number => busyUs / 1000;
+
 /** A process that is paused or busy piles up no ticks. */
 export function tick(world: World, machine: Machine): void {
   if (machine.ticks !== undefined) {
@@ -114,7 +118,9 @@ export function tick(world: World, machine: Machine): void {
   const waiting = isTimed(world)
     ? machine.inbox.some(({ type }) => type === "tick")
     : machine.status === "paused" && machine.inbox.at(-1)?.type === "tick";
-  if (!waiting) machine.inbox.push({ type: "tick", ...(isBusy(world) && { isBusy: true }) });
+  const use = machine.kind === "store" && { busyMs: busyMs(machine) };
+  if (!waiting)
+    machine.inbox.push({ type: "tick", ...(isBusy(world) && { isBusy: true }), ...use });
   wake(world, machine);
   scheduleTick(world, machine, machine.tickMs);
 }

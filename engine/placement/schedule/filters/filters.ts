@@ -66,6 +66,22 @@ export function isClusterBusy(context: FilterContext): boolean {
   return busy > 0 && 2 * busy >= up;
 }
 
+/** A store whose thread is busy for less of the time can take load from overloaded ones. */
+const SPARE_PERCENT = 50;
+
+/** In an overloaded cluster each move adds work, and relieves no store unless another is idle. */
+export function isBalancingPaused(context: FilterContext): boolean {
+  if (!isClusterBusy(context)) return false;
+  return ![...viewOf(context).stores.values()].some((store) => {
+    const percent = statsOf(context, store)?.utilizationPercent || 100;
+    return store.health === "up" && !isBusy(context, store) && percent < SPARE_PERCENT;
+  });
+}
+
+/** Balancing chooses no such store, even if repairs may. */
+export const isBusy = (context: FilterContext, store: StoreInfo): boolean =>
+  statsOf(context, store)?.isBusy === true;
+
 function stateRejection(context: FilterContext, store: StoreInfo): Rejection | undefined {
   if (store.health !== "up") return UNHEALTHY[store.health];
   if (store.id === context.scheduling.slowStore) return "is slow";

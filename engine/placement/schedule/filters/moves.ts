@@ -16,6 +16,7 @@ import { rulesAt, type StoreInfo, viewOf } from "../cluster/view.ts";
 import {
   acceptsLeaders,
   acceptsPeers,
+  isBusy,
   isDenied,
   isHealthy,
   type FilterContext,
@@ -105,6 +106,7 @@ export function withIndexFollowed(
       target.id !== to &&
       target.policy.regionWeight > 0 &&
       acceptsPeers(context, target) &&
+      !isBusy(context, target) &&
       canMove(fit, store, target.id) &&
       isAllowed(stores.get(store)!, target)
       ? target.id

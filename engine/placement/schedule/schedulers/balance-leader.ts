@@ -5,7 +5,7 @@
 import { type RegionInfo, sizeOf } from "../../catalog/registry.ts";
 import { minBy } from "../choice.ts";
 import { type StoreInfo, viewOf } from "../cluster/view.ts";
-import { acceptsLeaders } from "../filters/filters.ts";
+import { acceptsLeaders, isBusy } from "../filters/filters.ts";
 import { leaderCandidates } from "../filters/moves.ts";
 import { leaderScore } from "../filters/scores.ts";
 import { createsHotSpot } from "../hot-cache.ts";
@@ -68,9 +68,10 @@ function transfer(context: SchedulerContext, info: RegionInfo): boolean {
   const targets = leaderCandidates(context, info).filter(
     (to) =>
       to.id !== from.id &&
+      !isBusy(context, to) &&
       isWorthwhile(context, from, to, amount) &&
       (from.policy.leaderWeight === 0 ||
-        !createsHotSpot(context, info.region.id, from.id, to.id, "leader")),
+        !createsHotSpot(context, info.region.id, from.id, to.id, "leadership")),
   );
   const to = minBy(targets, (store) => leaderScore(context, store, amount));
   if (to === undefined) return false;

@@ -7,7 +7,7 @@ import { loadOf, type RegionInfo, sizeOf } from "../../catalog/registry.ts";
 import { sample } from "../choice.ts";
 import { indexMismatches, type Nodes, storeWithIndexOf } from "../cluster/nodes.ts";
 import { type StoreInfo, viewOf } from "../cluster/view.ts";
-import { acceptsPeers } from "../filters/filters.ts";
+import { acceptsPeers, isBusy } from "../filters/filters.ts";
 import { canMove, movableFit, planMove, withIndexFollowed } from "../filters/moves.ts";
 import { AMPLE_SPACE, LOW_SPACE, regionScore, spaceLevel, statsOf } from "../filters/scores.ts";
 import { createsHotSpot } from "../hot-cache.ts";
@@ -68,7 +68,7 @@ function moveSome(
       context,
       targets.filter(({ store }) => canAddPeer(context, store.id)).reverse(),
       STORES,
-    ).filter(({ store }) => acceptsPeers(context, store)),
+    ).filter(({ store }) => acceptsPeers(context, store) && !isBusy(context, store)),
   );
   const count = open.size;
   for (const source of shortlist(context, sources, STORES)) {
@@ -118,8 +118,13 @@ const movesHotSpot = (
   from: StoreInfo,
   to: StoreInfo,
 ): boolean =>
-  createsHotSpot(context, region.id, from.id, to.id, "peer") ||
-  (leader?.storeId === from.id && createsHotSpot(context, region.id, from.id, to.id, "leader"));
+  createsHotSpot(
+    context,
+    region.id,
+    from.id,
+    to.id,
+    leader?.storeId === from.id ? "leader" : "follower",
+  );
 
 /** By how many the pairs of peers with different indexes grow if the one on `from` moves. */
 function addedMismatches(nodes: Nodes, { region }: RegionInfo, from: number, to: number): number {
@@ -194,6 +199,7 @@ function alignIndexes(context: SchedulerContext, ranked: readonly Ranked[]): boo
         if (
           !canAddPeer(context, to.id) ||
           !acceptsPeers(context, to) ||
+          isBusy(context, to) ||
           movesHotSpot(context, info, from, to)
         )
           continue;

@@ -7,8 +7,8 @@ import { byId, type RegionInfo } from "../../catalog/registry.ts";
 import { minBy } from "../choice.ts";
 import { ruleFitOn } from "../cluster/fit.ts";
 import { candidatesOf } from "../cluster/store-pool.ts";
-import type { StoreInfo } from "../cluster/view.ts";
-import { acceptsLeaders, acceptsPeers } from "../filters/filters.ts";
+import { type StoreInfo, viewOf } from "../cluster/view.ts";
+import { acceptsLeaders, acceptsPeers, isBusy } from "../filters/filters.ts";
 import {
   canMove,
   isSchedulable,
@@ -18,9 +18,11 @@ import {
 } from "../filters/moves.ts";
 import { statsOf } from "../filters/scores.ts";
 import {
-  exceedsThreshold,
   HOT_TOLERANCE,
   isHot,
+  isMeasuredHot,
+  MIN_LOAD_SHARE,
+  SATURATED_TOLERANCE,
   type LoadKind,
   loadOfFlow,
   refreshLoads,
@@ -35,15 +37,21 @@ import {
   stepsTo,
 } from "../operators/operator.ts";
 import { canAddPeer } from "../operators/store-limit.ts";
+import { setTimer } from "../timers.ts";
 import { shortlist, type SchedulerContext } from "./selection.ts";
 
 const REGIONS = 16;
-/** A region with less than this fraction of its store's load is not worth a move. */
-const MIN_LOAD_SHARE = 0.02;
+/** The statistics show the effect of a move after this time. */
+const SETTLE_MS = 15_000;
 
-/** Starts at most one operator, and prefers a leader transfer. Returns whether it did. */
+/** This timer is due when no hot region of the store has begun to move for a while. */
+export const movesTimer = (store: number): string => `hot-moves/${store}`;
+
+/**
+ * Starts at most one operator, and prefers a leader transfer. Returns whether to run again soon.
+ */
 export function balanceHotRegions(context: SchedulerContext): boolean {
-  if (!hasRoom(context, "hot-region")) return false;
+  if (!hasRoom(context, "hot-region")) return context.scheduling.runningCounts["hot-region"] > 0;
   const flows = shortlist(
     context,
     refreshLoads(context).filter(({ region }) => isHot(context, region)),
@@ -52,9 +60,13 @@ export function balanceHotRegions(context: SchedulerContext): boolean {
   for (const choose of [transferLeader, movePeer]) {
     for (const flow of flows) {
       const info = byId(context.leadership.registry, flow.region);
-      if (info === undefined || !isSchedulable(context, info)) continue;
+      if (info === undefined || !isSchedulable(context, info) || !isMeasuredHot(context, info))
+        continue;
       const plan = choose(context, info, flow);
-      if (plan !== undefined && addOperator(context, info, plan) === undefined) return true;
+      if (plan === undefined || addOperator(context, info, plan) !== undefined) continue;
+      for (const { storeId } of info.region.peers)
+        setTimer(context, movesTimer(storeId), SETTLE_MS);
+      return true;
     }
   }
   return false;
@@ -76,11 +88,17 @@ function bestTarget(
   stores: readonly StoreInfo[],
   isAllowed: (store: StoreInfo) => boolean,
 ): StoreInfo | undefined {
-  const [load, source] = [loadOfFlow(flow, kind), storeLoad(context, from, kind)];
+  const load = loadOfFlow(flow, kind);
+  const source = storeLoad(context, from);
   if (load < MIN_LOAD_SHARE * source) return undefined;
-  const loadOn = ({ id }: StoreInfo): number => storeLoad(context, id, kind);
+  const loadOn = ({ id }: StoreInfo): number => storeLoad(context, id);
+  const own = viewOf(context).stores.get(from);
+  const isSaturated = own !== undefined && statsOf(context, own)?.isSaturated === true;
+  const limit = source * (isSaturated ? SATURATED_TOLERANCE : HOT_TOLERANCE);
   return minBy(
-    stores.filter((store) => loadOn(store) + load < HOT_TOLERANCE * source && isAllowed(store)),
+    stores.filter(
+      (store) => loadOn(store) + load < limit && !isBusy(context, store) && isAllowed(store),
+    ),
     loadOn,
   );
 }
@@ -93,7 +111,7 @@ function transferLeader(
   const to = bestTarget(
     context,
     flow,
-    "leader",
+    "leadership",
     info.leader!.storeId,
     leaderCandidates(context, info),
     ({ policy }) => policy.leaderWeight > 0,
@@ -111,15 +129,14 @@ function movePeer(
   const leader = info.leader!.storeId;
   const busiestFirst = info.region.peers
     .map(({ storeId }) => storeId)
-    .sort((a, b) => storeLoad(context, b, "peer") - storeLoad(context, a, "peer"));
+    .sort((a, b) => storeLoad(context, b) - storeLoad(context, a));
   for (const from of busiestFirst) {
     const leads = from === leader;
-    if (!exceedsThreshold(flow, leads ? "read" : "write")) continue;
     const stores = candidatesOf(ruleFitOn(fit, from)!.pool, context.now.monotonicMs);
     const to = bestTarget(
       context,
       flow,
-      leads ? "leader" : "peer",
+      leads ? "leader" : "follower",
       from,
       stores,
       (store) =>
@@ -131,7 +148,8 @@ function movePeer(
         (!leads || (acceptsLeaders(context, store) && store.policy.leaderWeight > 0)),
     );
     if (to === undefined) continue;
-    const written = loadOfFlow(flow, "peer");
+    const loadOn = ({ id }: StoreInfo): number =>
+      loadOfFlow(flow, id === leader ? "leader" : "follower");
     const goal = withIndexFollowed(
       context,
       info,
@@ -141,7 +159,7 @@ function movePeer(
       (source, target) =>
         (source.id !== leader ||
           (acceptsLeaders(context, target) && target.policy.leaderWeight > 0)) &&
-        storeLoad(context, target.id, "peer") + written <= storeLoad(context, source.id, "peer"),
+        storeLoad(context, target.id) + loadOn(source) <= storeLoad(context, source.id),
     );
     const moved = goal.voters[arrangementOf(info).voters.indexOf(leader)] ?? leader;
     return planOf(

@@ -1,0 +1,134 @@
+/**
+ * How the work of a region is distributed over its keys, and where to split it. The oldest samples
+ * give the possible split keys, and only the later ones are weighed. So a split key is known to
+ * divide requests that came after it, and ascending keys fall into one bucket, as a hot key does.
+ */
+import type { Key } from "../../base/bytes.ts";
+import type { Weigh } from "./samples.ts";
+import type { Hotspot, Sample } from "./state.ts";
+
+export interface Histogram {
+  /** Ascending. Bound `i` lies between the buckets `i` and `i + 1`. */
+  readonly bounds: readonly Key[];
+  readonly buckets: readonly number[];
+  /** For each bound, the work of the requests with keys on both sides. */
+  readonly crossing: readonly number[];
+  readonly total: number;
+  /** The samples that were weighed. */
+  readonly samples: readonly Sample[];
+  readonly weigh: Weigh;
+}
+
+export interface SplitPlan {
+  readonly keys: readonly Key[];
+  /** The busiest part's fraction of the work. */
+  readonly largestShare: number;
+  /** The work after the split, divided by the work before it. */
+  readonly cost: number;
+}
+
+const OLDEST_FRACTION = 1 / 4;
+
+/** `all` is in the order of arrival. */
+export function histogramOf(all: readonly Sample[], weigh: Weigh): Histogram {
+  const oldest = all.slice(0, Math.ceil(all.length * OLDEST_FRACTION));
+  const samples = all.slice(oldest.length);
+  const keys = new Set(oldest.flatMap(({ key, first }) => [key, first]));
+  const bounds = [...keys].sort(compareKeys);
+  const buckets = zeros(bounds.length + 1);
+  const crossing = zeros(bounds.length + 1);
+  let total = 0;
+  for (const sample of samples) {
+    // Sums of whole numbers are exact.
+    const work = Math.round(weigh(sample, 1));
+    total += work;
+    buckets[bucketOf(bounds, sample.key)]! += work;
+    if (sample.first === sample.last) continue;
+    crossing[bucketOf(bounds, sample.first)]! += work;
+    crossing[bucketOf(bounds, sample.last)]! -= work;
+  }
+  return { bounds, buckets, crossing: runningSums(crossing), total, samples, weigh };
+}
+
+/** Divides the work into about `wanted` equal parts, or fewer if one bucket has much of it. */
+export function planSplit(histogram: Histogram, wanted: number): SplitPlan {
+  const { bounds, buckets, total, samples, weigh } = histogram;
+  const parts = Math.min(wanted, Math.ceil((2 * total) / Math.max(...buckets)));
+  const keys = chooseBounds(histogram, parts).map((bound) => bounds[bound]!);
+  const works = zeros(keys.length + 1);
+  let after = 0;
+  for (const sample of samples) {
+    const spanned = bucketOf(keys, sample.last) - bucketOf(keys, sample.first) + 1;
+    const work = Math.round(weigh(sample, Math.min(spanned, sample.keys)));
+    works[bucketOf(keys, sample.key)]! += work;
+    after += work;
+  }
+  return { keys, largestShare: Math.max(...works) / after, cost: after / total };
+}
+
+function chooseBounds({ bounds, buckets, crossing, total }: Histogram, parts: number): number[] {
+  const below = runningSums(buckets);
+  const partWork = total / parts;
+  const chosen: number[] = [];
+  const add = (bound: number): void => {
+    const previous = below[chosen.at(-1) ?? -1] ?? 0;
+    const work = below[bound] ?? 0;
+    if (Math.min(work - previous, total - work) >= partWork / 4) chosen.push(bound);
+  };
+  for (let part = 1; part < parts; part++) {
+    const goal = part * partWork;
+    const distance = (bound: number): number => Math.abs((below[bound] ?? 0) - goal);
+    const near = [...bounds.keys()]
+      .filter((bound) => distance(bound) <= partWork / 2)
+      .sort((a, b) => distance(a) - distance(b));
+    // A less even split is better if it divides far fewer transactions.
+    const fewest = Math.min(...near.map((bound) => crossing[bound]!));
+    const best = near.find((bound) => crossing[bound]! <= 2 * fewest);
+    const bucket = below.findIndex((work) => work > goal);
+    const isInLargeBucket = Math.min(distance(bucket - 1), distance(bucket)) > partWork / 4;
+    if (best !== undefined && (best !== near[0] || !isInLargeBucket)) {
+      add(best);
+    } else {
+      // A large bucket gets a part of its own.
+      add(bucket - 1);
+      add(bucket);
+    }
+  }
+  return chosen;
+}
+
+/** The bucket with the most work, which no split divides, and its fraction of the work. */
+export function busiestBucket(
+  histogram: Histogram,
+): Omit<Hotspot, "regionId"> & { readonly share: number } {
+  const { bounds, buckets, total, samples } = histogram;
+  const work = Math.max(...buckets);
+  const bucket = buckets.indexOf(work);
+  const within = samples.filter(({ key }) => bucketOf(bounds, key) === bucket);
+  const { key: median, isRaw } = within.toSorted((a, b) => compareKeys(a.key, b.key))[
+    within.length >> 1
+  ]!;
+  const isOneKey = 2 * within.filter(({ key }) => key === median).length > within.length;
+  return { kind: isOneKey ? "hot_key" : "ascending", key: median, isRaw, share: work / total };
+}
+
+export const compareKeys = (a: Key, b: Key): number => (a < b ? -1 : a > b ? 1 : 0);
+
+/** The number of `bounds` that are at most `key`. */
+function bucketOf(bounds: readonly Key[], key: Key): number {
+  let low = 0;
+  let high = bounds.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (bounds[middle]! <= key) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+const zeros = (length: number): number[] => Array.from({ length }, () => 0);
+
+function runningSums(values: readonly number[]): readonly number[] {
+  let sum = 0;
+  return values.map((value) => (sum += value));
+}

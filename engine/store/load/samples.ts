@@ -1,0 +1,157 @@
+/** Samples the requests of the regions that may be split by load. */
+import type { Key } from "../../base/bytes.ts";
+import { encodeMemcomparable } from "../../base/memcomparable.ts";
+import type { TikvCall } from "../../protocol/services.ts";
+import { readWork, writeWork } from "../../protocol/work.ts";
+import type { Counters, FlowEvent, FlowWindow, Sample, SplitCandidate } from "./state.ts";
+import type { LoadTurn } from "./turn.ts";
+
+type Candidates = FlowWindow["candidates"];
+
+/** All candidates share the first number, but each gets at least the second. */
+const SAMPLES_PER_TICK = 32;
+const MIN_SAMPLES_PER_TICK = 4;
+export const MAX_SAMPLES = 4096;
+const MAX_SAMPLED_BYTES = 1 << 20;
+/** Multiples of it spread evenly, so that no period of the requests biases the samples. */
+const GOLDEN_RATIO = 0.6180339887498949;
+
+export function withSamples(turn: LoadTurn, events: readonly FlowEvent[]): Candidates {
+  const { candidates } = turn.load.window;
+  if (candidates.size === 0) return candidates;
+  const wanted = Math.max(Math.floor(SAMPLES_PER_TICK / candidates.size), MIN_SAMPLES_PER_TICK);
+  const next = new Map<number, SplitCandidate>();
+  for (const [region, candidate] of candidates) {
+    const calls: TikvCall[] = [];
+    for (const event of events)
+      if (event.region === region) for (const call of event.calls ?? []) calls.push(call);
+    const count = Math.min(wanted, calls.length);
+    const samples = candidate.samples.slice();
+    let { bytes, taken } = candidate;
+    for (let i = 0; i < count; i++) {
+      const fraction = (taken++ * GOLDEN_RATIO) % 1;
+      const call = calls[Math.floor(((i + fraction) * calls.length) / count)]!;
+      const sample = sampleOf(turn, call, fraction);
+      if (sample === undefined) continue;
+      samples.push(sample);
+      bytes += keyBytes(sample);
+    }
+    let dropped = 0;
+    while (samples.length - dropped > MAX_SAMPLES || bytes > MAX_SAMPLED_BYTES)
+      bytes -= keyBytes(samples[dropped++]!);
+    samples.splice(0, dropped);
+    next.set(region, { ...candidate, samples, bytes, taken });
+  }
+  return next;
+}
+
+const keyBytes = ({ key, first, last }: Sample): number =>
+  first === last ? key.length : key.length + first.length + last.length;
+
+/** `fraction` selects the key that stands for a request with several. */
+function sampleOf(
+  { regionConfig }: LoadTurn,
+  call: TikvCall,
+  fraction: number,
+): Sample | undefined {
+  const access = accessOf(call);
+  if (access === undefined || access.keys.length === 0) return undefined;
+  const { type, keys, bytes } = access;
+  let first = keys[0]!;
+  let last = first;
+  for (const key of keys) {
+    if (key.length > regionConfig.maxKeyBytes) return undefined;
+    if (key < first) first = key;
+    if (key > last) last = key;
+  }
+  // With API version 2, raw keys are stored encoded like transactional ones.
+  const isRaw = call.method.startsWith("Raw") && regionConfig.raw.apiV2 !== true;
+  const picked = keys[Math.floor(fraction * keys.length)]!;
+  const key = isRaw ? picked : encodeMemcomparable(picked);
+  const stored = (one: Key): Key => (one === picked ? key : isRaw ? one : encodeMemcomparable(one));
+  return { type, isRaw, key, first: stored(first), last: stored(last), keys: keys.length, bytes };
+}
+
+interface Access {
+  readonly type: Sample["type"];
+  readonly keys: readonly Key[];
+  readonly bytes: number;
+}
+
+const ofKeys = (type: Sample["type"], keys: readonly Key[]): Access => ({ type, keys, bytes: 0 });
+
+const ofPairs = (
+  type: Sample["type"],
+  pairs: readonly { readonly key: Key; readonly value: Uint8Array }[],
+): Access => ({
+  type,
+  keys: pairs.map(({ key }) => key),
+  bytes: pairs.reduce((sum, { value }) => sum + value.length, 0),
+});
+
+function accessOf({ method, request }: TikvCall): Access | undefined {
+  switch (method) {
+    case "RawGet":
+    case "KvGet":
+      return ofKeys("get", [request.key]);
+    case "RawBatchGet":
+    case "KvBatchGet":
+      return ofKeys("get", request.keys);
+    case "RawScan":
+    case "KvScan":
+      return ofKeys("scan", [request.startKey]);
+    case "RawBatchScan":
+      return ofKeys(
+        "scan",
+        request.ranges.map(({ startKey }) => startKey),
+      );
+    case "Coprocessor":
+      return ofKeys(
+        "scan",
+        request.ranges.map(({ start }) => start),
+      );
+    case "RawPut":
+    case "RawCompareAndSwap":
+      return ofPairs("write", [request]);
+    case "RawDelete":
+      return ofKeys("write", [request.key]);
+    case "RawBatchPut":
+      return ofPairs("write", request.pairs);
+    case "KvPrewrite":
+      return ofPairs(request.tryOnePc ? "one_phase_commit" : "write", request.mutations);
+    case "KvPessimisticLock":
+    case "KvFlush":
+      return ofPairs("write", request.mutations);
+    case "RawBatchDelete":
+    case "KvCommit":
+    case "KvBatchRollback":
+      return ofKeys("write", request.keys);
+    default:
+      return undefined;
+  }
+}
+
+export const isRead = ({ type }: Sample): boolean => type === "get" || type === "scan";
+
+export const workOfFlow = (flow: Readonly<Counters>): number =>
+  readWork(flow.reads, flow.readKeys, flow.readBytes) +
+  writeWork(flow.writes, flow.writtenKeys, flow.writtenBytes);
+
+/** The work of a sampled request if its keys lie in so many regions. */
+export type Weigh = (sample: Sample, regions: number) => number;
+
+/** A request does not tell how much it will read, so reads get the means of the region's flow. */
+export function weighBy(flow: Readonly<Counters>, samples: readonly Sample[]): Weigh {
+  const reads = samples.filter(isRead);
+  const gets = reads.filter(({ type }) => type === "get");
+  const allKeys = (reads.length * flow.readKeys) / Math.max(flow.reads, 1);
+  const scannedKeys = gets.reduce((left, { keys }) => left - keys, allKeys);
+  const keysPerScan = Math.max(scannedKeys, 0) / Math.max(reads.length - gets.length, 1);
+  const bytesPerKey = flow.readBytes / Math.max(flow.readKeys, 1);
+  return ({ type, keys, bytes }, regions) => {
+    if (type === "get") return readWork(regions, keys, keys * bytesPerKey);
+    if (type === "scan") return readWork(regions, keysPerScan, keysPerScan * bytesPerKey);
+    const phases = type === "one_phase_commit" && regions > 1 ? 2 : 1;
+    return writeWork(phases * regions, phases * keys, bytes);
+  };
+}
