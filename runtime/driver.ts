@@ -44,6 +44,8 @@ export interface DriverOptions<State, Input, Effect> extends Pacing {
     readonly holds: (state: State, count: number) => boolean;
     readonly maxMs: number;
   };
+  /** Runs before the step of each turn, and may push inputs. True asks for another turn. */
+  readonly admit?: () => boolean;
   /**
    * Called if an assertion has failed or an effect has thrown. The driver has stopped.
    */
@@ -60,6 +62,10 @@ export interface Driver<State, Input> {
    * then do not wait for the long work that it starts.
    */
   readonly defer: (input: Input) => void;
+  /** Queues the inputs of `pushGrouped` for the next step. */
+  readonly releaseGroup: () => void;
+  /** Schedules a turn, even without inputs. */
+  readonly wake: () => void;
   start(): void;
   /** Takes no more inputs and makes no more steps. */
   stop(): void;
@@ -110,12 +116,24 @@ export function createDriver<State, Input, Effect>(
   };
 
   const turn = (): void => {
+    const isBusy = admit();
     scheduled = false;
     const inputs = queue;
     queue = [];
     run(inputs);
     // They get their own step, because the previous one has completed what they waited for.
     if (group.isDue()) run(group.take());
+    if (isBusy) schedule();
+  };
+
+  const admit = (): boolean => {
+    try {
+      return !stopped && options.admit?.() === true;
+    } catch (error) {
+      stop();
+      options.failed(error);
+      return false;
+    }
   };
 
   const pushGrouped = (input: Input): void => {
@@ -170,6 +188,8 @@ export function createDriver<State, Input, Effect>(
     push,
     pushGrouped,
     defer,
+    releaseGroup: group.release,
+    wake: schedule,
     stop,
     counts,
     get state() {

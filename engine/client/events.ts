@@ -14,6 +14,8 @@ export type BackoffClass =
   | "region_scheduling"
   | "stale_command"
   | "server_busy"
+  /** A store has more work than it can serve in time, and names the pause. */
+  | "overload"
   | "disk_full"
   | "max_timestamp_not_synced"
   | "not_ready"

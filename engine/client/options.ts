@@ -5,7 +5,7 @@
 import { nearestName } from "../base/spelling.ts";
 import { isAbsent, isObject, misuse } from "./arguments.ts";
 import { ClientError } from "./errors.ts";
-import type { Observer, Signal } from "./ports.ts";
+import type { Observer, Priority, Signal } from "./ports.ts";
 
 export interface OptionRule {
   /** Completes "NAME must be ...". */
@@ -140,12 +140,24 @@ export const SNAPSHOT_RULES: OptionRules = {
   ),
 };
 
+const isPriority = (value: unknown): value is Priority =>
+  value === "low" || value === "normal" || value === "high";
+
+/** Programs have passed their own field of this name, so another value gets only a warning. */
+export const PRIORITY_RULE: OptionRule = rule('"low", "normal" or "high"', isPriority);
+
+export const priorityOf = (options: object | undefined): Priority | undefined => {
+  const priority = (options as { readonly priority?: unknown } | undefined)?.priority;
+  return isPriority(priority) ? priority : undefined;
+};
+
 export const BEGIN_RULES: OptionRules = {
   ...SNAPSHOT_RULES,
   pessimistic: flag("isPessimistic optimistic mode"),
   asyncCommit: flag("useAsyncCommit"),
   onePC: flag("onePhase tryOnePc"),
   lockTtlMs: number("lockTtl"),
+  priority: PRIORITY_RULE,
 };
 
 export const RETRY_RULES: OptionRules = {
@@ -185,7 +197,10 @@ export class OptionChecker {
       const value = options[name];
       if (isAbsent(value)) continue;
       const found = Object.hasOwn(rules, name) ? rules[name] : undefined;
-      if (found !== undefined) {
+      if (found === PRIORITY_RULE) {
+        if (!found.accepts(value))
+          this.warnOnce(`ignores a priority that is not ${found.expected}`);
+      } else if (found !== undefined) {
         if (!found.accepts(value)) misuse(name, found.expected, value);
         if (name === "signal") this.#useSignal?.(value as Signal);
       } else if (!Object.hasOwn(this.#known, name) || (name === "after" && "start" in rules)) {
@@ -195,6 +210,7 @@ export class OptionChecker {
         const isHarmless =
           meant === undefined ||
           meant === "expireInMs" ||
+          meant === "priority" ||
           meant in options ||
           (meant === "after" && "start" in options);
         if (isHarmless) this.warnOnce(ignoredOption(name, this.#known));

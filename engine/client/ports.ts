@@ -12,6 +12,11 @@ import type { Signal } from "./signal.ts";
 import type { PdCall, PdReply, TikvCall, TikvReply } from "../protocol/services.ts";
 import type { ChangeDataEvent, ChangeDataRequest } from "../protocol/gen/cdcpb.ts";
 
+/**
+ * The share of a busy store that calls get. Each level gets eight times the work of the next lower.
+ */
+export type Priority = "low" | "normal" | "high";
+
 export interface Ports {
   readonly transport: Transport;
   readonly direct?: DirectCalls | undefined;
@@ -24,6 +29,8 @@ export interface Ports {
   readonly observer?: Observer | undefined;
   /** Receives each new client and transaction, so that a simulation can record their calls. */
   readonly instrument?: (target: object, transaction?: TransactionFacts) => void;
+  /** For the calls whose transaction names none. */
+  readonly priority?: Priority | undefined;
   /** Sent with each request to a store. */
   readonly requestSource?: string;
   /** Confines a transactional client to a part of the keys. */

@@ -13,7 +13,8 @@ import type { TikvCall, TikvReply } from "../protocol/services.ts";
 import { notLeader, regionErrorReply, serverIsBusy } from "../region/errors.ts";
 import type { HealthFeedback } from "../protocol/gen/kvrpcpb.ts";
 import * as status from "../protocol/status.ts";
-import type { AdmissionQueue, AdmittedWaiter } from "./admission.ts";
+import type { AdmittedWaiter } from "./admission/entry.ts";
+import type { AdmissionQueue } from "./admission/queue.ts";
 import type { Timers } from "./ports.ts";
 import { type Handler, type RpcCall, STOPPING } from "./rpc.ts";
 
@@ -25,6 +26,7 @@ export interface BatchPorts<Call> {
   queueOf(call: Call): AdmissionQueue;
   /** Cancels the running requests of the call. */
   cancelAll(call: Call): void;
+  cancel(ticket: Ticket): void;
   /** Reports the latency of each answered command. */
   readonly observe: (method: string, milliseconds: number) => void;
   readonly feedback: (() => HealthFeedback | undefined) | undefined;
@@ -42,12 +44,22 @@ const MESSAGE_BYTES = 256 << 10;
 /** As in TiKV, a stream carries health feedback this often, and whenever it is asked for. */
 const FEEDBACK_MS = 1000;
 
+/** Reads that may run for long. Any other command that has started runs to its end. */
+const LONG_READS: ReadonlySet<string> = new Set([
+  "KvScan",
+  "RawScan",
+  "RawBatchScan",
+  "Coprocessor",
+]);
+
 /** One stream with the answers of the current turn. */
 class Batch {
   readonly call: RpcCall;
   readonly ports: BatchPorts<RpcCall>;
   /** Commands not answered yet. */
   open = 0;
+  /** Those that have had to wait, and long reads, by their request ids. */
+  readonly cancellable = new Map<number, CommandWaiter>();
   halfClosed = false;
   draining = false;
   /** When the first answer of this turn was added. */
@@ -111,6 +123,7 @@ class CommandWaiter implements AdmittedWaiter {
   readonly #requestId: number;
   readonly #method: TikvCall["method"];
   readonly #arrivedAt: number;
+  #isClosed = false;
 
   constructor(batch: Batch, requestId: number, method: TikvCall["method"], arrivedAt: number) {
     this.#batch = batch;
@@ -124,7 +137,14 @@ class CommandWaiter implements AdmittedWaiter {
   }
 
   get ended(): boolean {
-    return this.call.ended;
+    return this.#isClosed || this.call.ended;
+  }
+
+  /** The client has cancelled this command. */
+  cancel(): void {
+    if (this.ticket !== undefined && !LONG_READS.has(this.#method)) return;
+    this.#close();
+    if (this.ticket !== undefined) this.#batch.ports.cancel(this.ticket);
   }
 
   answered(response: unknown, bytes?: number): void {
@@ -132,7 +152,7 @@ class CommandWaiter implements AdmittedWaiter {
     const reply = { method: this.#method, response } as TikvReply;
     const unknown = unknownOutcome(reply);
     if (unknown !== undefined) return this.call.abort(status.UNAVAILABLE, unknown);
-    this.#batch.open -= 1;
+    this.#close();
     this.#batch.add(this.#requestId, batchResponseOf(reply), bytes);
     this.#batch.ports.observe(this.#method, this.#batch.answeredAt - this.#arrivedAt);
   }
@@ -145,8 +165,15 @@ class CommandWaiter implements AdmittedWaiter {
     if (code === status.RESOURCE_EXHAUSTED) {
       return this.answered(regionErrorReply(this.#method, serverIsBusy(message, 0)).response);
     }
-    this.#batch.open -= 1;
+    this.#close();
     this.#batch.add(this.#requestId, NO_ANSWER);
+  }
+
+  #close(): void {
+    const batch = this.#batch;
+    this.#isClosed = true;
+    batch.open -= 1;
+    if (batch.cancellable.size > 0) batch.cancellable.delete(this.#requestId);
   }
 }
 
@@ -163,7 +190,7 @@ export function batchHandler<Call extends RpcCall>(ports: BatchPorts<Call>): Han
   return {
     message(call, message) {
       const batch = batchOf(call, ports);
-      const { requests: commands, requestIds } = message as BatchCommandsRequest;
+      const { requests: commands, requestIds, cancelledIds } = message as BatchCommandsRequest;
       if (commands.length > MAX_COMMANDS) {
         const cause = `the message has ${commands.length} commands, the limit is ${MAX_COMMANDS}`;
         return call.abort(status.RESOURCE_EXHAUSTED, cause);
@@ -184,8 +211,12 @@ export function batchHandler<Call extends RpcCall>(ports: BatchPorts<Call>): Han
           batch.open += 1;
           const waiter = new CommandWaiter(batch, requestId, asked.method, arrivedAt);
           queue.admit(asked.method, asked.request, waiter);
+          if ((waiter.ticket === undefined || LONG_READS.has(asked.method)) && !waiter.ended)
+            batch.cancellable.set(requestId, waiter);
         }
       }
+      for (const id of cancelledIds) batch.cancellable.get(id)?.cancel();
+      batch.endIfDone();
     },
     halfClosed(call) {
       const batch = batchOf(call, ports);

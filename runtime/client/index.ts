@@ -9,9 +9,16 @@ import { ClientError } from "../../engine/client/errors.ts";
 import { Watches } from "../../engine/client/feed/watch.ts";
 import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { RawClient } from "../../engine/client/raw/raw-client.ts";
-import type { Clock, Ports } from "../../engine/client/ports.ts";
+import type { Clock, Ports, Priority } from "../../engine/client/ports.ts";
 import { isObject, listOf, misuse } from "../../engine/client/arguments.ts";
-import { isRecord, OptionChecker, type OptionRules, rule } from "../../engine/client/options.ts";
+import {
+  isRecord,
+  OptionChecker,
+  PRIORITY_RULE,
+  priorityOf,
+  type OptionRules,
+  rule,
+} from "../../engine/client/options.ts";
 import { formatAddress, parseAddress } from "../network/address.ts";
 import type { TlsOptions } from "../grpc/client.ts";
 import { ClientMetrics } from "./metrics.ts";
@@ -74,6 +81,7 @@ export type {
   PluginStorage,
 } from "../../engine/plugin/types.ts";
 export type { RangeOptions } from "../../engine/client/routing/paging.ts";
+export type { Priority };
 export type { Bytes } from "../../engine/client/bytes.ts";
 export type { ReplicaOptions } from "../../engine/client/routing/reading.ts";
 
@@ -83,6 +91,8 @@ export interface ConnectOptions {
   readonly keyspace?: string | undefined;
   /** Has no effect, because stores now refuse the calls that they cannot serve in time. */
   readonly loadShedding?: boolean | undefined;
+  /** The share of a busy store that its calls get. Default: `"normal"`. */
+  readonly priority?: Priority | undefined;
   /** Receives the client's events, for debugging. */
   readonly log?: ((event: ClientEvent) => void) | undefined;
   /** Counts what the client does. */
@@ -150,6 +160,7 @@ const keyspaceOf = (options: ConnectOptions | undefined): string | undefined =>
 const CONNECT_RULES: OptionRules = {
   keyspace: rule(`a name of ${KEYSPACE_NAME_RULE}`, isKeyspaceName, "keyspaceName namespace"),
   loadShedding: rule("true or false", (value) => typeof value === "boolean"),
+  priority: PRIORITY_RULE,
   log: rule("a function", (value) => typeof value === "function"),
   metrics: rule("a ClientMetrics", (value) => isObject(value) && "measured" in value),
   tls: rule(
@@ -168,9 +179,10 @@ function connect(
 ): { readonly cluster: Cluster; readonly close: Closer } {
   const ending = new AbortController();
   const cleanUps = new CleanUps();
+  const priority = priorityOf(options);
   const host = simulatedHost();
   if (host !== undefined) {
-    const ports = { ...simulatedPorts(host.ports), closed: ending.signal, cleanUps };
+    const ports = { ...simulatedPorts(host.ports), closed: ending.signal, cleanUps, priority };
     const cluster = new Cluster(ports, host.endpoints, space, keyspaceOf(options) ?? host.keyspace);
     return { cluster, close: closerOf(ending, cleanUps, ports.transport, ports.clock) };
   }
@@ -199,6 +211,7 @@ function connect(
     observer,
     closed: ending.signal,
     cleanUps,
+    priority,
   };
   const cluster = new Cluster(ports, addresses, space, keyspaceOf(options));
   return { cluster, close: closerOf(ending, cleanUps, transport, clock) };

@@ -6,8 +6,8 @@ import type { ChangeDataEvent } from "../../engine/protocol/gen/cdcpb.ts";
 import { CHANGE_DATA_SERVICE } from "../../engine/protocol/services.ts";
 import type { PdCall, PdReply, TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import * as status from "../../engine/protocol/status.ts";
-import { AdmissionQueue, type AdmittedWaiter } from "../../engine/service/admission.ts";
-import { localGate } from "../../engine/service/gates.ts";
+import { AdmissionQueue } from "../../engine/service/admission/queue.ts";
+import type { AdmittedWaiter } from "../../engine/service/admission/entry.ts";
 import { CANCELLED, failed } from "../../engine/client/transport/call-failures.ts";
 import type { StoreHost } from "../node/store-host.ts";
 import type { Requests } from "../service/requests.ts";
@@ -37,7 +37,7 @@ export class LocalTransport implements Transport {
     this.#called = called;
     this.#member = member;
     this.#store = store;
-    this.#admission = new AdmissionQueue(store.requests, localGate());
+    this.#admission = new AdmissionQueue(store.requests);
   }
 
   tikv(_: string, call: TikvCall, options: CallOptions): Promise<Answer<TikvReply>> {

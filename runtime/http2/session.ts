@@ -269,7 +269,7 @@ export class ServerSession implements Connection {
     const isDue = 2 * this.#taken >= this.#options.sessionWindowBytes;
     if (!isDue && this.#unacknowledged.size === 0) return;
     if (this.outbox.unsentBytes > 0 && this.outbox.room <= 0) return;
-    if (this.backlog !== undefined && this.backlog.size > 0) return;
+    if (this.backlog?.isFull === true) return;
     for (const stream of this.#unacknowledged) {
       if (stream.paused) continue;
       this.#unacknowledged.delete(stream);

@@ -17,9 +17,10 @@ export interface StreamListener {
   receiveClose(): void;
 }
 
-/** Requests that were received and wait for room for their replies. */
+/** Requests that were received and have not started. */
 export interface Backlog {
-  readonly size: number;
+  /** Whether the client should get no more window. */
+  readonly isFull: boolean;
   resume(): void;
 }
 

@@ -9,6 +9,7 @@ import type { Timestamp } from "../../engine/base/timestamp.ts";
 import type { Coprocessor } from "../../engine/coprocessor/job.ts";
 import type { GetResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { PdCall, StoreStreamCall, TikvCall } from "../../engine/protocol/services.ts";
+import { Admission } from "../../engine/service/admission/admission.ts";
 import { TableCache } from "../../engine/storage/table/cache.ts";
 import { runStoreJob } from "../../engine/store/disk/jobs.ts";
 import * as engine from "../../engine/store/index.ts";
@@ -21,9 +22,13 @@ import { JobRunner, type JobRunnerOptions } from "../jobs/jobs.ts";
 import { describeError, type Logger } from "../log.ts";
 import { Requests } from "../service/requests.ts";
 import { Streams } from "../service/streams.ts";
+import { TIMERS } from "../timers.ts";
 import { closeLog } from "./close-log.ts";
 import { type Failed, logEffect } from "./node.ts";
 import { recoveryBytes } from "./reserved-space.ts";
+
+/** The least work of a turn beside an application: that of about 256 small writes. */
+const SHARED_THREAD_WORK = 16_000;
 
 type EffectOf<Type> = Extract<StoreEffect, { readonly type: Type }>;
 
@@ -69,6 +74,7 @@ export function openStore(disk: NodeDisk, config: StoreConfig): OpenedStore | st
 export class StoreHost {
   readonly driver: Driver<StoreState, StoreInput>;
   readonly requests: Requests;
+  readonly admission: Admission;
   readonly streams: Streams<StoreStreamCall> = new Streams((input) => this.driver.push(input));
   readonly jobs: JobRunner;
   readonly meter: engine.IoMeter;
@@ -109,6 +115,7 @@ export class StoreHost {
         }),
       },
       grouping: { holds: engine.holdsWrites, maxMs: engine.MAX_HOLD_MS },
+      admit: () => this.admission.turn(),
       failed: this.#fail,
     });
     this.jobs = new JobRunner({
@@ -121,7 +128,17 @@ export class StoreHost {
       failed: this.#fail,
       logger,
     });
+    this.admission = new Admission({
+      timers: TIMERS,
+      memoryBytes: state.config.throttle.memoryBytes,
+      minWork: options.schedule && SHARED_THREAD_WORK,
+      storeId: () => engine.storeId(this.driver.state) ?? 0,
+      unfinishedReads: () => this.driver.state.readPool.backlog,
+      wake: this.driver.wake,
+      releaseWrites: this.driver.releaseGroup,
+    });
     this.requests = new Requests({
+      admission: this.admission,
       request: (ticket, method, request) => {
         // The service table pairs each method with its request.
         const input = { type: "request", ticket, call: { method, request } as TikvCall } as const;

@@ -18,6 +18,7 @@ export const createBatchHandler = (
     afterStep: inMicrotask,
     queueOf: (call) => queueOf(call, requests),
     cancelAll: (call) => requests.cancelAll(call),
+    cancel: (ticket) => requests.cancel(ticket),
     observe,
     feedback,
   });

@@ -6,6 +6,7 @@ import { Ticket, nextTicket } from "../../engine/base/ids.ts";
 import type { Signal } from "../../engine/client/ports.ts";
 import { Ending } from "../../engine/client/calls/signals.ts";
 import { INTERNAL } from "../../engine/protocol/status.ts";
+import type { Admission } from "../../engine/service/admission/admission.ts";
 import type { Server, Waiter } from "../../engine/service/ports.ts";
 import { RecentMap } from "../recent-map.ts";
 
@@ -14,6 +15,7 @@ import { RecentMap } from "../recent-map.ts";
  * guarantee them.
  */
 export interface Asker {
+  readonly admission?: Admission;
   readonly request: (ticket: Ticket, method: string, request: unknown) => void;
   readonly cancelled: (ticket: Ticket) => void;
 }
@@ -28,12 +30,14 @@ export class Requests implements Server {
   intercept: ((method: string, request: unknown, waiter: Waiter) => Waiter) | undefined;
   /** May do work before a request is submitted, and then replace or answer it. */
   prepare: ((method: string, request: unknown) => Preparation | undefined) | undefined;
+  readonly admission: Admission | undefined;
   readonly #asker: Asker;
   readonly #waiting = new RecentMap<Waiter>(4096);
   #last = Ticket(0);
 
   constructor(asker: Asker) {
     this.#asker = asker;
+    this.admission = asker.admission;
   }
 
   get size(): number {

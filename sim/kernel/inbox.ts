@@ -15,6 +15,11 @@ export function giveStore(world: World, machine: StoreMachine, input: StoreInput
   wake(world, machine);
 }
 
+/** Makes a store step soon, even if nothing arrives. */
+export function requestTurn(world: World, machine: StoreMachine): void {
+  if (machine.inbox.length === 0) giveStore(world, machine, { type: "resume" });
+}
+
 export function givePlacement(
   world: World,
   machine: PlacementMachine,

@@ -10,6 +10,8 @@ export interface RequestPath {
   /** The call has reached a running server. */
   serve(call: Call): void;
   cancel(call: Call): void;
+  /** Runs admission before a store's step. True if another step must follow. */
+  admit(store: StoreMachine): boolean;
   /** May abort the stream before its server reads the request. */
   checkStream(stream: ServedStream, request: unknown): void;
   /** The error with which the store refuses a request of one of its own jobs, if it does. */

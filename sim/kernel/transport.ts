@@ -104,6 +104,7 @@ function transmitOnCall(
   schedule(world.queue, time, event);
   if (event.type !== "request") return;
   for (let i = 1; i < copies.length; i++) {
+    event.call.hasCopies = true;
     // The response to a duplicate is ignored.
     const call = { ...event.call, id: world.nextCall++, over: true, ticket: undefined };
     schedule(world.queue, copies[i] as number, { type: "request", call });

@@ -230,6 +230,8 @@ export type Outcome =
 
 /** An RPC in flight. It goes to one server and is answered once. */
 export interface Call {
+  /** Set if a fault has duplicated its request. */
+  hasCopies?: boolean;
   readonly id: number;
   readonly request: TikvCall | PlacementCall;
   readonly from: number;

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import { Heap } from "../../engine/client/feed/heap.ts";
+import { Heap } from "../../engine/base/heap.ts";
 import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { Event_LogType, Event_Row } from "../../engine/protocol/gen/cdcpb.ts";
 import { suite } from "../harness.ts";

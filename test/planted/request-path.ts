@@ -25,7 +25,7 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/service/gates.ts",
+        file: "engine/service/admission/reply-gate.ts",
         find: "fits || !isRepeatableRead(method)",
         replace: 'fits || method === "KvPessimisticLock"',
       },
@@ -82,8 +82,8 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/service/admission.ts",
-        find: "  cancelled(): void {\n    this.#queue.finished(this);\n",
+        file: "engine/service/admission/entry.ts",
+        find: "  cancelled(): void {\n    this.owner.finished(this);\n",
         replace: "  cancelled(): void {\n",
       },
     ],

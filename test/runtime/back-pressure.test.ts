@@ -20,7 +20,7 @@ import { createGrpcServer } from "../../runtime/grpc/server.ts";
 import { CONNECTION_UNSENT_BYTES } from "../../runtime/http2/outbox.ts";
 import { formatAddress } from "../../runtime/network/address.ts";
 import { listen } from "../../runtime/network/demux.ts";
-import { MAX_WAITING } from "../../engine/service/admission.ts";
+import { MAX_WAITING } from "../../engine/service/admission/queue.ts";
 import { createBatchHandler } from "../../runtime/service/batch-commands.ts";
 import { createServiceHandler } from "../../runtime/service/handler.ts";
 import { Requests } from "../../runtime/service/requests.ts";

@@ -4,8 +4,8 @@ import * as assert from "uvu/assert";
 import { Ticket } from "../../engine/base/ids.ts";
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
-import { AdmissionQueue } from "../../engine/service/admission.ts";
-import { ConnectionGate, SMALL_BYTES } from "../../engine/service/gates.ts";
+import { AdmissionQueue } from "../../engine/service/admission/queue.ts";
+import { ReplyGate, SMALL_BYTES } from "../../engine/service/admission/reply-gate.ts";
 import { MAX_HELD_BYTES } from "../../engine/storage/table/read-memory.ts";
 import { step } from "../../engine/store/step.ts";
 import { Outbox } from "../../runtime/http2/outbox.ts";
@@ -22,7 +22,7 @@ const KEYS = numberedKeys(400);
 function withoutRoom() {
   const outbox = new Outbox(new Socket(), { limitBytes: MIB, usedBytes: 2 * MIB }, () => {});
   const [server, timers] = [new RecordingServer(), new ManualTimers()];
-  const gate = new ConnectionGate({ outbox, resume: () => queue.resume() }, timers, Number);
+  const gate = new ReplyGate({ outbox, resume: () => queue.resume() }, timers, Number);
   const queue: AdmissionQueue = new AdmissionQueue(server, gate);
   const answered = (bytes: unknown): void => outbox.count(Number(bytes));
   const ask = (method: string): void =>

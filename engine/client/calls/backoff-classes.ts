@@ -18,6 +18,7 @@ const CLASSES: Readonly<Record<BackoffClass, Class>> = {
   region_scheduling: { baseMs: 2, capMs: 500, jitter: "none" },
   stale_command: { baseMs: 2, capMs: 1000, jitter: "none" },
   server_busy: { baseMs: 2000, capMs: 10_000, jitter: "equal" },
+  overload: { baseMs: 20, capMs: 10_000, jitter: "equal" },
   disk_full: { baseMs: 500, capMs: 5000, jitter: "none" },
   max_timestamp_not_synced: { baseMs: 2, capMs: 500, jitter: "none" },
   not_ready: { baseMs: 2, capMs: 1000, jitter: "none" },

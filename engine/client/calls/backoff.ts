@@ -4,7 +4,7 @@
  */
 import type { BackoffClass } from "../events.ts";
 import { drawPauseMs } from "./backoff-classes.ts";
-import type { Ports, Signal } from "../ports.ts";
+import type { Ports, Priority, Signal } from "../ports.ts";
 import { Budget, type PartOf, type Siblings } from "./budget.ts";
 import { SentCalls } from "./sent-calls.ts";
 
@@ -21,9 +21,17 @@ const ROUTING_CLASSES: readonly BackoffClass[] = ["region_miss", "region_schedul
 
 type Attempts = Map<BackoffClass, number>;
 
+export type Caller = Pick<Budget, "signal" | "startMs" | "deadlineMs">;
+
 export class Backoff extends Budget {
   /** Limits the pause after a store did not answer, also in the lookups that this one shares. */
   maxStorePauseMs: number = Infinity;
+  priority: Priority | undefined;
+  /**
+   * Who waits for the calls, if this budget does not say so itself. It is empty for calls that a
+   * store should serve however late.
+   */
+  callers: readonly Caller[] | undefined;
   readonly sent: SentCalls;
   #attempts: Attempts | undefined;
 
@@ -44,6 +52,8 @@ export class Backoff extends Budget {
   fork(siblings: Siblings): Backoff {
     const { ports, leftMs, signal, startMs, sent } = this;
     const fork = new Backoff(ports, leftMs, signal, { startMs, siblings, sent });
+    fork.priority = this.priority;
+    fork.callers = this.callers;
     fork.join(this);
     return fork;
   }

@@ -1,4 +1,5 @@
 /** When an operation must end: its deadline, what cancels it, and the error that it then gets. */
+import { isOverloadReason } from "../../protocol/overload.ts";
 import { causedBy, ClientError } from "../errors.ts";
 import type { Ports, Signal } from "../ports.ts";
 import { eitherOf, type Ending, relayOf, whenAborted } from "./signals.ts";
@@ -89,8 +90,10 @@ export class Budget {
   check(): void {
     if (this.siblings?.failed === true)
       throw new ClientError("cancelled", "another batch of the operation failed");
-    if (this.signal?.aborted === true)
-      throw causedBy(this.signal, new ClientError("cancelled", "cancelled"));
+    if (this.signal?.aborted === true) {
+      const why = isOverloadReason(this.lastFailure) ? `: ${this.lastFailure}` : "";
+      throw causedBy(this.signal, new ClientError("cancelled", `cancelled${why}`));
+    }
     if (this.ports.closed?.aborted === true) {
       const cause = this.ports.closed.reason;
       if (cause instanceof ClientError) throw new ClientError(cause.reason, cause.message);

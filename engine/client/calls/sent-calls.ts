@@ -5,11 +5,25 @@ export class SentCalls {
    * to a retry of the same call, does not change that.
    */
   uncertain = false;
-  /** Whether any call was sent. */
-  started = false;
+  /** The calls that were sent, except those that an overloaded store has refused. */
+  count = 0;
+  /** The batches that an overloaded store has refused, and that have not been sent again. */
+  refusedBatches = 0;
+  /** Whether a call was repeated for another reason. */
+  isRepeated = false;
   /** Whether any call has ended, whatever its outcome. */
   reached = false;
   #longestExpiredMs = 0;
+
+  /** Whether any call may have had an effect. */
+  get started(): boolean {
+    return this.count > 0;
+  }
+
+  /** Whether no store has executed one of the batches, or ever will. */
+  get lacksBatch(): boolean {
+    return this.refusedBatches > 0 && !this.isRepeated;
+  }
 
   noteExpired(timeoutMs: number): void {
     this.#longestExpiredMs = Math.max(this.#longestExpiredMs, timeoutMs);

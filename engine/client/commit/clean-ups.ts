@@ -42,7 +42,9 @@ export function cleanUp(
 ): Promise<void> {
   const { cleanUps, log } = ports;
   const own = cleanUps === undefined ? ports : { ...ports, closed: cleanUps.ended };
-  const done = work(new Backoff(own, timeoutMs, undefined)).catch((error: unknown) => {
+  const backoff = new Backoff(own, timeoutMs, undefined);
+  backoff.callers = [];
+  const done = work(backoff).catch((error: unknown) => {
     log?.({ message: "clean-up failed", because: String(error) });
   });
   cleanUps?.add(done);

@@ -220,6 +220,7 @@ export class Committer {
         return true;
       }
       await this.#onErrors(backoff, errors);
+      backoff.sent.isRepeated = true;
     }
   }
 

@@ -15,6 +15,7 @@ import { Heartbeat } from "../writes/heartbeat.ts";
 import { existsError } from "../locks/key-errors.ts";
 import { PessimisticLocks } from "../writes/locking.ts";
 import type { LockResolver } from "../locks/resolver.ts";
+import { priorityOf } from "../options.ts";
 import { Ending } from "../calls/signals.ts";
 import type { ReadOptions } from "../reads/snapshot.ts";
 import type { TransactionOptions } from "../writes/transaction-options.ts";
@@ -46,7 +47,7 @@ export class RetryLocks {
     this.keys = [...keys].sort((a, b) => (a < b ? -1 : 1));
     this.heartbeat = new Heartbeat(cluster, startTs, options);
     this.#cluster = cluster;
-    this.locks = new PessimisticLocks(cluster, resolver);
+    this.locks = new PessimisticLocks(cluster, resolver, priorityOf(options));
     this.#options = options;
   }
 

@@ -39,6 +39,8 @@ export class Verdict {
     if (error.reason === "refused" && isApiMismatch(error.message)) throw error;
     // The request lacked a right, and so would a rollback. An earlier one may have had it.
     if (isPermissionDenied(error.message) && !backoff.sent.uncertain) throw error;
+    // A transaction commits only if all its prewrites have run.
+    if (backoff.sent.lacksBatch) throw error;
     const isDenied = !UNTOLD.has(error.reason);
     if (isDenied && !(backoff.sent.uncertain && (await this.#mayBeForgotten()))) throw error;
     if (!isDenied && !backoff.sent.reached) throw error;

@@ -10,7 +10,7 @@ import type { Cluster } from "../routing/cluster.ts";
 import { ClientError } from "../errors.ts";
 import { namingKeyspace } from "../keyspaces/keyspace-errors.ts";
 import type { Ports } from "../ports.ts";
-import { Heap } from "./heap.ts";
+import { Heap } from "../../base/heap.ts";
 import { isBarrierTooOld } from "../calls/error-texts.ts";
 
 const CALL_MS = 1000;

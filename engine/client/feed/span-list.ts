@@ -5,7 +5,7 @@
 import { EMPTY_KEY } from "../../base/bytes.ts";
 import { type KeyRange, within } from "../../base/range.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
-import { Heap } from "./heap.ts";
+import { Heap } from "../../base/heap.ts";
 
 export interface ListedSpan<Subscription> extends KeyRange {
   /** Only `SpanList` may change this field and `retryAtMs`. Its `SpanGroup` may be ahead. */

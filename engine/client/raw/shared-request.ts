@@ -56,6 +56,7 @@ class SharedRequest {
     this.#backoff = new Backoff(cluster.ports, Infinity, abandoned);
     const work = { runner: this.#backoff };
     for (const { write } of items) if (!write.ended.aborted) this.#writes.add(write);
+    this.#backoff.callers = Array.from(this.#writes, ({ backoff }) => backoff);
     for (const write of this.#writes) {
       write.backoff.awaited = work;
       write.ended.addEventListener("abort", () => {

@@ -12,8 +12,10 @@ import type { Backoff } from "../calls/backoff.ts";
 import { OptionChecker, RAW_CLIENT_RULES, TXN_CLIENT_RULES } from "../options.ts";
 import { type Endpoints, Placement, type RegionRoute } from "../pd/placement.ts";
 import type { Answer, Observer, Ports } from "../ports.ts";
-import { contextOf, RegionCache, type Route } from "./regions.ts";
+import { RegionCache, type Route } from "./regions.ts";
 import { CALL_WITHIN_MS, REPEATABLE, type SendOptions } from "./send-options.ts";
+import { CallContexts } from "./call-context.ts";
+import { OrderedWrite, WriteOrder } from "./write-order.ts";
 import { SlowCalls } from "./slow-calls.ts";
 import { StoreCache } from "./stores.ts";
 import { tracerOf } from "../keyspaces/keyspace-errors.ts";
@@ -21,7 +23,7 @@ import { KeyFormat } from "../keyspaces/key-format.ts";
 import { LeaderSearches } from "./leader-searches.ts";
 import { FEW_KEYS, RegionLookups } from "./region-lookups.ts";
 import { SwapPermits } from "./swap-permits.ts";
-import { RouteErrors } from "./route-errors.ts";
+import { overloadOf, RouteErrors } from "./route-errors.ts";
 import { SharedLookups } from "../calls/shared-lookups.ts";
 import { Fencing } from "./write-fence.ts";
 import { emptyRead, Probes } from "./probes.ts";
@@ -76,6 +78,8 @@ export class Cluster {
   readonly #previousRegions = new SharedLookups<Key, RegionRoute | undefined>();
   readonly #errors: RouteErrors;
   readonly #swaps: SwapPermits;
+  readonly #contexts: CallContexts;
+  readonly #order = new WriteOrder();
 
   /** With the name of a `keyspace`, requests use API version 2. */
   constructor(ports: Ports, endpoints: Endpoints, space: KeySpace, keyspace?: string) {
@@ -90,6 +94,7 @@ export class Cluster {
     const probes = new Probes(this, space === "raw");
     this.health = new StoreHealth(this, probes);
     this.#slowCalls = new SlowCalls(ports, probes);
+    this.#contexts = new CallContexts(ports);
     this.#swaps = new SwapPermits(ports.clock);
     this.#lookups = new RegionLookups(ports, this.placement, this.regions);
     const read = emptyRead(space === "raw");
@@ -187,11 +192,26 @@ export class Cluster {
   }
 
   /** Sends the call to this region, and retries until it has a reply or the region changes. */
-  async sendTo<M extends TikvCall["method"]>(
+  sendTo<M extends TikvCall["method"]>(
     backoff: Backoff,
     located: Located,
     options: SendOptions,
     make: (context: Context) => Extract<TikvCall, { readonly method: M }>,
+  ): Promise<Sent<M>> {
+    if (options.isFenced !== true) return this.#sendTo(backoff, located, options, make);
+    const write = new OrderedWrite();
+    const sending = this.#sendTo(backoff, located, options, make, write);
+    const end = (): void => this.#order.end(write);
+    sending.then(end, end);
+    return sending;
+  }
+
+  async #sendTo<M extends TikvCall["method"]>(
+    backoff: Backoff,
+    located: Located,
+    options: SendOptions,
+    make: (context: Context) => Extract<TikvCall, { readonly method: M }>,
+    write?: OrderedWrite,
   ): Promise<Sent<M>> {
     let { route } = located;
     let { readFrom } = options;
@@ -230,7 +250,8 @@ export class Cluster {
       let timeoutMs = 0;
       const send = (one: TikvCall): Promise<Answer<TikvReply>> => {
         timeoutMs = backoff.timeoutMs(backoff.sent.nextTimeoutMs(options.timeoutMs));
-        backoff.sent.started = true;
+        backoff.sent.count += 1;
+        if (write !== undefined) this.#order.begin(write, one, context.signalAgeMs > 0);
         return this.#slowCalls.send(route, address, one, { timeoutMs, signal: backoff.signal });
       };
       const answer = await this.#inTurn(backoff, route, call, () =>
@@ -239,13 +260,16 @@ export class Cluster {
           : send(call),
       );
       if (answer === undefined) return { type: "moved" };
-      backoff.sent.reached = true;
-      if (answer.ok) {
+      const overload = overloadOf(answer);
+      backoff.sent.reached ||= overload === undefined;
+      if (overload !== undefined) await this.#errors.onOverload(backoff, route, overload, write);
+      else if (answer.ok) {
         this.health.noteReply(route.peer.storeId);
         assert(answer.reply.method === call.method, "an answer is to the call that was made");
         const response = this.keys.response(answer.reply) as ResponseOf<M>;
         const { regionError } = response as { readonly regionError?: RegionError | undefined };
         if (regionError === undefined) return { type: "reply", response };
+        backoff.sent.isRepeated = true;
         if (await this.#errors.onRegionError(backoff, route, regionError, options))
           return { type: "moved" };
       } else {
@@ -253,6 +277,7 @@ export class Cluster {
         if (answer.code === DEADLINE_EXCEEDED && timeoutMs >= CALL_WITHIN_MS)
           backoff.sent.noteExpired(timeoutMs);
         await this.#errors.onFailure(backoff, route, answer, options);
+        backoff.sent.isRepeated = true;
       }
       const next = this.regions.get(route.region.startKey);
       if (next === undefined || next.region !== route.region) return { type: "moved" };
@@ -293,13 +318,8 @@ export class Cluster {
     return { route, start: this.keys.userKey(startKey), end: this.keys.userKey(endKey) };
   }
 
-  async #context(
-    backoff: Backoff,
-    { region, peer }: Pick<Route, "region" | "peer">,
-  ): Promise<Context> {
-    const context = contextOf(region, peer, await this.placement.clusterId(backoff));
-    const { requestSource } = this.ports;
-    return requestSource === undefined ? context : { ...context, requestSource };
+  async #context(backoff: Backoff, route: Pick<Route, "region" | "peer">): Promise<Context> {
+    return this.#contexts.make(backoff, route, await this.placement.clusterId(backoff));
   }
 
   /** Sends `read` until the region's leader replies, or the region has split or merged. */

@@ -2,16 +2,29 @@
  * Handles each region error and each failed call to a store, as TiKV's clients do: it corrects the
  * caches, and then pauses or throws.
  */
-import type { Error as RegionError } from "../../protocol/gen/errorpb.ts";
+import type { Error as RegionError, ServerIsBusy } from "../../protocol/gen/errorpb.ts";
+import { isOverloadReason } from "../../protocol/overload.ts";
+import type { TikvReply } from "../../protocol/services.ts";
 import type { Backoff, BackoffClass } from "../calls/backoff.ts";
 import { finalFailure, isFinal, tooLargeFailure } from "../calls/call-errors.ts";
 import { causedBy, ClientError } from "../errors.ts";
 import type { LeaderSearches } from "./leader-searches.ts";
-import type { CallFailure } from "../ports.ts";
+import type { Answer, CallFailure } from "../ports.ts";
 import { isEarlier, type RegionCache, type Route } from "./regions.ts";
 import type { SendOptions } from "./send-options.ts";
 import type { StoreCache } from "./stores.ts";
 import type { StoreHealth } from "./store-health.ts";
+import type { OrderedWrite } from "./write-order.ts";
+
+const OVERTAKEN = "the write was not repeated, because it would follow a later write of its key";
+
+/** The refusal, if an overloaded store has not started the call. */
+export function overloadOf(answer: Answer<TikvReply>): ServerIsBusy | undefined {
+  if (!answer.ok) return undefined;
+  const { regionError } = answer.reply.response as { readonly regionError?: RegionError };
+  const busy = regionError?.serverIsBusy;
+  return busy !== undefined && isOverloadReason(busy.reason) ? busy : undefined;
+}
 
 export class RouteErrors {
   readonly #regions: RegionCache;
@@ -61,6 +74,21 @@ export class RouteErrors {
     const because = `store ${route.peer.storeId}: ${message}`;
     if (isAbandoned) await backoff.wait("store_rpc", because);
     else await this.#awaitLeader(backoff, route, options, "store_rpc", because);
+  }
+
+  /** Pauses for as long as the store asks. Most callers give up meanwhile. */
+  async onOverload(
+    backoff: Backoff,
+    route: Route,
+    { reason, backoffMs }: ServerIsBusy,
+    write: OrderedWrite | undefined,
+  ): Promise<void> {
+    this.#health.noteReply(route.peer.storeId);
+    backoff.sent.count -= 1;
+    backoff.sent.refusedBatches += 1;
+    await backoff.wait("overload", reason, backoffMs);
+    if (write?.isOvertaken === true) throw new ClientError("timeout", `${OVERTAKEN}: ${reason}`);
+    backoff.sent.refusedBatches -= 1;
   }
 
   /** The store may be down or have a new address, so another peer is tried. */

@@ -19,6 +19,7 @@ import type { Answer, CallOptions } from "../ports.ts";
 
 /** One message holds at most this many commands, as in TiKV's Go client. */
 const MAX_COMMANDS = 128;
+const MAX_CANCELLED = 4096;
 
 const LATE: Status = { code: status.DEADLINE_EXCEEDED, message: "deadline exceeded" };
 const ENDED: Status = { code: status.UNAVAILABLE, message: "the stream has ended" };
@@ -53,6 +54,7 @@ export class CommandStream<Options extends CallOptions = CallOptions> {
   #lastId = 0;
   #requests: BatchCommandsRequest_Request[] = [];
   #requestIds: number[] = [];
+  #cancelledIds: number[] = [];
   #isFlushDue = false;
 
   constructor(ports: CommandPorts<Options>) {
@@ -66,7 +68,7 @@ export class CommandStream<Options extends CallOptions = CallOptions> {
     if (command === undefined) return this.#ports.sendAlone(call, options, done);
     this.#lastId += 1;
     const id = this.#lastId;
-    const giveUp = (): void => this.#fail(id, LATE);
+    const giveUp = (): void => this.#giveUp(id);
     const timer = this.#ports.timers.set(options.timeoutMs, giveUp);
     options.signal?.addEventListener("abort", giveUp, { once: true });
     this.#waiting.set(id, { call, options, done, timer, giveUp });
@@ -84,6 +86,16 @@ export class CommandStream<Options extends CallOptions = CallOptions> {
     stream?.cancel();
   }
 
+  /** The store drops the command if it still waits there. */
+  #giveUp(id: number): void {
+    const { call, options } = this.#waiting.get(id) ?? {};
+    this.#fail(id, LATE);
+    // After a timeout the client may repeat a raw write. The first attempt keeps its order.
+    if (call && options?.signal?.aborted !== true && isFenced(call)) return;
+    if (this.#cancelledIds.push(id) >= MAX_CANCELLED) this.#flush();
+    else this.#flushSoon();
+  }
+
   #flushSoon(): void {
     if (this.#isFlushDue) return;
     this.#isFlushDue = true;
@@ -94,10 +106,12 @@ export class CommandStream<Options extends CallOptions = CallOptions> {
   }
 
   #flush(): void {
-    if (this.#requests.length === 0) return;
+    const cancelledIds = this.#cancelledIds.splice(0);
+    if (this.#requests.length === 0 && (cancelledIds.length === 0 || !this.#stream)) return;
     const message = BatchCommandsRequest.make({
       requests: this.#requests,
       requestIds: this.#requestIds,
+      cancelledIds,
     });
     this.#requests = [];
     this.#requestIds = [];
@@ -158,3 +172,6 @@ export class CommandStream<Options extends CallOptions = CallOptions> {
     for (const id of this.#waiting.keys()) if (id < firstUnsent) this.#fail(id, end);
   }
 }
+
+const isFenced = ({ request }: TikvCall): boolean =>
+  "context" in request && request.context?.fence !== undefined;

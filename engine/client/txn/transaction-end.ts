@@ -7,6 +7,7 @@ import type { Cluster } from "../routing/cluster.ts";
 import { Committer } from "../commit/commit.ts";
 import { type Committing, planOf } from "../commit/commit-plan.ts";
 import { ClientError } from "../errors.ts";
+import { priorityOf } from "../options.ts";
 import { UndeterminedCommit } from "../commit/outcome.ts";
 import type { LockResolver } from "../locks/resolver.ts";
 import type { RetryLocks } from "../commit/retry-locks.ts";
@@ -35,6 +36,7 @@ export class TransactionEnd {
   }
 
   commit(backoff: Backoff): Promise<Timestamp | undefined> {
+    this.#dependencies.heartbeat.commitCalls = backoff.sent;
     this.result = this.#runCommit(backoff).finally(() => {
       this.#dependencies.heartbeat.stop();
       this.#dependencies.retryLocks?.heartbeat.stop();
@@ -109,6 +111,9 @@ export class TransactionEnd {
 
   /** Runs `work` in the background. Other clients resolve the locks that it leaves. */
   #continueWith(work: (backoff: Backoff) => Promise<void>): void {
-    this.background = cleanUp(this.#cluster.ports, COMMIT_TIMEOUT_MS, work);
+    this.background = cleanUp(this.#cluster.ports, COMMIT_TIMEOUT_MS, (backoff) => {
+      backoff.priority = priorityOf(this.#dependencies.options);
+      return work(backoff);
+    });
   }
 }

@@ -26,7 +26,14 @@ import { Heartbeat } from "../writes/heartbeat.ts";
 import { existsError } from "../locks/key-errors.ts";
 import { lockInSteps } from "../writes/lock-batches.ts";
 import { PessimisticLocks } from "../writes/locking.ts";
-import { CALL_RULES, isSignal, PUT_RULES, RETRY_RULES, SCAN_RULES } from "../options.ts";
+import {
+  CALL_RULES,
+  isSignal,
+  priorityOf,
+  PUT_RULES,
+  RETRY_RULES,
+  SCAN_RULES,
+} from "../options.ts";
 import { PAGE, type Page, type PageRequest, scan } from "../routing/paging.ts";
 import type { Signal } from "../ports.ts";
 import { ReadValidation } from "../commit/read-validation.ts";
@@ -94,7 +101,7 @@ export class Transaction {
     if (options.lockTtlMs !== undefined) whole("lockTtlMs", options.lockTtlMs, 1);
     this.startTs = snapshot.timestamp;
     cluster.ports.instrument?.(this, { options, lockTs: retryLocks?.startTs });
-    this.#locks = new PessimisticLocks(cluster, resolver);
+    this.#locks = new PessimisticLocks(cluster, resolver, priorityOf(options));
     if (options.pessimistic === true && this.#isFixed)
       this.#reads = new ReadValidation(snapshot, this.#locks, this.#buffer);
     if (options.isolation === "serializable") {
@@ -371,7 +378,9 @@ export class Transaction {
   #backoff(options: ReadOptions, budgetMs: number = TIMEOUT_MS, rules = CALL_RULES): Backoff {
     this.#cluster.options.check(options, rules);
     const { timeoutMs, signal } = options;
-    return new Backoff(this.#cluster.ports, timeoutMs ?? budgetMs, signal ?? this.#signal);
+    const backoff = new Backoff(this.#cluster.ports, timeoutMs ?? budgetMs, signal ?? this.#signal);
+    backoff.priority = priorityOf(this.#options);
+    return backoff;
   }
 
   /** Whether all reads are of one instant. */

@@ -14,6 +14,7 @@ import {
   BEGIN_RULES,
   CALL_RULES,
   isRecord,
+  priorityOf,
   RETRY_RULES,
   SCAN_RULES,
   SNAPSHOT_RULES,
@@ -272,6 +273,8 @@ export class TxnClient {
   #backoff(options: ReadOptions): Backoff {
     this.#cluster.options.check(options, CALL_RULES);
     const { timeoutMs, signal } = options;
-    return new Backoff(this.#cluster.ports, timeoutMs ?? TIMEOUT_MS, signal);
+    const backoff = new Backoff(this.#cluster.ports, timeoutMs ?? TIMEOUT_MS, signal);
+    backoff.priority = priorityOf(options);
+    return backoff;
   }
 }

@@ -8,10 +8,13 @@ import { TxnHeartBeatRequest } from "../../protocol/gen/kvrpcpb.ts";
 import { Backoff } from "../calls/backoff.ts";
 import { type Cluster, REPEATABLE } from "../routing/cluster.ts";
 import type { Signal } from "../ports.ts";
+import type { SentCalls } from "../calls/sent-calls.ts";
 import { Ending } from "../calls/signals.ts";
 import { lockTtlOf, type TransactionOptions } from "./transaction-options.ts";
 
 export class Heartbeat {
+  /** The calls of the commit. One that an overloaded store has refused has no lock yet. */
+  commitCalls: SentCalls | undefined;
   readonly #cluster: Cluster;
   readonly #startTs: Timestamp;
   readonly #options: TransactionOptions;
@@ -71,9 +74,10 @@ export class Heartbeat {
       await clock.sleep(pauseMs, signal);
       if (this.#stopped.aborted || closed?.aborted === true) return;
       const [sentMs, wasLocked] = [clock.nowMs(), this.#isPrimaryLocked];
+      const mayBeLocked = wasLocked || this.commitCalls?.started !== false;
       try {
         // A lock that was there has been rolled back, and the commit will find out.
-        if (!(await this.#beat(primary, everyMs)) && wasLocked) return;
+        if (mayBeLocked && !(await this.#beat(primary, everyMs)) && wasLocked) return;
       } catch (error) {
         log?.({ message: "heartbeat failed", because: String(error) });
       }
@@ -84,6 +88,7 @@ export class Heartbeat {
   /** False if the primary has no lock. */
   async #beat(primary: Key, timeoutMs: number): Promise<boolean> {
     const backoff = new Backoff(this.#cluster.ports, timeoutMs, undefined);
+    backoff.callers = [];
     const { error } = await this.#cluster.send(backoff, primary, REPEATABLE, (context) => ({
       method: "KvTxnHeartBeat",
       request: TxnHeartBeatRequest.make({

@@ -9,7 +9,7 @@ import { describeLock, keyFailure } from "../locks/key-errors.ts";
 import { type AbandonedStep, LockOrder } from "./lock-order.ts";
 import { fenceLocks, type Holder, lockBatches, lockRequest, unlock } from "./lock-requests.ts";
 import { queueTimeMs } from "../locks/lock-waits.ts";
-import type { Signal } from "../ports.ts";
+import type { Priority, Signal } from "../ports.ts";
 import type { LockResolver } from "../locks/resolver.ts";
 import { eitherOf, Ending, relayOf } from "../calls/signals.ts";
 import type { Snapshot } from "../reads/snapshot.ts";
@@ -29,6 +29,7 @@ export interface LockedValue {
 export class PessimisticLocks {
   readonly #cluster: Cluster;
   readonly #resolver: LockResolver;
+  readonly #priority: Priority | undefined;
   /** What each key held when it was locked, and holds as long as its lock is not lost. */
   readonly #held = new Map<Key, LockedValue>();
   /** Keys for which a lock was asked and not given: a call may be on its way still. */
@@ -42,7 +43,8 @@ export class PessimisticLocks {
   /** The timestamp of the newest lock that was asked for. */
   #askedTs: Timestamp = ZERO_TIMESTAMP;
 
-  constructor(cluster: Cluster, resolver: LockResolver) {
+  constructor(cluster: Cluster, resolver: LockResolver, priority?: Priority) {
+    this.#priority = priority;
     this.#cluster = cluster;
     this.#resolver = resolver;
   }
@@ -133,9 +135,11 @@ export class PessimisticLocks {
     work: (backoff: Backoff) => Promise<T>,
   ): Promise<T> {
     const { ports } = this.#cluster;
-    const waiting = work(
-      new Backoff(ports, timeoutMs, eitherOf(this.#ending, relayOf(ports, signal))),
-    );
+    const relay = relayOf(ports, signal ?? undefined);
+    const backoff = new Backoff(ports, timeoutMs, eitherOf(this.#ending, relay));
+    backoff.priority = this.#priority;
+    backoff.callers = [{ signal: relay, startMs: backoff.startMs, deadlineMs: backoff.deadlineMs }];
+    const waiting = work(backoff);
     this.#waiting.set(waiting, keys);
     try {
       return await waiting;

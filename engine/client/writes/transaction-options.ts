@@ -1,4 +1,5 @@
 /** The options of a transaction. */
+import type { Priority } from "../ports.ts";
 import type { Isolation, ReadOptions } from "../reads/snapshot.ts";
 
 /** The options of one `put` or `insert`. */
@@ -35,6 +36,8 @@ export interface TransactionOptions {
    * transaction has changed a key that it read, or any key of a range that it scanned.
    */
   readonly isolation?: Isolation | undefined;
+  /** Its share of a busy store. Default: that of the connection. */
+  readonly priority?: Priority | undefined;
 }
 
 const TTL_MS = 3000;

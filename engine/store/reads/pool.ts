@@ -42,6 +42,8 @@ const DEFAULT_DEADLINE_MS = 60_000;
 const BACKOFF_MS = 100;
 /** The scan of a backup yields to clients for this long, or for half of its time limit. */
 const MAX_YIELD_MS = 5000;
+/** After this many slices, a read no longer keeps new ones from starting. */
+const LONG_READ_SLICES = 16;
 
 /** Starts a read of what `replica` has applied by now. */
 export function startRead(
@@ -70,6 +72,7 @@ export function startRead(
     queuedAt: turn.now.monotonicMs,
     startedAt: isGet ? turn.now.monotonicMs : undefined,
     deadlineAt: deadlineOf(turn, call.request.context, DEFAULT_DEADLINE_MS),
+    slices: 0,
     at: START,
     skipped: undefined,
     fragments: undefined,
@@ -186,8 +189,13 @@ export function yieldIfSuspended(turn: ReadsTurn): void {
   const hasWork =
     canResume(turn, tasks) || writes.some((write) => !isWaiting(turn, "write", write));
   if (hasWork && (resumes || !pool.hasYielded)) turn.effects.push({ type: "yield" });
+  const backlog = hasWork
+    ? tasks.filter((task) => task.slices < LONG_READ_SLICES && isReady(turn, task)).length
+    : 0;
   turn.readPool =
-    tasks.length + writes.length > 0 ? { tasks, writes, pinned, hasYielded: hasWork } : EMPTY_POOL;
+    tasks.length + writes.length > 0
+      ? { tasks, writes, pinned, hasYielded: hasWork, backlog }
+      : EMPTY_POOL;
 }
 
 /** At every tick: fails the oldest reads if their snapshots hold too much memory. */
@@ -265,7 +273,10 @@ function run(
     releaseWaiter(turn, "read", ticket);
     if (step.log !== undefined) turn.effects.push(step.log);
     reply(turn, ticket, withExecDetails(step.reply, task, monotonicMs));
-  } else return { ...(step?.task ?? repeated), startedAt: task.startedAt ?? monotonicMs };
+  } else {
+    const startedAt = task.startedAt ?? monotonicMs;
+    return { ...(step?.task ?? repeated), startedAt, slices: task.slices + 1 };
+  }
   return undefined;
 }
 

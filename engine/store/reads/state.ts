@@ -17,9 +17,17 @@ export interface ReadPool {
   readonly pinned: readonly Pin[];
   /** True while a `resume` input is expected. */
   readonly hasYielded: boolean;
+  /** The tasks that wait only for the thread, except long ones. Admission bounds them. */
+  readonly backlog: number;
 }
 
-export const EMPTY_POOL: ReadPool = { tasks: [], writes: [], pinned: [], hasYielded: false };
+export const EMPTY_POOL: ReadPool = {
+  tasks: [],
+  writes: [],
+  pinned: [],
+  hasYielded: false,
+  backlog: 0,
+};
 
 export interface StepPorts {
   /** Without it, coprocessor requests fail. */

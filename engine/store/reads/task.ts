@@ -28,6 +28,7 @@ export interface ReadTask {
   readonly queuedAt: number;
   readonly startedAt: number | undefined;
   readonly deadlineAt: number;
+  readonly slices: number;
   readonly at: Position;
   readonly skipped: TombstoneRuns | undefined;
   readonly fragments: ReplyFragments | undefined;

@@ -1,6 +1,6 @@
 /** A simulated server's side of a gRPC call, for the handlers of `engine/service/`. */
 import { OK } from "../../../engine/protocol/status.ts";
-import type { AdmissionQueue } from "../../../engine/service/admission.ts";
+import type { AdmissionQueue } from "../../../engine/service/admission/queue.ts";
 import type { Handler, RpcCall, StreamEvents } from "../../../engine/service/rpc.ts";
 
 export interface Connection {

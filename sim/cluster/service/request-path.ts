@@ -9,6 +9,8 @@ import {
   TIKV_SERVICE,
   type TikvReply,
 } from "../../../engine/protocol/services.ts";
+import type { GetResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { isOverloadReason } from "../../../engine/protocol/overload.ts";
 import { OK, type Status } from "../../../engine/protocol/status.ts";
 import { RIGHTS_CHANGED } from "../../../engine/service/call-checks.ts";
 import { Readiness } from "../../../engine/service/readiness.ts";
@@ -83,7 +85,12 @@ class SimulatedPath implements RequestPath {
       { name, method, caller: from },
       {
         message: (message) => (response = message),
-        ended: (status) => sendAnswer(world, call, outcomeOf(name, status, response)),
+        ended: (status) => {
+          // Likewise, an overloaded store's refusal cannot speak for a copy of the call.
+          const reason = (response as GetResponse | undefined)?.regionError?.serverIsBusy?.reason;
+          const isLost = call.hasCopies === true && isOverloadReason(reason ?? "");
+          sendAnswer(world, call, isLost ? { type: "lost" } : outcomeOf(name, status, response));
+        },
         // The crash itself may still reset the call.
         isClosed: () => to.incarnation !== incarnation && to.status !== "down",
       },
@@ -94,6 +101,10 @@ class SimulatedPath implements RequestPath {
 
   cancel(call: Call): void {
     if (call.to.state !== undefined) this.#served.get(call)?.receiveClose();
+  }
+
+  admit(store: StoreMachine): boolean {
+    return serverOf(this.#world, store).requests.admission!.turn();
   }
 
   readonly refusal: RequestPath["refusal"] = (...asked) => drawRefusal(this.#world, ...asked);

@@ -2,6 +2,7 @@
 import { Ticket } from "../../../engine/base/ids.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { UNAVAILABLE } from "../../../engine/protocol/status.ts";
+import { Admission } from "../../../engine/service/admission/admission.ts";
 import type { Server, Timers, Waiter } from "../../../engine/service/ports.ts";
 import { WriteGroup } from "../../../engine/service/write-group.ts";
 import { holdsWrites, isGroupedWrite, MAX_HOLD_MS } from "../../../engine/store/index.ts";
@@ -9,12 +10,13 @@ import type { PlacementCall } from "../../../engine/placement/types.ts";
 import type { StoreInput } from "../../../engine/store/types.ts";
 import { reached } from "../coverage-points.ts";
 import { CONNECTION_LOST } from "../../kernel/channel.ts";
-import { givePlacement, giveStore } from "../../kernel/inbox.ts";
+import { givePlacement, giveStore, requestTurn } from "../../kernel/inbox.ts";
 import { cancel } from "../../kernel/machines/machine.ts";
 import type { Call, Machine, Outcome, World } from "../../kernel/world.ts";
 import { SimulatedCall } from "./call.ts";
 
 export class Requests implements Server {
+  readonly admission: Admission | undefined;
   readonly #world: World;
   readonly #machine: Machine;
   readonly #group: WriteGroup<StoreInput> | undefined;
@@ -29,6 +31,14 @@ export class Requests implements Server {
       maxMs: MAX_HOLD_MS,
       holds: (count) => machine.state !== undefined && holdsWrites(machine.state, count),
       push: (input) => giveStore(world, machine, input),
+    });
+    this.admission = new Admission({
+      timers,
+      memoryBytes: machine.config.throttle.memoryBytes,
+      storeId: () => machine.id,
+      unfinishedReads: () => machine.state?.readPool.backlog ?? 0,
+      wake: () => requestTurn(world, machine),
+      releaseWrites: this.#group.release,
     });
   }
 
@@ -67,12 +77,19 @@ export class Requests implements Server {
   }
 
   cancelAll(rpc: SimulatedCall): void {
-    for (const [call, waiter] of this.#running) {
-      if (waiter.call !== rpc) continue;
-      this.#running.delete(call);
-      waiter.cancelled?.();
-      cancel(this.#world, call);
-    }
+    for (const [call, waiter] of this.#running) if (waiter.call === rpc) this.#cancel(call);
+  }
+
+  cancel(ticket: Ticket): void {
+    const call = this.#machine.serving.get(ticket);
+    if (call !== undefined) this.#cancel(call);
+  }
+
+  #cancel(call: Call): void {
+    const waiter = this.#running.get(call);
+    this.#running.delete(call);
+    waiter?.cancelled?.();
+    cancel(this.#world, call);
   }
 
   afterStep(): void {

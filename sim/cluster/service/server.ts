@@ -6,11 +6,11 @@ import { isLeader, leaderOf } from "../../../engine/placement/index.ts";
 import { methodOfPath } from "../../../engine/placement/methods.ts";
 import { ETCD_KV_SERVICE, ETCD_LEASE_SERVICE } from "../../../engine/protocol/services.ts";
 import { INTERNAL, RESOURCE_EXHAUSTED } from "../../../engine/protocol/status.ts";
-import { AdmissionQueue, MAX_WAITING } from "../../../engine/service/admission.ts";
+import { AdmissionQueue } from "../../../engine/service/admission/queue.ts";
 import { batchHandler } from "../../../engine/service/batch-commands.ts";
 import { CallChecks } from "../../../engine/service/call-checks.ts";
 import { forwarding, type ForwardingPorts } from "../../../engine/service/forwarding.ts";
-import { ConnectionGate, localGate } from "../../../engine/service/gates.ts";
+import { ReplyGate } from "../../../engine/service/admission/reply-gate.ts";
 import { LeaderRoute, SELF } from "../../../engine/service/leader-route.ts";
 import type { Timers } from "../../../engine/service/ports.ts";
 import {
@@ -129,12 +129,11 @@ export class GrpcServer {
     if (known !== undefined && hasFaults === (known.random !== undefined)) return known;
     const stream = `connection/${nameOf(world, from)}/${name}/${starts}`;
     const random = hasFaults ? seededDraws(world.decisions, stream) : undefined;
-    const outbox = { room: ROOM_BYTES, unsentBytes: 0 };
-    const channel = { outbox, resume: (): void => queue.resume() };
+    // With little room, a connection runs only a few reads at a time.
     const isNarrow = random !== undefined && below(random, 4) === 0;
-    const queue: AdmissionQueue = isNarrow
-      ? new AdmissionQueue(this.requests, localGate(1), pick(random, [1, MAX_WAITING]))
-      : new AdmissionQueue(this.requests, new ConnectionGate(channel, this.timers));
+    const outbox = { room: isNarrow ? 1 : ROOM_BYTES, unsentBytes: 0 };
+    const channel = { outbox, resume: (): void => queue.resume() };
+    const queue = new AdmissionQueue(this.requests, new ReplyGate(channel, this.timers));
     const connection = { ...channel, queue, random };
     this.#connections.set(from, connection);
     return connection;
@@ -147,6 +146,7 @@ export class GrpcServer {
       afterStep: (run) => this.timers.set(0, run),
       queueOf: ({ connection }) => connection.queue,
       cancelAll: (call) => this.requests.cancelAll(call),
+      cancel: (ticket) => this.requests.cancel(ticket),
       observe: () => reached(this.#world, "batched command"),
       feedback: () => machine.state && healthFeedback(machine.state),
     });

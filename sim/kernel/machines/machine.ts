@@ -13,7 +13,7 @@ import type { Track } from "../../disk/tracks.ts";
 import { schedule } from "../event-queue.ts";
 import { buggify, liveSites } from "../buggify.ts";
 import { sendAnswer } from "../transport.ts";
-import { isAlive, wake } from "../inbox.ts";
+import { isAlive, requestTurn, wake } from "../inbox.ts";
 import { finishSlice } from "./jobs.ts";
 import { isTimed } from "../timing.ts";
 import { finishWrite, refuseToStart, stopped } from "./process.ts";
@@ -83,8 +83,13 @@ export function turn(world: World, machine: Machine): void {
   }
   machine.busyUntilUs = world.timeUs + world.knobs.turnUs;
   guarded(world, machine, () => {
-    if (machine.kind === "store") store.turn(world, machine);
-    else placement.turn(world, machine);
+    if (machine.kind !== "store") return placement.turn(world, machine);
+    // The requests that admission starts join this step, and must not schedule another.
+    machine.turnDue = true;
+    const isBusy = serviceOf(world).path?.admit(machine) === true;
+    machine.turnDue = false;
+    store.turn(world, machine);
+    if (isBusy) requestTurn(world, machine);
   });
   // A step may have left its tick in the inbox.
   if (

@@ -48,7 +48,7 @@ export class Client {
     };
     node.asked.set((asked.call.request as { context: object }).context, asked);
     this.pending.set(asked, options.signal);
-    if (caller === this.#caller && this.link.maxRunning === undefined)
+    if (caller === this.#caller && this.link.gate !== undefined)
       this.commands.call(asked.call, options, done);
     else this.#sendAlone(caller, asked.call, options, done);
   }

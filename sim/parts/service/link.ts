@@ -1,16 +1,16 @@
 /** One connection, or the embedded mode: its admission queue, and ordered delivery both ways. */
 import type { BatchCommandsResponse } from "../../../engine/protocol/gen/tikvpb.ts";
 import { type Status, UNAVAILABLE } from "../../../engine/protocol/status.ts";
-import { AdmissionQueue, type Gate } from "../../../engine/service/admission.ts";
-import { ConnectionGate, localGate } from "../../../engine/service/gates.ts";
-import type { Server, Timers } from "../../../engine/service/ports.ts";
+import { AdmissionQueue, type AdmittingServer } from "../../../engine/service/admission/queue.ts";
+import { needsRoom, ReplyGate } from "../../../engine/service/admission/reply-gate.ts";
+import type { Timers } from "../../../engine/service/ports.ts";
 import type { ClientStream, Handler, StreamEvents } from "../../../engine/service/rpc.ts";
 import { type CallHeader, SimulatedCall } from "../../cluster/service/call.ts";
 import { schedule } from "../../kernel/event-queue.ts";
 import type { World } from "../../kernel/world.ts";
 import { partSetting } from "../part.ts";
 
-interface Node extends Server {
+interface Node extends AdmittingServer {
   readonly world: World;
   readonly timers: Timers;
   readonly handler: Handler<SimulatedCall>;
@@ -25,14 +25,13 @@ const MAX_STANDSTILL_US = 201_000;
 
 export class Link {
   readonly outbox: { room: number; unsentBytes: number };
-  readonly gate: Gate;
+  /** Undefined in the embedded mode. */
+  readonly gate: ReplyGate | undefined;
   readonly queue: AdmissionQueue;
   /** Calls that have not ended at the client, each with the function that breaks it. */
   readonly calls: Map<SimulatedCall, () => void> = new Map();
   /** When the latest message of each direction arrives. */
   readonly busyUntilUs: Record<"up" | "down", number> = { up: 0, down: 0 };
-  /** Set in the embedded mode. */
-  readonly maxRunning: number | undefined;
   readonly #node: Node;
   #running = 0;
   #movedAtUs = 0;
@@ -42,33 +41,18 @@ export class Link {
     this.#node = node;
     const room = partSetting(world, `${name}/room`, 1 << 20, [1, 40_000, 16 << 20]);
     this.outbox = { room, unsentBytes: 0 };
-    if (name === "embedded") this.maxRunning = partSetting(world, "maxRunning", 4, [1, 256]);
-    const gate = (this.gate =
-      this.maxRunning === undefined
-        ? new ConnectionGate(this, node.timers, (response) => node.sizeOf(response))
-        : localGate(this.maxRunning));
-    const observed: Gate = {
-      waitingText: gate.waitingText,
-      limits: gate.limits.bind(gate),
-      hasReserveFor: gate.hasReserveFor.bind(gate),
-      measure: gate.measure.bind(gate),
-      finished: gate.finished.bind(gate),
-      queued: (queue) => {
-        if (queue.size === 1) this.count(0);
-        gate.queued(queue);
-      },
-      isOpen: (running) => {
-        const least = this.maxRunning === undefined ? 0 : this.#running;
-        node.check(least <= running && running <= this.#running, "admission miscounts what runs");
-        return gate.isOpen(running);
-      },
-    };
+    if (name !== "embedded")
+      this.gate = new ReplyGate(this, node.timers, (response) => node.sizeOf(response));
     const maxWaiting = partSetting(world, `${name}/maxWaiting`, 200, [1, 8]);
-    this.queue = new AdmissionQueue(node, observed, maxWaiting);
+    this.queue = new AdmissionQueue(node, this.gate, maxWaiting);
   }
 
   resume(): void {
-    if (this.maxRunning === undefined) this.queue.resume();
+    this.queue.resume();
+  }
+
+  limits(method: string, request: unknown): boolean {
+    return this.gate !== undefined && needsRoom(method, request);
   }
 
   /** Requests that the gate limits have started or finished. */
@@ -86,10 +70,10 @@ export class Link {
 
   checkQueue(): void {
     const node = this.#node;
-    const mayWait =
-      this.maxRunning === undefined
-        ? this.outbox.room <= 0 || node.world.timeUs - this.#movedAtUs <= MAX_STANDSTILL_US
-        : this.#running === this.maxRunning;
+    const counted = this.gate?.running ?? 0;
+    node.check(counted >= 0 && counted <= this.#running, "admission miscounts what runs");
+    const lacksRoom = this.gate !== undefined && this.outbox.room <= 0;
+    const mayWait = lacksRoom || node.world.timeUs - this.#movedAtUs <= MAX_STANDSTILL_US;
     node.check(this.queue.size === 0 || mayWait, "a request waits although it could run");
   }
 
@@ -116,7 +100,7 @@ export class Link {
       end({ code: UNAVAILABLE, message: "the connection is lost" });
     });
     return {
-      send: (message) => isHalfClosed || this.#transmit("up", () => node.receive(call, message)),
+      send: (message) => isHalfClosed || this.#transmit("up", () => this.#receive(call, message)),
       halfClose: () => {
         isHalfClosed = true;
         this.#transmit("up", () => call.receiveEnd());
@@ -126,6 +110,11 @@ export class Link {
         this.#transmit("up", () => call.receiveClose());
       },
     };
+  }
+
+  #receive(call: SimulatedCall, message: unknown): void {
+    if (this.queue.size === 0) this.count(0);
+    this.#node.receive(call, message);
   }
 
   #transmit(direction: "up" | "down", run: () => void): void {

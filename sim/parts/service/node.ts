@@ -8,10 +8,11 @@ import type { BatchCommandsRequest } from "../../../engine/protocol/gen/tikvpb.t
 import { isRepeatableRead } from "../../../engine/protocol/repeatable.ts";
 import { TIKV_SERVICE } from "../../../engine/protocol/services.ts";
 import { INVALID_ARGUMENT, RESOURCE_EXHAUSTED } from "../../../engine/protocol/status.ts";
+import { Admission } from "../../../engine/service/admission/admission.ts";
 import { batchHandler } from "../../../engine/service/batch-commands.ts";
 import { CallChecks } from "../../../engine/service/call-checks.ts";
 import { forwarding } from "../../../engine/service/forwarding.ts";
-import { SMALL_BYTES } from "../../../engine/service/gates.ts";
+import { SMALL_BYTES } from "../../../engine/service/admission/reply-gate.ts";
 import type { Server, Timers, Waiter } from "../../../engine/service/ports.ts";
 import { choosing, type Handler } from "../../../engine/service/rpc.ts";
 import { pick, type Random } from "../../base/random.ts";
@@ -29,6 +30,7 @@ const URGENT = /Commit|Rollback|Resolve|HeartBeat|Check(Txn|Sec)/;
 const UNDETERMINED = RegionError.make({ undeterminedResult: { message: "undetermined" } });
 
 interface Running {
+  readonly ticket: Ticket;
   readonly asked: Asked;
   readonly waiter: Waiter;
   readonly rpc: SimulatedCall;
@@ -49,10 +51,21 @@ export class Node implements Server {
   /** What each request of the change feed needs, and those that have been allowed. */
   readonly needs: WeakMap<object, Need> = new WeakMap();
   readonly subscriptions: Set<{ rpc: SimulatedCall; need: Need; deniedUs: number }> = new Set();
+  readonly admission: Admission;
+  #lastTicket = 0;
+  #isTurnDue = false;
 
   constructor(world: World) {
     this.world = world;
     const timers = (this.timers = timersOf(world));
+    this.admission = new Admission({
+      timers,
+      memoryBytes: 0,
+      storeId: () => 1,
+      unfinishedReads: () => 0,
+      wake: () => this.#wake(),
+      releaseWrites: () => undefined,
+    });
     this.proxy = new Link(this, "proxy");
     const cancelAll = (rpc: SimulatedCall): void => {
       for (const one of this.running) if (one.rpc === rpc) this.#take(one).cancelled?.();
@@ -61,6 +74,9 @@ export class Node implements Server {
     const batch = batchHandler<SimulatedCall>({
       timers,
       cancelAll,
+      cancel: (ticket) => {
+        for (const one of this.running) if (one.ticket === ticket) this.#take(one).cancelled?.();
+      },
       observe: () => undefined,
       feedback: undefined,
       afterStep: (run) => timers.set(0, run),
@@ -138,9 +154,11 @@ export class Node implements Server {
       const isLimited = keys.every((key) => asked.resolvable.includes(key));
       this.check(isLimited, "reaches the locks of other users", asked);
     }
-    this.running.add({ asked, waiter, rpc });
-    if (linkOf(rpc).gate.limits(method, request)) linkOf(rpc).count(1);
-    return Ticket(asked.id);
+    const ticket = Ticket(++this.#lastTicket);
+    this.running.add({ ticket, asked, waiter, rpc });
+    if (linkOf(rpc).limits(method, request)) linkOf(rpc).count(1);
+    this.#wake();
+    return ticket;
   }
 
   /** Without `random`, with a small reply. */
@@ -157,18 +175,28 @@ export class Node implements Server {
     const response = TIKV_SERVICE.methods[method].response.make({ regionError });
     const bytes = random === undefined ? 1 : pick(random, [1, 100, 100, SMALL_BYTES + 1, 300_000]);
     this.responses.set(response, { asked, bytes });
-    const { outbox, maxRunning } = linkOf(rpc);
-    const mustDrop = outbox.room <= 0 && bytes > SMALL_BYTES && maxRunning === undefined;
+    const { outbox, gate } = linkOf(rpc);
+    const mustDrop = outbox.room <= 0 && bytes > SMALL_BYTES && gate !== undefined;
     const { room } = outbox;
     waiter.answered(response);
     if (mustDrop && !asked.isWrite && isRepeatableRead(method))
       this.check(outbox.room === room, "gets a large reply that finds no room", asked);
   }
 
+  #wake(): void {
+    if (this.#isTurnDue) return;
+    this.#isTurnDue = true;
+    this.timers.set(0, () => {
+      const isBusy = this.admission.turn();
+      this.#isTurnDue = false;
+      if (isBusy) this.#wake();
+    });
+  }
+
   #take(running: Running): Waiter {
     const { asked, rpc, waiter } = running;
     this.running.delete(running);
-    if (linkOf(rpc).gate.limits(asked.call.method, asked.call.request)) linkOf(rpc).count(-1);
+    if (linkOf(rpc).limits(asked.call.method, asked.call.request)) linkOf(rpc).count(-1);
     return waiter;
   }
 

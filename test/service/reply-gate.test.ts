@@ -9,12 +9,12 @@ import {
   ScanResponse,
 } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { responseBytes } from "../../engine/protocol/sizes.ts";
-import { AdmissionQueue, type Gate } from "../../engine/service/admission.ts";
-import { ConnectionGate, localGate, SMALL_BYTES } from "../../engine/service/gates.ts";
+import { AdmissionQueue } from "../../engine/service/admission/queue.ts";
+import { needsRoom, ReplyGate, SMALL_BYTES } from "../../engine/service/admission/reply-gate.ts";
 import { suite } from "../harness.ts";
 import { ManualTimers, RecordingServer } from "./fakes.ts";
 
-const test = suite("service/admission");
+const test = suite("service/reply-gate");
 
 const MIB = 1 << 20;
 
@@ -24,11 +24,11 @@ class Connection {
   readonly timers = new ManualTimers();
   readonly server = new RecordingServer();
   readonly outcomes: string[] = [];
-  readonly gate: Gate;
+  readonly gate: ReplyGate;
   readonly queue: AdmissionQueue;
 
-  constructor(gate?: Gate) {
-    this.gate = gate ?? new ConnectionGate(this, this.timers, Number);
+  constructor() {
+    this.gate = new ReplyGate(this, this.timers, Number);
     this.queue = new AdmissionQueue(this.server, this.gate, 2);
   }
 
@@ -51,12 +51,11 @@ class Connection {
 }
 
 test("reads, and writes that return values, wait for room", () => {
-  const { gate } = new Connection();
-  assert.ok(gate.limits("KvScan", {}));
-  assert.ok(gate.limits("RawCompareAndSwap", {}));
-  assert.ok(gate.limits("KvPessimisticLock", { returnValues: true }));
-  assert.not(gate.limits("KvPessimisticLock", { returnValues: false }));
-  assert.not(gate.limits("KvCommit", {}));
+  assert.ok(needsRoom("KvScan", {}));
+  assert.ok(needsRoom("RawCompareAndSwap", {}));
+  assert.ok(needsRoom("KvPessimisticLock", { returnValues: true }));
+  assert.not(needsRoom("KvPessimisticLock", { returnValues: false }));
+  assert.not(needsRoom("KvCommit", {}));
 });
 
 test("one request runs in any room, and none without", () => {
@@ -82,22 +81,22 @@ test("the estimate rises at once and falls gradually to its floor", () => {
   outbox.room = 56 * MIB;
   const opensBelow = (running: number): boolean =>
     gate.isOpen(running - 1) && !gate.isOpen(running);
-  gate.measure("KvGet", 8 * MIB);
+  gate.accepts("KvGet", 8 * MIB);
   assert.ok(opensBelow(7));
-  gate.measure("KvGet", 10);
+  gate.accepts("KvGet", 10);
   assert.ok(opensBelow(8));
-  for (let i = 0; i < 50; i++) gate.measure("KvGet", 10);
+  for (let i = 0; i < 50; i++) gate.accepts("KvGet", 10);
   assert.ok(opensBelow(outbox.room / SMALL_BYTES));
 });
 
 test("only a large reply to a read is dropped, and only without room", () => {
   const { gate, outbox } = new Connection();
-  assert.is(gate.measure("RawScan", MIB), MIB);
+  assert.is(gate.accepts("RawScan", MIB), true);
   outbox.room = 0;
-  assert.is(gate.measure("RawScan", SMALL_BYTES + 1), "repeat");
-  assert.is(gate.measure("RawScan", SMALL_BYTES), SMALL_BYTES);
+  assert.is(gate.accepts("RawScan", SMALL_BYTES + 1), false);
+  assert.is(gate.accepts("RawScan", SMALL_BYTES), true);
   for (const write of ["RawCompareAndSwap", "KvPessimisticLock"])
-    assert.is(gate.measure(write, MIB), MIB, write);
+    assert.is(gate.accepts(write, MIB), true, write);
 });
 
 test("a dropped read runs again first, and a stuck one stops holding up the next", () => {
@@ -116,15 +115,17 @@ test("a dropped read runs again first, and a stuck one stops holding up the next
   );
 });
 
-test("in one process, each outcome starts the next call whose caller still waits", () => {
-  const connection = new Connection(localGate(1));
+test("each outcome makes room for the next call whose caller still waits", () => {
+  const connection = new Connection();
   const { server, queue, outcomes } = connection;
-  connection.ask("a", "KvPrewrite");
+  connection.ask("a");
   connection.ask("gone").ended = true;
   connection.ask("b");
   server.waiters[0]!.cancelled!();
+  connection.resume();
   for (const name of "cd") connection.ask(name);
   server.waiters[1]!.answered(MIB);
+  connection.resume();
   queue.clear();
   assert.equal(server.requests, ["a", "b", "c"]);
   assert.equal(outcomes, ["a cancelled", "b answered", "d cancelled"]);

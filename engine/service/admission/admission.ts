@@ -1,0 +1,269 @@
+/**
+ * A store's admission control: starts, queues or refuses the requests of all its connections
+ * (docs/design/030-overload.md). Flows share the budget of each turn by weighted fair queueing.
+ */
+import { Heap } from "../../base/heap.ts";
+import type { Error as RegionError } from "../../protocol/gen/errorpb.ts";
+import { overloadReason } from "../../protocol/overload.ts";
+import type { TikvCall } from "../../protocol/services.ts";
+import { deadlineExceeded, regionErrorReply, serverIsBusy } from "../../region/errors.ts";
+import type { Timers } from "../ports.ts";
+import type { Entry } from "./entry.ts";
+import { type Flow, Waiting } from "./flow.ts";
+import { Overload, RANK_SPREAD_MS } from "./overload.ts";
+import { hasBegun, isRead, LARGE_WORK } from "./request-cost.ts";
+import { MIN_WORK, TurnBudget } from "./turn-budget.ts";
+import { WaitingPrimaries } from "./waiting-primaries.ts";
+
+/** An idle flow saves up this much work, which lets it overtake busy ones. */
+const CREDIT_WORK = 16_000;
+/** A flow that is ahead by half of that loses against any rank. */
+const RANK_PER_WORK = (4 * RANK_SPREAD_MS) / CREDIT_WORK;
+/** One long query does not keep its connection out for longer than this much work takes. */
+const MAX_CHARGE = 100_000;
+/** All waiting requests are inspected this often, and in an overload as often as that is cheap. */
+const INSPECT_MS = 20;
+const INSPECTED_PER_MS = 500;
+const FULL_BACKOFF_MS = 1000;
+const MIN_QUEUE_BYTES = 64 << 20;
+
+export interface AdmissionPorts {
+  readonly timers: Timers;
+  /** The store's memory limit. */
+  readonly memoryBytes: number;
+  /** The least work of a turn, for a store whose turns an application's code lengthens. */
+  readonly minWork?: number | undefined;
+  storeId(): number;
+  /** `ReadPool.backlog`. */
+  unfinishedReads(): number;
+  /** Makes the driver call `turn` soon. */
+  wake(): void;
+  /** Ends the wait of writes for their group commit. */
+  releaseWrites(): void;
+}
+
+export type RefusalReason = "overload" | "deadline" | "cancelled" | "busy_threshold" | "queue_full";
+
+export interface AdmissionStatistics {
+  /** The requests that wait now, their memory, and the time that it would take to start them. */
+  readonly waiting: number;
+  readonly waitingBytes: number;
+  readonly waitMs: number;
+  /** Totals: the requests that have started, and how long they had waited. */
+  readonly admitted: number;
+  readonly waitedMs: number;
+  readonly refused: Readonly<Record<RefusalReason, number>>;
+}
+
+interface Candidate {
+  readonly flow: Flow;
+  readonly entry: Entry;
+  readonly score: number;
+}
+
+export class Admission {
+  readonly waiting: Waiting = new Waiting();
+  readonly primaries: WaitingPrimaries = new WaitingPrimaries();
+  readonly #ports: AdmissionPorts;
+  readonly #budget: TurnBudget;
+  readonly #overload = new Overload();
+  /** The flows with waiting requests. */
+  readonly #flows = new Set<Flow>();
+  /** The greatest virtual time at which a request has started. */
+  #virtualTime = 0;
+  #sequence = 0;
+  /** Requests up to this one have waited through a turn. */
+  #delayedUpTo = 0;
+  #inspectedAtMs = -Infinity;
+  #admitted = 0;
+  #waitedMs = 0;
+  readonly #refused = { overload: 0, deadline: 0, cancelled: 0, busy_threshold: 0, queue_full: 0 };
+
+  constructor(ports: AdmissionPorts) {
+    this.#ports = ports;
+    this.#budget = new TurnBudget(ports.minWork ?? MIN_WORK);
+  }
+
+  statistics(): AdmissionStatistics {
+    return {
+      waiting: this.waiting.count,
+      waitingBytes: this.waiting.bytes,
+      waitMs: this.waiting.work / this.#budget.workPerMs,
+      admitted: this.#admitted,
+      waitedMs: this.#waitedMs,
+      refused: { ...this.#refused },
+    };
+  }
+
+  /** Starts the request now or in a later turn, or refuses it. */
+  admit(flow: Flow, entry: Entry): void {
+    const { kind, work } = entry.cost;
+    if (hasBegun(kind) && work < LARGE_WORK && entry.owner.hasRoomFor(entry)) {
+      this.charge(flow, work);
+      return entry.owner.start(entry, entry.request);
+    }
+    if (this.waiting.count === 0 && this.#mayStart(flow, entry)) return this.#start(flow, entry, 0);
+    if (this.exceedsMemory(flow, hasBegun(kind) ? 8 : 4))
+      return this.#refuse(entry, "queue_full", this.#overloaded(FULL_BACKOFF_MS));
+    const thresholdMs = isRead(kind) ? (entry.context?.busyThresholdMs ?? 0) : 0;
+    if (thresholdMs > 0 && this.#waitMsOf(flow) > thresholdMs)
+      return this.#refuse(entry, "busy_threshold", overThreshold(this.#waitMsOf(flow)));
+    this.enqueue(flow, entry, "last");
+  }
+
+  enqueue(flow: Flow, entry: Entry, at: "first" | "last"): void {
+    if (entry.sequence === 0) entry.queuedAtMs = this.#ports.timers.nowMs();
+    entry.sequence = at === "last" ? ++this.#sequence : -1;
+    entry.rank = this.#overload.rankOf(entry, entry.queuedAtMs);
+    if (flow.waiting.count === 0) this.charge(flow, 0);
+    flow.add(entry, at);
+    this.primaries.add(entry);
+    this.#flows.add(flow);
+    if (entry.owner.hasRoomFor(entry)) this.wake();
+  }
+
+  wake(): void {
+    this.#ports.wake();
+  }
+
+  /** Whether all queues take `times` their usual memory, and this one is among the larger ones. */
+  exceedsMemory(flow: Flow, times: number): boolean {
+    const limit = times * Math.max(MIN_QUEUE_BYTES, this.#ports.memoryBytes / 16);
+    return this.waiting.bytes >= limit && 2 * flow.waiting.bytes * this.#flows.size >= limit;
+  }
+
+  /** Counts work against the flow's share. */
+  charge(flow: Flow, work: number): void {
+    const from = Math.max(flow.used, this.#virtualTime - CREDIT_WORK);
+    flow.used = from + Math.min(work, MAX_CHARGE) / flow.weight;
+  }
+
+  /**
+   * The driver calls this before each step, which then takes the requests that it starts. If it
+   * returns true, another turn must follow as soon as the driver has read its sockets.
+   */
+  turn(): boolean {
+    const nowMs = this.#ports.timers.nowMs();
+    const overload = this.#overload;
+    const hasChanged = overload.update(nowMs);
+    const deadlineMs = overload.isActive ? overload.deadlineMs : undefined;
+    this.#budget.beginTurn(nowMs, this.#ports.unfinishedReads(), deadlineMs);
+    if (this.#flows.size === 0) return this.#budget.endTurn(false);
+    const { count } = this.waiting;
+    const pauseMs = overload.isActive
+      ? count / INSPECTED_PER_MS
+      : INSPECT_MS + (5 * count) / INSPECTED_PER_MS;
+    if (hasChanged || nowMs - this.#inspectedAtMs >= pauseMs) this.#inspect(nowMs);
+    this.#startWaiting(nowMs);
+    this.#delayedUpTo = this.#sequence;
+    let hasBacklog = false;
+    for (const flow of this.#flows) {
+      if (flow.waiting.count === 0) this.#flows.delete(flow);
+      else hasBacklog ||= flow.next((entry) => entry.owner.hasRoomFor(entry)) !== undefined;
+    }
+    // Otherwise the following turns would take no time, and move the whole queue into the group.
+    if (hasBacklog) this.#ports.releaseWrites();
+    return this.#budget.endTurn(hasBacklog);
+  }
+
+  #startWaiting(nowMs: number): void {
+    const candidates = new Heap<Candidate>((a, b) => a.score > b.score);
+    const offer = (flow: Flow): void => {
+      const entry = flow.next((one) => one.waiter.ended || this.#mayStart(flow, one));
+      if (entry !== undefined)
+        candidates.set({ flow, entry, score: (entry.rank ?? 0) - flow.used * RANK_PER_WORK });
+    };
+    for (const flow of this.#flows) offer(flow);
+    for (let best = candidates.first; best && !this.#budget.isSpent; best = candidates.first) {
+      const { flow, entry } = best;
+      candidates.delete(best);
+      if (entry.waiter.ended || this.#mayStart(flow, entry)) {
+        flow.take(entry);
+        this.primaries.delete(entry);
+        if (!this.#dropIfLate(flow, entry, nowMs))
+          this.#start(flow, entry, nowMs - entry.queuedAtMs);
+      }
+      offer(flow);
+    }
+  }
+
+  #inspect(nowMs: number): void {
+    this.#inspectedAtMs = nowMs;
+    for (const flow of this.#flows) {
+      flow.retain((entry) => {
+        entry.rank = this.#overload.rankOf(entry, nowMs);
+        const isDropped = this.#dropIfLate(flow, entry, nowMs);
+        if (isDropped) this.primaries.delete(entry);
+        return !isDropped;
+      });
+    }
+  }
+
+  /** Returns true if the caller has gone, or would go before it had its reply. */
+  #dropIfLate(flow: Flow, entry: Entry, nowMs: number): boolean {
+    const overload = this.#overload;
+    const { ended } = entry.waiter;
+    if (ended || nowMs - entry.queuedAtMs >= entry.timeoutMs) {
+      // Neither a stall nor a client that does not read its replies is an overload.
+      if (entry.sequence <= this.#delayedUpTo && entry.owner.isReading) {
+        overload.noteMiss(entry, nowMs);
+        flow.missedIn = overload.ended;
+      }
+      if (ended) this.#refused.cancelled += 1;
+      else this.#refuse(entry, "deadline", deadlineExceeded());
+      return true;
+    }
+    const { kind } = entry.cost;
+    if (hasBegun(kind)) return false;
+    // A refused raw write loses its place, so other clients' deadlines must not decide that.
+    const judgesSignal = kind !== "raw_write" || flow.missedIn === overload.ended;
+    const backoffMs = overload.backoffMsOf(entry, nowMs, judgesSignal);
+    if (backoffMs === undefined) return false;
+    overload.noteRefusal(nowMs);
+    this.#refuse(entry, "overload", this.#overloaded(backoffMs));
+    return true;
+  }
+
+  #mayStart(flow: Flow, entry: Entry): boolean {
+    return this.#budget.allows(flow, entry) && entry.owner.hasRoomFor(entry);
+  }
+
+  #start(flow: Flow, entry: Entry, waitedMs: number): void {
+    this.#virtualTime = Math.max(this.#virtualTime, flow.used);
+    this.charge(flow, entry.cost.work);
+    this.#budget.spend(flow, entry);
+    this.#overload.noteStart(entry);
+    this.#admitted += 1;
+    this.#waitedMs += waitedMs;
+    entry.owner.start(entry, withTimeLeft(entry, waitedMs));
+  }
+
+  /** A new request waits for its own flow, and for as much work of each other one. */
+  #waitMsOf(flow: Flow): number {
+    const work = Math.min(this.waiting.work, flow.waiting.work * this.#flows.size);
+    return work / this.#budget.workPerMs;
+  }
+
+  #overloaded(backoffMs: number): RegionError {
+    return serverIsBusy(overloadReason(this.#ports.storeId()), backoffMs);
+  }
+
+  #refuse({ method, waiter }: Entry, reason: RefusalReason, error: RegionError): void {
+    this.#refused[reason] += 1;
+    waiter.answered(regionErrorReply(method as TikvCall["method"], error).response);
+  }
+}
+
+/** client-go then reads from another replica. */
+function overThreshold(waitMs: number): RegionError {
+  const error = serverIsBusy("estimated wait time exceeds threshold", 0);
+  const estimatedWaitMs = Math.min(Math.ceil(waitMs), 2 ** 31);
+  return { ...error, serverIsBusy: { ...error.serverIsBusy!, estimatedWaitMs } };
+}
+
+/** A request's time counts from its arrival. A small part of it is not worth a copy. */
+function withTimeLeft({ request, context, timeoutMs }: Entry, waitedMs: number): unknown {
+  if (waitedMs < timeoutMs / 16) return request;
+  const maxExecutionDurationMs = Math.ceil(timeoutMs - waitedMs);
+  return { ...(request as object), context: { ...context, maxExecutionDurationMs } };
+}

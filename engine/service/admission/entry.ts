@@ -1,0 +1,88 @@
+/** A request from its arrival to its outcome. */
+import type { Ticket } from "../../base/ids.ts";
+import type { Context } from "../../protocol/gen/kvrpcpb.ts";
+import type { Waiter } from "../ports.ts";
+import type { Cost } from "./request-cost.ts";
+
+export interface AdmittedWaiter extends Waiter {
+  readonly call: object;
+  /** True once the caller has gone. A waiting request is then dropped without an outcome. */
+  readonly ended: boolean;
+  /** The ticket of the latest attempt; undefined before the first. */
+  ticket: Ticket | undefined;
+  /** `bytes` is the reply's approximate size, if admission has measured it. */
+  answered(response: unknown, bytes?: number): void;
+}
+
+/** The connection of an entry. */
+export interface Owner {
+  /** False while unsent replies fill all its room. */
+  readonly isReading: boolean;
+  /** Whether the connection has room for the reply. */
+  hasRoomFor(entry: Entry): boolean;
+  /** Passes the request to the server. */
+  start(entry: Entry, request: unknown): void;
+  answered(entry: Entry, response: unknown): void;
+  /** The request no longer runs. */
+  finished(entry: Entry): void;
+}
+
+export class Entry implements Waiter {
+  readonly owner: Owner;
+  readonly method: string;
+  request: unknown;
+  readonly context: Context | undefined;
+  readonly waiter: AdmittedWaiter;
+  readonly cost: Cost;
+  /** Whether its reply can be far larger than the request. */
+  readonly needsRoom: boolean;
+  /** Its position among all requests that have had to wait; 0 if it has not. */
+  sequence = 0;
+  queuedAtMs = 0;
+  /** In an overload, a higher rank starts first. */
+  rank: number | undefined = undefined;
+  /** Whether it has waited behind a request of its own connection, or runs again. */
+  followsOwn = false;
+  /** The period of the reply gate in which it started. */
+  period = 0;
+
+  constructor(
+    owner: Owner,
+    method: string,
+    request: unknown,
+    waiter: AdmittedWaiter,
+    cost: Cost,
+    needsRoom: boolean,
+  ) {
+    this.owner = owner;
+    this.method = method;
+    this.request = request;
+    this.context = (request as { readonly context?: Context }).context;
+    this.waiter = waiter;
+    this.cost = cost;
+    this.needsRoom = needsRoom;
+  }
+
+  get call(): object {
+    return this.waiter.call;
+  }
+
+  /** How long its caller has said that it waits. */
+  get timeoutMs(): number {
+    return this.context?.maxExecutionDurationMs || Infinity;
+  }
+
+  answered(response: unknown): void {
+    this.owner.answered(this, response);
+  }
+
+  refused(code: number, message: string): void {
+    this.owner.finished(this);
+    this.waiter.refused(code, message);
+  }
+
+  cancelled(): void {
+    this.owner.finished(this);
+    this.waiter.cancelled?.();
+  }
+}

@@ -1,0 +1,104 @@
+/** The waiting requests of one connection at one priority, and the work that it has been given. */
+import { assert } from "../../base/assert.ts";
+import type { Entry } from "./entry.ts";
+import { hasBegun, type Kind } from "./request-cost.ts";
+
+/** The objects of a waiting request take about this much memory, beside its keys and values. */
+const ENTRY_BYTES = 1024;
+
+/** Sums over waiting requests. */
+export class Waiting {
+  count = 0;
+  work = 0;
+  bytes = 0;
+
+  add({ cost }: Entry, sign: 1 | -1): void {
+    this.count += sign;
+    this.work += sign * cost.work;
+    this.bytes += sign * (ENTRY_BYTES + cost.bytes);
+    assert(this.count >= 0, "only a waiting request leaves a queue");
+  }
+}
+
+/** The entries before `first` have left. */
+interface List {
+  entries: (Entry | undefined)[];
+  first: number;
+}
+
+export class Flow {
+  /** Its share of a busy store, relative to a flow of normal priority. */
+  readonly weight: number;
+  readonly waiting: Waiting = new Waiting();
+  /** Its virtual time: the work that it has started, divided by its weight. */
+  used = 0;
+  /** The size of its recent replies to small reads. */
+  replyBytes = 0;
+  /** The bulk work that it has started in the turn `bulkTurn`. */
+  bulkWork = 0;
+  bulkTurn = 0;
+  /** The latest overload in which one of its own callers has given up. */
+  missedIn = -1;
+  readonly #total: Waiting;
+  /** No list is empty. */
+  readonly #lists = new Map<Kind, List>();
+
+  constructor(weight: number, total: Waiting) {
+    this.weight = weight;
+    this.#total = total;
+  }
+
+  add(entry: Entry, at: "first" | "last"): void {
+    const list = this.#lists.get(entry.cost.kind);
+    if (list === undefined) this.#lists.set(entry.cost.kind, { entries: [entry], first: 0 });
+    else if (at === "last") list.entries.push(entry);
+    else list.entries.splice(list.first, 0, entry);
+    this.#count(entry, 1);
+  }
+
+  /** The most urgent request that is the first of its kind and passes `test`. */
+  next(test: (entry: Entry) => boolean): Entry | undefined {
+    let best: Entry | undefined;
+    for (const { entries, first } of this.#lists.values()) {
+      const entry = entries[first]!;
+      if ((best === undefined || compare(entry, best) < 0) && test(entry)) best = entry;
+    }
+    return best;
+  }
+
+  /** Removes what `next` has returned. */
+  take(entry: Entry): void {
+    const list = this.#lists.get(entry.cost.kind)!;
+    assert(list.entries[list.first] === entry, "only the first request of a kind starts");
+    list.entries[list.first++] = undefined;
+    if (list.first === list.entries.length) this.#lists.delete(entry.cost.kind);
+    this.#count(entry, -1);
+  }
+
+  /** Removes the requests that fail `test`, which may change ranks, and orders the others. */
+  retain(test: (entry: Entry) => boolean): void {
+    for (const [kind, list] of this.#lists) {
+      const kept: Entry[] = [];
+      for (const entry of list.entries) {
+        if (entry === undefined) continue;
+        if (test(entry)) kept.push(entry);
+        else this.#count(entry, -1);
+      }
+      if (kind !== "raw_write") kept.sort(compare);
+      list.entries = kept;
+      list.first = 0;
+      if (kept.length === 0) this.#lists.delete(kind);
+    }
+  }
+
+  #count(entry: Entry, sign: 1 | -1): void {
+    this.waiting.add(entry, sign);
+    this.#total.add(entry, sign);
+  }
+}
+
+/** Work that has begun comes first, then the higher rank, then the earlier arrival. */
+const compare = (a: Entry, b: Entry): number =>
+  Number(hasBegun(b.cost.kind)) - Number(hasBegun(a.cost.kind)) ||
+  (b.rank ?? 0) - (a.rank ?? 0) ||
+  a.sequence - b.sequence;

@@ -1,0 +1,123 @@
+/**
+ * Tells an overload from a burst, and decides which requests to serve in one. A long queue proves
+ * nothing, because its callers may all wait for it. A store is overloaded only once callers give up
+ * while their requests wait.
+ */
+import { MAX_TIMESTAMP } from "../../base/timestamp.ts";
+import type { Entry } from "./entry.ts";
+import { startTsOf } from "./request-cost.ts";
+
+/** An overload begins at this many misses. A started request cancels a fraction of one. */
+const OVERLOAD_MISSES = 4;
+const MAX_MISSES = 64;
+const MISSES_PER_START = 1 / 32;
+/** A caller that leaves sooner or later than this has not met a deadline. */
+const MIN_DEADLINE_MS = 50;
+const MAX_DEADLINE_MS = 120_000;
+/** A caller that has this many times the usual deadline is never refused. */
+const LONG_DEADLINE = 1.25;
+/** The hash of a transaction lowers the rank of its requests as up to this much waiting does. */
+export const RANK_SPREAD_MS = 2000;
+const MAX_TRANSACTIONS = 16_384;
+
+export class Overload {
+  isActive = false;
+  /** The number of overloads that have ended. */
+  ended = 0;
+  /** How long the callers that have given up had waited: an estimate of a high quantile. */
+  deadlineMs = 0;
+  #misses = 0;
+  #missedAtMs = -Infinity;
+  /** The transactions of which a request has started, recently and before that. */
+  #started = new Set<bigint>();
+  #startedEarlier = new Set<bigint>();
+
+  /** The caller of a waiting request has gone. */
+  noteMiss(entry: Entry, nowMs: number): void {
+    const waitedMs = nowMs - entry.queuedAtMs;
+    // A caller's own timer ends a little before the store's.
+    const isTimeout = LONG_DEADLINE * waitedMs >= entry.timeoutMs;
+    const ageMs = isTimeout ? entry.timeoutMs : signalAgeOf(entry) + waitedMs;
+    if (ageMs < MIN_DEADLINE_MS || ageMs > MAX_DEADLINE_MS) return;
+    if (this.deadlineMs === 0) this.deadlineMs = ageMs;
+    const errorMs = Math.min(ageMs, 2 * this.deadlineMs) - this.deadlineMs;
+    this.deadlineMs += errorMs / (errorMs > 0 ? 4 : 16);
+    this.noteRefusal(nowMs);
+  }
+
+  noteRefusal(nowMs: number): void {
+    this.#misses = Math.min(MAX_MISSES, this.#misses + 1);
+    this.#missedAtMs = nowMs;
+  }
+
+  noteStart(entry: Entry): void {
+    if (this.#misses === 0) return;
+    // A refused caller that returns had more time than the store assumed.
+    const deadlines = signalAgeOf(entry) / this.deadlineMs;
+    const hasReturned = deadlines >= LONG_DEADLINE && deadlines < 2 * LONG_DEADLINE;
+    this.#misses = Math.max(0, this.#misses - (hasReturned ? 1.5 : MISSES_PER_START));
+    const startTs = this.isActive ? transactionOf(entry) : undefined;
+    if (startTs === undefined || this.#started.add(startTs).size < MAX_TRANSACTIONS) return;
+    this.#startedEarlier = this.#started;
+    this.#started = new Set();
+  }
+
+  /** Begins or ends the overload. Returns true if it has done either. */
+  update(nowMs: number): boolean {
+    if (nowMs - this.#missedAtMs > Math.max(1000, 2 * this.deadlineMs)) {
+      this.#misses = 0;
+      this.deadlineMs = 0;
+    }
+    const isActive = this.isActive ? this.#misses > 0 : this.#misses >= OVERLOAD_MISSES;
+    if (isActive === this.isActive) return false;
+    this.isActive = isActive;
+    if (!isActive) this.ended += 1;
+    this.#started.clear();
+    this.#startedEarlier.clear();
+    return true;
+  }
+
+  /**
+   * All stores prefer the same transactions, by a hash of the start timestamp, so that one does not
+   * work for a transaction that another refuses. Otherwise newer requests go first.
+   */
+  rankOf(entry: Entry, nowMs: number): number | undefined {
+    if (!this.isActive) return undefined;
+    const overdueMs = Math.min(LONG_DEADLINE * this.deadlineMs, entry.timeoutMs / 2);
+    if (nowMs - entry.queuedAtMs > overdueMs) return nowMs + RANK_SPREAD_MS;
+    if (entry.rank !== undefined) return entry.rank;
+    const startTs = transactionOf(entry);
+    if (startTs === undefined) return entry.queuedAtMs - RANK_SPREAD_MS / 2;
+    const hasStarted = this.#started.has(startTs) || this.#startedEarlier.has(startTs);
+    return entry.queuedAtMs + RANK_SPREAD_MS * (hasStarted ? 1 : -hashOf(startTs));
+  }
+
+  /**
+   * Defined if the request should be refused now, while its caller can still learn that it has had
+   * no effect. After this pause, the caller has gone or is known to have a long deadline.
+   */
+  backoffMsOf(entry: Entry, nowMs: number, judgesSignal: boolean): number | undefined {
+    if (!this.isActive) return undefined;
+    const longMs = LONG_DEADLINE * this.deadlineMs;
+    const ageMs = judgesSignal ? signalAgeOf(entry) : 0;
+    const leftMs = Math.min(
+      entry.timeoutMs,
+      ageMs > 0 && ageMs < longMs ? longMs - ageMs : Infinity,
+    );
+    const waitedMs = nowMs - entry.queuedAtMs;
+    if (leftMs > longMs || waitedMs < Math.max(leftMs / 3, longMs / 10)) return undefined;
+    return Math.max(1, Math.ceil(leftMs - waitedMs));
+  }
+}
+
+const signalAgeOf = ({ context }: Entry): number => context?.signalAgeMs ?? 0;
+
+/** TiDB makes all its single reads at the greatest timestamp. */
+function transactionOf({ request }: Entry): bigint | undefined {
+  const startTs = startTsOf(request);
+  return startTs === MAX_TIMESTAMP ? undefined : startTs;
+}
+
+/** Fibonacci hashing, which spreads consecutive timestamps evenly over [0, 1). */
+const hashOf = (startTs: bigint): number =>
+  (Math.imul(Number(startTs & 0xffff_ffffn), 0x9e37_79b1) >>> 0) / 2 ** 32;

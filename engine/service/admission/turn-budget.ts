@@ -1,0 +1,104 @@
+/**
+ * How much new work one turn of a store may start. Raft, commits and ticks are handled in every
+ * turn, so short turns keep them prompt. Nothing limits the requests in progress: those that wait
+ * for a sync, a follower or a lock keep no other request out.
+ */
+import type { Entry } from "./entry.ts";
+import type { Flow } from "./flow.ts";
+import { isRead, LARGE_WORK } from "./request-cost.ts";
+
+const TURN_MS = 50;
+/** In an overload, this many turns must fit into the callers' deadline. */
+const TURNS_PER_DEADLINE = 25;
+const MAX_WORK = 48_000;
+/** New requests get this much however long other work makes the turns. */
+export const MIN_WORK = 2000;
+const MIN_OVERLOAD_WORK = 250;
+/** What a flow of large writes may start in a turn beside another flow's small requests. */
+const BULK_WORK = 3000;
+const SMALL_REQUESTS_MS = 1000;
+/** Unfinished reads share the thread, so further ones would only delay them all. */
+const MAX_LARGE_READS = 16;
+const MAX_READS = 1024;
+const LARGE_REPLY_BYTES = 32 << 10;
+
+export class TurnBudget {
+  /** The work that a busy store has recently started in a millisecond. */
+  workPerMs: number = MAX_WORK / TURN_MS;
+  readonly #minWork: number;
+  #limit = MAX_WORK / 4;
+  #turn = 0;
+  #turnAtMs = 0;
+  /** The work of the turn that is being filled, and of the last one if that is being timed. */
+  #spent = 0;
+  #timed = 0;
+  #reads = 0;
+  #largeReads = 0;
+  /** The flow of the latest small request, and when it and any other flow last had one. */
+  #smallFlow: Flow | undefined;
+  #smallAtMs = -Infinity;
+  #otherSmallAtMs = -Infinity;
+
+  constructor(minWork: number) {
+    this.#minWork = minWork;
+  }
+
+  get isSpent(): boolean {
+    return this.#spent >= this.#limit;
+  }
+
+  allows(flow: Flow, entry: Entry): boolean {
+    if (this.isSpent) return false;
+    if (isRead(entry.cost.kind) && this.#reads >= MAX_READS) return false;
+    if (isLargeRead(flow, entry) && this.#reads + this.#largeReads >= MAX_LARGE_READS) return false;
+    if (!isBulk(flow, entry) || flow.bulkTurn !== this.#turn) return true;
+    const smallAtMs = flow === this.#smallFlow ? this.#otherSmallAtMs : this.#smallAtMs;
+    return (
+      this.#turnAtMs - smallAtMs > SMALL_REQUESTS_MS || flow.bulkWork < BULK_WORK * flow.weight
+    );
+  }
+
+  spend(flow: Flow, entry: Entry): void {
+    const { work } = entry.cost;
+    this.#spent += work;
+    if (isLargeRead(flow, entry)) this.#largeReads += 1;
+    if (isBulk(flow, entry)) {
+      flow.bulkWork = work + (flow.bulkTurn === this.#turn ? flow.bulkWork : 0);
+      flow.bulkTurn = this.#turn;
+      return;
+    }
+    if (flow !== this.#smallFlow) this.#otherSmallAtMs = this.#smallAtMs;
+    this.#smallFlow = flow;
+    this.#smallAtMs = this.#turnAtMs;
+  }
+
+  /** Adjusts the limit to the last turn's length. `deadlineMs` is given in an overload. */
+  beginTurn(nowMs: number, unfinishedReads: number, deadlineMs: number | undefined): void {
+    const tookMs = Math.max(0.01, nowMs - this.#turnAtMs);
+    this.#turnAtMs = nowMs;
+    this.#reads = unfinishedReads;
+    if (this.#timed === 0) return;
+    const targetMs = Math.min(TURN_MS, (deadlineMs ?? Infinity) / TURNS_PER_DEADLINE);
+    const least = deadlineMs === undefined ? this.#minWork : MIN_OVERLOAD_WORK;
+    // One turn changes the limit by little, because a stall may have lengthened it.
+    const factor = Math.max(0.5, 1 + (1 - tookMs / targetMs) / 8);
+    if (factor < 1 || 2 * this.#timed >= this.#limit)
+      this.#limit = Math.min(MAX_WORK, Math.max(least, this.#limit * factor));
+    this.workPerMs += (this.#timed / tookMs - this.workPerMs) * Math.min(0.5, tookMs / 100);
+  }
+
+  /** Returns true if the next turn must follow at once, so that this one can be timed. */
+  endTurn(hasBacklog: boolean): boolean {
+    const isTimed = hasBacklog || this.#spent >= this.#minWork;
+    this.#timed = isTimed ? this.#spent : 0;
+    this.#spent = 0;
+    this.#largeReads = 0;
+    this.#turn += 1;
+    return isTimed;
+  }
+}
+
+const isLargeRead = (flow: Flow, { cost: { kind } }: Entry): boolean =>
+  kind === "scan" || (kind === "read" && flow.replyBytes >= LARGE_REPLY_BYTES);
+
+const isBulk = (flow: Flow, { cost }: Entry): boolean => flow.weight < 1 || cost.work >= LARGE_WORK;
