@@ -51,7 +51,8 @@ import {
 import { expectTimelyRollback } from "./waits.ts";
 import { watch } from "./watches.ts";
 
-const BEGIN = { ...CALL, ...COMMIT, ...ISOLATION, ...REPLICAS };
+/** A priority changes no result. */
+const BEGIN = { ...CALL, ...COMMIT, ...ISOLATION, ...REPLICAS, priority: constant(undefined) };
 /** `awaitOutcome` lifts the time limits that are judged here. `moved-keys.ts` checks it. */
 const RETRY = { ...BEGIN, attempts: oneIn(2, 1, 2, 5), awaitOutcome: constant(undefined) };
 

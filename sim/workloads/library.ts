@@ -22,7 +22,7 @@ import { RequestLog } from "../checkers/client/request-log.ts";
 export interface Mode {
   /** A description for people to read. */
   readonly how: string;
-  readonly options: Required<TransactionOptions> &
+  readonly options: Required<Omit<TransactionOptions, "priority">> &
     ReplicaOptions & { readonly pessimistic: boolean };
 }
 
