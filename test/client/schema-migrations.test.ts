@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import * as v from "valibot";
 import { z } from "zod";
 import { codecs, type StandardSchema, subspace } from "../../runtime/client/index.ts";
-import { UndecidedFields } from "../../runtime/client/typed/undecided-fields.ts";
+import { UndecidedFields } from "../../runtime/client/typed/inference/undecided-fields.ts";
 import { suite } from "../harness.ts";
 import { anyMigration } from "../releases/migrations.ts";
 import { clientOf, warningsOf } from "./schema-support.ts";

@@ -3,7 +3,7 @@
  * and `decode`, because it must also pass through an application's codec that wraps them.
  */
 import type { StandardSchema } from "./schema.ts";
-import type { UndecidedFields } from "./undecided-fields.ts";
+import type { UndecidedFields } from "./inference/undecided-fields.ts";
 
 /** What the caller has said of a value that it writes. A plain `put` says nothing. */
 export type Side = "input" | "output";

@@ -1,7 +1,7 @@
 /** How the values of a subspace become bytes. */
 import { misuse } from "../../../engine/client/arguments.ts";
 import { decodeMsgpack, encodeMsgpack } from "./msgpack.ts";
-import { checkedCodec } from "./checked-codec.ts";
+import { checkedCodec } from "./inference/checked-codec.ts";
 import type { Format } from "./envelope.ts";
 import { isPlainData, tagOf } from "./fields.ts";
 import { isSchema, type StandardSchema } from "./schema.ts";

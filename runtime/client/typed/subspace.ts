@@ -28,7 +28,7 @@ import type {
 import type { Transaction } from "../../../engine/client/txn/transaction.ts";
 import type { PutOptions } from "../../../engine/client/writes/transaction-options.ts";
 import type { RetryOptions, TxnClient } from "../../../engine/client/txn/txn-client.ts";
-import { checkedOutput } from "./checked-codec.ts";
+import { checkedOutput } from "./inference/checked-codec.ts";
 import { type CodecCall, during, type Side } from "./codec-call.ts";
 import { type Codec, codecs } from "./codecs.ts";
 import { isBytesCodec, isSchema, type StandardSchema } from "./schema.ts";
@@ -42,7 +42,7 @@ import type {
   SubspaceWatchOptions,
 } from "./subspace-types.ts";
 import { afterTuple, type KeyOf, type KeyPart, type KeyPartTypes, TupleFormat } from "./tuple.ts";
-import { UndecidedFields } from "./undecided-fields.ts";
+import { UndecidedFields } from "./inference/undecided-fields.ts";
 
 /**
  * The keys that begin with `prefix`, followed by elements of the types in `key`, with values of the

@@ -1,7 +1,7 @@
 /** A JSON or MessagePack codec without a schema. Its subspace may still have an `output` schema. */
 import { currentCall } from "./codec-call.ts";
 import type { Codec } from "./codecs.ts";
-import { checkOutputTypes } from "./declared-types.ts";
+import { checkOutputTypes } from "./inference/declared-types.ts";
 import { decodeStored, type Format } from "./envelope.ts";
 import {
   readRecorded,
@@ -9,7 +9,7 @@ import {
   rejectedWarning,
   unrecordedWarning,
   withRecord,
-} from "./recorded-output.ts";
+} from "./inference/recorded-output.ts";
 import type { StandardSchema } from "./schema.ts";
 
 export function uncheckedCodec<Value, Input>(format: Format): Codec<Value, Input> {

@@ -1,7 +1,7 @@
 /** Finds the fields of a schema's output that it has taken from the clock. */
-import { fieldAt, findFields, type Path, tagOf, withFields } from "./fields.ts";
+import { fieldAt, findFields, type Path, tagOf, withFields } from "../fields.ts";
 import { revalidate } from "./revalidation.ts";
-import type { StandardSchema } from "./schema.ts";
+import type { StandardSchema } from "../schema.ts";
 
 /** Smaller numbers are no Unix times in seconds or milliseconds. */
 const MIN_TIME = 1e9;

@@ -4,13 +4,13 @@
  * shares its paths with the other reads that have the same ones.
  */
 import { createHash } from "node:crypto";
-import { keyFromBytes } from "../../../../engine/base/bytes.ts";
-import { simulatedHost } from "../../override.ts";
-import { isPackable, pack } from "../built-ins.ts";
-import type { CodecCall } from "../codec-call.ts";
-import type { FinalFields } from "../envelope.ts";
-import { childrenOf, differences, fieldAt, type Path, PathSet } from "../fields.ts";
-import type { StandardSchema } from "../schema.ts";
+import { keyFromBytes } from "../../../../../engine/base/bytes.ts";
+import { simulatedHost } from "../../../override.ts";
+import { isPackable, pack } from "../../built-ins.ts";
+import type { CodecCall } from "../../codec-call.ts";
+import type { FinalFields } from "../../envelope.ts";
+import { childrenOf, differences, fieldAt, type Path, PathSet } from "../../fields.ts";
+import type { StandardSchema } from "../../schema.ts";
 import { replacedAmong } from "../stored-output.ts";
 import { parentsThatNeedInput } from "./enclosing-rules.ts";
 import { transformsIn } from "./moved-fields.ts";

@@ -5,10 +5,10 @@
  * `output` does not know may be secrets, and are removed.
  */
 import { createHash } from "node:crypto";
-import { pack } from "./built-ins.ts";
-import { differences, fieldAt, type Path, shapeOf } from "./fields.ts";
+import { pack } from "../built-ins.ts";
+import { differences, fieldAt, type Path, shapeOf } from "../fields.ts";
 import { withFinal } from "./revalidation.ts";
-import type { StandardSchema } from "./schema.ts";
+import type { StandardSchema } from "../schema.ts";
 
 /** Only the keys of a record can be so many. The least recently read path is forgotten. */
 const MAX_SHAPES = 100_000;

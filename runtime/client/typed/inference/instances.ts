@@ -2,10 +2,10 @@
  * No format holds an instance of an application's class. If the schema cannot make it again from
  * its properties or its `toJSON()`, the input of that field is stored instead.
  */
-import { isPackable } from "./built-ins.ts";
-import type { Format } from "./envelope.ts";
-import { childrenOf, isPlain, fieldAt, type Path, pathText, tagOf } from "./fields.ts";
-import type { StandardSchema } from "./schema.ts";
+import { isPackable } from "../built-ins.ts";
+import type { Format } from "../envelope.ts";
+import { childrenOf, isPlain, fieldAt, type Path, pathText, tagOf } from "../fields.ts";
+import type { StandardSchema } from "../schema.ts";
 import { type StoredOutput, storeOutput, type Write } from "./stored-output.ts";
 
 type Fields = readonly (readonly [Path, unknown])[];

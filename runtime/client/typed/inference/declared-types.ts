@@ -3,10 +3,10 @@
  * schema accepts the plain form, as `z.unknown()` does. Otherwise the write is refused, because a
  * read would return another type than the schema declares.
  */
-import { isPackable } from "./built-ins.ts";
-import { differences, fieldAt, findFields, isPlain, type Path, pathText, tagOf } from "./fields.ts";
+import { isPackable } from "../built-ins.ts";
+import { differences, fieldAt, findFields, isPlain, type Path, pathText, tagOf } from "../fields.ts";
 import { revalidate, withFinal } from "./revalidation.ts";
-import { passes, type StandardSchema } from "./schema.ts";
+import { passes, type StandardSchema } from "../schema.ts";
 import type { Write } from "./stored-output.ts";
 
 const BUILT_INS = new Set(["Array", "Date", "Map", "RegExp", "Set", "Uint8Array", "URL"]);

@@ -4,8 +4,8 @@
  * runs with and without them. A read takes only what it makes of them, and computes no other stored
  * field again. If the runs do not decide, the read keeps the fields.
  */
-import { isPackable, pack } from "./built-ins.ts";
-import type { Notes } from "./envelope.ts";
+import { isPackable, pack } from "../built-ins.ts";
+import type { Notes } from "../envelope.ts";
 import {
   childrenOf,
   copyOf,
@@ -17,10 +17,10 @@ import {
   pathText,
   shapeOf,
   tagOf,
-} from "./fields.ts";
+} from "../fields.ts";
 import type { RecordedRead } from "./recorded-output.ts";
 import { revalidate, withFinal } from "./revalidation.ts";
-import { passes, resultOf, type StandardSchema, validated } from "./schema.ts";
+import { passes, resultOf, type StandardSchema, validated } from "../schema.ts";
 
 export interface Reader {
   readonly schema: StandardSchema;

@@ -2,11 +2,11 @@
  * A field that had no input is stored as derived. If its value is a default that the schema
  * transforms, a plain `put` would not compute it again but transform it a second time.
  */
-import { isPackable } from "../built-ins.ts";
-import { fieldAt, isSame, type Path, PathSet, shapeOf, withFields } from "../fields.ts";
+import { isPackable } from "../../built-ins.ts";
+import { fieldAt, isSame, type Path, PathSet, shapeOf, withFields } from "../../fields.ts";
 import { ownTransformsIn } from "./moved-fields.ts";
 import { revalidate } from "../revalidation.ts";
-import type { StandardSchema } from "../schema.ts";
+import type { StandardSchema } from "../../schema.ts";
 import type { Read } from "../stored-output.ts";
 
 /** Each group of fields costs a validation. More than this many are tried together. */

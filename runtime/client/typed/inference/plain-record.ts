@@ -3,9 +3,9 @@
  * most adds defaults. Both formats give such data back as it is, so it is encoded once, without the
  * trial reads of `stored-output.ts` and `recorded-output.ts`. The bytes are the same.
  */
-import { encodeEnvelope, type Format } from "./envelope.ts";
-import { copyOf, differences, fieldAt, isPlainData } from "./fields.ts";
-import { reproduces, type Result, resultOf, type StandardSchema } from "./schema.ts";
+import { encodeEnvelope, type Format } from "../envelope.ts";
+import { copyOf, differences, fieldAt, isPlainData } from "../fields.ts";
+import { reproduces, type Result, resultOf, type StandardSchema } from "../schema.ts";
 import type { Write } from "./stored-output.ts";
 import { timesIn } from "./times.ts";
 

@@ -3,14 +3,14 @@
  * stored form, an envelope (`envelope.ts`) says which fields are final. A read validates all
  * others, so that a changed schema can reject or complete old values.
  */
-import { isPackable, pack, unpack } from "./built-ins.ts";
+import { isPackable, pack, unpack } from "../built-ins.ts";
 import {
   decodeStored,
   encodeEnvelope,
   type FinalFields,
   type Format,
   type Stored,
-} from "./envelope.ts";
+} from "../envelope.ts";
 import {
   copyOf,
   differences,
@@ -20,8 +20,8 @@ import {
   PathSet,
   shapeOf,
   withFields,
-} from "./fields.ts";
-import { ownTransformsIn } from "./guessing/moved-fields.ts";
+} from "../fields.ts";
+import { ownTransformsIn } from "./plain-put/moved-fields.ts";
 import { revalidate, withFinal } from "./revalidation.ts";
 import {
   errorOf,
@@ -31,7 +31,7 @@ import {
   resultOf,
   type StandardSchema,
   validated,
-} from "./schema.ts";
+} from "../schema.ts";
 import { isSameTime, timesIn, timesSetBy } from "./times.ts";
 
 /** Each round of the search for final fields adds some. After these, the whole value is final. */

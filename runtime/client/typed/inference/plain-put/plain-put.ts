@@ -7,15 +7,15 @@
  *
  * That is a guess. Add no rules to it: `putInput` and `putOutput` need none.
  */
-import { keyFromBytes } from "../../../../engine/base/bytes.ts";
-import { keyText } from "../../../../engine/client/bytes.ts";
-import { isPackable } from "../built-ins.ts";
-import type { CodecCall } from "../codec-call.ts";
-import type { FinalFields } from "../envelope.ts";
-import { fieldAt, isSame, type Path, PathSet, pathText } from "../fields.ts";
+import { keyFromBytes } from "../../../../../engine/base/bytes.ts";
+import { keyText } from "../../../../../engine/client/bytes.ts";
+import { isPackable } from "../../built-ins.ts";
+import type { CodecCall } from "../../codec-call.ts";
+import type { FinalFields } from "../../envelope.ts";
+import { fieldAt, isSame, type Path, PathSet, pathText } from "../../fields.ts";
 import type { RecordedRead } from "../recorded-output.ts";
 import { revalidate, withFinal } from "../revalidation.ts";
-import { errorOf, reproduces, type StandardSchema } from "../schema.ts";
+import { errorOf, reproduces, type StandardSchema } from "../../schema.ts";
 import { type Read, type Write, writeOf } from "../stored-output.ts";
 import { withDefaultsTransformed } from "./defaults.ts";
 import { rulesHold } from "./enclosing-rules.ts";

@@ -2,9 +2,9 @@
  * A transformed value has passed the rules of the field in which it was read. In another field, or
  * in another option of a union, it must pass the rules of that one.
  */
-import { childrenOf, copyOf, isSame, fieldAt, type Path } from "../fields.ts";
+import { childrenOf, copyOf, isSame, fieldAt, type Path } from "../../fields.ts";
 import { possibleInputs } from "./possible-inputs.ts";
-import { accepts, resultOf } from "../schema.ts";
+import { accepts, resultOf } from "../../schema.ts";
 import { checksOnlyType, type SchemaNode, type Step, stepsOf } from "./schema-structure.ts";
 
 const isTransform = ({ type }: Step): boolean => type === "transform";

@@ -1,11 +1,11 @@
 /** A codec that validates with a schema, and stores the schema's output. */
-import { type CodecCall, currentCall } from "./codec-call.ts";
-import type { Codec } from "./codecs.ts";
+import { type CodecCall, currentCall } from "../codec-call.ts";
+import type { Codec } from "../codecs.ts";
 import { checkInputTypes, checkOutputTypes, hasInstances, lostFields } from "./declared-types.ts";
-import { decodeStored, type Format } from "./envelope.ts";
+import { decodeStored, type Format } from "../envelope.ts";
 import { storeWithInstances } from "./instances.ts";
-import { copyOf, differences, fieldAt, isSame, type Path, pathText } from "./fields.ts";
-import { PlainPut } from "./guessing/plain-put.ts";
+import { copyOf, differences, fieldAt, isSame, type Path, pathText } from "../fields.ts";
+import { PlainPut } from "./plain-put/plain-put.ts";
 import { encodePlainRecord } from "./plain-record.ts";
 import {
   completeConverted,
@@ -25,7 +25,7 @@ import {
   resultOf,
   type StandardSchema,
   validated,
-} from "./schema.ts";
+} from "../schema.ts";
 import { type Read, readOutput, writeOf, type Write } from "./stored-output.ts";
 import { UndecidedFields } from "./undecided-fields.ts";
 

@@ -4,8 +4,8 @@
  * The value and the other notes stay as they are without it, so release 0.7.0 and subspaces without
  * `output` read the same value by ignoring the record.
  */
-import { isPackable, pack, unpack } from "./built-ins.ts";
-import type { CodecCall } from "./codec-call.ts";
+import { isPackable, pack, unpack } from "../built-ins.ts";
+import type { CodecCall } from "../codec-call.ts";
 import { lostFields } from "./declared-types.ts";
 import {
   decodeStored,
@@ -14,7 +14,7 @@ import {
   type Format,
   hasEnvelopeHeader,
   type Stored,
-} from "./envelope.ts";
+} from "../envelope.ts";
 import {
   copyOf,
   differences,
@@ -26,7 +26,7 @@ import {
   PathSet,
   pathText,
   withFields,
-} from "./fields.ts";
+} from "../fields.ts";
 import { withFinal } from "./revalidation.ts";
 import {
   errorOf,
@@ -36,7 +36,7 @@ import {
   resultOf,
   type StandardSchema,
   validated,
-} from "./schema.ts";
+} from "../schema.ts";
 
 export interface RecordedRead extends FinalFields {
   readonly stored: unknown;

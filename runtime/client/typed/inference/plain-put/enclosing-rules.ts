@@ -18,8 +18,8 @@ import {
   fieldAt,
   type Path,
   type PathSet,
-} from "../fields.ts";
-import { accepts, type Result, resultOf } from "../schema.ts";
+} from "../../fields.ts";
+import { accepts, type Result, resultOf } from "../../schema.ts";
 import { type SchemaNode, type Step, stepsOf } from "./schema-structure.ts";
 
 /** A plain `put` that the schema has accepted with placeholders. */

@@ -2,8 +2,8 @@
  * Inputs from which a schema may have made the fields that a plain `put` keeps. None is trusted:
  * `enclosing-rules.ts` uses one only if the schema makes exactly the value to be stored of it.
  */
-import { isPackable, pack } from "../built-ins.ts";
-import { childrenOf, copyOf, fieldAt, type Path, tagOf, withFields } from "../fields.ts";
+import { isPackable, pack } from "../../built-ins.ts";
+import { childrenOf, copyOf, fieldAt, type Path, tagOf, withFields } from "../../fields.ts";
 
 const MAX_FIELDS = 10_000;
 const MAX_CHARACTERS = 1000;

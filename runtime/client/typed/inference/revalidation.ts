@@ -3,9 +3,9 @@
  * Standard Schema interface cannot leave a field out. So the schema is given a placeholder that it
  * accepts there, and its result for that field is discarded.
  */
-import { pack } from "./built-ins.ts";
-import { fieldAt, type Path, PathSet, withFields } from "./fields.ts";
-import { type Issue, pathOf, resultKeepingInput, type StandardSchema } from "./schema.ts";
+import { pack } from "../built-ins.ts";
+import { fieldAt, type Path, PathSet, withFields } from "../fields.ts";
+import { type Issue, pathOf, resultKeepingInput, type StandardSchema } from "../schema.ts";
 
 /** Tried in order. Most transforms keep the type, or parse a text. */
 const PLACEHOLDERS: readonly ((field: unknown) => unknown)[] = [
