@@ -59,6 +59,7 @@ export type {
   SubspaceChange,
   SubspaceClearOptions,
   SubspaceEvent,
+  SubspaceOptions,
   SubspaceRange,
   SubspaceScanOptions,
   SubspaceWatchOptions,

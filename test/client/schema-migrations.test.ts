@@ -17,7 +17,10 @@ type Schemas = readonly [input: StandardSchema, output: StandardSchema];
 const spaceOf = ([schema, output]: Schemas, codec = codecs.json) =>
   subspace("any", { key: ["integer"], value: codec<any>(schema), output });
 
-/** What a read returns after the change, and the warnings. A backfill must keep that value. */
+/**
+ * What a read returns after the change, and the number of warnings of a kept field. A backfill must
+ * keep that value.
+ */
 async function migrate(
   before: Schemas,
   input: unknown,
@@ -32,7 +35,13 @@ async function migrate(
     await space.putOutput(client, [1], value);
     if (codec === codecs.json) deepStrictEqual(await space.get(client, [1]), value);
   });
-  return [value, warnings.length];
+  assertOneRemedy(warnings);
+  return [value, warnings.filter((one) => !one.includes("to infer a conversion")).length];
+}
+
+function assertOneRemedy(warnings: readonly string[]): void {
+  assert.is(warnings.length, 1);
+  assert.match(warnings[0]!, "declare `version` and `migrations`");
 }
 
 const text = z.string();
@@ -43,7 +52,7 @@ const toList = ({ tag, ...rest }: { tag: string }) => ({ ...rest, tags: [tag] })
 const either = z.union([v2, v1.transform(toList)]);
 const gold = { tag: "gold" };
 
-test("generated migrations give exact values before and after a backfill, without a warning", async () => {
+test("generated migrations give exact values before and after a backfill, with one warning", async () => {
   const property = fc.asyncProperty(
     anyMigration,
     async ({ before, after, codec, input, expected }) => {
@@ -55,7 +64,8 @@ test("generated migrations give exact values before and after a backfill, withou
         await space.putOutput(client, [1], read);
         deepStrictEqual(await space.get(client, [1]), expected);
       });
-      assert.equal(warnings, []);
+      assertOneRemedy(warnings);
+      assert.match(warnings[0]!, "to infer a conversion");
     },
   );
   await fc.assert(property, {
@@ -190,6 +200,45 @@ test("a default of the input schema does not replace that of the output schema",
     ]);
   deepStrictEqual(await read("trial"), [{ plan: "trial" }, 0]);
   deepStrictEqual(await read("legacy"), [{ ...gold, plan: "legacy" }, 1]);
+});
+
+const legacy = { plan: text.default("legacy"), id: z.number().optional() };
+const forNewUsers = (one: object) => ({ ...one, plan: "trial", id: Math.random() });
+
+test("a field for new inputs is not given to a value that loses a demanded field", async () => {
+  const read = (field: z.ZodType, terms: unknown) => {
+    const form = z.object({ terms: field });
+    return migrate([form, form], { terms }, [
+      form.transform(() => forNewUsers({})),
+      z.object(legacy),
+    ]);
+  };
+  deepStrictEqual(await read(z.literal(true), true), [{ plan: "legacy" }, 0]);
+  deepStrictEqual(await read(z.boolean(), false), [{ plan: "legacy" }, 0]);
+  // Another text might give another plan.
+  deepStrictEqual(await read(text, "yes"), [{ plan: "legacy", terms: "yes" }, 1]);
+});
+
+test("a renaming gives a value no field for new inputs, but those that follow from it", async () => {
+  const output = listed.extend({ ...legacy, size: z.int().default(0) });
+  for (const renaming of [either, v1.transform(toList)]) {
+    const schema = renaming.transform(({ tags }) => forNewUsers({ tags, size: tags[0]!.length }));
+    deepStrictEqual(await migrate([v1, v1], gold, [schema, output]), [
+      { tags: ["gold"], size: 4, plan: "legacy" },
+      0,
+    ]);
+  }
+});
+
+test("a conversion keeps its constants, and the content of an enumeration", async () => {
+  const stated = v1.transform((old) => ({ ...toList(old), plan: "old" }));
+  const schema = z.union([v2.extend({ plan: text.default("trial") }), stated]);
+  deepStrictEqual(await migrate([v1, v1], gold, [schema, listed.extend(legacy)]), [
+    { tags: ["gold"], plan: "old" },
+    0,
+  ]);
+  const metal = z.object({ tag: z.enum(["gold", "tin"]) }).transform(toList);
+  deepStrictEqual(await migrate([v1, v1], gold, [metal, listed]), [{ tags: ["gold"] }, 0]);
 });
 
 test("a date that is stored as its input is renamed", async () => {

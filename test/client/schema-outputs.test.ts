@@ -152,7 +152,10 @@ for (const [name, library] of Object.entries(LIBRARIES)) {
         const added = library.withDefault(library.base("string"), () => "new");
         // The input schema completes a value that `output` rejects.
         const demanding = spaceWith({ added }, z.looseObject({ added: z.string() }));
-        deepStrictEqual(await readLater(demanding), { ...output, added: "new" });
+        const told = await warningsOf(async () =>
+          deepStrictEqual(await readLater(demanding), { ...output, added: "new" }),
+        );
+        assert.match(told.join(), "to infer a conversion");
       });
       assert.equal(warnings, []);
       if (!/now|renamed/.test(text)) {

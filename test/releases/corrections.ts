@@ -47,6 +47,12 @@ const CORRECTIONS: readonly Correction[] = [
       /^(read after a change|migrate by) /.test(newer.call) && isPromised(newer),
   },
   {
+    releases: ["0.9.0"],
+    text: "a read gave a stored value a field that is meant for new inputs",
+    matches: ({ newer }) =>
+      newer.call.startsWith("migrate by removal beside ") && isPromised(newer),
+  },
+  {
     releases: ["0.8.0"],
     text: "a read dropped a field that the input schema converts",
     matches: ({ newer }) => newer.call.startsWith("migrate by conversion ") && isPromised(newer),

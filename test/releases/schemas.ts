@@ -100,7 +100,21 @@ const nextDay = z.date().transform((day) => {
   return day;
 });
 
+const signup = z.object({ name: z.string(), terms: z.literal(true) });
+
 const FIXED: readonly FixedCase[] = [
+  {
+    call: "migrate by removal beside a field for new inputs",
+    promised: shown({ name: "Ada", plan: "legacy" }),
+    run: roundTrip(
+      () => ({ name: "Ada", terms: true }),
+      [signup, signup],
+      [
+        signup.transform(({ name }) => ({ name, plan: "trial" })),
+        z.object({ name: z.string(), plan: z.string().default("legacy") }),
+      ],
+    ),
+  },
   ...RENAMINGS,
   {
     call: "read after a change of the tax rate",

@@ -1,10 +1,12 @@
-/** This build and release 0.7.0 read and update each other's values of generated schemas. */
-import { deepStrictEqual } from "node:assert/strict";
+/**
+ * This build and earlier releases read and update each other's values, unless those have a version.
+ */
+import { deepStrictEqual, rejects } from "node:assert/strict";
 import { mock } from "node:test";
 import { pathToFileURL } from "node:url";
 import fc from "fast-check";
 import { z } from "zod";
-import { releasedCli } from "../../bench/released.ts";
+import { type Release, releasedCli } from "../../bench/released.ts";
 import * as current from "../../runtime/client/index.ts";
 import {
   anyCase,
@@ -21,8 +23,8 @@ const test = suite("upgrade: typed values");
 
 type Build = typeof current;
 
-function loadRelease(): Promise<Build> {
-  const cli = releasedCli("0.7.0") ?? skip("the git history lacks release 0.7.0");
+function loadRelease(release: Release = "0.7.0"): Promise<Build> {
+  const cli = releasedCli(release) ?? skip(`the git history lacks release ${release}`);
   return import(new URL("client/index.js", pathToFileURL(cli)).href) as Promise<Build>;
 }
 
@@ -97,6 +99,28 @@ for (const [name, library] of Object.entries(LIBRARIES)) {
         await spaceOf(current, codec, schema).putOutput(client, [1], expected);
         deepStrictEqual(await spaceOf(released, codec, schema).get(client, [1]), expected);
       }
+    }
+  });
+}
+
+for (const release of ["0.7.0", "0.9.0"] as const) {
+  test(`a migration converts a value of ${release}, which refuses the result`, async () => {
+    const released = await loadRelease(release);
+    const form = z.object({ price: z.number().transform((euros) => euros * 100), at: z.date() });
+    const client = clientOf({});
+    for (const codec of ["json", "msgpack"] as const) {
+      await spaceOf(released, codec, form).putInput(client, [1], { price: 3, at: new Date(5) });
+      const space = current.subspace("any", {
+        key: ["integer"],
+        value: current.codecs[codec](),
+        version: 1,
+        migrations: { 1: (old) => ({ ...old, ms: old.at.getTime() }) },
+      });
+      const read = await space.get(client, [1]);
+      deepStrictEqual(read, { price: 300, at: new Date(5), ms: 5 });
+      await space.put(client, [1], read);
+      for (const schema of [undefined, z.unknown()])
+        await rejects(spaceOf(released, codec, schema).get(client, [1]), { reason: "misuse" });
     }
   });
 }

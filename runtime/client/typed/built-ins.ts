@@ -38,7 +38,10 @@ export function isPackable(value: unknown): boolean {
 }
 
 /** An instance of another class becomes its `toJSON()` or its own properties. */
-export function pack(whole: unknown): { readonly value: unknown; readonly types: Types } {
+export function pack(
+  whole: unknown,
+  options?: { readonly keepsUndefined: boolean },
+): { readonly value: unknown; readonly types: Types } {
   const types: (readonly [Path, string])[] = [];
   const path: Path[number][] = [];
   function packedChild(child: unknown, name: Path[number]): unknown {
@@ -65,7 +68,7 @@ export function pack(whole: unknown): { readonly value: unknown; readonly types:
     const copy = {};
     for (const name of Object.keys(value)) {
       const field = value[name];
-      if (field !== undefined && typeof field !== "function")
+      if ((field !== undefined || options?.keepsUndefined === true) && typeof field !== "function")
         define(copy, name, packedChild(field, name));
     }
     return copy;

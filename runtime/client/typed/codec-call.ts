@@ -2,6 +2,7 @@
  * Tells a codec with a schema which call of a subspace it serves. This is no argument of `encode`
  * and `decode`, because it must also pass through an application's codec that wraps them.
  */
+import type { Migrations } from "./migrations.ts";
 import type { StandardSchema } from "./schema.ts";
 import type { UndecidedFields } from "./inference/undecided-fields.ts";
 
@@ -18,6 +19,10 @@ export interface CodecCall {
   readonly side?: Side | undefined;
   /** The subspace's schema `output` has accepted the value. */
   readonly isChecked?: boolean;
+  /** Set if the subspace declares a version. */
+  readonly migrations?: Migrations | undefined;
+  /** A JSON or MessagePack codec reports here the version of the bytes, or 0 if they have none. */
+  storedVersion?: number | undefined;
 }
 
 /** The subspace and the codec may come from two copies of this module. */
@@ -28,7 +33,7 @@ const slot = ((globalThis as { [SLOT]?: { call?: CodecCall | undefined } })[SLOT
 export const currentCall = (): CodecCall | undefined => slot.call;
 
 /** Codecs are synchronous, so no other call can see `call`. */
-export function during<Result>(call: CodecCall, body: () => Result): Result {
+export function during<Result>(call: CodecCall | undefined, body: () => Result): Result {
   const outer = slot.call;
   slot.call = call;
   try {

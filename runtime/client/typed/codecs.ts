@@ -6,6 +6,7 @@ import type { Format } from "./envelope.ts";
 import { isPlainData, tagOf } from "./fields.ts";
 import { isSchema, type StandardSchema } from "./schema.ts";
 import { uncheckedCodec } from "./unchecked-codec.ts";
+import { versionedCodec } from "./versioned-codec.ts";
 
 /** Converts values of one type. An error of either function becomes `misuse` with the key. */
 export interface Codec<Value, Input = Value> {
@@ -76,7 +77,7 @@ function jsonOf(value: unknown, changed: (how: string) => void): string {
 }
 
 /** With a schema, an envelope keeps what JSON would change, so there is nothing to warn of. */
-function jsonFormat(warns: boolean): Format {
+export function jsonFormat(warns: boolean): Format {
   const warned = new Set<string>();
   const changed = (how: string): void => {
     if (warns && !warned.has(how))
@@ -89,6 +90,7 @@ function jsonFormat(warns: boolean): Format {
       encoder.encode(!warns && isPlainData(value) ? JSON.stringify(value) : jsonOf(value, changed)),
     decode: (bytes) => JSON.parse(decoder.decode(bytes)) as unknown,
     envelopeHeader: encoder.encode("[ "),
+    nativeTypes: [],
   };
 }
 
@@ -112,7 +114,7 @@ function checkMsgpack(value: unknown): void {
   }
 }
 
-const MSGPACK: Format = {
+export const MSGPACK: Format = {
   encode(value) {
     if (value === undefined) misuse("a value", "something that MessagePack can hold", value);
     const bytes = encodeMsgpack(value);
@@ -122,15 +124,17 @@ const MSGPACK: Format = {
   decode: (bytes) => decodeMsgpack(bytes),
   // Three items, as an array 16.
   envelopeHeader: Uint8Array.of(0xdc, 0, 3),
+  nativeTypes: ["Date", "Uint8Array"],
 };
 
 function withSchema<Value, Input>(
   format: Format,
   schema: StandardSchema<Input, Value> | undefined,
 ): Codec<Value, Input> {
-  if (schema === undefined) return uncheckedCodec(format);
+  if (schema === undefined)
+    return versionedCodec(format, schema, (codec) => uncheckedCodec(format, codec));
   if (!isSchema(schema)) misuse("the argument of a codec", "a Standard Schema", schema);
-  return checkedCodec(schema, format);
+  return versionedCodec(format, schema, (codec) => checkedCodec(schema, format, codec));
 }
 
 /** The codecs for `subspace`. */

@@ -3,8 +3,8 @@
  * `["rutile/output", value, notes]` in the codec's format. Its header is one that the format's
  * encoder never writes, so no value of a user can be taken for it.
  */
-import type { Types } from "./built-ins.ts";
-import type { Path } from "./fields.ts";
+import { type Types, unpack } from "./built-ins.ts";
+import { type Path, withFields } from "./fields.ts";
 
 /** The fields that a read takes as they are stored, and not from the schema. */
 export interface FinalFields {
@@ -45,6 +45,8 @@ export interface Format {
   readonly decode: (bytes: Uint8Array) => unknown;
   /** Replaces the first byte of the encoded array. */
   readonly envelopeHeader: Uint8Array;
+  /** The types of `built-ins.ts` that the format keeps without an envelope. */
+  readonly nativeTypes: readonly string[];
 }
 
 const TAG = "rutile/output";
@@ -66,4 +68,13 @@ export function decodeStored(format: Format, bytes: Uint8Array): Stored {
   if (!hasEnvelopeHeader(format, bytes) || !Array.isArray(value) || value[0] !== TAG)
     return { value };
   return { value: value[1], notes: value[2] as Notes };
+}
+
+/**
+ * The value with its recorded defaults and types. Changes `value`, which must have just been
+ * decoded.
+ */
+export function recordedValue({ value, notes }: Stored): unknown {
+  const { types = notes?.types ?? [], defaults = [] } = notes?.output ?? {};
+  return unpack(withFields(value, defaults), types);
 }

@@ -2,7 +2,18 @@
 import type { WatchEvent, WatchOptions } from "../../../engine/client/feed/watch.ts";
 import type { ScanOptions } from "../../../engine/client/reads/snapshot.ts";
 import type { RetryOptions } from "../../../engine/client/txn/txn-client.ts";
+import type { StandardSchema } from "./schema.ts";
 import type { KeyPrefix } from "./tuple.ts";
+
+/** What a subspace declares beside `key` and `value`. */
+export interface SubspaceOptions {
+  /** The schema of stored values. It checks reads, `putOutput` and `insertOutput`. */
+  readonly output?: StandardSchema | undefined;
+  /** An integer from 1, which is stored with each value. */
+  readonly version?: number | undefined;
+  /** For each version, the function that converts a value of the one before. */
+  readonly migrations?: Readonly<Record<number, (old: any) => unknown>> | undefined;
+}
 
 /** A range of a subspace; all of it by default. Each bound is a key or its leading elements. */
 export interface SubspaceRange<Key> {

@@ -4,7 +4,7 @@
  */
 import { compareBytes, keyFromBytes } from "../../../engine/base/bytes.ts";
 import { isAbsent, isObject, listOf, misuse } from "../../../engine/client/arguments.ts";
-import { keyText, withExpiry } from "../../../engine/client/bytes.ts";
+import { withExpiry } from "../../../engine/client/bytes.ts";
 import { refuseIgnored } from "../../../engine/client/delete-options.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import { interruptible } from "../../../engine/client/feed/interruptible.ts";
@@ -28,77 +28,66 @@ import type {
 import type { Transaction } from "../../../engine/client/txn/transaction.ts";
 import type { PutOptions } from "../../../engine/client/writes/transaction-options.ts";
 import type { RetryOptions, TxnClient } from "../../../engine/client/txn/txn-client.ts";
-import { checkedOutput } from "./inference/checked-codec.ts";
-import { type CodecCall, during, type Side } from "./codec-call.ts";
-import { type Codec, codecs } from "./codecs.ts";
-import { isBytesCodec, isSchema, type StandardSchema } from "./schema.ts";
+import type { Side } from "./codec-call.ts";
+import type { Codec } from "./codecs.ts";
+import type { StandardSchema } from "./schema.ts";
 import { SUBSPACE_FORMATS } from "./subspace-range.ts";
 import type {
   Entry,
   SubspaceClearOptions,
   SubspaceEvent,
+  SubspaceOptions,
   SubspaceRange,
   SubspaceScanOptions,
   SubspaceWatchOptions,
 } from "./subspace-types.ts";
+import { keyMisuse, SubspaceValues } from "./subspace-values.ts";
 import { afterTuple, type KeyOf, type KeyPart, type KeyPartTypes, TupleFormat } from "./tuple.ts";
-import { UndecidedFields } from "./inference/undecided-fields.ts";
 
 /**
  * The keys that begin with `prefix`, followed by elements of the types in `key`, with values of the
- * codec `value`: `subspace("jobs", { key: ["integer"], value: codecs.json<Job>() })`. The schema
- * `output` describes the stored value. It checks `putOutput` and `insertOutput`, and the reads of
- * what they, `putInput` and `insertInput` have stored.
+ * codec `value`: `subspace("jobs", { key: ["integer"], value: codecs.json<Job>() })`.
  */
 export function subspace<const Types extends readonly (keyof KeyPartTypes)[], Value, Input = Value>(
   prefix: string | readonly KeyPart[],
-  types: {
+  types: SubspaceOptions & {
     readonly key: Types;
     readonly value: Codec<Value, Input>;
-    readonly output?: StandardSchema | undefined;
   },
 ): Subspace<KeyOf<Types>, Value, Input>;
 /** A Standard Schema as `value` stands for `codecs.json(schema)`. */
 export function subspace<const Types extends readonly (keyof KeyPartTypes)[], Value, Input>(
   prefix: string | readonly KeyPart[],
-  types: {
+  types: SubspaceOptions & {
     readonly key: Types;
     readonly value: StandardSchema<Input, Value>;
-    readonly output?: StandardSchema | undefined;
   },
 ): Subspace<KeyOf<Types>, Value, Input>;
 /** The implementation of both. */
 export function subspace<Value, Input>(
   prefix: string | readonly KeyPart[],
-  types: {
+  types: SubspaceOptions & {
     readonly key: readonly (keyof KeyPartTypes)[];
     readonly value: Codec<Value, Input> | StandardSchema<Input, Value>;
-    readonly output?: StandardSchema | undefined;
   },
 ): Subspace<unknown, Value, Input> {
   if (!isRecord(types)) misuse("the types of a subspace", "{ key, value }", types);
-  const { key, value: given } = types;
-  const value =
-    isSchema(given) && !isBytesCodec(given) ? codecs.json(given) : (given as Codec<Value, Input>);
-  if (typeof value?.encode !== "function" || typeof value.decode !== "function")
-    misuse("value", "a codec such as codecs.text or codecs.json(), or a schema", value);
+  const values = new SubspaceValues(types.value, types);
   const elements = typeof prefix === "string" ? [prefix] : listOf("prefix", prefix);
   if (elements.length === 0)
     misuse("prefix", "a string or an array with at least one element", prefix);
-  return new Subspace(new TupleFormat(elements, key), value, types.output);
+  return new Subspace(new TupleFormat(elements, types.key), values);
 }
 
 /** Typed access to the keys of one prefix. Made by `subspace`. */
 export class Subspace<Key, Value, Input = Value> {
   readonly #format: TupleFormat;
-  readonly #codec: Codec<Value, Input>;
-  readonly #output: StandardSchema | undefined;
+  readonly #values: SubspaceValues<Value, Input>;
 
-  constructor(format: TupleFormat, codec: Codec<Value, Input>, output?: StandardSchema) {
+  constructor(format: TupleFormat, values: SubspaceValues<Value, Input>) {
     SUBSPACE_FORMATS.set(this, format);
     this.#format = format;
-    this.#codec = codec;
-    this.#output = output;
+    this.#values = values;
   }
 
   /** The key as it is stored, for calls that take bytes, such as `lockKeys`. */
@@ -131,7 +120,7 @@ export class Subspace<Key, Value, Input = Value> {
     const reader = checked(from, "getWithCommitTs");
     const packed = this.pack(key);
     const found = await reader.getWithCommitTs(packed, options);
-    return found && { ...found, value: this.#decode(packed, found.value) };
+    return found && { ...found, value: this.#values.decode(packed, found.value) };
   }
 
   /** Whether the key exists. */
@@ -181,7 +170,10 @@ export class Subspace<Key, Value, Input = Value> {
       : this.#format.packPrefix(options.after, "after");
     const after = last === undefined || options.reverse === true ? last : afterTuple(last);
     for await (const { key, value, expiresAtMs } of reader.scan({ ...options, ...range, after })) {
-      yield withExpiry({ key: this.#keyOf(key), value: this.#decode(key, value) }, expiresAtMs);
+      yield withExpiry(
+        { key: this.#keyOf(key), value: this.#values.decode(key, value) },
+        expiresAtMs,
+      );
     }
   }
 
@@ -331,32 +323,11 @@ export class Subspace<Key, Value, Input = Value> {
 
   #encode(key: Key, value: Input | Value, side?: Side): [Uint8Array, Uint8Array] {
     const packed = this.pack(key);
-    try {
-      const isChecked = side === "output" && !isAbsent(this.#output);
-      const given = isChecked ? checkedOutput(this.#output, packed, value) : value;
-      const call = this.#callOf(packed, side, isChecked);
-      return [packed, during(call, () => this.#codec.encode(given as Input))];
-    } catch (error) {
-      throw keyMisuse(packed, "cannot be given this value", error);
-    }
-  }
-
-  #decode(key: Uint8Array, bytes: Uint8Array): Value {
-    try {
-      return during(this.#callOf(key), () => this.#codec.decode(bytes));
-    } catch (error) {
-      throw keyMisuse(key, "has a value that the codec cannot decode", error);
-    }
-  }
-
-  #callOf(key: Uint8Array, side?: Side, isChecked: boolean = false): CodecCall {
-    const output = isSchema(this.#output) ? this.#output : undefined;
-    const undecided = output && UndecidedFields.of(output);
-    return { key, codec: this.#codec, output, undecided, side, isChecked };
+    return [packed, this.#values.encode(packed, value, side)];
   }
 
   #decodeIfAny(key: Uint8Array, bytes: Uint8Array | undefined): Value | undefined {
-    return bytes === undefined ? undefined : this.#decode(key, bytes);
+    return bytes === undefined ? undefined : this.#values.decode(key, bytes);
   }
 
   /** The change that replaces a value of an old shape is valid, and must be delivered. */
@@ -377,15 +348,4 @@ function checked<Target>(target: Target, method: string): Target {
     throw new ClientError("misuse", `${method}() needs a transaction, not a client: ${remedy}`);
   }
   return misuse("the first argument", `a transaction or client that has ${method}()`, target);
-}
-
-function keyMisuse(key: Uint8Array, problem: string, cause?: unknown): ClientError {
-  const detail = cause instanceof Error ? `: ${cause.message}` : "";
-  const error = new ClientError(
-    "misuse",
-    `key ${keyText(keyFromBytes(key))} ${problem}${detail}`,
-    key,
-  );
-  if (cause !== undefined) error.cause = cause;
-  return error;
 }

@@ -2,17 +2,17 @@
 import { currentCall } from "./codec-call.ts";
 import type { Codec } from "./codecs.ts";
 import { checkOutputTypes } from "./inference/declared-types.ts";
-import { decodeStored, type Format } from "./envelope.ts";
+import { decodeStored, type Format, recordedValue } from "./envelope.ts";
 import {
   readRecorded,
-  recordedValue,
   rejectedWarning,
   unrecordedWarning,
   withRecord,
 } from "./inference/recorded-output.ts";
 import type { StandardSchema } from "./schema.ts";
 
-export function uncheckedCodec<Value, Input>(format: Format): Codec<Value, Input> {
+/** `codec` is the object that the application holds. */
+export function uncheckedCodec<Value, Input>(format: Format, codec: object): Codec<Value, Input> {
   const warned = new Set<string>();
   function warnOnce(topic: string, message: string): void {
     if (!warned.has(topic)) process.emitWarning(message, "RutileWarning");
@@ -23,7 +23,7 @@ export function uncheckedCodec<Value, Input>(format: Format): Codec<Value, Input
     const call = currentCall();
     return call?.codec === codec ? call.output : undefined;
   }
-  const codec: Codec<Value, Input> = {
+  return {
     encode(written) {
       const bytes = format.encode(written);
       const output = outputSchema();
@@ -52,5 +52,4 @@ export function uncheckedCodec<Value, Input>(format: Format): Codec<Value, Input
       }
     },
   };
-  return codec;
 }

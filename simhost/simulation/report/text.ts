@@ -53,7 +53,9 @@ function wholeText({ bytes, length }: Value): string {
       const value: unknown = codecs.msgpack().decode(bytes);
       return `msgpack ${inspect(value, { breakLength: Infinity, compact: true, depth: 4 })}`;
     }
-    return text.startsWith('[ "rutile/') ? JSON.stringify(codecs.json().decode(bytes)) : text;
+    return /^(rutile\/v\d+ )?\[ "rutile\//.test(text)
+      ? JSON.stringify(codecs.json().decode(bytes))
+      : text;
   } catch {
     return isText ? text : `0x${Buffer.from(bytes).toString("hex")}`;
   }

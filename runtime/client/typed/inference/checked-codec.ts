@@ -1,4 +1,10 @@
-/** A codec that validates with a schema, and stores the schema's output. */
+/**
+ * The codec with a schema, in a subspace without a version. This folder infers from runs of the
+ * schema what is already transformed, and how old values convert. Existing programs rely on that.
+ * Add no rules to it: a subspace with a version needs none.
+ */
+import { keyFromBytes } from "../../../../engine/base/bytes.ts";
+import { keyText } from "../../../../engine/client/bytes.ts";
 import { type CodecCall, currentCall } from "../codec-call.ts";
 import type { Codec } from "../codecs.ts";
 import { checkInputTypes, checkOutputTypes, hasInstances, lostFields } from "./declared-types.ts";
@@ -35,13 +41,13 @@ const MAX_PATHS = 5;
 export function checkedCodec<Input, Output>(
   schema: StandardSchema<Input, Output>,
   format: Format,
+  codec: object,
 ): Codec<Output, Input> {
-  const codec: Codec<Output, Input> = {
+  const checked = new CheckedCodec(schema, format, codec);
+  return {
     encode: (value) => checked.encode(value, currentCall()),
     decode: (bytes) => checked.decode(bytes, currentCall()) as Output,
   };
-  const checked: CheckedCodec = new CheckedCodec(schema, format, codec);
-  return codec;
 }
 
 class CheckedCodec {
@@ -97,6 +103,7 @@ class CheckedCodec {
       call.undecided?.add(call.key, read.output, path);
       this.#warnOnce("removed", undecidedWarning(path));
     }
+    if (migrated !== undefined) this.#warnOfInference(call);
     this.#plainPut.rememberRecorded(read, call);
     return read.output;
   }
@@ -164,6 +171,7 @@ class CheckedCodec {
     // An application's codec that wraps this one may still convert the value itself.
     const isWrapped = call.codec !== this.#codec;
     if (!isAccepted && !isWrapped) this.#warnOnce("rejected", rejectedWarning(rejection));
+    this.#warnOfInference(call);
     this.#plainPut.remember({ ...read, output: value }, call);
     return value;
   }
@@ -171,6 +179,17 @@ class CheckedCodec {
   /** Reads with the input schema, whether or not the value has a record. */
   #read(bytes: Uint8Array): Read {
     return readOutput(this.#schema, decodeStored(this.#format, bytes));
+  }
+
+  #warnOfInference({ key }: CodecCall): void {
+    // The other two warnings name the same remedy.
+    if (["inference", "removed", "rejected"].some((topic) => this.#warned.has(topic))) return;
+    this.#warnOnce(
+      "inference",
+      `the value of key ${keyText(keyFromBytes(key))} does not match the schema \`output\`, so ` +
+        "reads run the input schema and its transforms to infer a conversion. That is " +
+        "deprecated: declare `version` and `migrations` in the subspace",
+    );
   }
 
   #warnOnce(topic: string, message: string): void {

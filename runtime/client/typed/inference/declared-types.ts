@@ -4,7 +4,15 @@
  * read would return another type than the schema declares.
  */
 import { isPackable } from "../built-ins.ts";
-import { differences, fieldAt, findFields, isPlain, type Path, pathText, tagOf } from "../fields.ts";
+import {
+  differences,
+  fieldAt,
+  findFields,
+  isPlain,
+  type Path,
+  pathText,
+  tagOf,
+} from "../fields.ts";
 import { revalidate, withFinal } from "./revalidation.ts";
 import { passes, type StandardSchema } from "../schema.ts";
 import type { Write } from "./stored-output.ts";

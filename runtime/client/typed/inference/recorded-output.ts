@@ -4,7 +4,7 @@
  * The value and the other notes stay as they are without it, so release 0.7.0 and subspaces without
  * `output` read the same value by ignoring the record.
  */
-import { isPackable, pack, unpack } from "../built-ins.ts";
+import { isPackable, pack } from "../built-ins.ts";
 import type { CodecCall } from "../codec-call.ts";
 import { lostFields } from "./declared-types.ts";
 import {
@@ -13,6 +13,7 @@ import {
   type FinalFields,
   type Format,
   hasEnvelopeHeader,
+  recordedValue,
   type Stored,
 } from "../envelope.ts";
 import {
@@ -61,15 +62,6 @@ export interface Unrecorded {
 
 export interface Encoded extends Pick<Unrecorded, "bytes" | "read"> {
   readonly warning?: string | undefined;
-}
-
-/**
- * The value with its recorded defaults and types. Changes `value`, which must have just been
- * decoded.
- */
-export function recordedValue({ value, notes }: Stored): unknown {
-  const { types = notes?.types ?? [], defaults = [] } = notes?.output ?? {};
-  return unpack(withFields(value, defaults), types);
 }
 
 /** Throws if `output` rejects the value. Changes `decoded`, as `recordedValue` does. */
@@ -197,8 +189,8 @@ const keptWarning = (path: Path): string =>
 /** The warning for an error of `readRecorded`. */
 export const rejectedWarning = (error: unknown): string =>
   `the schema \`output\` rejects a stored value (${messageOf(error)}). Such values are read ` +
-  "without `output`, and their fields may be computed again: correct them with putOutput(), or let " +
-  "the input schema convert them";
+  "without `output`, and their fields may be computed again: correct them with putOutput(), or " +
+  "declare `version` and `migrations` in the subspace";
 
 /** The warning for an error of `withRecord`. */
 export const unrecordedWarning = (error: unknown): string =>

@@ -7,7 +7,6 @@
 import { isPackable, pack } from "../built-ins.ts";
 import type { Notes } from "../envelope.ts";
 import {
-  childrenOf,
   copyOf,
   differences,
   fieldAt,
@@ -18,6 +17,7 @@ import {
   shapeOf,
   tagOf,
 } from "../fields.ts";
+import { leavesAt, MAX_SHAPES, withoutInvented } from "./invented-fields.ts";
 import type { RecordedRead } from "./recorded-output.ts";
 import { revalidate, withFinal } from "./revalidation.ts";
 import { passes, resultOf, type StandardSchema, validated } from "../schema.ts";
@@ -28,9 +28,6 @@ export interface Reader {
   /** An application's codec gets the result, and may convert it further. */
   readonly isWrapped: boolean;
 }
-
-/** Each costs a validation. With more, the conversion is undecided. */
-const MAX_SHAPES = 8;
 
 /** The runs of the input schema for one stored value. */
 interface Trials {
@@ -129,13 +126,16 @@ function convertRemoved(trials: Trials, read: RecordedRead, removed: readonly Pa
   const ofRest = run(rest);
   const isRandom = within([...times, ...differences(converted, run(input))]);
   const fresh = changed.filter((path) => !has(stored, path));
-  const made = fresh.filter(
+  const ofFresh =
+    ofRest === undefined ? withoutInvented(trials, read.output, removed, fresh) : undefined;
+  const made = (ofFresh?.made ?? fresh).filter(
     (path) => !has(ofRest, path) || (differsIn(ofRest, path) && !isRandom(path)),
   );
   // A conversion may happen to give the input schema's default, while `output` has another.
   const isConsumed = isRead && removed.some((path) => !has(converted, path));
   let isDecided =
     !isConsumed || fresh.every((path) => differsIn(ofRest, path) || !differsIn(read.output, path));
+  isDecided &&= ofFresh?.isDecided ?? true;
 
   // A stored field stays if the schema changes it in the same way in a value of the new shape.
   const altered = changed.filter((path) => has(stored, path) && !isRandom(path));
@@ -166,8 +166,6 @@ function convertRemoved(trials: Trials, read: RecordedRead, removed: readonly Pa
   }
   // The conversion may have transformed a field a second time, or have got a placeholder for it.
   const moved = made.length === 0 ? [] : transformed.filter(isRemoved);
-  const leavesAt = (value: unknown, paths: readonly Path[]): unknown[] =>
-    paths.flatMap((path) => leavesOf(pack(fieldAt(value, path)).value));
   const results = new Set(leavesAt(converted, made));
   isDecided &&= leavesAt(stored, moved).every((leaf) => results.has(leaf));
   return { made, isDecided };
@@ -262,12 +260,7 @@ function within(paths: readonly Path[]): (path: Path) => boolean {
   return (path) => set.indexOf(path) !== undefined;
 }
 
-function leavesOf(value: unknown): readonly unknown[] {
-  const children = childrenOf(value);
-  return children.length === 0 ? [value] : children.flatMap(([, child]) => leavesOf(child));
-}
-
 export const undecidedWarning = (path: Path): string =>
   `the schema \`output\` would remove or replace the stored field ${pathText(path)}, and it is not clear ` +
-  "whether the input schema has converted it. Reads and putOutput() keep it: convert it in your " +
-  "own code if you still need it, and leave it out of the value that you write";
+  "whether the input schema has converted it. Reads and putOutput() keep it: to convert or " +
+  "remove it, declare `version` and `migrations` in the subspace";

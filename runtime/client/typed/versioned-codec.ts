@@ -1,0 +1,138 @@
+/**
+ * JSON and MessagePack in a subspace with a version. The input schema runs once, in `putInput`. A
+ * read applies the migrations and `output`, and refuses a value of a later version.
+ */
+import { isPackable, pack } from "./built-ins.ts";
+import { currentCall, during, type Side } from "./codec-call.ts";
+import type { Codec } from "./codecs.ts";
+import { decodeStored, encodeEnvelope, type Format, recordedValue } from "./envelope.ts";
+import { differences, isPlainData, isSame, pathText } from "./fields.ts";
+import { migrate, type Migrations, versionText } from "./migrations.ts";
+import {
+  errorOf,
+  reproduces,
+  resultKeepingInput,
+  resultOf,
+  type StandardSchema,
+  validated,
+} from "./schema.ts";
+import { splitVersion, withVersion } from "./version-header.ts";
+
+export const NEEDS_OUTPUT: string =
+  "a subspace with a version and a schema needs `output`, the schema of its stored values. If " +
+  "`value` transforms nothing, pass the same schema as both";
+const MOVE_TRANSFORMS = "move the transforms of `output` to `value`";
+
+/** `unversionedFor` makes the codec for subspaces without a version, and for direct calls. */
+export function versionedCodec<Value, Input>(
+  format: Format,
+  schema: StandardSchema | undefined,
+  unversionedFor: (codec: object) => Codec<Value, Input>,
+): Codec<Value, Input> {
+  const codec: Codec<Value, Input> = {
+    encode(value) {
+      const call = currentCall();
+      if (call?.migrations === undefined) return unversioned.encode(value);
+      const { migrations, output, side } = call;
+      if (schema !== undefined && output === undefined) throw new Error(NEEDS_OUTPUT);
+      call.storedVersion = migrations.version;
+      // A transform or a migration may use a codec for purposes of its own.
+      const body = during(undefined, () =>
+        output === undefined
+          ? format.encode(value)
+          : encodeOutput(format, output, transformed(schema ?? output, output, side, value)),
+      );
+      return withVersion(migrations.version, body);
+    },
+    decode(bytes) {
+      const call = currentCall();
+      const { migrations, output } = call ?? {};
+      const { version, body } = splitVersion(bytes);
+      if (call !== undefined) call.storedVersion = version;
+      if (migrations === undefined) {
+        if (version === 0) return unversioned.decode(bytes);
+        if ((schema ?? output) !== undefined) throw laterVersion(version, 0);
+        return storedValue(format, body) as Value;
+      }
+      if (schema !== undefined && output === undefined) throw new Error(NEEDS_OUTPUT);
+      return during(undefined, () => read(format, migrations, output, version, body)) as Value;
+    },
+  };
+  const unversioned = unversionedFor(codec);
+  return codec;
+}
+
+function transformed(
+  schema: StandardSchema,
+  output: StandardSchema,
+  side: Side | undefined,
+  value: unknown,
+): unknown {
+  if (schema === output || side === "output") return value;
+  if (side === "input") return validated(schema, value);
+  throw new Error(
+    "`value` and `output` are different schemas: pass an input to putInput() or insertInput(), " +
+      "and a value as reads return it to putOutput() or insertOutput()",
+  );
+}
+
+/** Stores the result of `output`. Throws unless a read would return exactly that. */
+function encodeOutput(format: Format, output: StandardSchema, given: unknown): Uint8Array {
+  const value = validated(output, given);
+  if (isPlainData(value) && isSame(given, value)) return format.encode(value);
+  const body = encodeWithTypes(format, value);
+  const trial = resultOf(output, storedValue(format, new Uint8Array(body)));
+  const [changed] = differences(value, trial.value);
+  if (trial.issues === undefined && changed === undefined) return body;
+  const problem =
+    trial.issues === undefined
+      ? `change ${pathText(changed!)}`
+      : `fail (${errorOf(trial.issues).message})`;
+  const remedy = isPackable(value)
+    ? MOVE_TRANSFORMS
+    : "store plain data, or let `output` create the instance from its stored form";
+  throw new Error(`a read would ${problem}: ${remedy}`);
+}
+
+function encodeWithTypes(format: Format, value: unknown): Uint8Array {
+  const { value: packed, types } = pack(value, { keepsUndefined: true });
+  if (types.length === 0) return format.encode(packed);
+  const isNative = types.every(([, type]) => format.nativeTypes.includes(type));
+  return isNative && isPackable(value)
+    ? format.encode(value)
+    : encodeEnvelope(format, packed, { types });
+}
+
+function read(
+  format: Format,
+  migrations: Migrations,
+  output: StandardSchema | undefined,
+  version: number,
+  body: Uint8Array,
+): unknown {
+  if (version > migrations.version) throw laterVersion(version, migrations.version);
+  const isOlder = version < migrations.version;
+  // MessagePack decodes to views of its bytes, which a migration may change.
+  const stored = storedValue(format, isOlder ? new Uint8Array(body) : body);
+  const converted = migrate(migrations, version, stored);
+  if (output === undefined) return converted;
+  const { issues, value } = (isOlder ? resultKeepingInput : resultOf)(output, converted);
+  if (issues !== undefined) {
+    const remedy = isOlder ? "convert it in `migrations`" : "raise `version`, and add a migration";
+    const { message } = errorOf(issues);
+    throw new Error(`${message}. It has ${versionText(version)}: ${remedy}`, { cause: issues });
+  }
+  // For a value of the current version, its write has checked this.
+  if (isOlder && !isSame(converted, value) && !reproduces(output, value))
+    throw new Error(`\`output\` changes or rejects its own result: ${MOVE_TRANSFORMS}`);
+  return value;
+}
+
+const storedValue = (format: Format, body: Uint8Array): unknown =>
+  recordedValue(decodeStored(format, body));
+
+const laterVersion = (stored: number, declared: number): Error =>
+  new Error(
+    `it has version ${stored}, but the subspace declares ${versionText(declared)}: ` +
+      "upgrade this program",
+  );

@@ -1,0 +1,179 @@
+/** A subspace with a version converts old values only as it states, and refuses later ones. */
+import { deepStrictEqual, rejects, throws } from "node:assert/strict";
+import fc from "fast-check";
+import * as assert from "uvu/assert";
+import { z } from "zod";
+import { codecs, subspace, type SubspaceOptions } from "../../runtime/client/index.ts";
+import { suite } from "../harness.ts";
+import { anyCase, LIBRARIES, objectOf, observed } from "./schema-shapes.ts";
+import { clientOf, warningsOf } from "./schema-support.ts";
+import { SimulatedCluster } from "./simulated.ts";
+
+const test = suite("client: versions of subspaces");
+
+const CODECS = [codecs.json, codecs.msgpack];
+const text = z.string();
+const priced = z.object({ price: z.int() });
+const inEuros = z.object({ price: z.number().transform((euros) => euros * 100) });
+
+const spaceOf = (value: any, options: SubspaceOptions = {}) =>
+  subspace<["integer"], any>("any", { key: ["integer"], value, ...options });
+const misuse = (message: RegExp): object => ({ reason: "misuse", message });
+
+for (const [name, library] of Object.entries(LIBRARIES)) {
+  test(`${name}: only putInput runs the input schema, once, and reads return its result`, async () => {
+    const output = z.unknown();
+    const property = fc.asyncProperty(anyCase, fc.constantFrom(...CODECS), async (drawn, codec) => {
+      const client = clientOf({});
+      const results: unknown[] = [];
+      const value = codec(observed(objectOf(drawn.fields).build(library), results));
+      const reader = spaceOf(value, { output, version: 2, migrations: { 2: (old) => [old] } });
+      for (const version of [undefined, 1]) {
+        await spaceOf(value, { output, version }).putInput(client, [1], drawn.input);
+        if (version === 1) assert.is(results.length, 1);
+        const [expected] = results.splice(0);
+        deepStrictEqual(await reader.get(client, [1]), [expected]);
+        await reader.putOutput(client, [1], [expected]);
+        deepStrictEqual(await reader.get(client, [1]), [expected]);
+        assert.equal(results, []);
+      }
+    });
+    const numRuns = Number(process.env["RUNS"] ?? 20);
+    assert.equal(await warningsOf(() => fc.assert(property, { numRuns })), []);
+  });
+}
+
+test("scans and watches apply each later migration once, in order", () =>
+  new SimulatedCluster("versions").run(async (client) => {
+    const from = await client.timestamp();
+    await client.transaction(async (t) => {
+      for (const version of [undefined, 1, 2, 3])
+        await spaceOf(codecs.json(), { version }).put(t, [version ?? 0], "");
+    });
+    const space = spaceOf(codecs.json(), {
+      version: 3,
+      migrations: { 1: (old) => `${old}a`, 2: (old) => `${old}b`, 3: (old) => `${old}c` },
+    });
+    const values: unknown[] = [];
+    for await (const { value } of space.scan(client)) values.push(value);
+    assert.equal(values, ["abc", "bc", "c", ""]);
+    for await (const { changes } of space.watch(client, { from })) {
+      assert.equal(
+        changes.map(({ value }) => value),
+        values,
+      );
+      break;
+    }
+  }));
+
+test("a removed field is erased, and no password is hashed again", async () => {
+  let hashes = 0;
+  const form = z.object({ password: text.transform(() => `hash ${++hashes}`), card: text });
+  const output = z.object({ password: text });
+  const cell = { bytes: new Uint8Array(0) };
+  const client = clientOf(cell);
+  const before = spaceOf(form, { output: output.extend({ card: text }) });
+  await before.putInput(client, [1], { password: "secret", card: "4111" });
+  hashes = 0;
+  const after = spaceOf(form.extend({ terms: z.literal(true) }), { output, version: 1 });
+  deepStrictEqual(await after.get(client, [1]), { password: "hash 1" });
+  await after.putOutput(client, [1], await after.get(client, [1]));
+  assert.is(codecs.text.decode(cell.bytes), 'rutile/v1 {"password":"hash 1"}');
+  assert.is(hashes, 0);
+});
+
+test("a value of a later version cannot be written back", async () => {
+  for (const codec of CODECS) {
+    const client = clientOf({});
+    await spaceOf(codec(), { version: 2 }).put(client, [1], { price: 1, currency: "EUR" });
+    for (const older of [
+      spaceOf(codec(priced), { output: priced, version: 1 }),
+      spaceOf(codec(), { version: 1 }),
+      spaceOf(codec(priced)),
+      spaceOf(codec(), { output: priced }),
+    ])
+      await rejects(older.get(client, [1]), misuse(/has version 2, .* upgrade this program/));
+    const unchecked = spaceOf(codec());
+    deepStrictEqual(await unchecked.get(client, [1]), { price: 1, currency: "EUR" });
+    await rejects(unchecked.put(client, [1], { price: 2 }), misuse(/declare that `version`/));
+  }
+});
+
+test("a missing or faulty migration fails the read, and is named", async () => {
+  const client = clientOf({});
+  await spaceOf(priced).put(client, [1], { price: 3 });
+  const read = (migrations: SubspaceOptions["migrations"]) =>
+    spaceOf(priced, { output: priced, version: 2, migrations }).get(client, [1]);
+  await rejects(read({}), misuse(/no version: add migrations\[2\]/));
+  await rejects(read({ 2: () => undefined }), misuse(/\[2\] must return/));
+  await rejects(read({ 2: () => Promise.reject(new Error("late")) }), misuse(/synchronous/));
+  await rejects(read({ 2: (old) => old.a.b }), misuse(/\[2\] threw TypeError/));
+  await rejects(read({ 2: () => ({}) }), misuse(/price: .* convert it in `migrations`/));
+});
+
+test("a wrong declaration is refused", async () => {
+  const refused = (value: unknown, options: object, message: RegExp): void =>
+    throws(() => spaceOf(value, options), misuse(message));
+  for (const version of [0, 1.5, "1", 1e9]) refused(codecs.json(), { version }, /version must/);
+  refused(codecs.json(), { migrations: {} }, /version must/);
+  refused(codecs.json(), { version: 1, migrate: String }, /migrate/);
+  for (const migrations of [[String], String, { 0: String }, { 2: String }, { 1: priced }])
+    refused(codecs.json(), { version: 1, migrations }, /migrations/);
+  refused(codecs.json(), { version: 1, output: {} }, /Standard Schema/);
+  refused(codecs.text, { version: 1 }, /needs a schema, codecs.json/);
+  refused(priced, { version: 1 }, /needs `output`/);
+  // What these codecs contain shows only at a call.
+  const client = clientOf({ bytes: Uint8Array.of(0x31) });
+  for (const codec of [codecs.msgpack(text), { ...codecs.text }]) {
+    await rejects(spaceOf(codec, { version: 1 }).put(client, [1], "a"), misuse(/needs/));
+    await rejects(spaceOf(codec, { version: 1 }).get(client, [1]), misuse(/needs/));
+  }
+});
+
+test("no call transforms a value twice", async () => {
+  const client = clientOf({});
+  await spaceOf(inEuros).putInput(client, [1], { price: 3 });
+  const space = spaceOf(inEuros, { output: priced, version: 1 });
+  deepStrictEqual(await space.get(client, [1]), { price: 300 });
+  await rejects(space.put(client, [1], { price: 300 }), misuse(/putInput/));
+  const wrong = spaceOf(inEuros, { output: inEuros, version: 1 });
+  await rejects(wrong.get(client, [1]), misuse(/move the transforms/));
+  await rejects(wrong.put(client, [1], { price: 3 }), misuse(/change price: move the transforms/));
+});
+
+test("a write is refused unless its types come back", async () => {
+  class Money {
+    readonly cents = 250;
+  }
+  const recreated = z.object({ cents: z.int() }).transform(() => new Money());
+  const client = clientOf({});
+  for (const codec of CODECS) {
+    const roundTrip = async (output: z.ZodType, value: unknown): Promise<void> => {
+      const space = spaceOf(codec(output), { output, version: 1 });
+      await space.put(client, [1], value);
+      deepStrictEqual(await space.get(client, [1]), value);
+    };
+    await roundTrip(z.unknown(), [new Date(5), Uint8Array.of(1)]);
+    await roundTrip(z.unknown(), { a: undefined, b: new Map([[2n ** 70n, Buffer.of(1)]]), c: NaN });
+    await roundTrip(z.unknown(), ["rutile/output", "rutile/v2 ", {}]);
+    await roundTrip(recreated, new Money());
+    for (const output of [z.unknown(), z.instanceof(Money)])
+      await rejects(roundTrip(output, new Money()), misuse(/store plain data/));
+  }
+});
+
+test("an application's codec may wrap the format, and a migration may use a codec", async () => {
+  const json = codecs.json();
+  const reversed = {
+    encode: (value: unknown) => json.encode(value).toReversed(),
+    decode: (bytes: Uint8Array) => json.decode(bytes.toReversed()),
+  };
+  const client = clientOf({});
+  await spaceOf(reversed).put(client, [1], "[5]");
+  const migrations = { 1: (old: string) => json.decode(Buffer.from(old)) };
+  const space = spaceOf(reversed, { version: 1, migrations });
+  await space.put(client, [1], await space.get(client, [1]));
+  deepStrictEqual(await space.get(client, [1]), [5]);
+});
+
+test.run();
