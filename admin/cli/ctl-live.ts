@@ -31,6 +31,9 @@ const CF = new Option("--cf <name>", "column family of raw data").choices([
 const AT = new Option("--at <timestamp>", "read as of a timestamp or an ISO 8601 time")
   .argParser(parseTimestamp)
   .conflicts("raw");
+const DECODE = new Option("--decode <format>", "show values of this format as JSON")
+  .choices(["json", "msgpack"])
+  .conflicts(["binary", "keysOnly"]);
 const RANGE = [
   new Option("--prefix <key>", "only keys that begin with this"),
   new Option("--start <key>", "lower bound, inclusive"),
@@ -72,6 +75,7 @@ export function addLiveCommands(ctl: Command): void {
     RAW,
     AT,
     new Option("--binary", "write the value's bytes to a file or pipe").conflicts("json"),
+    DECODE,
     ...KEYS,
     EMBEDDED,
   ]);
@@ -88,6 +92,7 @@ export function addLiveCommands(ctl: Command): void {
     ...RANGE,
     new Option("--reverse", "in descending order"),
     new Option("--keys-only", "one key per line, without values"),
+    DECODE,
     ...PAGE,
     ...KEYS,
     EMBEDDED,
@@ -99,10 +104,15 @@ export function addLiveCommands(ctl: Command): void {
     ),
     new Option("--snapshot", "first print the content of the range"),
     new Option("--count <n>", "end after so many events").argParser(whole(1)),
+    DECODE,
     ...KEYS,
   ]);
   add("ttl <key>", "print the time until a key expires", ttl, [RAW, ...KEYS]);
-  add("versions <key>", "list the versions and locks of a key", versions, [...PAGE, ...KEYS]);
+  add("versions <key>", "list the versions and locks of a key", versions, [
+    DECODE,
+    ...PAGE,
+    ...KEYS,
+  ]);
   add("locks [key]", "list the locks of a key or a range", locks, [...RANGE, ...PAGE, ...KEYS]);
   add("export <file>", "write keys as JSON lines; - is standard output", exportKeys, [
     RAW,

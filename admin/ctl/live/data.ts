@@ -11,12 +11,13 @@ import { CommandError, EXIT } from "../../cli/failure.ts";
 import { formatKey, subspaceHint } from "../../cli/keys.ts";
 import { readKey, readRange, readValueFile, usage } from "./input.ts";
 import type { RangeFlags } from "./input.ts";
-import { note, noteTuples, print, shown, table } from "./output.ts";
+import { note, noteTuples, print, table } from "./output.ts";
 import { notePage, takePage } from "./paging.ts";
 import { withSession } from "./session.ts";
 import type { KeyFlags, Session } from "./session.ts";
+import { showValue, type ValueFlags, valueText } from "./values.ts";
 
-export interface ReadFlags extends KeyFlags {
+export interface ReadFlags extends KeyFlags, ValueFlags {
   readonly at?: bigint;
   readonly binary?: true;
   readonly keysOnly?: true;
@@ -40,9 +41,9 @@ export async function get(text: string, flags: ReadFlags): Promise<void> {
       process.stdout.write(bytes ?? "");
       return;
     }
-    const value = bytes === undefined ? null : shown(bytes, flags);
-    const result = { key: formatKey(key, flags), value, readTs: snapshot?.timestamp };
-    print(flags, result, () => (value === null ? [] : [value]));
+    const shown = showValue(bytes, flags);
+    const result = { key: formatKey(key, flags), ...shown, readTs: snapshot?.timestamp };
+    print(flags, result, () => (bytes === undefined ? [] : [valueText(shown, flags)]));
   });
 }
 
@@ -110,13 +111,13 @@ export async function scan(flags: ReadFlags & RangeFlags): Promise<void> {
     );
     const pairs = rows.map(({ key, value, expiresAtMs }) => ({
       key: formatKey(key, flags),
-      value: keysOnly ? undefined : shown(value, flags),
+      ...(!keysOnly && showValue(value, flags)),
       expiresAtMs,
     }));
     print(flags, { pairs, readTs: snapshot?.timestamp, cursor }, () =>
       keysOnly
         ? pairs.map(({ key }) => key)
-        : table(pairs, { KEY: ({ key }) => key, VALUE: ({ value = "" }) => value }),
+        : table(pairs, { KEY: ({ key }) => key, VALUE: (pair) => valueText(pair, flags) }),
     );
     noteTuples(
       flags,

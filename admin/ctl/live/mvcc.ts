@@ -11,12 +11,13 @@ import { CommandError, EXIT } from "../../cli/failure.ts";
 import { formatKey } from "../../cli/keys.ts";
 import { readKey, readRange, usage } from "./input.ts";
 import type { RangeFlags } from "./input.ts";
-import { print, shown, table } from "./output.ts";
+import { print, table } from "./output.ts";
 import type { Columns } from "./output.ts";
 import { notePage, takePage } from "./paging.ts";
 import type { PageFlags } from "./paging.ts";
 import { withSession } from "./session.ts";
 import type { KeyFlags, Session } from "./session.ts";
+import { showValue, type ValueFlags, valueText } from "./values.ts";
 
 interface LockRow {
   readonly key: string;
@@ -50,7 +51,10 @@ const LOCK_COLUMNS: Columns<LockRow> = {
 
 const msOf = (ts: bigint): number => physicalOf(Timestamp(ts));
 
-export async function versions(text: string, flags: KeyFlags & PageFlags): Promise<void> {
+export async function versions(
+  text: string,
+  flags: KeyFlags & PageFlags & ValueFlags,
+): Promise<void> {
   const key = keyFromBytes(readKey(text, flags));
   await withSession(flags, async (session) => {
     const { locks } = await findLocks(session, { start: key, end: keyAfter(key) }, flags);
@@ -77,7 +81,7 @@ export async function versions(text: string, flags: KeyFlags & PageFlags): Promi
       commitTs: write.commitTs,
       startTs: write.startTs,
       time: new Date(msOf(write.commitTs)).toISOString(),
-      value: write.type === Op.Put ? shown(valueOf(write), flags) : null,
+      ...showValue(write.type === Op.Put ? valueOf(write) : undefined, flags),
     }));
     print(flags, { key: formatKey(key, flags), locks, versions: found, cursor }, () => [
       ...(locks.length === 0 ? [] : [...table(locks, LOCK_COLUMNS), ""]),
@@ -86,7 +90,7 @@ export async function versions(text: string, flags: KeyFlags & PageFlags): Promi
         START_TS: ({ startTs }) => startTs,
         TIME: ({ time }) => time,
         TYPE: ({ type }) => type,
-        VALUE: ({ value }) => value ?? "",
+        VALUE: (row) => valueText(row, flags),
       }),
     ]);
     notePage(flags, "versions", found.length, cursor);

@@ -1,5 +1,4 @@
 /** Prints a command's result, as tables for people or as one JSON object. */
-import { formatBytes } from "../../cli/bytes.ts";
 import type { EncodingFlags } from "../../cli/bytes.ts";
 import { printable, printableJson } from "../../../runtime/printable.ts";
 import { likelyTupleText } from "../../../engine/base/tuple-text.ts";
@@ -13,9 +12,6 @@ export type Columns<Row> = Readonly<Record<string, (row: Row) => string | number
 
 /** A longer cell is printed whole, but does not widen its column. */
 const MAX_WIDTH = 48;
-
-export const shown = (value: Uint8Array, { encoding }: EncodingFlags): string =>
-  formatBytes(value, encoding);
 
 export function print(flags: OutputFlags, result: object, lines: () => readonly string[]): void {
   const output = flags.json === true ? [printableJson(result)] : lines().map(printable);

@@ -6,10 +6,11 @@ import type { WatchEvent } from "../../../engine/client/feed/watch.ts";
 import { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import { formatKey } from "../../cli/keys.ts";
 import { type RangeFlags, readRange } from "./input.ts";
-import { note, print, shown } from "./output.ts";
+import { note, print } from "./output.ts";
 import { type KeyFlags, withSession } from "./session.ts";
+import { showValue, type ValueFlags, valueText } from "./values.ts";
 
-export interface WatchFlags extends KeyFlags, RangeFlags {
+export interface WatchFlags extends KeyFlags, RangeFlags, ValueFlags {
   readonly from?: bigint;
   readonly snapshot?: true;
   readonly count?: number;
@@ -53,16 +54,20 @@ export async function watch(flags: WatchFlags): Promise<void> {
 }
 
 function printEvent({ commitTs, changes, partial }: WatchEvent, flags: WatchFlags): void {
-  const show = (bytes: Uint8Array | undefined): string | null =>
-    bytes === undefined ? null : shown(bytes, flags);
-  const rows = changes.map(({ key, value, previous }) => ({
-    key: formatKey(key, flags),
-    value: show(value),
-    previous: show(previous),
-  }));
+  const rows = changes.map(({ key, value, previous }) => {
+    const before = showValue(previous, flags);
+    return {
+      key: formatKey(key, flags),
+      ...showValue(value, flags),
+      previous: before.value,
+      previousDecoded: before.decoded,
+    };
+  });
   print(flags, { commitTs, changes: rows, partial }, () =>
-    rows.map(({ key, value }) =>
-      value === null ? `${commitTs}  DELETE  ${key}` : `${commitTs}  PUT  ${key}  ${value}`,
+    rows.map(({ key, ...shown }) =>
+      shown.value === null
+        ? `${commitTs}  DELETE  ${key}`
+        : `${commitTs}  PUT  ${key}  ${valueText(shown, flags)}`,
     ),
   );
 }

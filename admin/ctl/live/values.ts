@@ -1,0 +1,60 @@
+/** Shows a value as bytes, and with `--decode` as the JSON or MessagePack that it holds. */
+import { pack } from "../../../runtime/client/typed/built-ins.ts";
+import { codecs, jsonFormat, MSGPACK } from "../../../runtime/client/typed/codecs.ts";
+import {
+  decodeStored,
+  type Format,
+  recordedValue,
+} from "../../../runtime/client/typed/envelope.ts";
+import { splitVersion } from "../../../runtime/client/typed/version-header.ts";
+import { printableJson } from "../../../runtime/printable.ts";
+import { type EncodingFlags, formatBytes } from "../../cli/bytes.ts";
+
+export interface ValueFlags extends EncodingFlags {
+  readonly decode?: "json" | "msgpack";
+}
+
+/** The fields of `--json`. */
+export interface ShownValue {
+  /** Null if there is no value. */
+  readonly value: string | null;
+  /** Absent if the bytes are not in the format of `--decode`. */
+  readonly decoded?: unknown;
+  readonly version?: number;
+}
+
+const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+
+/** Programs in other languages store integers that `JSON.parse` would round. */
+function decodeJson(bytes: Uint8Array): unknown {
+  const text = codecs.text.decode(bytes);
+  const value: unknown = JSON.parse(text);
+  if (!/\d{16}/.test(text)) return value;
+  const quoted = (token: string): string =>
+    /^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token)) ? `"${token}"` : token;
+  return JSON.parse(text.replace(STRING_OR_NUMBER, quoted));
+}
+
+const FORMATS: Readonly<Record<"json" | "msgpack", Format>> = {
+  json: { ...jsonFormat(false), decode: decodeJson },
+  msgpack: MSGPACK,
+};
+
+export function showValue(bytes: Uint8Array | undefined, flags: ValueFlags): ShownValue {
+  if (bytes === undefined) return { value: null };
+  const value = formatBytes(bytes, flags.encoding);
+  if (flags.decode === undefined) return { value };
+  const { version, body } = splitVersion(bytes);
+  try {
+    const decoded = pack(recordedValue(decodeStored(FORMATS[flags.decode], body))).value;
+    return { value, decoded, ...(version > 0 && { version }) };
+  } catch {
+    // A range may hold values of several formats. `valueText` marks this one.
+    return { value };
+  }
+}
+
+export function valueText({ value, decoded }: Partial<ShownValue>, { decode }: ValueFlags): string {
+  if (decoded !== undefined) return printableJson(decoded);
+  return decode === undefined || !value ? (value ?? "") : `(not ${decode}) ${value}`;
+}
