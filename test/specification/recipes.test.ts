@@ -73,16 +73,18 @@ const WORKLOADS: Record<string, Workload> = {
   queue: {
     async call({ queue, claim, client }, n) {
       await queue.put(client, [n, "job"], `task ${n}`);
-      return (await claim(1000))?.task;
+      return (await claim(1000, 2)).map(({ task }: Recipe) => task);
     },
     async check(_, __, results) {
-      const claimed = results.filter((task) => task !== undefined);
+      const claimed = results.flat();
       assert.ok(claimed.length > 0);
       assert.is(new Set(claimed).size, claimed.length);
     },
   },
   counter: {
-    call: ({ add }) => add("visits", 1),
+    async call({ add, compact }) {
+      await Promise.all([add("visits", 1), compact("visits").catch(byFault)]);
+    },
     async check({ counts }, client, results, failed) {
       const total = (await all<any>(counts.scan(client))).reduce((sum, one) => sum + one.value, 0);
       assert.ok(total >= results.length && total <= results.length + failed, `${total}`);
@@ -146,6 +148,56 @@ test("three processes run all recipes at once", async () => {
         await recipe.check(recipe.load(txn), txn, results, 3 * CALLS - results.length);
     },
     { seed: 1, faults, ambient: "simulate" },
+  );
+});
+
+test("an interrupted backfill resumes beside writers, keeps expiries, and builds an exact index", async () => {
+  const ROWS = 250;
+  await simulate(
+    async ({ txn: client, sleep }) => {
+      const { users, bySurname, save, backfillPage } = load("schema")(client);
+      const old = subspace("users", { key: ["integer"], value: codecs.json() });
+      await client.transaction(async (t) => {
+        for (let id = 0; id < ROWS; id++)
+          await old.put(t, [id], { name: "Ada King" }, id % 2 === 1 ? { expireInMs: 600_000 } : {});
+      });
+      const before = await all(old.scan(client));
+      await backfillPage();
+      let pages = 0;
+      let isDone = false;
+      const written = new Map<number, string>();
+      const writers = [120, 150, 220].map(async (id) => {
+        for (let n = 0; ; n++) {
+          await client.transaction(async (t) =>
+            save(t, id, await users.get(t, [id]), { names: [`${n}`] }),
+          );
+          written.set(id, `${n}`);
+          if (isDone) break;
+          await sleep(5);
+        }
+      });
+      const restarted = load("schema")(client);
+      while (await restarted["backfillPage"]()) pages += 1;
+      isDone = true;
+      await Promise.all(writers);
+      assert.is(pages, 2);
+
+      const rows = await all<any>(old.scan(client));
+      const index = (await all<any>(bySurname.scan(client))).sort((a, b) => a.key[1] - b.key[1]);
+      const expected = before.map((_, id) => [written.get(id) ?? "King", id]);
+      assert.equal(
+        rows.map(({ key, value }) => [value.names.at(-1), ...key]),
+        expected,
+      );
+      assert.equal(
+        index.map(({ key }) => key),
+        expected,
+      );
+      for (const [id, { expiresAtMs = 0 }] of before.entries())
+        for (const entry of [rows[id], index[id]])
+          assert.ok(Math.abs((entry.expiresAtMs ?? 0) - expiresAtMs) < 100, `expiry of ${id}`);
+    },
+    { seed: 1, faults: [], ambient: "simulate" },
   );
 });
 
