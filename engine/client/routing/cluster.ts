@@ -29,6 +29,7 @@ import { Fencing } from "./write-fence.ts";
 import { emptyRead, Probes } from "./probes.ts";
 import { StoreHealth } from "./store-health.ts";
 import type { Peer } from "../../protocol/gen/metapb.ts";
+import { PeerRefresh } from "./peer-refresh.ts";
 import { readAtReplica } from "./replica-reads.ts";
 
 /**
@@ -70,6 +71,7 @@ export class Cluster {
   readonly regions: RegionCache = new RegionCache();
   readonly stores: StoreCache;
   readonly health: StoreHealth;
+  readonly peerRefresh: PeerRefresh;
   readonly trace: Observer["trace"];
   readonly fencing: Fencing;
   readonly searches: LeaderSearches;
@@ -93,6 +95,7 @@ export class Cluster {
     this.fencing = new Fencing(ports, (message) => this.options.warnOnce(message));
     const probes = new Probes(this, space === "raw");
     this.health = new StoreHealth(this, probes);
+    this.peerRefresh = new PeerRefresh(ports, this.placement, this.regions);
     this.#slowCalls = new SlowCalls(ports, probes);
     this.#contexts = new CallContexts(ports);
     this.#swaps = new SwapPermits(ports.clock);

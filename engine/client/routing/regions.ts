@@ -59,6 +59,16 @@ export class RegionCache {
     return route;
   }
 
+  /** Takes a later membership of a cached range. The client may know the leader better than PD. */
+  updatePeers({ region, leader }: RegionRoute): void {
+    const known = tree.get(this.#routes, region.startKey);
+    if (known === undefined || !isEarlier(known.region, region)) return;
+    if (known.region.regionEpoch?.version !== region.regionEpoch?.version) return;
+    const peer = region.peers.find(({ id }) => id === known.peer.id) ?? leader;
+    if (peer === undefined) this.forget(known);
+    else this.#routes = tree.set(this.#routes, region.startKey, { region, peer, misses: 0 });
+  }
+
   /**
    * Another member is asked from now on: the one named, or the next in the list. After all of them
    * the region is forgotten: it may have others by now. Calls that fail at the same member count as

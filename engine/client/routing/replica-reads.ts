@@ -8,6 +8,7 @@ import { finalFailure, MessageTooLarge, tooLargeFailure } from "../calls/call-er
 import { causedBy, ClientError } from "../errors.ts";
 import type { Placement } from "../pd/placement.ts";
 import type { Ports } from "../ports.ts";
+import type { PeerRefresh } from "./peer-refresh.ts";
 import { nearestReader, type ReadFrom, readerOf } from "./reading.ts";
 import type { RegionCache, Route } from "./regions.ts";
 import type { SendOptions } from "./send-options.ts";
@@ -26,6 +27,7 @@ interface Routing {
   readonly regions: RegionCache;
   readonly stores: StoreCache;
   readonly health: StoreHealth;
+  readonly peerRefresh: PeerRefresh;
 }
 
 interface ReplicaRead {
@@ -38,12 +40,13 @@ interface ReplicaRead {
 
 /** Tries a replica read or a stale read once. Undefined if the caller should ask the leader. */
 export async function readAtReplica(
-  { ports, placement, keys, regions, stores, health }: Routing,
+  { ports, placement, keys, regions, stores, health, peerRefresh }: Routing,
   backoff: Backoff,
   { route, readFrom, options, contextAt, make }: ReplicaRead,
 ): Promise<TikvReply["response"] | undefined> {
   const { labels, stale } = readFrom;
   const { random, clock } = ports;
+  if (readFrom.replica !== "leader") peerRefresh.noteRead(route);
   const healthy = route.region.peers.filter((one) => health.servesReads(route, one, stale));
   const near = labels && (await stores.matching(backoff, healthy, labels));
   const peer =
