@@ -11,7 +11,7 @@ import type { IdMap } from "../base/id-map.ts";
 import * as tree from "../base/tree.ts";
 import type { Tree } from "../base/tree.ts";
 import { type Queue, queueOf } from "../base/queue.ts";
-import type { StoreStats } from "../protocol/gen/pdpb.ts";
+import type { LoadReport, StoreStats } from "../protocol/gen/pdpb.ts";
 import type { RecoveryRound } from "./catalog/recovery-state.ts";
 import type { PlacementCall } from "./types.ts";
 import type { Catalog } from "./catalog/catalog.ts";
@@ -42,6 +42,7 @@ export interface LastContact {
   readonly stats: StoreStats;
   readonly directoryMark?: number;
   readonly problems?: readonly string[];
+  readonly load?: LoadReport | undefined;
 }
 
 /** What is to be done when the entry at `index` is applied. */

@@ -17,11 +17,16 @@ const GROUP_BYTES = 8;
 export const isDecodable = (border: Key): boolean =>
   border === EMPTY_KEY || ceilMemcomparable(border) === border;
 
+/** Rounds up whatever may be part of a transaction's stored key, so its versions stay together. */
+export function borderAt(key: Key): Key {
+  const above = ceilMemcomparable(key);
+  return above.startsWith(key) || decodeMemcomparable(key).ok ? above : key;
+}
+
 /** The borders that a split at `key` makes, ascending. */
 export function bordersFor(key: Key): readonly Key[] {
-  const above = ceilMemcomparable(key);
-  if (above.startsWith(key) || decodeMemcomparable(key).ok) return [above];
-  return [encodedBelow(key), key, above];
+  const border = borderAt(key);
+  return isDecodable(border) ? [border] : [encodedBelow(key), key, ceilMemcomparable(key)];
 }
 
 /** An encoded key just below `key`, which has an invalid group; empty if there is none. */

@@ -15,6 +15,7 @@ import type { RegionInfo } from "../../engine/placement/catalog/registry.ts";
 import { describeStep, type Operator } from "../../engine/placement/schedule/operators/operator.ts";
 import { RUTILE_VERSION } from "../version.ts";
 import { healthOf, storeProblems } from "./health.ts";
+import { loadWarnings } from "./load-warnings.ts";
 import { problemsOf, regionBatches, regionRow } from "./regions.ts";
 import { blockedRepairs } from "./repairs.ts";
 import { clockWarnings, MIB, reportedProblems, storeRows } from "./stores.ts";
@@ -47,7 +48,7 @@ export async function overviewOf(
   const total = (field: keyof Traffic): number => stores.reduce((sum, row) => sum + row[field], 0);
   const running = runningOperators(context).toSorted((a, b) => a.createdMs - b.createdMs);
   const row = (operator: Operator): OperatorRow => operatorRow(operator, context.now.monotonicMs);
-  const warnings = [...gc.warnings, ...clockWarnings(context)];
+  const warnings = [...gc.warnings, ...clockWarnings(context), ...loadWarnings(context)];
   return {
     clusterId: String(context.catalog.clusterId ?? 0n),
     version: RUTILE_VERSION,

@@ -52,7 +52,17 @@ export function storeRows(context: CallContext): StoreRow[] {
     readBytes: Math.round(flow?.read.bytes ?? 0),
     writes: Math.round(flow?.write.queries ?? 0),
     writeBytes: Math.round(flow?.write.bytes ?? 0),
+    ...admissionOf(context, store.id),
   }));
+}
+
+function admissionOf(
+  context: CallContext,
+  id: number,
+): Pick<StoreRow, "waitMs" | "refusedPerSecond"> {
+  const report = idMap.get(context.leadership.lastContact, id)?.load?.admission;
+  if (report === undefined || !isStoreLive(context, id)) return {};
+  return { waitMs: report.waitMs, refusedPerSecond: report.refused / Math.max(1, report.seconds) };
 }
 
 /**

@@ -189,7 +189,7 @@ test("a store's heartbeat is answered with the cluster's version, a tombstone's 
   assert.is(
     cluster.call("StoreHeartbeat", {
       recovery: undefined,
-      evidence: undefined,
+      evidence: undefined, load: undefined,
       problems: [],
       stats,
     }).clusterVersion,
@@ -201,7 +201,7 @@ test("a store's heartbeat is answered with the cluster's version, a tombstone's 
   assert.ok(answer.type === "admin_done" && answer.ok);
   const { header } = cluster.call("StoreHeartbeat", {
     recovery: undefined,
-    evidence: undefined,
+    evidence: undefined, load: undefined,
     problems: [],
     stats,
   });

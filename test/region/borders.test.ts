@@ -2,7 +2,7 @@ import fc from "fast-check";
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
 import { descendingSuffix, encodeMemcomparable } from "../../engine/base/memcomparable.ts";
-import { bordersFor, isDecodable } from "../../engine/region/borders.ts";
+import { borderAt, bordersFor, isDecodable } from "../../engine/region/borders.ts";
 import { replicas } from "../../engine/store/index.ts";
 import { suite } from "../harness.ts";
 import { testConfig } from "../store/harness.ts";
@@ -38,6 +38,16 @@ test("no border separates the versions of a key", () => {
       assert.equal(bordersFor(encoded), [encoded]);
       const borders = bordersFor((encoded + descendingSuffix(7n)) as Key);
       assert.ok(borders.every((border) => border > encoded + descendingSuffix(0n)));
+    }),
+  );
+});
+
+test("no prefix of a transaction's stored key becomes a raw border", () => {
+  fc.assert(
+    fc.property(anyKey, (key) => {
+      const stored = encodeMemcomparable(key) + descendingSuffix(7n);
+      for (let length = 1; length <= stored.length; length++)
+        assert.ok(isDecodable(borderAt(stored.slice(0, length) as Key)));
     }),
   );
 });

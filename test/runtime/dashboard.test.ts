@@ -4,12 +4,14 @@ import * as assert from "uvu/assert";
 import { borderAt, Model } from "../../bench/scale/model.ts";
 import { EMPTY_KEY, hex, Key } from "../../engine/base/bytes.ts";
 import {
+  LoadReport,
   PeerStat,
   QueryStats,
   StoreHeartbeatRequest,
   StoreStats,
 } from "../../engine/protocol/gen/pdpb.ts";
 import { SILENT_STORE, WRONG_CLOCK } from "../../engine/base/problems.ts";
+import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
 import { isUnavailable } from "../../runtime/dashboard/health.ts";
 import { HeatHistory, SAMPLE_MS, WINDOWS } from "../../runtime/dashboard/heat-history.ts";
 import { project } from "../../runtime/dashboard/heat-sample.ts";
@@ -187,6 +189,53 @@ test("a store's wrong clock is a warning, and a problem if its raw values expire
   assert.match(await report(-60), /^healthy,the clock of store 1 is 6[01] s behind PD's/);
   assert.is(await report(-4), "healthy");
   assert.is(await report(600, [`${WRONG_CLOCK}: raw TTL: it is 600 s ahead`]), "degraded");
+});
+
+test("advice about load names the remedy, leaves the cluster healthy, and ends with its cause", async () => {
+  const model = modelOf(3);
+  model.run(500);
+  const { member } = model;
+  model.stores[0]!.heartbeatAtMs = Number.POSITIVE_INFINITY;
+  const report = async (fields: Partial<LoadReport>): Promise<string> => {
+    const stats = StoreStats.make({ storeId: 1, capacity: 2 ** 40, available: 2 ** 40 });
+    const request = StoreHeartbeatRequest.make({
+      header: member.header,
+      stats,
+      load: LoadReport.make(fields),
+    });
+    member.send("StoreHeartbeat", request, () => undefined);
+    model.run(100);
+    const { health, warnings = [] } = await overviewOf(member.context, []);
+    assert.equal(health, { status: "healthy", problems: [] });
+    return warnings.join("\n");
+  };
+  const calm = { seconds: 30, admitted: 900, refused: 0, waitMs: 5 };
+  assert.match(
+    await report({ admission: { ...calm, waitMs: 250 } }),
+    /store 1 .* 250 ms. Add stores/,
+  );
+  const admission = { ...calm, refused: 300 };
+  assert.match(await report({ admission }), /refused 300 of 1,200 requests.*priority: "low"/);
+  const [row] = (await overviewOf(member.context, [])).stores.rows;
+  assert.equal([row?.waitMs, row?.refusedPerSecond], [5, 10]);
+  assert.is(await report({ admission: calm }), "");
+
+  const hot = { regionId: 7, key: encodeMemcomparable(Key("count\x1b")), isSequence: false };
+  assert.match(await report({ hotspots: [hot] }), "hot key count\\x1b in region 7");
+  assert.not.match(await report({ hotspots: [hot], admission }), "Add stores");
+  const sequence = { ...hot, key: Key("log/".repeat(2000)), isSequence: true };
+  const many = await report({ hotspots: Array.from({ length: 100 }, () => sequence) });
+  assert.match(many, /ascending .* near log.*shard number\n24 more hotspots$/);
+  assert.ok(many.length < 3000);
+
+  const filter = { start: EMPTY_KEY, store: undefined, unhealthy: false, limit: 1 };
+  const { id } = (await listRegions(member.context, filter)).regions[0]!;
+  assert.match(
+    await report({ unsplittableRegions: [id, 9999] }),
+    /^region \d+ from \(start\) to 0000001 is too large \(100.0 MiB\).*gc.life-time.*$/,
+  );
+  model.run(4500);
+  assert.is((await overviewOf(member.context, [])).warnings, undefined, "the store is silent");
 });
 
 test.run();

@@ -5,8 +5,14 @@ import * as idMap from "../../engine/base/id-map.ts";
 import { decodeKey, encodeKey } from "../../engine/mvcc/keys.ts";
 import { RawGetRequest, RawPutRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { Region } from "../../engine/protocol/gen/metapb.ts";
-import type { RegionHeartbeatRequest } from "../../engine/protocol/gen/pdpb.ts";
+import {
+  type RegionHeartbeatRequest,
+  RegionHeartbeatResponse,
+  SplitRegion,
+} from "../../engine/protocol/gen/pdpb.ts";
 import type { PdCall } from "../../engine/protocol/services.ts";
+import { isDecodable } from "../../engine/region/borders.ts";
+import { containsKey } from "../../engine/region/descriptor.ts";
 import { withReplica } from "../../engine/region/replica.ts";
 import { replicas, type StoreConfig } from "../../engine/store/index.ts";
 import { suite } from "../harness.ts";
@@ -75,6 +81,84 @@ function regionsOf(cluster: Cluster): readonly Region[] {
     key = region.endKey;
   }
 }
+
+/** The regions that the stores report in their last heartbeats. */
+function unsplittable(asked: readonly PdCall[]): readonly number[] {
+  const byStore = new Map<number, readonly number[]>();
+  for (const { method, request } of asked)
+    if (method === "StoreHeartbeat")
+      byStore.set(request.stats!.storeId, request.load!.unsplittableRegions);
+  return [...byStore.values()].flat();
+}
+
+const SESSIONS = Array.from({ length: 150 }, (_, i) => `sessions/${1000 + i}` as Key);
+
+/** The greatest number of `SESSIONS` in one region. */
+const mostSessions = (cluster: Cluster): number =>
+  Math.max(
+    ...regionsOf(cluster).map(
+      (region) => SESSIONS.filter((key) => containsKey(region, key)).length,
+    ),
+  );
+
+/** A cluster with the raw keys `SESSIONS`, and transactional keys on both sides of them. */
+function mixed(split: Partial<StoreConfig["split"]>): Cluster {
+  const { cluster, asked } = watched({ rawBorders: false, ...split });
+  for (const key of ["account/1", "user/1"]) commit(cluster, key as Key, "x", 10n);
+  for (const key of SESSIONS) put(cluster, key, "x".repeat(100));
+  cluster.run(4000);
+  assert.equal(unsplittable(asked), []);
+  return cluster;
+}
+
+const UNLIMITED = { max: 1e9, target: 1e9 };
+
+test("raw keys with a long prefix are split although their region has transactional keys", () => {
+  for (const split of [
+    {},
+    { bytes: UNLIMITED, keys: { max: 60, target: 40 } },
+    { rawBorders: true },
+  ]) {
+    const cluster = mixed(split);
+    assert.ok(mostSessions(cluster) <= 70, `${mostSessions(cluster)} keys`);
+    if ("rawBorders" in split) continue;
+    for (const key of ["account/1", "user/1"]) {
+      const { region } = cluster.leaderAt(encodeKey(key as Key)).replica;
+      assert.ok(isDecodable(region.startKey) && isDecodable(region.endKey));
+    }
+  }
+});
+
+test("an order to split such a region in half divides its raw keys", () => {
+  const cluster = mixed({ bytes: UNLIMITED });
+  const { placement } = cluster;
+  const answer = placement.answer.bind(placement);
+  placement.answer = (call) => {
+    if (call.method !== "RegionHeartbeat") return answer(call);
+    placement.answer = answer;
+    const { region, leader } = call.request;
+    const response = RegionHeartbeatResponse.make({
+      regionId: region!.id,
+      regionEpoch: region!.regionEpoch,
+      targetPeer: leader,
+      splitRegion: SplitRegion.make(),
+    });
+    return { method: call.method, response };
+  };
+  cluster.run(4000);
+  assert.ok(mostSessions(cluster) <= 90, `${mostSessions(cluster)} keys`);
+});
+
+test("raw keys that look like versions of one key are reported, or split with raw borders", () => {
+  for (const rawBorders of [false, true]) {
+    const { cluster, asked } = watched({ rawBorders });
+    for (let i = 0; i < 100; i++)
+      put(cluster, (encodeKey(name(0)) + name(i)) as Key, "x".repeat(100));
+    cluster.run(4000);
+    assert.is(unsplittable(asked).length, rawBorders ? 0 : 1);
+    assert.is(regionsOf(cluster).length > 1, rawBorders);
+  }
+});
 
 test("a region that grows too large is split into parts that are not, and nothing is lost", () => {
   const { cluster, asked } = watched({});
@@ -146,12 +230,13 @@ test("versions of a key stay in one region, whose border clients can decode", ()
   }
 });
 
-test("a region of one large key is left as it is", () => {
+test("a region of one large key is left as it is, and reported", () => {
   const { cluster, asked } = watched({});
   for (let at = 10n; at < 400n; at += 10n) commit(cluster, name(0), "x".repeat(300), at);
   cluster.run(5000);
   assert.is(regionsOf(cluster).length, 1);
   assert.equal(splitsIn(asked), []);
+  assert.equal(unsplittable(asked), [regionsOf(cluster)[0]!.id]);
   // What comes behind it is too little to have a region of its own.
   for (let i = 1; i < 4; i++) {
     commit(cluster, name(i), "x", 1000n);

@@ -27,6 +27,7 @@ const identity = box("identity soft");
 const members = element("div", { id: "members", class: "badges" });
 const updated = element("div", { id: "updated", class: "soft" });
 const status = element("div", { id: "status", role: "status" });
+const warnings = element("ul", { id: "warnings", class: "warn", "aria-label": "Warnings" });
 const totals = box("totals");
 const heat = new HeatSection(() => void refresh());
 const tables = [
@@ -35,7 +36,14 @@ const tables = [
   [section("regions", "Regions in trouble"), sections.regionsSection],
   [section("operators", "Operators"), sections.operatorsSection],
 ] as const;
-const main = element("main", { hidden: "" }, totals, heat.root, ...tables.map(([s]) => s.root));
+const main = element(
+  "main",
+  { hidden: "" },
+  warnings,
+  totals,
+  heat.root,
+  ...tables.map(([s]) => s.root),
+);
 
 let updatedMs: number | undefined;
 let timer: number | undefined;
@@ -81,6 +89,7 @@ function show(overview: Overview, map: HeatMap): void {
   const [tone, title] = STATUSES[overview.health.status];
   const { problems } = overview.health;
   showStatus(tone, title, problems.length > 0 ? problems : ["no problems found"]);
+  update(warnings, ...(overview.warnings ?? []).map((line) => element("li", {}, line)));
   update(identity, `${overview.version} · cluster ${overview.clusterId}`);
   update(updated, `updated ${clock(updatedMs)}`);
   update(members, ...overview.members.map(memberBadge));

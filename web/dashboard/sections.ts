@@ -62,9 +62,16 @@ export function storesSection({ stores }: Overview): SectionContent {
         ? soft("none")
         : box("badges", ...labels.map(({ key, value }) => badge("plain", `${key}=${value}`))),
     Heartbeat: ({ heartbeatAgeMs: ms }) => (ms === undefined ? soft("none yet") : `${age(ms)} ago`),
+    Wait: waiting,
     Disk: disk,
   });
   return { note: cutNote(stores, "first"), body };
+}
+
+function waiting({ waitMs, refusedPerSecond = 0 }: StoreRow): Content {
+  if (waitMs === undefined) return soft("unknown");
+  const refused = refusedPerSecond > 0 ? [badge("warn", `refuses ${rate(refusedPerSecond)}`)] : [];
+  return box("badges", `${count(waitMs)} ms`, ...refused);
 }
 
 function disk({ capacityBytes: capacity, availableBytes: free, warnings }: StoreRow): Content {

@@ -59,6 +59,12 @@ export interface StoreRow extends Traffic {
   readonly availableBytes: StoredBytes;
   /** Absent or 0 if the store or PD runs release 0.6.0 or an older one. */
   readonly usedBytes?: StoredBytes;
+  /**
+   * The recent mean wait of requests. Both are absent if the store is silent or of an older
+   * release.
+   */
+  readonly waitMs?: number;
+  readonly refusedPerSecond?: number;
 }
 
 export type RegionProblem =

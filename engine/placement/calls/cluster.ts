@@ -233,6 +233,11 @@ export function storeHeartbeat(context: CallContext, request: StoreHeartbeatRequ
     problems: request.problems
       .slice(0, MAX_PROBLEMS)
       .map((line) => line.slice(0, MAX_PROBLEM_LENGTH)),
+    load: request.load && {
+      ...request.load,
+      hotspots: request.load.hotspots.slice(0, MAX_PROBLEMS),
+      unsplittableRegions: request.load.unsplittableRegions.slice(0, MAX_PROBLEMS),
+    },
   };
   context.leadership = {
     ...leadership,

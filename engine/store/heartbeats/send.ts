@@ -2,6 +2,7 @@
 import type { PeerId, RegionId } from "../../base/ids.ts";
 import { type Peer, PeerRole } from "../../protocol/gen/metapb.ts";
 import {
+  LoadReport,
   PeerStats,
   RegionHeartbeatRequest,
   StoreHeartbeatRequest,
@@ -18,7 +19,7 @@ import {
 } from "../../region/replica.ts";
 import { diskUsage } from "../disk/usage.ts";
 import { header } from "../pd/header.ts";
-import { sizeOf } from "../split/checker.ts";
+import { sizeOf, unsplittableRegions } from "../split/checker.ts";
 import { callPd, isPdCallPending } from "../pd/calls.ts";
 import { splitThresholds } from "../replicas/merges.ts";
 import { isHibernating, raftWithContact } from "../../region/wake.ts";
@@ -116,6 +117,7 @@ function reportStore(turn: HeartbeatsTurn, isBusy: boolean, busyMs: number | und
           interval: TimeInterval.make({ startTimestamp: seconds, endTimestamp: seconds }),
           ...takeLoadStats(turn, busyMs),
         }),
+        load: LoadReport.make({ unsplittableRegions: unsplittableRegions(turn) }),
       }),
     },
   );

@@ -14,8 +14,6 @@ import { stackOf } from "../../storage/state.ts";
 import { chooseSplitKeys, bytesOf, candidatesOf, keysOf, sumOf } from "./split-keys.ts";
 import { askForIds, isSplitting, keepsRawSplitKeys } from "./propose.ts";
 import type { SplitConfig } from "../types.ts";
-import { ceilMemcomparable } from "../../base/memcomparable.ts";
-import { splitKeys } from "../../region/split.ts";
 import { reportSoon } from "../pd/report-soon.ts";
 import type { SplitTurn } from "./turn.ts";
 import type { RegionSize } from "./state.ts";
@@ -31,6 +29,21 @@ const MOST_DELAYS = 3;
 export function sizeOf({ sizes }: SplitTurn, replica: Replica): RegionSize | undefined {
   const size = idMap.get(sizes.known, regionId(replica));
   return size?.version === epochOf(replica.region).version ? size : undefined;
+}
+
+const MAX_REPORTED = 16;
+
+/** The first regions that this store leads, that are far too large and have no split key. */
+export function unsplittableRegions(turn: SplitTurn): readonly number[] {
+  const found: number[] = [];
+  // A region above its limit stays on this list.
+  for (const region of idMap.values(turn.replicas.worklists.unmeasured)) {
+    const replica = turn.replicas.get(region);
+    const size = replica && isLeader(replica.raft) ? sizeOf(turn, replica) : undefined;
+    if (size?.lacksSplitKey !== true || !isFarTooLarge(turn.storeConfig.split, size)) continue;
+    if (found.push(region) === MAX_REPORTED) break;
+  }
+  return found;
 }
 
 /** Continues the round, or starts one when it is due. `skipped` ticks preceded this one. */
@@ -121,6 +134,7 @@ function measure(turn: SplitTurn, replica: Replica): void {
     version: epochOf(replica.region).version,
     edit: turn.storage.tree.manifest?.sequence,
     delays: 0,
+    lacksSplitKey: sizeOf(turn, replica)?.lacksSplitKey === true,
   };
   const excess = excessOf(turn.storeConfig.split, size);
   const delays = sizeOf(turn, replica)?.delays ?? 0;
@@ -131,18 +145,21 @@ function measure(turn: SplitTurn, replica: Replica): void {
   const boundaries = findSplitKeys(turn, replica, size, excess);
   // The region is measured again when the indexes have arrived. Its delays must still count then.
   if (isWaiting(turn, "split_keys", regionId(replica))) keep(turn, replica, { ...size, delays });
+  if (boundaries === undefined) return;
+  const lacksSplitKey = boundaries.length === 0 && isFarTooLarge(turn.storeConfig.split, size);
+  if (lacksSplitKey !== size.lacksSplitKey) keep(turn, replica, { ...size, lacksSplitKey });
+  const fields = { region: regionId(replica), bytes: size.bytes, keys: size.keys };
+  if (lacksSplitKey && !size.lacksSplitKey) {
+    const message = "region is too large and cannot be split: see rutile ctl health";
+    turn.effects.push({ type: "log", level: "warn", message, fields });
+  }
   if (boundaries.length === 0) return;
   askForIds(turn, replica, undefined, boundaries);
   turn.effects.push({
     type: "log",
     level: "info",
     message: "region is too large: it will be split",
-    fields: {
-      region: regionId(replica),
-      bytes: size.bytes,
-      keys: size.keys,
-      parts: boundaries.length + 1,
-    },
+    fields: { ...fields, parts: boundaries.length + 1 },
   });
 }
 
@@ -171,11 +188,14 @@ export function splitBySize(
   if (size === undefined || size.bytes === 0 || replica.damaged !== undefined) return;
   if (replica.region.isInFlashback || isSplitting(turn, replica)) return;
   const target = Math.min(size.bytes * 0.45, targetBytes);
-  const split = { ...turn.storeConfig.split, bytes: { target, max: target + 1 }, atOnce };
-  const boundaries = findSplitKeys(turn, replica, size, "bytes", split);
-  // PD repeats its order, and a client its scan.
-  if (isWaiting(turn, "split_keys", regionId(replica))) return;
-  askForIds(turn, replica, undefined, boundaries);
+  // A border behind nearly all data is taken only if there is no other.
+  for (const rest of [target / 4, 1]) {
+    const split = { ...turn.storeConfig.split, bytes: { target, max: target + rest }, atOnce };
+    const boundaries = findSplitKeys(turn, replica, size, "bytes", split);
+    // PD repeats its order, and a client its scan.
+    if (boundaries === undefined || isWaiting(turn, "split_keys", regionId(replica))) return;
+    if (boundaries.length > 0) return askForIds(turn, replica, undefined, boundaries);
+  }
 }
 
 function keep(turn: SplitTurn, replica: Replica, size: RegionSize): void {
@@ -195,31 +215,41 @@ type Excess = "bytes" | "keys";
 const excessOf = (split: SplitConfig, size: RegionSize): Excess | undefined =>
   size.bytes >= split.bytes.max ? "bytes" : size.keys >= split.keys.max ? "keys" : undefined;
 
+/** Just above its limit, a region may lack a split key only because the estimates are coarse. */
+const EXCESS_FACTOR = 1.25;
+
+const isFarTooLarge = ({ bytes, keys }: SplitConfig, size: RegionSize): boolean =>
+  size.bytes >= EXCESS_FACTOR * bytes.max || size.keys >= EXCESS_FACTOR * keys.max;
+
 /** Each new region gets so many size estimates, but the old one gets `MAX_ESTIMATES` at most. */
 const ESTIMATES_PER_REGION = 16;
 const MAX_ESTIMATES = 128;
 
+/** Undefined without size estimates. */
 function findSplitKeys(
   turn: SplitTurn,
   replica: Replica,
   size: RegionSize,
   excess: Excess,
   split: SplitConfig = turn.storeConfig.split,
-): readonly Key[] {
+): readonly Key[] | undefined {
   const limit = split[excess];
   const regions = Math.min(size[excess] / limit.target, MAX_ESTIMATES / ESTIMATES_PER_REGION);
   const grain = size.bytes / regions / ESTIMATES_PER_REGION;
   const estimates = estimatesIn(turn, replica, "split_keys", grain);
-  if (estimates === undefined) return [];
-  const candidates = candidatesOf(stackOf(turn.storage), replica.region, estimates);
+  if (estimates === undefined) return undefined;
+  const lists = candidatesOf(
+    stackOf(turn.storage),
+    replica.region,
+    estimates,
+    keepsRawSplitKeys(turn),
+  );
   const weigh = excess === "bytes" ? bytesOf : keysOf(estimates);
-  if (!keepsRawSplitKeys(turn)) {
-    // Raw boundaries are the last resort, for keys that no encoded key separates.
-    const encoded = splitKeys(replica.region, candidates.map(ceilMemcomparable));
-    const boundaries = chooseSplitKeys(encoded, estimates, weigh, limit, split.atOnce);
+  for (const candidates of lists) {
+    const boundaries = chooseSplitKeys(candidates, estimates, weigh, limit, split.atOnce);
     if (boundaries.length > 0) return boundaries;
   }
-  return chooseSplitKeys(candidates, estimates, weigh, limit, split.atOnce);
+  return [];
 }
 
 /** Undefined if a table index is corrupt, or is still being read. */

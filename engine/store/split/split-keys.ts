@@ -2,6 +2,7 @@
 import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import { ceilMemcomparable } from "../../base/memcomparable.ts";
 import type { Region } from "../../protocol/gen/metapb.ts";
+import { borderAt } from "../../region/borders.ts";
 import { splitKeys } from "../../region/split.ts";
 import { mayHaveAny, type SizeEstimate } from "../../storage/lsm/size-estimates.ts";
 import type { Stack } from "../../storage/lsm/types.ts";
@@ -27,19 +28,21 @@ export function keysOf(estimates: readonly SizeEstimate[]): Measure {
 }
 
 /**
- * Keys within `region` at which size estimates begin, ascending. Among transactional data they are
- * made encoded keys: clients decode boundaries, and all versions of a key stay together.
+ * Lists of ascending borders within `region` at which size estimates begin, the preferred list
+ * first. Clients decode borders, so raw ones are only for keys that no encoded key separates.
  */
 export function candidatesOf(
   data: Stack,
   region: Region,
   estimates: readonly SizeEstimate[],
-): readonly Key[] {
+  keepsRawKeys: boolean,
+): readonly (readonly Key[])[] {
   const starts = estimates.map(({ start }) => start);
   const range = { start: region.startKey, end: region.endKey };
   // Each value of a transaction has a lock or a record in `write`.
-  const isRaw = !mayHaveAny(data, "write", range) && !mayHaveAny(data, "lock", range);
-  return splitKeys(region, isRaw ? starts : starts.map(ceilMemcomparable));
+  if (keepsRawKeys && !mayHaveAny(data, "write", range) && !mayHaveAny(data, "lock", range))
+    return [splitKeys(region, starts)];
+  return [ceilMemcomparable, borderAt].map((round) => splitKeys(region, starts.map(round)));
 }
 
 /**

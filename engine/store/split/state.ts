@@ -25,6 +25,8 @@ export interface RegionSize {
   readonly edit: number | undefined;
   /** In how many rounds a split was put off. */
   readonly delays: number;
+  /** At the last search for split keys it was far too large, and had none. */
+  readonly lacksSplitKey: boolean;
 }
 
 export const noSizes = (): Sizes => ({

@@ -1,0 +1,83 @@
+/**
+ * Advice about load, from the last heartbeats of the live stores. It never changes the cluster's
+ * status. It names keys, so only the routes for administrators may serve it.
+ */
+import * as idMap from "../../engine/base/id-map.ts";
+import type { CallContext } from "../../engine/placement/answer.ts";
+import { byId } from "../../engine/placement/catalog/registry.ts";
+import type { AdmissionReport, HotspotReport } from "../../engine/protocol/gen/pdpb.ts";
+import { plural, sizeText } from "../text.ts";
+import { isStoreLive, MIB } from "./stores.ts";
+import { borderText } from "./text.ts";
+
+const MAX_OF_A_KIND = 8;
+/** A store whose requests wait this long counts as overloaded, even if it refuses none. */
+const LONG_WAIT_MS = 100;
+
+export function loadWarnings(context: CallContext): readonly string[] {
+  const overloads: string[] = [];
+  const hotspots: string[] = [];
+  const largeRegions: string[] = [];
+  for (const { id } of context.catalog.stores) {
+    const load = idMap.get(context.leadership.lastContact, id)?.load;
+    if (load === undefined || !isStoreLive(context, id)) continue;
+    const { admission } = load;
+    if (admission !== undefined && (admission.refused > 0 || admission.waitMs >= LONG_WAIT_MS))
+      overloads.push(describeOverload(id, admission, load.hotspots.length > 0));
+    hotspots.push(...load.hotspots.map((hotspot) => describeHotspot(context, id, hotspot)));
+    largeRegions.push(
+      ...load.unsplittableRegions.flatMap(
+        (region) => describeLargeRegion(context, id, region) ?? [],
+      ),
+    );
+  }
+  return [
+    ...firstOf(overloads, "more overloaded store"),
+    ...firstOf(hotspots, "more hotspot"),
+    ...firstOf(largeRegions, "more oversized region"),
+  ];
+}
+
+const firstOf = (lines: readonly string[], noun: string): readonly string[] =>
+  lines.length <= MAX_OF_A_KIND
+    ? lines
+    : [...lines.slice(0, MAX_OF_A_KIND), plural(lines.length - MAX_OF_A_KIND, noun)];
+
+function describeOverload(
+  store: number,
+  { seconds, waitMs, admitted, refused }: AdmissionReport,
+  hasHotspot: boolean,
+): string {
+  const share = `${refused.toLocaleString("en")} of ${plural(admitted + refused, "request")}`;
+  return (
+    `store ${store} is overloaded: in the last ${seconds} s it refused ${share}, and the mean wait was ${waitMs} ms. ` +
+    `${hasHotspot ? "Spread its hot keys" : "Add stores"}, lower the load, or give batch jobs priority: "low"`
+  );
+}
+
+function describeHotspot(
+  { catalog }: CallContext,
+  store: number,
+  { regionId, isSequence, key }: HotspotReport,
+): string {
+  const place = `${borderText(key, catalog)} in region ${regionId}`;
+  return isSequence
+    ? `store ${store} is saturated by ascending or descending keys near ${place}. More stores do not help: begin these keys with a hash or a shard number`
+    : `store ${store} is saturated by the hot key ${place}. More stores do not help: spread its writes over several keys, and cache its value or use replica reads`;
+}
+
+/** Undefined if the store no longer leads the region. */
+function describeLargeRegion(
+  { catalog, leadership }: CallContext,
+  store: number,
+  id: number,
+): string | undefined {
+  const info = byId(leadership.registry, id);
+  if (info?.leader?.storeId !== store) return undefined;
+  const start = borderText(info.region.startKey, catalog) || "(start)";
+  const end = borderText(info.region.endKey, catalog) || "(end)";
+  return (
+    `region ${id} from ${start} to ${end} is too large (${sizeText(info.approximateSize * MIB)}) and cannot be split, because the versions of a key stay together. ` +
+    "Overwrite that key less often, or shorten gc.life-time. For raw keys in a cluster without transactions, set coprocessor.raw-borders"
+  );
+}
