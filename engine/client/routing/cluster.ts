@@ -120,21 +120,27 @@ export class Cluster {
   /** The region that holds the keys just before `end`. An empty `end` is unbounded. */
   async locateBefore(backoff: Backoff, end: Key): Promise<Located> {
     if (end === EMPTY_KEY) return this.#locateLast(backoff);
-    for (;;) {
-      const located = await this.locate(backoff, end);
-      if (located.start < end) return located;
+    let located = await this.locate(backoff, end);
+    // Regions between raw borders hold no transactional key, so several may begin at `end`.
+    while (located.start >= end) {
       const { startKey } = located.route.region;
-      const cached = this.regions.endingAt(startKey);
-      if (cached !== undefined) return this.#located(cached);
-      const found = await this.#previousRegions.run(backoff, startKey, (own) =>
-        this.placement.previousRegion(own, startKey),
-      );
-      // It may have been merged or split meanwhile, so check that it ends at `startKey`.
-      const route = found?.region.endKey === startKey ? this.regions.put(found) : undefined;
-      if (route !== undefined) return this.#located(route);
-      this.regions.forget(located.route);
-      await backoff.wait("region_miss", "PD has no region before the key");
+      const route =
+        this.regions.endingAt(startKey) ?? (await this.#lookUpBefore(backoff, startKey));
+      if (route === undefined) {
+        this.regions.forget(located.route);
+        await backoff.wait("region_miss", "PD has no region before the key");
+      }
+      located = route === undefined ? await this.locate(backoff, end) : this.#located(route);
     }
+    return located;
+  }
+
+  async #lookUpBefore(backoff: Backoff, startKey: Key): Promise<Route | undefined> {
+    const found = await this.#previousRegions.run(backoff, startKey, (own) =>
+      this.placement.previousRegion(own, startKey),
+    );
+    // It may have been merged or split meanwhile, so check that it ends at `startKey`.
+    return found?.region.endKey === startKey ? this.regions.put(found) : undefined;
   }
 
   async #locateLast(backoff: Backoff): Promise<Located> {
