@@ -198,7 +198,14 @@ export class Model {
     });
     member.send(
       "StoreHeartbeat",
-      { header: member.header, recovery: undefined, evidence: undefined, load: undefined, problems: [], stats },
+      {
+        header: member.header,
+        recovery: undefined,
+        evidence: undefined,
+        load: undefined,
+        problems: [],
+        stats,
+      },
       ({ reportRegions }) => {
         if (reportRegions.length > 0) store.heartbeatAtMs = member.nowMs + STORE_POLL_MS;
         for (const id of reportRegions) this.#report(this.regions[id - FIRST_REGION]!);

@@ -5,7 +5,11 @@
 import * as idMap from "../../engine/base/id-map.ts";
 import type { CallContext } from "../../engine/placement/answer.ts";
 import { byId } from "../../engine/placement/catalog/registry.ts";
-import type { AdmissionReport, HotspotReport } from "../../engine/protocol/gen/pdpb.ts";
+import type {
+  AdmissionReport,
+  HotspotReport,
+  UnsplittableRegion,
+} from "../../engine/protocol/gen/pdpb.ts";
 import { plural, sizeText } from "../text.ts";
 import { isStoreLive, MIB } from "./stores.ts";
 import { borderText } from "./text.ts";
@@ -70,14 +74,12 @@ function describeHotspot(
 function describeLargeRegion(
   { catalog, leadership }: CallContext,
   store: number,
-  id: number,
+  { regionId, key }: UnsplittableRegion,
 ): string | undefined {
-  const info = byId(leadership.registry, id);
+  const info = byId(leadership.registry, regionId);
   if (info?.leader?.storeId !== store) return undefined;
-  const start = borderText(info.region.startKey, catalog) || "(start)";
-  const end = borderText(info.region.endKey, catalog) || "(end)";
   return (
-    `region ${id} from ${start} to ${end} is too large (${sizeText(info.approximateSize * MIB)}) and cannot be split, because the versions of a key stay together. ` +
+    `region ${regionId} is too large (${sizeText(info.approximateSize * MIB)}) and cannot be split, because the versions of the key ${borderText(key, catalog)} stay together. ` +
     "Overwrite that key less often, or shorten gc.life-time. For raw keys in a cluster without transactions, set coprocessor.raw-borders"
   );
 }

@@ -189,7 +189,8 @@ test("a store's heartbeat is answered with the cluster's version, a tombstone's 
   assert.is(
     cluster.call("StoreHeartbeat", {
       recovery: undefined,
-      evidence: undefined, load: undefined,
+      evidence: undefined,
+      load: undefined,
       problems: [],
       stats,
     }).clusterVersion,
@@ -201,7 +202,8 @@ test("a store's heartbeat is answered with the cluster's version, a tombstone's 
   assert.ok(answer.type === "admin_done" && answer.ok);
   const { header } = cluster.call("StoreHeartbeat", {
     recovery: undefined,
-    evidence: undefined, load: undefined,
+    evidence: undefined,
+    load: undefined,
     problems: [],
     stats,
   });

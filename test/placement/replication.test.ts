@@ -177,7 +177,8 @@ test("a peer on a store that has been silent for too long is replaced", () => {
       if (storeId === gone) continue;
       cluster.call("StoreHeartbeat", {
         recovery: undefined,
-        evidence: undefined, load: undefined,
+        evidence: undefined,
+        load: undefined,
         problems: [],
         stats: StoreStats.make({ storeId }),
       });

@@ -231,8 +231,10 @@ test("advice about load names the remedy, leaves the cluster healthy, and ends w
   const filter = { start: EMPTY_KEY, store: undefined, unhealthy: false, limit: 1 };
   const { id } = (await listRegions(member.context, filter)).regions[0]!;
   assert.match(
-    await report({ unsplittableRegions: [id, 9999] }),
-    /^region \d+ from \(start\) to 0000001 is too large \(100.0 MiB\).*gc.life-time.*$/,
+    await report({
+      unsplittableRegions: [id, 9999].map((regionId) => ({ regionId, key: hot.key })),
+    }),
+    /^region \d+ is too large \(100.0 MiB\).* key count.*gc.life-time.*$/,
   );
   model.run(4500);
   assert.is((await overviewOf(member.context, [])).warnings, undefined, "the store is silent");

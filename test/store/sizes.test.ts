@@ -9,6 +9,7 @@ import {
   type RegionHeartbeatRequest,
   RegionHeartbeatResponse,
   SplitRegion,
+  type UnsplittableRegion,
 } from "../../engine/protocol/gen/pdpb.ts";
 import type { PdCall } from "../../engine/protocol/services.ts";
 import { isDecodable } from "../../engine/region/borders.ts";
@@ -83,8 +84,8 @@ function regionsOf(cluster: Cluster): readonly Region[] {
 }
 
 /** The regions that the stores report in their last heartbeats. */
-function unsplittable(asked: readonly PdCall[]): readonly number[] {
-  const byStore = new Map<number, readonly number[]>();
+function unsplittable(asked: readonly PdCall[]): readonly UnsplittableRegion[] {
+  const byStore = new Map<number, readonly UnsplittableRegion[]>();
   for (const { method, request } of asked)
     if (method === "StoreHeartbeat")
       byStore.set(request.stats!.storeId, request.load!.unsplittableRegions);
@@ -236,7 +237,9 @@ test("a region of one large key is left as it is, and reported", () => {
   cluster.run(5000);
   assert.is(regionsOf(cluster).length, 1);
   assert.equal(splitsIn(asked), []);
-  assert.equal(unsplittable(asked), [regionsOf(cluster)[0]!.id]);
+  assert.equal(unsplittable(asked), [
+    { regionId: regionsOf(cluster)[0]!.id, key: encodeKey(name(0)) },
+  ]);
   // What comes behind it is too little to have a region of its own.
   for (let i = 1; i < 4; i++) {
     commit(cluster, name(i), "x", 1000n);

@@ -4,6 +4,7 @@
  */
 import type { Key } from "../../base/bytes.ts";
 import * as idMap from "../../base/id-map.ts";
+import type { UnsplittableRegion } from "../../protocol/gen/pdpb.ts";
 import { isLeader } from "../../raft/query.ts";
 import { epochOf, isInitialized } from "../../region/descriptor.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
@@ -11,7 +12,7 @@ import { isWaiting, tryRead, type WaiterKind } from "../../region/try-read.ts";
 import { withLists } from "../../region/worklists.ts";
 import { type SizeEstimate, estimateSizes } from "../../storage/lsm/size-estimates.ts";
 import { stackOf } from "../../storage/state.ts";
-import { chooseSplitKeys, bytesOf, candidatesOf, keysOf, sumOf } from "./split-keys.ts";
+import { chooseSplitKeys, bytesOf, candidatesOf, keysOf, middleKey, sumOf } from "./split-keys.ts";
 import { askForIds, isSplitting, keepsRawSplitKeys } from "./propose.ts";
 import type { SplitConfig } from "../types.ts";
 import { reportSoon } from "../pd/report-soon.ts";
@@ -34,14 +35,14 @@ export function sizeOf({ sizes }: SplitTurn, replica: Replica): RegionSize | und
 const MAX_REPORTED = 16;
 
 /** The first regions that this store leads, that are far too large and have no split key. */
-export function unsplittableRegions(turn: SplitTurn): readonly number[] {
-  const found: number[] = [];
+export function unsplittableRegions(turn: SplitTurn): readonly UnsplittableRegion[] {
+  const found: UnsplittableRegion[] = [];
   // A region above its limit stays on this list.
   for (const region of idMap.values(turn.replicas.worklists.unmeasured)) {
     const replica = turn.replicas.get(region);
     const size = replica && isLeader(replica.raft) ? sizeOf(turn, replica) : undefined;
-    if (size?.lacksSplitKey !== true || !isFarTooLarge(turn.storeConfig.split, size)) continue;
-    if (found.push(region) === MAX_REPORTED) break;
+    if (size?.largeKey === undefined || !isFarTooLarge(turn.storeConfig.split, size)) continue;
+    if (found.push({ regionId: region, key: size.largeKey }) === MAX_REPORTED) break;
   }
   return found;
 }
@@ -134,7 +135,7 @@ function measure(turn: SplitTurn, replica: Replica): void {
     version: epochOf(replica.region).version,
     edit: turn.storage.tree.manifest?.sequence,
     delays: 0,
-    lacksSplitKey: sizeOf(turn, replica)?.lacksSplitKey === true,
+    largeKey: sizeOf(turn, replica)?.largeKey,
   };
   const excess = excessOf(turn.storeConfig.split, size);
   const delays = sizeOf(turn, replica)?.delays ?? 0;
@@ -142,14 +143,15 @@ function measure(turn: SplitTurn, replica: Replica): void {
   keep(turn, replica, isDelayed ? { ...size, delays: delays + 1 } : size);
   if (excess === undefined || isDelayed) return;
   if (replica.region.isInFlashback || isSplitting(turn, replica)) return;
-  const boundaries = findSplitKeys(turn, replica, size, excess);
+  const found = findSplitKeys(turn, replica, size, excess);
   // The region is measured again when the indexes have arrived. Its delays must still count then.
   if (isWaiting(turn, "split_keys", regionId(replica))) keep(turn, replica, { ...size, delays });
-  if (boundaries === undefined) return;
-  const lacksSplitKey = boundaries.length === 0 && isFarTooLarge(turn.storeConfig.split, size);
-  if (lacksSplitKey !== size.lacksSplitKey) keep(turn, replica, { ...size, lacksSplitKey });
+  if (found === undefined) return;
+  const { boundaries } = found;
+  const largeKey = isFarTooLarge(turn.storeConfig.split, size) ? found.largeKey : undefined;
+  if (largeKey !== size.largeKey) keep(turn, replica, { ...size, largeKey });
   const fields = { region: regionId(replica), bytes: size.bytes, keys: size.keys };
-  if (lacksSplitKey && !size.lacksSplitKey) {
+  if (largeKey !== undefined && size.largeKey === undefined) {
     const message = "region is too large and cannot be split: see rutile ctl health";
     turn.effects.push({ type: "log", level: "warn", message, fields });
   }
@@ -191,7 +193,7 @@ export function splitBySize(
   // A border behind nearly all data is taken only if there is no other.
   for (const rest of [target / 4, 1]) {
     const split = { ...turn.storeConfig.split, bytes: { target, max: target + rest }, atOnce };
-    const boundaries = findSplitKeys(turn, replica, size, "bytes", split);
+    const boundaries = findSplitKeys(turn, replica, size, "bytes", split)?.boundaries;
     // PD repeats its order, and a client its scan.
     if (boundaries === undefined || isWaiting(turn, "split_keys", regionId(replica))) return;
     if (boundaries.length > 0) return askForIds(turn, replica, undefined, boundaries);
@@ -225,14 +227,14 @@ const isFarTooLarge = ({ bytes, keys }: SplitConfig, size: RegionSize): boolean 
 const ESTIMATES_PER_REGION = 16;
 const MAX_ESTIMATES = 128;
 
-/** Undefined without size estimates. */
+/** Undefined without size estimates. `largeKey` is set if there is no boundary. */
 function findSplitKeys(
   turn: SplitTurn,
   replica: Replica,
   size: RegionSize,
   excess: Excess,
   split: SplitConfig = turn.storeConfig.split,
-): readonly Key[] | undefined {
+): { readonly boundaries: readonly Key[]; readonly largeKey?: Key } | undefined {
   const limit = split[excess];
   const regions = Math.min(size[excess] / limit.target, MAX_ESTIMATES / ESTIMATES_PER_REGION);
   const grain = size.bytes / regions / ESTIMATES_PER_REGION;
@@ -247,9 +249,9 @@ function findSplitKeys(
   const weigh = excess === "bytes" ? bytesOf : keysOf(estimates);
   for (const candidates of lists) {
     const boundaries = chooseSplitKeys(candidates, estimates, weigh, limit, split.atOnce);
-    if (boundaries.length > 0) return boundaries;
+    if (boundaries.length > 0) return { boundaries };
   }
-  return [];
+  return { boundaries: [], largeKey: middleKey(estimates, weigh) };
 }
 
 /** Undefined if a table index is corrupt, or is still being read. */

@@ -1,6 +1,6 @@
 /** Chooses the split keys of an oversized region from size estimates. */
 import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
-import { ceilMemcomparable } from "../../base/memcomparable.ts";
+import { ceilMemcomparable, decodeMemcomparable } from "../../base/memcomparable.ts";
 import type { Region } from "../../protocol/gen/metapb.ts";
 import { borderAt } from "../../region/borders.ts";
 import { splitKeys } from "../../region/split.ts";
@@ -75,6 +75,16 @@ export function chooseSplitKeys(
     before = 0;
   }
   return boundaries;
+}
+
+/** The key in the middle of the data, without its timestamp. */
+export function middleKey(estimates: readonly SizeEstimate[], measure: Measure): Key {
+  let remaining = sumOf(estimates, measure) / 2;
+  const ascending = estimates.toSorted((a, b) => compareEnds(a.end, b.end));
+  const key =
+    ascending.find((estimate) => (remaining -= measure(estimate)) <= 0)?.start ?? EMPTY_KEY;
+  const decoded = decodeMemcomparable(key);
+  return decoded.ok ? (key.slice(0, decoded.end) as Key) : key;
 }
 
 /** An empty end sorts last. */

@@ -1,4 +1,5 @@
 /** The size estimates of the split checker. */
+import type { Key } from "../../base/bytes.ts";
 import type { LogIndex } from "../../base/ids.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { UncompressedBytes } from "../../base/sizes.ts";
@@ -25,8 +26,8 @@ export interface RegionSize {
   readonly edit: number | undefined;
   /** In how many rounds a split was put off. */
   readonly delays: number;
-  /** At the last search for split keys it was far too large, and had none. */
-  readonly lacksSplitKey: boolean;
+  /** If it was far too large and had no split key: the key in the middle of its data. */
+  readonly largeKey: Key | undefined;
 }
 
 export const noSizes = (): Sizes => ({
