@@ -14,6 +14,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<{ readonly declare: Decl
   disk: () => import("./disk.ts"),
   usual: () => import("./usual.ts"),
   burst: () => import("./burst.ts"),
+  overload: () => import("./overload.ts"),
   steady: () => import("./steady.ts"),
   "many-regions": () => import("./many-regions.ts"),
   cluster: () => import("./cluster.ts"),

@@ -1,0 +1,129 @@
+/** What a cluster completes above its capacity, and what a batch job does to small calls. */
+import { accessSync, constants, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { type Command, Option } from "commander";
+import { refuse, time, whole } from "../runtime/cli/numbers.ts";
+import { etcdVersion } from "./cluster/etcd.ts";
+import { buildGo } from "./go.ts";
+import { printTable } from "./measure.ts";
+import { type Declare, listOption } from "./options.ts";
+import { BATCH_COLUMNS, type BatchOptions, JOBS, measureBatchJobs } from "./overload/batch-jobs.ts";
+import { allowedCores } from "./overload/cores.ts";
+import { NODE_GENERATOR, withGenerator } from "./overload/generator.ts";
+import { type Load, SPIKE_LOADS } from "./overload/protocol.ts";
+import { plotOf, printSeries, type Series } from "./overload/report.ts";
+import { measureSpikes, SETTLING_SECONDS, type SpikeOptions } from "./overload/spikes.ts";
+import { type Product, withSystem } from "./overload/systems.ts";
+import { CURRENT_CLI, releasedCli } from "./released.ts";
+
+interface Options extends SpikeOptions, BatchOptions {
+  readonly only: readonly string[];
+  readonly systems: readonly string[];
+  readonly clients: readonly string[];
+  readonly loads: readonly Load[];
+  readonly rows: number;
+  readonly plot?: string;
+  readonly etcd: string;
+  readonly directory: string;
+}
+
+/** The last release whose stores have no admission control. */
+const RELEASE = "0.9.0";
+const MAX_FACTOR = 100;
+
+export const declare: Declare = (program) =>
+  program
+    .command("overload")
+    .description(`load above the capacity, and calls beside a batch job, with ${RELEASE} and etcd`)
+    .addOption(listOption("--only", ["spikes", "batch"]))
+    .addOption(listOption("--systems", ["current", RELEASE, "etcd"]))
+    .addOption(listOption("--clients", ["node", "go"]))
+    .addOption(listOption("--loads", SPIKE_LOADS).default(["transfers", "scans"]))
+    .addOption(
+      new Option("--factors <list>", "offered loads, as multiples of the capacity")
+        .argParser(factorsOf)
+        .default([0.5, 1, 2, 5]),
+    )
+    .addOption(listOption("--jobs", Object.keys(JOBS)))
+    .option("--seconds <n>", "length of a window", whole(SETTLING_SECONDS + 1, 300), 20)
+    .option("--warm-up <n>", "seconds of each load before its first window", time(1), 25)
+    .option("--recovery <n>", "seconds measured from 5 s after a spike, or 0", whole(0, 300), 10)
+    .option("--busy-loops <n>", "processes that share the stores' core", whole(0, 100), 6)
+    .option("--rows <n>", "rows in the cluster", whole(1000, 10_000_000), 100_000)
+    .option("--plot <file>", "writes successes against offered load as SVG")
+    .option("--etcd <path>", "the etcd binary", "etcd")
+    .option("--directory <dir>", "where servers keep their data while they run", "rutile-data")
+    .action(run);
+
+function factorsOf(text: string): readonly number[] {
+  const factors = text.split(",").map(Number);
+  return factors.every((factor) => factor > 0 && factor <= MAX_FACTOR)
+    ? factors.toSorted((a, b) => a - b)
+    : refuse(`numbers above 0 and up to ${MAX_FACTOR}, separated by commas`);
+}
+
+async function run(options: Options, command: Command): Promise<void> {
+  const { only, plot } = options;
+  if (allowedCores().length < 2) command.error("error: this benchmark needs two cores");
+  if (plot !== undefined) {
+    if (!only.includes("spikes")) command.error("error: --plot needs spikes in --only");
+    try {
+      accessSync(dirname(plot), constants.W_OK);
+    } catch {
+      command.error(`error: --plot: cannot write in ${dirname(plot)}`);
+    }
+  }
+  const products: Product[] = [];
+  for (const name of options.systems) products.push(await productOf(name, options, command));
+  if (only.includes("spikes")) {
+    const series = await runSpikes(products, options, command);
+    printSeries(series);
+    if (plot !== undefined) writeFileSync(plot, plotOf(series));
+  }
+  if (only.includes("batch")) {
+    const rows: string[][] = [];
+    for (const product of products)
+      await withSystem(product, { ...options, stores: 1 }, async (system) => {
+        console.error(`${product.name}: batch jobs`);
+        rows.push(...(await measureBatchJobs(system, options)));
+      });
+    printTable(BATCH_COLUMNS, rows);
+  }
+}
+
+async function productOf(name: string, { etcd }: Options, command: Command): Promise<Product> {
+  if (name === "current") return { type: "rutile", name: "this build", path: CURRENT_CLI };
+  if (name === RELEASE) {
+    const path = releasedCli(name) ?? command.error(`error: this repository lacks release ${name}`);
+    return { type: "rutile", name, path };
+  }
+  const version = await etcdVersion(etcd);
+  if (version === undefined) command.error("error: etcd was not found: give its path with --etcd");
+  return { type: "etcd", name: `etcd ${version}`, path: etcd };
+}
+
+async function runSpikes(
+  products: readonly Product[],
+  options: Options,
+  command: Command,
+): Promise<readonly Series[]> {
+  const programs = new Map<string, readonly string[]>();
+  if (options.clients.includes("node")) programs.set("Node.js", NODE_GENERATOR);
+  if (options.clients.includes("go")) {
+    const binary = await buildGo("bench/overload/go");
+    programs.set("Go", [binary ?? command.error("error: Go was not found: use --clients node")]);
+  }
+  const series: Series[] = [];
+  for (const product of products)
+    await withSystem(product, { ...options, stores: 3 }, async (system) => {
+      for (const [client, program] of programs)
+        for (const load of options.loads) {
+          console.error(`${product.name}: ${load} from ${client}`);
+          const spikes = await withGenerator(program, await system.target(), (generate) =>
+            measureSpikes(system, generate, load, options),
+          );
+          series.push({ system: product.name, client, load, ...spikes });
+        }
+    });
+  return series;
+}

@@ -1,0 +1,164 @@
+// The load generator of the benchmark overload, with client-go and etcd's client.
+// ../protocol.ts describes its input and output.
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"sync"
+	"syscall"
+	"time"
+)
+
+type run struct {
+	Load       string
+	DeadlineMs int
+	Periods    []struct {
+		Seconds, Rate float64
+		Callers       int
+	}
+}
+
+type call struct {
+	StartMs float64 `json:"startMs"`
+	TookMs  float64 `json:"tookMs"`
+	Outcome string  `json:"outcome"`
+}
+
+type report struct {
+	Calls      []call    `json:"calls"`
+	LastError  string    `json:"lastError"`
+	CPUSeconds []float64 `json:"cpuSeconds"`
+}
+
+type client interface {
+	get(ctx context.Context, key []byte) error
+	// scan returns the number of rows, of which the range has scanRows.
+	scan(ctx context.Context, start, end []byte) (int, error)
+	// write first reads the keys in the same transaction if reads is set.
+	write(ctx context.Context, reads bool, keys ...[]byte) error
+}
+
+const scanRows = 200
+
+var (
+	value           = bytes.Repeat([]byte{7}, 100)
+	errUndetermined = errors.New("undetermined")
+	errConflict     = errors.New("conflict")
+)
+
+func main() {
+	var target struct {
+		Endpoints, Library string
+		Rows               int
+	}
+	check(json.Unmarshal([]byte(os.Args[1]), &target))
+	connect := connectRutile
+	if target.Library == "" {
+		connect = connectEtcd
+	}
+	db, err := connect(target.Endpoints)
+	check(err)
+	loads := loadsOf(db, target.Rows)
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		var next run
+		check(json.Unmarshal(lines.Bytes(), &next))
+		check(json.NewEncoder(os.Stdout).Encode(generate(next, loads[next.Load])))
+	}
+}
+
+type operation func(context.Context) error
+
+func loadsOf(db client, rows int) map[string]operation {
+	write := func(ctx context.Context, reads bool, keys ...[]byte) error {
+		for ctx.Err() == nil {
+			if err := db.write(ctx, reads, keys...); !errors.Is(err, errConflict) {
+				return err
+			}
+		}
+		return ctx.Err()
+	}
+	return map[string]operation{
+		"transfers": func(ctx context.Context) error {
+			from := rand.N(rows)
+			return write(ctx, true, keyOf(from), keyOf((from+1+rand.N(rows-1))%rows))
+		},
+		"scans": func(ctx context.Context) error {
+			first := rand.N(rows - scanRows)
+			found, err := db.scan(ctx, keyOf(first), keyOf(first+scanRows))
+			if err == nil && found != scanRows {
+				check(fmt.Errorf("a scan has returned %d of %d rows", found, scanRows))
+			}
+			return err
+		},
+		"gets":   func(ctx context.Context) error { return db.get(ctx, keyOf(rand.N(rows))) },
+		"writes": func(ctx context.Context) error { return write(ctx, false, keyOf(rand.N(rows))) },
+	}
+}
+
+func generate(plan run, operate operation) report {
+	result := report{Calls: []call{}}
+	var lock sync.Mutex
+	origin := time.Now()
+	nowMs := func() float64 { return 1000 * time.Since(origin).Seconds() }
+	callOnce := func() {
+		one := call{StartMs: nowMs(), Outcome: "ok"}
+		ctx, cancel := context.WithTimeout(context.Background(), time.Duration(plan.DeadlineMs)*time.Millisecond)
+		defer cancel()
+		err := operate(ctx)
+		one.TookMs = nowMs() - one.StartMs
+		lock.Lock()
+		defer lock.Unlock()
+		if err != nil {
+			one.Outcome = "failed"
+			result.LastError = err.Error()
+		}
+		if errors.Is(err, errUndetermined) {
+			one.Outcome = "undetermined"
+		}
+		result.Calls = append(result.Calls, one)
+	}
+	var running sync.WaitGroup
+	fromMs := 0.0
+	for _, period := range plan.Periods {
+		untilMs := fromMs + 1000*period.Seconds
+		before := cpuSeconds()
+		for range period.Callers {
+			running.Go(func() {
+				for nowMs() < untilMs {
+					callOnce()
+				}
+			})
+		}
+		for started := 0.0; nowMs() < untilMs; time.Sleep(2 * time.Millisecond) {
+			for due := (nowMs() - fromMs) * period.Rate / 1000; started < due; started++ {
+				running.Go(callOnce)
+			}
+		}
+		result.CPUSeconds = append(result.CPUSeconds, cpuSeconds()-before)
+		fromMs = untilMs
+	}
+	running.Wait()
+	return result
+}
+
+func keyOf(row int) []byte { return fmt.Appendf(nil, "k%09d", row) }
+
+func cpuSeconds() float64 {
+	var usage syscall.Rusage
+	check(syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+	return float64(usage.Utime.Nano()+usage.Stime.Nano()) / 1e9
+}
+
+func check(err error) {
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
