@@ -225,4 +225,17 @@ test("values are short and on one line, and show where they differ", () => {
   fc.assert(fc.property(anyBytes, (bytes) => /^\P{Cc}{1,200}$/u.test(valueText(copyOf(bytes)))));
 });
 
+test("the faults of clocks during a hang are folded, and leave room for the write", async () => {
+  const { message } = await failureOf(
+    async ({ txn, sleep, process }) => {
+      await process((holder) => holder.txn.put("lock", "taken"));
+      while (await txn.get("lock")) await sleep(5000);
+    },
+    { ...SMALL, faults: ["clocks"], limitMs: 200_000 },
+  );
+  assert.match(message, "put lock = taken");
+  assert.match(message, /clock of process 1 steps .*after \d+ similar events since/);
+  assert.ok(message.split("\n").length < 30, message);
+});
+
 test.run();

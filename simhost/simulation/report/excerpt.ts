@@ -6,7 +6,7 @@ import { isUndetermined } from "../../../sim/frontends/simulation/story.ts";
 import { type Activity, keysOf, writtenBy } from "./activity.ts";
 import type { Concern } from "./concern.ts";
 import { type Entry, linesOf } from "./entries.ts";
-import { processOf, repeatsOf } from "./repeats.ts";
+import { processOf, repeatsOf, similarFaultsOf } from "./repeats.ts";
 import type { Versions } from "./versions.ts";
 
 /** Weights on the scale of `Concern`. The faults of a run share theirs. */
@@ -40,10 +40,18 @@ export function excerptOf(
 ): string {
   const isNamed = ({ activity }: Entry): boolean => activity !== undefined && named.has(activity);
   const repeats = repeatsOf(whole, isNamed);
-  const entries = [...repeats.keys()].filter(({ line }) => !SKIPPED_TIME.test(line));
+  const similar = similarFaultsOf(
+    [...repeats.keys()].filter(({ line }) => !SKIPPED_TIME.test(line)),
+  );
+  const entries = [...similar.keys()];
   const show = (entry: Entry): string[] => {
     const [line, ...details] = linesOf(entry, versions, concern);
     const others = repeats.get(entry)!;
+    const earlier = similar.get(entry)!;
+    if (earlier.length > 0)
+      return [
+        `${line} (after ${counted(earlier.length, "similar event")} since ${timeOf(earlier[0]!)})`,
+      ];
     if (others.length === 0) return [line!, ...details];
     const until = processOf(entry) === undefined ? "" : ` until ${timeOf(others.at(-1)!)}`;
     return [`${line} (${others.length + 1} times${until})`, ...details];
@@ -120,10 +128,14 @@ function lastReplacers(writers: readonly Activity[]): Map<Key, Activity> {
   return replacers;
 }
 
-/** Adds the faults, and the activities of the same process just before and after each. */
+/**
+ * Adds the faults, and the activities of the same process just before and after each. A fault has
+ * the weight of those activities, but less if it is one of many beside them.
+ */
 function weighFaults(entries: readonly Entry[], weights: number[]): void {
   const faults = [...entries.keys()].filter((i) => FAULT.test(entries[i]!.line));
   const [share, before] = [FAULTS / faults.length, [...weights]];
+  const counts = new Map<string, number>();
   for (const at of faults) {
     const [, struck, process = struck] = FAULT.exec(entries[at]!.line)!;
     const isOwn = ({ activity }: Entry): boolean =>
@@ -133,6 +145,7 @@ function weighFaults(entries: readonly Entry[], weights: number[]): void {
       entries.findIndex((one, i) => i > at && isOwn(one)),
     ].filter((i) => i >= 0);
     for (const i of around) weights[i] = before[i]! + share / 6;
-    weights[at] = share + Math.max(0, ...around.map((i) => before[i]!));
+    const rank = increment(counts, around.join());
+    weights[at] = share + Math.max(0, ...around.map((i) => before[i]!)) / Math.max(1, rank - 2);
   }
 }

@@ -42,6 +42,38 @@ export function repeatsOf(
   return repeats;
 }
 
+/** Fewer similar faults than this keep their own lines. */
+const MIN_SIMILAR = 8;
+
+/**
+ * Folds the faults between two activities that differ only in their amounts, as those of clocks do
+ * while a run hangs. Maps each remaining entry to the earlier faults that it stands for.
+ */
+export function similarFaultsOf(entries: readonly Entry[]): Map<Entry, Entry[]> {
+  const groups = new Map<string, Entry[]>();
+  let activities = 0;
+  for (const entry of entries) {
+    if (entry.activity !== undefined) activities += 1;
+    const kind = kindOf(textOf(entry));
+    if (kind !== undefined) ensure(groups, `${activities} ${kind}`, () => []).push(entry);
+  }
+  const remaining = new Map(entries.map((entry): [Entry, Entry[]] => [entry, []]));
+  for (const group of groups.values()) {
+    if (group.length < MIN_SIMILAR) continue;
+    remaining.set(group.pop()!, group);
+    for (const earlier of group) remaining.delete(earlier);
+  }
+  return remaining;
+}
+
+/** A program does not read the clocks of servers, so all lines about those are of one kind. */
+function kindOf(text: string): string | undefined {
+  if (/^ +(?:fault .*clocks? of (?:pd|store) |node .*timestamps differ from the clock)/.test(text))
+    return "clocks of servers";
+  if (!/^ +fault /.test(text)) return undefined;
+  return text.replaceAll(/-?[\d.]+(?: ?m?s\b| %)|\b(?:fast|slow) by/g, "");
+}
+
 const resultOf = ({ steps }: Activity): string =>
   steps
     .flatMap(({ step }) =>
