@@ -3,9 +3,7 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { CALL_FAULT_NAMES, simulate } from "rutile/sim";
 import { arbitraryScenario } from "rutile/sim/fast-check";
-import { createApp } from "./app.js";
 import { balances, list, payments, receipts } from "./db.js";
-import { runWorker } from "./worker.js";
 
 const USERS = ["ann", "bob"];
 const of = fc.constantFrom;
@@ -19,6 +17,12 @@ const anyPayment = fc.record({
   ),
   servers: of([0], [1], [0, 1]),
 });
+
+/** Each process has its own copy of the service's modules, and a new one after a crash. */
+async function startApp({ load }) {
+  const { createApp } = await load("./app.js");
+  return createApp({ secret: "test" });
+}
 
 async function call(app, method, path, body, token) {
   const headers = { authorization: `Bearer ${token}` };
@@ -102,8 +106,8 @@ async function program(sim, tokens, requests) {
   function startServer(index) {
     // A caller repeats its request after a crash or a 503.
     const left = requests.filter(({ servers }) => servers.includes(index));
-    const serve = async () => {
-      const app = createApp({ secret: "test" });
+    const serve = async (server) => {
+      const app = await startApp(server);
       while (left.length > 0) {
         const { user, id, body } = left[0];
         const answer = await call(app, "PUT", `/payments/${id}`, body, tokens[user]);
@@ -117,8 +121,8 @@ async function program(sim, tokens, requests) {
   }
 
   const register = (password) =>
-    sim.process(async () => {
-      const { status } = await call(createApp({ secret: "test" }), "POST", "/users", {
+    sim.process(async (server) => {
+      const { status } = await call(await startApp(server), "POST", "/users", {
         name: "cat",
         password,
       });
@@ -127,7 +131,8 @@ async function program(sim, tokens, requests) {
   await Promise.all([register("one"), register("two")]);
 
   // The workers rest between their shifts, because every poll costs CPU.
-  const work = async ({ sleep, below }) => {
+  const work = async ({ load, sleep, below }) => {
+    const { runWorker } = await load("./worker.js");
     for (; ; await sleep(below(16_000))) await runWorker({ signal: AbortSignal.timeout(200) });
   };
   for (let i = 0; i < 2; i++) sim.process(work, { restart: true });
@@ -138,7 +143,7 @@ async function program(sim, tokens, requests) {
   await served;
   await sim.sleep(60_000);
 
-  const app = createApp({ secret: "test" });
+  const app = await startApp(sim);
   for (const password of passwords) {
     const { status, body } = await call(app, "POST", "/login", { name: "cat", password });
     assert.ok(status === 200, "cat has registered, but cannot log in");
@@ -165,8 +170,8 @@ export const property = fc.asyncProperty(
   fc.array(anyPayment, { minLength: 1, maxLength: 7 }),
   async (world, requests) => {
     const tokens = {};
-    const setup = async () => {
-      const app = createApp({ secret: "test" });
+    const setup = async (sim) => {
+      const app = await startApp(sim);
       for (const name of USERS) {
         await call(app, "POST", "/users", { name, password: name });
         tokens[name] = (await call(app, "POST", "/login", { name, password: name })).body.token;

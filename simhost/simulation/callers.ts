@@ -1,7 +1,8 @@
 /** Finds the user's call site in a stack trace. */
-import { isAbsolute, normalize, relative } from "node:path";
+import { isAbsolute, normalize, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { ensure } from "../../sim/base/collections.ts";
+import { withSourceLines } from "./modules/source-lines.ts";
 
 export interface Caller {
   /** The Node function that was called, such as `readFile()`. */
@@ -32,7 +33,13 @@ const PACKAGE = fileURLToPath(new URL("../../../", import.meta.url));
 const ownPath = (file: string): string =>
   normalize(file).startsWith(PACKAGE) ? file.slice(PACKAGE.length).replace(/^dist[\\/]/, "") : "";
 
-const isOurs = (file: string): boolean =>
+export const isLibrary = (file: string): boolean => LIBRARY.test(file);
+
+/** These packages answer `node:http` in memory, with timers and random ids of their own. */
+export const isHttpMock = ({ library = "" }: Caller): boolean =>
+  /^(?:nock|msw|@mswjs[\\/]interceptors)$/.test(library);
+
+export const isOurs = (file: string): boolean =>
   /^(?:engine|runtime|sim|simhost|scenarios)\b/.test(ownPath(file));
 
 /** True for frames of the traps themselves. In the bundle, they share a file with this module. */
@@ -95,7 +102,7 @@ export function callPath(): string {
   Error.prepareStackTrace = (_, sites) => {
     const lines = new Set<string>();
     for (const site of sites) {
-      const url = site.getFileName() ?? "node:";
+      const url = scriptOf(site);
       if (ensure(usersFiles, url, () => isUsers(pathOf(url))))
         lines.add(`${url}:${site.getLineNumber()}:${site.getColumnNumber()}`);
     }
@@ -107,10 +114,28 @@ export function callPath(): string {
   return stack;
 }
 
+/** The file that is calling `callee`. Code without a file counts as in the working directory. */
+export function fileOfCaller(callee: (...args: never[]) => unknown): string {
+  const { stackTraceLimit } = Error;
+  const prepare: unknown = Reflect.get(Error, "prepareStackTrace");
+  Error.stackTraceLimit = CAPTURED_FRAMES;
+  Error.prepareStackTrace = (_, sites) =>
+    sites.map((site) => pathOf(scriptOf(site))).find(isAbsolute);
+  const captured: CallStack = {};
+  Error.captureStackTrace(captured, callee);
+  const { stack: file = resolve("[eval]") } = captured;
+  Error.stackTraceLimit = stackTraceLimit;
+  Reflect.set(Error, "prepareStackTrace", prepare);
+  return file;
+}
+
+const scriptOf = (site: NodeJS.CallSite): string =>
+  site.getFileName() ?? site.getScriptNameOrSourceURL() ?? "node:";
+
 const pathOf = (url: string): string => (url.startsWith("file://") ? fileURLToPath(url) : url);
 
 function frameOf(line: string): Frame[] {
-  const [, name = "", url, place = ""] = FRAME.exec(line) ?? [];
+  const [, name = "", url, place = ""] = FRAME.exec(withSourceLines(line)) ?? [];
   if (url === undefined) return [];
   return [{ name, file: pathOf(url), place }];
 }
@@ -131,4 +156,4 @@ function callerIn(frames: readonly Frame[]): Caller {
 }
 
 const isUsers = (file: string): boolean =>
-  !file.startsWith("node:") && !LIBRARY.test(file) && !isOurs(file);
+  !file.startsWith("node:") && !isLibrary(file) && !isOurs(file);

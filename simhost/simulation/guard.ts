@@ -13,10 +13,11 @@ import {
   trapNamedImports,
   trapNewFetch,
 } from "./ambience.ts";
-import { type Caller, findCaller } from "./callers.ts";
+import { type Caller, findCaller, isHttpMock } from "./callers.ts";
 import { routeCalls, sharedClients } from "./clients.ts";
 import { type Inside, inside, unlessCrashed } from "./context.ts";
 import { callMock } from "./mocked-fetch.ts";
+import { createLoad, disposeModules } from "./modules/load.ts";
 import { type Steps, Turns } from "./outside.ts";
 import type { SimulatedProcess } from "../../sim/frontends/simulation/process.ts";
 import type { Simulation, Watch } from "../../sim/frontends/simulation/simulation.ts";
@@ -40,7 +41,7 @@ const EARLIER_SLEEP = "uses the sleep() of an earlier simulation; make mocks ane
 const MOCK =
   "If that code must finish, as that of a shared mock may, run it in a loop of the first process.";
 const KEPT_PROMISE =
-  "If a module keeps a promise, a crash in this or an earlier run may have left it pending. Await it in setup.";
+  "If a module keeps a promise, a crash in this or an earlier run may have left it pending. Await it in setup. With load(), each process has its own modules.";
 const REAL = "the real world is not part of the simulation";
 
 /** Simulated code used a source of nondeterminism. */
@@ -81,6 +82,7 @@ export class Guard implements Watch {
 
   end(): void {
     this.#turns.end();
+    disposeModules(this.simulation);
     guards.delete(this);
     if (guards.size === 0) for (const one of undo.splice(0).reverse()) one();
   }
@@ -166,7 +168,7 @@ export class Guard implements Watch {
     const keyspace: SimulatedProcess["keyspace"] = (name) =>
       this.within(process, () => sharedClients((caller) => caller.keyspace(name)));
     return this.within({ ...process, sleep }, (own) =>
-      body({ ...own, ...sharedClients((caller) => caller), keyspace }),
+      body({ ...own, ...sharedClients((caller) => caller), keyspace, load: createLoad() }),
     );
   }
 
@@ -224,6 +226,7 @@ export class Guard implements Watch {
     const own = isSimulated ? simulated(name, process) : undefined;
     if (own !== undefined || matter === "clearing") return own;
     const call = findCaller();
+    if (isHttpMock(call) && matter !== "network") return simulated(name, process);
     throw this.#catch(call.isOurs ? whyNot(call) : `${name}${at(call)}: ${REAL}; ${HINTS[matter]}`);
   }
 

@@ -23,7 +23,7 @@ export {
 } from "../../sim/frontends/simulation/faults.ts";
 export type { Schedule } from "../../sim/base/decisions/schedule.ts";
 export type { Held, History } from "../../sim/frontends/simulation/history.ts";
-export type { SimulatedProcess } from "../../sim/frontends/simulation/process.ts";
+export type { LoadOptions, SimulatedProcess } from "../../sim/frontends/simulation/process.ts";
 export type { Simulation, StartProcess } from "../../sim/frontends/simulation/simulation.ts";
 export type { ProcessOptions, RunningProcess } from "../../sim/frontends/simulation/supervisor.ts";
 export { simulate, type SimulationOptions, type SimulationResult } from "./simulate.ts";

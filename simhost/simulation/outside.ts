@@ -6,10 +6,11 @@
  */
 import { AsyncResource, createHook, executionAsyncResource } from "node:async_hooks";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import { Socket } from "node:net";
 import { setImmediate } from "node:timers";
 import { types } from "node:util";
-import { type Caller, findCaller } from "./callers.ts";
-import { inside } from "./context.ts";
+import { type Caller, findCaller, isHttpMock } from "./callers.ts";
+import { type Inside, inside } from "./context.ts";
 import { type Computation, interceptComputation } from "./pool.ts";
 import { makeVirtual } from "./virtual.ts";
 
@@ -39,6 +40,8 @@ const watching = new Set<Turns>();
 const WITHOUT_PROMISES = { trackPromises: false };
 
 const isTimer = (type: string): boolean => type === "Timeout" || type === "Immediate";
+const isTimerOfMock = ({ isInMock = false }: Inside, call: Caller): boolean =>
+  (isInMock || isHttpMock(call)) && /set(?:Timeout|Immediate)/.test(call.called);
 const CONNECTING = ["GETADDRINFOREQWRAP", "TCPCONNECTWRAP", "PIPECONNECTWRAP"];
 const PASSED_ON =
   "uses a real connection from a mock of fetch(); let the mock answer every request";
@@ -65,11 +68,7 @@ const hook = createHook({
     if (here === undefined || interceptComputation(type, resource, computationsOfCaller)) return;
     // A virtual timeout could end the wait for the answer, and the run would pass.
     if (here.isInMock === true && CONNECTING.includes(type)) here.refuse(PASSED_ON);
-    if (
-      here.isInMock === true &&
-      isTimer(type) &&
-      /set(?:Timeout|Immediate)/.test(findCaller().called)
-    )
+    if (isTimer(type) && isTimerOfMock(here, findCaller()))
       return makeVirtual(resource, here.process);
     // One call may take several steps, as to open a file, to read it and to close it.
     const call = (back ?? begun.get(trigger))?.call ?? findCaller();
@@ -87,9 +86,20 @@ const hook = createHook({
 const isInner = (resource: object): boolean =>
   types.isPromise(resource) ||
   resource instanceof AsyncResource ||
+  isHttpParser(resource) ||
   // Node does not export the class of ticks, and in older releases they are plain objects.
   resource.constructor?.name === "TickObject" ||
   resource.constructor?.name === "Object";
+
+/**
+ * An HTTP parser gets its bytes from a stream, which has its own callbacks if it is a real socket.
+ * Only the parser of a server reads a real socket by itself.
+ */
+function isHttpParser(resource: object): boolean {
+  const name = resource.constructor?.name;
+  if (name !== "HTTPServerAsyncResource") return name === "HTTPClientAsyncResource";
+  return !((resource as { readonly socket?: unknown }).socket instanceof Socket);
+}
 
 /** The turns of the event loop that one simulation takes; its code has this as `simulation`. */
 export class Turns {

@@ -34,6 +34,7 @@ const TSC = "node_modules/typescript/bin/tsc";
 
 const PACKAGES = [
   "@types/node@20.19.9",
+  "esbuild@0.28.2",
   "fast-check@4.10.2",
   "hono@4.13.28",
   "jest@30.5.2",
@@ -95,6 +96,16 @@ test("a stub of fetch and Node's thread pool work, with faults at calls", async 
   }, { ...CALM, stores: 1, faults: ["interleavings"] });
 });
 
+test("each process loads its own modules, whose lines are named", async () => {
+  const count = async ({ load }) => (await load("./counter.js")).next();
+  const both = (sim) => Promise.all([sim.process(count), sim.process(count)]);
+  const { value } = await simulate(both, CALM);
+  if (String(value) !== "1,1") throw new Error("counted " + value);
+  const now = async ({ load }) => (await load("./counter.js")).now();
+  const { message } = await simulate(now, CALM).catch((error) => error);
+  if (!/^Date.now.. at .*counter.ts:5:/.test(message)) throw new Error(message);
+});
+
 for (const real of [() => Date.now(), () => readFile("package.json")]) {
   test("it does not run with " + real, async () => {
     const run = simulate(async () => real(), CALM);
@@ -105,18 +116,29 @@ for (const real of [() => Date.now(), () => readFile("package.json")]) {
 }
 `;
 
+const COUNTER = `import "hono";
+type Count = number;
+let count: Count = 0;
+export const next = () => ++count;
+export const now = () => Date.now();
+`;
+
 const MOCKS = [
   `import { http } from "msw";
    import { setupServer } from "msw/node";
    setupServer(http.get(BANK, () => new Response("paid"))).listen();`,
   `import nock from "nock";
-   nock(BANK).get("/").delay(50).reply(200, "paid");`,
+   nock(BANK).get("/").twice().delay(50).reply(200, "paid");`,
 ].map(
   (mock) => `
 import { simulate } from "rutile/sim";
+import nodeHttp from "node:http";
 const BANK = "http://127.0.0.1:4001";
 ${mock}
 console.log((await simulate(async () => (await fetch(BANK)).text(), { faults: [] })).value);
+const get = () =>
+  new Promise((resolve) => nodeHttp.get(BANK, (answer) => answer.on("data", resolve)));
+console.log(String((await simulate(get, { faults: [] })).value));
 `,
 );
 
@@ -177,7 +199,7 @@ try {
   await check("a local server lets scripts run beside Vite", () => checkLocalServer(project));
   await check("the example runs embedded, on a cluster and simulated", runExample);
   await check("the example's property fails only with snapshot isolation", testExample);
-  await check("MSW and nock answer a simulated fetch", checkMocks);
+  await check("MSW and nock answer a simulated fetch and node:http", checkMocks);
   await check("the wallet's property passes, and fails without the idempotency key", testWallet);
   await check("fast-check 3 installs beside the package, and finds a bug", checkFastCheck3);
 } catch (error) {
@@ -249,6 +271,7 @@ async function checkCommand(): Promise<void> {
 
 async function run({ head, tail = "", args }: Runner): Promise<void> {
   writeFileSync(join(project, "smoke.test.js"), `${head}\n${TESTS}\n${tail}\n`);
+  writeFileSync(join(project, "counter.ts"), COUNTER);
   await node(...args, "smoke.test.js");
 }
 
@@ -290,7 +313,7 @@ async function checkEmbedded(): Promise<void> {
 
 async function checkMocks(): Promise<void> {
   for (const program of MOCKS)
-    assert.equal(await node("--input-type=module", "--eval", program), "paid\n");
+    assert.equal(await node("--input-type=module", "--eval", program), "paid\npaid\n");
 }
 
 async function testWallet(): Promise<void> {

@@ -47,8 +47,10 @@ test("the corrected service sells nothing twice", async () => {
 });
 
 test("the programs in JavaScript pass", async () => {
-  const programs = blocksOf("docs/simulate/testing.md", "js");
-  assert.is(programs.length, 2);
+  const programs = blocksOf("docs/simulate/testing.md", "js").map((text) =>
+    text.replace("./app.js", "./test/simulation/guide/app.js"),
+  );
+  assert.is(programs.length, 3);
   const seeded = '(await import("fast-check")).configureGlobal({ seed: 1, numRuns: 40 });';
   for (const program of programs.map((text) => seeded + text)) {
     const { status, output } = await runNode(root, ["--input-type=module", "--eval", program]);

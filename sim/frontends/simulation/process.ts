@@ -53,6 +53,22 @@ export interface SimulatedProcess {
    * different regions. Rejects with a `ClientError` where that fails.
    */
   readonly split: (key: BytesLike) => Promise<void>;
+  /**
+   * Like `import()`, but the process gets its own copy of the module and of all that it imports,
+   * and a new one after a restart. For types, pass `typeof import(…)` as `Exports`.
+   */
+  readonly load: <Exports = AnyExports>(
+    specifier: string | { readonly href: string },
+    options?: LoadOptions,
+  ) => Promise<Exports>;
+}
+
+// oxlint-disable-next-line typescript/no-explicit-any
+type AnyExports = any;
+
+export interface LoadOptions {
+  /** By specifier, the exports that the process uses in place of its own copy of a module. */
+  readonly shared?: Readonly<Record<string, object>> | undefined;
 }
 
 /** The key under which a `SimulatedProcess` has its `Connection`. Users do not see it. */
@@ -135,6 +151,8 @@ export function processOf(
     },
     random: () => random(),
     below: (count) => Math.floor(random() * count),
+    // The host replaces this, because the simulator has no files.
+    load: () => Promise.reject(new Error("load() works only in simulate()")),
     async split(key) {
       const border = keyOf(key);
       const backoff = new Backoff(ports, SPLIT_WITHIN_MS, undefined);
