@@ -15,6 +15,7 @@ import { findCaller } from "./callers.ts";
 // Through the index, so that the bundle keeps `callers.ts` in one file with the traps.
 import { SimulationError } from "./index.ts";
 import { refuseNullOptions, warnUnknownOptions } from "./unknown-options.ts";
+import { runAgain, withRemark } from "./error.ts";
 import { trustedFailure } from "./reruns.ts";
 import { reportLast, sources } from "./unreached.ts";
 
@@ -149,10 +150,47 @@ class MixedScenarios extends fc.Arbitrary<Scenario> {
  * no run has reached.
  */
 export async function shrinkFaults<Ts>(run: fc.RunDetails<Ts>): Promise<void> {
-  const error = await trustedFailure(reportLast(run.failed), run.errorInstance);
+  const source = reportLast(run.failed);
+  const last: unknown = run.errorInstance;
+  // Reruns may change the inputs.
+  const inputs = await fc.asyncStringify(run.counterexample);
+  const draws = drawsOf(run.counterexample);
+  if (draws !== "" && last instanceof SimulationError) await runAgain(last);
+  const error = await trustedFailure(source, last);
   if (!run.failed) return;
-  const cause = error instanceof SimulationError ? await error.shrink() : error;
-  // fast-check 3 prints `error`, which is the report from before this shrinking.
-  const shrunk = { ...run, error: String(cause).split("\n")[0] };
-  throw new Error(await fc.asyncDefaultReportMessage<Ts>(shrunk), { cause });
+  const drawsAnew = (): boolean => drawsOf(run.counterexample) !== draws;
+  let cause = error instanceof SimulationError && !drawsAnew() ? await error.shrink() : error;
+  if (drawsAnew() && last instanceof SimulationError) cause = withRemark(last, DRAWS_ANEW);
+  const isFirst = error !== last && !drawsAnew() && run.numShrinks > 0;
+  const shrunk = {
+    ...run,
+    ...(isFirst && { counterexamplePath: run.counterexamplePath?.split(":")[0], numShrinks: 0 }),
+    counterexample: run.counterexample && {
+      [fc.toStringMethod]: () => (isFirst ? ofFirstFailure(inputs) : inputs),
+    },
+    // fast-check 3 prints `error`, which is the report from before this shrinking.
+    error: String(cause).split("\n")[0],
+  };
+  throw new Error(await fc.asyncDefaultReportMessage(shrunk as fc.RunDetails<unknown>), { cause });
+}
+
+/** fast-check keeps only the inputs of the last failure. */
+const ofFirstFailure = (last: string): string =>
+  "that of the first failure, whose error follows; fast-check prints it with the options above\n" +
+  `A later run has also failed, with ${last}`;
+
+const DRAWS_ANEW =
+  "The faults are not shrunk, because each rerun draws other inputs. Draw them before simulate().";
+/** How deep in records and arrays an input of `fc.gen()` is found. */
+const MAX_DEPTH = 4;
+
+/** Describes what was drawn so far from the inputs of `fc.gen()` and `fc.infiniteStream()`. */
+function drawsOf(input: unknown, depth = 0): string {
+  if (typeof input === "function")
+    return String((input as Partial<fc.GeneratorValue>).values?.().length ?? "");
+  if (typeof input !== "object" || input === null || depth > MAX_DEPTH) return "";
+  if ("next" in input && fc.hasToStringMethod(input)) return fc.stringify(input);
+  return Object.values(input)
+    .map((one) => drawsOf(one, depth + 1))
+    .join("");
 }

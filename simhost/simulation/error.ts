@@ -14,12 +14,28 @@ const origins = new WeakMap<
   { readonly problem: string; readonly failed: Failed }
 >();
 
-/** Whether two runs had the same log, and failed with the same words. */
-export function isSameFailure(one: SimulationError, other: SimulationError | undefined): boolean {
-  const [a, b] = [origins.get(one)!, other && origins.get(other)];
-  // Later lines may have a stack, or the path of a timeline.
-  return a.failed.log === b?.failed.log && a.problem.split("\n")[0] === b.problem.split("\n")[0];
+/** A long word with a digit or an inner capital, such as a UUID or an id of nanoid. */
+export const withoutIds = (text: string): string =>
+  text.replaceAll(/[\w-]{8,}/g, (word) => (/\d|.[A-Z]/.test(word) ? "#" : word));
+
+/** Later lines may have a stack, or the path of a timeline. */
+export const firstLineOf = (error: SimulationError): string =>
+  origins.get(error)!.problem.split("\n")[0]!;
+
+/** Whether two runs failed with the same words. A library may make other ids in each run. */
+export const isSameFailure = (one: SimulationError, other: SimulationError | undefined): boolean =>
+  other !== undefined && withoutIds(firstLineOf(one)) === withoutIds(firstLineOf(other));
+
+/** Whether two runs had the same events at the same times, whatever their keys were. */
+export function hasSameEvents(one: SimulationError, other: SimulationError): boolean {
+  const timesOf = (error: SimulationError): string =>
+    origins.get(error)!.failed.log.replaceAll(/^( *\S+ +\S+).*/gm, "$1");
+  return timesOf(one) === timesOf(other);
 }
+
+/** Runs the program of a failure once more, and ignores the outcome. */
+export const runAgain = (error: SimulationError): Promise<unknown> =>
+  origins.get(error)!.failed.rerun();
 
 /** The same report with a remark below the problem. It does not shrink. */
 export function withRemark(error: SimulationError, remark: string): SimulationError {
@@ -91,6 +107,7 @@ interface Failed {
   readonly story: () => readonly string[];
   readonly schedule: Schedule;
   readonly shrink: Shrink;
+  readonly rerun: () => Promise<unknown>;
 }
 
 type Shrink = (error: SimulationError, runs: number) => Promise<SimulationError>;

@@ -1,11 +1,18 @@
 /**
- * Shrinks a failure by running its program again. That is valid only if no state outlives a run, so
- * one run that has failed and one that has passed must both repeat.
+ * Shrinks a failure by running its program again. That is valid only if no state of an earlier run
+ * decides the outcome, so a run that has failed must fail again, and one that has passed must pass.
  */
 import type { DecisionLog } from "../../sim/base/decisions/decision-log.ts";
 import type { Schedule } from "../../sim/base/decisions/schedule.ts";
 import { type Attempt, smallest } from "../../sim/frontends/simulation/shrinking.ts";
-import { isSameFailure, SimulationError, withRemark } from "./error.ts";
+import {
+  firstLineOf,
+  hasSameEvents,
+  isSameFailure,
+  SimulationError,
+  withoutIds,
+  withRemark,
+} from "./error.ts";
 import type { Internals, SimulationOptions } from "./simulate.ts";
 import { isSkip } from "./skips.ts";
 import { type Source, sources } from "./unreached.ts";
@@ -14,9 +21,10 @@ import { type Source, sources } from "./unreached.ts";
 export type Run = (options: SimulationOptions, internals: Internals) => Promise<unknown>;
 
 const REMEDY =
-  "Make mocks, caches and counters inside the simulated function, or reset them in setup.";
+  "Make mocks, caches and counters inside the simulated function, or reset them in setup. Start a service with load().";
 
 export const OUTLIVED: string = `The same options gave a different run the second time, so state has outlived a run. ${REMEDY}`;
+const DIFFERS = `The failure recurs, but the same options gave other events, so they may not reproduce it. ${REMEDY}`;
 const NOT_SHRUNK = "This is the original report, which is not shrunk.";
 const ALWAYS_FAILS = `Every rerun has failed, whatever its faults. Either the bug needs none (try faults: []), or state has outlived the run. ${REMEDY}`;
 
@@ -72,8 +80,7 @@ export async function trustedFailure(source: Source | undefined, last: unknown):
   if (passed === undefined) return failed.error.schedule.strikes.length > 0 ? failed.error : last;
   const isValid =
     (await repeats(failed.run, failed.error)) && !(await rerun(passed.run, passed.options));
-  const inputs = "For its inputs, pass endOnFailure: true to fast-check.";
-  return isValid ? last : withRemark(failed.error, `${NOT_SHRUNK} ${OUTLIVED} ${inputs}`);
+  return isValid ? last : withRemark(failed.error, `${NOT_SHRUNK} ${OUTLIVED}`);
 }
 
 export async function shrunk(
@@ -83,24 +90,30 @@ export async function shrunk(
 ): Promise<SimulationError> {
   const { coverage: _, ...options } = error.options;
   const kept = (remark: string): SimulationError => withRemark(error, `${NOT_SHRUNK} ${remark}`);
-  if (!(await repeats(run, error))) return kept(OUTLIVED);
+  const again = await rerun(run, error.options);
+  if (again === undefined || !isSameFailure(error, again)) return kept(OUTLIVED);
+  const hasNewIds = firstLineOf(again) !== firstLineOf(error);
+  const problemOf = (failure: SimulationError): string =>
+    hasNewIds ? withoutIds(firstLineOf(failure)) : firstLineOf(failure);
   let passing: Schedule | undefined;
   const attempt: Attempt = async (schedule, decisionLog) => {
     const failure = await rerun(run, { ...options, schedule }, decisionLog);
     if (failure === undefined) passing ??= schedule;
-    return failure?.message;
+    return failure && problemOf(failure);
   };
   const schedule = await smallest(
     attempt,
-    error.message,
+    problemOf(error),
     error.schedule,
     runs,
     options.settings === "usual",
   );
   // A used mock can make every run fail, and the result would then pass with a new one.
-  if (passing === undefined && schedule.strikes.length === 0)
-    return error.schedule.strikes.length === 0 ? error : kept(ALWAYS_FAILS);
+  if (passing === undefined && schedule.strikes.length === 0 && error.schedule.strikes.length > 0)
+    return kept(ALWAYS_FAILS);
   const hasChanged = passing && (await rerun(run, { ...options, schedule: passing }));
   if (hasChanged !== undefined || !(await repeats(run, error))) return kept(OUTLIVED);
-  return (await failureOf(run({ ...options, schedule }, {}))) ?? error;
+  const least = await failureOf(run({ ...options, schedule }, {}));
+  if (least === undefined) return kept(OUTLIVED);
+  return hasSameEvents(error, again) ? least : withRemark(least, DIFFERS);
 }

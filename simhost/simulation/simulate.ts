@@ -20,7 +20,7 @@ import {
 import { isCallFault } from "../../sim/frontends/simulation/faults.ts";
 import { caller, notingSources } from "./clients.ts";
 import { SimulationError } from "./error.ts";
-import { noteOutcome, type Run, shrunk } from "./reruns.ts";
+import { noteOutcome, rerun, type Run, shrunk } from "./reruns.ts";
 import { writePicture } from "../pages/picture.ts";
 import { type Ambient, Guard } from "./guard.ts";
 import type { Target } from "../../sim/frontends/simulation/calls/choices.ts";
@@ -28,6 +28,7 @@ import { addRun, Coverage } from "./coverage.ts";
 import { noteRun } from "./unreached.ts";
 import { problemOfInvariant } from "./report/invariant.ts";
 import { Review } from "./report/review.ts";
+import { correctStacks } from "./modules/source-lines.ts";
 import { isSkip } from "./skips.ts";
 import type { Snapshot } from "../../engine/client/reads/snapshot.ts";
 import { refuseNullOptions, warnUnknownOptions } from "./unknown-options.ts";
@@ -161,6 +162,7 @@ export async function simulateOnce<T>(
   }
   if (needsReport && options.schedule === undefined) noteRun(options.faults, "failed");
   const cause = failure?.cause ?? thrown;
+  correctStacks(cause);
   if (html !== undefined && run.picture !== undefined) {
     const written = writePicture(html, `seed ${whole.seed}`, run.picture);
     if (!written.ok) problems.push(`no picture in ${html}: ${written.problem}`);
@@ -171,6 +173,7 @@ export async function simulateOnce<T>(
     log: storyOf(run.lines).join("\n"),
     shrink: (error: SimulationError, runs: number) =>
       shrunk((...again) => simulateOnce(body, ...again), error, runs),
+    rerun: () => rerun((...again) => simulateOnce(body, ...again), options),
   };
   throw new SimulationError(problems.join("\n"), options, failed, cause);
 }

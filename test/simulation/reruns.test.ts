@@ -10,7 +10,7 @@ import {
 import { arbitraryScenario, shrinkFaults } from "rutile/sim/fast-check";
 import { suite } from "../harness.ts";
 import { outcomeOf } from "./mistakes.ts";
-import { failureOf } from "./programs.ts";
+import { failureOf, SMALL } from "./programs.ts";
 
 const test = suite("state that outlives a run");
 
@@ -69,7 +69,58 @@ test("a mock that outlives fast-check's shrinking leaves the first report", asyn
   const cause = (error as Error).cause as Error;
   assert.match(cause.message, /original report.*state has outlived/);
   assert.match((await failureOf(payment(MESSAGES[1]!), printed(cause))).message, /^charged again/);
+  assert.match(
+    (error as Error).message,
+    /path: "\d+".*\nCounterexample: that of the first failure/,
+  );
 });
+
+test("a failure shrinks although its keys and its error have other ids in each run", async () => {
+  const ids = Array.from({ length: 5000 }, () => crypto.randomUUID());
+  const program = async ({ txn }: Simulation): Promise<void> => {
+    let failures = 0;
+    for (let i = 0; i < 20; i++)
+      failures += Number((await outcomeOf(txn.put(ids.pop()!, "x"))) !== "ok");
+    if (failures > 0) throw new Error(`order ${ids.pop()} is lost`);
+  };
+  const found = await failureOf(program, { ...SMALL, ...FAILURES });
+  const least = await found.shrink();
+  assert.ok(found.schedule.strikes.length > 1);
+  assert.is(least.schedule.strikes.length, 1);
+  assert.not.match(least.message, "Make mocks");
+});
+
+test("a failure that recurs after other events has a remark", async () => {
+  let cached: Promise<void> | undefined;
+  const found = await failureOf(async ({ txn }) => {
+    await (cached ??= txn.put("a", "b"));
+    throw new Error("broken");
+  }, SMALL);
+  assert.match((await found.shrink()).message, "gave other events");
+});
+
+test("a failure without faults shrinks to options with a schedule", async () => {
+  const found = await failureOf(() => Promise.reject(new Error("broken")), SMALL);
+  assert.equal((await found.shrink()).options.schedule?.strikes, []);
+});
+
+for (const isInside of [true, false])
+  test(`the counterexample fits the error if fc.gen() draws ${isInside ? "in" : "before"} the run`, async () => {
+    const inputs = fc.record({ draw: fc.gen() });
+    const property = fc.asyncProperty(inputs, async ({ draw }) => {
+      const before = isInside ? undefined : draw(fc.nat, 1000);
+      await simulate(async ({ sleep }) => {
+        const amount = before ?? draw(fc.nat, 1000);
+        await sleep(1);
+        if (amount > 10) throw new Error(`${amount} is too much`);
+      }, SMALL);
+    });
+    const run = await fc.check(property, { seed: 1 });
+    const { message, cause } = (await shrinkFaults(run).catch((error: unknown) => error)) as Error;
+    assert.match(message, '"draw":[11]');
+    assert.match(String(cause), ": 11 is too much");
+    assert.is(String(cause).includes("Draw them before"), isInside);
+  });
 
 test("faults count as untried if a cache keeps later runs from their requests", async () => {
   let cached: Promise<void> | undefined;
