@@ -1,6 +1,7 @@
-/** `rutile/embedded` beside SQLite in WAL mode, both in this process and syncing each commit. */
+/**
+ * `rutile/embedded` beside SQLite in WAL mode, in one process and in four. Both sync each commit.
+ */
 import { execFileSync } from "node:child_process";
-import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,6 +9,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { whole } from "../runtime/cli/numbers.ts";
 import { type Engine, ENGINES, entryOf, THIS_CHECKOUT } from "./embedded/engines.ts";
+import { PROCESSES, type Processes, startProcesses } from "./embedded/processes.ts";
+import { keyOf, rate, value, WORKLOADS } from "./embedded/workloads.ts";
 import { median, printTable } from "./measure.ts";
 import { type Declare, listOption } from "./options.ts";
 
@@ -26,31 +29,14 @@ interface Side {
   readonly entry: string;
 }
 
-const VALUE_BYTES = 100;
 const LOAD_BATCH = 100;
 const START = fileURLToPath(new URL("embedded/start.js", import.meta.url));
-
-const keyOf = (row: number): string => `row/${String(row).padStart(10, "0")}`;
-const values = randomBytes(1 << 20);
-const value = (): Uint8Array => {
-  const at = Math.floor(Math.random() * (values.length - VALUE_BYTES));
-  return values.subarray(at, at + VALUE_BYTES);
-};
-
-type Workload = (engine: Engine, key: () => string) => Promise<unknown>;
-
-const WORKLOADS: Readonly<Record<string, Workload>> = {
-  get: (engine, key) => engine.get(key()),
-  scan: (engine, key) => engine.scan(key(), 100),
-  put: (engine, key) => engine.put([key()], value()),
-  transfer: (engine, key) => engine.swap(key(), key()),
-};
 
 export const declare: Declare = (program) =>
   program
     .command("embedded")
     .description("rutile/embedded against SQLite: reads, commits, idle CPU and the time to start")
-    .addOption(listOption("--only", [...Object.keys(WORKLOADS), "idle", "start"]))
+    .addOption(listOption("--only", [...Object.keys(WORKLOADS), "idle", "processes", "start"]))
     .option("--rows <n>", "rows of 100 bytes", whole(1000), 100_000)
     .option("--callers <n>", "concurrent callers, measured after a single one", whole(2), 64)
     .option("--ms <n>", "length of one measurement", whole(1), 1000)
@@ -69,6 +55,7 @@ async function run(options: Options): Promise<void> {
     (await ENGINES[engine](entry))(join(root, name));
   const engines: Engine[] = [];
   for (const side of sides) engines.push(await open(side));
+  engines.push(await (await ENGINES.rutile(sides[0]!.entry))(join(root, "shared"), true));
   const loaded: number[] = [];
   for (const engine of engines) loaded.push(await load(engine, options.rows));
   const rows = [row(`load, ${LOAD_BATCH} rows a commit`, loaded)];
@@ -77,15 +64,19 @@ async function run(options: Options): Promise<void> {
     for (const callers of options.only.includes(name) ? [1, options.callers] : []) {
       const rates: number[][] = engines.map(() => []);
       for (let round = 0; round < options.rounds; round++) {
-        for (const [i, engine] of engines.entries())
+        // A measurement pays for the compactions of the one before, so the order alternates.
+        const turns = [...engines.entries()];
+        for (const [i, engine] of round % 2 === 0 ? turns : turns.toReversed())
           rates[i]!.push(await rate(() => workload(engine, key), callers, options.ms));
       }
       rows.push(row(`${name}, ${callers} at once`, rates.map(median)));
     }
   }
-  printTable(["per second", "Rutile", "SQLite", "ratio"], rows);
+  printTable(["per second", "Rutile", "SQLite", "ratio", "shared / unshared"], rows);
+  await engines.pop()!.close();
   if (options.only.includes("idle")) await measureIdle(10 * options.ms);
   for (const engine of engines) await engine.close();
+  if (options.only.includes("processes")) await measureProcesses(root, options);
   if (!options.only.includes("start")) return;
   if (options.against !== undefined) {
     const side = { name: "other", engine: "rutile", entry: entryOf(options.against) } as const;
@@ -97,11 +88,15 @@ async function run(options: Options): Promise<void> {
   measureStarts(root, sides, options.rounds);
 }
 
-const row = (name: string, [ours = 0, theirs = 0]: readonly number[]): readonly string[] => [
+const row = (
+  name: string,
+  [ours = 0, theirs = 0, shared]: readonly number[],
+): readonly string[] => [
   name,
   ours.toFixed(0),
   theirs.toFixed(0),
   (ours / theirs).toFixed(2),
+  ...(shared === undefined ? [] : [(shared / ours).toFixed(2)]),
 ];
 
 /** Rows per second. */
@@ -117,14 +112,24 @@ async function load(engine: Engine, rows: number): Promise<number> {
   return (1000 * rows) / (performance.now() - begun);
 }
 
-async function rate(once: () => Promise<unknown>, callers: number, ms: number): Promise<number> {
-  const begun = performance.now();
-  let done = 0;
-  const caller = async (): Promise<void> => {
-    for (; performance.now() - begun < ms; done++) await once();
-  };
-  await Promise.all(Array.from({ length: callers }, caller));
-  return (1000 * done) / (performance.now() - begun);
+/** The processes divide the callers among them. */
+async function measureProcesses(root: string, options: Options): Promise<void> {
+  const sides: Processes[] = [];
+  for (const name of ["rutile", "sqlite"]) sides.push(await startProcesses(name, join(root, name)));
+  const lines: (readonly string[])[] = [];
+  for (const workload of Object.keys(WORKLOADS)) {
+    for (const callers of [1, Math.ceil(options.callers / PROCESSES)]) {
+      const order = { workload, callers, rows: options.rows, ms: options.ms };
+      const rates: number[][] = sides.map(() => []);
+      for (let round = 0; round < options.rounds; round++)
+        for (const [i, side] of sides.entries()) rates[i]!.push(await side.rate(order));
+      lines.push(row(`${workload}, ${callers} in each`, rates.map(median)));
+    }
+  }
+  console.log();
+  printTable([`per second, ${PROCESSES} processes`, "Rutile", "SQLite", "ratio"], lines);
+  console.log(`\ntakeover after a kill: ${(await sides[0]!.killOwner()).toFixed(0)} ms`);
+  for (const side of sides) await side.stop();
 }
 
 /** Measures the CPU use of all threads, after the flushes and compactions that follow the load. */

@@ -45,7 +45,7 @@ const PAGE = [
 ];
 const EMBEDDED = new Option(
   "--data-dir <directory>",
-  "a closed embedded database, instead of a cluster",
+  "a closed or shared embedded database, instead of a cluster",
 ).conflicts(["raw", "keyspace"]);
 const STATUSES = `
 Exit status: 0 success, 1 no, not found, degraded or not done in time, 2 wrong usage,
@@ -84,8 +84,11 @@ export function addLiveCommands(ctl: Command): void {
     new Option("--ttl <duration>", "time after which the key expires").argParser(parseTtl),
     new Option("--value-file <file>", "take the value's bytes from a file; - is standard input"),
     ...KEYS,
-  ]);
-  add("delete <key>", "delete a key", remove, [RAW, ...KEYS]).alias("del");
+    EMBEDDED,
+  ]).hook("preAction", refuseTwoTargets);
+  add("delete <key>", "delete a key", remove, [RAW, ...KEYS, EMBEDDED])
+    .alias("del")
+    .hook("preAction", refuseTwoTargets);
   add("scan", "list the keys and values of a range", scan, [
     RAW,
     AT,
@@ -106,14 +109,21 @@ export function addLiveCommands(ctl: Command): void {
     new Option("--count <n>", "end after so many events").argParser(whole(1)),
     DECODE,
     ...KEYS,
+    EMBEDDED,
   ]);
-  add("ttl <key>", "print the time until a key expires", ttl, [RAW, ...KEYS]);
+  add("ttl <key>", "print the time until a key expires", ttl, [RAW, ...KEYS, EMBEDDED]);
   add("versions <key>", "list the versions and locks of a key", versions, [
     DECODE,
     ...PAGE,
     ...KEYS,
+    EMBEDDED,
   ]);
-  add("locks [key]", "list the locks of a key or a range", locks, [...RANGE, ...PAGE, ...KEYS]);
+  add("locks [key]", "list the locks of a key or a range", locks, [
+    ...RANGE,
+    ...PAGE,
+    ...KEYS,
+    EMBEDDED,
+  ]);
   add("export <file>", "write keys as JSON lines; - is standard output", exportKeys, [
     RAW,
     CF,
@@ -146,13 +156,16 @@ export function addLiveCommands(ctl: Command): void {
   add("health", "check members, stores and regions", health);
 }
 
-/** An import that replaces data must not ignore the cluster that it was given. */
+/** A command that replaces data must not ignore the cluster that it was given. */
 function refuseTwoTargets(command: Command): void {
   const { overwrite, dataDir } = command.opts();
   const isGiven = [command, command.parent].some(
     (one) => one?.getOptionValueSource("pd") === "cli",
   );
-  if (overwrite === true && dataDir !== undefined && isGiven)
+  if (dataDir === undefined || !isGiven) return;
+  if (command.name() !== "import")
+    command.error("error: --data-dir would ignore --pd: give one target");
+  if (overwrite === true)
     command.error("error: --overwrite with --data-dir would ignore --pd: give one target");
 }
 

@@ -13,6 +13,7 @@ import { ClientError } from "../../engine/client/errors.ts";
 import { withKeyspaceName } from "../../engine/client/keyspaces/keyspace-errors.ts";
 import { RawClient, type RawOptions } from "../../engine/client/raw/raw-client.ts";
 import type { ReadOptions } from "../../engine/client/reads/snapshot.ts";
+import type { Cluster } from "../../engine/client/routing/cluster.ts";
 import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { NEEDS_LEVEL } from "../../engine/mvcc/expiry.ts";
 import { withRun } from "../backup/host.ts";
@@ -25,8 +26,6 @@ import type { NumberedPair } from "./reader.ts";
 
 export interface DataSetFlags extends SessionFlags {
   readonly cf?: "default" | "lock" | "write";
-  /** This applies to an embedded database. */
-  readonly readOnly?: true;
 }
 
 export interface DataSet {
@@ -57,8 +56,14 @@ export async function withDataSet<T>(
   if (dataDir !== undefined)
     return withEmbedded(
       dataDir,
-      (cluster) => work(transactional(new TxnClient(cluster), range, {}, true)),
-      flags.readOnly,
+      async (cluster, isShared) => {
+        const set = transactional(new TxnClient(cluster), range, {}, true);
+        if (!isShared) return work(set);
+        const { runOf } = await import("../../runtime/embedded/backup.ts");
+        const run = runOf(() => cluster, { gcTtlMs: GC_TTL_SECONDS * 1000 });
+        return work({ ...set, keep: keeperOf(run, cluster) });
+      },
+      flags,
     );
   const connection = await reachCluster(connectionOf(flags));
   const host = { concurrency: 1, gcTtlSeconds: GC_TTL_SECONDS, quiet: true };
@@ -78,10 +83,7 @@ export async function withClusterDataSet<T>(
   const info = await clusterInfo(run, data.cluster);
   checkKeyspace(info, scope);
   const options = { timeoutMs: run.timeoutMs, signal: run.stop };
-  const keep: DataSet["keep"] = (at, read) => {
-    const barrier = new GcBarrier(run, data.cluster, `rutile-export-${at}-${process.pid}`, at);
-    return barrier.holdDuring(read).finally(() => barrier.release());
-  };
+  const keep = keeperOf(run, data.cluster);
   const set = data.isRaw
     ? raw(data, range, { ...options, columnFamily: cf })
     : { ...transactional(new TxnClient(data.cluster), range, options, info.hasExpiry), keep };
@@ -89,6 +91,13 @@ export async function withClusterDataSet<T>(
     throw withKeyspaceName(error, keyspace);
   });
 }
+
+const keeperOf =
+  (run: Run, cluster: Cluster): DataSet["keep"] =>
+  (at, read) => {
+    const barrier = new GcBarrier(run, cluster, `rutile-export-${at}-${process.pid}`, at);
+    return barrier.holdDuring(read).finally(() => barrier.release());
+  };
 
 const transactional = (
   client: TxnClient,

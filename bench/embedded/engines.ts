@@ -26,12 +26,15 @@ export function entryOf(checkout: string): string {
 
 /** Each imports its library, and returns the function that opens a directory. */
 export const ENGINES: Readonly<
-  Record<"rutile" | "sqlite", (entry: string) => Promise<(directory: string) => Promise<Engine>>>
+  Record<
+    "rutile" | "sqlite",
+    (entry: string) => Promise<(directory: string, shared?: true) => Promise<Engine>>
+  >
 > = {
   async rutile(entry) {
     const { open } = (await import(entry)) as typeof Embedded;
-    return async (directory) => {
-      const { client, close } = await open(directory);
+    return async (directory, shared) => {
+      const { client, close } = await open(directory, { shared });
       return {
         get: async (key) => (await client.snapshot()).get(key),
         put: (keys, value) =>
@@ -60,6 +63,7 @@ export const ENGINES: Readonly<
     return (directory) => {
       mkdirSync(directory, { recursive: true });
       const db = new DatabaseSync(join(directory, "data.sqlite"));
+      db.exec("PRAGMA busy_timeout = 60000");
       // The cache is as large as Rutile's default.
       db.exec(`PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA cache_size = -98304;
         CREATE TABLE IF NOT EXISTS kv (key TEXT PRIMARY KEY, value BLOB) WITHOUT ROWID`);

@@ -67,6 +67,17 @@ export class ClientError extends Error {
   }
 }
 
+// An application's bundles may each hold a copy of this class, and share one client. So
+// `instanceof` tests a symbol that all copies have. Subclasses keep the usual test.
+const BRAND = Symbol.for("rutile.ClientError");
+Object.defineProperty(ClientError.prototype, BRAND, { value: true });
+Object.defineProperty(ClientError, Symbol.hasInstance, {
+  value(this: unknown, value: unknown): boolean {
+    if (this !== ClientError) return Function.prototype[Symbol.hasInstance].call(this, value);
+    return typeof value === "object" && value !== null && BRAND in value;
+  },
+});
+
 /** Gives `error` the reason of the signal that has cancelled its operation. */
 export const causedBy = (signal: object | undefined, error: ClientError): ClientError =>
   signal !== undefined && "reason" in signal && signal.reason !== undefined

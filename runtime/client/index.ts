@@ -2,7 +2,7 @@
  * `rutile/client`: the client library over real sockets. See docs/build/client.md.
  */
 /// <reference lib="esnext.disposable" preserve="true" />
-import { CleanUps } from "../../engine/client/commit/clean-ups.ts";
+import { CLEAN_UP_MS, CleanUps } from "../../engine/client/commit/clean-ups.ts";
 import { Cluster, type KeySpace } from "../../engine/client/routing/cluster.ts";
 import type { ClientEvent } from "../../engine/client/events.ts";
 import { ClientError } from "../../engine/client/errors.ts";
@@ -20,7 +20,7 @@ import {
   rule,
 } from "../../engine/client/options.ts";
 import { formatAddress, parseAddress } from "../network/address.ts";
-import type { TlsOptions } from "../grpc/client.ts";
+import type { TlsOptions } from "../grpc/tls-options.ts";
 import { ClientMetrics } from "./metrics.ts";
 import { share, simulatedHost, simulatedPorts } from "./override.ts";
 import { TlsTransport } from "./tls-checks.ts";
@@ -30,7 +30,7 @@ import { isKeyspaceName, KEYSPACE_NAME_RULE } from "../../engine/base/keyspace.t
 
 export { ClientError, ClientMetrics, RawClient, TxnClient };
 export type { ClientEvent, CommitMode } from "../../engine/client/events.ts";
-export type { TlsOptions } from "../grpc/client.ts";
+export type { TlsOptions } from "../grpc/tls-options.ts";
 export type { CommitOutcome, FailureReason, OutcomeOptions } from "../../engine/client/errors.ts";
 export type { BytesLike, KeyValue } from "../../engine/client/bytes.ts";
 export type {
@@ -219,9 +219,6 @@ function connect(
 }
 
 type Closer = (watches: Watches | undefined) => Promise<void>;
-
-/** How long a close waits for the clean-up of ended transactions. */
-const CLEAN_UP_MS = 2000;
 
 function closerOf(
   ending: AbortController,

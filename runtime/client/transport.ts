@@ -6,7 +6,7 @@ import type { Answer } from "../../engine/client/ports.ts";
 import { PD_METHODS, TIKV_SERVICE } from "../../engine/protocol/services.ts";
 import type { PdCall, PdReply, TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import { createGrpcClient } from "../grpc/client.ts";
-import type { GrpcClient, TlsOptions } from "../grpc/client.ts";
+import type { Dial, GrpcClient, TlsOptions } from "../grpc/client.ts";
 import type { Method } from "../grpc/method.ts";
 import * as status from "../grpc/status.ts";
 import { withLookupDelay } from "../network/lookup.ts";
@@ -25,6 +25,7 @@ const RECONNECT_MS = 50;
 /** Connections to all addresses that were ever called, one each. */
 export class GrpcTransport implements Transport {
   readonly #tls: TlsOptions | undefined;
+  readonly #dial: Dial | undefined;
   readonly #clients = new Map<string, GrpcClient>();
   readonly #timestamps = new Map<string, TimestampStream>();
   readonly #commands = new Map<string, CommandStream>();
@@ -35,7 +36,8 @@ export class GrpcTransport implements Transport {
   #closed = false;
 
   /** With `tls`, all connections are encrypted. */
-  constructor(tls?: TlsOptions) {
+  constructor(tls?: TlsOptions, dial?: Dial) {
+    this.#dial = dial;
     this.#tls = tls;
   }
 
@@ -65,7 +67,7 @@ export class GrpcTransport implements Transport {
   }
 
   readonly feed: (address: string) => FeedStream = (address) => {
-    const client = createGrpcClient(address, this.#tls);
+    const client = createGrpcClient(address, this.#tls, this.#dial);
     const stream = openFeedStream(client, () => this.#feeds.delete(stream));
     this.#feeds.add(stream);
     if (this.#closed) stream.cancel();
@@ -159,7 +161,7 @@ export class GrpcTransport implements Transport {
   #client(address: string): GrpcClient {
     let client = this.#clients.get(address);
     if (client === undefined) {
-      client = createGrpcClient(address, this.#tls);
+      client = createGrpcClient(address, this.#tls, this.#dial);
       this.#clients.set(address, client);
     }
     return client;

@@ -3,6 +3,7 @@
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { misuse, whole } from "../../engine/client/arguments.ts";
+import { CLEAN_UP_MS, CleanUps } from "../../engine/client/commit/clean-ups.ts";
 import { Cluster } from "../../engine/client/routing/cluster.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import { Watches } from "../../engine/client/feed/watch.ts";
@@ -21,16 +22,19 @@ import { observer } from "../client/tracing.ts";
 import type { BackupOptions } from "./backup-options.ts";
 import type { BackupSummary } from "./backup.ts";
 import { withPermissionProblem, withSharingAdvice } from "./directory.ts";
-import { realClock, startNodes } from "./nodes.ts";
+import { type NodesOptions, realClock, startNodes } from "./nodes.ts";
 import { withoutWrites } from "./read-only-calls.ts";
+import { startSharedNodes } from "./shared/shared-nodes.ts";
 
-/** Whether a database may be written, how much it may keep, and who gets its log. */
+/** Whether a database may be written or shared, how much it may keep, and who gets its log. */
 export interface OpenOptions {
   /**
    * Changes nothing in the directory, which must hold a closed database. Writes are `refused`, and
    * so are all calls once the directory has been opened for writing.
    */
   readonly readOnly?: boolean | undefined;
+  /** Lets other processes open the directory too, if they also give this option. Not on Windows. */
+  readonly shared?: boolean | undefined;
   /** For the block cache, memtables and log entries: 256 MiB by default, at least 16 MiB. */
   readonly memoryBytes?: number | undefined;
   /** How long old versions stay readable: 10 minutes by default, at least 1 second. */
@@ -72,6 +76,7 @@ const isNumber = (value: unknown): boolean => typeof value === "number";
 
 const OPEN_RULES: OptionRules = {
   readOnly: rule("a boolean", (value) => typeof value === "boolean", "readonly isReadOnly"),
+  shared: rule("a boolean", (value) => typeof value === "boolean"),
   memoryBytes: rule("a number", isNumber, "memory memoryLimit cacheSize cacheBytes"),
   gcLifeTimeMs: rule("a number", isNumber, "gcLifeTime lifeTimeMs"),
   log: rule("a function", (value) => typeof value === "function", "logger"),
@@ -92,9 +97,10 @@ export const TOOL_OPTIONS: OpenOptions = { gcLifeTimeMs: 10 * 365 * 24 * 3_600_0
 export async function openDatabase(
   directory: string | URL,
   options: OpenOptions,
+  tool?: { readonly timeoutMs: number },
 ): Promise<OpenDatabase> {
   if (directory instanceof URL && directory.protocol === "file:")
-    return openDatabase(fileURLToPath(directory), options);
+    return openDatabase(fileURLToPath(directory), options, tool);
   if (typeof directory !== "string" || directory === "")
     misuse("the directory", `a path or "${IN_MEMORY}", or a file URL`, directory);
   new OptionChecker(OPEN_RULES, warn).check(options, OPEN_RULES);
@@ -105,12 +111,16 @@ export async function openDatabase(
   const inMemory = directory === IN_MEMORY;
   const readOnly = options.readOnly === true;
   if (readOnly && inMemory) misuse("the directory of a read-only database", "a path", directory);
+  // A database in memory has no directory that another process could open.
+  const shared = options.shared === true && !inMemory;
+  if (shared && readOnly)
+    throw new ClientError("misuse", "shared excludes readOnly: any process may become the owner");
   const path = inMemory ? directory : resolve(directory);
   if (simulatedHost() !== undefined) return openSimulated(inMemory ? Symbol(path) : path, readOnly);
 
   const ending = new AbortController();
   const clock = realClock();
-  const nodes = await startNodes({
+  const settings: NodesOptions = {
     directory: path,
     inMemory,
     readOnly,
@@ -125,7 +135,8 @@ export async function openDatabase(
       ending.abort(new ClientError("refused", `the database in ${path} has stopped: ${cause}`));
       clock.close();
     },
-  });
+  };
+  const nodes = await (shared ? startSharedNodes(settings, tool) : startNodes(settings));
   if (typeof nodes === "string") {
     const problem = readOnly ? nodes : withPermissionProblem(path, nodes);
     throw new ClientError("refused", withSharingAdvice(problem));
@@ -136,6 +147,7 @@ export async function openDatabase(
   const backUp: Backend["backUp"] = async (source, addresses, location, given) =>
     (await import("./backup.ts")).backUp(source, addresses, location, nodes.storedTs, given);
   const backend = { readOnly, endpoints, keyspace: undefined, ending, backUp, stop };
+  if (shared) return databaseOf({ ...backend, ports, cleanUps: new CleanUps() });
   return databaseOf({ ...backend, ports: { ...ports, isOnlyClient: true } });
 }
 
@@ -161,12 +173,14 @@ interface Backend {
   readonly keyspace: string | undefined;
   /** Ends the client's operations. */
   readonly ending: AbortController;
+  /** Set if other processes would wait for the locks that a close leaves. */
+  readonly cleanUps?: CleanUps;
   readonly backUp: SimulatedHost["backUp"];
   readonly stop: () => Promise<void>;
 }
 
 function databaseOf(backend: Backend): OpenDatabase {
-  const { endpoints, keyspace, ending, backUp, stop } = backend;
+  const { endpoints, keyspace, ending, cleanUps, backUp, stop } = backend;
   const ports = backend.readOnly ? withoutWrites(backend.ports) : backend.ports;
   const pauses = new Set<Promise<void>>();
   const backsOff = (pause: Promise<void>): void => {
@@ -175,7 +189,13 @@ function databaseOf(backend: Backend): OpenDatabase {
   };
   // A simulation observes the calls of its processes.
   const observing = { ...observer, ...ports.observer };
-  const closable = { ...ports, observer: observing, backsOff, closed: ending.signal };
+  const closable = {
+    ...ports,
+    ...(cleanUps && { cleanUps }),
+    observer: observing,
+    backsOff,
+    closed: ending.signal,
+  };
   const cluster = new Cluster(closable, endpoints, "transactional", keyspace);
   const watches = new Watches(cluster);
   const backups = new Set<Promise<unknown>>();
@@ -183,6 +203,8 @@ function databaseOf(backend: Backend): OpenDatabase {
   const close = async (): Promise<void> => {
     await drain(ports, pauses, ending.signal);
     ending.abort(new ClientError("cancelled", "the database was closed"));
+    if (cleanUps?.isIdle === false) await cleanUps.finish(ports.clock, CLEAN_UP_MS);
+    cleanUps?.ended.abort();
     ports.clock.close();
     await watches.close();
     await stop();
@@ -203,14 +225,14 @@ function databaseOf(backend: Backend): OpenDatabase {
 
 /** Waits until the client makes no calls and is about to repeat none, for a limited time. */
 async function drain(
-  { transport: { calls }, clock }: ClosablePorts,
+  { transport, clock }: ClosablePorts,
   pauses: ReadonlySet<unknown>,
   ended: Signal,
 ): Promise<void> {
   const deadline = clock.nowMs() + DRAIN_MS;
-  for (let seen = -1; seen !== calls.made || calls.pending + pauses.size > 0;) {
+  for (let seen = -1; seen !== transport.calls.made || transport.calls.pending + pauses.size > 0;) {
     if (ended.aborted || clock.nowMs() >= deadline) return;
-    seen = calls.made;
+    seen = transport.calls.made;
     await clock.sleep(1, undefined);
   }
 }

@@ -26,11 +26,13 @@ export const entriesOf = (directory: string): readonly string[] =>
   );
 
 const SHARING_ADVICE =
-  "Open it once and share the client, or run a local server for several processes. " +
-  "For reloads and scripts, see rutile/docs/build/embedded.md#during-development";
+  "To share it, every process must open it with { shared: true }: " +
+  "see rutile/docs/build/embedded.md#several-processes";
+
+export const isInUse = (problem: string): boolean => problem.includes(" is in use by ");
 
 export const withSharingAdvice = (problem: string): string =>
-  problem.includes(" is in use by ") ? `${problem}. ${SHARING_ADVICE}` : problem;
+  isInUse(problem) ? `${problem}. ${SHARING_ADVICE}` : problem;
 
 /** The engine knows a denied permission only as `io_error`. */
 export function withPermissionProblem(directory: string, problem: string): string {

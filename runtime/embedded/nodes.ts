@@ -14,6 +14,7 @@ import { pressure } from "../../engine/storage/lsm/pressure.ts";
 import { TAIL_CUT } from "../../engine/storage/open.ts";
 import * as store from "../../engine/store/index.ts";
 import { MonotonicClock } from "../client/clock.ts";
+import type { ClosablePorts } from "../client/override.ts";
 import { openNodeDisk } from "../files/node-keys.ts";
 import { FileDisk } from "../files/disk.ts";
 import { removeSocketsAtExit } from "../files/lock.ts";
@@ -33,6 +34,7 @@ import {
 } from "./config.ts";
 import { LocalDirectCalls } from "./direct-calls.ts";
 import { layoutProblem, MEMBER_DIRECTORY, STORE_DIRECTORY } from "./directory.ts";
+import { finishJobs, isLogging } from "./finish-jobs.ts";
 import { withoutGarbage } from "./read-only-calls.ts";
 import { openReadOnlyDisk, ReadOnlyDisk } from "./read-only-disk.ts";
 import { ReadOnlyTime } from "./read-only-time.ts";
@@ -58,10 +60,27 @@ export interface NodesOptions {
   readonly warn: (message: string) => void;
   /** Called once after a fatal error. They stop by themselves. */
   readonly failed: (cause: string) => void;
+  readonly guests?: Guests;
+  /** Calls are waiting, so the start does not free disk space first. */
+  readonly isTakeover?: boolean;
+}
+
+/** The other processes of a shared database. */
+export interface Guests {
+  serve(hosts: Hosts): void;
+  /** Ends their calls, just before the nodes stop. */
+  drain(): Promise<void>;
+}
+
+export interface Hosts {
+  readonly member: MemberHost;
+  readonly store: StoreHost;
+  /** To be called for each request, because idle nodes tick rarely. */
+  readonly called: () => void;
 }
 
 export interface Nodes {
-  readonly transport: LocalTransport;
+  readonly transport: ClosablePorts["transport"];
   readonly direct: DirectCalls;
   readonly endpoints: readonly string[];
   /** If read-only: above all commits so far, and below all later ones whatever the clock does. */
@@ -70,10 +89,6 @@ export interface Nodes {
   stop(): Promise<void>;
 }
 
-/** How long a close waits for flushes and compactions. */
-const JOBS_MS = 2000;
-/** A close flushes a larger memtable, which the next open would have to rebuild from the log. */
-const REPLAYED_BYTES = 256 << 10;
 /** How long the nodes run on so that a quarantine reaches the disk. */
 const QUARANTINE_MS = 10_000;
 /** A millisecond or more apart. They are counted because the application may block the thread. */
@@ -82,10 +97,6 @@ const START_TICKS = 20_000;
 const FULL_DISK_TICKS = 2000;
 
 const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
-
-/** Whether a write of the log is in flight, and not waiting for disk space. */
-const isLogging = ({ driver }: MemberHost | StoreHost): boolean =>
-  driver.state.storage.log.writing !== undefined && !pressure(driver.state.storage).blocked;
 
 /** A string says why the database cannot be opened. Nothing is left open then. */
 export async function startNodes(options: NodesOptions): Promise<Nodes | string> {
@@ -186,17 +197,19 @@ class LocalNodes implements Nodes {
     this.transport = this.#newTransport();
     const { calls } = this.transport;
     this.direct = new LocalDirectCalls(this.#member, this.#store, slices, calls, this.#readOnly);
+    const pending = (): number =>
+      options.guests ? Math.max(calls.pending, this.#store.requests.size) : calls.pending;
     this.#ticker = new Ticker(
       openedStore.state.config.tickMs,
       () => {
         this.#member.driver.push({ type: "tick" });
         this.#store.driver.push({ type: "tick" });
       },
-      () => calls.pending > 0 || store.hasBackgroundWork(this.#store.driver.state),
+      () => pending() > 0 || store.hasBackgroundWork(this.#store.driver.state),
     );
     // Concurrent calls do their work during a sync, and share the next one.
     if (openedStore.disk instanceof FileDisk)
-      openedStore.disk.allowBlockingSyncs(() => calls.pending === 1);
+      openedStore.disk.allowBlockingSyncs(() => pending() === 1);
   }
 
   get storedTs(): Timestamp | undefined {
@@ -214,7 +227,7 @@ class LocalNodes implements Nodes {
       this.#problem() ??
       this.#mismatch() ??
       (await this.#run(this.#store, () => store.leadsAll(driver.state))) ??
-      (this.#options.readOnly ? undefined : (this.#startCollector() ?? (await this.#catchUp())))
+      (this.#options.readOnly ? undefined : (this.#startCollector() ?? (await this.#serve())))
     );
   }
 
@@ -225,31 +238,13 @@ class LocalNodes implements Nodes {
   async #stop(): Promise<void> {
     this.transport.close();
     const hasServed = this.#collector !== undefined;
-    if (hasServed && !this.#options.inMemory) await this.#finishJobs();
+    if (hasServed && !this.#options.inMemory)
+      await finishJobs(this.#store, () => this.#failure !== undefined);
+    await this.#options.guests?.drain();
     await this.#reporting;
     this.#ticker.stop();
     await Promise.all([this.#member.stop(), this.#store.stop(), this.#collector?.stop()]);
     await Promise.all(this.#disks.map((disk) => disk.close()));
-  }
-
-  /** Otherwise an application that always runs briefly would never complete one. */
-  async #finishJobs(): Promise<void> {
-    const { driver, jobs } = this.#store;
-    const deadline = performance.now() + JOBS_MS;
-    const { state } = driver;
-    const mustFlush = (): boolean => pressure(driver.state.storage).memtableBytes >= REPLAYED_BYTES;
-    if (mustFlush()) {
-      // As if the log had reached the length at which the store flushes.
-      const disk = { ...state.disk, loggedBytes: state.config.freezeLogBytes };
-      driver.replaceState({ ...state, disk });
-      driver.push({ type: "tick" });
-    }
-    const isBusy = (): boolean =>
-      mustFlush() ||
-      pressure(driver.state.storage).frozenBytes > 0 ||
-      jobs.counts.compaction.running > 0 ||
-      isLogging(this.#store);
-    while (this.#failure === undefined && isBusy() && performance.now() < deadline) await sleep(2);
   }
 
   /** Starts a node, and ticks it without the usual pauses until it is ready. */
@@ -313,7 +308,10 @@ class LocalNodes implements Nodes {
     });
   }
 
-  async #catchUp(): Promise<string | undefined> {
+  async #serve(): Promise<string | undefined> {
+    const called = (): void => this.#ticker.wake();
+    this.#options.guests?.serve({ member: this.#member, store: this.#store, called });
+    if (this.#options.isTakeover === true) return this.#failure;
     const { driver } = this.#member;
     await catchUp({
       store: this.#store,

@@ -47,7 +47,7 @@ export function pathOf(directory: Directory): string {
 export const isReachable = ({ path, fd, follows }: PinnedDirectory): boolean =>
   follows || leadsTo(path, fd);
 
-function leadsTo(path: string, fd: number): boolean {
+export function leadsTo(path: string, fd: number): boolean {
   const pinned = fstatSync(fd, { bigint: true });
   const found = statSync(path, { bigint: true, throwIfNoEntry: false });
   return found?.ino === pinned.ino && (found.dev === pinned.dev || !HAS_STABLE_DEVICE_IDS);

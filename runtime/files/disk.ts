@@ -344,7 +344,7 @@ export class FileDisk implements DiskReader {
 }
 
 /** Makes the directory and those above it, durably. */
-function makeDirectory(directory: string): void {
+export function makeDirectory(directory: string): void {
   const first = mkdirSync(directory, { recursive: true });
   if (first === undefined) return;
   const made = [resolve(directory)];

@@ -6,9 +6,10 @@
 import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { closeSync, existsSync, openSync, renameSync, rmSync, symlinkSync } from "node:fs";
-import { connect, createServer } from "node:net";
+import { connect, createServer, type Socket } from "node:net";
 import { join, resolve } from "node:path";
 import { HAS_UNIX_SOCKETS } from "../system.ts";
+import { inheritOwner } from "./owner.ts";
 
 const PROBE_TIMEOUT_MS = 60_000;
 const ENDED = ["ECONNREFUSED", "ENOENT", "ENOTSOCK"];
@@ -19,19 +20,28 @@ const PROBE = `require("node:net").connect(process.argv.at(-1), () => process.ex
  * Returns the function that stops listening; undefined if the file system has no sockets. The
  * socket is bound as `draft` and then renamed. Node removes the bound name when a thread ends, and
  * only a socket that stays behind shows that the thread's claim is stale.
+ *
+ * Every user may probe a lock. A socket with `accept` gets the mode and owner of a new file
+ * instead.
  */
-export function listenIn(directory: string, draft: string, name: string): (() => void) | undefined {
+export function listenIn(
+  directory: string,
+  draft: string,
+  name: string,
+  accept?: (connection: Socket) => void,
+): (() => void) | undefined {
   if (!HAS_UNIX_SOCKETS) return undefined;
-  const server = createServer((connection) => connection.destroy()).unref();
+  const server = createServer(accept ?? ((connection) => connection.destroy())).unref();
   // A failed bind shows in `listening`; a failed accept does not affect the lock.
   server.on("error", () => undefined);
   const short = shortPathTo(directory);
   try {
-    server.listen({ path: join(short.path, draft), exclusive: true, writableAll: true });
+    server.listen({ path: join(short.path, draft), exclusive: true, writableAll: !accept });
   } finally {
     short.release();
   }
   if (!server.listening) return undefined;
+  if (accept) inheritOwner(join(directory, draft));
   try {
     renameSync(join(directory, draft), join(directory, name));
   } catch (error) {
@@ -63,19 +73,27 @@ export function isListening(directory: string, name: string): boolean {
 /** As `isListening`, without a child process. */
 export async function probeSocket(directory: string, name: string): Promise<boolean> {
   if (!HAS_UNIX_SOCKETS) return false;
-  const short = shortPathTo(directory);
-  try {
-    // Deno reads the path only after `connect` has returned.
-    return await new Promise((resolve) => {
-      const socket = connect(join(short.path, name), () => {
-        socket.destroy();
-        resolve(true);
-      });
-      socket.on("error", ({ code = "" }: NodeJS.ErrnoException) => resolve(!ENDED.includes(code)));
+  const socket = connectIn(directory, name);
+  return new Promise((resolve) => {
+    socket.on("connect", () => {
+      socket.destroy();
+      resolve(true);
     });
-  } finally {
+    socket.on("error", ({ code = "" }: NodeJS.ErrnoException) => resolve(!ENDED.includes(code)));
+  });
+}
+
+export function connectIn(directory: string, name: string): Socket {
+  const short = shortPathTo(directory);
+  const socket = connect(join(short.path, name));
+  // Deno reads the path only after `connect` has returned.
+  const events = ["connect", "error", "close"];
+  const release = (): void => {
+    for (const event of events) socket.off(event, release);
     short.release();
-  }
+  };
+  for (const event of events) socket.on(event, release);
+  return socket;
 }
 
 /** A socket address has about 100 bytes, which the directory's path may exceed. */

@@ -59,7 +59,7 @@ interface Claim {
 }
 
 /** Whether the lock sockets of a directory had a holder a moment ago, by name. */
-export type Probes = ReadonlyMap<string, boolean>;
+export type Probes = Pick<ReadonlyMap<string, boolean>, "get">;
 
 /** Spares `lockDirectory` its child processes. It reports any error itself. */
 export async function probeLocks(directory: string): Promise<Probes> {
@@ -73,7 +73,7 @@ export async function probeLocks(directory: string): Promise<Probes> {
       const listens = await probeSocket(directory, name);
       probes.set(name, listens);
       if (!listens)
-        probes.set(name, await mayStillWrite(join(directory, claimNameOf(name)), claim));
+        probes.set(name, await mayStillWrite(join(directory, name), claim));
     }
   } catch {
     // The directory may not exist yet, and not every system shows open files.
@@ -86,9 +86,9 @@ export async function probeLocks(directory: string): Promise<Probes> {
  * and closes its claim last. Without `trackUnmanagedFds` it never does, so the wait has a limit.
  * No wait helps while its process is suspended.
  */
-async function mayStillWrite(claimFile: string, claim: Claim): Promise<boolean> {
+async function mayStillWrite(socket: string, claim: Claim): Promise<boolean> {
   if (!isAlive(claim)) return false;
-  const { dev, ino } = statSync(claimFile);
+  const { dev, ino } = statSync(claimNameOf(socket));
   const descriptors = `/proc/${claim.pid}/fd`;
   const isClaim = (fd: string): boolean => {
     const file = statSync(join(descriptors, fd), { throwIfNoEntry: false });
@@ -96,6 +96,8 @@ async function mayStillWrite(claimFile: string, claim: Claim): Promise<boolean> 
   };
   const deadline = performance.now() + ENDING_THREAD_MS;
   while (readdirSync(descriptors).some(isClaim) && performance.now() < deadline) {
+    // Another thread of that process has taken the lock, and its claim has the same name.
+    if (!existsSync(socket)) return false;
     if (isSuspended(claim.pid)) return true;
     await sleep(10);
   }

@@ -25,6 +25,7 @@ import { startPeerTimer } from "./peer-timer.ts";
 import * as status from "./status.ts";
 import type { Status } from "./status.ts";
 import { formatTimeout } from "./timeout.ts";
+import type { TlsOptions } from "./tls-options.ts";
 
 export interface CallOptions {
   /**
@@ -40,7 +41,7 @@ export interface CallOptions {
 export type UnaryResult<Response> =
   { readonly ok: true; readonly response: Response } | ({ readonly ok: false } & Status);
 
-export type { ClientStream, StreamEvents };
+export type { ClientStream, StreamEvents, TlsOptions };
 
 export interface GrpcClient {
   unary<Request, Response>(
@@ -68,20 +69,11 @@ const CONNECT_WITHIN_MS = 5000;
 /** Stream ids end at 2^31 and are not reused (RFC 9113, 5.1.1). Beyond this, calls reconnect. */
 const LAST_STREAM_ID = 2 ** 30;
 
-/** TLS options, as PEM text. Without `ca`, the system's authorities are trusted. */
-export interface TlsOptions {
-  /** The authorities that may sign a server's certificate. */
-  readonly ca?: string | Uint8Array;
-  /** The client's certificate. */
-  readonly cert?: string | Uint8Array;
-  /** The private key of `cert`. */
-  readonly key?: string | Uint8Array;
-  /** The name that a server's certificate must have. Default: the host of its address. */
-  readonly serverName?: string;
-}
+/** Opens a connection in place of TCP. */
+export type Dial = () => Socket;
 
 /** `address` is `host:port`, without a scheme. Without `tls` nothing is encrypted. */
-export function createGrpcClient(address: string, tls?: TlsOptions): GrpcClient {
+export function createGrpcClient(address: string, tls?: TlsOptions, dial?: Dial): GrpcClient {
   const frames = new FrameWriter();
   let session: ClientHttp2Session | undefined;
   /** Connections without stream ids left, until their calls have ended. */
@@ -96,7 +88,7 @@ export function createGrpcClient(address: string, tls?: TlsOptions): GrpcClient 
 
   const sessionNow = (): ClientHttp2Session => {
     if (session !== undefined && !session.closed && !session.destroyed) return session;
-    session = openSession(address, tls);
+    session = openSession(address, tls, dial);
     return session;
   };
 
@@ -159,7 +151,7 @@ const TLS_HINT =
 /** What a node has said of a port that does not serve gRPC. */
 const wrongPorts = new WeakMap<ClientHttp2Session, string>();
 
-function openSession(address: string, tls: TlsOptions | undefined): ClientHttp2Session {
+function openSession(address: string, tls?: TlsOptions, dial?: Dial): ClientHttp2Session {
   if (address === NO_ADDRESS)
     throw new Error("it has only run embedded so far: start tikv-server on its directory");
   if (!URL.canParse(`http://${address}`)) throw new Error(`${address} is not a valid address`);
@@ -168,6 +160,7 @@ function openSession(address: string, tls: TlsOptions | undefined): ClientHttp2S
     settings: { enablePush: false, initialWindowSize: WINDOW_BYTES, maxFrameSize: FRAME_BYTES },
     maxSessionMemory: 1024,
     createConnection(url) {
+      if (dial !== undefined) return dial();
       const socket = openSocket(url, tls);
       afterLookup(socket, targetOf(url).host, () => {
         cancelTimeout = startPeerTimer(CONNECT_WITHIN_MS, () => session.destroy());
@@ -177,7 +170,7 @@ function openSession(address: string, tls: TlsOptions | undefined): ClientHttp2S
   });
   session.once("remoteSettings", () => unanswered.delete(session));
   session.once("connect", () => {
-    if (tls === undefined) unanswered.add(session);
+    if (tls === undefined && dial === undefined) unanswered.add(session);
     cancelTimeout?.();
     // The event is asynchronous: the connection may have closed meanwhile.
     if (!session.destroyed) session.setLocalWindowSize(WINDOW_BYTES);

@@ -180,10 +180,14 @@ function refuseInstanceMetadata(profiles: Profiles): void {
   }
 }
 
-const loadProviders = (): Promise<Providers> =>
-  import("@aws-sdk/credential-providers").catch(() => {
+async function loadProviders(): Promise<Providers> {
+  // Bundlers accept a missing package only within `try`.
+  try {
+    return await import("@aws-sdk/credential-providers");
+  } catch {
     throw new StorageError(`an S3 role needs a package beside Rutile: npm install ${PACKAGE}`);
-  });
+  }
+}
 
 /** Renews credentials before they expire. While that fails, the old ones serve until they do. */
 function renewing(

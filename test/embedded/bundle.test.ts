@@ -7,10 +7,12 @@ import { simple } from "acorn-walk";
 import { build } from "esbuild";
 import * as assert from "uvu/assert";
 import type { MessageCodec } from "../../engine/protocol/codec.ts";
+import type * as Client from "../../runtime/client/index.ts";
+import { ClientError } from "../../runtime/embedded/index.ts";
 import { runNode } from "../docs/examples.ts";
 import { ROOT } from "../docs/pages.ts";
 import { suite } from "../harness.ts";
-import { scratch } from "./databases.ts";
+import { scratch, using } from "./databases.ts";
 
 const test = suite("embedded: bundles");
 
@@ -43,6 +45,25 @@ for (const format of ["esm", "cjs"] as const) {
     assert.equal(await runNode(folder, [outfile]), { status: 0, output: "400000" });
   });
 }
+
+test("errors and subspaces belong to every copy of the package", async () => {
+  const { href } = pathToFileURL(join(ROOT, "dist/runtime/bundle/client.js"));
+  const copy = (await import(href)) as typeof Client;
+  assert.is.not(copy.ClientError, ClientError);
+  assert.instance(new copy.ClientError("exists", ""), ClientError);
+  const similar = Object.assign(new Error(), { name: "ClientError", reason: "exists" });
+  for (const other of [similar, null, undefined, "text"]) assert.not.instance(other, ClientError);
+  class Subclass extends ClientError {}
+  assert.instance(new Subclass("exists", ""), Subclass);
+  assert.instance(new Subclass("exists", ""), copy.ClientError);
+  assert.not.instance(new ClientError("exists", ""), Subclass);
+  const prefix = copy.subspace("users", { key: ["string"], value: copy.codecs.bytes });
+  await using(":memory:", async ({ client, backup }) => {
+    await prefix.put(client, ["one"], new Uint8Array(1));
+    await client.put("other", "value");
+    assert.is((await backup(scratch(), { prefix })).keys, 1);
+  });
+});
 
 const read = (file: string): string =>
   readFileSync(join(ROOT, "dist/runtime/bundle", file), "utf8");

@@ -161,7 +161,7 @@ test("a directory is opened once at a time", async () => {
   await using(directory, async (database) => {
     assert.match(
       await failureOf(open(directory)),
-      /^refused: .* is in use by this process.*embedded\.md#during-development$/,
+      /^refused: .* is in use by this process.*embedded\.md#several-processes$/,
     );
     await put(database, "key", "value");
   });

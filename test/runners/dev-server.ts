@@ -1,8 +1,8 @@
 /** Runs the embedded guide's recipes for development, as printed, under Vite's real server. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { mkdtempSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { freePort } from "../../bench/cluster/ports.ts";
 import { type ServerProcess, startProcess, waitFor } from "../../bench/cluster/processes.ts";
@@ -10,8 +10,9 @@ import { blocksOf } from "../docs/examples.ts";
 
 const GUIDE = "docs/build/embedded.md";
 const USUAL_PD = "127.0.0.1:2379";
-const REFUSAL = /is in use by .*embedded\.md#during-development/;
+const REFUSAL = /is in use by .*embedded\.md#several-processes/;
 const PATIENCE_MS = 120_000;
+const QUIET = { NEXT_TELEMETRY_DISABLED: "1" };
 
 /** Loads the application for each request, as frameworks do, and logs what it answers. */
 const viteConfig = (edition: number): string => `
@@ -40,11 +41,11 @@ function blockWith(language: string, text: string): string {
 }
 
 /** A folder with the guide's files, below a project that has installed Rutile, Vite and tsx. */
-class Application {
+export class Application {
   readonly #project: string;
   readonly #folder: string;
   readonly #started: ServerProcess[] = [];
-  #vite: { readonly process: ServerProcess; readonly log: string } | undefined;
+  #server: { readonly process: ServerProcess; readonly log: string } | undefined;
   #url = "";
 
   constructor(project: string) {
@@ -57,6 +58,7 @@ class Application {
   }
 
   write(name: string, text: string): void {
+    mkdirSync(dirname(join(this.#folder, name)), { recursive: true });
     writeFileSync(join(this.#folder, name), text);
   }
 
@@ -65,34 +67,46 @@ class Application {
   }
 
   /** Runs a line that begins with `npx`, and returns its output. */
-  async run(line: string, pd: string = ""): Promise<string> {
-    const env = { ...process.env, RUTILE_PD: pd };
+  async run(line: string, pd: string = "", withErrors: boolean = false): Promise<string> {
+    const env = { ...process.env, ...QUIET, RUTILE_PD: pd };
     const options = { cwd: this.#folder, env, timeout: PATIENCE_MS };
-    return (await promisify(execFile)(process.execPath, this.#argsOf(line), options)).stdout;
+    const ran = await promisify(execFile)(process.execPath, this.#argsOf(line), options);
+    return withErrors ? ran.stdout + ran.stderr : ran.stdout;
   }
 
   start(line: string, pd: string = ""): { process: ServerProcess; log: string } {
     // The log is outside the folder that Vite watches.
     const log = `${this.#folder}-${this.#started.length}.log`;
     const command = { name: line, file: process.execPath, args: this.#argsOf(line), log };
-    const started = startProcess({ ...command, cwd: this.#folder, env: { RUTILE_PD: pd } });
+    const started = startProcess({
+      ...command,
+      cwd: this.#folder,
+      env: { ...QUIET, RUTILE_PD: pd },
+    });
     this.#started.push(started);
     return { process: started, log };
   }
 
-  async restartVite(pd?: string): Promise<void> {
-    await this.#vite?.process.stop();
-    const port = await freePort();
-    this.#url = `http://127.0.0.1:${port}`;
-    this.#vite = this.start(`npx vite --host 127.0.0.1 --port ${port} --strictPort`, pd);
+  restartVite(pd?: string): Promise<void> {
+    return this.restart("npx vite --host 127.0.0.1 --strictPort", pd);
   }
 
-  shows(text: RegExp): Promise<void> {
-    const probe = async (): Promise<boolean> => text.test(await (await fetch(this.#url)).text());
-    return waitFor(`the page matches ${text}`, PATIENCE_MS, probe, [this.#vite!]);
+  async restart(line: string, pd?: string): Promise<void> {
+    await this.#server?.process.stop();
+    const port = await freePort();
+    this.#url = `http://127.0.0.1:${port}`;
+    this.#server = this.start(`${line} --port ${port}`, pd);
+  }
+
+  shows(text: RegExp, path: string = "/"): Promise<void> {
+    const probe = async (): Promise<boolean> =>
+      text.test(await (await fetch(this.#url + path)).text());
+    return waitFor(`the page matches ${text}`, PATIENCE_MS, probe, [this.#server!]);
   }
 
   async end(): Promise<void> {
+    // A kill would leave the children of Next.js.
+    await this.#server?.process.stop();
     await Promise.all(this.#started.map((one) => one.kill()));
   }
 
@@ -115,8 +129,11 @@ export async function checkReloads(project: string): Promise<void> {
     // Vite restarts its server within the process.
     app.write("vite.config.js", viteConfig(2));
     await app.shows(/^config 2, db 2, hello$/);
-    await assert.rejects(app.run("npx tsx seed.ts"), REFUSAL);
-    await assert.rejects(app.run("npx rutile ctl scan --data-dir data"), REFUSAL);
+    const [script = "", ctl = ""] = blockWith("sh", "seed.ts").split("\n");
+    await app.run("npx rutile ctl put greeting other --data-dir data");
+    await app.shows(/other$/);
+    await app.run(script);
+    assert.equal(await app.run(ctl), "hello\n");
     app.editDb(3, WITHOUT_RECIPE);
     await app.shows(REFUSAL);
   } finally {
@@ -131,7 +148,6 @@ export async function checkLocalServer(project: string): Promise<void> {
     const lines = blockWith("sh", text).replaceAll(USUAL_PD, pd).replaceAll(/ +#.*/g, "");
     return lines.split("\n").find((line) => line.includes(text))!;
   };
-  assert.equal(lineWith("export"), `export RUTILE_PD=${pd}`);
   const app = new Application(project);
   try {
     await app.restartVite();
@@ -146,7 +162,7 @@ export async function checkLocalServer(project: string): Promise<void> {
     await waitFor("the servers have the embedded data", PATIENCE_MS, hasData, servers);
     await app.shows(/db 1, $/);
     await app.run(lineWith("seed.ts"), pd);
-    assert.equal(await app.run(lineWith("rutile ctl"), pd), "hello\n");
+    assert.equal(await app.run("npx rutile ctl get greeting", pd), "hello\n");
     app.editDb(2);
     await app.shows(/db 2, hello$/);
     // An `open` that the servers' locks have refused is tried again at the next reload.

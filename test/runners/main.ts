@@ -22,6 +22,7 @@ import { promisify } from "node:util";
 import { createTally } from "../clients/tally.ts";
 import { withNodes } from "../../bench/cluster/nodes.ts";
 import { checkLocalServer, checkReloads } from "./dev-server.ts";
+import { checkNext, checkNextOnCluster } from "./next.ts";
 
 const exec = promisify(execFile);
 const root = fileURLToPath(new URL("../../../", import.meta.url));
@@ -35,12 +36,16 @@ const TSC = "node_modules/typescript/bin/tsc";
 const PACKAGES = [
   "@types/node@20.19.9",
   "esbuild@0.28.2",
+  "@types/react@19.3.4",
   "fast-check@4.10.2",
   "hono@4.13.28",
   "jest@30.5.2",
   // MSW 3 needs Node 22.
   process.versions.node.startsWith("20.") ? "msw@2.15.0" : "msw@3.0.13",
+  "next@16.5.3",
   "nock@14.0.17",
+  "react@19.3.1",
+  "react-dom@19.3.1",
   "tsx@4.23.18",
   "typescript@5.9.3",
   "uvu@0.5.6",
@@ -196,7 +201,9 @@ try {
   for (const runner of RUNNERS) await check(`simulations run in ${runner.name}`, () => run(runner));
   await check("rutile/embedded has strict types, and runs from both module systems", checkEmbedded);
   await check("an embedded database survives Vite's reloads", () => checkReloads(project));
-  await check("a local server lets scripts run beside Vite", () => checkLocalServer(project));
+  await check("Vite's application moves to servers and back", () => checkLocalServer(project));
+  await check("Next.js runs embedded", () => checkNext(project));
+  await check("Next.js runs on a cluster", () => checkNextOnCluster(project, join(project, CLI)));
   await check("the example runs embedded, on a cluster and simulated", runExample);
   await check("the example's property fails only with snapshot isolation", testExample);
   await check("MSW and nock answer a simulated fetch and node:http", checkMocks);

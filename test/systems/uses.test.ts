@@ -89,6 +89,16 @@ test("a playground serves a backup, ends with its process, starts again and stop
   assert.is(await using(join(root, "from-cluster"), (db) => get(db, "user/1")), "Ada");
 });
 
+test("an embedded database is shared, or Windows refuses that with the reason", async () => {
+  const directory = join(root, "shared");
+  const opening = open(directory, { shared: true });
+  if (IS_WINDOWS) return assert.match(await failureOf(opening), /^refused: .*Unix socket.*Windows/);
+  const owner = await opening;
+  const guest = await open(directory, { shared: true });
+  await put(guest, "key", "value").finally(owner.close);
+  assert.is(await get(guest, "key").finally(guest.close), "value");
+});
+
 test("an embedded database that is killed while it writes keeps every acknowledged put", async () => {
   const directory = browsedFolder("killed");
   const acknowledged: number[] = [];

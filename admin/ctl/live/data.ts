@@ -54,7 +54,8 @@ export async function ttl(text: string, flags: KeyFlags): Promise<void> {
     withSession({ ...flags, raw: true }, (s) => new RawClient(s.cluster).ttl(key, s.options));
   const transactional = (): Promise<number | undefined> =>
     withSession(flags, (session) => transactionalTtl(session, key));
-  const seconds = await firstFound(flags.raw ? [raw] : [raw, transactional]);
+  const both = flags.dataDir === undefined ? [raw, transactional] : [transactional];
+  const seconds = await firstFound(flags.raw ? [raw] : both);
   if (seconds === undefined) {
     note(flags, flags.raw ? "not found in raw data" : "not found");
     process.exitCode = EXIT.negative;
@@ -177,7 +178,7 @@ async function write(
   value: Uint8Array | undefined,
   flags: WriteFlags,
 ): Promise<void> {
-  const commitTs = await withSession(flags, async (session) => {
+  const commitTs = await withSession({ ...flags, readOnly: false }, async (session) => {
     const expiry = { expireInMs: flags.ttl && flags.ttl * 1000 };
     if (!flags.raw)
       return commit(session, (t) => (value ? t.put(key, value, expiry) : t.delete(key)));

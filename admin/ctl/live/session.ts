@@ -18,6 +18,8 @@ export interface SessionFlags extends ConnectionFlags, OutputFlags {
   readonly raw?: true;
   readonly keyspace?: string;
   readonly dataDir?: string;
+  /** How the command opens a closed embedded database. A session only reads by default. */
+  readonly readOnly?: boolean;
 }
 
 export interface KeyFlags extends SessionFlags, EncodingFlags {}
@@ -38,18 +40,20 @@ export function checkEmbedded({ dataDir }: SessionFlags): void {
   usage(`${dataDir} holds no embedded database: ${cause}`);
 }
 
-/** Unless `readOnly`, it creates a database that does not exist, and upgrades an older one. */
+/**
+ * Joins a database that is shared at the moment. Otherwise, unless `readOnly`, it creates a
+ * database that does not exist, and upgrades an older one.
+ */
 export async function withEmbedded<T>(
   directory: string,
-  work: (cluster: Cluster) => Promise<T>,
-  readOnly: boolean = false,
+  work: (cluster: Cluster, isShared: boolean) => Promise<T>,
+  { timeout, readOnly = false }: SessionFlags,
 ): Promise<T> {
-  const { openDatabase, TOOL_OPTIONS } = await import("../../../runtime/embedded/database.ts");
-  const { cluster, database } = await openDatabase(directory, { ...TOOL_OPTIONS, readOnly });
-  return work(cluster).finally(database.close);
+  const { openForTool } = await import("../../../runtime/embedded/tools.ts");
+  const { cluster, database, isShared } = await openForTool(directory, readOnly, Number(timeout));
+  return work(cluster, isShared).finally(database.close);
 }
 
-/** Only commands that read have `--data-dir`. */
 export async function withSession<T>(
   flags: SessionFlags,
   body: (session: Session) => Promise<T>,
@@ -62,11 +66,10 @@ export async function withSession<T>(
   };
   checkEmbedded(flags);
   if (flags.dataDir !== undefined)
-    return withEmbedded(
-      flags.dataDir,
-      (cluster) => body(sessionOf(connectionOf(flags), cluster)),
-      true,
-    );
+    return withEmbedded(flags.dataDir, (cluster) => body(sessionOf(connectionOf(flags), cluster)), {
+      readOnly: true,
+      ...flags,
+    });
   const connection = await reachCluster(connectionOf(flags));
   const transport = new GrpcTransport(connection.options.tls);
   const [clock, closing] = [new MonotonicClock(), new AbortController()];

@@ -6,6 +6,9 @@ import { Backoff } from "../calls/backoff.ts";
 import type { Clock, Ports } from "../ports.ts";
 import { endOrAbort, Ending } from "../calls/signals.ts";
 
+/** How long a close waits for the clean-up of ended transactions. */
+export const CLEAN_UP_MS = 2000;
+
 export class CleanUps {
   /** Takes the place of `Ports.closed` for this work. */
   readonly ended: Ending = new Ending();

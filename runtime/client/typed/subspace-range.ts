@@ -3,11 +3,15 @@ import { keyFromBytes } from "../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
 import { afterTuple, type TupleFormat } from "./tuple.ts";
 
-/** Each subspace adds itself, so that its class needs no public member for this. */
-export const SUBSPACE_FORMATS: WeakMap<object, TupleFormat> = new WeakMap();
+/**
+ * The hidden property that holds a subspace's `TupleFormat`. It is the same in all copies of the
+ * package, because an application's bundles may share one database.
+ */
+export const SUBSPACE_FORMAT: unique symbol = Symbol.for("rutile.Subspace.format");
 
 /** Undefined if `value` is not a subspace. */
 export function rangeOfSubspace(value: unknown): KeyRange | undefined {
-  const prefix = SUBSPACE_FORMATS.get(value as object)?.packPrefix([], "prefix");
+  const subspace = value as { readonly [SUBSPACE_FORMAT]?: TupleFormat } | undefined;
+  const prefix = subspace?.[SUBSPACE_FORMAT]?.packPrefix([], "prefix");
   return prefix && { start: keyFromBytes(prefix), end: keyFromBytes(afterTuple(prefix)) };
 }

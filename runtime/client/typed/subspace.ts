@@ -31,7 +31,7 @@ import type { RetryOptions, TxnClient } from "../../../engine/client/txn/txn-cli
 import type { Side } from "./codec-call.ts";
 import type { Codec } from "./codecs.ts";
 import type { StandardSchema } from "./schema.ts";
-import { SUBSPACE_FORMATS } from "./subspace-range.ts";
+import { SUBSPACE_FORMAT } from "./subspace-range.ts";
 import type {
   Entry,
   SubspaceClearOptions,
@@ -85,7 +85,7 @@ export class Subspace<Key, Value, Input = Value> {
   readonly #values: SubspaceValues<Value, Input>;
 
   constructor(format: TupleFormat, values: SubspaceValues<Value, Input>) {
-    SUBSPACE_FORMATS.set(this, format);
+    Object.defineProperty(this, SUBSPACE_FORMAT, { value: format });
     this.#format = format;
     this.#values = values;
   }

@@ -1,0 +1,54 @@
+/** A guest's gRPC connections to one owner. */
+import type { Socket } from "node:net";
+import type { Answer, CallOptions, FeedStream, Transport } from "../../../engine/client/ports.ts";
+import { failed } from "../../../engine/client/transport/call-failures.ts";
+import type { PdCall, PdReply, TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
+import { UNAVAILABLE } from "../../../engine/protocol/status.ts";
+import { GrpcTransport } from "../../client/transport.ts";
+
+/**
+ * Each name gets a connection, because a connection's admission queue belongs to one node. The
+ * addresses in the catalog do not matter.
+ */
+const MEMBER = "pd";
+const STORE = "store";
+
+export class GuestTransport implements Transport {
+  readonly calls: { made: number; pending: number } = { made: 0, pending: 0 };
+  readonly #grpc: GrpcTransport;
+  readonly #silence: string;
+
+  /** `silence` names the owner in the message of a call that gets no reply. */
+  constructor(dial: () => Socket, silence: string) {
+    this.#grpc = new GrpcTransport(undefined, dial);
+    this.#silence = silence;
+  }
+
+  tikv(_: string, call: TikvCall, options: CallOptions): Promise<Answer<TikvReply>> {
+    return this.#follow(this.#grpc.tikv(STORE, call, options), options);
+  }
+
+  pd(_: string, call: PdCall, options: CallOptions): Promise<Answer<PdReply>> {
+    return this.#follow(this.#grpc.pd(MEMBER, call, options), options);
+  }
+
+  readonly feed: () => FeedStream = () => this.#grpc.feed(STORE);
+
+  /** Calls in progress end as lost, so that the client repeats them with the next owner. */
+  close(): void {
+    this.#grpc.close();
+  }
+
+  async #follow<Reply>(
+    sent: Promise<Answer<Reply>>,
+    { signal }: CallOptions,
+  ): Promise<Answer<Reply>> {
+    this.calls.made += 1;
+    this.calls.pending += 1;
+    const answer = await sent;
+    this.calls.pending -= 1;
+    if (answer.ok || answer.reason === "refused") return answer;
+    const code = answer.reason === "cancelled" ? UNAVAILABLE : answer.code;
+    return failed({ code, message: `${this.#silence}: ${answer.message}` }, signal);
+  }
+}

@@ -1,0 +1,41 @@
+/** Serves the calls of guests with the handlers of `pd-server` and `tikv-server`. */
+import { isWatch, methodOfPath } from "../../../engine/placement/methods.ts";
+import {
+  CHANGE_DATA_SERVICE,
+  KEYSPACE_SERVICE,
+  PD_SERVICE,
+  TIKV_SERVICE,
+} from "../../../engine/protocol/services.ts";
+import { choosing, type Handler } from "../../grpc/server-call.ts";
+import { createGrpcServer, type GrpcServer, limitsFor } from "../../grpc/server.ts";
+import { createBatchHandler } from "../../service/batch-commands.ts";
+import { createServiceHandler, interning } from "../../service/handler.ts";
+import type { Hosts } from "../nodes.ts";
+
+export function createServer({ member, store, called }: Hosts, memoryBytes: number): GrpcServer {
+  const waking = (choose: (path: string) => Handler): Handler => {
+    const handler = choosing(({ method }) => choose(method.path));
+    return {
+      ...handler,
+      message(...given) {
+        called();
+        handler.message(...given);
+      },
+    };
+  };
+  const nameOf = interning(methodOfPath);
+  const requests = createServiceHandler(member.requests, nameOf);
+  const placement = waking((path) => (isWatch(nameOf(path)) ? member.watches : requests));
+  const single = createServiceHandler(store.requests);
+  const batch = createBatchHandler(store.requests, () => undefined);
+  const batchPath = TIKV_SERVICE.methods.BatchCommands.path;
+  return createGrpcServer({
+    services: [
+      { service: PD_SERVICE, handler: placement },
+      { service: KEYSPACE_SERVICE, handler: placement },
+      { service: TIKV_SERVICE, handler: waking((path) => (path === batchPath ? batch : single)) },
+      { service: CHANGE_DATA_SERVICE, handler: waking(() => store.streams) },
+    ],
+    ...limitsFor(memoryBytes),
+  });
+}
