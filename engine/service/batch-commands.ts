@@ -44,7 +44,7 @@ const MESSAGE_BYTES = 256 << 10;
 /** As in TiKV, a stream carries health feedback this often, and whenever it is asked for. */
 const FEEDBACK_MS = 1000;
 
-/** Reads that may run for long. Any other command that has started runs to its end. */
+/** Reads that may run for long. */
 const LONG_READS: ReadonlySet<string> = new Set([
   "KvScan",
   "RawScan",
@@ -142,7 +142,6 @@ class CommandWaiter implements AdmittedWaiter {
 
   /** The client has cancelled this command. */
   cancel(): void {
-    if (this.ticket !== undefined && !LONG_READS.has(this.#method)) return;
     this.#close();
     if (this.ticket !== undefined) this.#batch.ports.cancel(this.ticket);
   }

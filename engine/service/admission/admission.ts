@@ -114,6 +114,7 @@ export class Admission {
   enqueue(flow: Flow, entry: Entry, at: "first" | "last"): void {
     if (entry.sequence === 0) entry.queuedAtMs = this.#ports.timers.nowMs();
     entry.sequence = at === "last" ? ++this.#sequence : -1;
+    this.#overload.classify(entry);
     entry.rank = this.#overload.rankOf(entry, entry.queuedAtMs);
     if (flow.waiting.count === 0) this.charge(flow, 0);
     flow.add(entry, at);
@@ -130,6 +131,11 @@ export class Admission {
   exceedsMemory(flow: Flow, times: number): boolean {
     const limit = times * Math.max(MIN_QUEUE_BYTES, this.#ports.memoryBytes / 16);
     return this.waiting.bytes >= limit && 2 * flow.waiting.bytes * this.#flows.size >= limit;
+  }
+
+  /** A request has waited and started, but its caller has gone before the reply. */
+  noteWasted(flow: Flow, entry: Entry): void {
+    if (this.waiting.count > 0) this.#noteMiss(flow, entry, this.#ports.timers.nowMs());
   }
 
   /** Counts work against the flow's share. */
@@ -167,11 +173,16 @@ export class Admission {
   }
 
   #startWaiting(nowMs: number): void {
+    const { isActive } = this.#overload;
     const candidates = new Heap<Candidate>((a, b) => a.score > b.score);
     const offer = (flow: Flow): void => {
       const entry = flow.next((one) => one.waiter.ended || this.#mayStart(flow, one));
       if (entry !== undefined)
-        candidates.set({ flow, entry, score: (entry.rank ?? 0) - flow.used * RANK_PER_WORK });
+        candidates.set({
+          flow,
+          entry,
+          score: (isActive ? entry.rank : 0) - flow.used * RANK_PER_WORK,
+        });
     };
     for (const flow of this.#flows) offer(flow);
     for (let best = candidates.first; best && !this.#budget.isSpent; best = candidates.first) {
@@ -205,10 +216,8 @@ export class Admission {
     const { ended } = entry.waiter;
     if (ended || nowMs - entry.queuedAtMs >= entry.timeoutMs) {
       // Neither a stall nor a client that does not read its replies is an overload.
-      if (entry.sequence <= this.#delayedUpTo && entry.owner.isReading) {
-        overload.noteMiss(entry, nowMs);
-        flow.missedIn = overload.ended;
-      }
+      if (entry.sequence <= this.#delayedUpTo && entry.owner.isReading)
+        this.#noteMiss(flow, entry, nowMs);
       if (ended) this.#refused.cancelled += 1;
       else this.#refuse(entry, "deadline", deadlineExceeded());
       return true;
@@ -222,6 +231,11 @@ export class Admission {
     overload.noteRefusal(nowMs);
     this.#refuse(entry, "overload", this.#overloaded(backoffMs));
     return true;
+  }
+
+  #noteMiss(flow: Flow, entry: Entry, nowMs: number): void {
+    this.#overload.noteMiss(entry, nowMs);
+    flow.missedIn = this.#overload.ended;
   }
 
   #mayStart(flow: Flow, entry: Entry): boolean {

@@ -39,8 +39,12 @@ export class Entry implements Waiter {
   /** Its position among all requests that have had to wait; 0 if it has not. */
   sequence = 0;
   queuedAtMs = 0;
-  /** In an overload, a higher rank starts first. */
-  rank: number | undefined = undefined;
+  /** A higher rank starts first. */
+  rank = 0;
+  /** Whether the store has recently started another request of its transaction. */
+  continues = false;
+  /** The hash of its transaction, in [0, 1). */
+  hash = 0.5;
   /** Whether it has waited behind a request of its own connection, or runs again. */
   followsOwn = false;
   /** The period of the reply gate in which it started. */

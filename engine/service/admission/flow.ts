@@ -100,5 +100,5 @@ export class Flow {
 /** Work that has begun comes first, then the higher rank, then the earlier arrival. */
 const compare = (a: Entry, b: Entry): number =>
   Number(hasBegun(b.cost.kind)) - Number(hasBegun(a.cost.kind)) ||
-  (b.rank ?? 0) - (a.rank ?? 0) ||
+  b.rank - a.rank ||
   a.sequence - b.sequence;

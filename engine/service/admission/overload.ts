@@ -5,7 +5,7 @@
  */
 import { MAX_TIMESTAMP } from "../../base/timestamp.ts";
 import type { Entry } from "./entry.ts";
-import { startTsOf } from "./request-cost.ts";
+import { LARGE_WORK, startTsOf } from "./request-cost.ts";
 
 /** An overload begins at this many misses. A started request cancels a fraction of one. */
 const OVERLOAD_MISSES = 4;
@@ -18,6 +18,8 @@ const MAX_DEADLINE_MS = 120_000;
 const LONG_DEADLINE = 1.25;
 /** The hash of a transaction lowers the rank of its requests as up to this much waiting does. */
 export const RANK_SPREAD_MS = 2000;
+/** Without an overload, a prewrite overtakes the new transactions of this long before it. */
+const PREWRITE_LEAD_MS = 2000;
 const MAX_TRANSACTIONS = 16_384;
 
 export class Overload {
@@ -51,12 +53,12 @@ export class Overload {
   }
 
   noteStart(entry: Entry): void {
-    if (this.#misses === 0) return;
+    if (this.#misses === 0 && entry.sequence === 0) return;
     // A refused caller that returns had more time than the store assumed.
     const deadlines = signalAgeOf(entry) / this.deadlineMs;
     const hasReturned = deadlines >= LONG_DEADLINE && deadlines < 2 * LONG_DEADLINE;
     this.#misses = Math.max(0, this.#misses - (hasReturned ? 1.5 : MISSES_PER_START));
-    const startTs = this.isActive ? transactionOf(entry) : undefined;
+    const startTs = transactionOf(entry);
     if (startTs === undefined || this.#started.add(startTs).size < MAX_TRANSACTIONS) return;
     this.#startedEarlier = this.#started;
     this.#started = new Set();
@@ -72,24 +74,33 @@ export class Overload {
     if (isActive === this.isActive) return false;
     this.isActive = isActive;
     if (!isActive) this.ended += 1;
-    this.#started.clear();
-    this.#startedEarlier.clear();
     return true;
   }
 
+  /** Call this when a request begins to wait. */
+  classify(entry: Entry): void {
+    const startTs = transactionOf(entry);
+    if (startTs === undefined) return;
+    entry.continues = this.#started.has(startTs) || this.#startedEarlier.has(startTs);
+    entry.hash = hashOf(startTs);
+  }
+
   /**
-   * All stores prefer the same transactions, by a hash of the start timestamp, so that one does not
-   * work for a transaction that another refuses. Otherwise newer requests go first.
+   * Without an overload, older requests go first. In one, all stores prefer the same transactions,
+   * by a hash of the start timestamp, so that one does not work for a transaction that another
+   * refuses. Otherwise newer requests go first.
    */
-  rankOf(entry: Entry, nowMs: number): number | undefined {
-    if (!this.isActive) return undefined;
+  rankOf(entry: Entry, nowMs: number): number {
+    if (!this.isActive) {
+      const { kind, work } = entry.cost;
+      const endsTransaction = entry.continues && kind === "write" && work < LARGE_WORK;
+      return (
+        (endsTransaction ? Math.min(PREWRITE_LEAD_MS, entry.timeoutMs / 8) : 0) - entry.queuedAtMs
+      );
+    }
     const overdueMs = Math.min(LONG_DEADLINE * this.deadlineMs, entry.timeoutMs / 2);
     if (nowMs - entry.queuedAtMs > overdueMs) return nowMs + RANK_SPREAD_MS;
-    if (entry.rank !== undefined) return entry.rank;
-    const startTs = transactionOf(entry);
-    if (startTs === undefined) return entry.queuedAtMs - RANK_SPREAD_MS / 2;
-    const hasStarted = this.#started.has(startTs) || this.#startedEarlier.has(startTs);
-    return entry.queuedAtMs + RANK_SPREAD_MS * (hasStarted ? 1 : -hashOf(startTs));
+    return entry.queuedAtMs + RANK_SPREAD_MS * (entry.continues ? 1 : -entry.hash);
   }
 
   /**
@@ -105,7 +116,11 @@ export class Overload {
       ageMs > 0 && ageMs < longMs ? longMs - ageMs : Infinity,
     );
     const waitedMs = nowMs - entry.queuedAtMs;
-    if (leftMs > longMs || waitedMs < Math.max(leftMs / 3, longMs / 10)) return undefined;
+    // A commit that its caller abandons is undetermined, and deciding it costs several requests.
+    const isLate =
+      entry.cost.kind === "write" && leftMs < entry.timeoutMs && leftMs - waitedMs < longMs / 2;
+    const maxWaitMs = isLate ? 0 : Math.max(leftMs / 4, longMs / 10);
+    if (leftMs > longMs || waitedMs < maxWaitMs) return undefined;
     return Math.max(1, Math.ceil(leftMs - waitedMs));
   }
 }

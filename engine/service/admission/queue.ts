@@ -115,7 +115,7 @@ export class AdmissionQueue implements Owner {
 
   start(entry: Entry, request: unknown): void {
     if (entry.needsRoom) this.#gate!.started(entry);
-    const isMeasured = entry.needsRoom || isRead(entry.cost.kind);
+    const isMeasured = entry.needsRoom || entry.sequence > 0 || isRead(entry.cost.kind);
     const { method, waiter } = entry;
     waiter.ticket = this.#server.ask(method, request, isMeasured ? entry : waiter);
   }
@@ -123,6 +123,7 @@ export class AdmissionQueue implements Owner {
   answered(entry: Entry, response: unknown): void {
     this.finished(entry);
     const { kind, work } = entry.cost;
+    if (!entry.needsRoom && !isRead(kind)) return entry.waiter.answered(response);
     const flow = this.#flowOf(entry);
     const bytes = (this.#gate?.sizeOf ?? responseBytes)(response);
     if (isRead(kind)) this.#server.admission?.charge(flow, workOfReply(response, bytes) - work);
@@ -136,6 +137,8 @@ export class AdmissionQueue implements Owner {
 
   finished(entry: Entry): void {
     if (entry.needsRoom) this.#gate!.finished(entry);
+    if (entry.sequence > 0 && entry.waiter.ended)
+      this.#server.admission?.noteWasted(this.#flowOf(entry), entry);
   }
 
   #enqueue(entry: Entry, at: "first" | "last"): void {

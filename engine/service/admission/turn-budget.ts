@@ -7,13 +7,12 @@ import type { Entry } from "./entry.ts";
 import type { Flow } from "./flow.ts";
 import { isRead, LARGE_WORK } from "./request-cost.ts";
 
-const TURN_MS = 50;
+const TURN_MS = 40;
 /** In an overload, this many turns must fit into the callers' deadline. */
 const TURNS_PER_DEADLINE = 25;
 const MAX_WORK = 48_000;
 /** New requests get this much however long other work makes the turns. */
-export const MIN_WORK = 2000;
-const MIN_OVERLOAD_WORK = 250;
+export const MIN_WORK = 600;
 /** What a flow of large writes may start in a turn beside another flow's small requests. */
 const BULK_WORK = 3000;
 const SMALL_REQUESTS_MS = 1000;
@@ -79,11 +78,13 @@ export class TurnBudget {
     this.#reads = unfinishedReads;
     if (this.#timed === 0) return;
     const targetMs = Math.min(TURN_MS, (deadlineMs ?? Infinity) / TURNS_PER_DEADLINE);
-    const least = deadlineMs === undefined ? this.#minWork : MIN_OVERLOAD_WORK;
+    const least = deadlineMs === undefined ? this.#minWork : MIN_WORK;
     // One turn changes the limit by little, because a stall may have lengthened it.
     const factor = Math.max(0.5, 1 + (1 - tookMs / targetMs) / 8);
-    if (factor < 1 || 2 * this.#timed >= this.#limit)
-      this.#limit = Math.min(MAX_WORK, Math.max(least, this.#limit * factor));
+    let limit = this.#limit;
+    if (factor < 1) limit = Math.min(limit, Math.max(limit / 2, this.#timed)) * factor;
+    else if (2 * this.#timed >= limit) limit *= factor;
+    this.#limit = Math.min(MAX_WORK, Math.max(least, limit));
     this.workPerMs += (this.#timed / tookMs - this.workPerMs) * Math.min(0.5, tookMs / 100);
   }
 
