@@ -100,6 +100,7 @@ export class Admission {
     const { kind, work } = entry.cost;
     if (hasBegun(kind) && work < LARGE_WORK && entry.owner.hasRoomFor(entry)) {
       this.charge(flow, work);
+      this.#budget.spendExempt(work);
       return entry.owner.start(entry, entry.request);
     }
     if (this.waiting.count === 0 && this.#mayStart(flow, entry)) return this.#start(flow, entry, 0);

@@ -31,11 +31,13 @@ export const LARGE_WORK: number = writeWork(1, 64, 0);
 const FEW_KEYS = 64;
 
 export const SCAN: Cost = { kind: "scan", work: readWork(1, FEW_KEYS, 0), bytes: 0 };
+/** Others wait for these locks, so it counts as small whatever its size. */
+const RESOLUTION: Cost = { kind: "finish", work: writeWork(1, 1, 0), bytes: 0 };
 
 export const hasBegun = (kind: Kind): boolean => kind === "finish" || kind === "next_lock";
 export const isRead = (kind: Kind): boolean => kind === "read" || kind === "scan";
 
-/** Undefined for a request that never waits, such as a heartbeat or a check of a lock. */
+/** Undefined for a request that never waits, such as a heartbeat or a split. */
 export function costOf({ method, request }: TikvCall): Cost | undefined {
   switch (method) {
     case "KvGet":
@@ -86,6 +88,12 @@ export function costOf({ method, request }: TikvCall): Cost | undefined {
     case "KvCommit":
     case "KvBatchRollback":
       return write("finish", request.keys.length, sum(request.keys));
+    case "KVPessimisticRollback":
+    case "KvCheckTxnStatus":
+    case "KvCheckSecondaryLocks":
+    case "KvResolveLock":
+    case "KvCleanup":
+      return RESOLUTION;
     default:
       return undefined;
   }

@@ -11,8 +11,9 @@ const TURN_MS = 40;
 /** In an overload, this many turns must fit into the callers' deadline. */
 const TURNS_PER_DEADLINE = 25;
 const MAX_WORK = 48_000;
-/** New requests get this much however long other work makes the turns. */
-export const MIN_WORK = 600;
+/** The limit is at least this, however long other work makes the turns. */
+export const MIN_WORK = 800;
+const MAX_EXEMPT_SHARE = 0.85;
 /** What a flow of large writes may start in a turn beside another flow's small requests. */
 const BULK_WORK = 3000;
 const SMALL_REQUESTS_MS = 1000;
@@ -31,6 +32,8 @@ export class TurnBudget {
   /** The work of the turn that is being filled, and of the last one if that is being timed. */
   #spent = 0;
   #timed = 0;
+  /** The part of `#spent` that has not had to ask. */
+  #exempt = 0;
   #reads = 0;
   #largeReads = 0;
   /** The flow of the latest small request, and when it and any other flow last had one. */
@@ -71,6 +74,13 @@ export class TurnBudget {
     this.#smallAtMs = this.#turnAtMs;
   }
 
+  /** Requests that never wait leave less for new ones, but always some. */
+  spendExempt(work: number): void {
+    const counted = Math.max(0, Math.min(work, MAX_EXEMPT_SHARE * this.#limit - this.#exempt));
+    this.#exempt += counted;
+    this.#spent += counted;
+  }
+
   /** Adjusts the limit to the last turn's length. `deadlineMs` is given in an overload. */
   beginTurn(nowMs: number, unfinishedReads: number, deadlineMs: number | undefined): void {
     const tookMs = Math.max(0.01, nowMs - this.#turnAtMs);
@@ -85,6 +95,7 @@ export class TurnBudget {
     if (factor < 1) limit = Math.min(limit, Math.max(limit / 2, this.#timed)) * factor;
     else if (2 * this.#timed >= limit) limit *= factor;
     this.#limit = Math.min(MAX_WORK, Math.max(least, limit));
+    this.#spent -= Math.max(0, this.#exempt - MAX_EXEMPT_SHARE * this.#limit);
     this.workPerMs += (this.#timed / tookMs - this.workPerMs) * Math.min(0.5, tookMs / 100);
   }
 
@@ -93,6 +104,7 @@ export class TurnBudget {
     const isTimed = hasBacklog || this.#spent >= this.#minWork;
     this.#timed = isTimed ? this.#spent : 0;
     this.#spent = 0;
+    this.#exempt = 0;
     this.#largeReads = 0;
     this.#turn += 1;
     return isTimed;
