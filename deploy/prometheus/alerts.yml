@@ -112,6 +112,17 @@ groups:
           summary: The main thread of {{ $labels.instance }} is saturated.
           description: Add stores, or spread the hot keys.
 
+      # It refuses one request for 100 that it admits, or the mean wait exceeds 100 ms.
+      - alert: RutileStoreOverloaded
+        expr: >-
+          sum without (reason) (rate(tikv_admission_refused_total[2m])) > 0.01 * rate(tikv_admission_admitted_total[2m])
+          or (rate(tikv_admission_wait_seconds_total[2m]) > 0.1 * rate(tikv_admission_admitted_total[2m]))
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Store {{ $labels.instance }} {{ $labels.store_index }} delays or refuses requests.
+          description: Add stores, lower the load, or give batch jobs the priority "low". rutile ctl health names any hot key.
+
       - alert: RutileGcStalled
         expr: time() - max(tikv_gcworker_autogc_safe_point > 0) / 2^18 / 1000 > 86400
         for: 10m

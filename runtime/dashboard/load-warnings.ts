@@ -17,6 +17,9 @@ import { borderText } from "./text.ts";
 const MAX_OF_A_KIND = 8;
 /** A store whose requests wait this long counts as overloaded, even if it refuses none. */
 const LONG_WAIT_MS = 100;
+/** A few requests are also dropped without an overload, because their callers cancel them. */
+const MIN_REFUSED = 10;
+const MIN_REFUSED_SHARE = 0.01;
 
 export function loadWarnings(context: CallContext): readonly string[] {
   const overloads: string[] = [];
@@ -26,7 +29,7 @@ export function loadWarnings(context: CallContext): readonly string[] {
     const load = idMap.get(context.leadership.lastContact, id)?.load;
     if (load === undefined || !isStoreLive(context, id)) continue;
     const { admission } = load;
-    if (admission !== undefined && (admission.refused > 0 || admission.waitMs >= LONG_WAIT_MS))
+    if (admission !== undefined && isOverloaded(admission))
       overloads.push(describeOverload(id, admission, load.hotspots.length > 0));
     hotspots.push(...load.hotspots.map((hotspot) => describeHotspot(context, id, hotspot)));
     largeRegions.push(
@@ -41,6 +44,10 @@ export function loadWarnings(context: CallContext): readonly string[] {
     ...firstOf(largeRegions, "more oversized region"),
   ];
 }
+
+const isOverloaded = ({ admitted, refused, waitMs }: AdmissionReport): boolean =>
+  waitMs >= LONG_WAIT_MS ||
+  refused >= Math.max(MIN_REFUSED, MIN_REFUSED_SHARE * (admitted + refused));
 
 const firstOf = (lines: readonly string[], noun: string): readonly string[] =>
   lines.length <= MAX_OF_A_KIND

@@ -38,6 +38,8 @@ import { DRAIN_MS, type Failed, type Started } from "./node.ts";
 import { createPlacementClient, type PlacementClient } from "../peers/placement-client.ts";
 import { createForwarder, type Forwarder } from "../service/forwarder.ts";
 import { createServiceHandler, methodName } from "../service/handler.ts";
+import type { AdmissionStatistics } from "../../engine/service/admission/admission.ts";
+import { AdmissionReporter } from "../status/admission-status.ts";
 import { statusRoutes } from "../status/store-status.ts";
 import { StoreMessages } from "../peers/store-messages.ts";
 import { createStoreDirectory } from "../peers/store-directory.ts";
@@ -197,12 +199,14 @@ class Store {
     this.#logger = logger;
     this.#pieces = new PieceSender(opened.disk, logger, (error) => failed(describeError(error)));
     const processor = new ProcessorLoad();
+    const admission = (): AdmissionStatistics => this.#host.admission.statistics();
+    const reporter = new AdmissionReporter(admission, performance.now());
     this.#host = new StoreHost(opened, {
       logger,
       failed,
       worker: new URL("../jobs/store-worker.js", import.meta.url),
       coprocessor: coprocessorOf(platformPorts),
-      askPlacement: (call) => this.#placement.ask(call),
+      askPlacement: (call) => this.#placement.ask(reporter.withReport(call, performance.now())),
       isBusy: () => processor.isBusy(),
       busyMs: () => processor.busyMs(),
       inTransit: () => [...this.#inTransit],
@@ -235,6 +239,7 @@ class Store {
           calls,
           tables: opened.tables,
           jobs,
+          admission,
           requests,
         }),
       ),

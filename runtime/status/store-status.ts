@@ -8,6 +8,8 @@ import { nested } from "../config/setting.ts";
 import type { TikvSettings } from "../config/tikv.ts";
 import type { Driver } from "../driver.ts";
 import { withTikvLabels } from "../metrics/tikv-labels.ts";
+import type { AdmissionStatistics } from "../../engine/service/admission/admission.ts";
+import { admissionFamilies } from "./admission-status.ts";
 import { engineFamilies, engineStatus } from "./engine-status.ts";
 import type { ObservedEngine } from "./engine-status.ts";
 import type { GrpcServer } from "../grpc/server.ts";
@@ -40,6 +42,7 @@ export interface Observed {
   readonly tables: TableCache;
   readonly jobs: JobRunner;
   readonly requests: Requests;
+  readonly admission: () => AdmissionStatistics;
 }
 
 export function statusRoutes(observed: Observed): Routes {
@@ -55,6 +58,7 @@ export function statusRoutes(observed: Observed): Routes {
   metrics.add(expiryFamily(observed.settings.tls));
   for (const family of engineFamilies(storage)) metrics.add(family);
   for (const family of ioFamilies(observed.tables.reads.io)) metrics.add(family);
+  for (const family of admissionFamilies(observed.admission)) metrics.add(family);
   return new Map<string, Answer>([
     ["/status", () => json({ ...statusOf(state()), ...engineStatus(storage) })],
     ["/config", (_, query, request) => json(configOf(observed, query, request))],

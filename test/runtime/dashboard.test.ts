@@ -209,7 +209,7 @@ test("advice about load names the remedy, leaves the cluster healthy, and ends w
     assert.equal(health, { status: "healthy", problems: [] });
     return warnings.join("\n");
   };
-  const calm = { seconds: 30, admitted: 900, refused: 0, waitMs: 5 };
+  const calm = { seconds: 30, admitted: 900, refused: 3, waitMs: 5 };
   assert.match(
     await report({ admission: { ...calm, waitMs: 250 } }),
     /store 1 .* 250 ms. Add stores/,

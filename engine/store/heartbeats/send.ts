@@ -24,6 +24,7 @@ import { callPd, isPdCallPending } from "../pd/calls.ts";
 import { splitThresholds } from "../replicas/merges.ts";
 import { isHibernating, raftWithContact } from "../../region/wake.ts";
 import { takeLoadStats } from "../load/flow.ts";
+import { hotspots } from "../load/hotspots.ts";
 import { evidenceOf } from "../pd/directory-marks.ts";
 import { checkStalls } from "./stalls.ts";
 import { changedRegions } from "../../region/events.ts";
@@ -117,11 +118,22 @@ function reportStore(turn: HeartbeatsTurn, isBusy: boolean, busyMs: number | und
           interval: TimeInterval.make({ startTimestamp: seconds, endTimestamp: seconds }),
           ...takeLoadStats(turn, busyMs),
         }),
-        load: LoadReport.make({ unsplittableRegions: unsplittableRegions(turn) }),
+        load: loadReportOf(turn),
       }),
     },
   );
 }
+
+/** The driver adds the figures of admission control, which runs before the state machine. */
+const loadReportOf = (turn: HeartbeatsTurn): LoadReport =>
+  LoadReport.make({
+    hotspots: hotspots(turn).map((spot) => ({
+      regionId: spot.regionId,
+      key: spot.key,
+      isSequence: spot.kind === "ascending",
+    })),
+    unsplittableRegions: unsplittableRegions(turn),
+  });
 
 export function reportRegion(turn: HeartbeatsTurn, replica: Replica): void {
   assert(isLeader(replica.raft), "only a leader sends a region heartbeat");

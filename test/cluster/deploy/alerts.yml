@@ -37,6 +37,24 @@ tests:
       - expr: count(ALERTS{alertname="RutileGcStalled",alertstate="firing"})
         eval_time: 26h
         exp_samples: [{ labels: "{}", value: 1 }]
+  # Of three stores, one refuses requests, one delays them, and one does little of both.
+  - interval: 1m
+    input_series:
+      - { series: 'tikv_admission_admitted_total{instance="refuses"}', values: 0+1000x10 }
+      - series: tikv_admission_refused_total{instance="refuses",reason="overload"}
+        values: 0+50x10
+      - { series: 'tikv_admission_admitted_total{instance="delays"}', values: 0+1000x10 }
+      - { series: 'tikv_admission_wait_seconds_total{instance="delays"}', values: 0+200x10 }
+      - { series: 'tikv_admission_admitted_total{instance="calm"}', values: 0+1000x10 }
+      - { series: 'tikv_admission_wait_seconds_total{instance="calm"}', values: 0+20x10 }
+      - series: tikv_admission_refused_total{instance="calm",reason="cancelled"}
+        values: 0+5x10
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertname="RutileStoreOverloaded",alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - { labels: '{instance="refuses"}', value: 1 }
+          - { labels: '{instance="delays"}', value: 1 }
   # Log backups that are healthy for an hour. Then each has one problem.
   - interval: 1m
     input_series:

@@ -51,6 +51,7 @@ export function missingFrom(series: readonly Labels[], expression: string): stri
   const grouped = [...expression.matchAll(grouping)].flatMap(([, list]) => list!.split(", "));
   const selectors = expression
     .replace(grouping, "")
+    .replace(/\bwithout \(.*?\) /g, "")
     .replace(/\[.*?\]|\w+ ?\(/g, " ")
     .matchAll(/\b([a-z]\w*)(?:\{(.*?)\})?/g);
   return [...selectors].flatMap(([, name = "", matchers = ""]) => {
