@@ -33,7 +33,7 @@ const within = (ms: number): { readonly signal: AbortSignal } => ({
 export async function connect({ library, endpoints, priority }: Target): Promise<Client> {
   if (library === undefined) return connectEtcd(endpoints);
   const { connectTxn } = (await import(pathToFileURL(library).href)) as typeof Library;
-  const options: object = priority === undefined ? {} : { priority };
+  const options = priority === undefined ? {} : { priority };
   const { client, close } = connectTxn(endpoints, options);
   return {
     get: (key, ms) => client.get(key, within(ms)),

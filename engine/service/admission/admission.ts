@@ -8,6 +8,7 @@ import { overloadReason } from "../../protocol/overload.ts";
 import type { TikvCall } from "../../protocol/services.ts";
 import { deadlineExceeded, regionErrorReply, serverIsBusy } from "../../region/errors.ts";
 import type { Timers } from "../ports.ts";
+import { BulkPacing } from "./bulk-pacing.ts";
 import type { Entry } from "./entry.ts";
 import { type Flow, Waiting } from "./flow.ts";
 import { Overload, RANK_SPREAD_MS } from "./overload.ts";
@@ -66,6 +67,7 @@ export class Admission {
   readonly primaries: WaitingPrimaries = new WaitingPrimaries();
   readonly #ports: AdmissionPorts;
   readonly #budget: TurnBudget;
+  readonly #bulk = new BulkPacing();
   readonly #overload = new Overload();
   /** The flows with waiting requests. */
   readonly #flows = new Set<Flow>();
@@ -75,6 +77,9 @@ export class Admission {
   /** Requests up to this one have waited through a turn. */
   #delayedUpTo = 0;
   #inspectedAtMs = -Infinity;
+  /** Ends the earliest pause of bulk work. */
+  #timer: unknown;
+  #timerAtMs = Infinity;
   #admitted = 0;
   #waitedMs = 0;
   readonly #refused = { overload: 0, deadline: 0, cancelled: 0, busy_threshold: 0, queue_full: 0 };
@@ -115,7 +120,7 @@ export class Admission {
   enqueue(flow: Flow, entry: Entry, at: "first" | "last"): void {
     if (entry.sequence === 0) entry.queuedAtMs = this.#ports.timers.nowMs();
     entry.sequence = at === "last" ? ++this.#sequence : -1;
-    this.#overload.classify(entry);
+    this.#overload.noteQueued(entry);
     entry.rank = this.#overload.rankOf(entry, entry.queuedAtMs);
     if (flow.waiting.count === 0) this.charge(flow, 0);
     flow.add(entry, at);
@@ -155,7 +160,8 @@ export class Admission {
     const hasChanged = overload.update(nowMs);
     const deadlineMs = overload.isActive ? overload.deadlineMs : undefined;
     this.#budget.beginTurn(nowMs, this.#ports.unfinishedReads(), deadlineMs);
-    if (this.#flows.size === 0) return this.#budget.endTurn(false);
+    this.#bulk.beginTurn(nowMs);
+    if (this.#flows.size === 0) return this.#endTurn(false);
     const { count } = this.waiting;
     const pauseMs = overload.isActive
       ? count / INSPECTED_PER_MS
@@ -166,11 +172,30 @@ export class Admission {
     let hasBacklog = false;
     for (const flow of this.#flows) {
       if (flow.waiting.count === 0) this.#flows.delete(flow);
-      else hasBacklog ||= flow.next((entry) => entry.owner.hasRoomFor(entry)) !== undefined;
+      else if (flow.pausedUntilMs > nowMs) this.#wakeAt(flow.pausedUntilMs, nowMs);
+      const isReady = (entry: Entry): boolean =>
+        entry.owner.hasRoomFor(entry) && !this.#bulk.isPaused(flow, entry);
+      hasBacklog ||= flow.next(isReady) !== undefined;
     }
     // Otherwise the following turns would take no time, and move the whole queue into the group.
     if (hasBacklog) this.#ports.releaseWrites();
-    return this.#budget.endTurn(hasBacklog);
+    return this.#endTurn(hasBacklog);
+  }
+
+  #endTurn(hasBacklog: boolean): boolean {
+    const isPaced = this.#bulk.endTurn();
+    return this.#budget.endTurn(hasBacklog) || isPaced;
+  }
+
+  #wakeAt(atMs: number, nowMs: number): void {
+    const { timers } = this.#ports;
+    if (atMs >= this.#timerAtMs) return;
+    if (this.#timerAtMs !== Infinity) timers.clear(this.#timer);
+    this.#timerAtMs = atMs;
+    this.#timer = timers.set(atMs - nowMs, () => {
+      this.#timerAtMs = Infinity;
+      this.wake();
+    });
   }
 
   #startWaiting(nowMs: number): void {
@@ -240,13 +265,18 @@ export class Admission {
   }
 
   #mayStart(flow: Flow, entry: Entry): boolean {
-    return this.#budget.allows(flow, entry) && entry.owner.hasRoomFor(entry);
+    return (
+      this.#budget.allows(flow, entry) &&
+      this.#bulk.allows(flow, entry) &&
+      entry.owner.hasRoomFor(entry)
+    );
   }
 
   #start(flow: Flow, entry: Entry, waitedMs: number): void {
     this.#virtualTime = Math.max(this.#virtualTime, flow.used);
     this.charge(flow, entry.cost.work);
     this.#budget.spend(flow, entry);
+    this.#bulk.noteStart(flow, entry);
     this.#overload.noteStart(entry);
     this.#admitted += 1;
     this.#waitedMs += waitedMs;

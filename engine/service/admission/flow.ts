@@ -34,9 +34,9 @@ export class Flow {
   used = 0;
   /** The size of its recent replies to small reads. */
   replyBytes = 0;
-  /** The bulk work that it has started in the turn `bulkTurn`. */
-  bulkWork = 0;
-  bulkTurn = 0;
+  /** When it last started bulk work, and when it may again. */
+  bulkAtMs = -Infinity;
+  pausedUntilMs = -Infinity;
   /** The latest overload in which one of its own callers has given up. */
   missedIn = -1;
   readonly #total: Waiting;

@@ -1,7 +1,7 @@
 /**
  * Tells an overload from a burst, and decides which requests to serve in one. A long queue proves
  * nothing, because its callers may all wait for it. A store is overloaded only once callers give up
- * while their requests wait.
+ * while their requests wait, and work still arrives faster than it starts.
  */
 import { MAX_TIMESTAMP } from "../../base/timestamp.ts";
 import type { Entry } from "./entry.ts";
@@ -11,6 +11,8 @@ import { LARGE_WORK, startTsOf } from "./request-cost.ts";
 const OVERLOAD_MISSES = 4;
 const MAX_MISSES = 64;
 const MISSES_PER_START = 1 / 32;
+/** Arrivals and starts are compared over this time. After a stall, the queue shrinks. */
+const GROWTH_MS = 80;
 /** A caller that leaves sooner or later than this has not met a deadline. */
 const MIN_DEADLINE_MS = 50;
 const MAX_DEADLINE_MS = 120_000;
@@ -30,6 +32,9 @@ export class Overload {
   deadlineMs = 0;
   #misses = 0;
   #missedAtMs = -Infinity;
+  /** The work that has begun to wait since that time, less the waiting work that has started. */
+  #growth = 0;
+  #growthSinceMs = 0;
   /** The transactions of which a request has started, recently and before that. */
   #started = new Set<bigint>();
   #startedEarlier = new Set<bigint>();
@@ -54,6 +59,7 @@ export class Overload {
 
   noteStart(entry: Entry): void {
     if (this.#misses === 0 && entry.sequence === 0) return;
+    if (entry.sequence > 0) this.#growth -= entry.cost.work;
     // A refused caller that returns had more time than the store assumed.
     const deadlines = signalAgeOf(entry) / this.deadlineMs;
     const hasReturned = deadlines >= LONG_DEADLINE && deadlines < 2 * LONG_DEADLINE;
@@ -70,7 +76,13 @@ export class Overload {
       this.#misses = 0;
       this.deadlineMs = 0;
     }
-    const isActive = this.isActive ? this.#misses > 0 : this.#misses >= OVERLOAD_MISSES;
+    const isMeasured = nowMs - this.#growthSinceMs >= GROWTH_MS;
+    const begins = this.#misses >= OVERLOAD_MISSES && isMeasured && this.#growth > 0;
+    if (isMeasured || this.#misses === 0) {
+      this.#growth = 0;
+      this.#growthSinceMs = nowMs;
+    }
+    const isActive = this.isActive ? this.#misses > 0 : begins;
     if (isActive === this.isActive) return false;
     this.isActive = isActive;
     if (!isActive) this.ended += 1;
@@ -78,7 +90,8 @@ export class Overload {
   }
 
   /** Call this when a request begins to wait. */
-  classify(entry: Entry): void {
+  noteQueued(entry: Entry): void {
+    this.#growth += entry.cost.work;
     const startTs = transactionOf(entry);
     if (startTs === undefined) return;
     entry.continues = this.#started.has(startTs) || this.#startedEarlier.has(startTs);

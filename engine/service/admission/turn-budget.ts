@@ -5,7 +5,7 @@
  */
 import type { Entry } from "./entry.ts";
 import type { Flow } from "./flow.ts";
-import { isRead, LARGE_WORK } from "./request-cost.ts";
+import { isRead } from "./request-cost.ts";
 
 const TURN_MS = 40;
 /** In an overload, this many turns must fit into the callers' deadline. */
@@ -14,9 +14,6 @@ const MAX_WORK = 48_000;
 /** The limit is at least this, however long other work makes the turns. */
 export const MIN_WORK = 800;
 const MAX_EXEMPT_SHARE = 0.85;
-/** What a flow of large writes may start in a turn beside another flow's small requests. */
-const BULK_WORK = 3000;
-const SMALL_REQUESTS_MS = 1000;
 /** Unfinished reads share the thread, so further ones would only delay them all. */
 const MAX_LARGE_READS = 16;
 const MAX_READS = 1024;
@@ -27,7 +24,6 @@ export class TurnBudget {
   workPerMs: number = MAX_WORK / TURN_MS;
   readonly #minWork: number;
   #limit = MAX_WORK / 4;
-  #turn = 0;
   #turnAtMs = 0;
   /** The work of the turn that is being filled, and of the last one if that is being timed. */
   #spent = 0;
@@ -36,10 +32,6 @@ export class TurnBudget {
   #exempt = 0;
   #reads = 0;
   #largeReads = 0;
-  /** The flow of the latest small request, and when it and any other flow last had one. */
-  #smallFlow: Flow | undefined;
-  #smallAtMs = -Infinity;
-  #otherSmallAtMs = -Infinity;
 
   constructor(minWork: number) {
     this.#minWork = minWork;
@@ -52,26 +44,12 @@ export class TurnBudget {
   allows(flow: Flow, entry: Entry): boolean {
     if (this.isSpent) return false;
     if (isRead(entry.cost.kind) && this.#reads >= MAX_READS) return false;
-    if (isLargeRead(flow, entry) && this.#reads + this.#largeReads >= MAX_LARGE_READS) return false;
-    if (!isBulk(flow, entry) || flow.bulkTurn !== this.#turn) return true;
-    const smallAtMs = flow === this.#smallFlow ? this.#otherSmallAtMs : this.#smallAtMs;
-    return (
-      this.#turnAtMs - smallAtMs > SMALL_REQUESTS_MS || flow.bulkWork < BULK_WORK * flow.weight
-    );
+    return !isLargeRead(flow, entry) || this.#reads + this.#largeReads < MAX_LARGE_READS;
   }
 
   spend(flow: Flow, entry: Entry): void {
-    const { work } = entry.cost;
-    this.#spent += work;
+    this.#spent += entry.cost.work;
     if (isLargeRead(flow, entry)) this.#largeReads += 1;
-    if (isBulk(flow, entry)) {
-      flow.bulkWork = work + (flow.bulkTurn === this.#turn ? flow.bulkWork : 0);
-      flow.bulkTurn = this.#turn;
-      return;
-    }
-    if (flow !== this.#smallFlow) this.#otherSmallAtMs = this.#smallAtMs;
-    this.#smallFlow = flow;
-    this.#smallAtMs = this.#turnAtMs;
   }
 
   /** Requests that never wait leave less for new ones, but always some. */
@@ -106,12 +84,9 @@ export class TurnBudget {
     this.#spent = 0;
     this.#exempt = 0;
     this.#largeReads = 0;
-    this.#turn += 1;
     return isTimed;
   }
 }
 
 const isLargeRead = (flow: Flow, { cost: { kind } }: Entry): boolean =>
   kind === "scan" || (kind === "read" && flow.replyBytes >= LARGE_REPLY_BYTES);
-
-const isBulk = (flow: Flow, { cost }: Entry): boolean => flow.weight < 1 || cost.work >= LARGE_WORK;

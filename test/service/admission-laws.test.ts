@@ -1,0 +1,242 @@
+/** The laws of admission control (docs/design/030-overload.md), before a model of a store. */
+import fc from "fast-check";
+import * as assert from "uvu/assert";
+import { CommandPri, type PrewriteRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { AdmissionQueue } from "../../engine/service/admission/queue.ts";
+import { ReplyGate } from "../../engine/service/admission/reply-gate.ts";
+import { suite } from "../harness.ts";
+import { type CallSpec, type ModelCall, ModelStore, mutations } from "./model-store.ts";
+
+const test = suite("service/admission-laws");
+
+const GET: CallSpec = { method: "KvGet" };
+const BULK: CallSpec = { method: "KvPrewrite", fields: { mutations: mutations(200) } };
+const LOW = { priority: CommandPri.Low };
+
+const anyLoad = fc.record({
+  method: fc.constantFrom<CallSpec["method"]>("KvGet", "KvScan", "KvPrewrite", "RawPut"),
+  deadline: fc.constantFrom("signalMs", "timeoutMs"),
+  connections: fc.constantFrom(1, 4, 100),
+  load: fc.constantFrom(1.3, 2, 5),
+});
+
+type Law = (store: ModelStore, queues: AdmissionQueue[], spec: CallSpec, load: number) => void;
+
+/** The calls have a deadline of one second. */
+const forAnyLoad = (law: Law) => () =>
+  fc.assert(
+    fc.property(anyLoad, ({ method, deadline, connections, load }) => {
+      const store = new ModelStore(30);
+      const queues = Array.from({ length: connections }, () => store.connect());
+      law(store, queues, { method, [deadline]: 1000 }, load);
+    }),
+    { numRuns: 8 },
+  );
+
+const served = (calls: ModelCall[]) => calls.filter((call) => call.isServed).length;
+const longestWait = (calls: ModelCall[]) =>
+  Math.max(...calls.map(({ sentMs, startedMs = Infinity }) => startedMs - sentMs));
+
+test(
+  "below the capacity no call waits, however long replies take",
+  forAnyLoad((store, queues, spec) => {
+    store.latencyMs = 800;
+    assert.is(longestWait(store.offer(queues, spec, 0.8, 2000)), 0);
+  }),
+);
+
+test(
+  "no call is refused after a stall",
+  forAnyLoad((store, queues, spec) => {
+    store.busyUntilMs = 3000;
+    store.offer(queues, spec, 0.4, 3000);
+    const later = store.offer(queues, spec, 0.4, 2000);
+    store.run(1000);
+    assert.is(served(later), later.length);
+  }),
+);
+
+test(
+  "a burst that fits its deadline is served, even if a few callers leave",
+  forAnyLoad((store, queues, spec) => {
+    store.offer(queues, { ...spec, signalMs: 100 }, 2, 3);
+    const calls = store.offer(queues, spec, 8, 100);
+    store.burst(queues[0]!, { ...spec, signalMs: 100 }, 3);
+    store.run(1000);
+    assert.is(served(calls), calls.length);
+  }),
+);
+
+test(
+  "above the capacity successes stay near it, and no call fails afterwards",
+  forAnyLoad((store, queues, spec, load) => {
+    store.latencyMs = 100;
+    const spike = store.offer(queues, spec, load, 6000);
+    const later = store.offer(queues, spec, 0.5, 3000).filter(({ sentMs }) => sentMs > 8000);
+    store.run(1000);
+    const measured = spike.filter(({ startedMs = 0 }) => startedMs >= 2000 && startedMs < 6000);
+    const share = served(measured) / 4 / store.capacity(spec);
+    assert.ok(share >= 0.8, `successes are ${share} of the capacity`);
+    assert.is(served(later), later.length);
+    for (const { busy, startedMs = 0, leavesMs } of spike) {
+      assert.ok(startedMs < leavesMs, "a call has started after its caller has left");
+      if (busy === undefined) continue;
+      assert.is(startedMs, 0, "a refused call has started");
+      assert.match(busy.reason, "store 7 is overloaded");
+    }
+    assert.is(store.admission.statistics().waitingBytes, 0);
+  }),
+);
+
+test(
+  "an overload refuses no call with a long deadline",
+  forAnyLoad((store, queues, spec, load) => {
+    store.offer(queues, spec, load, 2000);
+    const calls = store.burst(queues[0]!, { method: spec.method, timeoutMs: 20_000 }, 5);
+    store.offer(queues, spec, load, 4000);
+    assert.is(served(calls), calls.length);
+  }),
+);
+
+test("a connection's raw writes keep their order in an overload", () => {
+  const store = new ModelStore(30);
+  const calls = store.offer([store.connect()], { method: "RawPut", signalMs: 500 }, 3, 3000);
+  const tickets = calls.flatMap(({ ticket }) => ticket ?? []);
+  assert.ok(calls.some(({ busy }) => busy !== undefined));
+  assert.equal(
+    tickets,
+    tickets.toSorted((a, b) => a - b),
+  );
+});
+
+test("work that has begun starts at once behind any queue", () => {
+  const store = new ModelStore(30);
+  const queue = store.connect();
+  store.burst(queue, GET, 2000);
+  const specs: CallSpec[] = [
+    { method: "KvCommit" },
+    { method: "KvBatchRollback" },
+    { method: "KVPessimisticRollback" },
+    { method: "KvCheckTxnStatus" },
+    { method: "KvResolveLock" },
+    { method: "KvTxnHeartBeat" },
+    { method: "KvPrewrite", fields: { forUpdateTs: 1n } },
+    { method: "KvPessimisticLock", fields: { isFirstLock: false } },
+  ];
+  for (const spec of specs) assert.is(store.send(queue, spec).startedMs, 0, spec.method);
+});
+
+test("requests that wait for a lock leave its holder room for replies", () => {
+  const store = new ModelStore(1000);
+  const channel = { outbox: { room: 1 << 20, unsentBytes: 0 }, resume: () => undefined };
+  const queue = new AdmissionQueue(store, new ReplyGate(channel, store.timers));
+  const lock = (isFirstLock: boolean): CallSpec => ({
+    method: "KvPessimisticLock",
+    fields: { isFirstLock, returnValues: true },
+  });
+  store.latencyMs = 1000;
+  store.burst(queue, lock(true), 100);
+  const holder = [store.send(queue, lock(false)), store.send(queue, GET)];
+  store.run(1);
+  assert.equal([longestWait(holder), queue.size], [1, 96]);
+});
+
+test("a heartbeat extends the lock of a prewrite that still waits", () => {
+  const store = new ModelStore(30);
+  const queue = store.connect();
+  store.burst(queue, GET, 1000);
+  const fields = { startVersion: 1n << 40n, lockTtl: 3000, adviseLockTtl: 9000 };
+  const prewrite = store.send(queue, { method: "KvPrewrite", fields });
+  const beat = () => store.send(queue, { method: "KvTxnHeartBeat", fields });
+  assert.ok(beat().isServed);
+  store.run(2000);
+  assert.is((prewrite.request as PrewriteRequest).lockTtl, 9000);
+  assert.is(beat().startedMs, 2000);
+});
+
+test("max_execution_duration_ms counts from a request's arrival", () => {
+  const store = new ModelStore(30);
+  const queue = store.connect();
+  store.burst(queue, GET, 1000);
+  const late = store.send(queue, { ...GET, context: { maxExecutionDurationMs: 100 } });
+  const timely = store.send(queue, { ...GET, timeoutMs: 2000 });
+  store.run(2000);
+  assert.equal([late.busy?.reason, late.startedMs], ["deadline is exceeded", undefined]);
+  const { context } = timely.request as PrewriteRequest;
+  assert.is(context?.maxExecutionDurationMs, 2000 - timely.startedMs!);
+});
+
+test("busy_threshold_ms refuses only a read that would wait longer, with an estimate", () => {
+  const store = new ModelStore(30);
+  const queue = store.connect();
+  const send = (method: CallSpec["method"], busyThresholdMs: number) =>
+    store.send(queue, { method, context: { busyThresholdMs } }).busy?.estimatedWaitMs;
+  assert.is(send("KvGet", 1), undefined);
+  store.burst(queue, GET, 3 * store.capacity(GET));
+  store.run(2000);
+  assert.ok(Math.abs(send("KvGet", 100)! - 1000) < 200);
+  assert.equal([send("KvGet", 5000), send("KvPrewrite", 100)], [undefined, undefined]);
+});
+
+test("full queues stop and then refuse their own connection, but no other", () => {
+  const store = new ModelStore(30);
+  const [large, small] = [1, 2].map(() => store.connect());
+  const put: CallSpec = { method: "RawPut", fields: { value: new Uint8Array(1 << 20) } };
+  assert.is(store.burst(large!, put, 100).at(-1)!.busy, undefined);
+  assert.equal([large!.isFull, small!.isFull], [true, false]);
+  assert.match(store.burst(large!, put, 1000).at(-1)!.busy!.reason, "store 7 is overloaded");
+  assert.ok(store.admission.statistics().waitingBytes < 258 << 20);
+  assert.is(store.send(small!, GET).busy, undefined);
+});
+
+test("scans wait for the store's unfinished reads, and gets do not", () => {
+  const store = new ModelStore(30);
+  const queue = store.connect();
+  store.unfinishedReads = 16;
+  store.admission.turn();
+  const calls = [store.send(queue, { method: "KvScan" }), store.send(queue, GET)];
+  store.run(50);
+  assert.equal(
+    calls.map((call) => call.isServed),
+    [false, true],
+  );
+  store.unfinishedReads = 0;
+  store.run(50);
+  assert.is(served(calls), 2);
+});
+
+test("a small request waits for at most one request of a bulk load", () => {
+  const store = new ModelStore(300);
+  const service = [store.connect()];
+  store.offer(service, GET, 0.02, 100);
+  const bulk = store.burst(store.connect(), BULK, 500);
+  const calls = store.offer(service, GET, 0.02, 2000);
+  store.run(50);
+  assert.ok(longestWait(calls) <= 2 + 1000 / store.capacity(BULK));
+  assert.ok(served(bulk) >= 0.4 * 2 * store.capacity(BULK));
+});
+
+test("each priority gets several times the work of the next, and the lowest progresses", () => {
+  const store = new ModelStore(300);
+  const calls = [CommandPri.Low, CommandPri.Normal, CommandPri.High].map((priority) =>
+    store.burst(store.connect(), { ...GET, context: { priority } }, 20_000),
+  );
+  store.run(500);
+  const before = calls.map(served);
+  store.run(1500);
+  const [low, normal, high] = calls.map((some, i) => served(some) - before[i]!);
+  assert.ok(low! > 0 && normal! > 4 * low! && high! > 4 * normal!, `${low}, ${normal}, ${high}`);
+});
+
+test("low priority runs at full speed on an idle store", () => {
+  const [low, normal] = [LOW, {}].map((context) => {
+    const store = new ModelStore(300);
+    const calls = store.burst(store.connect(), { ...BULK, context }, 500);
+    store.run(1000);
+    return served(calls);
+  });
+  assert.ok(normal! > 0);
+  assert.is(low, normal);
+});
+
+test.run();

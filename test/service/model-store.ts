@@ -1,0 +1,148 @@
+/** A store's admission before a model of its thread, in virtual time. */
+import { Key } from "../../engine/base/bytes.ts";
+import { Ticket } from "../../engine/base/ids.ts";
+import type { ServerIsBusy } from "../../engine/protocol/gen/errorpb.ts";
+import { Context, type GetResponse, Mutation } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { TIKV_SERVICE, type TikvCall } from "../../engine/protocol/services.ts";
+import { Admission } from "../../engine/service/admission/admission.ts";
+import { AdmissionQueue } from "../../engine/service/admission/queue.ts";
+import { costOf } from "../../engine/service/admission/request-cost.ts";
+import type { Waiter } from "../../engine/service/ports.ts";
+import { ManualTimers } from "./fakes.ts";
+
+const KEY = Key("k");
+export const mutations = (count: number): Mutation[] =>
+  Array<Mutation>(count).fill(Mutation.make({ key: KEY }));
+
+export interface CallSpec {
+  readonly method: TikvCall["method"];
+  readonly fields?: object;
+  readonly context?: Partial<Context>;
+  /** The caller leaves after this time, which it states, or after that of its signal. */
+  readonly timeoutMs?: number;
+  readonly signalMs?: number;
+}
+
+export interface ModelCall {
+  readonly sentMs: number;
+  readonly leavesMs: number;
+  startedMs?: number;
+  /** Its position among all started calls, and its request as the store got it. */
+  ticket?: Ticket;
+  request?: unknown;
+  busy?: ServerIsBusy | undefined;
+  isServed: boolean;
+}
+
+export class ModelStore {
+  readonly timers: ManualTimers = new ManualTimers();
+  readonly admission: Admission;
+  /** The time between a request's step and its reply, as for a sync or a lock. */
+  latencyMs = 0;
+  unfinishedReads = 0;
+  /** Set this to stall the thread. */
+  busyUntilMs = 0;
+  readonly #workPerMs: number;
+  readonly #inbox: { readonly work: number; readonly waiter: Waiter }[] = [];
+  readonly #replies: { readonly atMs: number; readonly waiter: Waiter }[] = [];
+  #isTurnDue = false;
+  #tickets = 0;
+  #startTs = 0n;
+
+  constructor(workPerMs: number) {
+    this.#workPerMs = workPerMs;
+    this.admission = new Admission({
+      timers: this.timers,
+      memoryBytes: 0,
+      storeId: () => 7,
+      unfinishedReads: () => this.unfinishedReads,
+      wake: () => void (this.#isTurnDue = true),
+      releaseWrites: () => undefined,
+    });
+  }
+
+  connect(): AdmissionQueue {
+    return new AdmissionQueue(this);
+  }
+
+  /** The calls that it can serve in a second. */
+  capacity(spec: CallSpec): number {
+    return (1000 * this.#workPerMs) / workOf(spec.method, this.#requestOf(spec));
+  }
+
+  send(queue: AdmissionQueue, spec: CallSpec): ModelCall {
+    const { timers } = this;
+    const sentMs = timers.nowMs();
+    const leavesMs = sentMs + (spec.signalMs ?? spec.timeoutMs ?? Infinity);
+    const call: ModelCall = { sentMs, leavesMs, isServed: false };
+    queue.admit(spec.method, this.#requestOf(spec), {
+      call,
+      ticket: undefined,
+      get ended() {
+        return timers.nowMs() >= leavesMs;
+      },
+      answered(response) {
+        call.busy = (response as GetResponse).regionError?.serverIsBusy;
+        call.isServed = call.busy === undefined && !this.ended;
+      },
+      refused: () => undefined,
+    });
+    return call;
+  }
+
+  burst(queue: AdmissionQueue, spec: CallSpec, count: number): ModelCall[] {
+    return Array.from({ length: count }, () => this.send(queue, spec));
+  }
+
+  /** Sends `load` times the capacity, over the connections in turn. */
+  offer(queues: AdmissionQueue[], spec: CallSpec, load: number, forMs: number): ModelCall[] {
+    const calls: ModelCall[] = [];
+    const perMs = (load * this.capacity(spec)) / 1000;
+    for (let ms = 1; ms <= forMs; ms++) {
+      while (calls.length < ms * perMs)
+        calls.push(this.send(queues[calls.length % queues.length]!, spec));
+      this.run(1);
+    }
+    return calls;
+  }
+
+  run(ms: number): void {
+    for (let i = 0; i < ms; i++) {
+      this.timers.advance(1);
+      const nowMs = this.timers.nowMs();
+      while ((this.#replies[0]?.atMs ?? Infinity) <= nowMs)
+        this.#replies.shift()!.waiter.answered({});
+      if (!this.#isTurnDue || nowMs < this.busyUntilMs) continue;
+      this.#isTurnDue = this.admission.turn();
+      const work = this.#inbox.reduce((sum, one) => sum + one.work, 0);
+      this.busyUntilMs = nowMs + work / this.#workPerMs;
+      for (const { waiter } of this.#inbox.splice(0))
+        this.#replies.push({ atMs: this.busyUntilMs + this.latencyMs, waiter });
+    }
+  }
+
+  ask(method: string, request: unknown, waiter: Waiter): Ticket {
+    const ticket = Ticket(++this.#tickets);
+    Object.assign(waiter.call!, { ticket, request, startedMs: this.timers.nowMs() });
+    this.#inbox.push({ work: workOf(method, request), waiter });
+    this.#isTurnDue = true;
+    return ticket;
+  }
+
+  #requestOf({ method, fields, context, timeoutMs = 0, signalMs }: CallSpec): unknown {
+    const startTs = ++this.#startTs;
+    const signalAgeMs = signalMs === undefined ? 0 : 1;
+    return TIKV_SERVICE.methods[method].request.make({
+      context: Context.make({ maxExecutionDurationMs: timeoutMs, signalAgeMs, ...context }),
+      version: startTs,
+      startVersion: startTs,
+      mutations: mutations(1),
+      primaryLock: KEY,
+      limit: 200,
+      ...fields,
+    } as never);
+  }
+}
+
+const workOf = (method: string, request: unknown): number =>
+  costOf({ method, request } as TikvCall)?.work ?? 0;
