@@ -146,8 +146,8 @@ const isPriority = (value: unknown): value is Priority =>
 /** Programs have passed their own field of this name, so another value gets only a warning. */
 export const PRIORITY_RULE: OptionRule = rule('"low", "normal" or "high"', isPriority);
 
-export const priorityOf = (options: object | undefined): Priority | undefined => {
-  const priority = (options as { readonly priority?: unknown } | undefined)?.priority;
+export const priorityOf = (options: unknown): Priority | undefined => {
+  const priority = isObject(options) ? options["priority"] : undefined;
   return isPriority(priority) ? priority : undefined;
 };
 

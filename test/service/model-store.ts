@@ -140,7 +140,7 @@ export class ModelStore {
       primaryLock: KEY,
       limit: 200,
       ...fields,
-    } as never);
+    });
   }
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"time"
 
 	"github.com/pingcap/log"
 	tikverr "github.com/tikv/client-go/v2/error"
@@ -21,10 +22,20 @@ func connectRutile(endpoints string) (client, error) {
 	return rutile{db}, err
 }
 
+// client-go tells a store the read timeout, but not the deadline of the context.
+func timeLeft(ctx context.Context) time.Duration {
+	if deadline, ok := ctx.Deadline(); ok {
+		return time.Until(deadline)
+	}
+	return 0
+}
+
 func (db rutile) get(ctx context.Context, key []byte) error {
 	ts, err := db.GetTimestamp(ctx)
 	if err == nil {
-		_, err = db.GetSnapshot(ts).Get(ctx, key)
+		snapshot := db.GetSnapshot(ts)
+		snapshot.SetKVReadTimeout(timeLeft(ctx))
+		_, err = snapshot.Get(ctx, key)
 	}
 	return err
 }
@@ -60,6 +71,7 @@ func (db rutile) write(ctx context.Context, reads bool, keys ...[]byte) error {
 	txn.SetEnableAsyncCommit(true)
 	txn.SetEnable1PC(true)
 	if reads {
+		txn.GetSnapshot().SetKVReadTimeout(timeLeft(ctx))
 		if _, err := txn.BatchGet(ctx, keys); err != nil {
 			return errors.Join(err, txn.Rollback())
 		}

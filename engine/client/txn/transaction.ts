@@ -26,14 +26,8 @@ import { Heartbeat } from "../writes/heartbeat.ts";
 import { existsError } from "../locks/key-errors.ts";
 import { lockInSteps } from "../writes/lock-batches.ts";
 import { PessimisticLocks } from "../writes/locking.ts";
-import {
-  CALL_RULES,
-  isSignal,
-  priorityOf,
-  PUT_RULES,
-  RETRY_RULES,
-  SCAN_RULES,
-} from "../options.ts";
+import { CALL_RULES, PUT_RULES, RETRY_RULES, SCAN_RULES } from "../options.ts";
+import { isSignal, priorityOf } from "../options.ts";
 import { PAGE, type Page, type PageRequest, scan } from "../routing/paging.ts";
 import type { Signal } from "../ports.ts";
 import { ReadValidation } from "../commit/read-validation.ts";

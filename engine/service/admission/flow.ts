@@ -35,8 +35,8 @@ export class Flow {
   /** The size of its recent replies to small reads. */
   replyBytes = 0;
   /** When it last started bulk work, and when it may again. */
-  bulkAtMs = -Infinity;
-  pausedUntilMs = -Infinity;
+  bulkAtMs: number = -Infinity;
+  pausedUntilMs: number = -Infinity;
   /** The latest overload in which one of its own callers has given up. */
   missedIn = -1;
   readonly #total: Waiting;
