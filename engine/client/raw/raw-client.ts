@@ -66,6 +66,7 @@ export interface Swap {
 /** Keys as they are, without transactions: do not use one key both ways. Made by `connectRaw`. */
 export class RawClient {
   readonly #cluster: Cluster;
+  #lastTaskId = 0;
   readonly #shared: SharedWrites;
 
   /** `cluster` must be one of raw keys. */
@@ -269,6 +270,9 @@ export class RawClient {
    * Each page is linearizable, the whole is not one instant.
    */
   scan(options: RawScanOptions = {}): AsyncGenerator<KeyValue, void, undefined> {
+    // By this id, an overloaded store prefers the later pages of a scan to new scans.
+    const nowUs = Math.floor(1000 * this.#cluster.ports.clock.nowMs());
+    const taskId = BigInt((this.#lastTaskId = Math.max(this.#lastTaskId + 1, nowUs)));
     return scan(this.#cluster, RAW_SCAN_RULES, options, (request) => {
       const backoff = this.#backoff(options);
       const { reverse, keysOnly: keyOnly } = request;
@@ -276,7 +280,11 @@ export class RawClient {
         const fields = { startKey, endKey, limit, reverse, keyOnly, cf: cfOf(options) };
         const sent = await this.#cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
           method: "RawScan",
-          request: RawScanRequest.make({ context, ...fields, pageBytes: TARGET_BYTES }),
+          request: RawScanRequest.make({
+            context: { ...context, taskId },
+            ...fields,
+            pageBytes: TARGET_BYTES,
+          }),
         }));
         if (sent.type === "moved") return undefined;
         return { pairs: readable(sent.response.kvs), hasMore: sent.response.hasMore };

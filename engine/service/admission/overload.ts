@@ -140,9 +140,9 @@ export class Overload {
 
 const signalAgeOf = ({ context }: Entry): number => context?.signalAgeMs ?? 0;
 
-/** TiDB makes all its single reads at the greatest timestamp. */
-function transactionOf({ request }: Entry): bigint | undefined {
-  const startTs = startTsOf(request);
+/** TiDB makes all its single reads at the greatest timestamp. A raw scan has a task id instead. */
+function transactionOf({ request, context }: Entry): bigint | undefined {
+  const startTs = startTsOf(request) ?? (context?.taskId || undefined);
   return startTs === MAX_TIMESTAMP ? undefined : startTs;
 }
 

@@ -16,6 +16,7 @@ export const MIN_WORK = 800;
 const MAX_EXEMPT_SHARE = 0.85;
 /** Unfinished reads share the thread, so further ones would only delay them all. */
 const MAX_LARGE_READS = 16;
+const MAX_LARGE_READS_IN_OVERLOAD = 4;
 const MAX_READS = 1024;
 const LARGE_REPLY_BYTES = 32 << 10;
 
@@ -32,6 +33,9 @@ export class TurnBudget {
   #exempt = 0;
   #reads = 0;
   #largeReads = 0;
+  /** When the store last had unfinished reads. */
+  #suspendedAtMs = -Infinity;
+  #maxLargeReads = MAX_LARGE_READS;
 
   constructor(minWork: number) {
     this.#minWork = minWork;
@@ -44,7 +48,7 @@ export class TurnBudget {
   allows(flow: Flow, entry: Entry): boolean {
     if (this.isSpent) return false;
     if (isRead(entry.cost.kind) && this.#reads >= MAX_READS) return false;
-    return !isLargeRead(flow, entry) || this.#reads + this.#largeReads < MAX_LARGE_READS;
+    return !isLargeRead(flow, entry) || this.#reads + this.#largeReads < this.#maxLargeReads;
   }
 
   spend(flow: Flow, entry: Entry): void {
@@ -64,6 +68,9 @@ export class TurnBudget {
     const tookMs = Math.max(0.01, nowMs - this.#turnAtMs);
     this.#turnAtMs = nowMs;
     this.#reads = unfinishedReads;
+    if (unfinishedReads > 0) this.#suspendedAtMs = nowMs;
+    const lacksTime = deadlineMs !== undefined && nowMs - this.#suspendedAtMs < deadlineMs;
+    this.#maxLargeReads = lacksTime ? MAX_LARGE_READS_IN_OVERLOAD : MAX_LARGE_READS;
     if (this.#timed === 0) return;
     const targetMs = Math.min(TURN_MS, (deadlineMs ?? Infinity) / TURNS_PER_DEADLINE);
     const least = deadlineMs === undefined ? this.#minWork : MIN_WORK;
