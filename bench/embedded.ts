@@ -116,6 +116,9 @@ async function load(engine: Engine, rows: number): Promise<number> {
 async function measureProcesses(root: string, options: Options): Promise<void> {
   const sides: Processes[] = [];
   for (const name of ["rutile", "sqlite"]) sides.push(await startProcesses(name, join(root, name)));
+  // New processes have empty caches and unoptimised code.
+  const warmUp = { workload: "get", callers: 16, rows: options.rows, ms: 10 * options.ms };
+  for (const side of sides) await side.rate(warmUp);
   const lines: (readonly string[])[] = [];
   for (const workload of Object.keys(WORKLOADS)) {
     for (const callers of [1, Math.ceil(options.callers / PROCESSES)]) {

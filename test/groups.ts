@@ -96,6 +96,9 @@ export const RELEASE_ONLY: readonly string[] = [
   "cluster/upgrade-others",
   "cluster/zones",
   "systems/uses",
+  // Several processes on an embedded database.
+  "cluster/embedded-takeovers",
+  "embedded/shared",
   // Pages.
   "cluster/dashboard",
   "live/",

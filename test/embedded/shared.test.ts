@@ -134,6 +134,8 @@ test("ctl reads and writes beside the application", () =>
     assert.is(await get(owner, "key"), "value");
     assert.match(await ctl(directory, "export -"), '"key"');
     assert.match(await ctl(directory, "delete key --pd 127.0.0.1:1"), "give one target");
+    // The command must end, although it has joined before it finds the mistake.
+    assert.match(await ctl(directory, "get key --cert absent"), "must be given together");
   }));
 
 test("timeouts name a suspended owner, which keeps the database until it is killed", async () => {

@@ -68,7 +68,7 @@ export class Application {
 
   /** Runs a line that begins with `npx`, and returns its output. */
   async run(line: string, pd: string = "", withErrors: boolean = false): Promise<string> {
-    const env = { ...process.env, ...QUIET, RUTILE_PD: pd };
+    const env = { ...process.env, ...QUIET, RUTILE_PD: pd || undefined };
     const options = { cwd: this.#folder, env, timeout: PATIENCE_MS };
     const ran = await promisify(execFile)(process.execPath, this.#argsOf(line), options);
     return withErrors ? ran.stdout + ran.stderr : ran.stdout;

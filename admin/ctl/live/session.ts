@@ -51,7 +51,11 @@ export async function withEmbedded<T>(
 ): Promise<T> {
   const { openForTool } = await import("../../../runtime/embedded/tools.ts");
   const { cluster, database, isShared } = await openForTool(directory, readOnly, Number(timeout));
-  return work(cluster, isShared).finally(database.close);
+  try {
+    return await work(cluster, isShared);
+  } finally {
+    await database.close();
+  }
 }
 
 export async function withSession<T>(
