@@ -39,7 +39,7 @@ import { partitions } from "./partitions.ts";
 import { powerLoss } from "./power-loss.ts";
 import { rearrangements } from "./rearrangements.ts";
 import { badReads, rottingDisks } from "./rotting-disks.ts";
-import { administration, balancing, dataCentres } from "./scheduling.ts";
+import { administration, balancing, dataCentres, loadSplits } from "./scheduling.ts";
 import { slowDisks } from "./slow-disks.ts";
 import { splits } from "./splits.ts";
 import { struckSnapshots } from "./struck-snapshots.ts";
@@ -157,6 +157,7 @@ export const SCENARIOS: readonly Scenario[] = [
   lateRemovals,
   ...PROTOCOL_SCENARIOS,
   balancing,
+  loadSplits,
   dataCentres,
   damagedExports,
   sharedHosts,

@@ -210,7 +210,7 @@ const actions: SchedulerEvents["actions"] = {
     ),
   ],
   busy: [2, stats([1, 4], [{ isBusy: true }, { isBusy: false, isStopping: false }])],
-  stopping: [1, stats([1], [{ isStopping: true }])],
+  stopping: [1, stats([1], [{ isStopping: true, utilizationPercent: 5 }])],
   "lose orders": [
     1,
     (random, stores) => String((stores.loss = pick(random, [0, 300_000, 900_000]))),

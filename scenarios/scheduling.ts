@@ -1,6 +1,8 @@
 import type { Scenario } from "../sim/runs/scenario.ts";
 import { bank } from "./bank.ts";
+import { SERVER_CRASHES, SERVER_PARTITIONS, WORKLOAD } from "./common.ts";
 import { NO_WORKLOAD } from "../sim/workloads/spec.ts";
+import { withEarlyLoadSplits } from "../sim/runs/swarm-features.ts";
 import { MAX_STORES } from "../sim/runs/supported-options.ts";
 
 export const balancing: Scenario = {
@@ -22,6 +24,43 @@ export const balancing: Scenario = {
     },
   ],
   scheduling: "administrator",
+};
+
+export const loadSplits: Scenario = {
+  ...bank,
+  name: "load-splits",
+  summary: "writes saturate the store of one region, which is split and spread while servers fail",
+  cluster: { stores: [4, 6], members: [1], replicas: [3], hosts: [0, 0, 3] },
+  workload: { ...WORKLOAD, inserts: 12, registers: 1, replicaReads: 0, splits: 0, thinkMs: 40 },
+  faults: [
+    { ...SERVER_CRASHES, every: [12_000, 18_000] },
+    { ...SERVER_PARTITIONS, every: [12_000, 18_000] },
+  ],
+  network: "calm",
+  settings: "usual",
+  safetyMs: 20_000,
+  variants: [
+    {
+      name: "slow stores",
+      weight: 2,
+      change: (scenario) => ({
+        ...scenario,
+        timing: { cpuFactor: 40, readUs: 100, pageCachePercent: 100 },
+      }),
+    },
+    // These two must cause no split.
+    {
+      name: "light load",
+      weight: 1,
+      change: (scenario) => ({ ...scenario, workload: { ...scenario.workload, thinkMs: 100 } }),
+    },
+    {
+      name: "ascending keys",
+      weight: 1,
+      change: (scenario) =>
+        withEarlyLoadSplits({ ...scenario, workload: { ...NO_WORKLOAD, inserts: 1, thinkMs: 20 } }),
+    },
+  ],
 };
 
 export const dataCentres: Scenario = {

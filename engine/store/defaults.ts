@@ -45,6 +45,7 @@ export const DEFAULT_LOAD: LoadConfig = {
   saturation: 0.75,
   lightWork: 5000,
   samplesPerPart: 128,
+  minGain: 1.25,
   inspectMs: 100,
   bulkBytesPerSecond: 100 * MIB,
 };

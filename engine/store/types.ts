@@ -274,6 +274,8 @@ export interface LoadConfig {
   readonly lightWork: number;
   /** The sampled requests that a saturated store needs for each part of a split. */
   readonly samplesPerPart: number;
+  /** The factor by which such a split must promise to raise the capacity, since batches shrink. */
+  readonly minGain: number;
   /** A log write that takes longer counts towards the slow score. */
   readonly inspectMs: number;
   /** The most that snapshots and backups read while clients are served; 0 for no limit. */

@@ -29,6 +29,7 @@ import { watchReplicaBounds } from "./bounds/replicas.ts";
 import { watchMaxTsSyncs } from "./bounds/max-ts.ts";
 import { watchJobRetries } from "./resources/job-retries.ts";
 import { watchOperators } from "./scheduling.ts";
+import { watchLoadSplits } from "./load-splits.ts";
 import { watchFormats } from "./feature-level.ts";
 import { watchRequestPath } from "./request-path.ts";
 import { watchRemovedVoters } from "./removed-voters.ts";
@@ -71,6 +72,7 @@ export const CHECKERS: readonly ((world: World) => void)[] = [
   watchMaxTsSyncs,
   watchJobRetries,
   watchOperators,
+  watchLoadSplits,
   watchRemovedVoters,
   watchFormats,
   watchRequestPath,

@@ -64,6 +64,10 @@ const THRESHOLDS: SmallValues = {
   "store.region.manyTombstones": [1, 2],
   "store.collection.fewEntries": [1, 4],
   "store.storage.lsm.smallMergeBytes": [1, 1000],
+  "store.load.saturation": [0.002],
+  "store.load.lightWork": [1],
+  "store.load.samplesPerPart": [4],
+  "store.load.minGain": [0.1],
 };
 
 /** The chance that a seed has small limits, and then that each limit is small, in millionths. */
@@ -73,6 +77,12 @@ export const smallValuesOf = ({ productionTimers }: Knobs): SmallValues =>
   productionTimers ? LIMITS : { ...LIMITS, ...PERIODS };
 
 const overridesOf = (knobs: Knobs): SmallValues => ({ ...smallValuesOf(knobs), ...THRESHOLDS });
+
+/** Those that a scenario sets. Only their names are paths. */
+export const fixedOverrides = (given: Partial<Knobs>): FieldOverrides =>
+  Object.fromEntries(
+    Object.entries(given).filter(([name]) => name.includes(".")),
+  ) as FieldOverrides;
 
 export function withSmallLimits(decisions: Decisions, knobs: Knobs): Knobs {
   const hasAny = chance(seededDraws(decisions, "knob/small limits"), SEED_CHANCE);

@@ -12,7 +12,7 @@ import { allows, BASE_LEVEL, LATEST_LEVEL } from "../../engine/base/features.ts"
 import { DEFAULT_CONFIG } from "../../engine/placement/config.ts";
 import { DEFAULT_SETTINGS } from "../../engine/placement/policy/settings.ts";
 import { DEFAULT_STORE } from "../../engine/store/defaults.ts";
-import { withSmallLimits } from "../cluster/small-limits.ts";
+import { fixedOverrides, withSmallLimits } from "../cluster/small-limits.ts";
 import { type Knobs, type ListedKnobs, SETTINGS } from "../kernel/knobs.ts";
 import type { NetworkProfile } from "../base/decisions/schedule.ts";
 
@@ -127,6 +127,7 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
   const drawsLimits = scenario.hasSmallLimits === true && scenario.settings !== "usual";
   const differs = drawsLimits && chance(seededDraws(decisions, "knob/unequalSettings"), 500_000);
   const knobs: Knobs = {
+    ...fixedOverrides(given),
     ...listed,
     stores,
     hosts,

@@ -11,6 +11,8 @@ import type { Scenario } from "./scenario.ts";
 import { type Workload, WORKLOADS } from "../workloads/spec.ts";
 import type { Fault } from "../faults/fault-event.ts";
 import { historyOf } from "../checkers/history.ts";
+import { LOAD_SPLITS } from "../checkers/load-splits.ts";
+import { DEFAULT_LOAD } from "../../engine/store/defaults.ts";
 import { assert } from "../../engine/base/assert.ts";
 import { type Evidence, hasReached, type WorkloadFeature } from "../workloads/definition.ts";
 
@@ -33,6 +35,21 @@ interface Definition {
 const withFault = (scenario: Scenario, fault: Fault): Scenario => ({
   ...scenario,
   faults: [...scenario.faults, fault],
+});
+
+/** Any load saturates a store, and the thresholds for reads do not split its regions first. */
+export const withEarlyLoadSplits = (scenario: Scenario): Scenario => ({
+  ...scenario,
+  knobs: {
+    ...scenario.knobs,
+    "store.load.saturation": 0.002,
+    "store.load.lightWork": 1,
+    "store.load.samplesPerPart": 4,
+    "store.load.minGain": 0.1,
+    "store.load.detectMs": 1000,
+    "store.load.splitQps": DEFAULT_LOAD.splitQps,
+    "placement.schedule.hot-region-cache-hits-threshold": 1,
+  },
 });
 
 /** The features that belong to no workload. */
@@ -78,6 +95,11 @@ const OF_THE_CLUSTER: Readonly<Record<string, Definition>> = {
     chance: 600_000,
     disable: ({ scheduling: _, ...scenario }) => scenario,
     happened: hasReached("balance operator finished"),
+  },
+  "load splits": {
+    chance: 300_000,
+    enable: withEarlyLoadSplits,
+    happened: LOAD_SPLITS,
   },
   // Less likely, because merges, balancing and ingestion wait for the end of the upgrade.
   "mixed versions": {

@@ -19,20 +19,9 @@ import {
   type SplitAndScatterRegionsResponse,
 } from "../../engine/protocol/gen/pdpb.ts";
 import { suite } from "../harness.ts";
+import { modelOf } from "./zoned-model.ts";
 
 const test = suite("placement/scheduling");
-
-/** Stores in zones 0, 1, 2, 0, ... All regions are on the first three, and led by the first. */
-function modelOf(stores: number, regions: number, size = 1): Model {
-  const model = new Model({ storeDownMs: 25_000 });
-  for (let i = 0; i < stores; i++) model.addStore({ zone: String(i % 3) });
-  model.createRegions(
-    regions,
-    () => size,
-    () => [1, 2, 3],
-  );
-  return model;
-}
 
 const settle = (model: Model): number => model.settle(10_000, 180_000);
 const ruleIn = (zone: number, role: RuleRole): Rule => ({
@@ -213,6 +202,21 @@ test("balancing pauses while most stores are overloaded, but an eviction does no
   for (const store of model.stores) store.stats = () => ({});
   settle(model);
   assert.equal(model.loads(), { ...model.loads(), leaders: [3, 3, 3, 3], peers: [9, 9, 9, 9] });
+});
+
+test("idle stores take replicas and leaders while all the others are overloaded", () => {
+  for (const utilizationPercent of [90, 5]) {
+    const model = modelOf(3, 12);
+    settle(model);
+    for (const store of model.stores) store.stats = () => ({ isBusy: true });
+    model.run(4000);
+    for (let i = 0; i < 3; i++) model.addStore({ zone: String(i) });
+    for (const store of model.stores.slice(3)) store.stats = () => ({ utilizationPercent });
+    settle(model);
+    const { peers, leaders } = model.loads();
+    assert.equal(peers.slice(3), utilizationPercent === 5 ? [6, 6, 6] : [0, 0, 0]);
+    assert.is(leaders.slice(3).includes(0), utilizationPercent !== 5);
+  }
 });
 
 test("a store that waits for 1 GiB of snapshots gets no further replica", () => {

@@ -132,6 +132,34 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
     scenarios: ["joining-members"],
   },
   {
+    id: "HR1",
+    name: "a store with time to spare splits a region by load",
+    source: "docs/design/022-scheduling.md",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/load/flow.ts",
+        find: "utilization >= saturation &&",
+        replace: "100 * utilization >= saturation &&",
+      },
+    ],
+    scenarios: ["load-splits"],
+  },
+  {
+    id: "HR2",
+    name: "split keys are judged by the samples that they come from, so ascending keys are split",
+    source: "docs/design/022-scheduling.md",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/load/histogram.ts",
+        find: "all.slice(oldest.length)",
+        replace: "all.slice(0, oldest.length)",
+      },
+    ],
+    scenarios: ["load-splits"],
+  },
+  {
     id: "P30",
     name: "balancing moves a replica into the zone of another",
     source: "PD's location safeguard",

@@ -10,6 +10,8 @@ import { editedCode } from "./plant.ts";
 /** By the bug's id: the test's file below `test/`, and a part of its title. */
 export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: string]> = new Map([
   ["R06", ["raft/liveness", "a member of a later term answers an earlier leader"]],
+  ["HR1", ["store/load", "it makes no split that is turned off"]],
+  ["HR2", ["store/load", "it makes no split that is turned off"]],
   ["PF1", ["store/passing-faults", "serve again once their tables are readable"]],
   ["PF2", ["storage/tree/damage", "unreadable tables are kept"]],
   ["PF3", ["store/passing-faults", "a start refuses a wrong read"]],

@@ -108,6 +108,7 @@ const STORE: Rules<StoreConfig> = {
     saturation: "size",
     lightWork: "size",
     samplesPerPart: "size",
+    minGain: "size",
     inspectMs: "time",
     bulkBytesPerSecond: "size",
   },

@@ -153,7 +153,8 @@ const CONSTANT: Readonly<Record<string, RegExp>> = {
   "the simulator's ticks and deadlines follow it": /\.(tickMs|max-store-down-time)$/,
   "the time for repairs and balancing depends on it":
     /(\.schedulers|-peer-limit|replica-schedule-limit)$/,
-  "users cannot set it, and a seed draws it once": /\.(manyTombstones|fewEntries|smallMergeBytes)$/,
+  "users cannot set it, and a seed draws it once":
+    /\.(manyTombstones|fewEntries|smallMergeBytes|saturation|lightWork|samplesPerPart|minGain)$/,
   "its unit, a MiB, is larger than any region": /max-merge-region-size$/,
 };
 

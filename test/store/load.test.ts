@@ -6,6 +6,8 @@ import { RawGetRequest, RawPutRequest, RawScanRequest } from "../../engine/proto
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { healthFeedback } from "../../engine/store/load/health.ts";
 import { DEFAULT_LOAD } from "../../engine/store/defaults.ts";
+import { hotspots } from "../../engine/store/load/hotspots.ts";
+import type { LoadConfig } from "../../engine/store/types.ts";
 import { suite } from "../harness.ts";
 import { bytes, contextOf } from "./calls.ts";
 import { RunningCluster } from "./clients.ts";
@@ -30,6 +32,78 @@ test("a region is split between two keys that are read much, but not for one", (
   };
   assert.is(regionsAfterReading("a"), 1);
   assert.is(regionsAfterReading("a", "z", "a", "z"), 2);
+});
+
+interface Saturation {
+  readonly keyOf?: (i: number) => string;
+  readonly utilization?: number;
+  /** What PD offers; 0 for no offer. */
+  readonly gain?: number;
+  readonly load?: Partial<LoadConfig>;
+}
+
+/**
+ * Writes to a busy store. Returns how many regions hold the keys, and the kinds of its hotspots.
+ */
+function afterWrites(given: Saturation): readonly [number, ...string[]] {
+  const { keyOf = (i) => `k${(i * 37) % 90}`, utilization = 1, gain = 3 } = given;
+  const load = {
+    ...DEFAULT_LOAD,
+    detectMs: 1000,
+    samplesPerPart: 20,
+    lightWork: 1000,
+    ...given.load,
+  };
+  const cluster = new RunningCluster(1, { load });
+  const { node, replica } = cluster.leaderAt("a");
+  const answer = cluster.placement.answer.bind(cluster.placement);
+  cluster.placement.answer = (call) => {
+    const reply = answer(call);
+    const isSplit = cluster.pdCalls.includes("AskBatchSplit");
+    if (reply.method !== "StoreHeartbeat" || gain === 0 || isSplit) return reply;
+    const loadSplits = [{ regionId: replica.region.id, parts: 3, gain }];
+    return { ...reply, response: { ...reply.response, loadSplits } };
+  };
+  const keys = Array.from({ length: 300 }, (_, i) => keyOf(i));
+  for (const [i, key] of keys.entries()) {
+    const request = RawPutRequest.make({
+      context: cluster.context(key),
+      key: Key(key),
+      value: bytes("1"),
+    });
+    node.inbox.push({
+      type: "request",
+      ticket: Ticket(1000 + i),
+      call: { method: "RawPut", request },
+    });
+    if (i % 5 < 4) continue;
+    cluster.nowMs += 100;
+    node.inbox.push({ type: "tick", busyMs: utilization * cluster.nowMs });
+    cluster.settle();
+  }
+  const regions = new Set(keys.map((key) => cluster.leaderAt(key).replica.region.id));
+  return [regions.size, ...hotspots(node.state!).map(({ kind }) => kind)];
+}
+
+test("a saturated store splits a written region into the parts that PD offers", () => {
+  assert.equal(afterWrites({}), [3]);
+  assert.equal(afterWrites({ keyOf: (i) => `a-long-prefix/${(i * 37) % 90}` }), [3]);
+  assert.is(afterWrites({ keyOf: (i) => (i % 2 === 0 ? "a" : "z") })[0], 2);
+});
+
+test("it makes no split that is turned off or would not pay, and names what it cannot spread", () => {
+  const cases: readonly Saturation[] = [
+    { utilization: 0.6 },
+    { gain: 0 },
+    { gain: 1.1 },
+    { load: { lightWork: DEFAULT_LOAD.lightWork } },
+    { load: { splitQps: 0 } },
+    { load: { splitQps: 1e9 } },
+    { load: { detectMs: 60_000 } },
+  ];
+  for (const one of cases) assert.equal(afterWrites(one), [1], JSON.stringify(one));
+  assert.equal(afterWrites({ keyOf: () => "k" }), [1, "hot_key"]);
+  assert.equal(afterWrites({ keyOf: (i) => `k${1000 + i}` }), [1, "ascending"]);
 });
 
 test("each request of a step is counted once, whether it is answered in that step or later", () => {

@@ -38,14 +38,22 @@ export interface RegionFlow extends Flow {
   readonly reports: number;
 }
 
-/** What a store has of a region. `leadership` is what a leader has beyond a follower. */
-export type LoadKind = "leader" | "follower" | "leadership";
+/**
+ * Leaders move by the work of the regions that a store leads. Followers, which are lighter, then
+ * even out all its work. With one figure for both, a store of many followers would get no leader.
+ */
+export type LoadKind = "leader" | "follower";
+
+interface StoreLoad {
+  led: number;
+  total: number;
+}
 
 export interface HotState {
   readonly regions: Tree<RegionFlow>;
   readonly stores: Tree<Flow>;
   /** By store, as of the last `refreshLoads`. */
-  readonly loads: ReadonlyMap<number, number>;
+  readonly loads: ReadonlyMap<number, Readonly<StoreLoad>>;
   /** A region needs more load than this to enter a full cache. */
   readonly minLoad: number;
 }
@@ -74,8 +82,7 @@ const THRESHOLDS: Readonly<Record<"read" | "write", Rates>> = {
 export function loadOfFlow({ read, write }: Flow, kind: LoadKind): number {
   const writing = writeWork(write.queries, write.keys, write.bytes);
   if (kind === "follower") return FOLLOWER_SHARE * writing;
-  const leader = writing + readWork(read.queries, read.keys, read.bytes);
-  return kind === "leader" ? leader : leader - FOLLOWER_SHARE * writing;
+  return writing + readWork(read.queries, read.keys, read.bytes);
 }
 
 export function exceedsThreshold(flow: Flow, kind: "read" | "write"): boolean {
@@ -96,8 +103,14 @@ export function isMeasuredHot(context: HotContext, { region }: RegionInfo): bool
   return flow?.version === versionOf(region) && flow.reports > 1 && isHot(context, region.id);
 }
 
-export const storeLoad = ({ scheduling }: HotContext, store: number): number =>
-  scheduling.hot.loads.get(store) ?? 0;
+export const totalLoad = ({ scheduling }: HotContext, store: number): number =>
+  scheduling.hot.loads.get(store)?.total ?? 0;
+
+/** The load that decides whether such a replica moves. */
+export const storeLoad = (context: HotContext, store: number, kind: LoadKind): number =>
+  kind === "leader"
+    ? (context.scheduling.hot.loads.get(store)?.led ?? 0)
+    : totalLoad(context, store);
 
 /** The hot scheduler acts only if the target stays below this fraction of the source's load. */
 export const HOT_TOLERANCE = 0.8;
@@ -114,8 +127,12 @@ export function createsHotSpot(
 ): boolean {
   const flow = flowOf(context, region);
   if (flow === undefined || flow.degree === 0) return false;
+  if (loadOfFlow(flow, kind) === 0) return false;
   const margin = (1 + SATURATED_TOLERANCE) / 2;
-  return storeLoad(context, from) < margin * (storeLoad(context, to) + loadOfFlow(flow, kind));
+  return (
+    storeLoad(context, from, kind) <
+    margin * (storeLoad(context, to, kind) + loadOfFlow(flow, kind))
+  );
 }
 
 /** A heartbeat with an empty interval carries no flow. */
@@ -215,7 +232,7 @@ export function refreshLoads(context: HotContext): readonly RegionFlow[] {
     .sort((a, b) => loadOfFlow(b, "leader") - loadOfFlow(a, "leader"))
     .slice(0, MAX_REGIONS);
   const regions = tree.edit(tree.empty<RegionFlow>());
-  const loads = new Map<number, number>();
+  const loads = new Map<number, StoreLoad>();
   for (const flow of flows) {
     const info = byId(registry, flow.region);
     if (info === undefined) continue;
@@ -223,7 +240,10 @@ export function refreshLoads(context: HotContext): readonly RegionFlow[] {
     const { stores, leader } = finalPlacement(context, info);
     for (const store of stores) {
       const load = loadOfFlow(flow, store === leader ? "leader" : "follower");
-      loads.set(store, (loads.get(store) ?? 0) + load);
+      const sums = loads.get(store) ?? { led: 0, total: 0 };
+      sums.total += load;
+      if (store === leader) sums.led += load;
+      loads.set(store, sums);
     }
   }
   const last = flows[MAX_REGIONS - 1];

@@ -28,8 +28,11 @@ export function inspectDisk(turn: LoadTurn, waiters: Waiters): void {
   const isOnTime = runningMs === elapsedMs;
   const { unsynced } = turn.disk;
   const inspections = health.inspections + 1;
+  // A saturated store may not yet have seen the completion, so its write gets another interval.
+  const isSaturated = window.processor?.saturatedSinceMs !== undefined;
+  const isDue = isOnTime && !(isSaturated && health.write?.ms === 0);
   let timeouts =
-    health.timeouts + Number(isOnTime && unsynced.some(({ ticket }) => ticket === health.awaited));
+    health.timeouts + Number(isDue && unsynced.some(({ ticket }) => ticket === health.awaited));
   let { slowScore } = health;
   if (inspections % INSPECTIONS_PER_ROUND === 0) {
     const factor = 1 + Math.min(timeouts / DOUBLING_TIMEOUTS, 1);

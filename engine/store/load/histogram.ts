@@ -3,7 +3,8 @@
  * give the possible split keys, and only the later ones are weighed. So a split key is known to
  * divide requests that came after it, and ascending keys fall into one bucket, as a hot key does.
  */
-import type { Key } from "../../base/bytes.ts";
+import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
+import { borderAt } from "../../region/borders.ts";
 import type { Weigh } from "./samples.ts";
 import type { Hotspot, Sample } from "./state.ts";
 
@@ -34,7 +35,9 @@ export function histogramOf(all: readonly Sample[], weigh: Weigh): Histogram {
   const oldest = all.slice(0, Math.ceil(all.length * OLDEST_FRACTION));
   const samples = all.slice(oldest.length);
   const keys = new Set(oldest.flatMap(({ key, first }) => [key, first]));
-  const bounds = [...keys].sort(compareKeys);
+  const bounds = [...new Set(Array.from(keys, borderAt))]
+    .filter((key) => key !== EMPTY_KEY)
+    .sort(compareKeys);
   const buckets = zeros(bounds.length + 1);
   const crossing = zeros(bounds.length + 1);
   let total = 0;

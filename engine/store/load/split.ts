@@ -43,8 +43,6 @@ const MAX_CANDIDATES = 16;
 const CANDIDATE_SHARE = 1 / 8;
 const MIN_SAMPLES = 20;
 const MAX_READ_SAMPLES = 1024;
-/** A smaller estimated gain in capacity would be lost to smaller batches. */
-const MIN_GAIN = 1.25;
 /** No store serves so many reads. TiKV's users turn splits by load off with such a threshold. */
 const UNREACHABLE_QPS = 1_000_000;
 
@@ -91,16 +89,16 @@ function splitByReads(
 
 /** Takes the splits that PD offers in its response to a store heartbeat, if they pay. */
 export function onLoadSplits(turn: LoadTurn, offers: readonly LoadSplit[]): void {
-  const { splitQps, splitBalance } = turn.storeConfig.load ?? DEFAULT_LOAD;
+  const { splitQps, splitBalance, minGain } = turn.storeConfig.load ?? DEFAULT_LOAD;
   if (splitQps === 0 || splitQps >= UNREACHABLE_QPS) return;
   if (!hasLasted(turn, turn.load.window.processor?.saturatedSinceMs)) return;
   for (const { regionId, parts, gain } of offers.slice(0, MAX_CANDIDATES)) {
-    const replica = gain >= MIN_GAIN ? ledReplica(turn, regionId) : undefined;
+    const replica = gain >= minGain ? ledReplica(turn, regionId) : undefined;
     const histogram = replica && sampledHistogram(turn, replica, parts);
     if (replica === undefined || histogram === undefined) continue;
     const { keys, largestShare, cost } = planSplit(histogram, parts);
     if (largestShare > (1 + splitBalance) / 2) continue;
-    if (Math.min(gain, 1 / largestShare) < MIN_GAIN * cost) continue;
+    if (Math.min(gain, 1 / largestShare) < minGain * cost) continue;
     const boundaries = splitKeysIn(turn, replica, keys);
     if (!split(turn, replica, boundaries, SPLIT_TO_SPREAD, { parts: keys.length + 1 })) continue;
     const candidates = new Map(turn.load.window.candidates);

@@ -138,7 +138,7 @@ export const LOAD_SETTINGS = {
     field: "load.splitQps",
     meaning: [
       "reads a second at which a region is [split by",
-      "load](../operate/scheduling.md#hot-regions); 0: never",
+      "load](../operate/scheduling.md#hot-regions); 0: never, and no splits of saturated stores",
     ],
   },
   "split.byte-threshold": {

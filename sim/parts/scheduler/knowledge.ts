@@ -81,6 +81,13 @@ export class Knowledge {
     return 2 * up.filter(({ stats }) => stats?.isBusy === true).length >= up.length;
   }
 
+  get hasIdleStore(): boolean {
+    return [...this.stores.values()].some(
+      ({ isUp, stats }) =>
+        isUp && stats?.isBusy === false && (stats.utilizationPercent || 100) < 50,
+    );
+  }
+
   /** Why the store should get no leader, or no peer, that it can be spared. */
   refusal(id: number, what: "leader" | "peer"): string | undefined {
     const { isUp, stats, evictLeader, free } = this.store(id);

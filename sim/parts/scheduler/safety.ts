@@ -51,7 +51,7 @@ export function checkPlans(member: Observed, before: PlacementState): void {
 
 function switchProblem(
   known: Knowledge,
-  { description, kind }: OperatorPlan,
+  { description, kind, steps }: OperatorPlan,
   wallMs: number,
 ): Problem {
   const name = SWITCHES[description];
@@ -61,7 +61,12 @@ function switchProblem(
     return `although ${name} is off`;
   if (known.settings["halt-scheduling"] && kind !== "admin" && kind !== "split")
     return "although scheduling is halted";
-  return /balance|hot/.test(description) && known.isOverloaded ? "in an overload" : undefined;
+  if (!/balance|hot/.test(description) || !known.isOverloaded) return undefined;
+  if (!known.hasIdleStore) return "in an overload";
+  const targets = steps.filter(({ type }) => type === "add_learner" || steps.length === 1);
+  return targets.some((step) => "store" in step && known.store(step.store).stats?.isBusy === true)
+    ? "towards an overloaded store"
+    : undefined;
 }
 
 function planProblem(known: Knowledge, info: RegionInfo, plan: OperatorPlan): Problem {

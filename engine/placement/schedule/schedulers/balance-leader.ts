@@ -71,7 +71,7 @@ function transfer(context: SchedulerContext, info: RegionInfo): boolean {
       !isBusy(context, to) &&
       isWorthwhile(context, from, to, amount) &&
       (from.policy.leaderWeight === 0 ||
-        !createsHotSpot(context, info.region.id, from.id, to.id, "leadership")),
+        !createsHotSpot(context, info.region.id, from.id, to.id, "leader")),
   );
   const to = minBy(targets, (store) => leaderScore(context, store, amount));
   if (to === undefined) return false;

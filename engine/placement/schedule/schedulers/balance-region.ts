@@ -118,13 +118,8 @@ const movesHotSpot = (
   from: StoreInfo,
   to: StoreInfo,
 ): boolean =>
-  createsHotSpot(
-    context,
-    region.id,
-    from.id,
-    to.id,
-    leader?.storeId === from.id ? "leader" : "follower",
-  );
+  createsHotSpot(context, region.id, from.id, to.id, "follower") ||
+  (leader?.storeId === from.id && createsHotSpot(context, region.id, from.id, to.id, "leader"));
 
 /** By how many the pairs of peers with different indexes grow if the one on `from` moves. */
 function addedMismatches(nodes: Nodes, { region }: RegionInfo, from: number, to: number): number {

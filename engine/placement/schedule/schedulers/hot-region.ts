@@ -18,6 +18,7 @@ import {
 } from "../filters/moves.ts";
 import { statsOf } from "../filters/scores.ts";
 import {
+  exceedsThreshold,
   HOT_TOLERANCE,
   isHot,
   isMeasuredHot,
@@ -28,6 +29,7 @@ import {
   refreshLoads,
   type RegionFlow,
   storeLoad,
+  totalLoad,
 } from "../hot-cache.ts";
 import { addOperator, hasRoom } from "../operators/controller.ts";
 import {
@@ -57,7 +59,7 @@ export function balanceHotRegions(context: SchedulerContext): boolean {
     refreshLoads(context).filter(({ region }) => isHot(context, region)),
     REGIONS,
   );
-  for (const choose of [transferLeader, movePeer]) {
+  for (const choose of [transferLeader, moveLeader, moveFollower]) {
     for (const flow of flows) {
       const info = byId(context.leadership.registry, flow.region);
       if (info === undefined || !isSchedulable(context, info) || !isMeasuredHot(context, info))
@@ -79,6 +81,11 @@ const planOf = (description: string, steps: readonly OperatorStep[]): OperatorPl
   steps,
 });
 
+function isSaturated(context: SchedulerContext, id: number): boolean {
+  const store = viewOf(context).stores.get(id);
+  return store !== undefined && statsOf(context, store)?.isSaturated === true;
+}
+
 /** The least loaded of `stores` that is allowed and to which the move is an improvement. */
 function bestTarget(
   context: SchedulerContext,
@@ -89,12 +96,10 @@ function bestTarget(
   isAllowed: (store: StoreInfo) => boolean,
 ): StoreInfo | undefined {
   const load = loadOfFlow(flow, kind);
-  const source = storeLoad(context, from);
+  const source = storeLoad(context, from, kind);
   if (load < MIN_LOAD_SHARE * source) return undefined;
-  const loadOn = ({ id }: StoreInfo): number => storeLoad(context, id);
-  const own = viewOf(context).stores.get(from);
-  const isSaturated = own !== undefined && statsOf(context, own)?.isSaturated === true;
-  const limit = source * (isSaturated ? SATURATED_TOLERANCE : HOT_TOLERANCE);
+  const loadOn = ({ id }: StoreInfo): number => storeLoad(context, id, kind);
+  const limit = source * (isSaturated(context, from) ? SATURATED_TOLERANCE : HOT_TOLERANCE);
   return minBy(
     stores.filter(
       (store) => loadOn(store) + load < limit && !isBusy(context, store) && isAllowed(store),
@@ -111,7 +116,7 @@ function transferLeader(
   const to = bestTarget(
     context,
     flow,
-    "leadership",
+    "leader",
     info.leader!.storeId,
     leaderCandidates(context, info),
     ({ policy }) => policy.leaderWeight > 0,
@@ -119,7 +124,11 @@ function transferLeader(
   return to && planOf("transfer-hot-leader", [{ type: "transfer_leader", store: to.id }]);
 }
 
+const moveLeader: typeof transferLeader = (...region) => movePeer("leader", ...region);
+const moveFollower: typeof transferLeader = (...region) => movePeer("follower", ...region);
+
 function movePeer(
+  kind: LoadKind,
   context: SchedulerContext,
   info: RegionInfo,
   flow: RegionFlow,
@@ -127,16 +136,19 @@ function movePeer(
   const fit = movableFit(context, info);
   if (fit === undefined) return undefined;
   const leader = info.leader!.storeId;
+  const leads = kind === "leader";
   const busiestFirst = info.region.peers
     .map(({ storeId }) => storeId)
-    .sort((a, b) => storeLoad(context, b) - storeLoad(context, a));
+    .filter((store) => (store === leader) === leads)
+    .sort((a, b) => totalLoad(context, b) - totalLoad(context, a));
   for (const from of busiestFirst) {
-    const leads = from === leader;
+    // Copying a replica is not worth it for a few writes.
+    if (!leads && !exceedsThreshold(flow, "write") && !isSaturated(context, from)) continue;
     const stores = candidatesOf(ruleFitOn(fit, from)!.pool, context.now.monotonicMs);
     const to = bestTarget(
       context,
       flow,
-      leads ? "leader" : "follower",
+      kind,
       from,
       stores,
       (store) =>
@@ -148,8 +160,13 @@ function movePeer(
         (!leads || (acceptsLeaders(context, store) && store.policy.leaderWeight > 0)),
     );
     if (to === undefined) continue;
-    const loadOn = ({ id }: StoreInfo): number =>
-      loadOfFlow(flow, id === leader ? "leader" : "follower");
+    const isNoWorse = (source: number, target: number): boolean => {
+      const role = source === leader ? "leader" : "follower";
+      return (
+        storeLoad(context, target, role) + loadOfFlow(flow, role) <=
+        storeLoad(context, source, role)
+      );
+    };
     const goal = withIndexFollowed(
       context,
       info,
@@ -159,7 +176,7 @@ function movePeer(
       (source, target) =>
         (source.id !== leader ||
           (acceptsLeaders(context, target) && target.policy.leaderWeight > 0)) &&
-        storeLoad(context, target.id) + loadOn(source) <= storeLoad(context, source.id),
+        isNoWorse(source.id, target.id),
     );
     const moved = goal.voters[arrangementOf(info).voters.indexOf(leader)] ?? leader;
     return planOf(

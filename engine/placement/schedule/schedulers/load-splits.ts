@@ -9,7 +9,7 @@ import { isSchedulerEnabled, rulesAt, type StoreInfo, viewOf } from "../cluster/
 import { acceptsLeaders, acceptsPeers } from "../filters/filters.ts";
 import { isSchedulable } from "../filters/moves.ts";
 import { statsOf } from "../filters/scores.ts";
-import { flowOf, isMeasuredHot, loadOfFlow, refreshLoads, storeLoad } from "../hot-cache.ts";
+import { flowOf, isMeasuredHot, loadOfFlow, refreshLoads, totalLoad } from "../hot-cache.ts";
 import { peerOn } from "../operators/order.ts";
 import { isDue } from "../timers.ts";
 import { movesTimer } from "./hot-region.ts";
@@ -59,8 +59,8 @@ function splitOf(
   if (others.length === 0) return undefined;
   const meanOf = (own: number, measure: (store: StoreInfo) => number): number =>
     others.reduce((sum, store) => sum + measure(store), own) / (others.length + 1);
-  const load = storeLoad(context, storeId);
-  const meanLoad = meanOf(load, ({ id }) => storeLoad(context, id));
+  const load = totalLoad(context, storeId);
+  const meanLoad = meanOf(load, ({ id }) => totalLoad(context, id));
   const meanUtilization = meanOf(
     utilizationPercent,
     // A store that reports none is not known to have time to spare.
