@@ -26,6 +26,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<{ readonly declare: Decl
   "large-store": () => import("./large-store.ts"),
   feed: () => import("./feed.ts"),
   scale: () => import("./scale.ts"),
+  scaling: () => import("./scaling.ts"),
   metadata: () => import("./metadata.ts"),
   sql: () => import("./sql.ts"),
   tpcc: () => import("./tpcc.ts"),
