@@ -69,6 +69,7 @@ import { PROTOCOL_SCENARIOS } from "./protocol.ts";
 import { permissions } from "./permissions.ts";
 import { encryption } from "./encryption.ts";
 import { refusedJobs, requestPath, revokedStreams } from "./request-path.ts";
+import { overload } from "./overload.ts";
 import { outages } from "./outages.ts";
 import { PART_SCENARIOS } from "./parts.ts";
 import { transitions } from "./transitions.ts";
@@ -89,6 +90,7 @@ export const SCENARIOS: readonly Scenario[] = [
   requestPath,
   revokedStreams,
   refusedJobs,
+  overload,
   slowDisks,
   oneSlowDisk,
   fullDisks,

@@ -97,6 +97,7 @@ export const COVERAGE_POINTS = {
   "writes grouped": "a step releases writes that group commit has held",
   "batched command": "a store answers a command of a batch stream",
   "command sent again": "a client sends a command alone after its batch has failed",
+  "store overloaded": "an overloaded store refuses a request of a spike",
   "stream forwarded": "a store passes a batch stream on to another store",
   "etcd call forwarded": "a follower of PD passes an etcd call on to its leader",
   "stream lost its rights": "a store ends a stream whose user has lost a right",

@@ -7,6 +7,8 @@ import type { Call, Machine, StoreMachine } from "./world.ts";
 export interface RequestPath {
   /** Replaces `sendRequest`. */
   send(call: Call, timeoutUs: number): void;
+  /** The caller's signal has ended the call. */
+  abort(call: Call): void;
   /** The call has reached a running server. */
   serve(call: Call): void;
   cancel(call: Call): void;

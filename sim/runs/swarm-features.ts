@@ -131,12 +131,13 @@ const DEFINITIONS: ReadonlyMap<string, Definition> = new Map([
 export const SWARM_FEATURES: readonly string[] = [...DEFINITIONS.keys()];
 
 function ofWorkload(feature: WorkloadFeature<Partial<Workload>>): Definition {
-  const { enable = {}, disable, knobs, happened } = feature;
+  const { enable = {}, disable, knobs, needsRequestPath, happened } = feature;
   return {
     chance: feature.chance ?? 300_000,
     enable: (scenario) => ({
       ...withParams(scenario, enable),
       ...(knobs && { knobs: { ...scenario.knobs, ...knobs } }),
+      ...(needsRequestPath === true && { requestPath: CERTAIN }),
     }),
     ...(disable && { disable: (scenario) => withParams(scenario, disable) }),
     happened,

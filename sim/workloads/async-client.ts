@@ -28,6 +28,7 @@ import type { Audit } from "../liveness/phase.ts";
 import type { ClientContext } from "./definition.ts";
 import { nextOperation } from "./operations.ts";
 import type { Random } from "../base/random.ts";
+import { serviceOf } from "../kernel/request-path.ts";
 import { beginCall } from "../kernel/transport.ts";
 import { batchingTimestamps } from "./timestamp-batching.ts";
 import { noteRead } from "../checkers/merges.ts";
@@ -103,10 +104,13 @@ export function asyncClient(
     const silenceMs = (world.phase === "safety" && clientState(world).silenceMs) || SILENCE_MS;
     const waitMs = timeoutMs < silenceMs ? timeoutMs : silenceMs;
     const timeoutUs = trueUs(Math.ceil(waitMs * 1000));
-    beginCall(world, node, to, request, timeoutUs, { type: "client", client, tag });
+    const sent = beginCall(world, node, to, request, timeoutUs, { type: "client", client, tag });
     const answering = new Promise<Outcome>((resolve) => calls.set(tag, resolve));
-    // The call goes on: only nobody waits for it any more.
-    return unlessAborted(signal, answering, () => settle(calls, tag, { type: "lost" }));
+    return unlessAborted(signal, answering, () => {
+      // Without the request path, the server goes on with the call until its deadline.
+      if (!sent.over) serviceOf(world).path?.abort(sent);
+      settle(calls, tag, { type: "lost" });
+    });
   };
 
   const call = async <Reply>(

@@ -52,6 +52,7 @@ export interface WorkloadFeature<Params> {
   /** The parameters of a seed that has it. Lists are appended. */
   readonly enable?: Params;
   readonly knobs?: Partial<Knobs>;
+  readonly needsRequestPath?: boolean;
   /** The parameters of a seed without it, for a feature that scenarios have as written. */
   readonly disable?: Params;
   readonly happened: Evidence;

@@ -45,3 +45,4 @@ export { RAW_REGISTERS as W39 } from "./raw-registers.ts";
 export { MOVED_KEYS as W40 } from "./moved-keys.ts";
 export { TIMED_WATCHES as W41 } from "./feed/timed-watch.ts";
 export { BURSTS as W42 } from "./bursts.ts";
+export { SPIKES as W43 } from "./spikes/workload.ts";

@@ -2,8 +2,15 @@
 import { setImmediate as turn } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
+import { Ending } from "../../engine/client/calls/signals.ts";
+import { WriteFence } from "../../engine/protocol/gen/errorpb.ts";
 import { type CommandPorts, CommandStream } from "../../engine/client/transport/command-stream.ts";
-import { RawGetRequest, RawGetResponse, RawPutRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
+import {
+  Context,
+  RawGetRequest,
+  RawGetResponse,
+  RawPutRequest,
+} from "../../engine/protocol/gen/kvrpcpb.ts";
 import { BatchCommandsResponse } from "../../engine/protocol/gen/tikvpb.ts";
 import type {
   BatchCommandsRequest,
@@ -11,9 +18,9 @@ import type {
 } from "../../engine/protocol/gen/tikvpb.ts";
 import { batchResponseOf } from "../../engine/protocol/services.ts";
 import type { StreamEvents } from "../../engine/service/rpc.ts";
-import { TIMERS } from "../../runtime/timers.ts";
 import * as status from "../../runtime/grpc/status.ts";
 import { suite } from "../harness.ts";
+import { ManualTimers } from "../service/fakes.ts";
 
 const test = suite("client/command-stream");
 
@@ -22,16 +29,14 @@ class Line {
   readonly sent: BatchCommandsRequest[] = [];
   readonly streams: StreamEvents<BatchCommandsResponse>[] = [];
   readonly alone: string[] = [];
+  readonly timers: ManualTimers = new ManualTimers();
   readonly commands: CommandStream = new CommandStream(this.#ports());
 
-  get(value: number): Promise<number> {
+  get(value: number, signal?: Ending): Promise<number> {
     const request = RawGetRequest.make({ key: `key ${value}` as Key });
     return new Promise((resolve) =>
-      this.commands.call(
-        { method: "RawGet", request },
-        { timeoutMs: 1000, signal: undefined },
-        (answer) =>
-          resolve(answer.ok ? (answer.reply.response as RawGetResponse).value[0]! : -answer.code),
+      this.commands.call({ method: "RawGet", request }, { timeoutMs: 1000, signal }, (answer) =>
+        resolve(answer.ok ? (answer.reply.response as RawGetResponse).value[0]! : -answer.code),
       ),
     );
   }
@@ -51,7 +56,7 @@ class Line {
   #ports(): CommandPorts {
     const { sent, streams } = this;
     return {
-      timers: TIMERS,
+      timers: this.timers,
       afterTurn: setImmediate,
       sendAlone: ({ method }) => this.alone.push(method),
       open: (events) => {
@@ -136,6 +141,47 @@ test("closing ends all pending calls and sends nothing more", async () => {
   assert.equal(await Promise.all([under, unsent]), [-status.CANCELLED, -status.CANCELLED]);
   await turn();
   assert.is(line.sent.length, 1);
+});
+
+const cancelledOf = ({ sent }: Line): number[] => sent.flatMap(({ cancelledIds }) => cancelledIds);
+
+test("a signal or a timeout cancels a command that has no answer", async () => {
+  const line = new Line();
+  const signal = new Ending();
+  const answers = [line.get(1, signal), line.get(2, signal), line.get(3)];
+  await turn();
+  line.answer([1], [1]);
+  signal.abort();
+  await turn();
+  assert.equal(cancelledOf(line), [2]);
+  line.timers.advance(1000);
+  await turn();
+  assert.equal(cancelledOf(line), [2, 3]);
+  assert.equal(await Promise.all(answers), [1, -status.CANCELLED, -status.DEADLINE_EXCEEDED]);
+});
+
+test("a raw write is cancelled by its signal, and keeps its place after a timeout", async () => {
+  const line = new Line();
+  const request = RawPutRequest.make({ context: Context.make({ fence: WriteFence.make() }) });
+  const signals = [new Ending(), new Ending()];
+  for (const signal of signals)
+    line.commands.call({ method: "RawPut", request }, { timeoutMs: 10, signal }, () => undefined);
+  await turn();
+  signals[1]!.abort();
+  line.timers.advance(10);
+  await turn();
+  assert.equal(cancelledOf(line), [2]);
+});
+
+test("a cancellation opens no stream", async () => {
+  const line = new Line();
+  const signal = new Ending();
+  void line.get(1, signal);
+  await turn();
+  signal.abort();
+  line.streams[0]!.ended({ code: status.UNAVAILABLE, message: "gone" });
+  await turn();
+  assert.equal([line.streams.length, cancelledOf(line)], [1, []]);
 });
 
 test.run();

@@ -3,6 +3,7 @@
  * have really had; each is as small as the slip of a tired person.
  */
 import type { PlantedBug } from "./bug.ts";
+import { OVERLOAD_BUGS } from "./overload.ts";
 import { BURST_BUGS } from "./bursts.ts";
 import { MEMBERSHIP_BUGS } from "./membership.ts";
 import { PLACEMENT_BUGS } from "./placement.ts";
@@ -281,6 +282,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
   ...READ_BUGS,
   ...REQUEST_PATH_BUGS,
   ...BURST_BUGS,
+  ...OVERLOAD_BUGS,
   ...BOOKKEEPING_BUGS,
   ...BOUND_BUGS,
   ...OPERATION_BUGS,

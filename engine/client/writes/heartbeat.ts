@@ -88,7 +88,6 @@ export class Heartbeat {
   /** False if the primary has no lock. */
   async #beat(primary: Key, timeoutMs: number): Promise<boolean> {
     const backoff = new Backoff(this.#cluster.ports, timeoutMs, undefined);
-    backoff.callers = [];
     const { error } = await this.#cluster.send(backoff, primary, REPEATABLE, (context) => ({
       method: "KvTxnHeartBeat",
       request: TxnHeartBeatRequest.make({

@@ -1,4 +1,5 @@
 /** Half of the links from clients to stores carry batches, as the client library sends them. */
+import { Ending } from "../../../engine/client/calls/signals.ts";
 import { commandOf } from "../../../engine/client/transport/batch-commands.ts";
 import { CommandStream } from "../../../engine/client/transport/command-stream.ts";
 import type { CallOptions } from "../../../engine/client/ports.ts";
@@ -8,10 +9,10 @@ import { reached } from "../coverage-points.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
 import { schedule } from "../../kernel/event-queue.ts";
 import { nameOf } from "../../kernel/names.ts";
-import { sendRequest } from "../../kernel/transport.ts";
+import { sendCancel, sendRequest } from "../../kernel/transport.ts";
 import type { Call, Machine, Outcome, World } from "../../kernel/world.ts";
 import { below, pick } from "../../base/random.ts";
-import { openCall } from "./server.ts";
+import { openCall, reliableClients } from "./server.ts";
 import { timersOf } from "./timers.ts";
 
 type Stream = CommandStream<CallOptions & { readonly origin: Call }>;
@@ -22,6 +23,8 @@ export class Batching {
   readonly #world: World;
   /** By link; undefined where calls go alone. */
   readonly #streams = new Map<number, Stream | undefined>();
+  /** The signals of the calls that a stream carries. */
+  readonly #signals = new WeakMap<Call, Ending>();
 
   constructor(world: World) {
     this.#world = world;
@@ -41,7 +44,8 @@ export class Batching {
     if (mayBatch && !this.#streams.has(link)) this.#streams.set(link, this.#draw(from, to));
     const stream = this.#streams.get(link);
     if (stream === undefined) return sendRequest(world, origin);
-    const options = { timeoutMs: timeoutUs / 1000, signal: undefined, origin };
+    const options = { timeoutMs: timeoutUs / 1000, signal: new Ending(), origin };
+    this.#signals.set(origin, options.signal);
     stream.call(origin.request as TikvCall, options, (answer) => {
       let outcome: Outcome = { type: "lost" };
       if (answer.ok) outcome = { type: "reply", reply: answer.reply };
@@ -51,21 +55,29 @@ export class Batching {
     });
   }
 
+  abort(call: Call): void {
+    const signal = this.#signals.get(call);
+    if (signal === undefined) sendCancel(this.#world, call);
+    else signal.abort();
+  }
+
   #draw(from: number, to: Machine): Stream | undefined {
     const world = this.#world;
     const random = seededDraws(world.decisions, `batching/${nameOf(world, from)}/${to.name}`);
-    if (below(random, 2) === 0) return undefined;
+    const isReliable = reliableClients(world).has(from);
+    if (!isReliable && below(random, 2) === 0) return undefined;
     const timers = timersOf(world);
     return new CommandStream({
       timers,
       afterTurn: (run) => timers.set(0, run),
       open(events) {
-        const first = below(random, 3) === 0 ? pick(random, world.stores) : to;
+        const first = !isReliable && below(random, 3) === 0 ? pick(random, world.stores) : to;
         const header = { ...BATCH, caller: from, forwardTo: first === to ? undefined : to.name };
         return openCall(world, from, first, header, events as StreamEvents<unknown>);
       },
       // The kernel then gives the outcome to the caller.
-      sendAlone(call, { origin }) {
+      sendAlone: (call, { origin }) => {
+        this.#signals.delete(origin);
         if (commandOf(call) !== undefined) reached(world, "command sent again");
         sendRequest(world, origin);
       },

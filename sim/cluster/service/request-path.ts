@@ -65,6 +65,10 @@ class SimulatedPath implements RequestPath {
     this.#batching.send(call, timeoutUs);
   }
 
+  abort(call: Call): void {
+    this.#batching.abort(call);
+  }
+
   serve(call: Call): void {
     const world = this.#world;
     const { from, to, request } = call;

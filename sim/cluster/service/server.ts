@@ -6,7 +6,7 @@ import { isLeader, leaderOf } from "../../../engine/placement/index.ts";
 import { methodOfPath } from "../../../engine/placement/methods.ts";
 import { ETCD_KV_SERVICE, ETCD_LEASE_SERVICE } from "../../../engine/protocol/services.ts";
 import { INTERNAL, RESOURCE_EXHAUSTED } from "../../../engine/protocol/status.ts";
-import { AdmissionQueue } from "../../../engine/service/admission/queue.ts";
+import { AdmissionQueue, MAX_WAITING } from "../../../engine/service/admission/queue.ts";
 import { batchHandler } from "../../../engine/service/batch-commands.ts";
 import { CallChecks } from "../../../engine/service/call-checks.ts";
 import { forwarding, type ForwardingPorts } from "../../../engine/service/forwarding.ts";
@@ -23,7 +23,7 @@ import { healthFeedback } from "../../../engine/store/load/health.ts";
 import { reached } from "../coverage-points.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
 import { nameOf } from "../../kernel/names.ts";
-import { perRun } from "../../kernel/run-state.ts";
+import { type PerRun, perRun } from "../../kernel/run-state.ts";
 import type { Machine, PlacementMachine, StoreMachine, World } from "../../kernel/world.ts";
 import { below, chance, pick, type Random } from "../../base/random.ts";
 import {
@@ -53,6 +53,9 @@ const ROOM_BYTES = 16 << 20;
 
 /** Without `random` it has production's limits and no faults. */
 type DrawnConnection = Connection & { readonly random: Random | undefined };
+
+/** The nodes that always batch, and whose streams are never narrow, forwarded or reset. */
+export const reliableClients: PerRun<Set<number>> = perRun(() => new Set());
 
 const servers = perRun(() => new Map<Machine, GrpcServer>());
 
@@ -124,7 +127,8 @@ export class GrpcServer {
   /** When the faults end, clients connect again. */
   #connection(from: number): Connection {
     const [world, { name, starts }] = [this.#world, this.#machine];
-    const hasFaults = world.phase === "safety" && from >= world.servers.length;
+    const hasFaults =
+      world.phase === "safety" && from >= world.servers.length && !reliableClients(world).has(from);
     const known = this.#connections.get(from);
     if (known !== undefined && hasFaults === (known.random !== undefined)) return known;
     const stream = `connection/${nameOf(world, from)}/${name}/${starts}`;
@@ -133,7 +137,12 @@ export class GrpcServer {
     const isNarrow = random !== undefined && below(random, 4) === 0;
     const outbox = { room: isNarrow ? 1 : ROOM_BYTES, unsentBytes: 0 };
     const channel = { outbox, resume: (): void => queue.resume() };
-    const queue = new AdmissionQueue(this.requests, new ReplyGate(channel, this.timers));
+    const maxWaiting = isNarrow ? pick(random, [1, MAX_WAITING]) : MAX_WAITING;
+    const queue = new AdmissionQueue(
+      this.requests,
+      new ReplyGate(channel, this.timers),
+      maxWaiting,
+    );
     const connection = { ...channel, queue, random };
     this.#connections.set(from, connection);
     return connection;

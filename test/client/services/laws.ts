@@ -1,4 +1,4 @@
-/** Three laws for a client whose calls arrive at their own rate. */
+/** Laws for a client whose calls arrive at their own rate. */
 import * as assert from "uvu/assert";
 import { slowDown } from "../../../sim/faults/processors.ts";
 import { crash, pause } from "../../../sim/kernel/machines/process.ts";
@@ -12,15 +12,6 @@ const FAILOVER_MS = 10_000;
 /** After its last call, a client's probes and clean-ups end within this time. */
 const IDLE_AFTER_MS = 15_000;
 
-/** The timer of a pessimistic transaction's first heartbeat outlasts the transaction. */
-const HEARTBEAT_MS = 10_000;
-
-/**
- * A simulated step takes all inputs at once. With longer deadlines, a slow processor's steps would
- * outlast the election timeout.
- */
-const MAX_STEP_MS = 500;
-
 const deadlineOf = (conditions: Conditions, latencies: number): number =>
   Math.max(MIN_DEADLINE_MS, Math.ceil(latencies * latencyMs(conditions)));
 
@@ -31,43 +22,6 @@ export const checkBelowCapacity = (conditions: Conditions, concurrency: number):
     // The simulated stores serve several times this rate.
     const rate = Math.min(5000, (concurrency * 1000) / ms);
     assertSuccess(await service.offer(rate, 3 * ms, deadlineOf(conditions, 1.25)));
-    await assertIdle(service);
-  });
-
-/** Calls arrive at `load` times the capacity of stores with slow processors or narrow links. */
-export const checkOverload = (conditions: Conditions, load: number): Promise<void> =>
-  withService(conditions, async (service, world) => {
-    const deadlineMs = deadlineOf(conditions, 4);
-    // The stores then serve 50 to 200 calls within a deadline, which keeps the run short.
-    // A processor so slow would spend its time on the Raft messages of many regions.
-    const hasOneRegion = (conditions.regions ?? 1) === 1;
-    if (hasOneRegion && deadlineMs <= MAX_STEP_MS) slowDown(world.stores, deadlineMs / 2);
-    else service.linkUs = deadlineMs * (hasOneRegion ? 20 : 30);
-    const capacity = await service.capacity(deadlineMs);
-    assert.ok(capacity > 0);
-    service.mostPending = 0;
-    // The client learns of the overload when calls expire, and the stores have a backlog by then.
-    const [settlingMs, measuredMs] = [8 * deadlineMs, 12 * deadlineMs];
-    const all = await service.offer(load * capacity, settlingMs + measuredMs, deadlineMs);
-    const measured = all.filter(({ startMs }) => startMs >= settlingMs);
-    const errors = measured.flatMap(({ error }) => error ?? []);
-    const share = ((measured.length - errors.length) * 1000) / measuredMs / capacity;
-    assert.ok(share >= 0.8, `successes are ${Math.round(100 * share)} % of the capacity`);
-    const callsInProgress = (load * capacity * deadlineMs) / 1000;
-    const timers = (capacity * HEARTBEAT_MS) / 1000;
-    const allowed = 4 * callsInProgress + (conditions.kind === "pessimistic put" ? timers : 0);
-    assert.ok(service.mostPending <= allowed, `${service.mostPending} are pending`);
-    // Only a call that its signal ends in flight has no cause to name.
-    const unnamed = errors.filter(({ message }) => !/store \d+/.test(message));
-    for (const { message } of unnamed) assert.match(message, "cancelled");
-    assert.ok(unnamed.length <= measured.length / 5, `${unnamed.length} errors name no store`);
-    assertSuccess(
-      (await service.offer(capacity / 2, 6 * deadlineMs, deadlineMs)).filter(
-        ({ startMs }) => startMs >= 3 * deadlineMs,
-      ),
-    );
-    slowDown(world.stores, 1);
-    service.linkUs = 0;
     await assertIdle(service);
   });
 
@@ -102,7 +56,7 @@ export const checkFailover = (conditions: Conditions, failure: Failure): Promise
     await assertIdle(service);
   });
 
-function assertSuccess(results: readonly Result[]): void {
+export function assertSuccess(results: readonly Result[]): void {
   assert.ok(results.length > 0);
   const failed = results.filter(({ error }) => error !== undefined);
   const { startMs = 0, error } = failed.at(-1) ?? {};
@@ -110,7 +64,7 @@ function assertSuccess(results: readonly Result[]): void {
   assert.ok(failed.length === 0, `${failed.length} of ${results.length} calls fail, ${last}`);
 }
 
-async function assertIdle(service: Service): Promise<void> {
+export async function assertIdle(service: Service): Promise<void> {
   for (let ms = 0; ms < IDLE_AFTER_MS && service.pending > 0; ms += 100)
     await service.ports.clock.sleep(100, undefined);
   assert.ok(service.pending === 0, `an idle client has ${service.pending} requests and timers`);

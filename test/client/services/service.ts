@@ -13,7 +13,9 @@ import type { Machine, World } from "../../../sim/kernel/world.ts";
 import { inCluster } from "../../store/failover/cluster.ts";
 import { CALLS, type Clients } from "./calls.ts";
 import { send } from "../../../sim/workloads/calls.ts";
-import { storeAt } from "../../../sim/workloads/async-client.ts";
+import { CERTAIN } from "../../../sim/base/random.ts";
+import { drawRequestPath } from "../../../sim/cluster/service/request-path.ts";
+import { reliableClients } from "../../../sim/cluster/service/server.ts";
 
 export interface Conditions {
   /** A name of `CALLS`. */
@@ -25,6 +27,8 @@ export interface Conditions {
   /** The calls are spread over so many regions and clients. Default: 1. */
   readonly regions?: number;
   readonly clients?: number;
+  /** Whether calls take the request path, and so pass admission control. */
+  readonly hasAdmission?: boolean;
 }
 
 export interface Result {
@@ -48,6 +52,10 @@ export const withService = (
   inCluster(
     JSON.stringify(conditions),
     async (world, ports) => {
+      if (conditions.hasAdmission === true) {
+        drawRequestPath(world, CERTAIN);
+        reliableClients(world).add(world.servers.length);
+      }
       // The first region gets its three replicas meanwhile.
       await ports.clock.sleep(8000, undefined);
       const service = new Service(world, ports, conditions);
@@ -73,11 +81,8 @@ const prefixOf = (region: number): Key => `r${String(region).padStart(3, "0")}` 
 export class Service {
   /** The requests that the client has sent. */
   requests = 0;
-  /** The client's requests and timers that have not ended, now and at most. */
+  /** The client's requests and timers that have not ended. */
   pending = 0;
-  mostPending = 0;
-  /** The link to each store carries one request in this time, also if its caller has left. */
-  linkUs = 0;
   readonly ports: Ports;
   readonly #conditions: Conditions;
   readonly clients: readonly Clients[];
@@ -94,12 +99,7 @@ export class Service {
       transport: {
         ...transport,
         pd: (to, call, options) => this.#count(transport.pd(to, call, options), 1),
-        tikv: (to, call, options) => {
-          const { clogs, size } = world.network;
-          const link = world.servers.length * size + storeAt(world, to)!.node;
-          clogs[link] = Math.max(clogs[link]!, world.timeUs) + this.linkUs;
-          return this.#count(transport.tikv(to, call, options), 1);
-        },
+        tikv: (to, call, options) => this.#count(transport.tikv(to, call, options), 1),
       },
     };
     this.#admin = new Cluster(ports, endpointsOf(world), "transactional");
@@ -162,28 +162,16 @@ export class Service {
     return Promise.all(results);
   }
 
-  /**
-   * The most calls a second that patient callers finish, while each call takes at most `withinMs`.
-   */
-  async capacity(withinMs: number): Promise<number> {
+  /** The calls a second that 24 callers finish, if each waits for its call. */
+  async capacity(): Promise<number> {
     const { clock } = this.ports;
-    const rounds = 3;
-    let best = 0;
-    for (let callers = 4; ; callers = Math.ceil(1.5 * callers)) {
-      const startMs = clock.nowMs();
-      let longestMs = 0;
-      const caller = async (): Promise<void> => {
-        for (let i = 0; i < rounds; i++) {
-          const calledMs = clock.nowMs();
-          await this.call(20_000);
-          longestMs = Math.max(longestMs, clock.nowMs() - calledMs);
-        }
-      };
-      await Promise.all(Array.from({ length: callers }, caller));
-      const eachMs = (clock.nowMs() - startMs) / rounds;
-      if (longestMs > withinMs) return best;
-      best = Math.max(best, (callers * 1000) / eachMs);
-    }
+    const startMs = clock.nowMs();
+    let served = 0;
+    const caller = async (): Promise<void> => {
+      for (let i = 0; i < 4; i++) if ((await this.call(20_000)) === undefined) served += 1;
+    };
+    await Promise.all(Array.from({ length: 24 }, caller));
+    return (served * 1000) / (clock.nowMs() - startMs);
   }
 
   #nextId(region: number): string {
@@ -192,7 +180,7 @@ export class Service {
 
   #count<T>(work: Promise<T>, requests: number): Promise<T> {
     this.requests += requests;
-    this.mostPending = Math.max(this.mostPending, ++this.pending);
+    this.pending += 1;
     void work.then(() => this.pending--);
     return work;
   }

@@ -1,0 +1,38 @@
+import type { Scenario } from "../sim/runs/scenario.ts";
+import { NO_WORKLOAD } from "../sim/workloads/spec.ts";
+import { CHANCE, SERVER_CRASHES, SERVER_PARTITIONS } from "./common.ts";
+
+/** A seed either measures one long spike without faults, or has brief spikes amid faults. */
+export const overload: Scenario = {
+  name: "overload",
+  summary: "calls arrive faster than the stores can serve them",
+  cluster: { stores: [3], members: [1], replicas: [3] },
+  workload: { ...NO_WORKLOAD, bank: 1, spikes: "measured", thinkMs: 500 },
+  faults: [],
+  network: "calm",
+  safetyMs: 28_000,
+  livenessMs: 60_000,
+  settings: "usual",
+  extreme: [],
+  // Small memtables would make flow control, and not the processor, limit the writes.
+  knobs: { productionTimers: true, memtableBytes: 1 << 24, freezeLogBytes: 1 << 24 },
+  requestPath: CHANCE,
+  variants: [
+    { name: "", weight: 1, change: (scenario) => scenario },
+    {
+      name: "faults",
+      weight: 3,
+      change: (scenario) => ({
+        ...scenario,
+        workload: { ...scenario.workload, spikes: "brief" },
+        faults: [
+          { ...SERVER_CRASHES, every: [1000, 3000], lasts: [50, 800] },
+          { ...SERVER_PARTITIONS, every: [1000, 3000], lasts: [200, 1500] },
+          { type: "transfer_leader", chance: 700_000, every: [300, 2000], lasts: [1, 1] },
+        ],
+        safetyMs: 5000,
+        knobs: {},
+      }),
+    },
+  ],
+};

@@ -1,0 +1,41 @@
+/** Planted bugs of a store's admission control. */
+import type { PlantedBug } from "./bug.ts";
+
+const bug = (
+  id: string,
+  name: string,
+  file: string,
+  find: string,
+  replace: string,
+): PlantedBug => ({
+  id,
+  name,
+  source: "design note 030",
+  tier: 1,
+  edits: [{ file: `engine/service/${file}.ts`, find, replace }],
+  scenarios: ["overload"],
+});
+
+export const OVERLOAD_BUGS: readonly PlantedBug[] = [
+  bug(
+    "Y70",
+    "a store starts a raw write that it refuses as overloaded",
+    "admission/admission",
+    "overload.noteRefusal(nowMs);",
+    'overload.noteRefusal(nowMs); if (entry.method === "RawPut") entry.owner.start(entry, entry.request);',
+  ),
+  bug(
+    "Y71",
+    "an overloaded store starts the newest raw write first",
+    "admission/flow",
+    'if (kind !== "raw_write") kept.sort(compare);',
+    "kept.sort(compare);",
+  ),
+  bug(
+    "Y72",
+    "a store serves the commands that their client has cancelled",
+    "batch-commands",
+    "batch.cancellable.get(id)?.cancel();",
+    "batch.cancellable.delete(id);",
+  ),
+];
