@@ -9,6 +9,7 @@ import type { TikvCall } from "../../engine/protocol/services.ts";
 import { regionErrorReply, serverIsBusy } from "../../engine/region/errors.ts";
 import { withTikv } from "../../sim/workloads/calls.ts";
 import { failureOf } from "../../sim/workloads/library.ts";
+import { whileCrowded } from "../../sim/workloads/shared-writes.ts";
 import { suite } from "../harness.ts";
 import { SimulatedCluster } from "./simulated.ts";
 
@@ -129,5 +130,20 @@ for (const [name, refused, later, isRepeated] of ORDERS) {
       if (!isRepeated) assert.match(error!.message, NAMED);
     }));
 }
+
+test("only the overtaken write of a refused shared request fails", () =>
+  cluster.run(async (_, ports) => {
+    const sent: string[] = [];
+    const routing = cluster.rawClusterOf(refusing(ports, sent, () => sent.length === 1));
+    const raw = new RawClient(routing);
+    await whileCrowded(routing, "c", async () => {
+      const puts = ["c", "d"].map((key) => failureOf(raw.put(key, "v", { signal: new Ending() })));
+      await ports.clock.sleep(100, undefined);
+      assert.equal(sent, ["RawBatchPut"]);
+      await raw.put("c", "later");
+      const reasons = (await Promise.all(puts)).map((error) => error?.reason);
+      assert.equal(reasons, ["timeout", undefined]);
+    });
+  }));
 
 test.run();

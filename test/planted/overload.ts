@@ -28,7 +28,7 @@ export const OVERLOAD_BUGS: readonly PlantedBug[] = [
     "Y71",
     "an overloaded store starts the newest raw write first",
     "admission/flow",
-    'if (kind !== "raw_write") kept.sort(compare);',
+    'if (kind !== "raw_write") entries.sort(compare);',
     "kept.sort(compare);",
   ),
   bug(

@@ -109,6 +109,16 @@ test("a connection's raw writes keep their order in an overload", () => {
   );
 });
 
+test("reads with short signals do not get a connection's raw writes refused", () => {
+  const store = new ModelStore(30);
+  const queue = store.connect();
+  const get = { ...GET, signalMs: 200 };
+  assert.ok(store.offer([queue], get, 3, 1500).some(({ busy }) => busy !== undefined));
+  const puts = store.burst(queue, { method: "RawPut", signalMs: 30_000 }, 200);
+  store.offer([queue], get, 3, 2000);
+  assert.is(served(puts), puts.length);
+});
+
 test("work that has begun starts at once behind any queue", () => {
   const store = new ModelStore(30);
   const queue = store.connect();
@@ -189,10 +199,10 @@ test("full queues stop and then refuse their own connection, but no other", () =
   assert.is(store.send(small!, GET).busy, undefined);
 });
 
-test("scans wait for the store's unfinished reads, and gets do not", () => {
+test("scans wait for unfinished large reads only, and gets do not", () => {
   const store = new ModelStore(30);
   const queue = store.connect();
-  store.unfinishedReads = 16;
+  store.unfinishedReads = { small: 0, large: 16 };
   store.admission.turn();
   const calls = [store.send(queue, { method: "KvScan" }), store.send(queue, GET)];
   store.run(50);
@@ -200,7 +210,7 @@ test("scans wait for the store's unfinished reads, and gets do not", () => {
     calls.map((call) => call.isServed),
     [false, true],
   );
-  store.unfinishedReads = 0;
+  store.unfinishedReads = { small: 2000, large: 0 };
   store.run(50);
   assert.is(served(calls), 2);
 });
@@ -213,7 +223,7 @@ test("a small request waits for at most one request of a bulk load", () => {
   const calls = store.offer(service, GET, 0.02, 2000);
   store.run(50);
   assert.ok(longestWait(calls) <= 2 + 1000 / store.capacity(BULK));
-  assert.ok(served(bulk) >= 0.4 * 2 * store.capacity(BULK));
+  assert.ok(served(bulk) >= 0.8 * 2 * store.capacity(BULK));
 });
 
 test("each priority gets several times the work of the next, and the lowest progresses", () => {

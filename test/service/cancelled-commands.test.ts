@@ -24,7 +24,7 @@ class Store extends RecordingServer {
     timers: this.timers,
     memoryBytes: 0,
     storeId: () => 1,
-    unfinishedReads: () => 0,
+    unfinishedReads: () => ({ small: 0, large: 0 }),
     wake: () => undefined,
     releaseWrites: () => undefined,
   });

@@ -39,7 +39,7 @@ export class ModelStore {
   readonly admission: Admission;
   /** The time between a request's step and its reply, as for a sync or a lock. */
   latencyMs = 0;
-  unfinishedReads = 0;
+  unfinishedReads = { small: 0, large: 0 };
   /** Set this to stall the thread. */
   busyUntilMs = 0;
   readonly #workPerMs: number;

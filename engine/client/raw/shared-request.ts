@@ -8,6 +8,7 @@ import { Ending } from "../calls/signals.ts";
 import { ClientError, copyOf } from "../errors.ts";
 import type { Batch } from "../routing/batches.ts";
 import type { Cluster, Located } from "../routing/cluster.ts";
+import { OvertakenError } from "../routing/write-order.ts";
 import type { Item, WaitingWrite } from "./waiting-write.ts";
 import {
   fencedOptions,
@@ -72,6 +73,11 @@ class SharedRequest {
     try {
       return await this.#sendWhileInOneRegion(fenced);
     } catch (error) {
+      if (error instanceof OvertakenError) {
+        for (const { key, write } of this.#items)
+          if (error.concerns(key)) write.end({ error: copyOf(error) });
+        return [{ located: this.#located, items: this.#waitingItems() }];
+      }
       // A store refuses a whole request for one key, TTL or size. Halving it finds that write.
       const isRefusal = error instanceof ClientError && REFUSALS.has(error.reason);
       if (isRefusal && this.#writes.size > 1) return this.#halves();

@@ -14,9 +14,7 @@ import { isEarlier, type RegionCache, type Route } from "./regions.ts";
 import type { SendOptions } from "./send-options.ts";
 import type { StoreCache } from "./stores.ts";
 import type { StoreHealth } from "./store-health.ts";
-import type { OrderedWrite } from "./write-order.ts";
-
-const OVERTAKEN = "the write was not repeated, because it would follow a later write of its key";
+import { type OrderedWrite, OvertakenError } from "./write-order.ts";
 
 /** The refusal, if an overloaded store has not started the call. */
 export function overloadOf(answer: Answer<TikvReply>): ServerIsBusy | undefined {
@@ -87,7 +85,7 @@ export class RouteErrors {
     backoff.sent.count -= 1;
     backoff.sent.refusedBatches += 1;
     await backoff.wait("overload", reason, backoffMs);
-    if (write?.isOvertaken === true) throw new ClientError("timeout", `${OVERTAKEN}: ${reason}`);
+    if (write?.overtaken !== undefined) throw new OvertakenError(write.overtaken, reason);
     backoff.sent.refusedBatches -= 1;
   }
 

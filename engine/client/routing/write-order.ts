@@ -5,11 +5,31 @@
 import { inRange, type Key } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import type { TikvCall } from "../../protocol/services.ts";
+import { ClientError } from "../errors.ts";
+
+const OVERTAKEN = "the write was not repeated, because it would follow a later write of its key";
+
+export class OvertakenError extends ClientError {
+  readonly #keys: ReadonlySet<Key>;
+
+  constructor(keys: ReadonlySet<Key>, cause: string) {
+    super("timeout", `${OVERTAKEN}: ${cause}`);
+    this.#keys = keys;
+  }
+
+  concerns(key: Key): boolean {
+    return this.#keys.has(key);
+  }
+}
 
 export class OrderedWrite {
-  /** Whether a later write of one of its keys has been sent. */
-  isOvertaken = false;
   keys: readonly Key[] | undefined;
+  /** Those of its keys for which a later write has been sent, if any. */
+  overtaken: Set<Key> | undefined;
+
+  noteLater(key: Key): void {
+    (this.overtaken ??= new Set()).add(key);
+  }
 }
 
 export class WriteOrder {
@@ -25,17 +45,18 @@ export class WriteOrder {
     if (call.method === "RawDeleteRange") {
       const { startKey: start, endKey: end } = call.request;
       // The order of two deletions does not matter.
-      for (const [key, earlier] of this.#latest) earlier.isOvertaken ||= inRange(key, start, end);
+      for (const [key, earlier] of this.#latest)
+        if (inRange(key, start, end)) earlier.noteLater(key);
       if (hasSignal) this.#ranges.set(write, { start, end });
       return;
     }
     write.keys = keysOf(call);
     for (const key of write.keys) {
       const latest = this.#latest.get(key);
-      if (latest !== undefined && latest !== write) latest.isOvertaken = true;
+      if (latest !== undefined && latest !== write) latest.noteLater(key);
       if (hasSignal) this.#latest.set(key, write);
       for (const [earlier, { start, end }] of this.#ranges)
-        earlier.isOvertaken ||= inRange(key, start, end);
+        if (inRange(key, start, end)) earlier.noteLater(key);
     }
   }
 

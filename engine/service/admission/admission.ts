@@ -7,6 +7,7 @@ import type { Error as RegionError } from "../../protocol/gen/errorpb.ts";
 import { overloadReason } from "../../protocol/overload.ts";
 import type { TikvCall } from "../../protocol/services.ts";
 import { deadlineExceeded, regionErrorReply, serverIsBusy } from "../../region/errors.ts";
+import type { ReadBacklog } from "../../store/reads/state.ts";
 import type { Timers } from "../ports.ts";
 import { BulkPacing } from "./bulk-pacing.ts";
 import type { Entry } from "./entry.ts";
@@ -35,8 +36,7 @@ export interface AdmissionPorts {
   /** The least work of a turn, for a store whose turns an application's code lengthens. */
   readonly minWork?: number | undefined;
   storeId(): number;
-  /** `ReadPool.backlog`. */
-  unfinishedReads(): number;
+  unfinishedReads(): ReadBacklog;
   /** Makes the driver call `turn` soon. */
   wake(): void;
   /** Ends the wait of writes for their group commit. */
@@ -58,8 +58,8 @@ export interface AdmissionStatistics {
 
 interface Candidate {
   readonly flow: Flow;
-  readonly entry: Entry;
-  readonly score: number;
+  entry: Entry;
+  score: number;
 }
 
 export class Admission {
@@ -165,8 +165,9 @@ export class Admission {
     const { count } = this.waiting;
     const pauseMs = overload.isActive
       ? count / INSPECTED_PER_MS
-      : INSPECT_MS + (5 * count) / INSPECTED_PER_MS;
-    if (hasChanged || nowMs - this.#inspectedAtMs >= pauseMs) this.#inspect(nowMs);
+      : INSPECT_MS + (25 * count) / INSPECTED_PER_MS;
+    if (hasChanged || nowMs - this.#inspectedAtMs >= pauseMs)
+      this.#inspect(nowMs, hasChanged || overload.isActive);
     this.#startWaiting(nowMs);
     this.#delayedUpTo = this.#sequence;
     let hasBacklog = false;
@@ -201,38 +202,43 @@ export class Admission {
   #startWaiting(nowMs: number): void {
     const { isActive } = this.#overload;
     const candidates = new Heap<Candidate>((a, b) => a.score > b.score);
-    const offer = (flow: Flow): void => {
-      const entry = flow.next((one) => one.waiter.ended || this.#mayStart(flow, one));
-      if (entry !== undefined)
-        candidates.set({
-          flow,
-          entry,
-          score: (isActive ? entry.rank : 0) - flow.used * RANK_PER_WORK,
-        });
-    };
-    for (const flow of this.#flows) offer(flow);
+    const nextOf = (flow: Flow): Entry | undefined =>
+      flow.next((one) => one.waiter.ended || this.#mayStart(flow, one));
+    const scoreOf = (flow: Flow, entry: Entry): number =>
+      (isActive ? entry.rank : 0) - flow.used * RANK_PER_WORK;
+    for (const flow of this.#flows) {
+      const entry = nextOf(flow);
+      if (entry !== undefined) candidates.set({ flow, entry, score: scoreOf(flow, entry) });
+    }
     for (let best = candidates.first; best && !this.#budget.isSpent; best = candidates.first) {
       const { flow, entry } = best;
-      candidates.delete(best);
       if (entry.waiter.ended || this.#mayStart(flow, entry)) {
         flow.take(entry);
         this.primaries.delete(entry);
         if (!this.#dropIfLate(flow, entry, nowMs))
           this.#start(flow, entry, nowMs - entry.queuedAtMs);
       }
-      offer(flow);
+      const next = nextOf(flow);
+      if (next === undefined) {
+        candidates.delete(best);
+        continue;
+      }
+      best.entry = next;
+      best.score = scoreOf(flow, next);
+      candidates.set(best);
     }
   }
 
-  #inspect(nowMs: number): void {
+  #inspect(nowMs: number, ranks: boolean): void {
     this.#inspectedAtMs = nowMs;
     for (const flow of this.#flows) {
       flow.retain((entry) => {
-        entry.rank = this.#overload.rankOf(entry, nowMs);
+        if (ranks) entry.rank = this.#overload.rankOf(entry, nowMs);
         const isDropped = this.#dropIfLate(flow, entry, nowMs);
         if (isDropped) this.primaries.delete(entry);
         return !isDropped;
       });
+      if (ranks) flow.sort();
     }
   }
 
@@ -250,7 +256,7 @@ export class Admission {
     }
     const { kind } = entry.cost;
     if (hasBegun(kind)) return false;
-    // A refused raw write loses its place, so other clients' deadlines must not decide that.
+    // A refused raw write loses its place, so other calls' deadlines must not decide that.
     const judgesSignal = kind !== "raw_write" || flow.missedIn === overload.ended;
     const backoffMs = overload.backoffMsOf(entry, nowMs, judgesSignal);
     if (backoffMs === undefined) return false;
@@ -261,7 +267,7 @@ export class Admission {
 
   #noteMiss(flow: Flow, entry: Entry, nowMs: number): void {
     this.#overload.noteMiss(entry, nowMs);
-    flow.missedIn = this.#overload.ended;
+    if (entry.cost.kind === "raw_write") flow.missedIn = this.#overload.ended;
   }
 
   #mayStart(flow: Flow, entry: Entry): boolean {

@@ -5,12 +5,12 @@
  */
 import type { Entry } from "./entry.ts";
 import type { Flow } from "./flow.ts";
-import { LARGE_WORK } from "./request-cost.ts";
+import { isRead, LARGE_WORK } from "./request-cost.ts";
 
 /** For this long after another flow's small request, a flow starts little bulk work in a turn. */
-const SHARED_MS = 1000;
+const SHARED_MS = 200;
 const TURN_WORK = 3000;
-/** For this long after one, it also pauses between its turns; longer at low priority. */
+/** For this long after a small write, it also pauses between its turns. A read needs only one. */
 const PAUSING_MS = 20;
 const MAX_PAUSE_MS = 100;
 /** A flow of normal priority pauses only while it has this many turns of work waiting. */
@@ -25,6 +25,7 @@ export class BulkPacing {
   #smallFlow: Flow | undefined;
   #smallAtMs = -Infinity;
   #otherSmallAtMs = -Infinity;
+  #smallWriteAtMs = -Infinity;
 
   allows(flow: Flow, entry: Entry): boolean {
     if (!isBulk(flow, entry) || this.#aloneForMs(flow) > SHARED_MS) return true;
@@ -43,6 +44,7 @@ export class BulkPacing {
     // A bulk load has small requests too, and two such loads gain nothing from pauses.
     if (this.#nowMs - flow.bulkAtMs <= MAX_PAUSE_MS) return;
     if (flow !== this.#smallFlow) this.#otherSmallAtMs = this.#smallAtMs;
+    if (!isRead(entry.cost.kind)) this.#smallWriteAtMs = this.#nowMs;
     this.#smallFlow = flow;
     this.#smallAtMs = this.#nowMs;
   }
@@ -60,13 +62,10 @@ export class BulkPacing {
   /** Returns true if the next turn must follow at once, so that this one can be timed. */
   endTurn(): boolean {
     if (this.#work.size === 0) return false;
+    const isBesideWrites = this.#nowMs - this.#smallWriteAtMs <= PAUSING_MS;
     for (const [flow, work] of this.#work) {
-      const isAhead = flow.weight < 1 || flow.waiting.work >= BACKLOG_TURNS * TURN_WORK;
-      if (
-        isAhead &&
-        work >= TURN_WORK * flow.weight &&
-        this.#aloneForMs(flow) <= PAUSING_MS / flow.weight
-      )
+      if (work < TURN_WORK * flow.weight || this.#aloneForMs(flow) > SHARED_MS) continue;
+      if (flow.weight < 1 || (isBesideWrites && flow.waiting.work >= BACKLOG_TURNS * TURN_WORK))
         this.#filled.push(flow);
     }
     this.#work.clear();

@@ -37,7 +37,7 @@ export class Flow {
   /** When it last started bulk work, and when it may again. */
   bulkAtMs: number = -Infinity;
   pausedUntilMs: number = -Infinity;
-  /** The latest overload in which one of its own callers has given up. */
+  /** The latest overload in which the caller of one of its raw writes has given up. */
   missedIn = -1;
   readonly #total: Waiting;
   /** No list is empty. */
@@ -75,7 +75,7 @@ export class Flow {
     this.#count(entry, -1);
   }
 
-  /** Removes the requests that fail `test`, which may change ranks, and orders the others. */
+  /** Removes the requests that fail `test`. */
   retain(test: (entry: Entry) => boolean): void {
     for (const [kind, list] of this.#lists) {
       const kept: Entry[] = [];
@@ -84,11 +84,16 @@ export class Flow {
         if (test(entry)) kept.push(entry);
         else this.#count(entry, -1);
       }
-      if (kind !== "raw_write") kept.sort(compare);
       list.entries = kept;
       list.first = 0;
       if (kept.length === 0) this.#lists.delete(kind);
     }
+  }
+
+  /** Orders the requests by their ranks. Call it right after `retain`. */
+  sort(): void {
+    for (const [kind, { entries }] of this.#lists)
+      if (kind !== "raw_write") entries.sort((a, b) => compare(a!, b!));
   }
 
   #count(entry: Entry, sign: 1 | -1): void {

@@ -3,9 +3,9 @@
  * turn, so short turns keep them prompt. Nothing limits the requests in progress: those that wait
  * for a sync, a follower or a lock keep no other request out.
  */
+import { NO_BACKLOG, type ReadBacklog } from "../../store/reads/state.ts";
 import type { Entry } from "./entry.ts";
 import type { Flow } from "./flow.ts";
-import { isRead } from "./request-cost.ts";
 
 const TURN_MS = 40;
 /** In an overload, this many turns must fit into the callers' deadline. */
@@ -17,7 +17,7 @@ const MAX_EXEMPT_SHARE = 0.85;
 /** Unfinished reads share the thread, so further ones would only delay them all. */
 const MAX_LARGE_READS = 16;
 const MAX_LARGE_READS_IN_OVERLOAD = 4;
-const MAX_READS = 1024;
+const MAX_SMALL_READS = 1024;
 const LARGE_REPLY_BYTES = 32 << 10;
 
 export class TurnBudget {
@@ -31,7 +31,7 @@ export class TurnBudget {
   #timed = 0;
   /** The part of `#spent` that has not had to ask. */
   #exempt = 0;
-  #reads = 0;
+  #reads = NO_BACKLOG;
   #largeReads = 0;
   /** When the store last had unfinished reads. */
   #suspendedAtMs = -Infinity;
@@ -47,8 +47,8 @@ export class TurnBudget {
 
   allows(flow: Flow, entry: Entry): boolean {
     if (this.isSpent) return false;
-    if (isRead(entry.cost.kind) && this.#reads >= MAX_READS) return false;
-    return !isLargeRead(flow, entry) || this.#reads + this.#largeReads < this.#maxLargeReads;
+    if (entry.cost.kind === "read" && this.#reads.small >= MAX_SMALL_READS) return false;
+    return !isLargeRead(flow, entry) || this.#reads.large + this.#largeReads < this.#maxLargeReads;
   }
 
   spend(flow: Flow, entry: Entry): void {
@@ -64,11 +64,11 @@ export class TurnBudget {
   }
 
   /** Adjusts the limit to the last turn's length. `deadlineMs` is given in an overload. */
-  beginTurn(nowMs: number, unfinishedReads: number, deadlineMs: number | undefined): void {
+  beginTurn(nowMs: number, unfinishedReads: ReadBacklog, deadlineMs: number | undefined): void {
     const tookMs = Math.max(0.01, nowMs - this.#turnAtMs);
     this.#turnAtMs = nowMs;
     this.#reads = unfinishedReads;
-    if (unfinishedReads > 0) this.#suspendedAtMs = nowMs;
+    if (unfinishedReads.large > 0) this.#suspendedAtMs = nowMs;
     const lacksTime = deadlineMs !== undefined && nowMs - this.#suspendedAtMs < deadlineMs;
     this.#maxLargeReads = lacksTime ? MAX_LARGE_READS_IN_OVERLOAD : MAX_LARGE_READS;
     if (this.#timed === 0) return;

@@ -33,7 +33,7 @@ import { getNow } from "./point.ts";
 import { START } from "./slice.ts";
 import { isSmallRead } from "./small-reads.ts";
 import { takeSnapshot } from "./snapshot.ts";
-import { EMPTY_POOL } from "./state.ts";
+import { EMPTY_POOL, NO_BACKLOG, type ReadBacklog } from "./state.ts";
 import { isMvcc, type ReadTask, runTask, type TaskStep } from "./task.ts";
 import type { ReadsTurn } from "./turn.ts";
 
@@ -189,13 +189,17 @@ export function yieldIfSuspended(turn: ReadsTurn): void {
   const hasWork =
     canResume(turn, tasks) || writes.some((write) => !isWaiting(turn, "write", write));
   if (hasWork && (resumes || !pool.hasYielded)) turn.effects.push({ type: "yield" });
-  const backlog = hasWork
-    ? tasks.filter((task) => task.slices < LONG_READ_SLICES && isReady(turn, task)).length
-    : 0;
+  const backlog = hasWork ? backlogOf(turn, tasks) : NO_BACKLOG;
   turn.readPool =
     tasks.length + writes.length > 0
       ? { tasks, writes, pinned, hasYielded: hasWork, backlog }
       : EMPTY_POOL;
+}
+
+function backlogOf(turn: ReadsTurn, tasks: readonly ReadTask[]): ReadBacklog {
+  const ready = tasks.filter((task) => task.slices < LONG_READ_SLICES && isReady(turn, task));
+  const small = ready.filter(isSmallRead).length;
+  return { small, large: ready.length - small };
 }
 
 /** At every tick: fails the oldest reads if their snapshots hold too much memory. */

@@ -8,6 +8,14 @@ import { defaultReads } from "../defaults.ts";
 import type { Context } from "../../protocol/gen/kvrpcpb.ts";
 import type { RegionError } from "../../region/errors.ts";
 
+/** The tasks that wait only for the thread, except long ones. Admission bounds them. */
+export interface ReadBacklog {
+  readonly small: number;
+  readonly large: number;
+}
+
+export const NO_BACKLOG: ReadBacklog = { small: 0, large: 0 };
+
 export interface ReadPool {
   /** Suspended reads, next to run first. Some may wait for the disk. */
   readonly tasks: readonly ReadTask[];
@@ -17,8 +25,7 @@ export interface ReadPool {
   readonly pinned: readonly Pin[];
   /** True while a `resume` input is expected. */
   readonly hasYielded: boolean;
-  /** The tasks that wait only for the thread, except long ones. Admission bounds them. */
-  readonly backlog: number;
+  readonly backlog: ReadBacklog;
 }
 
 export const EMPTY_POOL: ReadPool = {
@@ -26,7 +33,7 @@ export const EMPTY_POOL: ReadPool = {
   writes: [],
   pinned: [],
   hasYielded: false,
-  backlog: 0,
+  backlog: NO_BACKLOG,
 };
 
 export interface StepPorts {

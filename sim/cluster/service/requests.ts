@@ -7,6 +7,7 @@ import type { Server, Timers, Waiter } from "../../../engine/service/ports.ts";
 import { WriteGroup } from "../../../engine/service/write-group.ts";
 import { holdsWrites, isGroupedWrite, MAX_HOLD_MS } from "../../../engine/store/index.ts";
 import type { PlacementCall } from "../../../engine/placement/types.ts";
+import { NO_BACKLOG } from "../../../engine/store/reads/state.ts";
 import type { StoreInput } from "../../../engine/store/types.ts";
 import { reached } from "../coverage-points.ts";
 import { CONNECTION_LOST } from "../../kernel/channel.ts";
@@ -36,7 +37,7 @@ export class Requests implements Server {
       timers,
       memoryBytes: machine.config.throttle.memoryBytes,
       storeId: () => machine.id,
-      unfinishedReads: () => machine.state?.readPool.backlog ?? 0,
+      unfinishedReads: () => machine.state?.readPool.backlog ?? NO_BACKLOG,
       wake: () => requestTurn(world, machine),
       releaseWrites: this.#group.release,
     });

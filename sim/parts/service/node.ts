@@ -15,6 +15,7 @@ import { forwarding } from "../../../engine/service/forwarding.ts";
 import { SMALL_BYTES } from "../../../engine/service/admission/reply-gate.ts";
 import type { Server, Timers, Waiter } from "../../../engine/service/ports.ts";
 import { choosing, type Handler } from "../../../engine/service/rpc.ts";
+import { NO_BACKLOG } from "../../../engine/store/reads/state.ts";
 import { pick, type Random } from "../../base/random.ts";
 import { checkName, passed, violated } from "../../checkers/verdict.ts";
 import { type SimulatedCall, unaryHandler } from "../../cluster/service/call.ts";
@@ -62,7 +63,7 @@ export class Node implements Server {
       timers,
       memoryBytes: 0,
       storeId: () => 1,
-      unfinishedReads: () => 0,
+      unfinishedReads: () => NO_BACKLOG,
       wake: () => this.#wake(),
       releaseWrites: () => undefined,
     });
