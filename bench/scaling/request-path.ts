@@ -49,6 +49,7 @@ export function installRequestPath(world: World, requestsPerTurn: () => number):
       return calls.length > 0;
     },
     cancel: () => undefined,
+    abort: () => undefined,
     checkStream: () => undefined,
     refusal: () => undefined,
   };

@@ -28,8 +28,8 @@ export const OVERLOAD_BUGS: readonly PlantedBug[] = [
     "Y71",
     "an overloaded store starts the newest raw write first",
     "admission/flow",
-    'if (kind !== "raw_write") entries.sort(compare);',
-    "kept.sort(compare);",
+    'if (kind !== "raw_write") entries.sort',
+    "entries.sort",
   ),
   bug(
     "Y72",

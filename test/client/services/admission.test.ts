@@ -65,7 +65,8 @@ test("a burst waits and is not refused, if its callers have time", () =>
 for (const conditions of [SCANS, conditionsOf("transaction", "option")]) {
   test(`above the capacity, a ${conditions.kind} succeeds nearly as often as at it`, () =>
     withService(conditions, async (service, world) => {
-      slowDown(world.stores, 1.5 * SLOWDOWN);
+      // Slower processors would need much of the deadline for the least work of one turn.
+      slowDown(world.stores, 0.75 * SLOWDOWN);
       const capacity = await service.capacity();
       const all = await service.offer(3 * capacity, 4500, DEADLINE_MS);
       const second = all.filter(({ startMs }) => startMs >= 3000 && startMs < 4000);
