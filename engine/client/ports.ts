@@ -42,9 +42,9 @@ export interface Ports {
    * `reason` if that is a `ClientError`.
    */
   readonly closed?: Pick<Signal, "aborted" | "reason">;
-  /** Lets the clean-up of ended transactions go on after `closed`, until `ended`. */
+  /** Lets the clean-up of ended transactions go on after `closed`, with ports that close later. */
   readonly cleanUps?: {
-    readonly ended: Pick<Signal, "aborted">;
+    portsFor(ports: Ports): Ports;
     add(work: Promise<void>): void;
   };
   /**

@@ -13,9 +13,16 @@ export class CleanUps {
   /** Takes the place of `Ports.closed` for this work. */
   readonly ended: Ending = new Ending();
   readonly #running = new Set<Promise<void>>();
+  #last: { readonly given: Ports; readonly own: Ports } | undefined;
 
   get isIdle(): boolean {
     return this.#running.size === 0;
+  }
+
+  /** Keeps the result, because a copy for each transaction is slow. */
+  portsFor(given: Ports): Ports {
+    if (this.#last?.given !== given) this.#last = { given, own: { ...given, closed: this.ended } };
+    return this.#last.own;
   }
 
   /** `work` never rejects. */
@@ -44,8 +51,7 @@ export function cleanUp(
   work: (backoff: Backoff) => Promise<void>,
 ): Promise<void> {
   const { cleanUps, log } = ports;
-  const own = cleanUps === undefined ? ports : { ...ports, closed: cleanUps.ended };
-  const backoff = new Backoff(own, timeoutMs, undefined);
+  const backoff = new Backoff(cleanUps?.portsFor(ports) ?? ports, timeoutMs, undefined);
   backoff.callers = [];
   const done = work(backoff).catch((error: unknown) => {
     log?.({ message: "clean-up failed", because: String(error) });

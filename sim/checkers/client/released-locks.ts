@@ -130,7 +130,8 @@ export function withReleaseChecks(world: World, ports: Ports): Ports {
       },
     },
     cleanUps: {
-      ended: ports.cleanUps?.ended ?? ports.closed ?? { aborted: false },
+      portsFor: (given) =>
+        ports.cleanUps?.portsFor(given) ?? { ...given, closed: ports.closed ?? { aborted: false } },
       add(work) {
         const cleanUp: CleanUp = { state: "running" };
         running.add(cleanUp);
