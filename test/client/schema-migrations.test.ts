@@ -1,5 +1,6 @@
 /** A read loses no stored field that the input schema converts, and computes no other again. */
 import { deepStrictEqual } from "node:assert/strict";
+import { type } from "arktype";
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import * as v from "valibot";
@@ -239,6 +240,32 @@ test("a conversion keeps its constants, and the content of an enumeration", asyn
   ]);
   const metal = z.object({ tag: z.enum(["gold", "tin"]) }).transform(toList);
   deepStrictEqual(await migrate([v1, v1], gold, [metal, listed]), [{ tags: ["gold"] }, 0]);
+});
+
+test("a field with few valid contents is converted, and gives no field for new inputs", async () => {
+  const before = z.object({ old: z.unknown() });
+  const output = z.object({ n: z.number().default(-1) });
+  const rank = (old: string): number => (old === "gold" ? 2 : 1);
+  const metals = ["tin", "lead", "gold"] as const;
+  type Convert = (value: { old: any }) => object;
+  const zod = (old: z.ZodType) => (convert: Convert) => z.object({ old }).transform(convert);
+  const cases: [(convert: Convert) => StandardSchema, unknown, (old: any) => number][] = [
+    [zod(z.enum(metals, "no metal")), "tin", rank],
+    [zod(z.union([z.literal("tin"), z.literal("gold")])), "tin", rank],
+    [(convert) => v.pipe(v.object({ old: v.picklist(metals) }), v.transform(convert)), "tin", rank],
+    [(convert) => type({ old: "'tin' | 'gold'" }).pipe(convert), "tin", rank],
+    [zod(z.literal([10, 20])), 10, (old) => old / 10],
+    [zod(z.int().min(1).max(5)), 5, (old) => old * 20],
+    [zod(z.int()), 0, (old) => Math.floor(old / 60)],
+    [zod(z.iso.date()), "2020-05-17", (old) => Number(old.slice(5, 7))],
+    [zod(text.regex(/^[A-F]$/)), "C", (old) => Number.parseInt(old, 16)],
+  ];
+  for (const [schemaOf, old, toNumber] of cases) {
+    const read = (convert: Convert) =>
+      migrate([before, before], { old }, [schemaOf(convert), output]);
+    deepStrictEqual(await read((one) => ({ n: toNumber(one.old) })), [{ n: toNumber(old) }, 0]);
+    deepStrictEqual(await read(() => ({ n: 7 })), [{ n: -1, old }, 1]);
+  }
 });
 
 test("a date that is stored as its input is renamed", async () => {

@@ -4,13 +4,16 @@
  * not give them to a stored value.
  */
 import { pack } from "../built-ins.ts";
-import { childrenOf, fieldAt, isSame, type Path, shapeOf, tagOf, withFields } from "../fields.ts";
+import { childrenOf, fieldAt, isSame, type Path, shapeOf } from "../fields.ts";
+import type { StandardSchema } from "../schema.ts";
 import { withFinal } from "./revalidation.ts";
+import { variantsOf } from "./variants.ts";
 
 /** Each costs a validation. With more, the conversion is undecided. */
 export const MAX_SHAPES = 8;
 
 interface Runs {
+  readonly schema: StandardSchema;
   /** Returns undefined if the schema rejects the value. */
   readonly run: (value: unknown) => unknown;
   readonly input: unknown;
@@ -47,9 +50,11 @@ export function withoutInvented(
     if (doubtful.length === 0) return { made: fresh, isDecided: true };
   }
 
+  const explainsAll = (result: unknown): boolean =>
+    doubtful.every((paths) => differsIn(result, paths));
   const sources = byShape(removed).map((paths, i) => ({
     leaves: leavesAt(input, paths),
-    results: i < MAX_SHAPES ? resultsOfOtherContent(runs, paths) : [],
+    results: i < MAX_SHAPES ? resultsOfOtherContent(runs, paths, explainsAll) : [],
   }));
   // This run is the last, so it differs if the clock has advanced during the others.
   const repeated = run(input);
@@ -73,32 +78,19 @@ export function withoutInvented(
 }
 
 /** The results for other content at `paths`, as far as the schema accepts it. */
-const resultsOfOtherContent = ({ run, input }: Runs, paths: readonly Path[]): readonly unknown[] =>
-  [0, 1, 2]
-    .map((n) =>
-      withFields(
-        input,
-        paths.map((path) => [path, variantOf(fieldAt(input, path), n)]),
-      ),
-    )
-    .filter((other) => !isSame(other, input))
-    .map((other) => run(other))
-    .filter((result) => result !== undefined);
-
-function variantOf(value: unknown, n: number): unknown {
-  if (typeof value === "boolean") return !value;
-  if (typeof value === "number") return [value + 1, 0, value * 100][n];
-  if (typeof value === "bigint") return [value + 1n, 0n, value * 100n][n];
-  if (typeof value === "string") {
-    const first = /^\d/.test(value) ? (value[0] === "1" ? "2" : "1") : value[0] === "a" ? "b" : "a";
-    return [first + value.slice(1), `${value}a`, ""][n];
+function resultsOfOtherContent(
+  { schema, run, input }: Runs,
+  paths: readonly Path[],
+  isEnough: (result: unknown) => boolean,
+): readonly unknown[] {
+  const results: unknown[] = [];
+  for (const other of variantsOf(schema, input, paths)) {
+    const result = run(other);
+    if (result === undefined) continue;
+    results.push(result);
+    if (isEnough(result)) break;
   }
-  if (tagOf(value) === "Date") return new Date(variantOf(Number(value), n) as number);
-  if (Array.isArray(value) && n === 2) return [];
-  return withFields(
-    value,
-    childrenOf(value).map(([name, child]) => [[name], variantOf(child, n)]),
-  );
+  return results;
 }
 
 function byShape(paths: readonly Path[]): readonly (readonly Path[])[] {
