@@ -72,8 +72,7 @@ export async function probeLocks(directory: string): Promise<Probes> {
       if (claim === undefined || !names.includes(claimNameOf(name))) continue;
       const listens = await probeSocket(directory, name);
       probes.set(name, listens);
-      if (!listens)
-        probes.set(name, await mayStillWrite(join(directory, name), claim));
+      if (!listens) probes.set(name, await mayStillWrite(join(directory, name), claim));
     }
   } catch {
     // The directory may not exist yet, and not every system shows open files.
