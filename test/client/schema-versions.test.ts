@@ -1,5 +1,5 @@
 /** A subspace with a version converts old values only as it states, and refuses later ones. */
-import { deepStrictEqual, rejects, throws } from "node:assert/strict";
+import { deepStrictEqual, rejects } from "node:assert/strict";
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { z } from "zod";
@@ -111,23 +111,55 @@ test("a missing or faulty migration fails the read, and is named", async () => {
   await rejects(read({ 2: () => ({}) }), misuse(/price: .* convert it in `migrations`/));
 });
 
-test("a wrong declaration is refused", async () => {
-  const refused = (value: unknown, options: object, message: RegExp): void =>
-    throws(() => spaceOf(value, options), misuse(message));
-  for (const version of [0, 1.5, "1", 1e9]) refused(codecs.json(), { version }, /version must/);
-  refused(codecs.json(), { migrations: {} }, /version must/);
-  refused(codecs.json(), { version: 1, migrate: String }, /migrate/);
-  for (const migrations of [[String], String, { 0: String }, { 2: String }, { 1: priced }])
-    refused(codecs.json(), { version: 1, migrations }, /migrations/);
-  refused(codecs.json(), { version: 1, output: {} }, /Standard Schema/);
-  refused(codecs.text, { version: 1 }, /needs a schema, codecs.json/);
-  refused(priced, { version: 1 }, /needs `output`/);
-  // What these codecs contain shows only at a call.
-  const client = clientOf({ bytes: Uint8Array.of(0x31) });
-  for (const codec of [codecs.msgpack(text), { ...codecs.text }]) {
-    await rejects(spaceOf(codec, { version: 1 }).put(client, [1], "a"), misuse(/needs/));
-    await rejects(spaceOf(codec, { version: 1 }).get(client, [1]), misuse(/needs/));
+test("an invalid declaration is ignored as in 0.9.0, with one warning", async () => {
+  async function ignored(value: unknown, fields: object, message: RegExp): Promise<void> {
+    const cell = { bytes: new Uint8Array(0) };
+    const client = clientOf(cell);
+    await spaceOf(value).put(client, [1], "a");
+    const { bytes } = cell;
+    const warnings = await warningsOf(async () => {
+      const space = spaceOf(value, fields);
+      assert.is(await space.get(client, [1]), "a");
+      await space.put(client, [1], "a");
+    });
+    deepStrictEqual(cell.bytes, bytes);
+    assert.is(warnings.length, 1);
+    assert.match(warnings[0]!, message);
   }
+  for (const version of [0, 1.5, "1", 1e9])
+    await ignored(codecs.json(), { version }, /version must/);
+  await ignored(codecs.json(), { migrations: {} }, /version must/);
+  await ignored(codecs.json(), { version: 1, migrate: String }, /migrate/);
+  for (const migrations of [[String], String, { 0: String }, { 2: String }, { 1: priced }])
+    await ignored(codecs.json(), { version: 1, migrations }, /migrations\S* must/);
+  await ignored(codecs.json(), { version: 1, output: {} }, /Standard Schema/);
+  await ignored(codecs.text, { version: 1 }, /needs a schema, codecs.json/);
+  for (const value of [text, codecs.msgpack(text)])
+    await ignored(value, { version: 1 }, /needs `output`/);
+});
+
+test("an ignored declaration still applies `output`, and refuses a value with a version", async () => {
+  const client = clientOf({});
+  await warningsOf(async () => {
+    const trimmed = spaceOf(codecs.text, { version: 1, output: text.trim() });
+    await trimmed.putOutput(client, [1], " a ");
+    assert.is(await trimmed.get(client, [1]), "a");
+    await spaceOf(codecs.json(), { version: 1 }).put(client, [1], "a");
+    // This must also compile.
+    const own = { key: ["integer"], value: text, version: "1.2" } as const;
+    for (const space of [subspace("any", own), spaceOf(text, { version: 1 })])
+      await rejects(space.get(client, [1]), misuse(/has version 1/));
+  });
+});
+
+test("a version without `migrations` reads the values of 0.9.0, but skips no stored version", async () => {
+  const client = clientOf({});
+  const space = spaceOf(codecs.json(), { version: 3 });
+  await spaceOf(codecs.json()).put(client, [1], "a");
+  const warnings = await warningsOf(async () => assert.is(await space.get(client, [1]), "a"));
+  assert.match(warnings.join(), "for version 3: declare `migrations`");
+  await spaceOf(codecs.json(), { version: 2 }).put(client, [1], "a");
+  await rejects(space.get(client, [1]), misuse(/add migrations\[3\]/));
 });
 
 test("no call transforms a value twice", async () => {

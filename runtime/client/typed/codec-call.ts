@@ -23,6 +23,8 @@ export interface CodecCall {
   readonly migrations?: Migrations | undefined;
   /** A JSON or MessagePack codec reports here the version of the bytes, or 0 if they have none. */
   storedVersion?: number | undefined;
+  /** It sets this if it has ignored `migrations`, because its schema has no `output`. */
+  lacksOutput?: boolean;
 }
 
 /** The subspace and the codec may come from two copies of this module. */

@@ -6,13 +6,13 @@ import { MAX_VERSION } from "./version-header.ts";
 
 export interface Migrations {
   readonly version: number;
-  /** By the version of their result. */
-  readonly steps: ReadonlyMap<number, (old: unknown) => unknown>;
+  /** By the version of their result. Undefined if the subspace has no field `migrations`. */
+  readonly steps: ReadonlyMap<number, (old: unknown) => unknown> | undefined;
 }
 
 const FIELDS = ["key", "value", "output", "version", "migrations"];
 
-/** Checks a declaration. Returns undefined if it has no version. */
+/** Throws if the declaration is invalid. Returns undefined if it has no version. */
 export function migrationsOf(options: SubspaceOptions): Migrations | undefined {
   const { version, migrations } = options;
   if (isAbsent(version) && isAbsent(migrations)) return undefined;
@@ -22,10 +22,11 @@ export function migrationsOf(options: SubspaceOptions): Migrations | undefined {
   const unknown = Object.keys(options).find((name) => !FIELDS.includes(name));
   if (unknown !== undefined)
     misuse("a field of a subspace with a version", `one of ${FIELDS.join(", ")}`, unknown);
-  if (!isAbsent(migrations) && tagOf(migrations) !== "Object")
+  if (isAbsent(migrations)) return { version, steps: undefined };
+  if (tagOf(migrations) !== "Object")
     misuse("migrations", "an object such as { 1: (old) => ... }", migrations);
   const steps = new Map<number, (old: unknown) => unknown>();
-  for (const [name, step] of Object.entries(migrations ?? {})) {
+  for (const [name, step] of Object.entries(migrations!)) {
     if (!isVersion(Number(name), version))
       misuse("a key of migrations", `the version that it converts to, from 1 to ${version}`, name);
     if (typeof step !== "function") misuse(`migrations[${name}]`, "a function", step);
@@ -39,9 +40,11 @@ const isVersion = (value: number, max: number): boolean =>
 
 /** Converts a value of the version `from`, which is 0 if it was stored without one. */
 export function migrate({ version, steps }: Migrations, from: number, stored: unknown): unknown {
+  // A program for 0.9.0 may have a `version` of its own, and must still read its values.
+  if (steps === undefined && from === 0) return stored;
   let value = stored;
   for (let next = from + 1; next <= version; next++) {
-    const step = steps.get(next);
+    const step = steps?.get(next);
     if (step !== undefined) value = runStep(`migrations[${next}]`, step, value);
     // Version 1 may be the shape that the values had before they got a version.
     else if (next > 1) throw new Error(`it has ${versionText(from)}: add migrations[${next}]`);

@@ -1,4 +1,8 @@
-/** Calls the codec of a subspace with what the subspace declares, and names the key in errors. */
+/**
+ * Calls the codec of a subspace with what the subspace declares, and names the key in errors.
+ * Releases up to 0.9.0 ignored the fields `version` and `migrations`, so they may be a program's
+ * own. An invalid declaration is therefore ignored with a warning, and not refused.
+ */
 import { keyFromBytes } from "../../../engine/base/bytes.ts";
 import { isAbsent, misuse } from "../../../engine/client/arguments.ts";
 import { keyText } from "../../../engine/client/bytes.ts";
@@ -10,10 +14,13 @@ import { UndecidedFields } from "./inference/undecided-fields.ts";
 import { type Migrations, migrationsOf } from "./migrations.ts";
 import { isBytesCodec, isSchema, type StandardSchema } from "./schema.ts";
 import type { SubspaceOptions } from "./subspace-types.ts";
-import { NEEDS_OUTPUT } from "./versioned-codec.ts";
 
 const NEEDS_FORMAT =
   "a subspace with a version needs a schema, codecs.json, codecs.msgpack or a codec that calls one";
+const NEEDS_OUTPUT =
+  "a subspace with a version and a schema needs `output`, the schema of its stored values. If " +
+  "`value` transforms nothing, pass the same schema as both";
+const IGNORED = "ignores `version` and `migrations`";
 
 export class SubspaceValues<Value, Input> {
   readonly #codec: Codec<Value, Input>;
@@ -24,6 +31,9 @@ export class SubspaceValues<Value, Input> {
    * the value would lose its version, and be converted a second time.
    */
   #hasReadVersion = false;
+  #hasWarned = false;
+  /** The problem of a declaration that is ignored. */
+  readonly #problem: string | undefined;
 
   constructor(given: Codec<Value, Input> | StandardSchema<Input, Value>, options: SubspaceOptions) {
     const codec =
@@ -33,21 +43,30 @@ export class SubspaceValues<Value, Input> {
     const { output } = options;
     this.#codec = codec;
     this.#output = output;
-    this.#migrations = migrationsOf(options);
-    if (this.#migrations === undefined) return;
-    if (Object.values(codecs).includes(codec)) throw new ClientError("misuse", NEEDS_FORMAT);
-    if (isAbsent(output) && codec !== given) throw new ClientError("misuse", NEEDS_OUTPUT);
-    if (!isAbsent(output) && !isSchema(output)) misuse("output", "a Standard Schema", output);
+    try {
+      const migrations = migrationsOf(options);
+      if (migrations === undefined) return;
+      if (!isAbsent(output) && !isSchema(output)) misuse("output", "a Standard Schema", output);
+      this.#migrations = migrations;
+    } catch (error) {
+      if (!(error instanceof ClientError)) throw error;
+      this.#problem = error.message;
+    }
   }
 
   encode(key: Uint8Array, value: Input | Value, side: Side | undefined): Uint8Array {
     try {
       if (this.#hasReadVersion)
         throw new Error("the subspace has read a value with a version: declare that `version`");
-      const isChecked =
-        side === "output" && !isAbsent(this.#output) && this.#migrations === undefined;
-      const given = isChecked ? checkedOutput(this.#output, key, value) : value;
-      return this.#run(this.#callOf(key, side, isChecked), () =>
+      const needsCheck = side === "output" && !isAbsent(this.#output);
+      if (this.#migrations !== undefined) {
+        const call = this.#callOf(key, side);
+        const bytes = this.#run(call, () => this.#codec.encode(value as Input));
+        // A codec that stores the version has also applied `output`.
+        if (call.storedVersion !== undefined || !needsCheck) return bytes;
+      }
+      const given = needsCheck ? checkedOutput(this.#output, key, value) : value;
+      return this.#run(this.#callOf(key, side, needsCheck), () =>
         this.#codec.encode(given as Input),
       );
     } catch (error) {
@@ -64,10 +83,31 @@ export class SubspaceValues<Value, Input> {
   }
 
   #run<Result>(call: CodecCall, body: () => Result): Result {
-    const result = during(call, body);
-    if (this.#migrations === undefined) this.#hasReadVersion ||= (call.storedVersion ?? 0) > 0;
-    else if (call.storedVersion === undefined) throw new Error(NEEDS_FORMAT);
+    if (this.#problem !== undefined) this.#warnOnce(call, `${IGNORED}: ${this.#problem}`);
+    let result: Result;
+    try {
+      result = during(call, body);
+    } finally {
+      if (call.lacksOutput === true) this.#warnOnce(call, `${IGNORED}: ${NEEDS_OUTPUT}`);
+    }
+    const { migrations, storedVersion } = call;
+    if (migrations === undefined) this.#hasReadVersion ||= (storedVersion ?? 0) > 0;
+    else if (storedVersion === undefined) this.#warnOnce(call, `${IGNORED}: ${NEEDS_FORMAT}`);
+    else if (storedVersion === 0 && migrations.version > 1 && migrations.steps === undefined)
+      this.#warnOnce(
+        call,
+        `takes values without a version for version ${migrations.version}: declare \`migrations\``,
+      );
     return result;
+  }
+
+  #warnOnce({ key }: CodecCall, message: string): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    process.emitWarning(
+      `the subspace of key ${keyText(keyFromBytes(key))} ${message}`,
+      "RutileWarning",
+    );
   }
 
   #callOf(key: Uint8Array, side?: Side, isChecked: boolean = false): CodecCall {

@@ -50,7 +50,7 @@ import { afterTuple, type KeyOf, type KeyPart, type KeyPartTypes, TupleFormat } 
  */
 export function subspace<const Types extends readonly (keyof KeyPartTypes)[], Value, Input = Value>(
   prefix: string | readonly KeyPart[],
-  types: SubspaceOptions & {
+  types: (SubspaceOptions | Pick<SubspaceOptions, "output">) & {
     readonly key: Types;
     readonly value: Codec<Value, Input>;
   },
@@ -58,7 +58,7 @@ export function subspace<const Types extends readonly (keyof KeyPartTypes)[], Va
 /** A Standard Schema as `value` stands for `codecs.json(schema)`. */
 export function subspace<const Types extends readonly (keyof KeyPartTypes)[], Value, Input>(
   prefix: string | readonly KeyPart[],
-  types: SubspaceOptions & {
+  types: (SubspaceOptions | Pick<SubspaceOptions, "output">) & {
     readonly key: Types;
     readonly value: StandardSchema<Input, Value>;
   },
@@ -66,7 +66,7 @@ export function subspace<const Types extends readonly (keyof KeyPartTypes)[], Va
 /** The implementation of both. */
 export function subspace<Value, Input>(
   prefix: string | readonly KeyPart[],
-  types: SubspaceOptions & {
+  types: (SubspaceOptions | Pick<SubspaceOptions, "output">) & {
     readonly key: readonly (keyof KeyPartTypes)[];
     readonly value: Codec<Value, Input> | StandardSchema<Input, Value>;
   },

@@ -3,7 +3,7 @@
  * read applies the migrations and `output`, and refuses a value of a later version.
  */
 import { isPackable, pack } from "./built-ins.ts";
-import { currentCall, during, type Side } from "./codec-call.ts";
+import { type CodecCall, currentCall, during, type Side } from "./codec-call.ts";
 import type { Codec } from "./codecs.ts";
 import { decodeStored, encodeEnvelope, type Format, recordedValue } from "./envelope.ts";
 import { differences, isPlainData, isSame, pathText } from "./fields.ts";
@@ -18,9 +18,6 @@ import {
 } from "./schema.ts";
 import { splitVersion, withVersion } from "./version-header.ts";
 
-export const NEEDS_OUTPUT: string =
-  "a subspace with a version and a schema needs `output`, the schema of its stored values. If " +
-  "`value` transforms nothing, pass the same schema as both";
 const MOVE_TRANSFORMS = "move the transforms of `output` to `value`";
 
 /** `unversionedFor` makes the codec for subspaces without a version, and for direct calls. */
@@ -29,12 +26,17 @@ export function versionedCodec<Value, Input>(
   schema: StandardSchema | undefined,
   unversionedFor: (codec: object) => Codec<Value, Input>,
 ): Codec<Value, Input> {
+  function migrationsIn(call: CodecCall | undefined): Migrations | undefined {
+    if (call?.migrations === undefined) return undefined;
+    call.lacksOutput = schema !== undefined && call.output === undefined;
+    return call.lacksOutput ? undefined : call.migrations;
+  }
   const codec: Codec<Value, Input> = {
     encode(value) {
       const call = currentCall();
-      if (call?.migrations === undefined) return unversioned.encode(value);
-      const { migrations, output, side } = call;
-      if (schema !== undefined && output === undefined) throw new Error(NEEDS_OUTPUT);
+      const migrations = migrationsIn(call);
+      if (call === undefined || migrations === undefined) return unversioned.encode(value);
+      const { output, side } = call;
       call.storedVersion = migrations.version;
       // A transform or a migration may use a codec for purposes of its own.
       const body = during(undefined, () =>
@@ -46,7 +48,8 @@ export function versionedCodec<Value, Input>(
     },
     decode(bytes) {
       const call = currentCall();
-      const { migrations, output } = call ?? {};
+      const migrations = migrationsIn(call);
+      const output = call?.output;
       const { version, body } = splitVersion(bytes);
       if (call !== undefined) call.storedVersion = version;
       if (migrations === undefined) {
@@ -54,7 +57,6 @@ export function versionedCodec<Value, Input>(
         if ((schema ?? output) !== undefined) throw laterVersion(version, 0);
         return storedValue(format, body) as Value;
       }
-      if (schema !== undefined && output === undefined) throw new Error(NEEDS_OUTPUT);
       return during(undefined, () => read(format, migrations, output, version, body)) as Value;
     },
   };
