@@ -25,7 +25,12 @@ import {
 
 export const FIRST_STORES = 3;
 const PERIOD_US = 100_000;
+/**
+ * With a small share of a core, V8 would compile for minutes. So stores have no limit at first.
+ * The added ones need longer, because they get their regions meanwhile.
+ */
 const WARM_UP_MS = 8000;
+const ADDED_WARM_UP_MS = 60_000;
 const INTERVAL_SECONDS = 15;
 
 /** Runs `body` with three stores that hold the rows. `connect` opens so many more clients. */
@@ -100,13 +105,12 @@ export function addStores(
     const callers = new Callers(connect(1), groups.length * CALLERS_PER_CLIENT, load, Math.random);
     const results: Measurement[] = [];
     try {
-      // With a small share of a core, V8 would compile for minutes.
-      await sleep(WARM_UP_MS);
-      for (const count of [FIRST_STORES, groups.length]) {
-        for (const [i, store] of cluster.stores.slice(0, count).entries()) {
-          if (!store.running) await store.start(cli);
-          writeFileSync(join(groups[i]!, "cgroup.procs"), String(store.pid()));
-        }
+      for (const from of [0, FIRST_STORES]) {
+        const stores = cluster.stores.slice(from, from + FIRST_STORES);
+        for (const store of stores) if (!store.running) await store.start(cli);
+        await sleep(from === 0 ? WARM_UP_MS : ADDED_WARM_UP_MS);
+        for (const [i, store] of stores.entries())
+          writeFileSync(join(groups[from + i]!, "cgroup.procs"), String(store.pid()));
         results.push(await watch(cluster, callers, seconds));
       }
     } finally {
