@@ -13,7 +13,7 @@ export interface SimulatedHost {
   /** The keyspace of a client that names none. */
   readonly keyspace: string | undefined;
   /** The ports of the embedded database with this path, or this identity in memory. */
-  readonly portsOfDatabase: (name: string | symbol) => Ports;
+  readonly portsOfDatabase: (name: string | symbol, isShared: boolean) => Ports;
   /** The ports of the simulation's first process. */
   readonly supervisor: Ports | undefined;
   /** The ports of the other processes that have not crashed. */

@@ -116,7 +116,8 @@ export async function openDatabase(
   if (shared && readOnly)
     throw new ClientError("misuse", "shared excludes readOnly: any process may become the owner");
   const path = inMemory ? directory : resolve(directory);
-  if (simulatedHost() !== undefined) return openSimulated(inMemory ? Symbol(path) : path, readOnly);
+  if (simulatedHost() !== undefined)
+    return openSimulated(inMemory ? Symbol(path) : path, readOnly, shared);
 
   const ending = new AbortController();
   const clock = realClock();
@@ -151,10 +152,10 @@ export async function openDatabase(
   return databaseOf({ ...backend, ports: { ...ports, isOnlyClient: true } });
 }
 
-function openSimulated(name: string | symbol, readOnly: boolean): OpenDatabase {
+function openSimulated(name: string | symbol, readOnly: boolean, isShared: boolean): OpenDatabase {
   const { ofCaller, close } = share(() => {
     const { portsOfDatabase, endpoints, keyspace, backUp } = simulatedHost()!;
-    const ports = simulatedPorts(portsOfDatabase(name));
+    const ports = simulatedPorts(portsOfDatabase(name, isShared));
     const stop = (): Promise<void> => Promise.resolve(ports.transport.close());
     const ending = new AbortController();
     const opened = databaseOf({ ports, readOnly, endpoints, keyspace, ending, backUp, stop });

@@ -70,11 +70,13 @@ overrideHost(() => {
   const here = inside.getStore();
   if (here === undefined) return undefined;
   const { ports, endpoints, keyspaces, canCrash } = (here.process as ConnectedProcess)[CONNECTION];
-  const portsOfDatabase = (name: string | symbol): Ports => {
+  const portsOfDatabase = (name: string | symbol, isShared: boolean): Ports => {
     const opened = databases.get(here.simulation) ?? [];
     databases.set(here.simulation, opened);
     if (!opened.includes(name)) opened.push(name);
-    return { ...ports, transport: embedded(ports), keys: databaseKeys(opened.indexOf(name)) };
+    // The owner of a shared database can be lost, so its calls fail as those to a cluster do.
+    const transport = isShared ? ports.transport : embedded(ports);
+    return { ...ports, transport, keys: databaseKeys(opened.indexOf(name)) };
   };
   const others = (): Ports[] =>
     here.processes

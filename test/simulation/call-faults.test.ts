@@ -174,6 +174,13 @@ test("an embedded database has no failed calls, but its process crashes", async 
   }, FAILURES);
 });
 
+test("a commit to a shared embedded database can be undetermined", async () => {
+  const { coverage } = await simulateEachFault(async () => {
+    await outcomeOf((await open("data", { shared: true })).client.put("key", "x"));
+  }, FAILURES);
+  coverage.demand("commit: undetermined");
+});
+
 test("scenarios in which a process may crash list process-crashes", () => {
   for (const maxFaults of [undefined, 2]) {
     const all = fc

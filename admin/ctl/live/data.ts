@@ -89,7 +89,8 @@ async function transactionalTtl(session: Session, key: Uint8Array): Promise<numb
 }
 
 function reportNotFound(flags: KeyFlags): void {
-  note(flags, flags.raw ? "not found in raw data" : "not found (raw data needs --raw)");
+  const hint = flags.dataDir === undefined ? " (raw data needs --raw)" : "";
+  note(flags, flags.raw ? "not found in raw data" : `not found${hint}`);
   process.exitCode = EXIT.negative;
 }
 
