@@ -20,7 +20,7 @@ const AFTER_SPIKE = {
 };
 
 test("heartbeats report a spike for a while, however often they are sent", () => {
-  const hotspots = [{ regionId: 2, key: Key("k"), isSequence: false }];
+  const hotspots = [{ regionId: 2, key: Key("k"), isSequence: false, isRawPrefix: false }];
   const request = StoreHeartbeatRequest.make({ load: LoadReport.make({ hotspots }) });
   for (const everyMs of [200, 10_000]) {
     const reporter = new AdmissionReporter(() => AFTER_SPIKE, 0);

@@ -220,9 +220,16 @@ test("advice about load names the remedy, leaves the cluster healthy, and ends w
   assert.equal([row?.waitMs, row?.refusedPerSecond], [5, 10]);
   assert.is(await report({ admission: calm }), "");
 
-  const hot = { regionId: 7, key: encodeMemcomparable(Key("count\x1b")), isSequence: false };
+  const hot = {
+    regionId: 7,
+    key: encodeMemcomparable(Key("count\x1b")),
+    isSequence: false,
+    isRawPrefix: false,
+  };
   assert.match(await report({ hotspots: [hot] }), "hot key count\\x1b in region 7");
   assert.not.match(await report({ hotspots: [hot], admission }), "Add stores");
+  const prefix = { ...hot, key: Key("sessions/1"), isRawPrefix: true };
+  assert.match(await report({ hotspots: [prefix] }), /like sessions.*first eight bytes/);
   const sequence = { ...hot, key: Key("log/".repeat(2000)), isSequence: true };
   const many = await report({ hotspots: Array.from({ length: 100 }, () => sequence) });
   assert.match(many, /ascending .* near log.*shard number\n24 more hotspots$/);

@@ -4,14 +4,15 @@ import { Ticket } from "../../engine/base/ids.ts";
 import * as idMap from "../../engine/base/id-map.ts";
 import { RawGetRequest, RawPutRequest, RawScanRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
+import { isDecodable } from "../../engine/region/borders.ts";
 import { healthFeedback } from "../../engine/store/load/health.ts";
 import { DEFAULT_LOAD } from "../../engine/store/defaults.ts";
 import { hotspots } from "../../engine/store/load/hotspots.ts";
 import type { LoadConfig } from "../../engine/store/types.ts";
 import { suite } from "../harness.ts";
-import { bytes, contextOf } from "./calls.ts";
+import { bytes, commitCall, contextOf, prewriteCall } from "./calls.ts";
 import { RunningCluster } from "./clients.ts";
-import type { Node } from "./harness.ts";
+import { testConfig, type Node } from "./harness.ts";
 
 const test = suite("store/load");
 
@@ -40,10 +41,13 @@ interface Saturation {
   /** What PD offers; 0 for no offer. */
   readonly gain?: number;
   readonly load?: Partial<LoadConfig>;
+  readonly rawBorders?: boolean;
+  readonly hasTransaction?: boolean;
 }
 
 /**
- * Writes to a busy store. Returns how many regions hold the keys, and the kinds of its hotspots.
+ * Writes to a busy store. Returns how many regions hold the keys, whether one has a raw border,
+ * and the kinds of its hotspots.
  */
 function afterWrites(given: Saturation): readonly [number, ...string[]] {
   const { keyOf = (i) => `k${(i * 37) % 90}`, utilization = 1, gain = 3 } = given;
@@ -54,8 +58,13 @@ function afterWrites(given: Saturation): readonly [number, ...string[]] {
     lightWork: 1000,
     ...given.load,
   };
-  const cluster = new RunningCluster(1, { load });
+  const split = { ...testConfig(1).split, rawBorders: given.rawBorders ?? false };
+  const cluster = new RunningCluster(1, { load, split });
   const { node, replica } = cluster.leaderAt("a");
+  if (given.hasTransaction === true) {
+    cluster.send(prewriteCall(cluster.context(), Key("user"), "1", 10n));
+    cluster.send(commitCall(cluster.context(), Key("user"), 10n, 11n));
+  }
   const answer = cluster.placement.answer.bind(cluster.placement);
   cluster.placement.answer = (call) => {
     const reply = answer(call);
@@ -81,14 +90,27 @@ function afterWrites(given: Saturation): readonly [number, ...string[]] {
     node.inbox.push({ type: "tick", busyMs: utilization * cluster.nowMs });
     cluster.settle();
   }
-  const regions = new Set(keys.map((key) => cluster.leaderAt(key).replica.region.id));
-  return [regions.size, ...hotspots(node.state!).map(({ kind }) => kind)];
+  const starts = new Set(keys.map((key) => cluster.leaderAt(key).replica.region.startKey));
+  const borders = [...starts].every(isDecodable) ? [] : ["raw_border"];
+  return [starts.size, ...borders, ...hotspots(node.state!).map(({ kind }) => kind)];
 }
 
 test("a saturated store splits a written region into the parts that PD offers", () => {
   assert.equal(afterWrites({}), [3]);
-  assert.equal(afterWrites({ keyOf: (i) => `a-long-prefix/${(i * 37) % 90}` }), [3]);
   assert.is(afterWrites({ keyOf: (i) => (i % 2 === 0 ? "a" : "z") })[0], 2);
+});
+
+test("it splits at encoded keys wherever they divide the raw keys", () => {
+  assert.equal(afterWrites({ keyOf: (i) => `${(i * 37) % 90}/a-long-suffix` }), [3]);
+  const ascending = (i: number): string => `${1e7 + Math.floor(i / 170)}/${1000 + i}`;
+  assert.equal(afterWrites({ keyOf: ascending }), [1, "ascending"]);
+});
+
+test("load makes no raw border that would break the scans of transactions", () => {
+  const keyOf = (i: number): string => `a-long-prefix/${(i * 37) % 90}`;
+  assert.equal(afterWrites({ keyOf }), [3, "raw_border"]);
+  assert.equal(afterWrites({ keyOf, hasTransaction: true }), [1, "raw_prefix"]);
+  assert.equal(afterWrites({ keyOf, hasTransaction: true, rawBorders: true }), [3, "raw_border"]);
 });
 
 test("it makes no split that is turned off or would not pay, and names what it cannot spread", () => {

@@ -131,6 +131,7 @@ const loadReportOf = (turn: HeartbeatsTurn): LoadReport =>
       regionId: spot.regionId,
       key: spot.key,
       isSequence: spot.kind === "ascending",
+      isRawPrefix: spot.kind === "raw_prefix",
     })),
     unsplittableRegions: unsplittableRegions(turn),
   });

@@ -30,12 +30,16 @@ export interface SplitPlan {
 
 const OLDEST_FRACTION = 1 / 4;
 
-/** `all` is in the order of arrival. */
-export function histogramOf(all: readonly Sample[], weigh: Weigh): Histogram {
+/** `all` is in the order of arrival. `round` makes a border of a key. */
+export function histogramOf(
+  all: readonly Sample[],
+  weigh: Weigh,
+  round: (key: Key) => Key = borderAt,
+): Histogram {
   const oldest = all.slice(0, Math.ceil(all.length * OLDEST_FRACTION));
   const samples = all.slice(oldest.length);
   const keys = new Set(oldest.flatMap(({ key, first }) => [key, first]));
-  const bounds = [...new Set(Array.from(keys, borderAt))]
+  const bounds = [...new Set(Array.from(keys, round))]
     .filter((key) => key !== EMPTY_KEY)
     .sort(compareKeys);
   const buckets = zeros(bounds.length + 1);

@@ -3,18 +3,21 @@
  * also splits the regions that PD could spread, whatever their work, if that gains more than it
  * costs (docs/design/022-scheduling.md).
  */
-import type { Key } from "../../base/bytes.ts";
+import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import type { RegionId } from "../../base/ids.ts";
 import type { LogEffect } from "../../base/log.ts";
 import { ceilMemcomparable } from "../../base/memcomparable.ts";
 import type { LoadSplit } from "../../protocol/gen/pdpb.ts";
 import { isLeader } from "../../raft/query.ts";
+import { borderAt, isDecodable } from "../../region/borders.ts";
 import { containsKey } from "../../region/descriptor.ts";
 import type { Replica } from "../../region/replica.ts";
 import { wakeForRequest } from "../../region/wake.ts";
+import { mayHaveAny } from "../../storage/lsm/size-estimates.ts";
+import { stackOf } from "../../storage/state.ts";
 import { DEFAULT_LOAD } from "../defaults.ts";
 import { splitAt } from "../split/checker.ts";
-import { splitKeysIn } from "../split/propose.ts";
+import { keepsRawSplitKeys, splitKeysIn } from "../split/propose.ts";
 import { busiestBucket, compareKeys, type Histogram, histogramOf, planSplit } from "./histogram.ts";
 import { isRead, MAX_SAMPLES, weighBy, workOfFlow } from "./samples.ts";
 import type {
@@ -89,16 +92,14 @@ function splitByReads(
 
 /** Takes the splits that PD offers in its response to a store heartbeat, if they pay. */
 export function onLoadSplits(turn: LoadTurn, offers: readonly LoadSplit[]): void {
-  const { splitQps, splitBalance, minGain } = turn.storeConfig.load ?? DEFAULT_LOAD;
+  const { splitQps, minGain } = turn.storeConfig.load ?? DEFAULT_LOAD;
   if (splitQps === 0 || splitQps >= UNREACHABLE_QPS) return;
   if (!hasLasted(turn, turn.load.window.processor?.saturatedSinceMs)) return;
-  for (const { regionId, parts, gain } of offers.slice(0, MAX_CANDIDATES)) {
+  for (const offer of offers.slice(0, MAX_CANDIDATES)) {
+    const { regionId, gain } = offer;
     const replica = gain >= minGain ? ledReplica(turn, regionId) : undefined;
-    const histogram = replica && sampledHistogram(turn, replica, parts);
-    if (replica === undefined || histogram === undefined) continue;
-    const { keys, largestShare, cost } = planSplit(histogram, parts);
-    if (largestShare > (1 + splitBalance) / 2) continue;
-    if (Math.min(gain, 1 / largestShare) < minGain * cost) continue;
+    const keys = replica && keysToSpread(turn, replica, offer);
+    if (replica === undefined || keys === undefined) continue;
     const boundaries = splitKeysIn(turn, replica, keys);
     if (!split(turn, replica, boundaries, SPLIT_TO_SPREAD, { parts: keys.length + 1 })) continue;
     const candidates = new Map(turn.load.window.candidates);
@@ -107,7 +108,36 @@ export function onLoadSplits(turn: LoadTurn, offers: readonly LoadSplit[]): void
   }
 }
 
-/** Finds a key, or a sequence of keys, with more than half of the work of a saturated store. */
+/** The keys of a split that pays. Clients decode borders, so encoded keys are preferred. */
+function keysToSpread(
+  turn: LoadTurn,
+  replica: Replica,
+  { parts, gain }: LoadSplit,
+): readonly Key[] | undefined {
+  const { splitBalance, minGain } = turn.storeConfig.load ?? DEFAULT_LOAD;
+  const plan = (round: (key: Key) => Key): readonly Key[] | undefined => {
+    const histogram = sampledHistogram(turn, replica, parts, round);
+    if (histogram === undefined) return undefined;
+    const { keys, largestShare, cost } = planSplit(histogram, parts);
+    if (largestShare > (1 + splitBalance) / 2) return undefined;
+    return Math.min(gain, 1 / largestShare) < minGain * cost ? undefined : keys;
+  };
+  // Only exact keys reveal ascending ones: a key that is rounded up may lie among later samples.
+  const exact = plan(borderAt);
+  if (exact === undefined || exact.every(isDecodable) || keepsRawSplitKeys(turn)) return exact;
+  return plan(ceilMemcomparable) ?? (allowsRawBorders(turn, replica) ? exact : undefined);
+}
+
+/**
+ * The transactional scans of TiKV's clients fail at a raw border. So a store with transactional
+ * data adds one for load only next to another.
+ */
+function allowsRawBorders(turn: LoadTurn, { region }: Replica): boolean {
+  if (keepsRawSplitKeys(turn) || ![region.startKey, region.endKey].every(isDecodable)) return true;
+  return !mayHaveAny(stackOf(turn.storage), "write", { start: EMPTY_KEY, end: EMPTY_KEY });
+}
+
+/** Finds keys that no split divides, with more than half of the work of a saturated store. */
 export function findHotspots(
   turn: LoadTurn,
   { flows: [flow], work, processor }: EndedWindow,
@@ -115,21 +145,37 @@ export function findHotspots(
   if (flow === undefined || !hasLasted(turn, processor?.saturatedSinceMs)) return [];
   const leastShare = work / 2 / workOfFlow(flow);
   const replica = leastShare < 1 ? ledReplica(turn, flow.region) : undefined;
-  const histogram = replica && sampledHistogram(turn, replica, 2);
-  if (histogram === undefined) return [];
-  const { share, ...hotspot } = busiestBucket(histogram);
-  return share > leastShare ? [{ regionId: flow.region as RegionId, ...hotspot }] : [];
+  if (replica === undefined) return [];
+  const find = (round: (key: Key) => Key): Hotspot | undefined => {
+    const histogram = sampledHistogram(turn, replica, 2, round);
+    if (histogram === undefined) return undefined;
+    const { share, ...hotspot } = busiestBucket(histogram);
+    return share > leastShare ? { regionId: flow.region as RegionId, ...hotspot } : undefined;
+  };
+  const exact = find(borderAt);
+  if (exact !== undefined) return [exact];
+  const hasRawKeys = turn.load.window.candidates
+    .get(flow.region)
+    ?.samples.some(({ isRaw }) => isRaw);
+  if (hasRawKeys !== true || allowsRawBorders(turn, replica)) return [];
+  const prefix = find(ceilMemcomparable);
+  return prefix === undefined ? [] : [{ ...prefix, kind: "raw_prefix" }];
 }
 
 /** Undefined until there are enough samples for so many parts. */
-function sampledHistogram(turn: LoadTurn, replica: Replica, parts: number): Histogram | undefined {
+function sampledHistogram(
+  turn: LoadTurn,
+  replica: Replica,
+  parts: number,
+  round: (key: Key) => Key,
+): Histogram | undefined {
   const { samplesPerPart } = turn.storeConfig.load ?? DEFAULT_LOAD;
   const candidate = turn.load.window.candidates.get(replica.region.id);
   if (candidate === undefined || candidate.taken < Math.min(parts * samplesPerPart, MAX_SAMPLES))
     return undefined;
   const samples = samplesIn(replica, candidate);
   if (samples.length < MIN_SAMPLES) return undefined;
-  return histogramOf(samples, weighBy(candidate.flow, samples));
+  return histogramOf(samples, weighBy(candidate.flow, samples), round);
 }
 
 const samplesIn = ({ region }: Replica, { samples }: SplitCandidate): readonly Sample[] =>

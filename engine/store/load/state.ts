@@ -84,8 +84,8 @@ export interface Sample {
 
 export interface Hotspot {
   readonly regionId: RegionId;
-  /** `ascending` includes descending keys. */
-  readonly kind: "hot_key" | "ascending";
+  /** `ascending` includes descending keys. No encoded key divides a `raw_prefix`. */
+  readonly kind: "hot_key" | "ascending" | "raw_prefix";
   /** The hot key, or a recent one of the sequence, as stored: memcomparable, unless `isRaw`. */
   readonly key: Key;
   readonly isRaw: boolean;
