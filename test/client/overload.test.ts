@@ -83,7 +83,8 @@ for (const [reason, deadline] of Object.entries(DEADLINES)) {
       for (const key of ["a", "z"]) await transaction.put(key, "v");
       assert.is((await failureOf(transaction.commit(deadline(ports))))?.reason, reason);
       assert.equal(await reader.batchGet(["a", "z"], { timeoutMs: 500 }), []);
-      assert.ok(sent.includes("KvBatchRollback"));
+      await transaction.settled();
+      assert.is(sent.filter((method) => method === "KvBatchRollback").length, 1);
     }));
 }
 

@@ -7,8 +7,8 @@ export class SentCalls {
   uncertain = false;
   /** The calls that were sent, except those that an overloaded store has refused. */
   count = 0;
-  /** The batches that an overloaded store has refused, and that have not been sent again. */
-  refusedBatches = 0;
+  /** The backoffs of the batches that an overloaded store has refused, until they are resent. */
+  refused: Set<object> | undefined;
   /** Whether a call was repeated for another reason. */
   isRepeated = false;
   /** Whether any call has ended, whatever its outcome. */
@@ -22,7 +22,7 @@ export class SentCalls {
 
   /** Whether no store has executed one of the batches, or ever will. */
   get lacksBatch(): boolean {
-    return this.refusedBatches > 0 && !this.isRepeated;
+    return (this.refused?.size ?? 0) > 0 && !this.isRepeated;
   }
 
   noteExpired(timeoutMs: number): void {

@@ -93,6 +93,7 @@ export class Committer {
   readonly #verdict: Verdict;
   /** It may give up at a lock, and a delayed prewrite must not commit it then: two phases. */
   readonly #isPartlyLocked: boolean;
+  readonly #batches: { readonly backoff: Backoff; readonly items: CommitPlan["writes"] }[] = [];
   #waits = 0;
 
   constructor(cluster: Cluster, resolver: LockResolver, plan: CommitPlan) {
@@ -136,8 +137,14 @@ export class Committer {
 
   /** Rolls back whatever may have been prewritten. */
   async rollback(backoff: Backoff): Promise<void> {
-    const { writes, startTs: startVersion } = this.#plan;
-    const all = writes.map(([key]) => key);
+    const { writes, startTs: startVersion, forUpdateTs } = this.#plan;
+    // A rollback would cost an overloaded store as much as the prewrite that it has refused.
+    const refused = this.#batches.filter(
+      ({ backoff: own }) =>
+        forUpdateTs === 0n && own.sent.lacksBatch && own.sent.refused?.has(own) === true,
+    );
+    const unlocked = new Set(refused.flatMap(({ items }) => items.map(([key]) => key)));
+    const all = writes.map(([key]) => key).filter((key) => !unlocked.has(key));
     await sendAll(this.#cluster, backoff, all, (context, keys) => ({
       method: "KvBatchRollback",
       request: BatchRollbackRequest.make({ context, startVersion, keys }),
@@ -199,6 +206,7 @@ export class Committer {
     kind: { readonly onePhase: boolean; readonly asyncCommit: boolean; readonly floor: Timestamp },
     state: Prewritten,
   ): Promise<boolean> {
+    this.#batches.push({ backoff, items });
     if (items.some(([, write]) => expiryOf(write) !== 0)) {
       // TiKV would take the unknown operation for a put that never expires.
       const { storeId } = located.route.peer;

@@ -83,10 +83,10 @@ export class RouteErrors {
   ): Promise<void> {
     this.#health.noteReply(route.peer.storeId);
     backoff.sent.count -= 1;
-    backoff.sent.refusedBatches += 1;
+    (backoff.sent.refused ??= new Set()).add(backoff);
     await backoff.wait("overload", reason, backoffMs);
     if (write?.overtaken !== undefined) throw new OvertakenError(write.overtaken, reason);
-    backoff.sent.refusedBatches -= 1;
+    backoff.sent.refused.delete(backoff);
   }
 
   /** The store may be down or have a new address, so another peer is tried. */
