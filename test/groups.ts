@@ -115,6 +115,7 @@ export const RELEASE_ONLY: readonly string[] = [
   "sim/recorded",
   // Long series of whole runs.
   "sim/coverage",
+  "sim/overload",
   "sim/regressions",
   "store/failover/bounds",
 ];
