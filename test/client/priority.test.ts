@@ -131,7 +131,7 @@ for (const [connect, methods] of [
   test(`${connect.name} only warns of an invalid priority`, async () => {
     const warned = once(process, "warning");
     // A client connects at its first call.
-    await connect("127.0.0.1:1", { priority: INVALID }).close();
+    connect("127.0.0.1:1", { priority: INVALID }).close();
     assert.match(String(await warned), "ignores a priority");
   });
 }
