@@ -10,7 +10,7 @@ import { overlaps, isInitialized, peerById } from "../../engine/region/descripto
 import type { Region } from "../../engine/protocol/gen/metapb.ts";
 import { isDetached } from "../../engine/region/detached.ts";
 import { ingestionIn, needsTables } from "../../engine/region/ingest.ts";
-import { type Replica, regionId } from "../../engine/region/replica.ts";
+import { type Replica, regionId, storeOf } from "../../engine/region/replica.ts";
 import { durableSequence, sequenceOfNow } from "../../engine/storage/log/state.ts";
 import { isSameIngestion } from "../../engine/storage/lsm/staged.ts";
 import type { StoreState } from "../../engine/store/state.ts";
@@ -68,9 +68,37 @@ export function watchReplicasOutOfService(world: World): void {
   watchUnsafeRecovery(world);
 }
 
+/** Recovery must wait at least so many election timeouts for a region that has a quorum. */
+const GRACE_ELECTIONS = 10;
+
+/** Whether the failed stores stop the replica's region, or a region that it waits for. */
+function needsFailedStores(world: World, replica: Replica, failed: ReadonlySet<number>): boolean {
+  const { raft, region, merge } = replica;
+  const hasFailed = (voter: PeerId): boolean => {
+    const store = storeOf(replica, voter);
+    return store === undefined || failed.has(store);
+  };
+  return (
+    raft.history.some(({ configuration }) => isInEveryQuorum(configuration, hasFailed)) ||
+    abandonedRegions(world).some((one) => overlaps(one, region) || one.id === merge?.other.id)
+  );
+}
+
+/**
+ * Whether another fault can have kept a region with a quorum from serving while the recovery waited
+ * for it. `survivors.ts` then still demands its data.
+ */
+const wasDisturbed = (world: World, region: Region, orderedUs: number): boolean =>
+  world.timeUs >= orderedUs + GRACE_ELECTIONS * world.knobs.electionMs * 1000 &&
+  // An operator's order is logged with a millisecond.
+  (faultLog(world).some(({ fromUs, toUs }) => toUs - Math.max(fromUs, orderedUs) > 1000) ||
+    damagedReplicas(world).some(
+      (one) => one.repairedAt === Infinity && overlaps(one.region, region),
+    ));
+
 function watchUnsafeRecovery(world: World): void {
   const { groups, ended } = historiesOf(world);
-  let isOrdered = false;
+  let orderedUs = Infinity;
   const failed = new Set<number>();
   const abandon = (region: Region): void => {
     if (!ended.has(region.id))
@@ -84,7 +112,7 @@ function watchUnsafeRecovery(world: World): void {
   on(world, PLACEMENT_STEPPED, (_, { inputs }) => {
     for (const input of inputs) {
       if (input.type !== "admin" || input.order.type !== "remove_failed_stores") continue;
-      isOrdered = true;
+      orderedUs = Math.min(orderedUs, world.timeUs);
       const { stores = [] } = input.order;
       for (const store of stores) failed.add(store);
       // Such a region may have no replica left that could be detached.
@@ -96,16 +124,17 @@ function watchUnsafeRecovery(world: World): void {
       }
     }
   });
-  on(world, REPLICA_DETACHED, (_, machine, before, { region }) => {
+  on(world, REPLICA_DETACHED, (_, machine, before, replica) => {
+    const { region } = replica;
     if (before?.region === region && isDetached(before)) return;
-    // Recovery also takes a region that keeps a quorum and does not serve, as after another fault.
-    // `survivors.ts` then still demands its data.
     const hasCause =
-      region.peers.some(({ storeId }) => failed.has(storeId)) ||
-      abandonedRegions(world).some((other) => overlaps(other, region)) ||
-      faultLog(world).length + damagedReplicas(world).length > 0;
+      ended.has(region.id) ||
+      needsFailedStores(world, before ?? replica, failed) ||
+      wasDisturbed(world, region, orderedUs);
     const problem =
-      isOrdered && hasCause ? undefined : "detaches a replica without an order or without a fault";
+      orderedUs < Infinity && hasCause
+        ? undefined
+        : "detaches a replica without an order or without a fault";
     verify({ world, machine }, "disaster recovery", problem, region.id);
     abandon(region);
   });
@@ -149,23 +178,44 @@ const mayBeQuarantined = (
           (missingTables !== undefined && needsTables(replica, missingTables, wire))),
     );
 
+/**
+ * Whether the faults explain why a replica gives up its data. An unreadable table alone does not.
+ * The replica must inherit a loss, or a corrupt ingested table may hide the outcome of a swap.
+ */
+const mayBeIncomplete = (
+  world: World,
+  { id, disk }: StoreMachine,
+  region: Region,
+  file: string,
+): boolean =>
+  wasDamagedSince(world, id, region, Infinity) ||
+  (disk.corrupted.has(file) &&
+    [...historiesOf(world).groups.values()].some(({ dependencies }) =>
+      dependencies.some((one) => "tables" in one),
+    ));
+
 export function checkDamage(world: World, machine: StoreMachine, replica: Replica): void {
   const { damaged, region } = replica;
   if (damaged === undefined) return;
   checkLackingTables(world, machine, replica);
   const { file, offset, detail } = damaged;
+  const { corrupted, misread } = machine.disk;
   // After a restart a store knows the damaged replica, but not the file.
   const isInjected =
     file === ""
       ? wasDamagedSince(world, machine.id, region, Infinity)
-      : machine.disk.harmed.has(file);
+      : corrupted.has(file) || misread.has(file);
   if (isInjected) {
     const level = Math.min(
       machine.state!.storage.log.level,
       levelsBefore(world).get(machine) ?? Infinity,
     );
-    const isComplete = damaged.cause !== undefined && allows(level, "unreadable_tables");
-    damagedReplicas(world).push({ store: machine.id, region, isComplete, repairedAt: Infinity });
+    const isComplete =
+      allows(level, "unreadable_tables") &&
+      (damaged.cause !== undefined || !mayBeIncomplete(world, machine, region, file));
+    const isPassing = isComplete && !corrupted.has(file);
+    const store = machine.id;
+    damagedReplicas(world).push({ store, region, isComplete, isPassing, repairedAt: Infinity });
     return passed(world, "tables");
   }
   violated(

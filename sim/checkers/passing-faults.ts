@@ -15,7 +15,27 @@ const CHECK = checkName("passing faults");
 /** Counted in ticks at which the store waits for no disk, so pauses and slow disks do not count. */
 const ROUNDS = 5;
 
+/** Once the store has had time to repeat a failed read, that read explains no new quarantine. */
+function expireMisreads(world: World): void {
+  const calmMs = new Map<StoreMachine, number>();
+  on(world, STORE_STEPPED, (_, { machine, inputs, after }) => {
+    const { disk } = machine;
+    if (disk.misread.size === 0) return;
+    if (disk.readFault !== undefined || replicasOf(machine).some(({ damaged }) => damaged)) {
+      calmMs.delete(machine);
+      return;
+    }
+    if (disk.busy || after.waiters.bytes > 0 || !inputs.some(({ type }) => type === "tick")) return;
+    const ms = (calmMs.get(machine) ?? 0) + after.config.tickMs;
+    calmMs.set(machine, ms);
+    if (ms <= ROUNDS * REREAD_MS) return;
+    calmMs.delete(machine);
+    disk.misread.clear();
+  });
+}
+
 export function watchPassingFaults(world: World): void {
+  expireMisreads(world);
   const watched = new Set<StoreMachine>();
   const ticks = new WeakMap<Damaged, number>();
   on(world, REPLICA_CHANGED, (_, machine, before, { damaged }) => {

@@ -76,7 +76,7 @@ export function checkLackingTables(world: World, machine: StoreMachine, replica:
 function isDurable({ after, machine: { disk } }: StoreStep, ingestion: IngestionId): boolean {
   const staged = after.storage.tree.staged.find((one) => isSameIngestion(one, ingestion));
   const files = staged?.tables.map(({ number }) => tableFile(number));
-  return files?.every((file) => disk.harmed.has(file) || disk.isDurable(file)) === true;
+  return files?.every((file) => disk.corrupted.has(file) || disk.isDurable(file)) === true;
 }
 
 function ingestionAt({ wire }: World, replica: Replica, index: LogIndex): IngestionId | undefined {

@@ -18,6 +18,8 @@ export interface DamagedReplica {
   readonly region: Region;
   /** It has applied all its entries, and must keep as much as a replica in service. */
   readonly isComplete?: boolean;
+  /** It is complete, and its file is intact. So it is no lost copy, and withholds no fault. */
+  readonly isPassing?: boolean;
   readonly missingTables?: IngestionId;
   /** The number of the event in which its repair became durable. */
   repairedAt: number;

@@ -61,6 +61,8 @@ export class SimulatedDisk implements DiskReader {
   readFault: ReadFault | undefined;
   /** The files that such a fault has left out of a listing. */
   readonly hidden: Set<FileName> = new Set();
+  /** The files whose reads have failed lately, although no byte of them has changed. */
+  readonly misread: Set<FileName> = new Set();
   listener: DiskListener | undefined;
   #model: DiskModel;
   #directory = new Directory();
@@ -76,6 +78,7 @@ export class SimulatedDisk implements DiskReader {
   #stray: Stray | undefined;
   /** Files that the run has damaged, also those that are gone. */
   #harmed: Set<FileName> = new Set();
+  #corrupted: Set<FileName> = new Set();
 
   constructor(model: DiskModel = HEALTHY_DISK) {
     this.#model = model;
@@ -195,6 +198,8 @@ export class SimulatedDisk implements DiskReader {
     this.#directory = new Directory();
     this.#tracks = new Tracks();
     this.#harmed = new Set();
+    this.#corrupted = new Set();
+    this.misread.clear();
     this.#used = 0;
     this.listener?.replaced();
   }
@@ -260,25 +265,31 @@ export class SimulatedDisk implements DiskReader {
     return new CountingReader(faultyReader(this.observer(), this), this.served);
   }
 
-  /** The files that the run has ever damaged; they may be gone by now. */
+  /** The files that were ever corrupted or misread; they may be gone by now. */
   get harmed(): ReadonlySet<FileName> {
     return this.#harmed;
   }
 
+  /** Those whose stored bytes a fault has destroyed. Only they can excuse a lost copy. */
+  get corrupted(): ReadonlySet<FileName> {
+    return this.#corrupted;
+  }
+
   /** For a fault that reports damage to the engine without changing a file. */
   noteHarm(file: FileName): void {
+    this.misread.add(file);
     this.#harmed.add(file);
   }
 
   /** Bit rot: inverts the bits of `mask` in one byte of a synced file. */
   flip(file: FileName, offset: number, mask: number): void {
-    this.#harmed.add(file);
+    this.#noteCorruption(file);
     this.#content(file).flip(offset, mask);
   }
 
   /** A latent error: reads that touch the sector of this byte fail with `io_error` from now on. */
   spoil(file: FileName, offset: number): void {
-    this.#harmed.add(file);
+    this.#noteCorruption(file);
     this.#content(file).spoil(offset);
   }
 
@@ -331,6 +342,7 @@ export class SimulatedDisk implements DiskReader {
     disk.#syncsToFail = this.#syncsToFail;
     disk.#stray = this.#stray;
     disk.#harmed = new Set(this.#harmed);
+    disk.#corrupted = new Set(this.#corrupted);
     return disk;
   }
 
@@ -372,6 +384,7 @@ export class SimulatedDisk implements DiskReader {
         return this.#with(operation.file, (content) => {
           this.#used -= this.#directory.get(operation.to)?.size ?? 0;
           if (this.#harmed.has(operation.file)) this.#harmed.add(operation.to);
+          if (this.#corrupted.has(operation.file)) this.#corrupted.add(operation.to);
           this.#directory.change({ removed: operation.file, added: [operation.to, content] });
         });
       case "remove":
@@ -430,13 +443,18 @@ export class SimulatedDisk implements DiskReader {
   #goAstray(from: FileName, at: number, bytes: Uint8Array, { file, offset }: Stray): void {
     this.#stray = undefined;
     this.#content(from).miss(at, bytes.length);
-    this.#harmed.add(from);
+    this.#noteCorruption(from);
     const victim = this.#directory.get(file);
     if (victim === undefined) return;
-    this.#harmed.add(file);
+    this.#noteCorruption(file);
     const before = victim.size;
     victim.stray(offset, bytes);
     this.#used += victim.size - before;
+  }
+
+  #noteCorruption(file: FileName): void {
+    this.#harmed.add(file);
+    this.#corrupted.add(file);
   }
 
   #content(file: FileName): Content {

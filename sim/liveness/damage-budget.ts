@@ -36,13 +36,20 @@ export function expendable(world: World): readonly StoreMachine[] {
   });
 }
 
-/** Includes the stores that a restart or a logged entry may still quarantine. */
+/**
+ * The stores with unrepaired damage, including those that a restart or a logged entry may still
+ * quarantine. The whole store counts, because PD may move any region there, and a compaction of a
+ * damaged table concerns every region in its range.
+ */
 export const sickStores = (world: World): ReadonlySet<StoreMachine> =>
   new Set(
     world.stores.filter(
-      (store) =>
-        isSick(store) ||
-        damagedReplicas(world).some((one) => one.store === store.id && one.repairedAt === Infinity),
+      ({ id, disk }) =>
+        disk.goesAstray ||
+        disk.damaged().length > 0 ||
+        damagedReplicas(world).some(
+          (one) => one.store === id && one.repairedAt === Infinity && one.isPassing !== true,
+        ),
     ),
   );
 
@@ -54,15 +61,4 @@ export function isMostlyWell(
 ): boolean {
   const well = world.stores.filter((store) => voters.includes(store.id) && !sick.has(store));
   return 2 * well.length > voters.length;
-}
-
-/**
- * True if the store has unrepaired damage. A quarantine that no fault explains has failed the run
- * (`checkers/out-of-service.ts`). The whole store counts, because PD may move any region there, and
- * a compaction of a damaged table concerns every region in its range.
- */
-export function isSick(machine: StoreMachine): boolean {
-  const { disk } = machine;
-  if (disk.goesAstray || disk.damaged().length > 0) return true;
-  return replicasOf(machine).some(({ damaged }) => damaged !== undefined);
 }

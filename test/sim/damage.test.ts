@@ -8,7 +8,7 @@ import { build, type Built } from "../../sim/build.ts";
 import { tablesOf } from "../../sim/checkers/named-tables.ts";
 import { DURABLE_COPIES } from "../../sim/checkers/durability/quorums.ts";
 import { checkTables } from "../../sim/checkers/tables.ts";
-import { expendable, isSick } from "../../sim/liveness/damage-budget.ts";
+import { expendable, sickStores } from "../../sim/liveness/damage-budget.ts";
 import { type Damage, damage, type DamageFaultEvent, drawDamage } from "../../sim/faults/rot.ts";
 import { crash, startLater } from "../../sim/kernel/machines/process.ts";
 import type { StoreMachine, World } from "../../sim/kernel/world.ts";
@@ -50,11 +50,11 @@ test("any one of three stores may be damaged, and no other until it is repaired"
   assert.is(expendable(world).length, 3);
   const random = randomOf("damage");
   assert.ok(damageTable(world, ["bad_sector"], random) !== undefined);
-  const sick = world.stores.filter(isSick);
+  const sick = [...sickStores(world)];
   assert.is(sick.length, 1);
   assert.equal(expendable(world), sick);
   for (let i = 0; i < 5; i++) damageTable(world, ["rot", "bad_sector", "stray_write"], random);
-  assert.equal(world.stores.filter(isSick), sick);
+  assert.equal([...sickStores(world)], sick);
   // What is read of it puts its replicas out of service, and others make them anew.
   for (const { number } of tablesOf(sick[0]!)) {
     if (sick[0]!.disk.synced(tableFile(number))) sick[0]!.disk.flip(tableFile(number), 0, 1);
@@ -87,7 +87,7 @@ test("where regions may lose replicas, those that are left are whole", async () 
     });
     const random = randomOf("damage");
     for (let i = 0; i < 30; i++) damageTable(world, ["rot"], random);
-    assert.is(world.stores.filter(isSick).length, most);
+    assert.is(sickStores(world).size, most);
   }
 });
 
@@ -117,7 +117,7 @@ test("a region is never to be mostly where data are damaged, whichever comes fir
   assert.ok(expendable(world).includes(one));
   const random = randomOf("damage");
   assert.ok(damageTable(world, ["bad_sector"], random) !== undefined);
-  const sick = world.stores.find(isSick)?.name ?? "";
+  const sick = [...sickStores(world)][0]?.name ?? "";
   assert.is(rearrange(world, { ...alone, voters: [sick] }), false);
   assert.ok(rearrange(world, { ...alone, voters: [two.name], learners: [sick] }));
 });

@@ -19,6 +19,10 @@ import { crash, startLater, loseDisk } from "../../sim/kernel/machines/process.t
 import { heal } from "../../sim/liveness/phase.ts";
 import { suite } from "../harness.ts";
 import { called, running, THREE, violation } from "./running.ts";
+import { orderLeader } from "../../sim/cluster/admin.ts";
+import { damagedReplicas, wasDamagedSince } from "../../sim/cluster/injected-damage.ts";
+import { REPLICA_DETACHED } from "../../sim/kernel/events.ts";
+import { keepsQuorums } from "../../sim/liveness/loss-budget.ts";
 
 const test = suite("sim/checkers: durability");
 
@@ -44,6 +48,8 @@ test("the deletion of a table that the manifest names fails the run without a cr
   const world = await running(FLUSHING);
   const store = world.stores[0]!;
   const file = tableFile(tablesOf(store).at(-1)!.number);
+  // A read that has failed is no excuse.
+  store.disk.noteHarm(file);
   store.disk.perform({ type: "remove", file }, noDraw);
   assert.match(violation(world), `store 1 has synced records that need ${file}`);
 });
@@ -90,21 +96,49 @@ test("only a store that is restored from a copy may lack the source of a merge",
   }
 });
 
-test("a harmed file excuses a later quarantine only in the range that it has damaged", async () => {
+test("lost data excuses a later quarantine only in its range", async () => {
   const world = await running(THREE, false);
   const store = world.stores[0]!;
   const replica = replicasOf(store)[0]!;
   const quarantine = (file: string, start: string, end: string): void => {
-    const region = { ...replica.region, startKey: Key(start), endKey: Key(end) };
+    const part = { ...replica.region, startKey: Key(start), endKey: Key(end) };
     const damaged = { file, offset: 0, detail: "", sinceMs: 0 };
-    checkDamage(world, store, withReplica(replica, { region, damaged }));
+    checkDamage(world, store, withReplica(replica, { region: part, damaged }));
   };
-  store.disk.noteHarm("table");
-  quarantine("table", "a", "c");
+  const region = { ...replica.region, startKey: Key("a"), endKey: Key("c") };
+  damagedReplicas(world).push({ store: store.id, region, repairedAt: Infinity });
   quarantine("", "b", "c");
   assert.is(violation(world), "none");
   quarantine("", "c", "d");
   assert.match(violation(world), "no fault has damaged that file");
+});
+
+test("a passing read fault costs no copy, whatever the store says, and soon excuses nothing", async () => {
+  const world = await running(THREE, false);
+  const store = world.stores[0]!;
+  const damaged = { file: "table", offset: 0, detail: "", sinceMs: 0 };
+  const replica = withReplica(replicasOf(store)[0]!, { damaged });
+  store.disk.noteHarm("table");
+  checkDamage(world, store, replica);
+  assert.not(wasDamagedSince(world, store.id, replica.region, 0));
+  assert.ok(keepsQuorums(world, new Set([world.stores[1]!])));
+  await runUntil(world, world.timeUs + 7_000_000);
+  assert.is(violation(world), "none");
+  checkDamage(world, store, replica);
+  assert.match(violation(world), "no fault has damaged that file");
+});
+
+test("an earlier fault does not let unsafe recovery detach a region that has a quorum", async () => {
+  const world = await running(THREE, false);
+  const store = world.stores[0]!;
+  const stores = [world.stores[2]!.id];
+  injectFault(world, "loss", { type: "lose_server", machine: "store 3" }, 1);
+  orderLeader(world, { type: "remove_failed_stores", stores, timeoutMs: 60_000 });
+  await runUntil(world, world.timeUs + 11_000_000);
+  assert.is(violation(world), "none");
+  const replica = replicasOf(store)[0]!;
+  emit(world, REPLICA_DETACHED, store, replica, replica);
+  assert.match(violation(world), "detaches a replica without an order or without a fault");
 });
 
 test("a region may go below three voters only on an operator's order", async () => {

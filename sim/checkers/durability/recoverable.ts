@@ -22,7 +22,7 @@ export function recoveryProblem(files: SyncedFiles, wire: Wire): string | undefi
   }
   const needed = [...[...manifest.tables].map(tableFile), ...otherFiles(files, wire)];
   const lost = needed.find(
-    (file) => !machine.disk.isDurable(file) && !machine.disk.harmed.has(file),
+    (file) => !machine.disk.isDurable(file) && !machine.disk.corrupted.has(file),
   );
   return lost && `has synced records that need ${lost}, which is missing or not synced`;
 }

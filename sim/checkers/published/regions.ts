@@ -34,7 +34,7 @@ export function checkRegion(step: StoreStep, before: Replica | undefined, after:
     const { disk } = step.machine;
     const partial = incoming.head.tables.find(({ number, size }) => {
       const file = tableFile(number);
-      return !disk.harmed.has(file) && (disk.size(file) !== size || !disk.isDurable(file));
+      return !disk.corrupted.has(file) && (disk.size(file) !== size || !disk.isDurable(file));
     });
     const problem =
       partial && `acknowledges a snapshot before ${tableFile(partial.number)} is durable`;

@@ -70,9 +70,9 @@ function isStranded(group: Group, gone: Gone, { damaged, raft: { log } }: Replic
 /** The files for which the replica is out of service, where the run has damaged them. */
 function lostFile({ disk }: StoreMachine, { damaged }: Replica): string | undefined {
   if (damaged === undefined) return undefined;
-  const { harmed } = disk;
-  if (harmed.has(damaged.file)) return damaged.file;
+  const { corrupted } = disk;
+  if (corrupted.has(damaged.file)) return damaged.file;
   // After a restart a store knows of the damage but not its location. `out-of-service.ts` has
-  // tied the quarantine to a harmed file in this range.
-  return damaged.file === "" && harmed.size > 0 ? [...harmed].join(" or ") : undefined;
+  // tied the quarantine to a corrupted file in this range.
+  return damaged.file === "" && corrupted.size > 0 ? [...corrupted].join(" or ") : undefined;
 }
