@@ -10,7 +10,7 @@ export const overload: Scenario = {
   workload: { ...NO_WORKLOAD, bank: 1, spikes: "measured", thinkMs: 500 },
   faults: [],
   network: "calm",
-  safetyMs: 28_000,
+  safetyMs: 34_000,
   livenessMs: 60_000,
   settings: "usual",
   extreme: [],

@@ -119,6 +119,7 @@ class Batch {
 
 class CommandWaiter implements AdmittedWaiter {
   ticket: Ticket | undefined = undefined;
+  hidesCancellation = false;
   readonly #batch: Batch;
   readonly #requestId: number;
   readonly #method: TikvCall["method"];
@@ -189,7 +190,12 @@ export function batchHandler<Call extends RpcCall>(ports: BatchPorts<Call>): Han
   return {
     message(call, message) {
       const batch = batchOf(call, ports);
-      const { requests: commands, requestIds, cancelledIds } = message as BatchCommandsRequest;
+      const {
+        requests: commands,
+        requestIds,
+        cancelledIds,
+        reportsCancellations,
+      } = message as BatchCommandsRequest;
       if (commands.length > MAX_COMMANDS) {
         const cause = `the message has ${commands.length} commands, the limit is ${MAX_COMMANDS}`;
         return call.abort(status.RESOURCE_EXHAUSTED, cause);
@@ -209,6 +215,7 @@ export function batchHandler<Call extends RpcCall>(ports: BatchPorts<Call>): Han
         } else {
           batch.open += 1;
           const waiter = new CommandWaiter(batch, requestId, asked.method, arrivedAt);
+          waiter.hidesCancellation = !reportsCancellations;
           queue.admit(asked.method, asked.request, waiter);
           if ((waiter.ticket === undefined || LONG_READS.has(asked.method)) && !waiter.ended)
             batch.cancellable.set(requestId, waiter);

@@ -61,7 +61,7 @@ function describeOverload(
 ): string {
   const share = `${refused.toLocaleString("en")} of ${plural(admitted + refused, "request")}`;
   return (
-    `store ${store} is overloaded: in the last ${seconds} s it refused ${share}, and the mean wait was ${waitMs} ms. ` +
+    `store ${store} is overloaded: in the last ${seconds} s it refused or dropped ${share}, and the mean wait was ${waitMs} ms. ` +
     `${hasHotspot ? "Spread its hot keys" : "Add stores"}, lower the load, or give batch jobs priority: "low"`
   );
 }

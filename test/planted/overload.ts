@@ -38,4 +38,11 @@ export const OVERLOAD_BUGS: readonly PlantedBug[] = [
     "batch.cancellable.get(id)?.cancel();",
     "batch.cancellable.delete(id);",
   ),
+  bug(
+    "Y73",
+    "a store ignores that the callers of its probes have gone",
+    "admission/caller-probes",
+    "if (haveGone) return this.#waitedMs;",
+    "if (haveGone) return undefined;",
+  ),
 ];

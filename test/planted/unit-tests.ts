@@ -33,6 +33,7 @@ export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: stri
   ["Y70", ["sim/overload", "a measured spike"]],
   ["Y71", ["sim/overload", "a measured spike"]],
   ["Y72", ["client/services/admission", "drops the waiting commands"]],
+  ["Y73", ["service/hidden-deadlines", "successes of KvScan"]],
   ["Y10", ["client/outcome", "after garbage collection"]],
   ["B30", ["backup/file-uploads", "only the files that an incremental backup changes"]],
   ["B31", ["store/restore-job", "data files become the records that their rows become"]],

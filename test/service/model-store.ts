@@ -21,6 +21,8 @@ export interface CallSpec {
   /** The caller leaves after this time, which it states, or after that of its signal. */
   readonly timeoutMs?: number;
   readonly signalMs?: number;
+  /** As with client-go, the caller leaves unnoticed after this time, and repeats until then. */
+  readonly hiddenMs?: number;
 }
 
 export interface ModelCall {
@@ -31,6 +33,7 @@ export interface ModelCall {
   ticket?: Ticket;
   request?: unknown;
   busy?: ServerIsBusy | undefined;
+  repeats: number;
   isServed: boolean;
 }
 
@@ -71,23 +74,45 @@ export class ModelStore {
   }
 
   send(queue: AdmissionQueue, spec: CallSpec): ModelCall {
-    const { timers } = this;
-    const sentMs = timers.nowMs();
-    const leavesMs = sentMs + (spec.signalMs ?? spec.timeoutMs ?? Infinity);
-    const call: ModelCall = { sentMs, leavesMs, isServed: false };
-    queue.admit(spec.method, this.#requestOf(spec), {
+    const sentMs = this.timers.nowMs();
+    const leavesMs = sentMs + (spec.hiddenMs ?? spec.signalMs ?? spec.timeoutMs ?? Infinity);
+    const call: ModelCall = { sentMs, leavesMs, repeats: 0, isServed: false };
+    this.#attempt(queue, spec, call, this.#requestOf(spec) as { context: Context });
+    return call;
+  }
+
+  #attempt(
+    queue: AdmissionQueue,
+    spec: CallSpec,
+    call: ModelCall,
+    request: { context: Context },
+  ): void {
+    const hidesCancellation = spec.hiddenMs !== undefined;
+    const hasGone = () => this.timers.nowMs() >= call.leavesMs;
+    const repeat = () => {
+      if (hasGone()) return;
+      call.repeats += 1;
+      this.#attempt(queue, spec, call, {
+        ...request,
+        context: { ...request.context, isRetryRequest: true },
+      });
+    };
+    queue.admit(spec.method, request, {
       call,
       ticket: undefined,
+      hidesCancellation,
       get ended() {
-        return timers.nowMs() >= leavesMs;
+        return !hidesCancellation && hasGone();
       },
-      answered(response) {
-        call.busy = (response as GetResponse).regionError?.serverIsBusy;
-        call.isServed = call.busy === undefined && !this.ended;
+      answered: (response) => {
+        const { regionError } = response as GetResponse;
+        call.busy = regionError?.serverIsBusy;
+        call.isServed = regionError === undefined && !hasGone();
+        if (regionError && hidesCancellation)
+          this.timers.set(call.busy ? 1200 : 1 + this.latencyMs, repeat);
       },
       refused: () => undefined,
     });
-    return call;
   }
 
   burst(queue: AdmissionQueue, spec: CallSpec, count: number): ModelCall[] {
@@ -129,11 +154,15 @@ export class ModelStore {
     return ticket;
   }
 
-  #requestOf({ method, fields, context, timeoutMs = 0, signalMs }: CallSpec): unknown {
+  #requestOf({ method, fields, context, timeoutMs = 0, signalMs, hiddenMs }: CallSpec): unknown {
     const startTs = ++this.#startTs;
     const signalAgeMs = signalMs === undefined ? 0 : 1;
     return TIKV_SERVICE.methods[method].request.make({
-      context: Context.make({ maxExecutionDurationMs: timeoutMs, signalAgeMs, ...context }),
+      context: Context.make({
+        maxExecutionDurationMs: hiddenMs ? 30_000 : timeoutMs,
+        signalAgeMs,
+        ...context,
+      }),
       version: startTs,
       startVersion: startTs,
       mutations: mutations(1),

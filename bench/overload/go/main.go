@@ -109,8 +109,10 @@ func generate(plan run, operate operation) report {
 	nowMs := func() float64 { return 1000 * time.Since(origin).Seconds() }
 	callOnce := func() {
 		one := call{StartMs: nowMs(), Outcome: "ok"}
-		ctx, cancel := context.WithTimeout(context.Background(), time.Duration(plan.DeadlineMs)*time.Millisecond)
+		// If a context expired instead, client-go would avoid the store as unreachable.
+		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
+		defer time.AfterFunc(time.Duration(plan.DeadlineMs)*time.Millisecond, cancel).Stop()
 		err := operate(ctx)
 		one.TookMs = nowMs() - one.StartMs
 		lock.Lock()

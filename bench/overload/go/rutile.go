@@ -1,17 +1,21 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"strings"
-	"time"
 
+	"github.com/pingcap/kvproto/pkg/kvrpcpb"
 	"github.com/pingcap/log"
 	tikverr "github.com/tikv/client-go/v2/error"
 	"github.com/tikv/client-go/v2/tikv"
+	"github.com/tikv/client-go/v2/tikvrpc"
 	"github.com/tikv/client-go/v2/txnkv"
 	"go.uber.org/zap"
 )
+
+const maxBackoffMs = 20000
 
 type rutile struct{ *txnkv.Client }
 
@@ -22,40 +26,48 @@ func connectRutile(endpoints string) (client, error) {
 	return rutile{db}, err
 }
 
-// client-go tells a store the read timeout, but not the deadline of the context.
-func timeLeft(ctx context.Context) time.Duration {
-	if deadline, ok := ctx.Deadline(); ok {
-		return time.Until(deadline)
-	}
-	return 0
-}
-
 func (db rutile) get(ctx context.Context, key []byte) error {
 	ts, err := db.GetTimestamp(ctx)
 	if err == nil {
-		snapshot := db.GetSnapshot(ts)
-		snapshot.SetKVReadTimeout(timeLeft(ctx))
-		_, err = snapshot.Get(ctx, key)
+		_, err = db.GetSnapshot(ts).Get(ctx, key)
 	}
 	return err
 }
 
-// An iterator takes no context, so its request and the retries go on after the deadline.
+// An iterator takes no context, so this sends the requests itself, as TiDB does.
 func (db rutile) scan(ctx context.Context, start, end []byte) (int, error) {
 	ts, err := db.GetTimestamp(ctx)
 	if err != nil {
 		return 0, err
 	}
-	rows, err := db.GetSnapshot(ts).Iter(start, end)
-	if err != nil {
-		return 0, err
+	backoffer := tikv.NewBackoffer(ctx, maxBackoffMs)
+	for found := 0; ; {
+		at, err := db.GetRegionCache().LocateKey(backoffer, start)
+		if err != nil {
+			return 0, err
+		}
+		scan := &kvrpcpb.ScanRequest{StartKey: start, EndKey: end, Limit: scanRows, Version: ts}
+		isLast := len(at.EndKey) == 0 || bytes.Compare(end, at.EndKey) <= 0
+		if !isLast {
+			scan.EndKey = at.EndKey
+		}
+		request := tikvrpc.NewRequest(tikvrpc.CmdScan, scan)
+		response, err := db.SendReq(backoffer, request, at.Region, tikv.ReadTimeoutMedium)
+		if err != nil {
+			return 0, err
+		}
+		reply := response.Resp.(*kvrpcpb.ScanResponse)
+		if reply.RegionError != nil || reply.Error != nil {
+			if err := backoffer.Backoff(tikv.BoRegionMiss(), errors.New(reply.String())); err != nil {
+				return 0, err
+			}
+			continue
+		}
+		if found += len(reply.Pairs); isLast {
+			return found, nil
+		}
+		start = at.EndKey
 	}
-	defer rows.Close()
-	found := 0
-	for ; err == nil && rows.Valid(); err = rows.Next() {
-		found++
-	}
-	return found, err
 }
 
 func (db rutile) write(ctx context.Context, reads bool, keys ...[]byte) error {
@@ -71,7 +83,6 @@ func (db rutile) write(ctx context.Context, reads bool, keys ...[]byte) error {
 	txn.SetEnableAsyncCommit(true)
 	txn.SetEnable1PC(true)
 	if reads {
-		txn.GetSnapshot().SetKVReadTimeout(timeLeft(ctx))
 		if _, err := txn.BatchGet(ctx, keys); err != nil {
 			return errors.Join(err, txn.Rollback())
 		}

@@ -112,6 +112,7 @@ export class CommandStream<Options extends CallOptions = CallOptions> {
       requests: this.#requests,
       requestIds: this.#requestIds,
       cancelledIds,
+      reportsCancellations: true,
     });
     this.#requests = [];
     this.#requestIds = [];

@@ -6,10 +6,16 @@ import { Heap } from "../../base/heap.ts";
 import type { Error as RegionError } from "../../protocol/gen/errorpb.ts";
 import { overloadReason } from "../../protocol/overload.ts";
 import type { TikvCall } from "../../protocol/services.ts";
-import { deadlineExceeded, regionErrorReply, serverIsBusy } from "../../region/errors.ts";
+import {
+  deadlineExceeded,
+  regionErrorReply,
+  serverIsBusy,
+  staleCommand,
+} from "../../region/errors.ts";
 import type { ReadBacklog } from "../../store/reads/state.ts";
 import type { Timers } from "../ports.ts";
 import { BulkPacing } from "./bulk-pacing.ts";
+import { CallerProbes } from "./caller-probes.ts";
 import type { Entry } from "./entry.ts";
 import { type Flow, Waiting } from "./flow.ts";
 import { Overload, RANK_SPREAD_MS } from "./overload.ts";
@@ -17,7 +23,8 @@ import { hasBegun, isRead, LARGE_WORK } from "./request-cost.ts";
 import { MIN_WORK, TurnBudget } from "./turn-budget.ts";
 import { WaitingPrimaries } from "./waiting-primaries.ts";
 
-/** An idle flow saves up this much work, which lets it overtake busy ones. */
+/** An idle flow saves up the work of a few turns, which lets it overtake busy ones. */
+const CREDIT_TURNS = 4;
 const CREDIT_WORK = 16_000;
 /** A flow that is ahead by half of that loses against any rank. */
 const RANK_PER_WORK = (4 * RANK_SPREAD_MS) / CREDIT_WORK;
@@ -69,6 +76,7 @@ export class Admission {
   readonly #budget: TurnBudget;
   readonly #bulk = new BulkPacing();
   readonly #overload = new Overload();
+  readonly #probes = new CallerProbes();
   /** The flows with waiting requests. */
   readonly #flows = new Set<Flow>();
   /** The greatest virtual time at which a request has started. */
@@ -104,7 +112,8 @@ export class Admission {
   admit(flow: Flow, entry: Entry): void {
     const { kind, work } = entry.cost;
     if (hasBegun(kind) && work < LARGE_WORK && entry.owner.hasRoomFor(entry)) {
-      this.charge(flow, work);
+      // Finishing what it began before the queue formed must not keep a flow out for long.
+      if (flow.used < this.#virtualTime + this.#credit) this.charge(flow, work);
       this.#budget.spendExempt(work);
       return entry.owner.start(entry, entry.request);
     }
@@ -123,7 +132,7 @@ export class Admission {
     this.#overload.noteQueued(entry);
     entry.rank = this.#overload.rankOf(entry, entry.queuedAtMs);
     if (flow.waiting.count === 0) this.charge(flow, 0);
-    flow.add(entry, at);
+    flow.add(entry, this.#probes.noteQueued(entry) ? "first" : at);
     this.primaries.add(entry);
     this.#flows.add(flow);
     if (entry.owner.hasRoomFor(entry)) this.wake();
@@ -146,7 +155,7 @@ export class Admission {
 
   /** Counts work against the flow's share. */
   charge(flow: Flow, work: number): void {
-    const from = Math.max(flow.used, this.#virtualTime - CREDIT_WORK);
+    const from = Math.max(flow.used, this.#virtualTime - this.#credit);
     flow.used = from + Math.min(work, MAX_CHARGE) / flow.weight;
   }
 
@@ -157,6 +166,9 @@ export class Admission {
   turn(): boolean {
     const nowMs = this.#ports.timers.nowMs();
     const overload = this.#overload;
+    if (this.waiting.count === 0) this.#probes.reset();
+    const goneAfterMs = this.#probes.conclude(nowMs);
+    if (goneAfterMs !== undefined) overload.noteSampledMisses(goneAfterMs, nowMs);
     const hasChanged = overload.update(nowMs);
     const deadlineMs = overload.isActive ? overload.deadlineMs : undefined;
     this.#budget.beginTurn(nowMs, this.#ports.unfinishedReads(), deadlineMs);
@@ -181,6 +193,10 @@ export class Admission {
     // Otherwise the following turns would take no time, and move the whole queue into the group.
     if (hasBacklog) this.#ports.releaseWrites();
     return this.#endTurn(hasBacklog);
+  }
+
+  get #credit(): number {
+    return Math.min(CREDIT_WORK, CREDIT_TURNS * this.#budget.limit);
   }
 
   #endTurn(hasBacklog: boolean): boolean {
@@ -215,7 +231,7 @@ export class Admission {
       if (entry.waiter.ended || this.#mayStart(flow, entry)) {
         flow.take(entry);
         this.primaries.delete(entry);
-        if (!this.#dropIfLate(flow, entry, nowMs))
+        if (!this.#dropIfLate(flow, entry, nowMs) && !this.#probe(entry, nowMs))
           this.#start(flow, entry, nowMs - entry.queuedAtMs);
       }
       const next = nextOf(flow);
@@ -265,6 +281,13 @@ export class Admission {
     return true;
   }
 
+  /** Returns true if the caller must repeat the request, to show that it still waits. */
+  #probe(entry: Entry, nowMs: number): boolean {
+    if (this.#overload.isActive || !this.#probes.selects(entry, nowMs)) return false;
+    answerWith(entry, staleCommand());
+    return true;
+  }
+
   #noteMiss(flow: Flow, entry: Entry, nowMs: number): void {
     this.#overload.noteMiss(entry, nowMs);
     if (entry.cost.kind === "raw_write") flow.missedIn = this.#overload.ended;
@@ -299,10 +322,14 @@ export class Admission {
     return serverIsBusy(overloadReason(this.#ports.storeId()), backoffMs);
   }
 
-  #refuse({ method, waiter }: Entry, reason: RefusalReason, error: RegionError): void {
+  #refuse(entry: Entry, reason: RefusalReason, error: RegionError): void {
     this.#refused[reason] += 1;
-    waiter.answered(regionErrorReply(method as TikvCall["method"], error).response);
+    answerWith(entry, error);
   }
+}
+
+function answerWith({ method, waiter }: Entry, error: RegionError): void {
+  waiter.answered(regionErrorReply(method as TikvCall["method"], error).response);
 }
 
 /** client-go then reads from another replica. */

@@ -4,10 +4,15 @@ import type { Context } from "../../protocol/gen/kvrpcpb.ts";
 import type { Waiter } from "../ports.ts";
 import type { Cost } from "./request-cost.ts";
 
+/** client-go states 20 s or more, whatever the deadline of its context is. */
+const FIXED_TIMEOUT_MS = 20_000;
+
 export interface AdmittedWaiter extends Waiter {
   readonly call: object;
   /** True once the caller has gone. A waiting request is then dropped without an outcome. */
   readonly ended: boolean;
+  /** Set if `ended` stays false when the caller goes, as in the batches of client-go. */
+  readonly hidesCancellation?: boolean;
   /** The ticket of the latest attempt; undefined before the first. */
   ticket: Ticket | undefined;
   /** `bytes` is the reply's approximate size, if admission has measured it. */
@@ -63,7 +68,8 @@ export class Entry implements Waiter {
     this.request = request;
     this.context = (request as { readonly context?: Context }).context;
     this.waiter = waiter;
-    this.cost = cost;
+    // client-go spreads its calls over several connections, so they have no order to keep.
+    this.cost = cost.kind === "raw_write" && this.hidesDeadline ? { ...cost, kind: "write" } : cost;
     this.needsRoom = needsRoom;
   }
 
@@ -74,6 +80,16 @@ export class Entry implements Waiter {
   /** How long its caller has said that it waits. */
   get timeoutMs(): number {
     return this.context?.maxExecutionDurationMs || Infinity;
+  }
+
+  /** Whether its caller may leave unnoticed, and long before the time that it has stated. */
+  get hidesDeadline(): boolean {
+    const statedMs = this.context?.maxExecutionDurationMs ?? 0;
+    return this.waiter.hidesCancellation === true && statedMs >= FIXED_TIMEOUT_MS;
+  }
+
+  get isRetry(): boolean {
+    return this.context?.isRetryRequest === true;
   }
 
   answered(response: unknown): void {

@@ -22,6 +22,8 @@ const LONG_DEADLINE = 1.25;
 export const RANK_SPREAD_MS = 2000;
 /** Without an overload, a prewrite overtakes the new transactions of this long before it. */
 const PREWRITE_LEAD_MS = 2000;
+/** After `ServerIsBusy`, client-go pauses for at least this long, whatever the store asks for. */
+const CLIENT_GO_PAUSE_MS = 1000;
 const MAX_TRANSACTIONS = 16_384;
 
 export class Overload {
@@ -52,6 +54,13 @@ export class Overload {
     this.noteRefusal(nowMs);
   }
 
+  /** A sample of the callers has gone after waiting so long. It stands for many misses. */
+  noteSampledMisses(waitedMs: number, nowMs: number): void {
+    this.deadlineMs = Math.max(this.deadlineMs, waitedMs);
+    this.#misses = MAX_MISSES;
+    this.#missedAtMs = nowMs;
+  }
+
   noteRefusal(nowMs: number): void {
     this.#misses = Math.min(MAX_MISSES, this.#misses + 1);
     this.#missedAtMs = nowMs;
@@ -62,7 +71,9 @@ export class Overload {
     if (entry.sequence > 0) this.#growth -= entry.cost.work;
     // A refused caller that returns had more time than the store assumed.
     const deadlines = signalAgeOf(entry) / this.deadlineMs;
-    const hasReturned = deadlines >= LONG_DEADLINE && deadlines < 2 * LONG_DEADLINE;
+    const hasReturned = entry.hidesDeadline
+      ? entry.isRetry && this.isActive
+      : deadlines >= LONG_DEADLINE && deadlines < 2 * LONG_DEADLINE;
     this.#misses = Math.max(0, this.#misses - (hasReturned ? 1.5 : MISSES_PER_START));
     const startTs = transactionOf(entry);
     if (startTs === undefined || this.#started.add(startTs).size < MAX_TRANSACTIONS) return;
@@ -105,6 +116,7 @@ export class Overload {
    */
   rankOf(entry: Entry, nowMs: number): number {
     if (!this.isActive) {
+      if (entry.hidesDeadline && entry.isRetry) return entry.timeoutMs - entry.queuedAtMs;
       const { kind, work } = entry.cost;
       const endsTransaction = entry.continues && kind === "write" && work < LARGE_WORK;
       return (
@@ -112,7 +124,8 @@ export class Overload {
       );
     }
     const overdueMs = Math.min(LONG_DEADLINE * this.deadlineMs, entry.timeoutMs / 2);
-    if (nowMs - entry.queuedAtMs > overdueMs) return nowMs + RANK_SPREAD_MS;
+    if (nowMs - entry.queuedAtMs > overdueMs || (entry.hidesDeadline && entry.isRetry))
+      return nowMs + RANK_SPREAD_MS;
     return entry.queuedAtMs + RANK_SPREAD_MS * (entry.continues ? 1 : -entry.hash);
   }
 
@@ -123,12 +136,17 @@ export class Overload {
   backoffMsOf(entry: Entry, nowMs: number, judgesSignal: boolean): number | undefined {
     if (!this.isActive) return undefined;
     const longMs = LONG_DEADLINE * this.deadlineMs;
+    const waitedMs = nowMs - entry.queuedAtMs;
+    if (entry.hidesDeadline) {
+      // Its pause must outlast the deadline, or it would return with little time left.
+      const limitMs = Math.max(this.deadlineMs - CLIENT_GO_PAUSE_MS, CLIENT_GO_PAUSE_MS / 4);
+      return entry.isRetry || waitedMs < limitMs ? undefined : Math.ceil(longMs);
+    }
     const ageMs = judgesSignal ? signalAgeOf(entry) : 0;
     const leftMs = Math.min(
       entry.timeoutMs,
       ageMs > 0 && ageMs < longMs ? longMs - ageMs : Infinity,
     );
-    const waitedMs = nowMs - entry.queuedAtMs;
     // A commit that its caller abandons is undetermined, and deciding it costs several requests.
     const isLate =
       entry.cost.kind === "write" && leftMs < entry.timeoutMs && leftMs - waitedMs < longMs / 2;

@@ -41,6 +41,10 @@ export class TurnBudget {
     this.#minWork = minWork;
   }
 
+  get limit(): number {
+    return this.#limit;
+  }
+
   get isSpent(): boolean {
     return this.#spent >= this.#limit;
   }

@@ -9,6 +9,7 @@ import { reached } from "../coverage-points.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
 import { schedule } from "../../kernel/event-queue.ts";
 import { nameOf } from "../../kernel/names.ts";
+import { type PerRun, perRun } from "../../kernel/run-state.ts";
 import { sendCancel, sendRequest } from "../../kernel/transport.ts";
 import type { Call, Machine, Outcome, World } from "../../kernel/world.ts";
 import { below, pick } from "../../base/random.ts";
@@ -18,6 +19,9 @@ import { timersOf } from "./timers.ts";
 type Stream = CommandStream<CallOptions & { readonly origin: Call }>;
 
 const BATCH = { name: "BatchCommands", method: TIKV_SERVICE.methods.BatchCommands };
+
+/** The clients that tell a store of no cancelled command, like client-go. */
+export const uncancellingClients: PerRun<Set<number>> = perRun(() => new Set());
 
 export class Batching {
   readonly #world: World;
@@ -73,7 +77,15 @@ export class Batching {
       open(events) {
         const first = !isReliable && below(random, 3) === 0 ? pick(random, world.stores) : to;
         const header = { ...BATCH, caller: from, forwardTo: first === to ? undefined : to.name };
-        return openCall(world, from, first, header, events as StreamEvents<unknown>);
+        const stream = openCall(world, from, first, header, events as StreamEvents<unknown>);
+        return {
+          send(message) {
+            if (!uncancellingClients(world).has(from)) stream.send(message);
+            else stream.send({ ...message, cancelledIds: [], reportsCancellations: false });
+          },
+          halfClose: () => stream.halfClose(),
+          cancel: () => stream.cancel(),
+        };
       },
       // The kernel then gives the outcome to the caller.
       sendAlone: (call, { origin }) => {

@@ -12,6 +12,7 @@ import { countOutcome } from "../../checkers/history.ts";
 import { RawWriteChecker, REFUSED_CALLS } from "../../checkers/overload/raw-writes.ts";
 import { skipped } from "../../checkers/verdict.ts";
 import { reached } from "../../cluster/coverage-points.ts";
+import { uncancellingClients } from "../../cluster/service/batching.ts";
 import { reliableClients } from "../../cluster/service/server.ts";
 import { expect, outcomeOf, rawClusterOf, splitAt, withTikv } from "../calls.ts";
 import type { ClientContext } from "../definition.ts";
@@ -67,6 +68,10 @@ export class Caller {
     });
     this.#library = libraryOf(world, this.#ports);
     this.#raw = new RawClient(rawClusterOf(world, this.#ports));
+  }
+
+  hideDeadlines(): void {
+    uncancellingClients(this.#context.world).add(this.#context.node);
   }
 
   async split(): Promise<void> {

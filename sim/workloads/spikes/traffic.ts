@@ -6,7 +6,7 @@ import { clientState } from "../../cluster/client-state.ts";
 import type { World } from "../../kernel/world.ts";
 import type { Caller, Deadline, Kind } from "./caller.ts";
 
-const LONG_DEADLINE_MS = 10_000;
+const LONG_DEADLINE_MS = 16_000;
 /** One of so many calls has that deadline. */
 const CALLS_PER_LONG_DEADLINE = 32;
 /** Calls arrive in groups, which share their messages and so take fewer events. */

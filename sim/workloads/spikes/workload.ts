@@ -17,6 +17,7 @@ import {
   type WorkloadDefinition,
 } from "../definition.ts";
 import { Caller, type Kind } from "./caller.ts";
+import { withHiddenDeadlines } from "./hidden-deadlines.ts";
 import { Traffic } from "./traffic.ts";
 
 export interface SpikeParams {
@@ -31,11 +32,12 @@ const TRANSACTIONS: readonly Kind[] = [
   "pessimistic transaction",
 ];
 const ALL_KINDS: readonly Kind[] = ["get", "scan", "raw put", "raw put", ...TRANSACTIONS];
+const READS: readonly Kind[] = ["get", "scan"];
 const MIXES: readonly (readonly Kind[])[] = [
   ALL_KINDS,
   ALL_KINDS,
   TRANSACTIONS,
-  ["get", "scan"],
+  READS,
   ["raw put", "blind transaction"],
 ];
 
@@ -43,12 +45,13 @@ const SLOWDOWN = 300;
 const THINK_US = 200_000;
 /** The regions have their replicas by then. */
 const SETTLE_MS = 5000;
-const DEADLINE_MS = 1500;
-const SPIKE_MS = 6000;
+/** A turn of a slowed store takes about 120 ms, and a pessimistic transaction up to 12 turns. */
+const DEADLINE_MS = 2500;
+const SPIKE_MS = 10_000;
 /** Service must be steady this long after the beginning of a spike. */
-const ADAPT_MS = 4500;
+const ADAPT_MS = 7000;
 /** Service must be normal this long after its end. */
-const RECOVERY_MS = 3000;
+const RECOVERY_MS = 4000;
 const SPIKE_LOAD = 3;
 const NORMAL_MS = 600;
 const NORMAL_LOAD = 0.25;
@@ -77,7 +80,7 @@ function spikeClient(context: ClientContext<SpikeParams>): Client {
   if (isMeasured || index !== 1) reliableClients(world).add(node);
   return asyncClient(world, node, name, async (ports, operate) => {
     const callers = callersOf(context);
-    callers.push(new Caller(context, ports, PRIORITIES[index]!));
+    callers.push(new Caller(context, withHiddenDeadlines(context, ports), PRIORITIES[index]!));
     if (index > 0) return;
     await operate(THINK_US, async (random, number) => {
       // One spike costs as much as the rest of a short run.
@@ -101,6 +104,7 @@ async function briefSpike(
 ): Promise<void> {
   const traffic = new Traffic(world, clock, callers, ALL_KINDS, random);
   await traffic.connect();
+  if (below(random, 4) === 0) callers[1]!.hideDeadlines();
   if (!clientState(world).clientsActive) return;
   const { scans, perSecond, forMs, deadlineMs } = BRIEF;
   setSlowdown(world, SLOWDOWN / Math.max(1, world.timing.cpuFactor));
@@ -125,6 +129,7 @@ async function measuredSpike(
   const normal = callers.filter(({ priority }) => priority === "normal");
   const traffic = new Traffic(world, clock, normal, kinds, random);
   await all.connect();
+  if (kinds === READS && below(random, 2) === 0) for (const one of callers) one.hideDeadlines();
   // A store's first budget suits a real processor. A few long turns lower it.
   setSlowdown(world, 2 * SLOWDOWN);
   await traffic.saturate(24, 72);
