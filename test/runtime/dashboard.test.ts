@@ -215,7 +215,10 @@ test("advice about load names the remedy, leaves the cluster healthy, and ends w
     /store 1 .* 250 ms. Add stores/,
   );
   const admission = { ...calm, refused: 300 };
-  assert.match(await report({ admission }), /refused 300 of 1,200 requests.*priority: "low"/);
+  assert.match(
+    await report({ admission }),
+    /refused or dropped 300 of 1,200 requests.*priority: "low"/,
+  );
   const [row] = (await overviewOf(member.context, [])).stores.rows;
   assert.equal([row?.waitMs, row?.refusedPerSecond], [5, 10]);
   assert.is(await report({ admission: calm }), "");

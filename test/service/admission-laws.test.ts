@@ -109,6 +109,23 @@ test("a connection's raw writes keep their order in an overload", () => {
   );
 });
 
+test("raw calls and transactions of one connection both progress in an overload", () => {
+  for (const raw of ["RawPut", "RawGet"] as const) {
+    const store = new ModelStore(10);
+    const queue = store.connect();
+    const methods = [raw, "KvPrewrite"] as const;
+    const calls: ModelCall[][] = [[], []];
+    for (let ms = 0; ms < 6000; ms += 3) {
+      methods.forEach((method, i) =>
+        calls[i]!.push(store.send(queue, { method, timeoutMs: 1000 })),
+      );
+      store.run(3);
+    }
+    const counts = calls.map((some) => served(some.slice(1000)));
+    assert.ok(5 * Math.min(...counts) > Math.max(...counts), `${raw}: ${counts.join(" and ")}`);
+  }
+});
+
 test("reads with short signals do not get a connection's raw writes refused", () => {
   const store = new ModelStore(30);
   const queue = store.connect();

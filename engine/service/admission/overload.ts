@@ -104,9 +104,10 @@ export class Overload {
   noteQueued(entry: Entry): void {
     this.#growth += entry.cost.work;
     const startTs = transactionOf(entry);
+    // Only the oldest raw write can start, and its age already lowers its rank.
+    if (entry.cost.kind !== "raw_write") entry.hash = hashOf(startTs ?? BigInt(entry.sequence));
     if (startTs === undefined) return;
     entry.continues = this.#started.has(startTs) || this.#startedEarlier.has(startTs);
-    entry.hash = hashOf(startTs);
   }
 
   /**
