@@ -2,15 +2,30 @@
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/bytes.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
-import type { Buffer } from "../writes/buffer.ts";
-import type { CommitPlan } from "./commit.ts";
+import type { Buffer, Write } from "../writes/buffer.ts";
 import type { Heartbeat } from "../writes/heartbeat.ts";
 import type { PessimisticLocks } from "../writes/locking.ts";
 import { bytesOfWrites } from "./mutations.ts";
 import type { ReadValidation } from "./read-validation.ts";
 import type { RetryLocks } from "./retry-locks.ts";
-import type { SerializableReads } from "./serializable.ts";
+import type { SerializableReads, Validate } from "./serializable.ts";
 import type { TransactionOptions } from "../writes/transaction-options.ts";
+
+export interface CommitPlan {
+  readonly startTs: Timestamp;
+  readonly primary: Key;
+  readonly writes: readonly (readonly [Key, Write])[];
+  /** For a lock that is sent now. */
+  readonly ttlMs: () => number;
+  readonly asyncCommit: boolean;
+  readonly onePhase: boolean;
+  /** This is 0 unless the transaction is pessimistic. */
+  readonly forUpdateTs: Timestamp;
+  readonly isLocked: (key: Key) => boolean;
+  /** Told when the primary is prewritten: its lock decides how long all others live. */
+  readonly primaryLocked: () => void;
+  readonly validate: Validate | undefined;
+}
 
 /** The dependencies of a transaction that has writes. */
 export interface Committing {

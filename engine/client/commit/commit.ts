@@ -42,6 +42,8 @@ import { waitToPrewrite } from "../locks/lock-waits.ts";
 import { isOneRequest, isSmall, mutationOf, sizeOf } from "./mutations.ts";
 import { withLargestPair } from "../routing/reply-size.ts";
 import type { LockResolver } from "../locks/resolver.ts";
+import type { CommitPlan } from "./commit-plan.ts";
+import type { Validate } from "./serializable.ts";
 import { Verdict } from "./verdict.ts";
 import { lacksLevelForExpiry } from "../calls/error-texts.ts";
 
@@ -51,25 +53,6 @@ const MAX_WAITS = 2;
 const MAX_ORDERED_REGIONS = 16;
 
 type WriteBatch = Batch<readonly [Key, Write]>;
-
-export interface CommitPlan {
-  readonly startTs: Timestamp;
-  readonly primary: Key;
-  readonly writes: readonly (readonly [Key, Write])[];
-  /** For a lock that is sent now. */
-  readonly ttlMs: () => number;
-  readonly asyncCommit: boolean;
-  readonly onePhase: boolean;
-  /** This is 0 unless the transaction is pessimistic. */
-  readonly forUpdateTs: Timestamp;
-  readonly isLocked: (key: Key) => boolean;
-  /** Told when the primary is prewritten: its lock decides how long all others live. */
-  readonly primaryLocked: () => void;
-  readonly validate: Validate | undefined;
-}
-
-/** Runs when all keys are prewritten. Throws if the transaction must not commit at `commitTs`. */
-export type Validate = (backoff: Backoff, commitTs: Timestamp) => Promise<void>;
 
 export interface Committed {
   readonly commitTs: Timestamp;

@@ -19,7 +19,6 @@ import {
 import type { Backoff } from "../calls/backoff.ts";
 import { forEachBatch, itself, mapConcurrently, sizeOfKey } from "../routing/batches.ts";
 import { type Cluster, type Located, REPEATABLE } from "../routing/cluster.ts";
-import type { Validate } from "./commit.ts";
 import { ClientError } from "../errors.ts";
 import {
   changedError,
@@ -31,6 +30,9 @@ import {
 import { ReadSet } from "./read-set.ts";
 import { readInPages } from "../routing/reply-size.ts";
 import type { LockResolver } from "../locks/resolver.ts";
+
+/** Runs when all keys are prewritten. Throws if the transaction must not commit at `commitTs`. */
+export type Validate = (backoff: Backoff, commitTs: Timestamp) => Promise<void>;
 
 /** From this many single keys on, a batch get checks those that exist before any is scanned. */
 const BATCH_KEYS = 4;
