@@ -13,10 +13,12 @@ import {
   endWithReader,
   statusOf,
 } from "../runtime/cli/command-line.js";
+import { ignoreDebugSignal } from "../runtime/debug-signal.js";
 import { suggestCommands } from "../runtime/cli/suggestions.js";
 import { RUTILE_VERSION } from "../runtime/version.js";
 import type * as Sim from "../simhost/cli/sim.js";
 
+ignoreDebugSignal();
 endOnSignalAsProcessOne();
 endWithReader();
 const program = commandLine("rutile")

@@ -2,9 +2,11 @@
  * A certificate authority in a directory: `ca.pem`, and `NAME.pem` with `NAME-key.pem` for each.
  */
 import { createPrivateKey, randomBytes, X509Certificate } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { closeSync, existsSync, fchmodSync, fchownSync, fstatSync, fsyncSync, mkdirSync, openSync, readFileSync, renameSync, rmSync, type Stats, statSync, writeFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
+import { syncName } from "../../runtime/durable.ts";
+import { printable } from "../../runtime/printable.ts";
 import { problemOf } from "../../runtime/problem.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
 import type * as Signing from "./signing.ts";
@@ -100,21 +102,45 @@ const validity = (days: number, endMs = Infinity): { notBefore: Date; notAfter: 
   notAfter: wholeSecond(Math.min(Date.now() + days * DAY_MS, endMs)),
 });
 
-/** Each file appears at once, because running nodes reload them. */
+/** Both files are complete before either gets its name, because running nodes reload them. */
 function write(directory: string, files: CertificateFiles, pems: Signing.Pems): CertificateFiles {
+  const suffix = `.${randomBytes(4).toString("hex")}`;
+  const paths = [files.key, files.cert];
   try {
     mkdirSync(directory, { recursive: true });
-    for (const [path, pem, mode] of [
-      [files.key, pems.key, 0o600],
-      [files.cert, pems.cert, 0o644],
-    ] as const) {
-      const temporary = `${path}.${randomBytes(4).toString("hex")}`;
-      writeFileSync(temporary, `${pem.trimEnd()}\n`, { mode, flag: "wx" });
-      renameSync(temporary, path);
-    }
+    writeReplacement(files.key, suffix, pems.key, 0o600);
+    writeReplacement(files.cert, suffix, pems.cert, 0o644);
+    for (const path of paths) renameSync(path + suffix, path);
+    syncName(files.cert);
     return files;
   } catch (error) {
+    for (const path of paths) if (existsSync(path + suffix)) rmSync(path + suffix);
     return refuse(`cannot write to ${directory}: ${problemOf(error)}`);
+  }
+}
+
+/** Writes `path + suffix`. If `path` exists, whoever could read it can read the new file. */
+function writeReplacement(path: string, suffix: string, pem: string, mode: number): void {
+  const old = statSync(path, { throwIfNoEntry: false });
+  const fd = openSync(path + suffix, "wx", mode);
+  try {
+    writeFileSync(fd, `${pem.trimEnd()}\n`);
+    if (old !== undefined) copyAccess(fd, old, path);
+    fsyncSync(fd);
+  } finally {
+    closeSync(fd);
+  }
+}
+
+function copyAccess(fd: number, old: Stats, path: string): void {
+  const made = fstatSync(fd);
+  try {
+    if (made.uid !== old.uid || made.gid !== old.gid) fchownSync(fd, old.uid, old.gid);
+    if (made.mode !== old.mode) fchmodSync(fd, old.mode & 0o777);
+  } catch (error) {
+    // Only root may give a file away.
+    const problem = `${path} cannot keep its owner and mode: ${problemOf(error)}`;
+    process.stderr.write(`warning: ${printable(problem)}. Check that its node can read it\n`);
   }
 }
 

@@ -68,10 +68,7 @@ export async function pdRequest<T>(
   request: PdRequest = {},
 ): Promise<T> {
   const [endpoint = ""] = connection.endpoints;
-  const { status, text } = await exchange(connection, path, request).catch((error: unknown) => {
-    const cause = explain(error as NodeJS.ErrnoException, connection);
-    throw new CommandError(EXIT.unavailable, `cannot reach ${endpoint}: ${cause}`);
-  });
+  const { status, text } = await exchange(connection, path, request);
   const value = parseExact(text);
   if (status === 200 && value !== undefined) return value as T;
   const unexpected = `unexpected reply from ${endpoint} to ${path}: HTTP ${status}`;
@@ -81,11 +78,15 @@ export async function pdRequest<T>(
   );
 }
 
-function exchange(
-  { endpoints: [endpoint = ""], options: { tls }, timeoutMs }: Connection,
+/** The reply of the first endpoint, whatever its status. */
+export function exchange(
+  connection: Connection,
   path: string,
-  { method = "GET", body, signal }: PdRequest,
+  { method = "GET", body, signal }: PdRequest = {},
 ): Promise<{ readonly status: number; readonly text: string }> {
+  const { endpoints, options, timeoutMs } = connection;
+  const [endpoint = ""] = endpoints;
+  const { tls } = options;
   return fetchText(`${tls === undefined ? "http" : "https"}://${endpoint}`, {
     method,
     path,
@@ -94,6 +95,9 @@ function exchange(
     signal,
     timeoutMs,
     maxBytes: MAX_REPLY_BYTES,
+  }).catch((error: unknown) => {
+    const cause = explain(error as NodeJS.ErrnoException, connection);
+    throw new CommandError(EXIT.unavailable, `cannot reach ${endpoint}: ${cause}`);
   });
 }
 

@@ -5,6 +5,7 @@ import { pipeline } from "node:stream/promises";
 import type { Timestamp } from "../../engine/base/timestamp.ts";
 import { plural } from "../../runtime/text.ts";
 import { outputProblem } from "../../runtime/cli/command-line.ts";
+import { syncName } from "../../runtime/durable.ts";
 import { problemOf } from "../../runtime/problem.ts";
 import { formatKey, subspaceHint } from "../cli/keys.ts";
 import { type RangeFlags, readRange, usage } from "../ctl/live/input.ts";
@@ -107,6 +108,7 @@ async function writeNewFile(path: string, texts: AsyncIterable<string>): Promise
   try {
     await pipeline(texts, createWriteStream(partial, { flags: "wx", mode: 0o600, flush: true }));
     await rename(partial, path);
+    syncName(path);
   } catch (error) {
     await rm(partial).catch(() => undefined);
     if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;

@@ -3,6 +3,7 @@
  * node, it reports when it has started, and ends when its channel to the playground closes.
  */
 import { spawn } from "node:child_process";
+import { ignoreDebugSignal } from "../../runtime/debug-signal.ts";
 
 /** Less than the playground waits for a node. TiDB keeps no data of its own. */
 const STOP_WITHIN_MS = 6000;
@@ -21,6 +22,7 @@ function fail(message: string): void {
   process.stderr.write(message, () => process.exit(1));
 }
 
+ignoreDebugSignal();
 // The only message is that of `askToStop`.
 process.on("SIGTERM", stop).on("message", stop).once("disconnect", stop);
 tidb.once("spawn", () => process.send?.("started"));

@@ -138,6 +138,16 @@ groups:
           summary: Node {{ $labels.instance }} restarts repeatedly.
           description: Read its log, and check its memory limit.
 
+  # Only nodes with TLS have this metric.
+  - name: rutile-tls
+    rules:
+      - alert: RutileCertificateExpiring
+        expr: min by (instance) (tls_certificate_expiry_timestamp_seconds) - time() < 30 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: The certificate of {{ $labels.instance }}, or its authority, expires within 30 days.
+          description: Renew it with rutile cert --replace. Clients' certificates that were made with it expire too.
+
   # For `rutile backup --follow --status-addr`. RutileNodeDown fires when that command has ended.
   - name: rutile-log-backup
     rules:

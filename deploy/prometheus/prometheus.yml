@@ -5,6 +5,9 @@ global:
 rule_files: [alerts.yml]
 scrape_configs:
   - job_name: rutile-pd
+    # With TLS, add this to each job. `rutile cert client prometheus` makes the files; it needs no role.
+    # scheme: https
+    # tls_config: { ca_file: ca.pem, cert_file: prometheus.pem, key_file: prometheus-key.pem }
     static_configs:
       - targets: ["pd1:2379", "pd2:2379", "pd3:2379"]
   - job_name: rutile-store

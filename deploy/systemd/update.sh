@@ -1,21 +1,116 @@
 #!/bin/sh
 # update.sh NAME [PACKAGE]: restarts this machine's nodes once the cluster can do without them, and
 # installs PACKAGE while they are stopped. NAME is the host in their advertised addresses.
+# Status 0 means that the nodes serve, with the release of PACKAGE or else the installed one.
+#
 # Run it as root, on one machine at a time, and on broken machines first. RUTILE_PD and the TLS
-# variables of `rutile ctl` apply.
-set -eu
-name=${1:?usage: update.sh NAME [PACKAGE]}
-package=${2:-}
+# variables of `rutile ctl` apply. RUTILE_READY_SECONDS (600) limits the wait after the start.
+# RUTILE_CHECK_UNITS=no skips the checks of the units, which run outside systemd's sandbox.
+set -euf
+# The services' user must be able to read the package.
+umask 022
+PATH=$PATH:/usr/sbin:/sbin
 
-units= runs=
+fail() { echo "error: $*" >&2 && exit 1; }
+usage() { echo "usage: update.sh NAME [PACKAGE]: $*" >&2 && exit 2; }
+property() { systemctl show --property="$2" --value "$1"; }
+
+name=${1:-}
+package=${2:-}
+ready_seconds=${RUTILE_READY_SECONDS:-600}
+[ -n "$name" ] || usage "name this machine"
+[ $# -le 2 ] || { shift && usage "give one package, not $*"; }
+case $ready_seconds in *[!0-9]* | 0?*) usage "RUTILE_READY_SECONDS must be a whole number" ;; esac
+
+# Prints the unit's command. A drop-in file comes later in the output, and overrides it.
+command_of() {
+  systemctl cat "$1" | sed -e :a -e '/\\$/{N;s/\\\n/ /;ba' -e '}' | sed -n 's/^ExecStart=//p' | tail -n 1
+}
+
+# check_program UNIT PROGRAM: fails if the unit runs another installation than the one npm replaces.
+check_program() {
+  case $(property "$1" Environment)$(property "$1" EnvironmentFiles) in *PATH=* | *ignore_errors*) return ;; esac
+  search=$(systemctl show-environment | sed -n 's/^PATH=//p')
+  found=$(PATH=${search:-$PATH} && unset -f rutile && command -v "$2") || return 0
+  case $(readlink -f "$found") in
+    "$(readlink -f "$modules/rutile")"/*) ;;
+    */node_modules/rutile/*) fail "$1 runs $found, but npm installs into $modules: set npm_config_prefix" ;;
+  esac
+}
+
+# as_service UNIT COMMAND...: runs the command in the unit's directory, as its user.
+as_service() (
+  unit=$1 && shift
+  directory=$(property "$unit" WorkingDirectory)
+  case $directory in /*) cd "$directory" ;; *) cd / ;; esac
+  user=$(property "$unit" User)
+  [ -n "$user" ] || exec "$@"
+  groups=
+  for group in $(id -Gn "$user") $(property "$unit" Group) $(property "$unit" SupplementaryGroups); do
+    groups="$groups -G $group"
+  done
+  exec runuser -u "$(id -un "$user")" $groups -- "$@"
+)
+
+# Lets the release that will run check the unit's flags, configuration, certificates and keys.
+check_unit() {
+  unit=$1
+  line=$(command_of "$unit")
+  set -- ${line#/usr/bin/env }
+  case $line in *[\$%\"\'\\]*) set -- ;; esac
+  case "${1:-} ${2:-}" in
+    *"rutile pd-server" | *"rutile tikv-server") ;;
+    *) echo "warning: $unit is not checked: its ExecStart= is not a plain rutile command" >&2 && return ;;
+  esac
+  if [ -n "$package" ]; then
+    check_program "$unit" "$1"
+    shift && set -- node "$stage/bin/rutile" "$@"
+  fi
+  as_service "$unit" "$@" --config-check ||
+    fail "$unit would not start, so nothing was changed (RUTILE_CHECK_UNITS=no skips this check)"
+}
+
+processes() { for unit in $units; do property "$unit" MainPID; done; }
+
+# `systemctl start` returns before the program has run.
+await_nodes() {
+  started=$(processes)
+  deadline=$(($(date +%s) + ready_seconds))
+  probe="ready $host --wait 10s"
+  while :; do
+    answer=$(rutile ctl $probe 2>&1) && status=0 || status=$?
+    if [ "$(processes)" != "$started" ] || echo "$started" | grep -qx 0; then
+      fail "a service has ended after its start: see journalctl -u rutile-pd -u rutile-store"
+    fi
+    case $status:$answer in
+      0:*) return ;;
+      *"unknown command 'ready'"*)
+        echo "releases up to 0.9.0 cannot check one machine: waiting until the whole cluster is healthy" >&2
+        probe=health && continue ;;
+      [24]:*) fail "the services were started, but cannot be checked: $answer" ;;
+    esac
+    [ "$(date +%s)" -lt "$deadline" ] || fail "the services run, but after $ready_seconds s: $answer"
+    echo "$answer" | tail -n 1 >&2
+    sleep 1
+  done
+}
+
+units= runs= host=$name
 for unit in rutile-pd rutile-store; do
   systemctl cat "$unit" >/dev/null 2>&1 || continue
   units="$units $unit"
-  [ "$(systemctl show --property=MainPID --value "$unit")" = 0 ] || runs=yes
+  if [ "$(property "$unit" MainPID)" != 0 ]; then
+    runs=yes
+  else
+    # NAME may be the address of the service that runs, but both must serve afterwards.
+    host=$(echo "$name" | sed -E 's#^https?://##; s/^\[(.*)\]:[0-9]+$/\1/; s/^([^:]*):[0-9]+$/\1/')
+  fi
 done
-[ -n "$units" ] || { echo "systemd has neither rutile-pd nor rutile-store" >&2 && exit 1; }
+[ -n "$units" ] || fail "systemd has neither rutile-pd nor rutile-store"
 
-stage=$(mktemp -d)
+# Not in TMPDIR, which may be private to root.
+stage=$(mktemp -d -p /tmp)
+chmod 755 "$stage"
 stopped=
 # After a failed installation npm has restored the old package, so the nodes start in any case.
 trap 'rm -rf "$stage"; [ -z "$stopped" ] || systemctl start $units' EXIT
@@ -24,15 +119,27 @@ trap 'exit 130' HUP INT TERM
 # A running node loads files from the installed package, so the checks use a copy of the new one.
 if [ -n "$package" ]; then
   npm pack --loglevel=error --pack-destination "$stage" -- "$package" >/dev/null
-  npm install --global --prefix "$stage" "$stage"/*.tgz
+  package=$(find "$stage" -name '*.tgz')
+  npm install --global --prefix "$stage" "$package"
+  modules=$(npm root --global)
   # The temporary directory may be mounted with noexec.
   rutile() { node "$stage/bin/rutile" "$@"; }
-  rutile --version
 fi
+release=$(rutile --version)
+echo "updating $name to $release"
+[ "${RUTILE_CHECK_UNITS:-}" = no ] || for unit in $units; do check_unit "$unit"; done
 
 # No quorum counts on nodes that are down, so their repair needs no consent.
 [ -z "$runs" ] || rutile ctl may-stop "$name" --wait 10m
 
 stopped=yes
 systemctl stop $units
-[ -z "$package" ] || npm install --global --prefer-offline "$stage"/*.tgz
+if [ -n "$package" ]; then
+  npm install --global --prefer-offline "$package"
+  # npm syncs nothing. A plain `sync` would also wait for a mount that hangs.
+  sync --file-system "$modules"
+fi
+stopped=
+systemctl start $units
+await_nodes
+echo "$host serves with $release"

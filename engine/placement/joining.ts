@@ -254,7 +254,8 @@ function tellMissing(turn: Turn, { complaint, promises }: Joining): void {
   const message = "a new cluster waits until all its members have been started";
   amend(turn, { complaint: message });
   const names = missing.map(({ name }) => name).join(",");
-  effects.push({ type: "log", level: "info", message, fields: { missing: names } });
+  const hint = "to replace a member of an existing cluster, use --join";
+  effects.push({ type: "log", level: "info", message, fields: { missing: names, hint } });
 }
 
 /** Logs once why this member takes no part, and the remedy. */

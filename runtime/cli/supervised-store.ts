@@ -3,7 +3,9 @@
  */
 import type { StoreLaunch } from "../supervisor/store-process.ts";
 import { launchStore } from "./store-launch.ts";
+import { ignoreDebugSignal } from "../debug-signal.ts";
 
+ignoreDebugSignal();
 // A killed supervisor is a crashed node. A slow stop would keep the next one from starting.
 process.on("disconnect", () => process.kill(process.pid, "SIGKILL"));
 process.once("message", (launch: StoreLaunch) => void launchStore(launch));

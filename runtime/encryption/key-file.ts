@@ -1,6 +1,7 @@
 /** TiKV's key file: 256 bits as 64 hexadecimal digits. White space around them is ignored. */
 import { readFileSync, statSync } from "node:fs";
 import { problemOf } from "../problem.ts";
+import { syncFile } from "../durable.ts";
 
 const DIGITS = 64;
 const MAX_BYTES = 4096;
@@ -22,8 +23,11 @@ export function readKeyFile(path: string): Uint8Array | string {
     const other = text.search(/[^0-9a-f]/i);
     if (other >= 0) return malformed(`its character ${other + 1} is not one`);
     if (text.length !== DIGITS) return malformed(`it has ${text.length}`);
+    // Data is about to depend on the key, and the program that wrote it may not have synced it.
+    syncFile(path);
     return new Uint8Array(Buffer.from(text, "hex"));
   } catch (error) {
-    return `cannot read the key file ${path}: ${problemOf(error)}`;
+    const action = (error as NodeJS.ErrnoException).syscall === "fsync" ? "sync" : "read";
+    return `cannot ${action} the key file ${path}: ${problemOf(error)}`;
   }
 }

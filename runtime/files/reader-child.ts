@@ -4,6 +4,7 @@ import type { PinnedDirectory } from "./directory.ts";
 import { FilePool, MAX_OPEN } from "./pool.ts";
 import { readOnPool } from "./pooled-read.ts";
 import { CHANNEL_FD, READY_ID, ReaderChannel } from "./reader-channel.ts";
+import { ignoreDebugSignal } from "../debug-signal.ts";
 
 /** A removed file keeps its disk space while it is open here. */
 const REOPEN_MS = 2000;
@@ -24,5 +25,6 @@ channel.onRead((id, range) =>
 for (const event of ["end", "error"]) socket.on(event, () => process.kill(process.pid, "SIGKILL"));
 // A signal to the process group stops the store, which reads until its leaders have moved.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => undefined);
+ignoreDebugSignal();
 setInterval(() => pool.dropAll(), REOPEN_MS);
 channel.sendResult(READY_ID, new Uint8Array(0), 0);

@@ -20,6 +20,7 @@ import { problemOf } from "../../runtime/problem.ts";
 import { withInvocation } from "../cli/invocation.ts";
 import { build, origin } from "./build.ts";
 import { isFileBrowserEntry } from "../../runtime/system.ts";
+import { syncName } from "../../runtime/durable.ts";
 
 const JOURNAL = "runs.jsonl";
 /** Bytes per read. */
@@ -113,8 +114,9 @@ function filesOf(directory: string, fd: number | undefined, release: () => void)
     write: (name, text) =>
       trying(() => {
         const path = join(directory, name);
-        writeFileSync(`${path}.new`, withInvocation(text));
+        writeFileSync(`${path}.new`, withInvocation(text), { flush: true });
         renameSync(`${path}.new`, path);
+        syncName(path);
       }),
     close() {
       if (fd !== undefined) closeSync(fd);

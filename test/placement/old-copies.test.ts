@@ -201,6 +201,10 @@ test("health lists the problems of PD and those in a store's last heartbeat", as
   const later = await problems([]);
   match(later, "a store cannot register: store 9: duplicated store address");
   is(later.includes("stays pending"), false);
+  cluster.call("PutStore", { store: { ...STORE, id: 10, address: "tenth:20160" } });
+  match(await problems([]), "a store cannot register: store 9");
+  cluster.call("PutStore", { store: { ...STORE, id: 9, address: "ninth:20160" } });
+  is((await problems([])).includes("cannot register"), false);
 });
 
 test("recover-pd repeats no lease id and no revision", () => {

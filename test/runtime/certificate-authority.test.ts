@@ -1,7 +1,7 @@
 /** The certificates of `rutile cert`, as OpenSSL's strict verifier sees them. */
 import { spawnSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, chownSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { generate } from "selfsigned";
@@ -90,6 +90,20 @@ test("an authority as release 0.3.0 made it, without a key identifier, still sig
   await issue(directory, NODE);
   assert.is(openssl(directory, "verify -CAfile ca.pem n.pem"), "n.pem: OK\n");
   assert.not(await authorityHasKeyIdentifier(directory));
+});
+
+test("a renewal keeps the owner and the mode of the key", async () => {
+  const directory = newDirectory();
+  await createAuthority(directory, 1);
+  const { key } = await issue(directory, NODE);
+  chmodSync(key, 0o640);
+  // Root renews the key of a service's user.
+  if (process.getuid?.() === 0) chownSync(key, 1234, 4321);
+  const before = statSync(key);
+  const oldKey = readFileSync(key, "utf8");
+  await issue(directory, { ...NODE, replace: true });
+  assert.is.not(readFileSync(key, "utf8"), oldKey);
+  for (const field of ["uid", "gid", "mode"] as const) assert.is(statSync(key)[field], before[field]);
 });
 
 test.run();

@@ -30,12 +30,13 @@ test("an empty member waits until the old one is removed, and then serves again"
   const nodes = new Map<string, RunningNode>();
   const lines: string[] = [];
   let seed = 0;
-  const start = async (name: string): Promise<void> => {
+  const start = async (name: string, joinUrls?: readonly string[]): Promise<void> => {
     seed += 1;
     const clientUrls = [url(name, "client")];
     const peerUrls = [url(name, "peer")];
     const dataDir = join(directory, name);
-    const flags = { name, dataDir, clientUrls, peerUrls, initialCluster };
+    const cluster = joinUrls === undefined ? { initialCluster } : { join: joinUrls };
+    const flags = { name, dataDir, clientUrls, peerUrls, ...cluster };
     const settings = pdSettings(flags, {}, { seed, clusterIdSeed: 1n });
     if (!settings.ok) throw new Error(settings.detail);
     const log = (_: string, message: string, fields: object = {}): void => {
@@ -95,6 +96,18 @@ test("an empty member waits until the old one is removed, and then serves again"
     await ctl.says("member remove pd2", /^4 .*it has joined again.*\[y\/N\].*not confirmed/, "n\n");
     await ctl.says("member transfer-leader pd2", /^0 /);
     await eventually("pd2 leads", async () => /\npd2 .* leader\n/.test(await ctl("members")));
+
+    // The manual's replacement at another address. The others keep their `--initial-cluster`.
+    await nodes.get("pd3")?.stop();
+    nodes.delete("pd3");
+    rmSync(join(directory, "pd3"), { recursive: true });
+    await ctl.says("member remove pd3 --wait 1m", /^0 /);
+    ports.set("pd3", { client: await freePort(), peer: await freePort() });
+    await start("pd3", [url("pd1", "client"), url("pd2", "client")]);
+    await ctl.says("may-stop pd1 --wait 1m", /^0 /);
+    await nodes.get("pd1")?.stop();
+    await start("pd1");
+    await ctl.says("may-stop pd2 --wait 1m", /^0 /);
   } finally {
     for (const node of nodes.values()) await node.stop();
     rmSync(directory, { recursive: true });

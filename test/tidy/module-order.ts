@@ -16,6 +16,8 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
     layers: [
       "version.ts",
       "system.ts",
+      "debug-signal.ts",
+      "durable.ts",
       "problem.ts",
       "text.ts",
       "printable.ts",

@@ -2,6 +2,7 @@
  * Which handler answers which call, and how a call that changed the catalog is answered afterwards.
  */
 import { assert } from "../../base/assert.ts";
+import { withoutProblems } from "../../base/problems.ts";
 import {
   BootstrapResponse,
   PutStoreResponse,
@@ -236,7 +237,7 @@ export function answerApplied(context: CallContext, call: PlacementCall, outcome
     if (call.method === "PutStore") {
       const subject = `store ${call.request.store?.id}`;
       const cause = outcome.message.slice(0, 512);
-      noteProblem(context, { message: "a store cannot register", subject, cause, graceMs: 0 });
+      noteProblem(context, { message: cluster.CANNOT_REGISTER, subject, cause, graceMs: 0 });
     }
     return failure(catalog, method as keyof PdMethods, outcome.reason, outcome.message);
   }
@@ -250,6 +251,11 @@ export function answerApplied(context: CallContext, call: PlacementCall, outcome
     return reply(method, BootstrapResponse.make({ header: header(catalog) }));
   }
   if (method === "PutStore") {
+    const registered = `store ${call.request.store?.id}`;
+    context.problems = withoutProblems(
+      context.problems,
+      ({ message, subject }) => message === cluster.CANNOT_REGISTER && subject === registered,
+    );
     return reply(
       method,
       PutStoreResponse.make({ header: header(catalog), featureLevel: levelField(catalog) }),

@@ -145,12 +145,14 @@ export function isBootstrapped(context: CallContext): Answer {
   });
 }
 
+export const CANNOT_REGISTER = "a store cannot register";
+
 export function putStore(context: CallContext, request: PutStoreRequest): Answer {
   const { store } = request;
   if (store === undefined) return refuse(INVALID_ARGUMENT, "a store is to be put");
   if (isRemoved(context.catalog, store.id)) {
     const [subject, cause] = [`store ${store.id}`, removalMessage(store.id)];
-    noteProblem(context, { message: "a store cannot register", subject, cause, graceMs: 0 });
+    noteProblem(context, { message: CANNOT_REGISTER, subject, cause, graceMs: 0 });
     return failure(context.catalog, "PutStore", "store_tombstone", cause);
   }
   const mismatch = checkTtl(context.catalog.stores, store);

@@ -98,3 +98,15 @@ tests:
           - { labels: '{alertname="RutileLogBackupInexact",instance="import"}', value: 1 }
           - { labels: '{alertname="RutileLogBackupNotStarted",instance="new"}', value: 1 }
           - { labels: '{alertname="RutileNodeDown",instance="ended"}', value: 1 }
+  # One certificate has 30 days and an hour left, and another a year.
+  - interval: 1m
+    input_series:
+      - { series: 'tls_certificate_expiry_timestamp_seconds{instance="old"}', values: 2595600x90 }
+      - { series: 'tls_certificate_expiry_timestamp_seconds{instance="new"}', values: 31536000x90 }
+    promql_expr_test:
+      - expr: ALERTS{alertname="RutileCertificateExpiring"}
+        eval_time: 50m
+        exp_samples: []
+      - expr: count by (instance) (ALERTS{alertname="RutileCertificateExpiring"})
+        eval_time: 70m
+        exp_samples: [{ labels: '{instance="old"}', value: 1 }]

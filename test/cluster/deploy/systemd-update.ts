@@ -24,7 +24,9 @@ shift
 runs() { grep -qs . "/proc/$(cat "$1.pid" 2>/dev/null || echo none)/cmdline"; }
 case $command in
   cat) exec cat "$1" ;;
-  show) if runs "$3"; then cat "$3.pid"; else echo 0; fi ;;
+  show-environment) ;;
+  show) [ "$1" = --property=MainPID ] || exit 0
+    if runs "$3"; then cat "$3.pid"; else echo 0; fi ;;
   start) for unit; do
       runs "$unit" || { "./$unit" >>"$unit.log" 2>&1 & echo $! >"$unit.pid"; }
     done ;;
@@ -49,7 +51,7 @@ const toolsOf = (host: string): string => join(directory, host, "bin");
 const systemctl = (host: string, ...args: string[]): string =>
   execFileSync(join(toolsOf(host), "systemctl"), args, { encoding: "utf8" });
 const installedVersion = (): string => execFileSync(installed, ["-V"], { encoding: "utf8" });
-const pids = (): string[] => UNITS.map((unit) => systemctl("node1", "show", "", "", unit));
+const pids = (): string[] => UNITS.map((unit) => systemctl("node1", "show", "--property=MainPID", "--value", unit));
 
 for (const { host, args } of systemdNodes(directory)) {
   network.add(host);
@@ -92,7 +94,7 @@ systemctl("node3", "start", ...UNITS);
 assert.equal(await waiting.status, "0", waiting.output());
 assert.equal(installedVersion(), `rutile ${RUTILE_VERSION}\n`);
 assert.ok(pids().every((pid, i) => pid !== oldPids[i] && pid !== "0\n"));
-await until("node1 is ready again", () => answersOk("http://node1:20180/ready"));
+assert.ok(await answersOk("http://node1:20180/ready"));
 
 // Every quorum now needs the updated machine.
 systemctl("node2", "stop", ...UNITS);

@@ -1,0 +1,106 @@
+/** The decisions of `deploy/systemd/update.sh`. Shell scripts stand in for all that it calls. */
+import { spawnSync } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import * as assert from "uvu/assert";
+import { read, ROOT } from "../docs/pages.ts";
+import { suite } from "../harness.ts";
+import { needsLinux } from "../systems/needs.ts";
+
+const test = suite("deploy/systemd");
+
+const PROGRAMS = {
+  systemctl: `case "$*" in
+    cat*) cat "$UNITS/$2.service"; printf '%s\\n' "$DROP_IN" ;;
+    *MainPID*) if grep -q ^start "$LOG"; then echo "\${NEW_PID:-8}"; else echo "\${OLD_PID:-7}"; fi ;;
+    start* | stop*) echo "$1" >>"$LOG" ;;
+  esac`,
+  npm: `case "$*" in pack*) touch "$4/new.tgz" ;; *prefer-offline*) echo install >>"$LOG" ;; esac`,
+  sync: `echo sync >>"$LOG"`,
+  node: `shift; echo "$*" >>"$LOG"; case "$*" in $FAILS) echo "$ANSWER"; exit "\${STATUS:-1}" ;; esac`,
+};
+
+interface Update {
+  readonly status: number | null;
+  readonly stderr: string;
+  /** One line for each action. */
+  readonly log: string;
+}
+
+function update(variables: Record<string, string>, args = ["node1", "new.tgz"]): Update {
+  needsLinux("Bash 4 and GNU's tools");
+  const directory = mkdtempSync(join(tmpdir(), "rutile-update-"));
+  try {
+    for (const [name, body] of Object.entries(PROGRAMS))
+      writeFileSync(join(directory, name), `#!/bin/sh\n${body}`, { mode: 0o755 });
+    const env = {
+      PATH: `${directory}:/usr/bin:/bin`,
+      LOG: join(directory, "log"),
+      UNITS: join(ROOT, "deploy/systemd"),
+      RUTILE_READY_SECONDS: "0",
+      ...variables,
+    };
+    writeFileSync(env.LOG, "");
+    const { status, stderr } = spawnSync("sh", [join(env.UNITS, "update.sh"), ...args], { env });
+    return { status, stderr: String(stderr), log: readFileSync(env.LOG, "utf8") };
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
+}
+
+test("an update checks before the stop, syncs before the start, and waits for the nodes", () => {
+  const { status, log } = update({});
+  assert.is(status, 0);
+  assert.match(log, /pd-server .* --config-check\ntikv-server .* --config-check\nctl may-stop/);
+  assert.match(log, /\nstop\ninstall\nsync\nstart\nctl ready node1 .*\n$/);
+});
+
+test("two packages, a refused configuration or a no of may-stop change nothing", () => {
+  for (const { status, log } of [
+    update({}, ["node1", "old.tgz", "new.tgz"]),
+    update({ FAILS: "tikv-server*" }),
+    update({ FAILS: "*may-stop*" }),
+  ]) {
+    assert.is.not(status, 0);
+    assert.not.match(log, /^(stop|install)$/m);
+  }
+});
+
+test("it fails if a service ends, or does not serve in time", () => {
+  assert.is(update({ NEW_PID: "0" }).status, 1);
+  const { status, stderr } = update({ FAILS: "ctl ready*", ANSWER: "runs release 0.1.0" });
+  assert.is(status, 1);
+  assert.match(stderr, "runs release 0.1.0");
+});
+
+test("it checks the command of a drop-in file, and warns of one that it cannot read", () => {
+  const DROP_IN = "ExecStart=\nExecStart=/opt/rutile pd-server \\\n  --name=other";
+  assert.match(update({ DROP_IN }).log, "pd-server --name=other --config-check");
+  const { status, stderr } = update({ DROP_IN: `${DROP_IN} $OPTIONS` });
+  assert.is(status, 0);
+  assert.match(stderr, "rutile-pd is not checked");
+});
+
+test("a machine that is down needs no consent, and all its nodes must serve afterwards", () => {
+  const { log } = update({ OLD_PID: "0" }, ["node1:2379", "new.tgz"]);
+  assert.not.match(log, "may-stop");
+  assert.match(log, "ctl ready node1 --wait");
+});
+
+test("after a rollback to a release without ctl ready, it waits for a healthy cluster", () => {
+  const old = { FAILS: "ctl ready*", STATUS: "2", ANSWER: "error: unknown command 'ready'" };
+  const { status, log } = update(old);
+  assert.is(status, 0);
+  assert.match(log, /ctl health\n$/);
+});
+
+test("the units have their own names in the journal, and depend on no mount", () => {
+  for (const name of ["rutile-pd", "rutile-store"]) {
+    const unit = read(`deploy/systemd/${name}.service`);
+    assert.match(unit, `\nSyslogIdentifier=${name}\n`);
+    assert.not.match(unit, /^(\w+Paths|RequiresMountsFor)=/m);
+  }
+});
+
+test.run();
