@@ -10,7 +10,7 @@ import { needsLinux } from "./systems/needs.ts";
 const test = suite("ci");
 
 const STEPS = fileURLToPath(new URL("../../.ci/steps.sh", import.meta.url));
-const RELEASE = fileURLToPath(new URL("../../.ci/release", import.meta.url));
+const scriptOf = (name: string): string => readFileSync(new URL(`../../.ci/${name}`, import.meta.url), "utf8");
 /** Without the paths that a release check has been given. */
 const env = { PATH: process.env["PATH"] };
 const SETUP = `set -uo pipefail; work=$(mktemp -d); trap 'rm -r "$work"' EXIT; source "$0"`;
@@ -94,9 +94,9 @@ test("a step reports its wall time and its CPU time", () => {
 
 test("a test file times out before its step does", () => {
   const timeoutIn = (text: string): string | undefined => /STEP_TIMEOUT:-(\d+)/.exec(text)?.[1];
-  const lines = readFileSync(RELEASE, "utf8").split("\n");
+  const lines = (scriptOf("release") + scriptOf("outside")).split("\n");
   for (const group of GROUPS) {
-    const command = group === "quick" ? "step npm test" : `main.js --${group}`;
+    const command = group === "quick" ? "resumable npm test" : `main.js --${group}`;
     const line = lines.find((one) => one.includes(command));
     assert.ok(line, group);
     const seconds = Number(timeoutIn(line) ?? timeoutIn(readFileSync(STEPS, "utf8")));
@@ -104,13 +104,12 @@ test("a test file times out before its step does", () => {
   }
 });
 
-test("a release check refuses wrong paths and arguments before it installs anything", () => {
+test("a long check refuses wrong paths and arguments before it installs anything", () => {
   // The copy lacks the rest of the script, so it starts nothing even if it refuses nothing.
   const refusalOf = (variables: string, args = ""): string => {
     const { status, stdout } = bash(
-      `cd "$work"; cp -r "\${0%/*}" .ci; sed '/^name_omitted/,$d' "$1" >.ci/run; touch plain
+      `cd "$work"; cp -r "\${0%/*}" .ci; sed '/^install_all/,$d' .ci/batches >.ci/run; touch plain
        ${variables} bash .ci/run ${args}`,
-      RELEASE,
     );
     assert.is(status, 2, stdout);
     return stdout;
@@ -156,8 +155,48 @@ test("both scripts stop at a failed npm test, and print the committed seed", () 
   }
 });
 
-test("the release check leaves out no test file", () => {
-  assert.not.match(readFileSync(RELEASE, "utf8"), "--ci");
+test("the release check leaves out only the files that the batches run", () => {
+  assert.equal(scriptOf("release").match(/\S+ --(ci|release|long)\b/g), ["--seeds --release"]);
+  assert.match(scriptOf("batches"), "main.js --seeds --long");
+});
+
+test("a resumed check repeats only the failed steps, and only on the same inputs", () => {
+  const script = `source .ci/resume.sh
+    try() { echo "ran $1"; [[ $1 != "$BROKEN" ]] && echo "2 passed, 0 failed"; }
+    resumable try a "$work/node" & wait; resumable try b; conclude`;
+  const { stdout } = bash(
+    `cd "$work"; git init -q; cp -r "\${0%/*}" .ci; echo .checks >.gitignore; echo "$1" >.ci/try
+     try() { bash .ci/try "$@" | grep -E '^ran|skipped$' | tr '\\n' ' '; echo "status $?"; }
+     export BROKEN=
+     BROKEN=b try; BROKEN=b try --resume; try --resume; try
+     SEED=5 bash .ci/try --resume; touch new.ts; bash .ci/try --resume`,
+    script,
+  );
+  const refusal = "# no earlier run had these files and variables: run the check without --resume";
+  assert.equal(stdout.trimEnd().split("\n"), [
+    "ran a ran b 2 passed, 1 failed, 0 skipped status 1",
+    "ran b 2 passed, 1 failed, 0 skipped status 1",
+    "ran b 4 passed, 0 failed, 0 skipped status 0",
+    "ran a ran b 4 passed, 0 failed, 0 skipped status 0",
+    refusal,
+    refusal,
+  ]);
+});
+
+test("npm run check passes its arguments to the named check, and lists the names", () => {
+  const check = (...args: string[]): ReturnType<typeof bash> =>
+    bash(
+      `for name in npm bash; do ln -s /bin/echo "$work/$name"; done
+       PATH=$work:$PATH "$BASH" "\${0%/*}/check" "$@" 2>&1`,
+      ...args,
+    );
+  assert.is(check("release", "--resume").stdout, ".ci/release --resume\n");
+  assert.is(check("wine", "raft/").stdout, "run test:wine -- raft/\n");
+  assert.is(check("slow").stdout, "test -- --slow\n");
+  for (const { status, stdout } of [check(), check("setup.sh")]) {
+    assert.is(status, 2);
+    assert.match(stdout, "ci release batches");
+  }
 });
 
 test.run();

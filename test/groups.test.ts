@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import * as assert from "uvu/assert";
 import { readCpuTimes } from "./cpu-times.ts";
-import { groupOf, isReleaseOnly, PATHS, RELEASE_ONLY, TIMEOUT_SECONDS } from "./groups.ts";
+import { groupOf, isReleaseOnly, LONG, PATHS, RELEASE_ONLY, TIMEOUT_SECONDS } from "./groups.ts";
 import { suite } from "./harness.ts";
 
 const test = suite("test groups");
@@ -37,12 +37,16 @@ test("CI keeps the quick group, real clusters and the data of old releases", () 
     assert.equal([isMissing(name), isReleaseOnly(name)], [false, false], name);
 });
 
-test("no quick file has a recorded CPU time above a tenth of its timeout", () => {
-  const quick = Object.entries(readCpuTimes()).filter(([name]) => groupOf(name) === "quick");
+test("no quick or medium file has a recorded CPU time above a tenth of its timeout", () => {
+  const quick = Object.entries(readCpuTimes()).filter(([name]) => ["quick", "medium"].includes(groupOf(name)));
   assert.equal(
     quick.filter(([, seconds]) => seconds > TIMEOUT_SECONDS.quick / 10),
     [],
   );
+});
+
+test("the long series exist, and are in the one group that the check batches runs", () => {
+  assert.equal(LONG.filter((path) => isMissing(path) || groupOf(path) !== "seeds"), []);
 });
 
 test.run();

@@ -1,7 +1,7 @@
 /** Which group runs each test file, and how long the file may take. */
 
 /** `npm test` runs the group `quick`. A flag such as `--cluster` selects another one. */
-export type Group = "quick" | "slow" | "seeds" | "cluster" | "browser" | "tidb";
+export type Group = "quick" | "medium" | "slow" | "seeds" | "cluster" | "browser" | "tidb";
 
 /**
  * The paths of each group, without `.test.ts`. A path that ends with a slash is a folder, and the
@@ -30,6 +30,8 @@ export const PATHS: Readonly<Record<Group, readonly string[]>> = {
     "store/store",
     "store/transactions",
   ],
+  // The runtime, the tools and the outer parts of the engine. They too run on every system.
+  medium: ["br/", "ci", "coprocessor/", "disk/", "fuzz/", "harness", "histories/", "objects/", "planted/", "runtime/", "service/", "shards", "storage/lsm/"],
   // Tests of the libraries, the commands and the manual. Many of them run in real time.
   slow: [
     "backup/",
@@ -52,7 +54,6 @@ export const PATHS: Readonly<Record<Group, readonly string[]>> = {
     "runtime/dashboard",
     "runtime/debug-signal",
     "runtime/durable-files",
-    "runtime/lost-member",
     "runtime/lost-store",
     "runtime/playground",
     "runtime/sim-workers",
@@ -83,6 +84,12 @@ export const PATHS: Readonly<Record<Group, readonly string[]>> = {
 };
 
 export const GROUPS = Object.keys(PATHS) as readonly Group[];
+
+/**
+ * Long series of whole runs in the group `seeds`. `--ci` and `--release` leave them to the check
+ * `batches`, which selects them with `--long`.
+ */
+export const LONG: readonly string[] = ["applications/applications", "sim/coverage", "sim/overload", "store/failover/bounds"];
 
 /**
  * The files that `--ci` leaves to the release check. They take much CPU time or need large
@@ -118,16 +125,18 @@ export const RELEASE_ONLY: readonly string[] = [
   "sim/debug/",
   "sim/never-run",
   "sim/recorded",
-  // Long series of whole runs.
-  "sim/coverage",
-  "sim/overload",
+  // The simulator's own options and reach, and examples.
+  "applications/example", "explore/small", "sim/rare-states", "sim/schedule", "sim/slow-work", "sim/supported-options", "sim/swarm-features",
+  // Whole uses with real processes, whose parts have tests in CI.
+  "cluster/application-data", "cluster/client-input", "cluster/tenants", "embedded/short-runs",
+  // Series of whole runs.
   "sim/regressions",
-  "store/failover/bounds",
 ];
 
 /** The real time that one file may take. */
 export const TIMEOUT_SECONDS: Readonly<Record<Group, number>> = {
   quick: 300,
+  medium: 300,
   slow: 900,
   seeds: 4200,
   cluster: 900,
@@ -140,6 +149,8 @@ export const matches = (path: string, name: string): boolean =>
 
 export const isReleaseOnly = (name: string): boolean =>
   RELEASE_ONLY.some((path) => matches(path, name));
+
+export const isLong = (name: string): boolean => LONG.some((path) => matches(path, name));
 
 export function groupOf(name: string): Group {
   let [found, longest]: [Group, number] = ["quick", 0];

@@ -4,7 +4,7 @@
  * flag, such as `--cluster`, or when an argument selects its files. An argument that selects
  * nothing is an error. Without arguments the files run in `TEST_JOBS` processes, by default one per
  * core and at most four, and only progress, skips and failures are printed. `--ci` leaves out the
- * files of the release check. `--record` runs the files in one process, and records their CPU
+ * files of the release check and the long series, `--release` only the latter, and `--long` all others. `--record` runs the files in one process, and records their CPU
  * times. A run of a whole group appends them to `CPU_TIMES_LOG`; `--record=LOG` then records those.
  * `--update` sets `UPDATE=1`, with which tests rewrite the files that they compare.
  */
@@ -21,7 +21,7 @@ import {
   readCpuTimes,
   writeCpuTimes,
 } from "./cpu-times.ts";
-import { groupOf, GROUPS, isReleaseOnly, TIMEOUT_SECONDS } from "./groups.ts";
+import { groupOf, GROUPS, isLong, isReleaseOnly, TIMEOUT_SECONDS } from "./groups.ts";
 import { showProgress } from "./progress.ts";
 import { SEED } from "./seed.ts";
 import { claim, FILE_FAILED, FILE_PASSED, runShards } from "./shards.ts";
@@ -38,13 +38,15 @@ const times = readCpuTimes();
 const only = GROUPS.find((group) => process.argv.includes(`--${group}`));
 const records = process.argv.includes("--record");
 const isCi = process.argv.includes("--ci");
+const omitsLong = isCi || process.argv.includes("--release");
+const isOnlyLong = process.argv.includes("--long");
 if (process.argv.includes("--update")) process.env["UPDATE"] = "1";
 const claims = valueOf("--claims=");
 const wanted = process.argv
   .slice(2)
   .filter(
     (argument) =>
-      ![`--${only}`, "--ci", "--record", "--update", `--claims=${claims}`].includes(argument),
+      ![`--${only}`, "--ci", "--release", "--long", "--record", "--update", `--claims=${claims}`].includes(argument),
   );
 const timesLog = wanted.length === 0 ? process.env["CPU_TIMES_LOG"] : undefined;
 const names = readdirSync(root, { recursive: true, encoding: "utf8" })
@@ -66,6 +68,7 @@ function valueOf(flag: string): string | undefined {
 
 function isSelected(name: string): boolean {
   if (isCi && isReleaseOnly(name)) return false;
+  if (isLong(name) ? omitsLong : isOnlyLong) return false;
   if (wanted.length === 0) return groupOf(name) === (only ?? "quick");
   const isInGroup = only === undefined || groupOf(name) === only;
   return isInGroup && wanted.some((text) => (name + SUFFIX).includes(text));

@@ -5,7 +5,7 @@ import { createInterface } from "node:readline";
 
 /** The runner's arguments for each run: the given paths, or the fast tests and then whole uses. */
 export const runsOf = (paths: readonly string[]): readonly (readonly string[])[] =>
-  paths.length > 0 ? [paths] : [[], ["systems/uses"]];
+  paths.length > 0 ? [paths] : [[], ["--medium"], ["systems/uses"]];
 
 export class Verdict {
   passed = 0;
