@@ -52,6 +52,12 @@ test("only numbers and omitted lines may differ", () => {
   assert.is(matched(["PASS"], ["PASS", "more"]), undefined);
 });
 
+test("the README's first code is from the example that it runs", () => {
+  const lines = blocksOf("README.md", "js")[0]!.split("\n");
+  const example = read("examples/overdraft.mjs");
+  assert.equal(lines.filter((line) => !line.startsWith("//") && !example.includes(line)), []);
+});
+
 for (const page of PAGES) {
   test(`the commands of ${page} print what it shows; npm run docs rewrites that`, async () => {
     const folder = makeFolder();
