@@ -1,4 +1,4 @@
-/** Makes calls, and judges at once how they end: which errors the manual allows, and how late. */
+/** Makes client calls, and checks the error and the duration of each against the manual. */
 import type { Feature } from "../../engine/base/features.ts";
 import type { ClientError, FailureReason } from "../../engine/client/errors.ts";
 import type { Signal } from "../../engine/client/ports.ts";
@@ -11,7 +11,7 @@ import type { Causes, History, Span } from "./history.ts";
 /** The requests to stores whose times a host knows. */
 export type TimedRequest = "KVPessimisticRollback" | "RawCoprocessor";
 
-/** What the specification needs of the place where it runs, and what is true there. */
+/** The simulator or a real cluster: its clock, and what it knows about faults. */
 export interface Host {
   /** True Unix time. */
   nowMs(): number;
@@ -19,9 +19,9 @@ export interface Host {
   controller(): { readonly signal: Signal; abort(): void };
   /** `thrown` is the exception that the problem is about. */
   fail(problem: string, thrown?: unknown): void;
-  /** For how long the caller's process may not have run since then. */
+  /** The longest time for which the caller's process may have been paused since `sinceMs`. */
   delayMs(sinceMs: number): number;
-  /** The documented bound of a call that began then, if a quorum has been well for that long. */
+  /** The documented bound of a call that began then, if a quorum was healthy for that long. */
   boundMs(sinceMs: number): number | undefined;
   /** Versions below it need not be kept. */
   safePoint(): bigint;
@@ -31,7 +31,7 @@ export interface Host {
   readonly isUndisturbed: boolean;
   /** Whether no fault, split or GC can have delayed a call that began then. */
   isQuietSince?(sinceMs: number): boolean;
-  /** What happens to the caller from now on. Without it, a disturbed host may have any cause. */
+  /** Starts recording possible causes of errors. Without it, faults may explain any of them. */
   causes?(): Causes;
   /** How many timestamps and results of stores the caller's process has received. */
   replies?(): number;
@@ -44,9 +44,12 @@ export interface Host {
   count?(what: "conflicts" | "retries"): void;
 }
 
-/** What the manual says of a method. */
+/**
+ * The errors and the duration that the manual allows a method. A *stage* is a part of a call that
+ * gets the whole `timeoutMs` anew, such as one page of a scan.
+ */
 export interface Rule {
-  /** Besides `timeout`, `cancelled` and `expired`, which any call may have for a cause. */
+  /** Allowed reasons. `timeout`, `cancelled` and `expired` need no entry, but a real cause. */
   readonly errors?: readonly (FailureReason | false)[];
   /** Judges an error further. */
   readonly onError?: (error: ClientError) => void;
@@ -54,7 +57,7 @@ export interface Rule {
   readonly takesLock?: boolean;
   /** The default of `timeoutMs`; 20,000 if undefined. */
   readonly defaultMs?: number;
-  /** How many times `timeoutMs` it may take, from its last `Lap` on. Default: 1. */
+  /** The most stages after its last `Lap`, or in all if it has none. Default: 1. */
   readonly stages?: number;
   /** The stages that need no reply. Default: 1. */
   readonly firstStages?: number;
@@ -73,9 +76,8 @@ export interface Rule {
 }
 
 /**
- * For a call whose `timeoutMs` applies to each of its stages: at most so many have ended since it
- * began or since the last lap. `graceMs` is as in a `Rule`, and `pauseMs` applies without faults
- * too. With `Infinity`, the lap is not judged.
+ * Checks that the time since the previous lap, or since the call began, is at most `stages` timeouts
+ * plus `pauseMs`. During faults `graceMs` is added. `Infinity` stages only restart the measurement.
  */
 export type Lap = (stages: number, graceMs?: number, pauseMs?: number) => void;
 
@@ -153,12 +155,14 @@ export class Caller {
   }
 
   open(): Span {
-    const [start, startMs] = [this.history.entries.length, this.host.nowMs()];
+    const start = this.history.entries.length;
+    const startMs = this.host.nowMs();
     return { start, startMs, end: Infinity, endMs: Infinity };
   }
 
   close(span: Span): Span {
-    [span.end, span.endMs] = [this.history.entries.length, this.host.nowMs()];
+    span.end = this.history.entries.length;
+    span.endMs = this.host.nowMs();
     return span;
   }
 
@@ -178,7 +182,10 @@ export class Caller {
       host.fail(`${what} takes ${Math.round(ms)} ms, and may take ${Math.round(limitMs)}`);
   }
 
-  /** Gives `run` the options with a real signal. Rejects as `run` does. */
+  /**
+   * Runs one call and checks it against `rule`. `drawn.signal` is the delay after which the call is
+   * aborted; a negative one aborts it before it starts. Rejects as `run` does.
+   */
   async call<Options extends Drawn<{ timeoutMs: number; signal: Signal }>, T>(
     what: string,
     drawn: Options,
@@ -191,21 +198,23 @@ export class Caller {
     if (abortMs !== undefined && abortMs < 0) controller?.abort();
     else if (abortMs !== undefined)
       void host.sleep(abortMs, undefined).then(() => controller?.abort());
-    const [startMs, readTs] = [host.nowMs(), rule.readTs ?? this.history.latest];
+    const startMs = host.nowMs();
+    const readTs = rule.readTs ?? this.history.latest;
     const allowedMs = timeoutMs ?? rule.defaultMs ?? DEFAULT_TIMEOUT_MS;
-    const limit = (sinceMs: number, limitMs: number, graceMs = 0): void => {
+    const checkDuration = (sinceMs: number, limitMs: number, graceMs = 0): void => {
       const isQuiet = host.isUndisturbed || host.isQuietSince?.(startMs) === true;
       const slackMs = Math.min(graceMs, isQuiet ? ROUND_TRIPS_MS : Infinity);
       this.expectWithin(what, sinceMs, limitMs, slackMs);
     };
-    let [lapMs, replies] = [startMs, host.replies?.() ?? 0];
+    let lapMs = startMs;
+    let replies = host.replies?.() ?? 0;
     const lap: Lap = (stages, graceMs, pauseMs = 0) => {
       if (rule.stagesPerReply !== undefined && host.replies !== undefined) {
-        const earned = rule.stagesPerReply * (host.replies() - replies);
-        if (stages < Infinity) stages = Math.min(stages, (rule.firstStages ?? 1) + earned);
+        const laterStages = rule.stagesPerReply * (host.replies() - replies);
+        if (stages < Infinity) stages = Math.min(stages, (rule.firstStages ?? 1) + laterStages);
         replies = host.replies();
       }
-      limit(lapMs, stages * allowedMs + pauseMs, graceMs);
+      checkDuration(lapMs, stages * allowedMs + pauseMs, graceMs);
       lapMs = host.nowMs();
     };
     try {
@@ -215,15 +224,32 @@ export class Caller {
       else if (!this.#judged.has(error)) {
         this.#judged.add(error);
         const ms = host.nowMs() - startMs;
+        const isAllowed = this.#allows(rule, error, {
+          timeout: ms + PRECISION_MS >= allowedMs,
+          cancelled: controller?.signal.aborted === true || rule.outer?.aborted === true,
+          expired: host.safePoint() > readTs,
+        });
+        const problem = `fails after ${Math.round(ms)} ms with ${error.reason}: ${error.message}`;
+        this.expect(isAllowed, what, problem);
+        rule.onError?.(error);
+      }
+      throw error;
+    } finally {
+      lap(rule.stages ?? 1, rule.graceMs);
+      if (abortMs !== undefined) checkDuration(startMs, Math.max(0, abortMs), rule.graceMs);
+    }
+  }
+
+  /** `observed` says for which reasons the call has had a real cause. */
+  #allows(rule: Rule, error: ClientError, observed: Partial<Record<FailureReason, boolean>>): boolean {
+    const { host } = this;
         // A refusal that follows a lost attempt does not tell what that attempt has done.
         const lacksLevel =
           !host.isUndisturbed &&
           rule.errors?.includes("refused") === true &&
           error.message.includes(NEEDS_LEVEL);
         const causes: Partial<Record<FailureReason, boolean>> = {
-          timeout: ms + PRECISION_MS >= allowedMs,
-          cancelled: controller?.signal.aborted === true || rule.outer?.aborted === true,
-          expired: host.safePoint() > readTs,
+...observed,
           refused:
             lacksLevel ||
             (this.history.hasFlashback && error.message.includes("in flashback progress")),
@@ -234,20 +260,8 @@ export class Caller {
           error.reason === "conflict" &&
           error.message.startsWith("PessimisticLockRolledBack");
         const isListed = isRolledBack || rule.errors?.includes(error.reason) === true;
-        const isAllowed =
-          error.reason === "undetermined"
-            ? rule.isSentOnce === true ||
-              rule.mayBeForgotten?.() === true ||
-              (isListed && Object.values(causes).includes(true))
-            : isListed || causes[error.reason] === true;
-        const problem = `fails after ${Math.round(ms)} ms with ${error.reason}: ${error.message}`;
-        this.expect(isAllowed, what, problem);
-        rule.onError?.(error);
-      }
-      throw error;
-    } finally {
-      lap(rule.stages ?? 1, rule.graceMs);
-      if (abortMs !== undefined) limit(startMs, Math.max(0, abortMs), rule.graceMs);
-    }
+    if (error.reason !== "undetermined") return isListed || causes[error.reason] === true;
+    // A call that may be repeated stays undetermined only if something has ended its retries.
+    return rule.isSentOnce === true || rule.mayBeForgotten?.() === true || (isListed && Object.values(causes).includes(true));
   }
 }

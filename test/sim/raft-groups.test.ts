@@ -73,9 +73,9 @@ async function violationOfUploads(response: object): Promise<string> {
 test("an upload that is acknowledged and not stored, or refused without cause, is rejected", async () => {
   assert.match(
     await violationOfUploads({ error: "" }),
-    /leaves 0 pairs|accepts a flawed|uses the log/,
+    /leaves 0 pairs|accepts the malformed|uses the log/,
   );
-  assert.match(await violationOfUploads({ error: "no" }), /refuses a calm/);
+  assert.match(await violationOfUploads({ error: "no" }), /refuses the undisturbed/);
 });
 
 test.run();

@@ -30,7 +30,7 @@ const FOLLOW_MS = 3000;
 /** The tenants' keys. Range deletions and restores change only later ones. */
 const COMPARED = { start: Key(""), end: Key("q") };
 
-/** A backup and its time. Undefined if that time is inexact. */
+/** A backup and the time that it restores. Undefined if a log has not begun, or has a gap then. */
 type Taken = readonly [chain: Chain, timestamp: Timestamp] | undefined;
 
 export function keyspaceBackupClient(
@@ -43,10 +43,14 @@ export function keyspaceBackupClient(
       random: Random,
       number: number | "final",
     ): Promise<"refused" | void> => {
-      const [volume, interruption] = [new Volume(), number === "final" ? number : "none"] as const;
-      // The faults may have kept the others from being created.
-      const known = number === "final" ? [DEFAULT_KEYSPACE, firstKeyspace(world)!] : KEYSPACES;
-      const [source, target] = [pick(random, known), pick(random, known)];
+      // The final copy runs after the faults, and must succeed.
+      const isFinal = number === "final";
+      const volume = new Volume();
+      const interruption = isFinal ? "final" : "none";
+      // Only these two keyspaces are certain to exist: faults may have prevented the others.
+      const keyspaces = isFinal ? [DEFAULT_KEYSPACE, firstKeyspace(world)!] : KEYSPACES;
+      const source = pick(random, keyspaces);
+      const target = pick(random, keyspaces);
       const directory = volume.directory("backup");
       const steps = new LogBackupSteps(world, name, directory, crcDigest, source);
       volume.afterWrite = (file) => steps.onFileStored(file);
@@ -55,32 +59,38 @@ export function keyspaceBackupClient(
       const taking =
         kind === "backup: full"
           ? takeSnapshot(newRun, source, directory)
-          : takeLog(newRun, source, directory, markOf(world), number === "final");
+          : takeLog(newRun, source, directory, markOf(world), isFinal);
       const [chain, timestamp] = (await taking) ?? [];
       if (chain === undefined || timestamp === undefined) return "refused";
-      const [what, contents] = [`a backup of keyspace ${source}`, { ...COMPARED, timestamp }];
+      const what = `a backup of keyspace ${source}`;
+      const contents = { ...COMPARED, timestamp };
       operator.record(what, contents, await valuesIn(chain, COMPARED), source);
       if (below(random, 2) === 0) return undefined;
-      const [restore, addPrefix] = [
-        newRun(),
-        Key(`${RESTORED_PREFIX}${target}/${name}/${number}/`),
-      ];
-      const flags = { range: COMPARED, keyspace: target, resume: false, verify: false };
-      await restoreBackup(restore, { chain, addPrefix, ...flags });
-      const data = dataOf(restore, target);
-      const copy = data.scan({ start: addPrefix, end: prefixEnd(addPrefix) }, await data.now());
-      const values = new Map<Key, Uint8Array>();
-      for await (const chunk of copy)
-        for (const { key, value } of chunk) values.set(key.slice(addPrefix.length) as Key, value!);
+      const prefix = Key(`${RESTORED_PREFIX}${target}/${name}/${number}/`);
+      const values = await restoreAndRead(newRun(), chain, target, prefix);
       return operator.record(`the restore of ${what}`, contents, values, source);
     };
     operator.afterFaults("a keyspace's backup", async (random) => {
-      while ((await copyKeyspace(random, "final").catch(rethrowUnlessExplained)) === "refused");
+      for (;;) {
+        const outcome = await copyKeyspace(random, "final").catch(rethrowUnlessExplained);
+        if (outcome !== "refused") return;
+      }
     });
     return operate(THINK_US, async (random, number) => {
       await operator.count(kind, copyKeyspace(random, number));
     });
   });
+}
+
+/** Restores the backup below `addPrefix`, and returns the restored values by their original keys. */
+async function restoreAndRead(run: Run, chain: Chain, keyspace: string, addPrefix: Key): Promise<Map<Key, Uint8Array>> {
+  await restoreBackup(run, { chain, addPrefix, range: COMPARED, keyspace, resume: false, verify: false });
+  const data = dataOf(run, keyspace);
+  const copy = data.scan({ start: addPrefix, end: prefixEnd(addPrefix) }, await data.now());
+  const values = new Map<Key, Uint8Array>();
+  for await (const chunk of copy)
+    for (const { key, value } of chunk) values.set(key.slice(addPrefix.length) as Key, value!);
+  return values;
 }
 
 async function takeSnapshot(
@@ -94,7 +104,10 @@ async function takeSnapshot(
   return [await takeBackup(run, request), timestamp];
 }
 
-/** The final run is timed from the start of its log, so that a slow start is not cancelled. */
+/**
+ * Runs a log backup for `FOLLOW_MS`, and returns its last point in time. The final run counts that
+ * time from the start of its log, so that a slow snapshot is not cancelled.
+ */
 export async function takeLog(
   newRun: () => Run,
   keyspace: string | undefined,
@@ -126,7 +139,8 @@ export async function takeLog(
   const later = newRun();
   const chain = await openChain(directory, [], crcDigest);
   const log = await logExtent(later, chain[0]);
-  const [scratch, timestamp] = [directory.folder("scratch"), log.to];
+  const scratch = directory.folder("scratch");
+  const timestamp = log.to;
   const point = await chainAt(later, { chain, log, timestamp, range: COMPARED, scratch });
   return point.gaps.length > 0 ? undefined : [point.chain, timestamp];
 }
