@@ -6,9 +6,13 @@ import { SYNCS_DIRECTORIES } from "./system.ts";
 /** The errors of a path that this process has no means to sync. They are not disk failures. */
 const CANNOT_SYNC = new Set([
   // A read-only file system, or one without syncs, as for mounted secrets.
-  "EROFS", "EINVAL", "ENOTSUP", "ENOSYS",
+  "EROFS",
+  "EINVAL",
+  "ENOTSUP",
+  "ENOSYS",
   // A directory that may not be listed, also by Node's permission model.
-  "EACCES", "ERR_ACCESS_DENIED",
+  "EACCES",
+  "ERR_ACCESS_DENIED",
   // Windows syncs only what is open for writing.
   "EPERM",
   // A file without a name, behind `/dev/fd`.

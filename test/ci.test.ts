@@ -10,7 +10,8 @@ import { needsLinux } from "./systems/needs.ts";
 const test = suite("ci");
 
 const STEPS = fileURLToPath(new URL("../../.ci/steps.sh", import.meta.url));
-const scriptOf = (name: string): string => readFileSync(new URL(`../../.ci/${name}`, import.meta.url), "utf8");
+const scriptOf = (name: string): string =>
+  readFileSync(new URL(`../../.ci/${name}`, import.meta.url), "utf8");
 /** Without the paths that a release check has been given. */
 const env = { PATH: process.env["PATH"] };
 const SETUP = `set -uo pipefail; work=$(mktemp -d); trap 'rm -r "$work"' EXIT; source "$0"`;
@@ -162,7 +163,7 @@ test("the release check leaves out only the files that the batches run", () => {
 
 test("a resumed check repeats only the failed steps, and only on the same inputs", () => {
   const script = `source .ci/resume.sh
-    try() { echo "ran $1"; [[ $1 != "$BROKEN" ]] && echo "2 passed, 0 failed"; }
+    try() { echo "ran $1"; [[ $1 != "$BROKEN" ]] && echo "2 passed, 0 failed" || ! echo FAIL; }
     resumable try a "$work/node" & wait; resumable try b; conclude`;
   const { stdout } = bash(
     `cd "$work"; git init -q; cp -r "\${0%/*}" .ci; echo .checks >.gitignore; echo "$1" >.ci/try

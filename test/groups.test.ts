@@ -38,7 +38,9 @@ test("CI keeps the quick group, real clusters and the data of old releases", () 
 });
 
 test("no quick or medium file has a recorded CPU time above a tenth of its timeout", () => {
-  const quick = Object.entries(readCpuTimes()).filter(([name]) => ["quick", "medium"].includes(groupOf(name)));
+  const quick = Object.entries(readCpuTimes()).filter(([name]) =>
+    ["quick", "medium"].includes(groupOf(name)),
+  );
   assert.equal(
     quick.filter(([, seconds]) => seconds > TIMEOUT_SECONDS.quick / 10),
     [],
@@ -46,7 +48,10 @@ test("no quick or medium file has a recorded CPU time above a tenth of its timeo
 });
 
 test("the long series exist, and are in the one group that the check batches runs", () => {
-  assert.equal(LONG.filter((path) => isMissing(path) || groupOf(path) !== "seeds"), []);
+  assert.equal(
+    LONG.filter((path) => isMissing(path) || groupOf(path) !== "seeds"),
+    [],
+  );
 });
 
 test.run();

@@ -31,7 +31,21 @@ export const PATHS: Readonly<Record<Group, readonly string[]>> = {
     "store/transactions",
   ],
   // The runtime, the tools and the outer parts of the engine. They too run on every system.
-  medium: ["br/", "ci", "coprocessor/", "disk/", "fuzz/", "harness", "histories/", "objects/", "planted/", "runtime/", "service/", "shards", "storage/lsm/"],
+  medium: [
+    "br/",
+    "ci",
+    "coprocessor/",
+    "disk/",
+    "fuzz/",
+    "harness",
+    "histories/",
+    "objects/",
+    "planted/",
+    "runtime/",
+    "service/",
+    "shards",
+    "storage/lsm/",
+  ],
   // Tests of the libraries, the commands and the manual. Many of them run in real time.
   slow: [
     "backup/",
@@ -89,7 +103,12 @@ export const GROUPS = Object.keys(PATHS) as readonly Group[];
  * Long series of whole runs in the group `seeds`. `--ci` and `--release` leave them to the check
  * `batches`, which selects them with `--long`.
  */
-export const LONG: readonly string[] = ["applications/applications", "sim/coverage", "sim/overload", "store/failover/bounds"];
+export const LONG: readonly string[] = [
+  "applications/applications",
+  "sim/coverage",
+  "sim/overload",
+  "store/failover/bounds",
+];
 
 /**
  * The files that `--ci` leaves to the release check. They take much CPU time or need large
@@ -126,9 +145,21 @@ export const RELEASE_ONLY: readonly string[] = [
   "sim/never-run",
   "sim/recorded",
   // The simulator's own options and reach, and examples.
-  "applications/example", "explore/small", "sim/rare-states", "sim/schedule", "sim/slow-work", "sim/supported-options", "sim/swarm-features",
+  "applications/example",
+  "explore/small",
+  "sim/rare-states",
+  "sim/schedule",
+  "sim/slow-work",
+  "sim/supported-options",
+  "sim/swarm-features",
   // Whole uses with real processes, whose parts have tests in CI.
-  "cluster/application-data", "cluster/client-input", "cluster/tenants", "embedded/short-runs",
+  "cluster/application-data",
+  "cluster/client-input",
+  "cluster/tenants",
+  "embedded/short-runs",
+  "runtime/ctl-ready",
+  "runtime/debug-signal",
+  "runtime/lost-member",
   // Series of whole runs.
   "sim/regressions",
 ];

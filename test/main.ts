@@ -4,9 +4,10 @@
  * flag, such as `--cluster`, or when an argument selects its files. An argument that selects
  * nothing is an error. Without arguments the files run in `TEST_JOBS` processes, by default one per
  * core and at most four, and only progress, skips and failures are printed. `--ci` leaves out the
- * files of the release check and the long series, `--release` only the latter, and `--long` all others. `--record` runs the files in one process, and records their CPU
- * times. A run of a whole group appends them to `CPU_TIMES_LOG`; `--record=LOG` then records those.
- * `--update` sets `UPDATE=1`, with which tests rewrite the files that they compare.
+ * files of the release check and the long series, `--release` only the latter, and `--long` all
+ * others. `--record` runs the files in one process, and records their CPU times. A run of a whole
+ * group appends them to `CPU_TIMES_LOG`; `--record=LOG` then records those. `--update` sets
+ * `UPDATE=1`, with which tests rewrite the files that they compare.
  */
 import { existsSync, readdirSync } from "node:fs";
 import { availableParallelism } from "node:os";
@@ -46,7 +47,15 @@ const wanted = process.argv
   .slice(2)
   .filter(
     (argument) =>
-      ![`--${only}`, "--ci", "--release", "--long", "--record", "--update", `--claims=${claims}`].includes(argument),
+      ![
+        `--${only}`,
+        "--ci",
+        "--release",
+        "--long",
+        "--record",
+        "--update",
+        `--claims=${claims}`,
+      ].includes(argument),
   );
 const timesLog = wanted.length === 0 ? process.env["CPU_TIMES_LOG"] : undefined;
 const names = readdirSync(root, { recursive: true, encoding: "utf8" })

@@ -2,7 +2,22 @@
  * A certificate authority in a directory: `ca.pem`, and `NAME.pem` with `NAME-key.pem` for each.
  */
 import { createPrivateKey, randomBytes, X509Certificate } from "node:crypto";
-import { closeSync, existsSync, fchmodSync, fchownSync, fstatSync, fsyncSync, mkdirSync, openSync, readFileSync, renameSync, rmSync, type Stats, statSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  fchmodSync,
+  fchownSync,
+  fstatSync,
+  fsyncSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  type Stats,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
 import { syncName } from "../../runtime/durable.ts";

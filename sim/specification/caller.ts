@@ -76,8 +76,9 @@ export interface Rule {
 }
 
 /**
- * Checks that the time since the previous lap, or since the call began, is at most `stages` timeouts
- * plus `pauseMs`. During faults `graceMs` is added. `Infinity` stages only restart the measurement.
+ * Checks that the time since the previous lap, or since the call began, is at most `stages`
+ * timeouts plus `pauseMs`. During faults `graceMs` is added. `Infinity` stages only restart the
+ * measurement.
  */
 export type Lap = (stages: number, graceMs?: number, pauseMs?: number) => void;
 
@@ -241,27 +242,35 @@ export class Caller {
   }
 
   /** `observed` says for which reasons the call has had a real cause. */
-  #allows(rule: Rule, error: ClientError, observed: Partial<Record<FailureReason, boolean>>): boolean {
+  #allows(
+    rule: Rule,
+    error: ClientError,
+    observed: Partial<Record<FailureReason, boolean>>,
+  ): boolean {
     const { host } = this;
-        // A refusal that follows a lost attempt does not tell what that attempt has done.
-        const lacksLevel =
-          !host.isUndisturbed &&
-          rule.errors?.includes("refused") === true &&
-          error.message.includes(NEEDS_LEVEL);
-        const causes: Partial<Record<FailureReason, boolean>> = {
-...observed,
-          refused:
-            lacksLevel ||
-            (this.history.hasFlashback && error.message.includes("in flashback progress")),
-        };
-        const isRolledBack =
-          rule.takesLock === true &&
-          !host.isUndisturbed &&
-          error.reason === "conflict" &&
-          error.message.startsWith("PessimisticLockRolledBack");
-        const isListed = isRolledBack || rule.errors?.includes(error.reason) === true;
+    // A refusal that follows a lost attempt does not tell what that attempt has done.
+    const lacksLevel =
+      !host.isUndisturbed &&
+      rule.errors?.includes("refused") === true &&
+      error.message.includes(NEEDS_LEVEL);
+    const causes: Partial<Record<FailureReason, boolean>> = {
+      ...observed,
+      refused:
+        lacksLevel ||
+        (this.history.hasFlashback && error.message.includes("in flashback progress")),
+    };
+    const isRolledBack =
+      rule.takesLock === true &&
+      !host.isUndisturbed &&
+      error.reason === "conflict" &&
+      error.message.startsWith("PessimisticLockRolledBack");
+    const isListed = isRolledBack || rule.errors?.includes(error.reason) === true;
     if (error.reason !== "undetermined") return isListed || causes[error.reason] === true;
     // A call that may be repeated stays undetermined only if something has ended its retries.
-    return rule.isSentOnce === true || rule.mayBeForgotten?.() === true || (isListed && Object.values(causes).includes(true));
+    return (
+      rule.isSentOnce === true ||
+      rule.mayBeForgotten?.() === true ||
+      (isListed && Object.values(causes).includes(true))
+    );
   }
 }

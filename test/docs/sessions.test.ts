@@ -55,7 +55,10 @@ test("only numbers and omitted lines may differ", () => {
 test("the README's first code is from the example that it runs", () => {
   const lines = blocksOf("README.md", "js")[0]!.split("\n");
   const example = read("examples/overdraft.mjs");
-  assert.equal(lines.filter((line) => !line.startsWith("//") && !example.includes(line)), []);
+  assert.equal(
+    lines.filter((line) => !line.startsWith("//") && !example.includes(line)),
+    [],
+  );
 });
 
 for (const page of PAGES) {

@@ -1,7 +1,15 @@
 /** The certificates of `rutile cert`, as OpenSSL's strict verifier sees them. */
 import { spawnSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
-import { chmodSync, chownSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  chownSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { generate } from "selfsigned";
@@ -103,7 +111,8 @@ test("a renewal keeps the owner and the mode of the key", async () => {
   const oldKey = readFileSync(key, "utf8");
   await issue(directory, { ...NODE, replace: true });
   assert.is.not(readFileSync(key, "utf8"), oldKey);
-  for (const field of ["uid", "gid", "mode"] as const) assert.is(statSync(key)[field], before[field]);
+  for (const field of ["uid", "gid", "mode"] as const)
+    assert.is(statSync(key)[field], before[field]);
 });
 
 test.run();

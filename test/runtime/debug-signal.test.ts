@@ -17,7 +17,8 @@ test("a node ignores SIGUSR1", async () => {
   needsUnix("signals");
   const directory = mkdtempSync(join(tmpdir(), "rutile-signal-"));
   const args = ["pd-server", `--data-dir=${directory}`];
-  for (const kind of ["client", "peer"]) args.push(`--${kind}-urls=http://127.0.0.1:${await freePort()}`);
+  for (const kind of ["client", "peer"])
+    args.push(`--${kind}-urls=http://127.0.0.1:${await freePort()}`);
   const node = fork(CURRENT_CLI, args, { execArgv: ["--inspect-port=0"], silent: true });
   const closed = once(node, "close");
   let log = "";

@@ -13,7 +13,8 @@ const test = suite("deploy/systemd");
 const PROGRAMS = {
   systemctl: `case "$*" in
     cat*) cat "$UNITS/$2.service"; printf '%s\\n' "$DROP_IN" ;;
-    *MainPID*) if grep -q ^start "$LOG"; then echo "\${NEW_PID:-8}"; else echo "\${OLD_PID:-7}"; fi ;;
+    *MainPID*)
+      if grep -q ^start "$LOG"; then echo "\${NEW_PID:-8}"; else echo "\${OLD_PID:-7}"; fi ;;
     start* | stop*) echo "$1" >>"$LOG" ;;
   esac`,
   npm: `case "$*" in pack*) touch "$4/new.tgz" ;; *prefer-offline*) echo install >>"$LOG" ;; esac`,

@@ -62,7 +62,9 @@ function install(): void {
 function copyCheckout(): void {
   rmSync(clone, { recursive: true, force: true });
   mkdirSync(clone, { recursive: true });
-  const names = readdirSync(ROOT).filter((name) => ![".git", ".checks", ".released"].includes(name));
+  const names = readdirSync(ROOT).filter(
+    (name) => ![".git", ".checks", ".released"].includes(name),
+  );
   execFileSync("cp", ["-a", ...names, clone], { cwd: ROOT });
   const file = join(clone, "package.json");
   const manifest = JSON.parse(readFileSync(file, "utf8")) as { scripts: Record<string, string> };

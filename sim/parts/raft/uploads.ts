@@ -1,5 +1,7 @@
 /**
- * Uploads six pairs to a region in two chunks (design note 026). A malformed upload must be refused and leave nothing. An undisturbed one must succeed. One with faults may fail, but if it is acknowledged, every replica must have all pairs.
+ * Uploads six pairs to a region in two chunks (design note 026). A malformed upload must be refused
+ * and leave nothing. An undisturbed one must succeed. One with faults may fail, but if it is
+ * acknowledged, every replica must have all pairs.
  */
 import { Key } from "../../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP, type Timestamp, ZERO_TIMESTAMP } from "../../../engine/base/timestamp.ts";
@@ -26,7 +28,14 @@ interface Plan {
 }
 
 const CHUNK_PAIRS = 3;
-const VALID = { uuid: "0123456789abcdef", keySuffixes: "012345", keyBytes: 0, valueBytes: 304, secondChunkOffset: CHUNK_PAIRS, op: kv.Op.Put };
+const VALID = {
+  uuid: "0123456789abcdef",
+  keySuffixes: "012345",
+  keyBytes: 0,
+  valueBytes: 304,
+  secondChunkOffset: CHUNK_PAIRS,
+  op: kv.Op.Put,
+};
 /** Each makes a valid plan malformed. */
 const DEFECTS: readonly Partial<Plan>[] = [
   { commitVersion: ZERO_TIMESTAMP, isRaw: false },
@@ -84,16 +93,19 @@ export function upload(stores: Stores, prefix: Key, fault: (node: Node) => void)
       usesTables ||= jobs.some((job) => job.type === "ingest" && job.tables?.phase === "proposed");
       if (stores.dueUs <= stores.timeUs) stores.settle(1);
       else stores.tick(stores.timeUs + TICK_US);
-      if (kind === "disturbed" && below(random, 10) === 0) pick(random, [fault, fault, write])(node);
+      if (kind === "disturbed" && below(random, 10) === 0)
+        pick(random, [fault, fault, write])(node);
     }
     return answers[0]?.error === "" && answers[0].regionError === undefined;
   };
   const isAcknowledged = send("first") && send("second");
   const now = register.replicaOn(node);
-  const hasSameRegionAndTerm = now?.region === replica.region && now.raft.term === replica.raft.term;
+  const hasSameRegionAndTerm =
+    now?.region === replica.region && now.raft.term === replica.raft.term;
   if (kind === "undisturbed" && hasSameRegionAndTerm) {
     check(isAcknowledged, "refuses");
-    const mustUseTables = isRaw || (machine.config.ingestBytes! < plan.valueBytes && !hasOtherWrite);
+    const mustUseTables =
+      isRaw || (machine.config.ingestBytes! < plan.valueBytes && !hasOtherWrite);
     check(usesTables === mustUseTables, `uses ${usesTables ? "tables" : "the log"} for`);
   }
   if (kind === "malformed") check(!isAcknowledged, "accepts");
@@ -102,13 +114,20 @@ export function upload(stores: Stores, prefix: Key, fault: (node: Node) => void)
       const data = view(other.state!, other.watched);
       const stored = keys.map((key) => (isRaw ? key : versionKey(encodeKey(key), commitVersion)));
       const { length } = stored.filter((key) => data.get(isRaw ? "default" : "write", key));
-      const isRight = isAcknowledged ? length === keys.length : kind !== "malformed" || length === 0;
+      const isRight = isAcknowledged
+        ? length === keys.length
+        : kind !== "malformed" || length === 0;
       check(isRight, `leaves ${length} pairs on ${other.name} after`);
     }
   };
 }
 
-function chunkCall(plan: Plan, allKeys: readonly Key[], chunk: "first" | "second", context: kv.Context): TikvCall {
+function chunkCall(
+  plan: Plan,
+  allKeys: readonly Key[],
+  chunk: "first" | "second",
+  context: kv.Context,
+): TikvCall {
   const { uuid, op, commitVersion } = plan;
   const last = chunk === "second";
   const keys = last ? allKeys.slice(CHUNK_PAIRS) : allKeys.slice(0, CHUNK_PAIRS);

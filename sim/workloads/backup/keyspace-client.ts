@@ -82,9 +82,23 @@ export function keyspaceBackupClient(
   });
 }
 
-/** Restores the backup below `addPrefix`, and returns the restored values by their original keys. */
-async function restoreAndRead(run: Run, chain: Chain, keyspace: string, addPrefix: Key): Promise<Map<Key, Uint8Array>> {
-  await restoreBackup(run, { chain, addPrefix, range: COMPARED, keyspace, resume: false, verify: false });
+/**
+ * Restores the backup below `addPrefix`, and returns the restored values by their original keys.
+ */
+async function restoreAndRead(
+  run: Run,
+  chain: Chain,
+  keyspace: string,
+  addPrefix: Key,
+): Promise<Map<Key, Uint8Array>> {
+  await restoreBackup(run, {
+    chain,
+    addPrefix,
+    range: COMPARED,
+    keyspace,
+    resume: false,
+    verify: false,
+  });
   const data = dataOf(run, keyspace);
   const copy = data.scan({ start: addPrefix, end: prefixEnd(addPrefix) }, await data.now());
   const values = new Map<Key, Uint8Array>();

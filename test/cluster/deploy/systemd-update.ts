@@ -51,7 +51,8 @@ const toolsOf = (host: string): string => join(directory, host, "bin");
 const systemctl = (host: string, ...args: string[]): string =>
   execFileSync(join(toolsOf(host), "systemctl"), args, { encoding: "utf8" });
 const installedVersion = (): string => execFileSync(installed, ["-V"], { encoding: "utf8" });
-const pids = (): string[] => UNITS.map((unit) => systemctl("node1", "show", "--property=MainPID", "--value", unit));
+const pids = (): string[] =>
+  UNITS.map((unit) => systemctl("node1", "show", "--property=MainPID", "--value", unit));
 
 for (const { host, args } of systemdNodes(directory)) {
   network.add(host);
