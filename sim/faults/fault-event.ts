@@ -90,6 +90,6 @@ export function injectFault(
   narrate(trace, timeUs, "fault", text);
   emit(world, FAULT_INJECTED, event.type, text, lastsUs);
   if (injected.end !== undefined) later(world, lastsUs, `end of ${event.type}`, injected.end);
-  world.decisions.decisionLog?.faults.push({ name, atUs: timeUs, lastsUs, strike: event });
+  world.decisions.decisionLog?.strikes.push({ name, atUs: timeUs, lastsUs, strike: event });
   return true;
 }

@@ -2,37 +2,35 @@
 import type { PlannedDelivery, PlannedOperation, PlannedFaultEvent, Setting } from "./schedule.ts";
 import type { Choice } from "../random.ts";
 
-/** Each run has its own log, and appends to it. */
+/** Mutable: one for a run. */
 export interface DecisionLog {
   /** Cluster settings that differ from their defaults. */
   readonly settings: Record<string, Setting>;
   /** Every setting that the run has read, with the value that it got. */
   readonly settingsRead: Map<string, Setting>;
-  /** The injected faults. A schedule stores them under its released field name `strikes`. */
-  readonly faults: PlannedFaultEvent[];
+  readonly strikes: PlannedFaultEvent[];
   readonly operations: TakenOperation[];
-  /** How each message was delayed, duplicated or dropped. A schedule stores them as `fates`. */
-  readonly deliveries: (PlannedDelivery & { readonly atUs: number })[];
-  /** Selects the network lanes whose deliveries are recorded. All of them would be too many. */
-  readonly recordsLane: (lane: string) => boolean;
-  /** The name of each series of decisions that the run has used, as for a link, disk or clock. */
+  /** Only of the lanes that are asked for: there are many messages. */
+  readonly fates: (PlannedDelivery & { readonly atUs: number })[];
+  readonly wanted: (lane: string) => boolean;
+  /** Series of decisions that there were: lanes of links and of disks, machines' clocks… */
   readonly series: Set<string>;
 }
 
-/** Recorded when the operation is planned. Its choices and outcomes are added while it runs. */
+/** Mutable: it is written down when it is planned. */
 export interface TakenOperation extends PlannedOperation {
   readonly choices: Record<string, Choice>;
   readonly outcomes: string[];
 }
 
 export const createDecisionLog = (
-  recordsLane: (lane: string) => boolean = () => false,
+  wanted: (lane: string) => boolean = () => false,
 ): DecisionLog => ({
   settings: {},
   settingsRead: new Map(),
-  faults: [],
+  strikes: [],
   operations: [],
-  deliveries: [],
-  recordsLane,
+  fates: [],
+  wanted,
   series: new Set(),
 });

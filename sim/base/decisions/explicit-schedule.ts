@@ -29,13 +29,13 @@ export const describeKind = (name: string): string | undefined => DESCRIPTIONS.g
  * operations up to `untilUs`, so these no longer depend on the seed.
  */
 export const explicitSchedule = (
-  { settings, faults, operations }: DecisionLog,
+  { settings, strikes: faultEvents, operations }: DecisionLog,
   untilUs: number = Infinity,
   { byReference }: Pick<Schedule, "byReference"> = WHOLE,
 ): Schedule => ({
   drawn: SEEDED_KINDS,
   settings,
-  strikes: faults.filter(({ atUs }) => atUs <= untilUs),
+  strikes: faultEvents.filter(({ atUs }) => atUs <= untilUs),
   operations: operations.filter(({ atUs }) => atUs <= untilUs),
   fates: [],
   ...(byReference === undefined ? {} : { byReference }),

@@ -126,7 +126,7 @@ export function tellRepeated(
   const again = violation !== undefined && signatureOf(violation) === signatureOf(recorded);
   const now = again ? "the same" : told(violation?.check);
   const struck = faultEvents.filter(({ name, atUs }) =>
-    decisionLog.faults.some((one) => one.name === name && one.atUs === atUs),
+    decisionLog.strikes.some((one) => one.name === name && one.atUs === atUs),
   );
   const done = operations.filter(({ client, number }) =>
     decisionLog.operations.some(

@@ -52,7 +52,7 @@ export async function smallest(
       ? withOnly(await needed(strikes, (lists) => trials.firstFailing(lists.map(withOnly))))
       : await shrink({ trials, take, onStep: () => undefined }, withOnly(strikes));
   if (!best.strikes.some(isAimed)) return best;
-  const aimed = (await take(best, () => false)).faults.filter(isAimed);
+  const aimed = (await take(best, () => false)).strikes.filter(isAimed);
   return { ...best, strikes: [...best.strikes.filter((one) => !isAimed(one)), ...aimed] };
 }
 

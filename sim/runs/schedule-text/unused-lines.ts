@@ -71,7 +71,7 @@ function* unusedNames({ drawn, fates }: Schedule, { series }: DecisionLog): Prob
 }
 
 function* unusedFaults({ strikes }: Schedule, log: DecisionLog, endUs: number): Problems {
-  const injected = new Set(log.faults.map(({ strike }) => strike));
+  const injected = new Set(log.strikes.map(({ strike }) => strike));
   for (const fault of strikes) {
     if (injected.has(fault.strike) || fault.atUs >= endUs) continue;
     yield [fault, "this fault did not happen; check its time, and that its target exists and runs"];
