@@ -2,6 +2,7 @@
 import { writeFileSync } from "node:fs";
 import type { Command } from "commander";
 import { whole } from "../runtime/cli/numbers.ts";
+import { keepHiddenClasses, limitInlining } from "../runtime/cli/v8-flags.ts";
 import { printTable } from "./measure.ts";
 import { againstOption, buildsOf, type Declare, listOption } from "./options.ts";
 import { calibrate } from "./scaling/calibration.ts";
@@ -23,7 +24,7 @@ export const declare: Declare = (program) => {
     .addOption(listOption("--keys", DISTRIBUTIONS))
     .addOption(listOption("--stores", ["6", "12", "24"]))
     .option("--nodes <n>", "deals the stores to so many nodes", whole(3))
-    .option("--join", "adds the stores to the last cluster, and does not start a new one")
+    .option("--join", "saturates three stores first, and then adds the others")
     .option("--seed <text>", "selects the keys and the timing", "1")
     .option("--verbose", "prints the rate and the stores' utilization while the load is spread")
     .option("--plot <file>", "writes the curves as SVG")
@@ -38,7 +39,8 @@ export const declare: Declare = (program) => {
     .description("saturates three real stores that have a share of a core each, and adds three")
     .addOption(listOption("--loads", OPERATIONS))
     .option("--percent <n>", "of a core for each store", whole(1), 15)
-    .option("--seconds <n>", "with three stores, and again with six", whole(1), 90)
+    .option("--seconds <n>", "for the load to be spread over six stores", whole(1), 90)
+    .option("--thread-only", "limits the thread of each store, and not its background threads")
     .requiredOption("--cgroup <dir>", "a control group of `cpu` in which you may create others")
     .addOption(againstOption())
     .action(runReal);
@@ -46,6 +48,8 @@ export const declare: Declare = (program) => {
 };
 
 async function simulate(options: Loads & CurveOptions & { readonly plot?: string }): Promise<void> {
+  limitInlining();
+  keepHiddenClasses();
   const curves = [];
   for (const keys of options.keys)
     for (const operation of options.loads)
@@ -62,12 +66,7 @@ async function runReal(
   const rows: string[][] = [];
   for (const [build, cli] of buildsOf(options.against, command)) {
     for (const operation of options.loads) {
-      const [before, after] = await addStores(
-        cli,
-        { operation, keys: "uniform" },
-        groups,
-        options.seconds,
-      );
+      const [before, after] = await addStores(cli, { operation, keys: "uniform" }, groups, options);
       rows.push([
         `${operation}, ${build}`,
         before!.rate.toFixed(0),

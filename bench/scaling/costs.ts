@@ -5,13 +5,17 @@
 import type { Ticket } from "../../engine/base/ids.ts";
 import { PLACEMENT_STEPPED, STORE_STEPPED, type StoreTransition } from "../../sim/kernel/events.ts";
 import { on } from "../../sim/kernel/run-state.ts";
-import type { World } from "../../sim/kernel/world.ts";
+import type { Call, World } from "../../sim/kernel/world.ts";
 
 /** Microseconds of work that each operation causes. */
 const EACH_US = { read: 17, scannedRow: 7, write: 5, writtenKey: 38, receivedKiB: 65 };
 /** Microseconds of work that the operations of a batch share. */
 const SHARED_US = { step: 150, logWrite: 150, peer: 80, message: 90, client: 20 };
 const PD_US = { step: 60, input: 40 };
+
+/** Clients send heartbeats and probes after a time, so slow stores get far more than real ones. */
+export const isOfLoad = ({ method, request }: Call["request"]): boolean =>
+  method !== "KvTxnHeartBeat" && !(method === "KvBatchGet" && request.keys.length === 0);
 
 /** `factor` multiplies only the work of each operation, so that timers cost what they really do. */
 export function chargeCosts(world: World, factor: () => number): void {
@@ -32,6 +36,7 @@ function operationsUs({ inputs, effects }: StoreTransition): number {
   }
   for (const input of inputs) {
     if (input.type === "request") {
+      if (!isOfLoad(input.call)) continue;
       const { method, request } = input.call;
       const keys =
         "mutations" in request ? request.mutations : method === "KvCommit" ? request.keys : [];

@@ -31,11 +31,14 @@ export interface Curve {
 export async function measureCurve(load: Load, options: CurveOptions): Promise<Curve> {
   const { nodes = 0, seed, join = false, verbose = false } = options;
   const counts = [FIRST_STORES, ...options.stores.map(Number).sort((a, b) => a - b)];
-  const growing = join ? new SimulatedCluster({ stores: counts.at(-1)!, nodes, seed }) : undefined;
   const points: Point[] = [];
   let unsplit = 0;
   for (const stores of counts) {
-    const cluster = growing ?? new SimulatedCluster({ stores, nodes, seed });
+    const cluster = new SimulatedCluster({ stores, nodes, seed });
+    if (join && stores > FIRST_STORES) {
+      await cluster.growTo(FIRST_STORES);
+      await cluster.spread(load, verbose);
+    }
     await cluster.growTo(stores);
     if (stores === FIRST_STORES) unsplit = (await cluster.capacity(load)).rate;
     const spreading = await cluster.spread(load, verbose);

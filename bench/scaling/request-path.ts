@@ -12,6 +12,7 @@ import { serviceOf } from "../../sim/kernel/request-path.ts";
 import { on } from "../../sim/kernel/run-state.ts";
 import { sendRequest } from "../../sim/kernel/transport.ts";
 import type { Call, Machine, StoreMachine, World } from "../../sim/kernel/world.ts";
+import { isOfLoad } from "./costs.ts";
 
 export function installRequestPath(world: World, requestsPerTurn: () => number): void {
   const waiting = new Map(world.stores.map((store) => [store, [] as Call[]]));
@@ -39,7 +40,7 @@ export function installRequestPath(world: World, requestsPerTurn: () => number):
   serviceOf(world).path = {
     send: (call) => sendRequest(world, call),
     serve(call) {
-      if (call.to.kind !== "store") start(world, call);
+      if (call.to.kind !== "store" || !isOfLoad(call.request)) start(world, call);
       else if (isGroupedWrite(call.request.method)) groupOf(call.to).add(call);
       else enqueue(call.to, call);
     },

@@ -60,10 +60,10 @@ export const COST_FACTORS: Readonly<Record<Load["operation"], number>> = {
 };
 
 /** Slow stores are saturated by fewer callers. */
-const SLOW_CALLERS = 20;
+const SLOW_CALLERS = 24;
 /** The delay of a step stands for the batches of real clients. */
 const TURN_DELAY_US = 500;
-const SLOW_TURN_DELAY_US = 30_000;
+const SLOW_TURN_DELAY_US = 40_000;
 const SLOW_TURN_REQUESTS = 10;
 const INTERVAL_SECONDS = 5;
 /** A cluster is at rest after so many intervals without a split or a move. */
@@ -83,7 +83,7 @@ const scenarioOf = ({ stores, nodes }: Shape): Scenario => ({
   settings: "usual",
   extreme: [],
   requestPath: 0,
-  knobs: { productionTimers: true, byReference: false, turnDelayUs: TURN_DELAY_US, turnUs: 1 },
+  knobs: { productionTimers: true, byReference: true, turnDelayUs: TURN_DELAY_US, turnUs: 1 },
   timing: { cpuFactor: 1, readUs: 0, pageCachePercent: 100 },
   checkers: [watchFailures],
 });
@@ -100,8 +100,10 @@ export class SimulatedCluster {
     this.world = world;
     liveSites(world).clear();
     const load = { ...DEFAULT_LOAD, lightWork: DEFAULT_LOAD.lightWork / COST_FACTORS.gets };
+    // The simulated disk copies the preallocated part of a file at each write.
+    const storage = { ...DEFAULT_STORE.storage, preallocateBytes: 0 };
     for (const store of world.stores) {
-      store.config = { ...store.config, ...DEFAULT_STORE, load, capacityBytes: 2 ** 40 };
+      store.config = { ...store.config, ...DEFAULT_STORE, load, storage, capacityBytes: 2 ** 40 };
       store.skipsTicks = true;
     }
     for (const member of world.members)
