@@ -76,7 +76,7 @@ function describeHotspot(
     return `store ${store} is saturated by raw keys that begin like ${place}. A split between them would break transactional scans of other clients: vary their first eight bytes, or set coprocessor.raw-borders in a cluster without transactions`;
   return isSequence
     ? `store ${store} is saturated by ascending or descending keys near ${place}. More stores do not help: begin these keys with a hash or a shard number`
-    : `store ${store} is saturated by the hot key ${place}. More stores do not help: spread its writes over several keys, and cache its value or use replica reads`;
+    : `store ${store} is saturated by the hot key ${place}. No split divides a key: spread its writes over several keys, and cache its value or use replica reads`;
 }
 
 /** Undefined if the store no longer leads the region. */

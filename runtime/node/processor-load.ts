@@ -4,6 +4,7 @@ import { openSync, readSync } from "node:fs";
 const WINDOW_MS = 200;
 /** A thread that works or waits for a processor for more than this fraction of the time is busy. */
 const BUSY_FRACTION = 0.5;
+const MAX_WAKE_UP_SHARE = 0.5;
 
 /** The file stays open, because opening it costs more than reading it. */
 let schedstat: number | undefined;
@@ -34,6 +35,13 @@ function readSchedstat(): readonly number[] {
   }
 }
 
+/**
+ * The event loop's `active` time includes the wait for a processor, except that after a wake-up. On
+ * a busy host even a light load waits there most of the time, so that counts only in proportion.
+ */
+export const busyTime = (active: number, runnable: number): number =>
+  Math.min(Math.max(active, runnable), (1 + MAX_WAKE_UP_SHARE) * active);
+
 export class ProcessorLoad {
   #times = readTimes();
   #isBusy = false;
@@ -45,7 +53,7 @@ export class ProcessorLoad {
     return this.#isBusy;
   }
 
-  /** For how long the thread has worked or waited for a processor, in all complete windows. */
+  /** For how long the thread has had work, in all complete windows. */
   busyMs(): number {
     this.#measure();
     return this.#busyMs;
@@ -57,7 +65,6 @@ export class ProcessorLoad {
     this.#times = readTimes();
     const passed = (field: keyof Times): number => this.#times[field] - before[field];
     this.#isBusy = passed("active") + passed("queued") > BUSY_FRACTION * passed("now");
-    // The event loop's time includes some of the wait, but not the wait after a wake-up.
-    this.#busyMs += Math.max(passed("active"), passed("running") + passed("queued"));
+    this.#busyMs += busyTime(passed("active"), passed("running") + passed("queued"));
   }
 }

@@ -3,13 +3,14 @@ import type { Model } from "../../bench/scale/model.ts";
 import { isHot } from "../../engine/placement/schedule/hot-cache.ts";
 import { loadSplits } from "../../engine/placement/schedule/schedulers/load-splits.ts";
 import { PeerStat, StoreStats } from "../../engine/protocol/gen/pdpb.ts";
+import { DEFAULT_LOAD } from "../../engine/store/defaults.ts";
 import { suite } from "../harness.ts";
 import { modelOf } from "./zoned-model.ts";
 
 const test = suite("placement/load-splits");
 
 /** Each region has the same writes. A store with `leastLeaders` is saturated. */
-function reportWrites(model: Model, leastLeaders = 2): void {
+function reportWrites(model: Model, leastLeaders = 2, otherPercent = 10): void {
   for (const store of model.stores) {
     store.stats = () => {
       const led = model.regions.filter(({ leader }) => leader.storeId === store.id);
@@ -17,7 +18,7 @@ function reportWrites(model: Model, leastLeaders = 2): void {
       return {
         interval: { startTimestamp: 0, endTimestamp: 3 },
         isSaturated,
-        utilizationPercent: isSaturated ? 100 : 10,
+        utilizationPercent: isSaturated ? 100 : otherPercent,
         peerStats: led.map(({ region }) =>
           PeerStat.make({ regionId: region.id, writtenKeys: 1e4 }),
         ),
@@ -75,6 +76,28 @@ test("a saturated store is offered one part for each store that could lead it", 
       partsWith((model) => reportWrites(model, least)),
       [],
     );
+});
+
+test("stores that join saturated ones cause splits, before and after followers move to them", () => {
+  const model = modelOf(3, 3);
+  reportWrites(model, 1);
+  model.settle(20_000, 180_000);
+  const paying = (): readonly number[] =>
+    model.stores
+      .map(({ id, stats }) => StoreStats.make({ storeId: id, ...stats?.() }))
+      .flatMap((stats) => loadSplits(model.member.context, stats))
+      .filter(({ gain }) => gain >= DEFAULT_LOAD.minGain)
+      .map(({ parts }) => parts);
+  assert.equal(paying(), []);
+  for (const zone of ["0", "1", "2"]) model.addStore({ zone });
+  // Small batches keep followers busy.
+  reportWrites(model, 1, 70);
+  model.run(9000);
+  assert.equal(model.loads().peers, [3, 3, 3, 0, 0, 0]);
+  assert.equal(paying(), [2, 2, 2]);
+  model.settle(20_000, 180_000);
+  assert.ok(Math.min(...model.loads().peers) > 0);
+  assert.equal(paying(), [2, 2, 2]);
 });
 
 test.run();

@@ -70,9 +70,14 @@ class Fixture extends Member {
   }
 
   /** Returns the running operators afterwards, as `region+partner`. */
-  run(ms: number): string {
+  run(ms: number, load: Partial<pdpb.StoreStats> = {}): string {
     for (const storeId of STORES) {
-      const stats = pdpb.StoreStats.make({ storeId, regionMaxSize: 384 * MIB, regionMaxKeys: 1e6 });
+      const stats = pdpb.StoreStats.make({
+        storeId,
+        regionMaxSize: 384 * MIB,
+        regionMaxKeys: 1e6,
+        ...load,
+      });
       this.send("StoreHeartbeat", pdpb.StoreHeartbeatRequest.make({ header: this.header, stats }));
     }
     for (const end = this.nowMs + ms; this.nowMs < end; this.flush()) this.tick();
@@ -100,6 +105,16 @@ test("after the interval, a small region merges into its smaller neighbour", () 
   assert.is(pd.report(target, 100), undefined);
   pd.report({ ...at(target, 7), endKey: source.endKey }, 105);
   assert.is(pd.run(100), "");
+});
+
+test("hot regions merge only if their stores are lightly loaded", () => {
+  const interval = { startTimestamp: 0, endTimestamp: 3 };
+  const peerStats = [10, 20, 30].map((regionId) =>
+    pdpb.PeerStat.make({ regionId, writtenKeys: 150 }),
+  );
+  const pd = new Fixture([100, 5, 200]);
+  for (let i = 0; i < 6; i++) assert.is(pd.run(1000, { interval, peerStats }), "");
+  assert.is(pd.run(2000, { interval, peerStats, isLightlyLoaded: true }), "10+20 20+10");
 });
 
 test("a rollback ends both operators and restarts the interval", () => {

@@ -139,8 +139,8 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/store/load/flow.ts",
-        find: "utilization >= saturation &&",
-        replace: "100 * utilization >= saturation &&",
+        find: "utilization >= least &&",
+        replace: "100 * utilization >= least &&",
       },
     ],
     scenarios: ["load-splits"],

@@ -2,7 +2,7 @@ import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
 import {
-  busiestBucket,
+  bucketsAbove,
   type Histogram,
   histogramOf,
   planSplit,
@@ -24,12 +24,18 @@ const FLOW = {
   writtenBytes: 0,
 };
 
+type Request = Pick<Sample, "type" | "mutation">;
+const PUT: Request = { type: "one_phase_commit", mutation: "put" };
+const DELETE: Request = { type: "one_phase_commit", mutation: "delete" };
+const GET: Request = { type: "get" };
+const SCAN: Request = { type: "scan" };
+
 const keyOf = (row: number): Key => encodeMemcomparable(Key(String(row).padStart(6, "0")));
 
 /** `rowsOf` gives the rows of each request. `below` draws a number. */
 function histogramFor(
   rowsOf: (i: number, below: (end: number) => number) => readonly number[],
-  typeOf: (i: number) => Sample["type"] = () => "one_phase_commit",
+  requestOf: (i: number) => Request = () => PUT,
   flow: typeof FLOW = FLOW,
 ): Histogram {
   let state = 1;
@@ -38,7 +44,7 @@ function histogramFor(
     const rows = rowsOf(i, below);
     const key = keyOf(rows[i % rows.length]!);
     const range = { first: keyOf(Math.min(...rows)), last: keyOf(Math.max(...rows)) };
-    return { type: typeOf(i), isRaw: false, key, ...range, keys: rows.length, bytes: 0 };
+    return { ...requestOf(i), isRaw: false, key, ...range, keys: rows.length, bytes: 0 };
   });
   return histogramOf(samples, weighBy(flow, samples));
 }
@@ -62,8 +68,7 @@ test("one key, ascending keys and descending keys are named, and not divided", (
   for (const [kind, rowsOf] of loads) {
     const histogram = histogramFor(rowsOf);
     assert.equal(planSplit(histogram, 6).keys, []);
-    assert.is(busiestBucket(histogram).kind, kind);
-    assert.ok(busiestBucket(histogram).share > 0.99);
+    assert.is(bucketsAbove(histogram, 0.99)[0]?.kind, kind);
   }
 });
 
@@ -75,9 +80,42 @@ test("ascending keys under several prefixes are divided by prefix", () => {
   assert.equal([plan.keys.length, plan.largestShare], [3, 1 / 4]);
 });
 
+/** The split keys of queues, 100,000 rows apart. A scan starts at its queue's first row. */
+function splitQueues(count: number, length: number, head: readonly Request[]): readonly Key[] {
+  const requests = [PUT, ...head];
+  const stepOf = (i: number): number => Math.floor(i / count) % requests.length;
+  const rowOf = (i: number): number =>
+    requests[stepOf(i)] === SCAN ? 0 : 1 + i + (stepOf(i) === 0 ? length : 0);
+  const histogram = histogramFor(
+    (i) => [(i % count) * 100_000 + rowOf(i)],
+    (i) => requests[stepOf(i)]!,
+  );
+  return planSplit(histogram, 6).keys;
+}
+
+test("queues are divided from each other, but no head from its tail", () => {
+  for (const head of [[DELETE], [GET], [SCAN, DELETE], [GET, PUT, DELETE]]) {
+    for (const length of [10, 300, 1000, 1400, 1800, 50_000]) {
+      const name = JSON.stringify({ head, length });
+      assert.equal(splitQueues(1, length, head), [], name);
+      const [key, ...others] = splitQueues(2, length, head);
+      assert.ok(key! >= keyOf(100_000) && key! < keyOf(100_000 + COUNT / 2), name);
+      assert.equal(others, [], name);
+    }
+  }
+});
+
+test("random reads below ascending keys are divided", () => {
+  const histogram = histogramFor(
+    (i, below) => [i % 4 === 0 ? 100_000 + i : below(100_000)],
+    (i) => (i % 4 === 0 ? PUT : GET),
+  );
+  assert.ok(planSplit(histogram, 6).keys.length >= 3);
+});
+
 test("a key with half of the work gets a part of its own", () => {
   const histogram = histogramFor((i, below) => [i % 2 === 0 ? 500 : below(1000)]);
-  assert.is(busiestBucket(histogram).key, keyOf(500));
+  assert.is(bucketsAbove(histogram, 0.4)[0]?.key, keyOf(500));
   for (const parts of [2, 24]) {
     const { keys, largestShare } = planSplit(histogram, parts);
     assert.is(keys.length, 2);
@@ -105,7 +143,7 @@ test("the cost of a split counts the commits that need a second phase", () => {
 test("a few long scans outweigh many gets of one key", () => {
   const histogram = histogramFor(
     (i, below) => [i % 10 === 0 ? below(1000) : 0],
-    (i) => (i % 10 === 0 ? "scan" : "get"),
+    (i) => (i % 10 === 0 ? SCAN : GET),
     { ...FLOW, reads: 10, readKeys: 9 + 1000 },
   );
   assert.ok(planSplit(histogram, 3).largestShare < 0.4);

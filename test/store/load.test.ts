@@ -85,10 +85,7 @@ function afterWrites(given: Saturation): readonly [number, ...string[]] {
       ticket: Ticket(1000 + i),
       call: { method: "RawPut", request },
     });
-    if (i % 5 < 4) continue;
-    cluster.nowMs += 100;
-    node.inbox.push({ type: "tick", busyMs: utilization * cluster.nowMs });
-    cluster.settle();
+    if (i % 5 === 4) tick(cluster, node, utilization);
   }
   const starts = new Set(keys.map((key) => cluster.leaderAt(key).replica.region.startKey));
   const borders = [...starts].every(isDecodable) ? [] : ["raw_border"];
@@ -126,6 +123,66 @@ test("it makes no split that is turned off or would not pay, and names what it c
   for (const one of cases) assert.equal(afterWrites(one), [1], JSON.stringify(one));
   assert.equal(afterWrites({ keyOf: () => "k" }), [1, "hot_key"]);
   assert.equal(afterWrites({ keyOf: (i) => `k${1000 + i}` }), [1, "ascending"]);
+});
+
+test("a few hot keys are named if they have most of the work, but sharded sequences are not", () => {
+  const unsplit = (keyOf: (i: number) => string): unknown => afterWrites({ keyOf, gain: 0 });
+  assert.equal(
+    unsplit((i) => `k${i % 2}`),
+    [1, "hot_key", "hot_key"],
+  );
+  assert.equal(
+    unsplit((i) => (i % 3 === 0 ? "a" : `k${(i * 37) % 91}`)),
+    [1],
+  );
+  assert.equal(
+    unsplit((i) => `${i % 3}/${1000 + i}`),
+    [1],
+  );
+});
+
+/** Runs for 100 ms, of which the store's thread is busy for this fraction. */
+function tick(cluster: RunningCluster, node: Node, utilization: number): void {
+  cluster.nowMs += 100;
+  node.inbox.push({ type: "tick", busyMs: utilization * cluster.nowMs });
+  cluster.settle();
+}
+
+test("a load is light while twice as much would split nothing", () => {
+  const isLight = (utilization: number, splitQps: number): boolean => {
+    const cluster = new RunningCluster(1, { load: { ...DEFAULT_LOAD, splitQps } });
+    const { node } = cluster.leaderAt("a");
+    const request = RawGetRequest.make({ context: cluster.context(), key: Key("a") });
+    for (let i = 0; i < 50; i++) {
+      cluster.ask(node, { method: "RawGet", request });
+      tick(cluster, node, utilization);
+    }
+    return node.state!.load.window.processor!.lightMs > 0;
+  };
+  assert.equal([isLight(0.2, 30), isLight(0.4, 30), isLight(0.2, 20)], [true, false, false]);
+});
+
+test("a busy store that sees its writes complete late is not slow, unless its disk is", () => {
+  const isSlow = (utilization: number, ticksPerWrite: number): boolean => {
+    const cluster = new RunningCluster(1);
+    const { node } = cluster.leaderAt("a");
+    const request = RawPutRequest.make({
+      context: cluster.context(),
+      key: Key("a"),
+      value: bytes("1"),
+    });
+    for (let i = 0; i < 40; i++) tick(cluster, node, utilization);
+    for (let ticks = 0; ticks < 60; ticks += ticksPerWrite) {
+      node.stalled = true;
+      cluster.ask(node, { method: "RawPut", request });
+      for (let i = 0; i < ticksPerWrite; i++) tick(cluster, node, utilization);
+      cluster.unstall(node);
+      cluster.settle();
+    }
+    return healthFeedback(node.state!).slowScore > 1;
+  };
+  assert.equal([isSlow(0.1, 1), isSlow(0.6, 2), isSlow(1, 3)], [false, false, false]);
+  assert.equal([isSlow(0.1, 2), isSlow(0.6, 3), isSlow(1, 4)], [true, true, true]);
 });
 
 test("each request of a step is counted once, whether it is answered in that step or later", () => {

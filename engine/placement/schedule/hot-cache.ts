@@ -44,6 +44,11 @@ export interface RegionFlow extends Flow {
  */
 export type LoadKind = "leader" | "follower";
 
+interface StoreFlow extends Flow {
+  readonly isSaturated: boolean;
+  readonly reports: number;
+}
+
 interface StoreLoad {
   led: number;
   total: number;
@@ -51,7 +56,7 @@ interface StoreLoad {
 
 export interface HotState {
   readonly regions: Tree<RegionFlow>;
-  readonly stores: Tree<Flow>;
+  readonly stores: Tree<StoreFlow>;
   /** By store, as of the last `refreshLoads`. */
   readonly loads: ReadonlyMap<number, Readonly<StoreLoad>>;
   /** A region needs more load than this to enter a full cache. */
@@ -69,8 +74,13 @@ export interface HotContext extends OperatorContext {
 const MAX_REGIONS = 512;
 const MAX_PEER_STATS = 128;
 const AVERAGED_REPORTS = 3;
-/** A follower's work for a write, as a fraction of the leader's. `bench scaling` measures both. */
-const FOLLOWER_SHARE = 0.4;
+/** A store is new until it has sent so many. */
+const NEW_STORE_REPORTS = 5;
+/**
+ * A follower's work for a write, as a fraction of the leader's. One with time to spare uses more,
+ * but only because its batches are small.
+ */
+const FOLLOWER_SHARE = 0.25;
 /** A region with less than this fraction of its store's load is not worth a move. */
 export const MIN_LOAD_SHARE = 0.02;
 /** PD's thresholds. */
@@ -114,8 +124,20 @@ export const storeLoad = (context: HotContext, store: number, kind: LoadKind): n
 
 /** The hot scheduler acts only if the target stays below this fraction of the source's load. */
 export const HOT_TOLERANCE = 0.8;
-/** The same for a saturated source, which limits the cluster. */
+/** The same for a leader on a saturated source, which limits the cluster. */
 export const SATURATED_TOLERANCE = 0.9;
+
+/**
+ * Whether the region's store may be about to split it for the new store `to`. A move would delay
+ * the split, and copy data that must then move again.
+ */
+export const awaitsSplit = (
+  { scheduling: { hot } }: HotContext,
+  flow: RegionFlow,
+  to: number,
+): boolean =>
+  tree.get(hot.stores, idKey(flow.store))?.isSaturated === true &&
+  (tree.get(hot.stores, idKey(to))?.reports ?? 0) < NEW_STORE_REPORTS;
 
 /** Whether the hot scheduler would want to take this move back. */
 export function createsHotSpot(
@@ -127,6 +149,7 @@ export function createsHotSpot(
 ): boolean {
   const flow = flowOf(context, region);
   if (flow === undefined || flow.degree === 0) return false;
+  if (awaitsSplit(context, flow, to)) return true;
   if (loadOfFlow(flow, kind) === 0) return false;
   const margin = (1 + SATURATED_TOLERANCE) / 2;
   return (
@@ -151,6 +174,8 @@ export function recordFlows(context: HotContext, stats: StoreStats): void {
     read: rates(stats.bytesRead, stats.keysRead, readQueries(stats.queryStats)),
     write: rates(stats.bytesWritten, stats.keysWritten, writeQueries(stats.queryStats)),
     expiresMs,
+    isSaturated: stats.isSaturated,
+    reports: (tree.get(hot.stores, idKey(stats.storeId))?.reports ?? 0) + 1,
   };
   // Rates below the thresholds can saturate a slow store.
   const hotLoad = stats.isSaturated ? MIN_LOAD_SHARE * loadOfFlow(total, "leader") : Infinity;

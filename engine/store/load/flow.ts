@@ -4,13 +4,22 @@ import * as idMap from "../../base/id-map.ts";
 import { PeerStat, QueryStats, type StoreStats } from "../../protocol/gen/pdpb.ts";
 import { DEFAULT_LOAD } from "../defaults.ts";
 import { withSamples, workOfFlow } from "./samples.ts";
-import { findHotspots, reviewCandidates } from "./split.ts";
+import { findHotspots } from "./hotspots.ts";
+import { type EndedWindow, exceedsReadThreshold, reviewCandidates } from "./split.ts";
 import type { Counters, FlowEvent, ProcessorUse } from "./state.ts";
 import { slowScoreOf } from "./health.ts";
 import type { LoadTurn } from "./turn.ts";
 
 const MAX_OPEN_READS = 1024;
 const MAX_REPORTED_REGIONS = 128;
+/**
+ * Saturation ends below this fraction of its threshold. Callers gather at the slowest store, so
+ * equally loaded ones take turns at their limit.
+ */
+const HYSTERESIS = 0.8;
+/** A load is light if it stays below this fraction of each threshold for splits for so long. */
+const LIGHT_FRACTION = 0.4;
+const LIGHT_MS = 60_000;
 
 export function sumFlow(turn: LoadTurn): void {
   const { events: newest, window, health } = turn.load;
@@ -76,8 +85,9 @@ export function takeLoadStats(turn: LoadTurn, busyMs: number | undefined): Parti
   const all = idMap.values(window.regions).sort((a, b) => workOfFlow(b) - workOfFlow(a));
   const busiest = all.slice(0, MAX_REPORTED_REGIONS);
   const work = all.reduce((sum, flow) => sum + workOfFlow(flow), 0);
-  const processor = busyMs === undefined ? undefined : processorUse(turn, busyMs, work, elapsedMs);
-  const ended = { flows: busiest, work, elapsedMs, processor };
+  const measured = { flows: busiest, work, elapsedMs };
+  const processor = busyMs === undefined ? undefined : processorUse(turn, busyMs, measured);
+  const ended = { ...measured, processor };
   const hotspots = findHotspots(turn, ended);
   const candidates = reviewCandidates(turn, ended);
   turn.load = {
@@ -120,19 +130,24 @@ export function takeLoadStats(turn: LoadTurn, busyMs: number | undefined): Parti
 function processorUse(
   turn: LoadTurn,
   busyMs: number,
-  work: number,
-  elapsedMs: number,
+  { flows, work, elapsedMs }: Omit<EndedWindow, "processor">,
 ): ProcessorUse {
   const { saturation, lightWork } = turn.storeConfig.load ?? DEFAULT_LOAD;
   const before = turn.load.window.processor;
   const latest = Math.min((busyMs - (before?.busyMs ?? busyMs)) / elapsedMs, 1);
   const utilization = (2 * latest + (before?.utilization ?? 0)) / 3;
-  const isSaturated = utilization >= saturation && work * 1000 > lightWork * elapsedMs;
+  const least = saturation * (before?.saturatedSinceMs === undefined ? 1 : HYSTERESIS);
+  const isSaturated = utilization >= least && work * 1000 > lightWork * elapsedMs;
   const sinceMs = before?.saturatedSinceMs ?? turn.now.monotonicMs - elapsedMs;
-  return { busyMs, utilization, saturatedSinceMs: isSaturated ? sinceMs : undefined };
+  const isLight =
+    utilization < LIGHT_FRACTION * saturation &&
+    !flows.some((flow) => exceedsReadThreshold(turn, flow, LIGHT_FRACTION * elapsedMs));
+  const lightMs = isLight ? (before?.lightMs ?? 0) + elapsedMs : 0;
+  return { busyMs, utilization, saturatedSinceMs: isSaturated ? sinceMs : undefined, lightMs };
 }
 
 const processorStats = (use: ProcessorUse | undefined): Partial<StoreStats> => ({
   utilizationPercent: use === undefined ? 0 : Math.max(Math.round(100 * use.utilization), 1),
   isSaturated: use?.saturatedSinceMs !== undefined,
+  isLightlyLoaded: (use?.lightMs ?? 0) >= LIGHT_MS,
 });

@@ -8,7 +8,7 @@ import { pressure } from "../../storage/lsm/pressure.ts";
 import { oldestRead, type Waiters } from "../../storage/table/waiters.ts";
 import { DEFAULT_LOAD } from "../defaults.ts";
 import { continueWait, isDiskHung, reportHungDisk } from "./hung-disk.ts";
-import type { Health } from "./state.ts";
+import type { FlowWindow, Health } from "./state.ts";
 import type { LoadTurn } from "./turn.ts";
 import type { Uses } from "../context.ts";
 
@@ -16,6 +16,7 @@ const INSPECTIONS_PER_ROUND = 30;
 /** So many timeouts in a round double the score. */
 const DOUBLING_TIMEOUTS = 3;
 const MAX_SCORE = 100;
+const MAX_INTERVALS = 3;
 
 export function inspectDisk(turn: LoadTurn, waiters: Waiters): void {
   const { events, window, health } = turn.load;
@@ -28,9 +29,7 @@ export function inspectDisk(turn: LoadTurn, waiters: Waiters): void {
   const isOnTime = runningMs === elapsedMs;
   const { unsynced } = turn.disk;
   const inspections = health.inspections + 1;
-  // A saturated store may not yet have seen the completion, so its write gets another interval.
-  const isSaturated = window.processor?.saturatedSinceMs !== undefined;
-  const isDue = isOnTime && !(isSaturated && health.write?.ms === 0);
+  const isDue = isOnTime && (health.write?.ms ?? Infinity) >= graceOf(window) * load.inspectMs;
   let timeouts =
     health.timeouts + Number(isDue && unsynced.some(({ ticket }) => ticket === health.awaited));
   let { slowScore } = health;
@@ -52,6 +51,13 @@ export function inspectDisk(turn: LoadTurn, waiters: Waiters): void {
   };
   reportHungDisk(turn, health);
 }
+
+/**
+ * A busy thread sees a completion late. So a write gets further intervals, until the thread's spare
+ * time adds up to about one.
+ */
+const graceOf = ({ processor }: FlowWindow): number =>
+  Math.min(Math.floor(1 / (1 - (processor?.utilization ?? 0))), MAX_INTERVALS) - 1;
 
 export const slowScoreOf = (health: Health): number =>
   isDiskHung(health) ? MAX_SCORE : Math.round(health.slowScore);

@@ -28,7 +28,14 @@ export interface SplitPlan {
   readonly cost: number;
 }
 
+/** Keys that no split divides, and their fraction of the work. */
+export interface Bucket extends Omit<Hotspot, "regionId"> {
+  readonly share: number;
+}
+
 const OLDEST_FRACTION = 1 / 4;
+/** Random keys put three samples into a bucket. So many are of one key or of a sequence. */
+const LARGE_BUCKET = 16;
 
 /** `all` is in the order of arrival. `round` makes a border of a key. */
 export function histogramOf(
@@ -39,9 +46,10 @@ export function histogramOf(
   const oldest = all.slice(0, Math.ceil(all.length * OLDEST_FRACTION));
   const samples = all.slice(oldest.length);
   const keys = new Set(oldest.flatMap(({ key, first }) => [key, first]));
-  const bounds = [...new Set(Array.from(keys, round))]
+  const possible = [...new Set(Array.from(keys, round))]
     .filter((key) => key !== EMPTY_KEY)
     .sort(compareKeys);
+  const bounds = outsideQueues(possible, samples);
   const buckets = zeros(bounds.length + 1);
   const crossing = zeros(bounds.length + 1);
   let total = 0;
@@ -56,6 +64,42 @@ export function histogramOf(
   }
   return { bounds, buckets, crossing: runningSums(crossing), total, samples, weigh };
 }
+
+/**
+ * Drops the bounds between the head and the tail of a queue. The head would pass such a split key,
+ * and the next region would then be split in turn.
+ */
+function outsideQueues(bounds: readonly Key[], samples: readonly Sample[]): readonly Key[] {
+  const buckets = Array.from({ length: bounds.length + 1 }, (): Sample[] => []);
+  for (const sample of samples) buckets[bucketOf(bounds, sample.key)]!.push(sample);
+  const arrivals = new Map(samples.map((sample, i) => [sample, i]));
+  // The keys within a queue are used only while its head or its tail passes them.
+  const isInSteadyUse = (bucket: readonly Sample[]): boolean =>
+    bucket.length > 0 &&
+    arrivals.get(bucket.at(-1)!)! - arrivals.get(bucket[0]!)! > samples.length / 2;
+  const has = (bucket: readonly Sample[], wanted: Sample["mutation"]): boolean =>
+    isInSteadyUse(bucket.filter(({ mutation }) => mutation === wanted));
+  // A head deletes what the tail puts, reads it in order, or scans for it from a fixed key.
+  const isHead = (bucket: readonly Sample[], tail: readonly Sample[]): boolean => {
+    if (bucket.length < LARGE_BUCKET) return false;
+    // If both buckets have both kinds of mutation, they are whole queues under two prefixes.
+    if (has(bucket, "put")) return has(bucket, "delete") && !has(tail, "delete");
+    return isSequence(bucket) || bucket.some(({ type }) => type === "scan");
+  };
+  const isKept = bounds.map(() => true);
+  let tail: number | undefined;
+  for (let i = bounds.length; i >= 0; i--) {
+    const bucket = buckets[i]!;
+    if (bucket.length === 0) continue;
+    if (tail !== undefined && (!isInSteadyUse(bucket) || isHead(bucket, buckets[tail]!)))
+      isKept.fill(false, i, tail);
+    else tail = isSequence(bucket) && has(bucket, "put") ? i : undefined;
+  }
+  return bounds.filter((_, i) => isKept[i]);
+}
+
+const isSequence = (bucket: readonly Sample[]): boolean =>
+  bucket.length >= LARGE_BUCKET && describe(bucket).kind === "ascending";
 
 /** Divides the work into about `wanted` equal parts, or fewer if one bucket has much of it. */
 export function planSplit(histogram: Histogram, wanted: number): SplitPlan {
@@ -104,19 +148,20 @@ function chooseBounds({ bounds, buckets, crossing, total }: Histogram, parts: nu
   return chosen;
 }
 
-/** The bucket with the most work, which no split divides, and its fraction of the work. */
-export function busiestBucket(
-  histogram: Histogram,
-): Omit<Hotspot, "regionId"> & { readonly share: number } {
+export function bucketsAbove(histogram: Histogram, leastShare: number): readonly Bucket[] {
   const { bounds, buckets, total, samples } = histogram;
-  const work = Math.max(...buckets);
-  const bucket = buckets.indexOf(work);
-  const within = samples.filter(({ key }) => bucketOf(bounds, key) === bucket);
-  const { key: median, isRaw } = within.toSorted((a, b) => compareKeys(a.key, b.key))[
-    within.length >> 1
-  ]!;
-  const isOneKey = 2 * within.filter(({ key }) => key === median).length > within.length;
-  return { kind: isOneKey ? "hot_key" : "ascending", key: median, isRaw, share: work / total };
+  return buckets.flatMap((work, i) => {
+    if (work <= leastShare * total) return [];
+    const within = samples.filter(({ key }) => bucketOf(bounds, key) === i);
+    return { ...describe(within), share: work / total };
+  });
+}
+
+function describe(bucket: readonly Sample[]): Omit<Bucket, "share"> {
+  const sorted = bucket.toSorted((a, b) => compareKeys(a.key, b.key));
+  const { key: median, isRaw } = sorted[bucket.length >> 1]!;
+  const isOneKey = 2 * bucket.filter(({ key }) => key === median).length > bucket.length;
+  return { kind: isOneKey ? "hot_key" : "ascending", key: median, isRaw };
 }
 
 export const compareKeys = (a: Key, b: Key): number => (a < b ? -1 : a > b ? 1 : 0);

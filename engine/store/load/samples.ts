@@ -1,6 +1,7 @@
 /** Samples the requests of the regions that may be split by load. */
 import type { Key } from "../../base/bytes.ts";
 import { encodeMemcomparable } from "../../base/memcomparable.ts";
+import { Op } from "../../protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../protocol/services.ts";
 import { readWork, writeWork } from "../../protocol/work.ts";
 import type { Counters, FlowEvent, FlowWindow, Sample, SplitCandidate } from "./state.ts";
@@ -13,6 +14,8 @@ const SAMPLES_PER_TICK = 32;
 const MIN_SAMPLES_PER_TICK = 4;
 export const MAX_SAMPLES = 4096;
 const MAX_SAMPLED_BYTES = 1 << 20;
+/** Beyond its second request, a commit in two phases writes locks, which followers apply too. */
+const TWO_PHASE_FACTOR = 2.5;
 /** Multiples of it spread evenly, so that no period of the requests biases the samples. */
 const GOLDEN_RATIO = 0.6180339887498949;
 
@@ -66,10 +69,39 @@ function sampleOf(
   }
   // With API version 2, raw keys are stored encoded like transactional ones.
   const isRaw = call.method.startsWith("Raw") && regionConfig.raw.apiV2 !== true;
-  const picked = keys[Math.floor(fraction * keys.length)]!;
+  const index = Math.floor(fraction * keys.length);
+  const picked = keys[index]!;
   const key = isRaw ? picked : encodeMemcomparable(picked);
   const stored = (one: Key): Key => (one === picked ? key : isRaw ? one : encodeMemcomparable(one));
-  return { type, isRaw, key, first: stored(first), last: stored(last), keys: keys.length, bytes };
+  return {
+    type,
+    mutation: mutationOf(call, index),
+    isRaw,
+    key,
+    first: stored(first),
+    last: stored(last),
+    keys: keys.length,
+    bytes,
+  };
+}
+
+function mutationOf({ method, request }: TikvCall, index: number): Sample["mutation"] {
+  switch (method) {
+    case "RawPut":
+    case "RawBatchPut":
+    case "RawCompareAndSwap":
+      return "put";
+    case "RawDelete":
+    case "RawBatchDelete":
+      return "delete";
+    case "KvPrewrite":
+    case "KvFlush": {
+      const { op } = request.mutations[index]!;
+      return op === Op.Del ? "delete" : op === Op.Put || op === Op.Insert ? "put" : undefined;
+    }
+    default:
+      return undefined;
+  }
 }
 
 interface Access {
@@ -151,7 +183,7 @@ export function weighBy(flow: Readonly<Counters>, samples: readonly Sample[]): W
   return ({ type, keys, bytes }, regions) => {
     if (type === "get") return readWork(regions, keys, keys * bytesPerKey);
     if (type === "scan") return readWork(regions, keysPerScan, keysPerScan * bytesPerKey);
-    const phases = type === "one_phase_commit" && regions > 1 ? 2 : 1;
-    return writeWork(phases * regions, phases * keys, bytes);
+    const factor = type === "one_phase_commit" && regions > 1 ? TWO_PHASE_FACTOR : 1;
+    return writeWork(factor * regions, factor * keys, bytes);
   };
 }

@@ -18,16 +18,9 @@ import { stackOf } from "../../storage/state.ts";
 import { DEFAULT_LOAD } from "../defaults.ts";
 import { splitAt } from "../split/checker.ts";
 import { keepsRawSplitKeys, splitKeysIn } from "../split/propose.ts";
-import { busiestBucket, compareKeys, type Histogram, histogramOf, planSplit } from "./histogram.ts";
+import { compareKeys, type Histogram, histogramOf, planSplit } from "./histogram.ts";
 import { isRead, MAX_SAMPLES, weighBy, workOfFlow } from "./samples.ts";
-import type {
-  Counters,
-  FlowWindow,
-  Hotspot,
-  ProcessorUse,
-  Sample,
-  SplitCandidate,
-} from "./state.ts";
+import type { Counters, FlowWindow, ProcessorUse, Sample, SplitCandidate } from "./state.ts";
 import type { LoadTurn } from "./turn.ts";
 
 export interface EndedWindow {
@@ -51,13 +44,9 @@ const UNREACHABLE_QPS = 1_000_000;
 
 /** Splits the regions that have been read too much for long enough. Returns those to sample. */
 export function reviewCandidates(turn: LoadTurn, ended: EndedWindow): FlowWindow["candidates"] {
-  const { splitQps, splitBytesPerSecond } = turn.storeConfig.load ?? DEFAULT_LOAD;
   const { flows, work, elapsedMs, processor } = ended;
-  const exceeds = (count: number, rate: number): boolean =>
-    rate > 0 && count * 1000 >= rate * elapsedMs;
   const leastWork = processor?.saturatedSinceMs === undefined ? Infinity : CANDIDATE_SHARE * work;
-  const isReadMuch = ({ reads, readBytes }: Counters): boolean =>
-    exceeds(reads, splitQps) || exceeds(readBytes, splitBytesPerSecond);
+  const isReadMuch = (flow: Counters): boolean => exceedsReadThreshold(turn, flow, elapsedMs);
   const busy = flows.filter((flow) => isReadMuch(flow) || workOfFlow(flow) >= leastWork);
   const next = new Map<number, SplitCandidate>();
   for (const flow of busy.slice(0, MAX_CANDIDATES)) {
@@ -70,6 +59,13 @@ export function reviewCandidates(turn: LoadTurn, ended: EndedWindow): FlowWindow
     if (!splitByReads(turn, replica, candidate, elapsedMs)) next.set(flow.region, candidate);
   }
   return next;
+}
+
+export function exceedsReadThreshold(turn: LoadTurn, flow: Counters, elapsedMs: number): boolean {
+  const { splitQps, splitBytesPerSecond } = turn.storeConfig.load ?? DEFAULT_LOAD;
+  const exceeds = (count: number, rate: number): boolean =>
+    rate > 0 && count * 1000 >= rate * elapsedMs;
+  return exceeds(flow.reads, splitQps) || exceeds(flow.readBytes, splitBytesPerSecond);
 }
 
 function splitByReads(
@@ -132,38 +128,13 @@ function keysToSpread(
  * The transactional scans of TiKV's clients fail at a raw border. So a store with transactional
  * data adds one for load only next to another.
  */
-function allowsRawBorders(turn: LoadTurn, { region }: Replica): boolean {
+export function allowsRawBorders(turn: LoadTurn, { region }: Replica): boolean {
   if (keepsRawSplitKeys(turn) || ![region.startKey, region.endKey].every(isDecodable)) return true;
   return !mayHaveAny(stackOf(turn.storage), "write", { start: EMPTY_KEY, end: EMPTY_KEY });
 }
 
-/** Finds keys that no split divides, with more than half of the work of a saturated store. */
-export function findHotspots(
-  turn: LoadTurn,
-  { flows: [flow], work, processor }: EndedWindow,
-): readonly Hotspot[] {
-  if (flow === undefined || !hasLasted(turn, processor?.saturatedSinceMs)) return [];
-  const leastShare = work / 2 / workOfFlow(flow);
-  const replica = leastShare < 1 ? ledReplica(turn, flow.region) : undefined;
-  if (replica === undefined) return [];
-  const find = (round: (key: Key) => Key): Hotspot | undefined => {
-    const histogram = sampledHistogram(turn, replica, 2, round);
-    if (histogram === undefined) return undefined;
-    const { share, ...hotspot } = busiestBucket(histogram);
-    return share > leastShare ? { regionId: flow.region as RegionId, ...hotspot } : undefined;
-  };
-  const exact = find(borderAt);
-  if (exact !== undefined) return [exact];
-  const hasRawKeys = turn.load.window.candidates
-    .get(flow.region)
-    ?.samples.some(({ isRaw }) => isRaw);
-  if (hasRawKeys !== true || allowsRawBorders(turn, replica)) return [];
-  const prefix = find(ceilMemcomparable);
-  return prefix === undefined ? [] : [{ ...prefix, kind: "raw_prefix" }];
-}
-
 /** Undefined until there are enough samples for so many parts. */
-function sampledHistogram(
+export function sampledHistogram(
   turn: LoadTurn,
   replica: Replica,
   parts: number,
@@ -181,10 +152,10 @@ function sampledHistogram(
 const samplesIn = ({ region }: Replica, { samples }: SplitCandidate): readonly Sample[] =>
   samples.filter(({ first, last }) => containsKey(region, first) && containsKey(region, last));
 
-const hasLasted = ({ now, storeConfig }: LoadTurn, sinceMs: number | undefined): boolean =>
+export const hasLasted = ({ now, storeConfig }: LoadTurn, sinceMs: number | undefined): boolean =>
   sinceMs !== undefined && now.monotonicMs - sinceMs >= (storeConfig.load ?? DEFAULT_LOAD).detectMs;
 
-function ledReplica(turn: LoadTurn, region: number): Replica | undefined {
+export function ledReplica(turn: LoadTurn, region: number): Replica | undefined {
   const replica = turn.replicas.get(region as RegionId);
   return replica !== undefined && isLeader(replica.raft) ? replica : undefined;
 }

@@ -55,6 +55,8 @@ export interface ProcessorUse {
   /** A moving average, from 0 to 1. */
   readonly utilization: number;
   readonly saturatedSinceMs: number | undefined;
+  /** For how long the load has been far from causing a split. */
+  readonly lightMs: number;
 }
 
 export interface SplitCandidate {
@@ -72,6 +74,8 @@ export interface SplitCandidate {
 /** A request. Its keys are as stored: memcomparable, unless `isRaw`. */
 export interface Sample {
   readonly type: "get" | "scan" | "write" | "one_phase_commit";
+  /** What it does to `key`, unless it only reads, locks or commits it. */
+  readonly mutation?: "put" | "delete" | undefined;
   readonly isRaw: boolean;
   /** Any one of its keys, the least and the greatest. A range counts as its start key. */
   readonly key: Key;

@@ -17,7 +17,7 @@ import { viewOf, NEEDS_UPGRADE } from "../cluster/view.ts";
 import { isDenied, isFull, isHealthy } from "../filters/filters.ts";
 import { isSchedulable, movableFit, planMove } from "../filters/moves.ts";
 import { statsOf } from "../filters/scores.ts";
-import { isHot } from "../hot-cache.ts";
+import { isHot, isMeasuredHot } from "../hot-cache.ts";
 import { addOperator, hasRoom, runningOperator, startOperator } from "../operators/controller.ts";
 import { arrangementOf, type OperatorPlan } from "../operators/operator.ts";
 import { peerOn } from "../operators/order.ts";
@@ -136,7 +136,7 @@ function isCandidate(context: CheckerContext, info: RegionInfo): boolean {
     now.monotonicMs - splitMs >= viewOf(context).settings["split-merge-interval"] &&
     isSchedulable(context, info) &&
     !isDenied(context, info, "merge_option") &&
-    !isHot(context, id) &&
+    hasLightLoad(context, info) &&
     movableFit(context, info) !== undefined
   );
 }
@@ -156,6 +156,14 @@ function fitTogether(context: CheckerContext, source: RegionInfo, target: Region
     !spreadsRawBoundary(context, source, target) &&
     !wouldBeSplit(context, source, target)
   );
+}
+
+/** A few writes a second make a region hot, so that alone does not keep it from merging. */
+function hasLightLoad(context: CheckerContext, info: RegionInfo): boolean {
+  if (!isHot(context, info.region.id)) return true;
+  const store = viewOf(context).stores.get(info.leader?.storeId ?? 0);
+  const stats = store && statsOf(context, store);
+  return stats?.isLightlyLoaded === true && isMeasuredHot(context, info);
 }
 
 const tableOf = (key: Key): string => (key.startsWith("t") ? key.slice(0, TABLE_PREFIX_BYTES) : "");

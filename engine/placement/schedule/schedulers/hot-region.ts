@@ -18,6 +18,7 @@ import {
 } from "../filters/moves.ts";
 import { statsOf } from "../filters/scores.ts";
 import {
+  awaitsSplit,
   exceedsThreshold,
   HOT_TOLERANCE,
   isHot,
@@ -99,7 +100,9 @@ function bestTarget(
   const source = storeLoad(context, from, kind);
   if (load < MIN_LOAD_SHARE * source) return undefined;
   const loadOn = ({ id }: StoreInfo): number => storeLoad(context, id, kind);
-  const limit = source * (isSaturated(context, from) ? SATURATED_TOLERANCE : HOT_TOLERANCE);
+  // A follower has so little load that noise in the statistics would keep moving it.
+  const isUrgent = kind === "leader" && isSaturated(context, from);
+  const limit = source * (isUrgent ? SATURATED_TOLERANCE : HOT_TOLERANCE);
   return minBy(
     stores.filter(
       (store) => loadOn(store) + load < limit && !isBusy(context, store) && isAllowed(store),
@@ -153,6 +156,7 @@ function movePeer(
       stores,
       (store) =>
         canMove(fit, from, store.id) &&
+        !awaitsSplit(context, flow, store.id) &&
         store.policy.regionWeight > 0 &&
         statsOf(context, store) !== undefined &&
         acceptsPeers(context, store) &&

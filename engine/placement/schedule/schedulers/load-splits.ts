@@ -23,6 +23,10 @@ const MAX_PARTS = 32;
  * number of regions that a steady load makes.
  */
 const MIN_SHARE = 0.5;
+/** A store with this fraction of the saturated one's utilization can take none of its load. */
+const BUSY_FRACTION = 0.9;
+/** The schedulers have so many store heartbeats to move the parts of a split. */
+const SETTLE_REPORTS = 10;
 
 export function loadSplits(context: SchedulerContext, stats: StoreStats): readonly LoadSplit[] {
   if (!stats.isSaturated || !movesHotRegions(context)) return [];
@@ -57,26 +61,26 @@ function splitOf(
 ): LoadSplit | undefined {
   const others = otherLeaders(context, info);
   if (others.length === 0) return undefined;
-  const meanOf = (own: number, measure: (store: StoreInfo) => number): number =>
-    others.reduce((sum, store) => sum + measure(store), own) / (others.length + 1);
   const load = totalLoad(context, storeId);
-  const meanLoad = meanOf(load, ({ id }) => totalLoad(context, id));
-  const meanUtilization = meanOf(
-    utilizationPercent,
-    // A store that reports none is not known to have time to spare.
-    (store) => statsOf(context, store)?.utilizationPercent || 100,
-  );
-  if (load <= meanLoad || utilizationPercent <= meanUtilization) return undefined;
+  const meanOf = (measure: (store: StoreInfo) => number): number =>
+    others.reduce((sum, store) => sum + measure(store), load) / (others.length + 1);
+  const meanLoad = meanOf(({ id }) => totalLoad(context, id));
+  // Utilization does not tell how much more a store can take, because its batches would grow.
+  const hasSpareTime = (store: StoreInfo): boolean =>
+    (statsOf(context, store)?.utilizationPercent || 100) < BUSY_FRACTION * utilizationPercent;
+  const spreadLoad = meanOf((store) => (hasSpareTime(store) ? totalLoad(context, store.id) : load));
+  if (!others.some(hasSpareTime) || load <= Math.max(meanLoad, spreadLoad)) return undefined;
   const flow = flowOf(context, info.region.id)!;
   const followers = Math.min(info.region.peers.length - 1, others.length);
   const share = (loadOfFlow(flow, "leader") + followers * loadOfFlow(flow, "follower")) / meanLoad;
   const parts = Math.round(share);
   // A region that fits on one store is split only when moves have done what they can.
-  if (parts < 2 && (share < MIN_SHARE || !isDue(context, movesTimer(storeId)))) return undefined;
+  const hasSettled = flow.reports >= SETTLE_REPORTS && isDue(context, movesTimer(storeId));
+  if (parts < 2 && (share < MIN_SHARE || !hasSettled)) return undefined;
   return {
     regionId: info.region.id,
     parts: Math.min(Math.max(parts, 2), others.length + 1, MAX_PARTS),
-    gain: Math.min(load / meanLoad, utilizationPercent / meanUtilization),
+    gain: load / Math.max(meanLoad, spreadLoad),
   };
 }
 
