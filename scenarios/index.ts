@@ -38,6 +38,7 @@ import { oneWayPartitions } from "./one-way-partitions.ts";
 import { partitions } from "./partitions.ts";
 import { powerLoss } from "./power-loss.ts";
 import { rearrangements } from "./rearrangements.ts";
+import { connections } from "./connections.ts";
 import { badReads, rottingDisks } from "./rotting-disks.ts";
 import { administration, balancing, dataCentres, loadSplits } from "./scheduling.ts";
 import { slowDisks } from "./slow-disks.ts";
@@ -168,6 +169,7 @@ export const SCENARIOS: readonly Scenario[] = [
   manyRegions,
   oneHour,
   transitions,
+  connections,
   swarm,
   swarmTransactions,
   swarmKeyspaces,
@@ -201,6 +203,7 @@ export const DEFAULT_BATCH: readonly Scenario[] = [
   ...SCENARIOS.filter(({ name }) => FEATURES.includes(name)),
   badReads,
   outages,
+  connections,
   specification,
   swarmTransactions,
   swarmKeyspaces,

@@ -45,6 +45,7 @@ const EVERYTHING: readonly Fault[] = [
   { type: "clog", among: "everyone", chance, every: [500, 4000], lasts: [100, 3000] },
   { type: "swizzle", among: "servers", chance, every: [1000, 5000], lasts: [300, 4000] },
   { type: "flap", among: "servers", chance, every: [1000, 5000], lasts: [500, 6000] },
+  { type: "wrong_address", chance: chance / 2, every: [300, 3000], lasts: [200, 4000] },
   { type: "hold", chance, every: [500, 5000], lasts: [500, 6000] },
   {
     type: "crash",

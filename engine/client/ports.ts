@@ -98,6 +98,11 @@ export interface Transport {
   tikv(address: string, call: TikvCall, options: CallOptions): Promise<Answer<TikvReply>>;
   /** Calls the placement driver's member at `endpoint`. Never rejects. */
   pd(endpoint: string, call: PdCall, options: CallOptions): Promise<Answer<PdReply>>;
+  /**
+   * The wrong node may be answering at `address`, so later calls should resolve it and connect
+   * again. Calls in progress go on. Absent where an address always leads to the same node.
+   */
+  readonly reconnect?: ((address: string) => void) | undefined;
   /** Opens an `EventFeedV2` stream to the store at `address`. */
   readonly feed?: ((address: string) => FeedStream) | undefined;
   /**
@@ -144,6 +149,8 @@ export interface CallFailure {
   /** gRPC status. */
   readonly code: number;
   readonly message: string;
+  /** Set if the transport knows that no server has got the request, or ever will. */
+  readonly isUnsent?: true;
 }
 
 export interface Clock {

@@ -22,6 +22,8 @@ export const UNAUTHENTICATED = 16;
 export interface Status {
   readonly code: number;
   readonly message: string;
+  /** Set by a client that knows that no server has got the request, or ever will. */
+  readonly isUnsent?: true;
 }
 
 /** How the text of a refusal for lack of a right begins, also where it is no status. */

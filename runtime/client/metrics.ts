@@ -77,6 +77,7 @@ export class ClientMetrics {
         measure(call.method, transport.tikv(address, call, options)),
       pd: (endpoint: string, call: PdCall, options: CallOptions): Promise<Answer<PdReply>> =>
         measure(call.method, transport.pd(endpoint, call, options)),
+      reconnect: transport.reconnect,
       feed: transport.feed,
       repeat: transport.repeat,
     };

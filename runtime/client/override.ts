@@ -121,6 +121,7 @@ export function simulatedPorts(ports: Ports): ClosablePorts {
         call(options, (own) => transport.tikv(address, request, own)),
       pd: (endpoint, request, options) =>
         call(options, (own) => transport.pd(endpoint, request, own)),
+      reconnect: transport.reconnect,
       feed: (address) => {
         const stream = transport.feed!(address);
         const cancel = (): void => {

@@ -3,25 +3,14 @@
  * without TLS. It connects on first use and after a failure. Every outcome is a status; nothing
  * throws or rejects.
  */
-import { connect, constants } from "node:http2";
-import type {
-  ClientHttp2Session,
-  ClientHttp2Stream,
-  IncomingHttpHeaders,
-  IncomingHttpStatusHeader,
-} from "node:http2";
-import { connect as connectTcp, isIP } from "node:net";
-import type { Socket } from "node:net";
-import { checkServerIdentity, connect as connectTls } from "node:tls";
-import type { SecureContextOptions } from "node:tls";
+import { constants } from "node:http2";
+import type { ClientHttp2Stream, IncomingHttpHeaders, IncomingHttpStatusHeader } from "node:http2";
 import type { ClientStream, StreamEvents } from "../../engine/service/rpc.ts";
-import { NO_ADDRESS } from "../network/address.ts";
-import { afterLookup, lookup, withLookupDelay } from "../network/lookup.ts";
-import { WRONG_PORT } from "../network/wrong-port.ts";
+import { withLookupDelay } from "../network/lookup.ts";
+import { ClientSession, type Dial } from "./client-session.ts";
 import { MessageReader } from "./frame.ts";
 import { FrameWriter } from "./frame-writer.ts";
 import type { Method } from "./method.ts";
-import { startPeerTimer } from "./peer-timer.ts";
 import * as status from "./status.ts";
 import type { Status } from "./status.ts";
 import { formatTimeout } from "./timeout.ts";
@@ -41,7 +30,7 @@ export interface CallOptions {
 export type UnaryResult<Response> =
   { readonly ok: true; readonly response: Response } | ({ readonly ok: false } & Status);
 
-export type { ClientStream, StreamEvents, TlsOptions };
+export type { ClientStream, Dial, StreamEvents, TlsOptions };
 
 export interface GrpcClient {
   unary<Request, Response>(
@@ -54,41 +43,36 @@ export interface GrpcClient {
     events: StreamEvents<Response>,
     options?: CallOptions,
   ): ClientStream<Request>;
+  /** Whether the server has answered the connection that the next call would use. */
+  isConnected(): boolean;
+  /** Resolves when it has, or else with the cause of the failure. */
+  connect(): Promise<string | undefined>;
   /** Cancels the calls in progress. */
   close(): void;
 }
 
-const WINDOW_BYTES = 16 << 20;
-const FRAME_BYTES = 256 << 10;
 const MAX_MESSAGE_BYTES = 256 << 20;
-/** A connection that answers no ping within this time is broken. */
-const PING_EVERY_MS = 10_000;
-const PING_WITHIN_MS = 5000;
-/** TCP retransmits its SYN with exponential backoff, so a new attempt connects sooner. */
-const CONNECT_WITHIN_MS = 5000;
 /** Stream ids end at 2^31 and are not reused (RFC 9113, 5.1.1). Beyond this, calls reconnect. */
 const LAST_STREAM_ID = 2 ** 30;
-
-/** Opens a connection in place of TCP. */
-export type Dial = () => Socket;
 
 /** `address` is `host:port`, without a scheme. Without `tls` nothing is encrypted. */
 export function createGrpcClient(address: string, tls?: TlsOptions, dial?: Dial): GrpcClient {
   const frames = new FrameWriter();
-  let session: ClientHttp2Session | undefined;
+  let session: ClientSession | undefined;
   /** Connections without stream ids left, until their calls have ended. */
-  const retired = new Set<ClientHttp2Session>();
+  const retired = new Set<ClientSession>();
 
-  const retire = (old: ClientHttp2Session): void => {
+  const retire = (old: ClientSession): void => {
     session = undefined;
-    retired.add(old.once("close", () => retired.delete(old)));
+    retired.add(old);
+    old.http2.once("close", () => retired.delete(old));
     // Closing at once would refuse the calls whose headers are not sent yet.
-    setImmediate(() => old.close());
+    setImmediate(() => old.http2.close());
   };
 
-  const sessionNow = (): ClientHttp2Session => {
-    if (session !== undefined && !session.closed && !session.destroyed) return session;
-    session = openSession(address, tls, dial);
+  const sessionNow = (): ClientSession => {
+    if (session?.isOpen === true) return session;
+    session = new ClientSession(address, tls, dial);
     return session;
   };
 
@@ -134,87 +118,20 @@ export function createGrpcClient(address: string, tls?: TlsOptions, dial?: Dial)
         call.halfClose();
       });
     },
+    isConnected: () => session?.isConnected === true,
+    connect() {
+      try {
+        return sessionNow().handshake;
+      } catch (error) {
+        return Promise.resolve((error as Error).message);
+      }
+    },
     close() {
       for (const old of retired) old.destroy();
       session?.destroy();
       session = undefined;
     },
   };
-}
-
-/**
- * Plain connections that the server has accepted but not answered, as one that expects TLS does.
- */
-const unanswered = new WeakSet<ClientHttp2Session>();
-const TLS_HINT =
-  "; check the port, and if the server uses TLS, connect with the option tls, or the flag --cacert";
-/** What a node has said of a port that does not serve gRPC. */
-const wrongPorts = new WeakMap<ClientHttp2Session, string>();
-
-function openSession(address: string, tls?: TlsOptions, dial?: Dial): ClientHttp2Session {
-  if (address === NO_ADDRESS)
-    throw new Error("it has only run embedded so far: start tikv-server on its directory");
-  if (!URL.canParse(`http://${address}`)) throw new Error(`${address} is not a valid address`);
-  let cancelTimeout: (() => void) | undefined;
-  const session = connect(`${tls === undefined ? "http" : "https"}://${address}`, {
-    settings: { enablePush: false, initialWindowSize: WINDOW_BYTES, maxFrameSize: FRAME_BYTES },
-    maxSessionMemory: 1024,
-    createConnection(url) {
-      if (dial !== undefined) return dial();
-      const socket = openSocket(url, tls);
-      afterLookup(socket, targetOf(url).host, () => {
-        cancelTimeout = startPeerTimer(CONNECT_WITHIN_MS, () => session.destroy());
-      });
-      return socket;
-    },
-  });
-  session.once("remoteSettings", () => unanswered.delete(session));
-  session.once("connect", () => {
-    if (tls === undefined && dial === undefined) unanswered.add(session);
-    cancelTimeout?.();
-    // The event is asynchronous: the connection may have closed meanwhile.
-    if (!session.destroyed) session.setLocalWindowSize(WINDOW_BYTES);
-  });
-  // Each stream gets its own "error" and "close" events.
-  session.on("error", () => session.destroy());
-  session.once("goaway", (_code, _lastStream, data?: Buffer) => {
-    const text = data?.toString("utf8", 0, 200);
-    if (text?.startsWith(WRONG_PORT) === true) wrongPorts.set(session, text);
-    session.close();
-  });
-  const timer = setInterval(() => ping(session), PING_EVERY_MS);
-  timer.unref();
-  session.once("close", () => {
-    cancelTimeout?.();
-    clearInterval(timer);
-  });
-  return session;
-}
-
-/** A URL has IPv6 addresses in brackets, and omits its scheme's default port. */
-export function targetOf(url: URL): { readonly host: string; readonly port: number } {
-  const port = url.port || (url.protocol === "https:" ? 443 : 80);
-  return { host: url.hostname.replace(/^\[|\]$/g, ""), port: Number(port) };
-}
-
-function openSocket(url: URL, tls: TlsOptions | undefined): Socket {
-  const to = { ...targetOf(url), noDelay: true, lookup };
-  if (tls === undefined) return connectTcp(to);
-  const { serverName, ...given } = tls;
-  const name = serverName ?? to.host;
-  // No server name is sent for an address, but the certificate must match the address.
-  const sni = isIP(name) === 0 ? { servername: name } : {};
-  // Node takes any Uint8Array, though its types say Buffer.
-  const options = { ...to, ...(given as SecureContextOptions), ...sni, ALPNProtocols: ["h2"] };
-  return connectTls({
-    ...options,
-    checkServerIdentity: (_, certificate) => checkServerIdentity(name, certificate),
-  });
-}
-
-function ping(session: ClientHttp2Session): void {
-  if (session.destroyed || session.connecting) return;
-  session.ping(startPeerTimer(PING_WITHIN_MS, () => session.destroy()));
 }
 
 class ClientCall<Request, Response> implements ClientStream<Request> {
@@ -227,6 +144,7 @@ class ClientCall<Request, Response> implements ClientStream<Request> {
   #flushing = false;
   #halfClosed = false;
   #ended = false;
+  #isAnswered = false;
   #status: Status | undefined;
   #failure = "";
   #timer: NodeJS.Timeout | undefined;
@@ -241,7 +159,7 @@ class ClientCall<Request, Response> implements ClientStream<Request> {
     this.#frames = frames;
   }
 
-  start(session: ClientHttp2Session, authority: string, options: CallOptions): void {
+  start(session: ClientSession, authority: string, options: CallOptions): void {
     const headers: Record<string, string> = {
       ":method": "POST",
       ":path": this.#method.path,
@@ -258,13 +176,16 @@ class ClientCall<Request, Response> implements ClientStream<Request> {
         this.#abort({ code: status.DEADLINE_EXCEEDED, message });
       }, options.timeoutMs);
     }
-    const stream = session.request(headers);
+    const stream = session.http2.request(headers);
     this.#stream = stream;
     stream.on("response", (answer) => this.#onHeaders(answer));
     stream.on("trailers", (trailers) => this.#onTrailers(trailers as IncomingHttpHeaders));
     stream.on("data", (chunk: Buffer) => this.#onData(chunk));
-    stream.on("error", (error) => (this.#failure = error.message));
-    stream.on("close", () => this.#onClose(session));
+    stream.on("error", (error) => {
+      // Node wraps the error of a failed connect.
+      this.#failure = (error.cause instanceof Error && error.cause.message) || error.message;
+    });
+    stream.on("close", () => this.#onClose(session, stream));
   }
 
   send(message: Request): void {
@@ -300,7 +221,7 @@ class ClientCall<Request, Response> implements ClientStream<Request> {
 
   /** Ends a call that could not begin. */
   fail(message: string): void {
-    this.#finish({ code: status.UNAVAILABLE, message });
+    this.#finish({ code: status.UNAVAILABLE, message, isUnsent: true });
   }
 
   #flushSoon(): void {
@@ -323,6 +244,7 @@ class ClientCall<Request, Response> implements ClientStream<Request> {
   }
 
   #onHeaders(headers: IncomingHttpHeaders & IncomingHttpStatusHeader): void {
+    this.#isAnswered = true;
     const httpStatus = headers[":status"] ?? 0;
     if (headers["grpc-status"] !== undefined) {
       this.#onTrailers(headers);
@@ -370,10 +292,11 @@ class ClientCall<Request, Response> implements ClientStream<Request> {
     return this.#ended;
   }
 
-  #onClose(session: ClientHttp2Session): void {
-    const cause = this.#failure === "" ? "the connection was closed" : this.#failure;
-    const message = wrongPorts.get(session) ?? cause + (unanswered.has(session) ? TLS_HINT : "");
-    this.#finish(this.#status ?? { code: status.UNAVAILABLE, message });
+  #onClose(session: ClientSession, stream: ClientHttp2Stream): void {
+    if (this.#status !== undefined) return this.#finish(this.#status);
+    const message = session.explain(this.#failure);
+    if (!this.#isAnswered && session.isUnprocessed(stream)) return this.fail(message);
+    return this.#finish({ code: status.UNAVAILABLE, message });
   }
 
   #abort(end: Status): void {

@@ -170,6 +170,7 @@ class Member {
         engine
           .membersOf(this.#driver.state)
           .flatMap((member) => this.#members.clientUrls(member.name)),
+      cluster: () => engine.catalogOf(this.#driver.state).clusterId,
     });
     this.#guard = createGuard(settings, () => engine.accessPolicyOf(this.#driver.state), logger);
     const calls = new LatencyTable();

@@ -19,6 +19,7 @@ import { TsoStream } from "../grpc/tso-stream.ts";
 import type { Logger } from "../log.ts";
 import { clientTls } from "../network/tls.ts";
 import type { NodeTls } from "../network/tls.ts";
+import { ConnectionCache } from "../grpc/connection-cache.ts";
 
 export interface PlacementClient {
   /** Never rejects. */
@@ -34,40 +35,18 @@ export function createPlacementClient(
   logger: Logger,
   tls: NodeTls | undefined,
 ): PlacementClient {
-  const clients = new Map<string, GrpcClient>();
-  const timestamps = new Map<string, TsoStream>();
-  let heartbeats: HeartbeatStream | undefined;
-  const send = async (
-    address: string,
-    call: PdCall,
-    timeoutMs: number,
-  ): Promise<Answer<PdReply>> => {
-    const client = clients.get(address) ?? createGrpcClient(address, tls && clientTls(tls));
-    clients.set(address, client);
-    if (call.method === "RegionHeartbeat") {
-      if (heartbeats?.address !== address || heartbeats.ended) {
-        heartbeats?.cancel();
-        heartbeats = new HeartbeatStream(address, client, timeoutMs);
-      }
-      return heartbeats.beat(call.request);
-    }
-    if (call.method === "Tso" && timestamps.get(address)?.isFree !== false) {
-      const stream = timestamps.get(address) ?? new TsoStream(client);
-      timestamps.set(address, stream);
-      const answer = await stream.send(call.request, timeoutMs);
-      return answer.ok ? { ok: true, reply: { method: "Tso", response: answer.reply } } : answer;
-    }
-    // The table pairs each method with its messages; here the types are erased.
-    const method = PD_METHODS[call.method] as unknown as Method;
-    const result = await client.unary(method, call.request, { timeoutMs });
-    if (!result.ok) return failed(result, undefined);
-    return { ok: true, reply: { method: call.method, response: result.response } as PdReply };
-  };
+  const connections = new ConnectionCache(
+    (address) => new MemberConnection(createGrpcClient(address, tls && clientTls(tls))),
+  );
   const leader = new LeaderClient(
     {
       nowMs: () => performance.now(),
       after: (ms, run) => void setTimeout(run, ms),
-      call: (address, call, timeoutMs, done) => void send(address, call, timeoutMs).then(done),
+      call(address, call, timeoutMs, done) {
+        const { connection, release } = connections.acquire(address);
+        void connection.send(call, timeoutMs).finally(release).then(done);
+      },
+      reconnect: (address) => connections.reconnect(address),
       log: (level, message, fields) => logger.log(level, message, fields),
     },
     endpoints,
@@ -83,9 +62,7 @@ export function createPlacementClient(
     ),
     close() {
       leader.close();
-      heartbeats?.cancel();
-      for (const stream of timestamps.values()) stream.close();
-      for (const client of clients.values()) client.close();
+      connections.close();
     },
   };
 }
@@ -105,23 +82,55 @@ export function sharingTimestamps(ask: PlacementClient["ask"]): PlacementClient[
   };
 }
 
+class MemberConnection {
+  readonly #client: GrpcClient;
+  readonly #timestamps: TsoStream;
+  #heartbeats: HeartbeatStream | undefined;
+
+  constructor(client: GrpcClient) {
+    this.#client = client;
+    this.#timestamps = new TsoStream(client);
+  }
+
+  async send(call: PdCall, timeoutMs: number): Promise<Answer<PdReply>> {
+    if (call.method === "RegionHeartbeat") {
+      if (this.#heartbeats?.ended !== false)
+        this.#heartbeats = new HeartbeatStream(this.#client, timeoutMs);
+      return this.#heartbeats.beat(call.request);
+    }
+    if (call.method === "Tso" && this.#timestamps.isFree) {
+      const answer = await this.#timestamps.send(call.request, timeoutMs);
+      return answer.ok ? { ok: true, reply: { method: "Tso", response: answer.reply } } : answer;
+    }
+    // The table pairs each method with its messages; here the types are erased.
+    const method = PD_METHODS[call.method] as unknown as Method;
+    const result = await this.#client.unary(method, call.request, { timeoutMs });
+    if (!result.ok) return failed(result, undefined);
+    return { ok: true, reply: { method: call.method, response: result.response } as PdReply };
+  }
+
+  close(): void {
+    this.#heartbeats?.cancel();
+    this.#timestamps.close();
+    this.#client.close();
+  }
+}
+
 type Answered = (answer: Answer<PdReply>) => void;
 
 /** One stream of heartbeats to one member. */
 class HeartbeatStream {
-  readonly address: string;
   readonly #stream: ClientStream<RegionHeartbeatRequest>;
   readonly #timeoutMs: number;
   #waiting: Answered[] = [];
   #timer: NodeJS.Timeout | undefined;
   ended = false;
 
-  constructor(address: string, client: GrpcClient, timeoutMs: number) {
+  constructor(client: GrpcClient, timeoutMs: number) {
     this.#timeoutMs = timeoutMs;
-    this.address = address;
     this.#stream = client.stream(PD_METHODS.RegionHeartbeat, {
       message: (response) => this.#answered(response),
-      ended: () => this.#end(),
+      ended: ({ message }) => this.#end(message),
     });
   }
 
@@ -136,7 +145,6 @@ class HeartbeatStream {
 
   cancel(): void {
     this.#stream.cancel();
-    this.#end();
   }
 
   #answered(response: RegionHeartbeatResponse): void {
@@ -154,11 +162,11 @@ class HeartbeatStream {
     return setTimeout(() => this.cancel(), this.#timeoutMs);
   }
 
-  #end(): void {
+  #end(message: string): void {
     this.ended = true;
     clearTimeout(this.#timer);
     const waiting = this.#waiting;
     this.#waiting = [];
-    for (const answer of waiting) answer(CANCELLED);
+    for (const answer of waiting) answer({ ...CANCELLED, message });
   }
 }

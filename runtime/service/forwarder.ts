@@ -4,13 +4,16 @@
  */
 import { forwarding, type ForwardingPorts } from "../../engine/service/forwarding.ts";
 import { createGrpcClient } from "../grpc/client.ts";
-import type { GrpcClient } from "../grpc/client.ts";
+import { ConnectionCache } from "../grpc/connection-cache.ts";
+import { UNAVAILABLE, UNIMPLEMENTED } from "../grpc/status.ts";
 import { choosing } from "../grpc/server-call.ts";
 import type { Handler, ServerCall } from "../grpc/server-call.ts";
 import { formatAddress, parseAddress } from "../network/address.ts";
 import { clientTls } from "../network/tls.ts";
 import type { NodeTls } from "../network/tls.ts";
 import { CALLERS_HEADER, withCaller } from "./callers-header.ts";
+import { isFromOtherStore, mayBeWrongNode } from "../../engine/client/calls/wrong-node.ts";
+import type { BatchCommandsResponse } from "../../engine/protocol/gen/tikvpb.ts";
 
 export interface Forwarder {
   /** Forwards the calls that name a target, and gives the rest to `own`. */
@@ -27,6 +30,29 @@ export interface Members {
   addresses(): readonly string[];
   /** Updates a cached list if it is old. Never rejects. */
   refresh?(): Promise<void>;
+  /** For the calls of etcd, in which only the response names a cluster. */
+  cluster?(): bigint | undefined;
+}
+
+/** If the leader's name leads to a follower, that would forward a call to itself without end. */
+const HOPS_HEADER = "rutile-hops";
+const MAX_HOPS = 3;
+const LOOPED: Handler = {
+  message: (call) => call.end(UNAVAILABLE, "not leader: the leader's address leads to a follower"),
+  halfClosed: (call) => call.end(),
+};
+
+const hopsOf = ({ headers }: ServerCall): number => Number(headers[HOPS_HEADER] ?? 0);
+
+type Response = Partial<BatchCommandsResponse> & { header?: { clusterId?: bigint } };
+
+function isFromWrongNode(response: Response, cluster: bigint | undefined): boolean {
+  const named = response.header?.clusterId ?? 0n;
+  if (named !== 0n) return cluster !== undefined && named !== cluster;
+  const { responses = [] } = response;
+  return (
+    isFromOtherStore(response) || responses.some(({ cmd }) => isFromOtherStore(cmd?.value ?? {}))
+  );
 }
 
 export function createForwarder(
@@ -34,7 +60,7 @@ export function createForwarder(
   tls: NodeTls | undefined,
   members: Members,
 ): Forwarder {
-  const clients = new Map<string, GrpcClient>();
+  const clients = new ConnectionCache((target) => createGrpcClient(target, tls && clientTls(tls)));
   let listed: readonly string[] = [];
   let allowed = new Set<string | undefined>();
 
@@ -43,9 +69,7 @@ export function createForwarder(
     if (addresses !== listed) {
       listed = addresses;
       allowed = new Set(addresses.map(normalized));
-      for (const [address, client] of clients) {
-        if (!allowed.has(address) && clients.delete(address)) client.close();
-      }
+      clients.retain((address) => allowed.has(address));
     }
     return allowed.has(target);
   };
@@ -55,20 +79,38 @@ export function createForwarder(
     isMember,
     refresh: (done) => (members.refresh === undefined ? done() : void members.refresh().then(done)),
     dial(call, target, events) {
-      const client = clients.get(target) ?? createGrpcClient(target, tls && clientTls(tls));
-      clients.set(target, client);
-      const metadata = withCaller(call.headers[CALLERS_HEADER], call.connection.client?.name);
-      return client.stream(call.method, events, { metadata });
+      const { connection, release } = clients.acquire(target);
+      const metadata = {
+        ...withCaller(call.headers[CALLERS_HEADER], call.connection.client?.name),
+        [HOPS_HEADER]: String(hopsOf(call) + 1),
+      };
+      const checked: typeof events = {
+        message(response) {
+          events.message(response);
+          if (!isFromWrongNode(response as Response, members.cluster?.())) return;
+          clients.reconnect(target);
+          // The target answers what it has been asked, and the client then opens a new stream.
+          stream.halfClose();
+        },
+        ended(end) {
+          if (end.code === UNIMPLEMENTED || mayBeWrongNode(end.message)) clients.reconnect(target);
+          events.ended(end);
+          release();
+        },
+      };
+      const stream = connection.stream(call.method, checked, { metadata });
+      return stream;
     },
   };
   const named = forwarding(ports, ({ headers }) => normalized(headers[header] ?? ""));
 
   return {
-    to: (address) => forwarding(ports, () => normalized(address)),
-    before: (own) => choosing(({ headers }) => ((headers[header] ?? "") === "" ? own : named)),
-    close() {
-      for (const client of clients.values()) client.close();
+    to(address) {
+      const next = forwarding(ports, () => normalized(address));
+      return choosing((call) => (hopsOf(call) < MAX_HOPS ? next : LOOPED));
     },
+    before: (own) => choosing(({ headers }) => ((headers[header] ?? "") === "" ? own : named)),
+    close: () => clients.close(),
   };
 }
 

@@ -32,6 +32,7 @@ import { watchOperators } from "./scheduling.ts";
 import { watchLoadSplits } from "./load-splits.ts";
 import { watchFormats } from "./feature-level.ts";
 import { watchRequestPath } from "./request-path.ts";
+import { watchConnections } from "./connections.ts";
 import { watchRemovedVoters } from "./removed-voters.ts";
 import { watchEndedTransactions } from "./client/ended-transactions.ts";
 import { watchAppliedEntries } from "./archiving.ts";
@@ -76,6 +77,7 @@ export const CHECKERS: readonly ((world: World) => void)[] = [
   watchRemovedVoters,
   watchFormats,
   watchRequestPath,
+  watchConnections,
   watchEndedTransactions,
   watchDurableCopies,
   watchRedundancy,

@@ -1,6 +1,7 @@
 /** All faults. The types `Fault` and `FaultEvent` are derived from this list. */
 export { CRASH_CLIENT, PAUSE_CLIENT } from "./clients.ts";
 export { CLOCK } from "./clocks.ts";
+export { WRONG_ADDRESS } from "./connections.ts";
 export { DISK } from "./disks.ts";
 export { DRAIN_STORE } from "./drains.ts";
 export { FLAP, SWIZZLE } from "./flapping.ts";

@@ -36,6 +36,7 @@ import { simulatedFeed } from "./feed/stream.ts";
 import { memberAt, answerOf } from "../kernel/endpoints.ts";
 import { clientState } from "../cluster/client-state.ts";
 import { publishedOf } from "../checkers/published/state.ts";
+import { CONNECT_FAILED, CONNECT_FAILS_MS, Connections } from "../kernel/connections.ts";
 
 /** A connection on which nothing has come for so long is given up, whatever the caller allows. */
 const SILENCE_MS = 1500;
@@ -75,6 +76,7 @@ export function asyncClient(
   /** What the library draws from: another generator for each operation. */
   let way = seededDraws(world.decisions, `client/${name}/way`);
   let lastTag = 0;
+  const connections = new Connections(world, name);
 
   /** How long `us` of the client's own clock take, where it has one. */
   const trueUs = (us: number): number =>
@@ -114,19 +116,25 @@ export function asyncClient(
   };
 
   const call = async <Reply>(
-    to: Machine | undefined,
+    named: Machine | undefined,
     request: TikvCall | PdCall,
     options: CallOptions,
     heard?: (outcome: Outcome) => void,
   ): Promise<Answer<Reply>> => {
     const { signal } = options;
     if (isAborted(signal)) return CANCELLED;
-    if (to === undefined) {
+    if (named === undefined) {
       return { ok: false, reason: "refused", code: UNAVAILABLE, message: "no such host" };
+    }
+    const { to, onOutcome } = connections.destinationOf(named) ?? {};
+    if (to === undefined) {
+      await sleep(CONNECT_FAILS_MS, signal);
+      return isAborted(signal) ? { ...CANCELLED, isUnsent: true } : CONNECT_FAILED;
     }
     const outcome = await (intercept === undefined
       ? send(to, request, options)
       : intercept(request, options, (...given) => send(to, ...given)));
+    onOutcome?.(outcome);
     heard?.(outcome);
     return isAborted(signal) ? CANCELLED : answerOf<Reply>(outcome);
   };
@@ -150,6 +158,8 @@ export function asyncClient(
         identity.asked(request);
         return call<PdReply>(memberAt(world, endpoint), request, options, identity.heard);
       },
+      reconnect: (address) =>
+        connections.reconnect(storeAt(world, address) ?? memberAt(world, address)),
       feed: (address) =>
         checkedStream(
           world,

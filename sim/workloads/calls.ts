@@ -180,6 +180,7 @@ export async function holdGc(
     const answer = await cluster.ports.transport.pd(endpoint, call, options);
     const reply = answer.ok ? answer.reply : undefined;
     if (reply?.method === "SetGCBarrier" && reply.response.newBarrierInfo !== undefined) return;
+    cluster.ports.transport.reconnect?.(endpoint);
   }
   throw new ClientError("refused", "no member confirmed the GC barrier");
 }

@@ -99,6 +99,8 @@ async function readStale(
   const context = contextOf(region, peer, { clusterId, staleRead: true });
   const call = callOf("KvGet", context, { key, version });
   const options = { timeoutMs: PATIENCE.timeoutMs, signal: undefined };
+  // Each command of an operator has its own connections.
+  cluster.ports.transport.reconnect?.(store?.address ?? "");
   const answer = await cluster.ports.transport.tikv(store?.address ?? "", call, options);
   if (!answer.ok) return answer.message;
   if (answer.reply.method !== "KvGet") return "it answers something else";

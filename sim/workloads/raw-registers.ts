@@ -3,7 +3,7 @@
  * call, with all its attempts, must be one linearizable operation on each of its keys.
  */
 import { type Key, keyFromBytes } from "../../engine/base/bytes.ts";
-import type { Ports } from "../../engine/client/ports.ts";
+import type { Answer, Ports } from "../../engine/client/ports.ts";
 import { RawClient, type RawOptions } from "../../engine/client/raw/raw-client.ts";
 import type { Context } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { below, pick } from "../base/random.ts";
@@ -13,22 +13,38 @@ import { atEnd, checkName, passed, skipped, violated } from "../checkers/verdict
 import { perRun } from "../kernel/run-state.ts";
 import type { Client, World } from "../kernel/world.ts";
 import { asyncClient } from "./async-client.ts";
-import { attempt, rawClusterOf, splitAt, withTikv } from "./calls.ts";
+import { attempt, expect, rawClusterOf, splitAt, withTikv } from "./calls.ts";
 import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
 import { LOST } from "./delayed-writes.ts";
 import { failureOf } from "./library.ts";
 import { whileCrowded } from "./shared-writes.ts";
 import { seededDraws } from "../base/decisions/decisions.ts";
+import type { TikvReply } from "../../engine/protocol/services.ts";
 
 const CHECK = checkName("linearizable raw calls");
-const WRITES = ["put", "delete", "batchPut", "batchDelete", "deleteRange"] as const;
-const KINDS = [...WRITES, "compareAndSwap", "batchGet", "batchGet", "batchGet"] as const;
+const UNSENT = checkName("unsent requests");
+const KINDS = [
+  "put",
+  "delete",
+  "batchPut",
+  "batchDelete",
+  "deleteRange",
+  "compareAndSwap",
+  "batchGet",
+  "batchGet",
+  "batchGet",
+] as const;
 /** The clients then take new keys, which bounds the checker's search. */
 const CALLS_PER_RANGE = 80;
 const TIMEOUTS_MS = [3, 100, 20_000, 20_000, 20_000, 20_000];
 const THINK_US = 40_000;
 
-export const RAW_REGISTERS: WorkloadDefinition<Counts<"rawRegisters">> = {
+interface Params extends Counts<"rawRegisters"> {
+  /** The calls to choose from; by default all. */
+  readonly rawRegisterCalls?: readonly (typeof KINDS)[number][];
+}
+
+export const RAW_REGISTERS: WorkloadDefinition<Params> = {
   count: ({ rawRegisters = 0 }) => rawRegisters,
   client: registerClient,
   features: {
@@ -50,20 +66,24 @@ const sharedOf = perRun((world) => {
   return shared;
 });
 
-function registerClient(context: ClientContext): Client {
+function registerClient(context: ClientContext<Params>): Client {
   const { world, node, name } = context;
+  const kinds = context.workload.rawRegisterCalls ?? KINDS;
   const { history, unrecorded } = sharedOf(world);
   return asyncClient(world, node, name, (ports, operate) => {
     const splitter = rawClusterOf(world, ports);
     let keys: readonly Key[] = [];
     /** For each of the next answers that is lost, what happens before the client notices. */
     let losses: (() => Promise<unknown>)[] = [];
+    /** The answers to the attempts of the current compare-and-swap. */
+    let swaps: Answer<TikvReply>[] = [];
     const losing: Ports = withTikv(ports, async (address, call, options) => {
       const fence = (call.request as { readonly context?: Context }).context?.fence;
       if (fence?.attempt?.timeUs === 0 && fence.term > 0)
         for (const key of keys) unrecorded.add(key);
       const answer = await ports.transport.tikv(address, call, options);
       const meanwhile = fence?.attempt && losses.pop();
+      if (call.method === "RawCompareAndSwap") swaps.push(answer);
       if (meanwhile === undefined) return answer;
       await meanwhile();
       return LOST;
@@ -81,7 +101,7 @@ function registerClient(context: ClientContext): Client {
         }),
       );
     return operate(THINK_US, async (random) => {
-      const [kind, value] = [pick(random, KINDS), freshValue(history)];
+      const [kind, value] = [pick(random, kinds), freshValue(history)];
       const range = Math.floor(value / CALLS_PER_RANGE);
       const all = ["a", "b", "c"].map((last) => `q/shared/${range}/${last}` as Key);
       keys = /batch|Range/.test(kind) ? all.slice(below(random, 2)) : [pick(random, all)];
@@ -95,11 +115,18 @@ function registerClient(context: ClientContext): Client {
         await failureOf(whileCrowded(cluster, keys[0]!, () => writeEach(each, value)));
         return;
       }
+      swaps = [];
       const call = recordCall(world, name, kind, keys, value, client);
       await attempt(context, `raw register: ${kind}`, call, "unknown");
+      if (!swaps.some(isUnsent)) return;
+      const isKnown = (await failureOf(call))?.reason !== "undetermined";
+      const problem = "reports a compare-and-swap as undetermined that it could not send";
+      expect(context, UNSENT, isKnown || !isUnsent(swaps.at(-1)!), problem);
     });
   });
 }
+
+const isUnsent = (answer: Answer<unknown>): boolean => !answer.ok && answer.isUnsent === true;
 
 /** The records of a call that fails stay open. */
 async function recordCall(

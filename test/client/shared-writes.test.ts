@@ -1,10 +1,12 @@
 /** Raw writes that share a request keep their own outcomes, and each takes effect at most once. */
+import { setImmediate as turn } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { keyFromBytes } from "../../engine/base/bytes.ts";
-import { Ending } from "../../engine/client/calls/signals.ts";
+import { Ending, whenAborted } from "../../engine/client/calls/signals.ts";
 import type { Ports, Transport } from "../../engine/client/ports.ts";
 import { RawClient } from "../../engine/client/raw/raw-client.ts";
 import { splitBySize } from "../../engine/client/routing/batches.ts";
+import { Cluster } from "../../engine/client/routing/cluster.ts";
 import { commandOf } from "../../engine/client/transport/batch-commands.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { splitAt, withTikv } from "../../sim/workloads/calls.ts";
@@ -12,7 +14,7 @@ import { LOST } from "../../sim/workloads/delayed-writes.ts";
 import { whileCrowded } from "../../sim/workloads/shared-writes.ts";
 import { suite } from "../harness.ts";
 import { MockCluster, rowKey } from "./cost/mock-cluster.ts";
-import { reasonOf } from "./scripted.ts";
+import { reasonOf, ScriptedCluster } from "./scripted.ts";
 import { SimulatedCluster } from "./simulated.ts";
 
 const test = suite("client: shared raw writes");
@@ -159,6 +161,26 @@ test("only an item near the smallest limit of an entry has a batch of its own", 
   assert.equal(splitBySize(sizes, Number), [[8000], [8 << 20], [8000, 8000, 8000]]);
   assert.is(splitBySize([8000, (1 << 20) - 4096], Number).length, 2);
   assert.is(splitBySize([50, 500_000], Number).length, 1);
+});
+
+test("a range deletion is sent after earlier puts and before later ones", async () => {
+  // The large values fill all permits of the region.
+  for (const [count, bytes] of [
+    [400, 1],
+    [600, 40_000],
+  ] as const) {
+    const cluster = new ScriptedCluster();
+    const clock: Ports["clock"] = {
+      nowMs: () => 0,
+      sleep: (ms, signal) => (ms < 100 ? turn() : whenAborted(signal!)),
+    };
+    const raw = new RawClient(new Cluster({ ...cluster.ports, clock }, ["pd1:1"], "raw"));
+    await raw.put("k", "v");
+    const value = new Uint8Array(bytes);
+    const puts = Array.from({ length: count }, (_, i) => raw.put(`k${i}`, value));
+    await Promise.all([...puts, raw.deleteRange("k", "l"), raw.put("kept", "v")]);
+    assert.equal([...cluster.data.keys()], ["kept"]);
+  }
 });
 
 test.run();

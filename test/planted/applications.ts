@@ -176,7 +176,7 @@ export const APPLICATION_BUGS: readonly PlantedBug[] = [
     "N35",
     "a watch reads its snapshot below feature level 3",
     "client/feed/watch",
-    "await awaitChangeFeed(cluster, followed);",
+    "await awaitChangeFeed(cluster, followed, newBackoff());",
     "await Promise.resolve(awaitChangeFeed);",
   ),
   bugsOf("design note 035", "swarm-keyspaces")(

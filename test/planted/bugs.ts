@@ -37,6 +37,7 @@ import { PROTOCOL_BUGS } from "./protocol.ts";
 import { COST_BUGS } from "./cost.ts";
 import { FEED_BUGS } from "./feed.ts";
 import { RELEASED_BUGS } from "./released.ts";
+import { CONNECTION_BUGS } from "./connections.ts";
 import { PASSING_FAULT_BUGS } from "./passing-faults.ts";
 
 export const BUGS: readonly PlantedBug[] = [
@@ -263,6 +264,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
     scenarios: ["mvcc-storage", "power-loss", "crash-storm"],
   },
   ...STORAGE_BUGS,
+  ...CONNECTION_BUGS,
   ...PASSING_FAULT_BUGS,
   ...TRANSACTION_BUGS,
   ...LOCK_BUGS,

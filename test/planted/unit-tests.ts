@@ -118,6 +118,10 @@ export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: stri
   ["C09", ["coprocessor/scan", "in-memory locks block leaders and followers"]],
   ["passed-lock", ["sim/false-alarms", "whose secondary is still locked"]],
   ["unchecked-tail", ["storage/table/checksum", "the CRC covers no bad read"]],
+  ["CN1", ["client/connections", "the answer of another store"]],
+  ["CN2", ["client/connections", "leads to a follower of PD"]],
+  ["CN3", ["client/connections", "a swap that was not sent"]],
+  ["CN4", ["client/connections", "share a stream to the wrong store"]],
   ["staged-uploads", ["sim/false-alarms", "an abandoned upload has expired"]],
   ["N35", ["client/watch", "below feature level 3 a watch fails"]],
 ]);

@@ -9,7 +9,7 @@ import { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
 import * as assert from "uvu/assert";
 import { readSecurity } from "../../runtime/config/security.ts";
-import { targetOf } from "../../runtime/grpc/client.ts";
+import { targetOf } from "../../runtime/grpc/client-session.ts";
 import { createHttpServer } from "../../runtime/http/server.ts";
 import * as frames from "../../runtime/http2/frames.ts";
 import { ServerSession } from "../../runtime/http2/session.ts";

@@ -33,6 +33,8 @@ class Member {
   #client(): GrpcClient {
     const { counts, streams } = this;
     return {
+      isConnected: () => true,
+      connect: () => Promise.resolve(undefined),
       unary: () => Promise.reject(new Error("nothing is asked alone")),
       stream: (_, events) => {
         streams.push(events as unknown as StreamEvents<TsoResponse>);

@@ -6,6 +6,7 @@ import type { Key } from "../../base/bytes.ts";
 import { API_MISMATCH } from "../../base/keyspace.ts";
 import { NEEDS_LEVEL } from "../../mvcc/expiry.ts";
 import { DENIED } from "../../protocol/status.ts";
+import { STOPPING } from "../../service/rpc.ts";
 import { ClientError } from "../errors.ts";
 
 /** How a transport's message begins if the request never left the process. */
@@ -20,6 +21,7 @@ export const isSizeLimit: Test = (text) =>
 export const isPermissionDenied: Test = (text) => text.startsWith(DENIED);
 
 // The texts of stores.
+export const isStopping: Test = (text) => text === STOPPING;
 export const isApiMismatch: Test = (text) => text.includes(API_MISMATCH);
 export const isUnissuedTimestamp: Test = (text) => text.includes("invalid max_ts update");
 export const isInFlashback: Test = (text) => text.includes("in flashback progress");
@@ -39,7 +41,9 @@ export function keyOfLostLock(text: string): Key | undefined {
 
 // The texts of PD.
 export const isNotPdLeader: Test = (text) => /not? leader/.test(text);
-export const isClusterMismatch: Test = (text) => text.includes("mismatch cluster id");
+/** Stores have their own text for it. */
+export const isClusterMismatch: Test = (text) =>
+  /mismatch cluster id|the request is for cluster \d/.test(text);
 export const isUnknownStore: Test = (text) => /invalid store ID \d+, not found/.test(text);
 export const isBarrierTooOld: Test = (text) => text.includes("BehindTxnSafePoint");
 export const isTooFarAhead: Test = (text) => text.includes("hours ahead");

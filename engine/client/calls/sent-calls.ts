@@ -7,7 +7,7 @@ export class SentCalls {
   uncertain = false;
   /** The calls that were sent, except those that an overloaded store has refused. */
   count = 0;
-  /** The backoffs of the batches that an overloaded store has refused, until they are resent. */
+  /** The backoffs of the batches that were refused so or not sent, until they are tried again. */
   refused: Set<object> | undefined;
   /** Whether a call was repeated for another reason. */
   isRepeated = false;

@@ -16,6 +16,7 @@ import { ClientError } from "../errors.ts";
 import type { CallFailure } from "../ports.ts";
 import { Backlog, bytesOfChange, type FeedChange, type FeedCommit } from "./backlog.ts";
 import { type Connection, nameOf, type Spans, type Subscription } from "./spans.ts";
+import { wrongFeedSource } from "../calls/wrong-node.ts";
 
 /** Keys in [start, end) have changed without a commit, at some time after the last resolved ts. */
 export interface GapEvent {
@@ -47,6 +48,10 @@ export class Assembler {
   hasConnected = false;
   /** The last cause of a retry. */
   problem = "";
+  /** By store, why its stream has failed, unless it has sent a message since. */
+  readonly storeFailures: Map<number, string> = new Map();
+  /** The commits that incremental scans have sent. */
+  scannedRows = 0;
   readonly #cluster: Cluster;
   readonly #spans: Spans;
   readonly #from: Timestamp;
@@ -108,6 +113,7 @@ export class Assembler {
   #onFailure(connection: Connection, { code, message }: CallFailure): void {
     this.problem = `store ${connection.store}: ${message}`;
     if (FINAL_CODES.includes(code)) throw new ClientError("refused", this.problem);
+    this.storeFailures.set(connection.store, this.problem);
     const { stores, regions, health } = this.#cluster;
     health.noteFailedRead(connection.store);
     stores.forgetAddress(connection.store);
@@ -121,6 +127,7 @@ export class Assembler {
   #onMessage(connection: Connection, { events, resolvedTs }: ChangeDataEvent): void {
     const { store, subscriptions } = connection;
     this.#cluster.health.noteReply(store);
+    this.storeFailures.delete(store);
     for (const { requestId, regionId, event, idle, sharedResolvedTs } of events) {
       if (sharedResolvedTs !== 0n)
         this.#onSharedTs(connection, requestId, Timestamp(sharedResolvedTs));
@@ -168,11 +175,12 @@ export class Assembler {
 
   #onError(subscription: Subscription, error: FeedError): void {
     const { route } = subscription;
-    const { compatibility, clusterIdMismatch, serverIsBusy, congested, safePoint } = error;
+    const { compatibility, serverIsBusy, congested, safePoint } = error;
     if (compatibility !== undefined)
       throw new ClientError(safePoint > 0n ? "expired" : "refused", compatibility.requiredVersion);
-    if (clusterIdMismatch !== undefined) {
-      const message = `its address belongs to cluster ${clusterIdMismatch.current}`;
+    const source = wrongFeedSource(error, subscription.connection.store);
+    if (source !== undefined) {
+      const message = `its address belongs to ${source}`;
       this.#onFailure(subscription.connection, { reason: "refused", code: UNAVAILABLE, message });
       return;
     }
@@ -189,6 +197,7 @@ export class Assembler {
     const key = this.#cluster.keys.withoutPrefix(row.key);
     if (subscription.isInitialized && row.gap === undefined && startTs < subscription.activeTs)
       subscription.activeTs = startTs;
+    if (type === Event_LogType.COMMITTED && !subscription.isInitialized) this.scannedRows += 1;
     if (row.gap !== undefined) this.#onGap(row.gap);
     else if (type === Event_LogType.INITIALIZED) subscription.isInitialized = true;
     else if (type === Event_LogType.COMMITTED)

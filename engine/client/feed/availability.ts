@@ -10,11 +10,9 @@ import { type FeedOptions, followChanges } from "./consumer.ts";
 export async function awaitChangeFeed(
   cluster: Cluster,
   options: Omit<FeedOptions, "isLog" | "link">,
+  backoff: Backoff = new Backoff(cluster.ports, options.timeoutMs ?? TIMEOUT_MS, options.signal),
 ): Promise<void> {
-  const { ports, placement } = cluster;
-  const { outlastsOutage, timeoutMs = outlastsOutage === true ? Infinity : TIMEOUT_MS } = options;
-  const backoff = new Backoff(ports, timeoutMs, options.signal);
-  if (await placement.allows(backoff, "change_feed")) return;
+  if (await cluster.placement.allows(backoff, "change_feed")) return;
   // TiKV's PD names no level, so the stores are asked. With `isLog`, no large commit ends the wait.
   for await (const event of followChanges(cluster, { ...options, isLog: true }))
     if (event.type === "resolved") return;

@@ -25,6 +25,7 @@ import {
   lacksLevelForFeed,
   namesOtherCluster,
 } from "../calls/error-texts.ts";
+import { StallTimer } from "./stall-timer.ts";
 
 export type { FeedChange, FeedCommit } from "./backlog.ts";
 
@@ -46,6 +47,8 @@ export interface FeedOptions extends KeyRange {
   readonly timeoutMs?: number | undefined;
   /** Without `timeoutMs` it waits for a first answer too, unless the feature level is too low. */
   readonly outlastsOutage?: boolean;
+  /** Gets the cause of a lasting stall, until it returns true. */
+  readonly onStall?: (cause: string) => boolean;
   /** Without it the feed has streams of its own. */
   readonly link?: FeedLink | undefined;
 }
@@ -97,6 +100,7 @@ class Consumer {
   readonly #options: FeedOptions;
   readonly #spans: Spans;
   readonly #assembler: Assembler;
+  readonly #stall: StallTimer;
   /** Aborted when a stream has received something, or a leader search has ended. */
   #arrival = new Ending();
   /** When another cluster first answered, if the position has stood still since. */
@@ -109,6 +113,12 @@ class Consumer {
     const wake = (): void => this.#arrival.abort();
     this.#spans = new Spans(cluster, options, from, !previous, wake, options.link?.open);
     this.#assembler = new Assembler(cluster, this.#spans, from, bufferBytes, isLog);
+    this.#stall = new StallTimer(
+      cluster.ports.clock,
+      this.#spans,
+      this.#assembler,
+      options.onStall,
+    );
   }
 
   close(): void {
@@ -124,6 +134,7 @@ class Consumer {
     const first = new Backoff(ports, timeoutMs ?? TIMEOUT_MS, signal);
     let checkAtMs = ports.clock.nowMs() + STALL_MS;
     let fewest = Infinity;
+    this.#stall.reset();
     for (;;) {
       const waits = outlastsOutage === true && !lacksLevelForFeed(assembler.problem);
       const backoff = assembler.hasConnected || waits ? patience : first;
@@ -135,6 +146,7 @@ class Consumer {
       if (event !== undefined) return event;
       const nowMs = ports.clock.nowMs();
       this.#warnOfOtherCluster(nowMs);
+      if (!namesOtherCluster(assembler.problem)) this.#stall.check();
       const { retryAtMs, hasUntriedKeys, outstanding } = spans.list;
       link?.setStarting(hasUntriedKeys);
       if (spans.leaderWait.isSearching) {
@@ -152,6 +164,7 @@ class Consumer {
       if (retryAtMs === Infinity && link?.mayRest(assembler.position) === true) {
         link.endTurn();
         await link.rest(assembler.position, eitherOf(this.#arrival, signal));
+        this.#stall.reset();
         checkAtMs = ports.clock.nowMs() + STALL_MS;
       } else if (isStalled && link?.askTurn(() => this.#arrival.abort()) !== false) {
         await this.#attempt((calls) => this.#checkStalled(calls));
@@ -179,6 +192,7 @@ class Consumer {
     const resolvedTs = least < backlog.horizon ? least : backlog.horizon;
     assembler.position = resolvedTs;
     assembler.problem = "";
+    assembler.storeFailures.clear();
     this.#metOtherClusterMs = undefined;
     if (resolvedTs === backlog.horizon) {
       this.#spans.disconnectAll();

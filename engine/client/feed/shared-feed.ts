@@ -12,7 +12,7 @@ const MAX_UNREAD_BYTES = 4 << 20;
 const MAX_STALL_CHECKS = 8;
 
 export interface FeedLink {
-  readonly open: (address: string) => FeedStream;
+  readonly open: (address: string, store: number) => FeedStream;
   /** A watch cannot advance before it has subscribed all keys, and needs no idle resolved ts. */
   readonly setStarting: (isStarting: boolean) => void;
   /** Once at each position, if no commit awaits a resolved ts and all subscriptions are idle. */
@@ -28,7 +28,7 @@ export interface FeedLink {
 export class SharedFeed {
   readonly #ports: Ports;
   readonly #requests: ResolveRequests;
-  /** By group and address. */
+  /** By group, store and address. */
   readonly #streams = new Map<string, SharedStream>();
   readonly #checking = new Set<Owner>();
   readonly #waiting = new Map<Owner, () => void>();
@@ -54,7 +54,7 @@ export class SharedFeed {
     const { members } = owner;
     let restedAt = 0n;
     return {
-      open: (address) => this.#streamOf(owner.group, address).join(owner),
+      open: (address, store) => this.#streamOf(owner.group, address, store).join(owner),
       setStarting: (isStarting) => {
         if (owner.isStarting === isStarting) return;
         owner.isStarting = isStarting;
@@ -89,14 +89,17 @@ export class SharedFeed {
     next[1]();
   }
 
-  #streamOf(group: number, address: string): SharedStream {
-    const name = `${group}/${address}`;
-    const stream =
+  #streamOf(group: number, address: string, store: number): SharedStream {
+    const name = `${group}/${store}/${address}`;
+    const stream: SharedStream =
       this.#streams.get(name) ??
       new SharedStream(openStream(this.#ports, address), {
         ports: this.#ports,
         newGroup: () => (this.#lastGroup += 1),
-        onEnded: () => void this.#streams.delete(name),
+        store,
+        stopSharing: () => {
+          if (this.#streams.get(name) === stream) this.#streams.delete(name);
+        },
       });
     this.#streams.set(name, stream);
     return stream;

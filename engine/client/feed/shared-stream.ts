@@ -9,6 +9,7 @@ import type { CallFailure, FeedStream, Ports } from "../ports.ts";
 import { Ending } from "../calls/signals.ts";
 import { type IdleRegion, SILENT_CHECKS } from "./idle-subscriptions.ts";
 import { Member, memberIdOf, type Owner } from "./member.ts";
+import { wrongFeedSource } from "../calls/wrong-node.ts";
 
 const CHECK_MS = 1000;
 /**
@@ -21,7 +22,9 @@ export interface Sharing {
   readonly ports: Ports;
   /** A group that no watch is in yet. */
   readonly newGroup: () => number;
-  readonly onEnded: () => void;
+  readonly store: number;
+  /** Later watches must get a new stream. */
+  readonly stopSharing: () => void;
 }
 
 type Failure = Pick<CallFailure, "code" | "message">;
@@ -92,7 +95,10 @@ export class SharedStream {
   }
 
   #onEvent(given: Event, touched: Set<Member>): void {
-    const { regionId, requestId, idleResolvedTs } = given;
+    const { regionId, requestId, idleResolvedTs, event } = given;
+    // Its members leave one by one, and would keep it open for each other if they could join again.
+    if (event?.case === "error" && wrongFeedSource(event.value, this.#sharing.store) !== undefined)
+      this.#sharing.stopSharing();
     this.#acceptsResolve ||= given.acceptsResolve;
     this.#acceptsResolveAll ||= given.acceptsResolveAll;
     if (idleResolvedTs !== 0n) {
@@ -169,6 +175,6 @@ export class SharedStream {
   #end(): void {
     this.#ended.abort();
     this.#stream.cancel();
-    this.#sharing.onEnded();
+    this.#sharing.stopSharing();
   }
 }

@@ -89,7 +89,7 @@ export class Spans {
   readonly #end: Key;
   readonly #omitsOldValues: boolean;
   readonly #wake: () => void;
-  readonly #open: (address: string) => FeedStream;
+  readonly #open: (address: string, store: number) => FeedStream;
 
   constructor(
     cluster: Cluster,
@@ -97,7 +97,8 @@ export class Spans {
     from: Timestamp,
     omitsOldValues: boolean,
     wake: () => void,
-    open: (address: string) => FeedStream = (address) => openStream(cluster.ports, address),
+    open: (address: string, store: number) => FeedStream = (address) =>
+      openStream(cluster.ports, address),
   ) {
     this.list = new SpanList({ start, end }, from);
     this.#regions = new RegionReadAhead(cluster);
@@ -235,7 +236,7 @@ export class Spans {
   #connect(store: number, address: string): Connection {
     const known = this.connections.get(store);
     if (known !== undefined) return known;
-    const stream = this.#open(address);
+    const stream = this.#open(address, store);
     const connection: Connection = {
       store,
       stream,

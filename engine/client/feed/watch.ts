@@ -6,11 +6,11 @@ import { MAX_TIMESTAMP, Timestamp } from "../../base/timestamp.ts";
 import { isExpiredAt } from "../../mvcc/expiry.ts";
 import { misuse, whole } from "../arguments.ts";
 import { Backoff } from "../calls/backoff.ts";
-import { type Bytes, type BytesLike, keyOf, keyText, withExpiry } from "../bytes.ts";
+import { type Bytes, type BytesLike, keyOf, keyText, type KeyValue, withExpiry } from "../bytes.ts";
 import type { Cluster } from "../routing/cluster.ts";
 import { ClientError } from "../errors.ts";
 import { withKeyspaceName } from "../keyspaces/keyspace-errors.ts";
-import { WATCH_RULES } from "../options.ts";
+import { SCAN_RULES, WATCH_RULES } from "../options.ts";
 import type { Signal } from "../ports.ts";
 import type { LockResolver } from "../locks/resolver.ts";
 import { eitherOf, Ending } from "../calls/signals.ts";
@@ -23,6 +23,8 @@ import { GcHolds } from "./gc-hold.ts";
 import { firstPosition } from "./first-position.ts";
 import { interruptible } from "./interruptible.ts";
 import { SharedFeed } from "./shared-feed.ts";
+import { StallWarnings } from "./stall-warnings.ts";
+import { scan } from "../routing/paging.ts";
 
 /** What a watch follows, and from when. */
 export interface WatchOptions {
@@ -86,7 +88,12 @@ export class Watches {
   readonly #shared: Shared;
 
   constructor(cluster: Cluster) {
-    this.#shared = { cluster, holds: new GcHolds(cluster), feed: new SharedFeed(cluster.ports) };
+    this.#shared = {
+      cluster,
+      holds: new GcHolds(cluster),
+      feed: new SharedFeed(cluster.ports),
+      stalls: new StallWarnings(cluster.ports),
+    };
   }
 
   /** The position is taken at once. Errors are thrown when the events are read. */
@@ -108,6 +115,7 @@ interface Shared {
   readonly cluster: Cluster;
   readonly holds: GcHolds;
   readonly feed: SharedFeed;
+  readonly stalls: StallWarnings;
 }
 
 interface Start {
@@ -147,9 +155,6 @@ async function startOf(cluster: Cluster, options: WatchOptions, ended: Signal): 
   return { range, signal, from: Timestamp(from ?? (options.snapshot === true ? now : atCall)) };
 }
 
-const backoffOf = ({ ports }: Cluster, { timeoutMs, signal }: WatchOptions): Backoff =>
-  new Backoff(ports, timeoutMs ?? Infinity, signal);
-
 /** How long a watch may go without a resolved ts while nothing changes. */
 function restMsOf({ progress, holdMs, timeoutMs }: WatchOptions): number {
   const limitMs = progress === true ? PROGRESS_REST_MS : MAX_REST_MS;
@@ -157,18 +162,18 @@ function restMsOf({ progress, holdMs, timeoutMs }: WatchOptions): number {
 }
 
 async function* eventsOf(
-  { cluster, holds, feed: shared }: Shared,
+  { cluster, holds, feed: shared, stalls }: Shared,
   resolver: LockResolver,
   options: WatchOptions,
   start: Promise<Start>,
 ): Events {
   const { range, from, signal } = await start;
-  const limits = { timeoutMs: options.timeoutMs, signal };
+  const newBackoff = (): Backoff => stalls.backoff(options.timeoutMs, signal);
   const hold = holds.add(options.holdMs ?? HOLD_MS);
   const running = new Backoff(cluster.ports, Infinity, signal);
   try {
     await holds.move(hold, from);
-    const { transaction } = await cluster.placement.safePoints(backoffOf(cluster, limits));
+    const { transaction } = await cluster.placement.safePoints(newBackoff());
     if (from < transaction)
       throw new ClientError(
         "expired",
@@ -182,10 +187,13 @@ async function* eventsOf(
       bufferBytes: options.bufferBytes ?? undefined,
       timeoutMs: options.timeoutMs ?? undefined,
       outlastsOutage: true,
+      onStall: stalls.warn,
     };
-    if (options.snapshot === true) await awaitChangeFeed(cluster, followed);
+    if (options.snapshot === true) await awaitChangeFeed(cluster, followed, newBackoff());
     const snapshot = new Snapshot(cluster, resolver, from, {});
-    for await (const page of options.snapshot === true ? pagesOf(snapshot, range, limits) : []) {
+    const bounds = { start: keyToBytes(range.start), end: keyToBytes(range.end), signal };
+    const pairs = scan(cluster, SCAN_RULES, bounds, (page) => snapshot.page(newBackoff(), page));
+    for await (const page of options.snapshot === true ? pagesOf(pairs, from) : []) {
       yield page;
       await holds.move(hold, from);
     }
@@ -223,14 +231,10 @@ function changeAt(commitTs: Timestamp, change: FeedChange): Change {
   return withExpiry({ key: keyToBytes(key), value, previous } as Change, change.expiresAtMs);
 }
 
-async function* pagesOf(snapshot: Snapshot, range: KeyRange, options: WatchOptions): Events {
-  const commitTs = snapshot.timestamp;
-  const { signal } = options;
-  const timeoutMs = options.timeoutMs ?? Infinity;
-  const bounds = { start: keyToBytes(range.start), end: keyToBytes(range.end) };
+async function* pagesOf(pairs: AsyncIterable<KeyValue>, commitTs: Timestamp): Events {
   let changes: Change[] = [];
   let bytes = 0;
-  for await (const pair of snapshot.scan({ ...bounds, timeoutMs, ...(signal && { signal }) })) {
+  for await (const pair of pairs) {
     if (changes.length === PAGE_CHANGES || bytes >= PAGE_BYTES) {
       yield { commitTs, changes, partial: true };
       [changes, bytes] = [[], 0];

@@ -11,7 +11,14 @@ import { UNAVAILABLE } from "../../protocol/status.ts";
 import { describeFailures, type Lookup, Members, REFRESH_MEMBERS_MS } from "./members.ts";
 import type { Answer, CallFailure } from "../ports.ts";
 import { isClusterMismatch, isNotPdLeader } from "../calls/error-texts.ts";
-import { getMembers, LOOKUP_TIMEOUT_MS, lookupOf, searchLeader } from "./leader-search.ts";
+import {
+  getMembers,
+  isSuspect,
+  LOOKUP_TIMEOUT_MS,
+  lookupOf,
+  searchLeader,
+} from "./leader-search.ts";
+import { mayBeWrongNode } from "../calls/wrong-node.ts";
 
 export interface LeaderPorts {
   nowMs(): number;
@@ -23,6 +30,8 @@ export interface LeaderPorts {
     timeoutMs: number,
     done: (answer: Answer<PdReply>) => void,
   ): void;
+  /** As `Transport.reconnect`. */
+  readonly reconnect?: (endpoint: string) => void;
   log(level: LogEffect["level"], message: string, fields: LogEffect["fields"]): void;
 }
 
@@ -85,6 +94,7 @@ export class LeaderClient {
       const timeoutMs = isHeartbeat ? CALL_TIMEOUT_MS : Math.min(ATTEMPT_TIMEOUT_MS, leftMs);
       ports.call(leader, call, timeoutMs, (answer) => {
         if (answer.ok) return done(answer.reply);
+        if (mayBeWrongNode(answer.message)) ports.reconnect?.(leader);
         if (mayHaveMoved(answer)) {
           if (this.#leader === leader) this.#leader = undefined;
           return retry();
@@ -145,9 +155,11 @@ export class LeaderClient {
 
   #getMembers(endpoint: string, done: (lookup: Lookup) => void): void {
     this.#refreshAtMs = this.#ports.nowMs() + REFRESH_MEMBERS_MS;
-    this.#ports.call(endpoint, getMembers(), LOOKUP_TIMEOUT_MS, (answer) =>
-      done(lookupOf(answer, this.#members)),
-    );
+    this.#ports.call(endpoint, getMembers(), LOOKUP_TIMEOUT_MS, (answer) => {
+      const lookup = lookupOf(answer, this.#members);
+      if (isSuspect(answer, lookup)) this.#ports.reconnect?.(endpoint);
+      done(lookup);
+    });
   }
 }
 

@@ -2,15 +2,22 @@
  * Finds the leader of the placement driver for the client library. The client stays with the first
  * cluster that it reaches, and follows the changes of its members.
  */
-import type { TikvCall } from "../../protocol/services.ts";
+import type { PdReply, TikvCall } from "../../protocol/services.ts";
 import { UNAUTHENTICATED, UNIMPLEMENTED } from "../../protocol/status.ts";
 import type { Backoff } from "../calls/backoff.ts";
 import { ClientError } from "../errors.ts";
 import { describeFailures, type Lookup, Members, REFRESH_MEMBERS_MS } from "./members.ts";
 import type { Answer, CallOptions, Ports } from "../ports.ts";
 import { SharedLookups } from "../calls/shared-lookups.ts";
-import { getMembers, LOOKUP_TIMEOUT_MS, lookupOf, searchLeader } from "./leader-search.ts";
+import {
+  getMembers,
+  isSuspect,
+  LOOKUP_TIMEOUT_MS,
+  lookupOf,
+  searchLeader,
+} from "./leader-search.ts";
 import { Background, FAILOVER_MS } from "../calls/background.ts";
+import { mayBeWrongNode } from "../calls/wrong-node.ts";
 
 const PROBE_PAUSE_MS = 500;
 
@@ -60,7 +67,8 @@ export class LeaderFinder {
   }
 
   /** A call to `endpoint` has failed, or its reply was an error. */
-  noteFailure(backoff: Backoff, endpoint: string, answer: Answer<unknown>): void {
+  noteFailure(backoff: Backoff, endpoint: string, answer: Answer<unknown>, problem: string): void {
+    if (mayBeWrongNode(problem)) this.#ports.transport.reconnect?.(endpoint);
     if (!answer.ok && answer.reason !== "refused" && backoff.isAbandoned) {
       // A caller that stops waiting proves nothing, so a probe decides.
       this.#probes.start("leader", (own) => this.#probe(own, endpoint));
@@ -166,6 +174,13 @@ export class LeaderFinder {
     // The client's TLS options are wrong, which no retry changes.
     if (!answer.ok && answer.code === UNAUTHENTICATED && this.cluster === 0n)
       throw new ClientError("refused", answer.message);
+    const found = this.#read(answer);
+    if (isSuspect(answer, found)) transport.reconnect?.(endpoint);
+    return found;
+  }
+
+  #read(answer: Answer<PdReply>): Lookup {
+    const { transport } = this.#ports;
     if (!answer.ok || answer.reply.method !== "GetMembers") return lookupOf(answer, this.#members);
     const { response } = answer.reply;
     const isFirst = this.cluster === 0n;

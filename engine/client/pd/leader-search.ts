@@ -4,7 +4,7 @@
  */
 import { GetMembersRequest } from "../../protocol/gen/pdpb.ts";
 import type { PdCall, PdReply } from "../../protocol/services.ts";
-import { UNIMPLEMENTED } from "../../protocol/status.ts";
+import { CANCELLED, DEADLINE_EXCEEDED, UNIMPLEMENTED } from "../../protocol/status.ts";
 import type { Answer } from "../ports.ts";
 import type { Lookup, Members } from "./members.ts";
 
@@ -53,6 +53,11 @@ export const getMembers = (): PdCall => ({
   method: "GetMembers",
   request: GetMembersRequest.make(),
 });
+
+/** Whether a removed member, another cluster or another service may have answered `getMembers`. */
+export const isSuspect = (answer: Answer<PdReply>, { type }: Lookup): boolean =>
+  type !== "leader" &&
+  (answer.ok || (answer.code !== DEADLINE_EXCEEDED && answer.code !== CANCELLED));
 
 /** Reads the answer to `getMembers`, which also updates `members`. */
 export function lookupOf(answer: Answer<PdReply>, members: Members): Lookup {

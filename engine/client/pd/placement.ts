@@ -371,7 +371,7 @@ export class Placement {
       ({ message: problem, code } = answer);
       if (code === PERMISSION_DENIED) throw new ClientError("refused", problem);
     }
-    finder.noteFailure(backoff, leader, answer);
+    finder.noteFailure(backoff, leader, answer, problem);
     return { ok: false, problem: `${method} to PD at ${leader}: ${problem}`, code, type };
   }
 }

@@ -204,7 +204,7 @@ export class RawClient {
         );
       }
       const range = { start: keyOf(start), end: end === undefined ? EMPTY_KEY : keyOf(end) };
-      await writeRange(this.#cluster, backoff, range, (context, subrange) => ({
+      await writeRange(this.#shared, backoff, range, (context, subrange) => ({
         method: "RawDeleteRange",
         request: RawDeleteRangeRequest.make({
           context,

@@ -13,7 +13,7 @@ import { Context } from "../../protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../protocol/services.ts";
 import type { Backoff } from "../calls/backoff.ts";
 import { type Batch, forEachBatch } from "../routing/batches.ts";
-import type { Cluster, Located } from "../routing/cluster.ts";
+import type { Located } from "../routing/cluster.ts";
 import type { FencedWrite } from "../routing/write-fence.ts";
 import type { SharedWrites } from "./shared-writes.ts";
 import {
@@ -120,12 +120,13 @@ export async function writeBatches<T>(
 
 /** Writes a range region by region. `parent` is the write that this range is a part of. */
 export async function writeRange(
-  cluster: Cluster,
+  shared: SharedWrites,
   backoff: Backoff,
   range: KeyRange,
   makeCall: (context: Context, part: KeyRange) => RangeCall,
   parent?: FencedWrite,
 ): Promise<void> {
+  const { cluster } = shared;
   for (let remaining = range; !isEmptyRange(remaining);) {
     const located = await cluster.locate(backoff, remaining.start);
     const part = within(remaining, located);
@@ -138,10 +139,11 @@ export async function writeRange(
       );
       if (sent.type === "reply") throwIfRefused(sent.response.error);
       else if (hasLostOwnAttempt(write, parent))
-        await writeRange(cluster, backoff, part, makeCall, write);
+        await writeRange(shared, backoff, part, makeCall, write);
       else return false;
       return true;
     };
+    shared.flush(located.route.region.id, part);
     const isWritten = await (parent === undefined
       ? cluster.fencing.onceForRange(backoff, located.route.region.id, send)
       : cluster.fencing.once(send, parent));

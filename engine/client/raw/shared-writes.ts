@@ -3,7 +3,8 @@
  * bound on those requests then does not limit the rate of writes. A shared request is an ordinary
  * `RawBatchPut` or `RawBatchDelete`, which TiKV and the stores of every release accept.
  */
-import type { Key } from "../../base/bytes.ts";
+import { inRange, type Key } from "../../base/bytes.ts";
+import type { KeyRange } from "../../base/range.ts";
 import type { Backoff } from "../calls/backoff.ts";
 import { Ending } from "../calls/signals.ts";
 import type { Cluster, Located } from "../routing/cluster.ts";
@@ -59,6 +60,13 @@ export class SharedWrites {
     gathering.keys += items.length;
     gathering.bytes += write.bytes;
     await write.outcome();
+  }
+
+  /** Sends the region's gathered writes now if one lies in the range, ahead of its deletion. */
+  flush(region: number, { start, end }: KeyRange): void {
+    const open = this.#gatherings.get(region);
+    if (open !== undefined && [...open.kindOfKey.keys()].some((key) => inRange(key, start, end)))
+      this.#send(open);
   }
 
   #excess(region: number): number {

@@ -270,8 +270,10 @@ export class Cluster {
       );
       if (answer === undefined) return { type: "moved" };
       const overload = overloadOf(answer);
-      backoff.sent.reached ||= overload === undefined;
+      const isUnsent = !answer.ok && answer.isUnsent === true;
+      backoff.sent.reached ||= overload === undefined && !isUnsent;
       if (overload !== undefined) await this.#errors.onOverload(backoff, route, overload, write);
+      else if (isUnsent) await this.#errors.onUnsent(backoff, route, answer, options);
       else if (answer.ok) {
         this.health.noteReply(route.peer.storeId);
         assert(answer.reply.method === call.method, "an answer is to the call that was made");

@@ -11,6 +11,7 @@ import { contextOf, type Route } from "./regions.ts";
 import type { StoreCache } from "./stores.ts";
 import { orUnknown } from "../calls/background.ts";
 import { PERMISSION_DENIED } from "../../protocol/status.ts";
+import { leaveWrongStore } from "../calls/wrong-node.ts";
 
 /** A store that does not answer a probe within this time counts as silent. */
 export const PROBE_MS = 1000;
@@ -80,6 +81,7 @@ export class Probes {
     const call = keys.call(this.#read, { ...context, ...flags });
     const options = { timeoutMs: backoff.timeoutMs(timeoutMs), signal: undefined };
     const answer = await ports.transport.tikv(address, call, options);
+    leaveWrongStore(ports.transport, address, answer);
     // A store that denies the user this read has answered nevertheless.
     if (!answer.ok) return answer.code === PERMISSION_DENIED ? {} : undefined;
     const { regionError, error } = answer.reply.response as {

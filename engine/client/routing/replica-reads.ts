@@ -16,6 +16,7 @@ import type { StoreCache } from "./stores.ts";
 import type { KeyFormat } from "../keyspaces/key-format.ts";
 import { REPLICA_READ_MS, type StoreHealth } from "./store-health.ts";
 import type { Peer } from "../../protocol/gen/metapb.ts";
+import { leaveWrongStore } from "../calls/wrong-node.ts";
 
 /** A replica read that has waited this long has used up its time. Timers may fire early. */
 const FULL_WAIT_MS = REPLICA_READ_MS - 10;
@@ -68,6 +69,7 @@ export async function readAtReplica(
   const timeoutMs = backoff.timeoutMs(Math.min(options.timeoutMs, REPLICA_READ_MS));
   const answering = ports.transport.tikv(address, call, { timeoutMs, signal });
   const answer = await health.countCall(peer.storeId, answering);
+  leaveWrongStore(ports.transport, address, answer);
   if (!answer.ok) {
     const final = finalFailure(answer);
     if (final instanceof MessageTooLarge) throw final;

@@ -74,6 +74,26 @@ export class RouteErrors {
     else await this.#awaitLeader(backoff, route, options, "store_rpc", because);
   }
 
+  /** A call that no store has got had no effect, so even one that is not repeatable is retried. */
+  async onUnsent(
+    backoff: Backoff,
+    route: Route,
+    { reason, message }: CallFailure,
+    options: SendOptions,
+  ): Promise<void> {
+    const because = `store ${route.peer.storeId}: ${message}`;
+    const { isAbandoned, sent } = backoff;
+    sent.count -= 1;
+    (sent.refused ??= new Set()).add(backoff);
+    if (!isAbandoned) this.#leave(route, "lost");
+    else this.#health.suspect(route);
+    if (reason === "cancelled")
+      throw causedBy(backoff.signal, new ClientError("cancelled", "cancelled"));
+    if (isAbandoned) await backoff.wait("store_rpc", because);
+    else await this.#awaitLeader(backoff, route, options, "store_rpc", because);
+    sent.refused.delete(backoff);
+  }
+
   /** Pauses for as long as the store asks. Most callers give up meanwhile. */
   async onOverload(
     backoff: Backoff,

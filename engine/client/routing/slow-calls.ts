@@ -4,15 +4,16 @@
  */
 import type { TikvCall, TikvReply } from "../../protocol/services.ts";
 import { UNAVAILABLE } from "../../protocol/status.ts";
-import type { Answer, CallOptions, Ports } from "../ports.ts";
+import type { Answer, CallFailure, CallOptions, Ports } from "../ports.ts";
 import type { Route } from "./regions.ts";
 import { eitherOf, Ending } from "../calls/signals.ts";
 import type { Probes } from "./probes.ts";
+import { leaveWrongStore } from "../calls/wrong-node.ts";
 
 /** A call is slow after one to two such intervals, and its leader is then checked in each. */
 const CHECK_MS = 1000;
 
-const REPLACED: Answer<never> = {
+const REPLACED: { readonly ok: false } & CallFailure = {
   ok: false,
   reason: "lost",
   code: UNAVAILABLE,
@@ -58,7 +59,9 @@ export class SlowCalls {
         this.#idle?.abort();
         this.#idle = undefined;
       }
-      return replaced.aborted && !answer.ok ? REPLACED : answer;
+      leaveWrongStore(transport, address, answer);
+      if (answer.ok || !replaced.aborted) return answer;
+      return answer.isUnsent ? { ...REPLACED, isUnsent: true } : REPLACED;
     });
   }
 

@@ -43,7 +43,9 @@ export interface FencedWrite {
   /** Whether an attempt without a slot was lost. Only an older store applies such a one. */
   hasUnrecordedLoss: boolean;
   slot: { readonly id: number; readonly freeSlots: number[] } | undefined;
-  /** False for a range deletion, and for a part of a divided write, whose whole has the permit. */
+  /**
+   * False for most range deletions, and for a part of a divided write, whose whole has the permit.
+   */
   readonly needsPermit: boolean;
   /** The id of the region whose permit it holds. */
   admittedTo: number | undefined;
@@ -118,7 +120,8 @@ export class Fencing {
       waiter.leave();
     }
     try {
-      return await this.once(run, undefined, false);
+      // It must not overtake the writes that wait for the region's permits.
+      return await this.once(run, undefined, this.#permits.hasWaiters(region));
     } finally {
       if (waiter?.aborted !== false) this.#rangePermits.release(region);
     }
@@ -202,6 +205,7 @@ export class Fencing {
   }
 
   #noteAnswer(write: FencedWrite, attempt: WriteAttempt, answer: Answer<TikvReply>): void {
+    if (!answer.ok && answer.isUnsent) return;
     const error = errorOf(answer);
     const isLost = answer.ok ? error?.undeterminedResult !== undefined : answer.reason === "lost";
     if (attempt.timeUs === 0) {

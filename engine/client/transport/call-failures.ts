@@ -11,10 +11,12 @@ export const CANCELLED: { readonly ok: false } & CallFailure = {
   message: "cancelled",
 };
 
+export const CANCELLED_UNSENT: typeof CANCELLED = { ...CANCELLED, isUnsent: true };
+
 export function failed(
-  { code, message }: Status,
+  { code, message, isUnsent }: Status,
   signal: Signal | undefined,
 ): { readonly ok: false } & CallFailure {
-  if (signal?.aborted === true) return CANCELLED;
-  return { ok: false, reason: failureReason(code), code, message };
+  if (signal?.aborted === true) return isUnsent ? CANCELLED_UNSENT : CANCELLED;
+  return { ok: false, reason: failureReason(code), code, message, ...(isUnsent && { isUnsent }) };
 }

@@ -16,6 +16,7 @@ import type { ClientStream, StreamEvents } from "../../service/rpc.ts";
 import { afterStreamFailure, commandOf } from "./batch-commands.ts";
 import { CANCELLED, failed } from "./call-failures.ts";
 import type { Answer, CallOptions } from "../ports.ts";
+import { isStopping } from "../calls/error-texts.ts";
 
 /** One message holds at most this many commands, as in TiKV's Go client. */
 const MAX_COMMANDS = 128;
@@ -33,8 +34,6 @@ export interface CommandPorts<Options extends CallOptions = CallOptions> {
   /** The stream's `send` throws if the message cannot be encoded. */
   open(events: StreamEvents<BatchCommandsResponse>): ClientStream<BatchCommandsRequest>;
   sendAlone(call: TikvCall, options: Options, done: Done): void;
-  /** Adds what the driver knows of a failure's cause to its message. */
-  explain?(message: string): string;
 }
 
 interface Command<Options> {
@@ -133,7 +132,10 @@ export class CommandStream<Options extends CallOptions = CallOptions> {
           this.#answer(requestIds[i] ?? 0, replyOfBatchResponse(responses[i]!));
       },
       ended: (end) => {
-        if (this.#stream === stream) this.#end(end.code === status.OK ? ENDED : end);
+        if (this.#stream !== stream) return;
+        // A store that stops has answered every command that it has read.
+        if (isStopping(end.message)) this.#end({ ...end, isUnsent: true });
+        else this.#end(end.code === status.OK ? ENDED : end);
       },
     });
     return stream;
@@ -147,14 +149,15 @@ export class CommandStream<Options extends CallOptions = CallOptions> {
     else command.done({ ok: true, reply });
   }
 
-  #fail(id: number, { code, message }: Status): void {
+  #fail(id: number, end: Status): void {
+    const { code, message } = end;
     const command = this.#take(id);
     if (command === undefined) return;
     const { call, options, done } = command;
     const next = afterStreamFailure(call.method, code);
     if (next === "resend_alone") this.#ports.sendAlone(call, options, done);
     else if (next === "undetermined") done({ ok: false, reason: "lost", code, message });
-    else done(failed({ code, message: this.#ports.explain?.(message) ?? message }, options.signal));
+    else done(failed(end, options.signal));
   }
 
   #take(id: number): Command<Options> | undefined {

@@ -105,7 +105,10 @@ function register(turn: FeedTurn, stream: FeedStream, request: ChangeDataRequest
     refusalOf(turn, stream, request) ??
     regionErrorOf(turn, found, request) ??
     replayErrorOf(found as Replica);
-  if (error !== undefined) return subscriptions.queueError(turn, stream.ticket, request, error);
+  if (error !== undefined) {
+    const storeId = request.complete ? turn.store : 0;
+    return subscriptions.queueError(turn, stream.ticket, request, { ...error, storeId });
+  }
   const { region: descriptor, raft } = found as Replica;
   const { startKey: start, endKey: end } = request;
   const isBound = (key: Key): boolean => key === EMPTY_KEY || decodeKey(key) !== undefined;

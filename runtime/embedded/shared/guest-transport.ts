@@ -49,6 +49,6 @@ export class GuestTransport implements Transport {
     this.calls.pending -= 1;
     if (answer.ok || answer.reason === "refused") return answer;
     const code = answer.reason === "cancelled" ? UNAVAILABLE : answer.code;
-    return failed({ code, message: `${this.#silence}: ${answer.message}` }, signal);
+    return failed({ ...answer, code, message: `${this.#silence}: ${answer.message}` }, signal);
   }
 }

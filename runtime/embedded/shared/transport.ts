@@ -79,7 +79,7 @@ export class SharedTransport implements Transport {
         this.#waiting.delete(wake);
         const left = { timeoutMs: Math.max(1, deadlineMs - performance.now()), signal };
         if (this.#role !== undefined) resolve(send(this.#role.transport, left));
-        else resolve(failed({ code: UNAVAILABLE, message: this.problem }, signal));
+        else resolve(failed({ code: UNAVAILABLE, message: this.problem, isUnsent: true }, signal));
       };
       const timer = setTimeout(wake, timeoutMs);
       signal?.addEventListener("abort", wake);

@@ -136,7 +136,7 @@ class CommitChecker {
   }
 
   onAnswer({ method, request }: TikvCall, answer: Answer<TikvReply>): void {
-    if (!answer.ok && answer.reason !== "refused") return;
+    if (!answer.ok && answer.reason !== "refused" && answer.isUnsent !== true) return;
     const response = answer.ok ? answer.reply.response : undefined;
     if (response === undefined || ("regionError" in response && response.regionError)) {
       const known = method === "KvCommit" ? this.#of(request.startVersion) : undefined;

@@ -198,6 +198,7 @@ function portsOf(
         call(storeAt(world, address), request, () => transport.tikv(address, request, options)),
       pd: (endpoint, request, options) =>
         call(memberAt(world, endpoint), request, () => transport.pd(endpoint, request, options)),
+      reconnect: transport.reconnect,
       feed: interceptor ? (address) => interceptor.watch(transport.feed!(address)) : transport.feed,
     },
     clock: {

@@ -4,12 +4,14 @@ import { schedule } from "../event-queue.ts";
 import type { Outcome, StoreMachine, World } from "../world.ts";
 import { ATTEMPT_US, beginCall } from "../transport.ts";
 import { answerOf, endpointsOf, memberAt } from "../endpoints.ts";
+import { CONNECT_FAILED, CONNECT_FAILS_MS, Connections } from "../connections.ts";
 
 /** How often the timers of a paused process check whether it has resumed. */
 const PAUSED_MS = 100;
 
 export function pdClientOf(world: World, machine: StoreMachine): LeaderClient {
   const { incarnation } = machine;
+  const connections = new Connections(world, machine.name);
   const inProcess = (run: () => void): void => {
     if (machine.incarnation !== incarnation) return;
     if (machine.status === "paused") ports.after(PAUSED_MS, run);
@@ -25,13 +27,20 @@ export function pdClientOf(world: World, machine: StoreMachine): LeaderClient {
       });
     },
     call(endpoint, call, timeoutMs, done) {
-      const answered = (outcome: Outcome): void => inProcess(() => done(answerOf(outcome)));
       const member = memberAt(world, endpoint);
-      if (member === undefined) return ports.after(1, () => answered({ type: "lost" }));
+      if (member === undefined) return ports.after(1, () => done(answerOf({ type: "lost" })));
+      const { to, onOutcome } = connections.destinationOf(member) ?? {};
+      if (to === undefined) return ports.after(CONNECT_FAILS_MS, () => done(CONNECT_FAILED));
+      const answered = (outcome: Outcome): void =>
+        inProcess(() => {
+          onOutcome?.(outcome);
+          done(answerOf(outcome));
+        });
       // The network loses single calls, which TCP would retransmit; they fail as a reset would.
       const timeoutUs = Math.min(ATTEMPT_US, Math.ceil(timeoutMs * 1000));
-      beginCall(world, machine.node, member, call, timeoutUs, { type: "callback", answered });
+      beginCall(world, machine.node, to, call, timeoutUs, { type: "callback", answered });
     },
+    reconnect: (endpoint) => connections.reconnect(memberAt(world, endpoint)),
     log: () => undefined,
   };
   return new LeaderClient(ports, endpointsOf(world));

@@ -55,7 +55,7 @@ export class Client {
 
   #judge(asked: Asked, answer: Answer<TikvReply>): void {
     const node = this.#node;
-    if (!answer.ok && answer.reason !== "refused") return;
+    if (!answer.ok && answer.reason !== "refused" && answer.isUnsent !== true) return;
     const given = answer.ok ? node.responses.get(answer.reply.response) : undefined;
     if (given !== undefined)
       return node.check(given.asked === asked, "gets the reply to another call", asked);

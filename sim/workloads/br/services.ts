@@ -137,6 +137,8 @@ export class StoreServices {
         const refusal = serviceOf(world).path?.refusal(machine, "BR", context);
         if (refusal !== undefined) return regionErrorReply(call.method, refusal).response;
         const options = { timeoutMs: CALL_MS, signal: undefined };
+        // The real service is in the store's process, and keeps no connection.
+        this.#ports.transport.reconnect?.(config.address);
         const answer = await this.#ports.transport.tikv(config.address, call, options);
         if (!answer.ok) throw new BrError(answer.code, answer.message);
         return answer.reply.response;

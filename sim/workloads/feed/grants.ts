@@ -58,6 +58,7 @@ export function withGrants(
         ? transport.pd(endpoint, { ...call, request: verdict.request } as typeof call, options)
         : Promise.resolve({ ok: false, reason: "refused", ...statusOf(verdict) });
     },
+    reconnect: transport.reconnect,
     feed: (address) => checked(transport.feed!(address)),
   };
 }

@@ -1,0 +1,79 @@
+/** The client library's calls over one connection, to a store or to a member of PD. */
+import { ENCODING_FAILED } from "../../engine/client/calls/error-texts.ts";
+import type { Answer, CallOptions } from "../../engine/client/ports.ts";
+import { CANCELLED, failed } from "../../engine/client/transport/call-failures.ts";
+import { CommandStream } from "../../engine/client/transport/command-stream.ts";
+import { PD_METHODS, TIKV_SERVICE } from "../../engine/protocol/services.ts";
+import type { PdCall, PdReply, TikvCall, TikvReply } from "../../engine/protocol/services.ts";
+import type { GrpcClient } from "../grpc/client.ts";
+import type { Method } from "../grpc/method.ts";
+import { INVALID_ARGUMENT } from "../grpc/status.ts";
+import { withLookupDelay } from "../network/lookup.ts";
+import { TIMERS } from "../timers.ts";
+import { MonotonicClock } from "./clock.ts";
+import { ConnectQueue } from "./connect-queue.ts";
+import { TimestampStream } from "./timestamps.ts";
+
+export class NodeConnection {
+  readonly #client: GrpcClient;
+  readonly #address: string;
+  readonly #queue: ConnectQueue;
+  readonly #commands: CommandStream;
+  #timestamps: TimestampStream | undefined;
+
+  constructor(client: GrpcClient, address: string) {
+    this.#client = client;
+    this.#address = address;
+    this.#queue = new ConnectQueue(client, address);
+    this.#commands = new CommandStream({
+      timers: TIMERS,
+      afterTurn: (run) => void setImmediate(run),
+      open: (events) => client.stream(TIKV_SERVICE.methods.BatchCommands, events),
+      sendAlone: (call, options, done) =>
+        void this.#unary<TikvReply>(TIKV_SERVICE.methods[call.method], call, options).then(done),
+    });
+  }
+
+  tikv(call: TikvCall, options: CallOptions, done: (answer: Answer<TikvReply>) => void): void {
+    if (this.#queue.mustWait)
+      this.#queue.add(options, (left) => this.#commands.call(call, left, done), done);
+    else this.#commands.call(call, options, done);
+  }
+
+  async pd(call: PdCall, options: CallOptions): Promise<Answer<PdReply>> {
+    if (call.method !== "Tso") return this.#unary(PD_METHODS[call.method], call, options);
+    this.#timestamps ??= new TimestampStream(this.#client, new MonotonicClock());
+    const result = await this.#timestamps.ask(call.request, options);
+    if (result.ok) return { ok: true, reply: { method: "Tso", response: result.reply } };
+    return { ...result, message: withLookupDelay(result.message, this.#address) };
+  }
+
+  /** Cancels the calls in progress. */
+  close(): void {
+    this.#queue.close();
+    this.#timestamps?.close();
+    this.#commands.close();
+    this.#client.close();
+  }
+
+  async #unary<Reply>(
+    method: unknown,
+    { method: name, request }: TikvCall | PdCall,
+    { timeoutMs, signal }: CallOptions,
+  ): Promise<Answer<Reply>> {
+    if (signal?.aborted === true) return CANCELLED;
+    const result = await this.#client
+      .unary(method as Method, request, {
+        timeoutMs,
+        // Users pass a real `AbortSignal`; the engine's type is a subset of it.
+        ...(signal === undefined ? {} : { signal: signal as AbortSignal }),
+      })
+      .catch((error: unknown) => ({
+        ok: false as const,
+        code: INVALID_ARGUMENT,
+        message: `${ENCODING_FAILED}: ${String(error)}`,
+      }));
+    if (!result.ok) return failed(result, signal);
+    return { ok: true, reply: { method: name, response: result.response } as Reply };
+  }
+}
