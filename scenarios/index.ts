@@ -39,7 +39,7 @@ import { partitions } from "./partitions.ts";
 import { powerLoss } from "./power-loss.ts";
 import { rearrangements } from "./rearrangements.ts";
 import { connections } from "./connections.ts";
-import { badReads, rottingDisks } from "./rotting-disks.ts";
+import { badReads, failingDevices, latentDamage, rottingDisks } from "./rotting-disks.ts";
 import { administration, balancing, dataCentres, loadSplits } from "./scheduling.ts";
 import { slowDisks } from "./slow-disks.ts";
 import { splits } from "./splits.ts";
@@ -103,6 +103,8 @@ export const SCENARIOS: readonly Scenario[] = [
   churnTransactions,
   rottingDisks,
   badReads,
+  failingDevices,
+  latentDamage,
   replicaRepair,
   lostDisks,
   lostMembers,

@@ -1,5 +1,6 @@
 import type { Scenario } from "../sim/runs/scenario.ts";
-import { CHANCE, STORE_PARTITIONS, WORKLOAD } from "./common.ts";
+import { CHANCE, STORE_PARTITIONS, WORKLOAD, SERVER_CRASHES } from "./common.ts";
+import { DEVICE_FAULTS } from "../sim/disk/read-fault.ts";
 
 /**
  * Disks lose what they were given, at most a minority of each region's at once. No damaged byte may
@@ -52,4 +53,58 @@ export const badReads: Scenario = {
   ],
   knobs: { memtableBytes: 2048, tickMs: 50, heartbeatMs: 150, electionMs: 500 },
   safetyMs: 5000,
+};
+
+export const failingDevices: Scenario = {
+  ...badReads,
+  name: "failing-devices",
+  summary: "reads fail after seconds, file sizes cannot be read, and file descriptors run out",
+  faults: [
+    {
+      type: "bad_reads",
+      kinds: DEVICE_FAULTS,
+      chance: 1_000_000,
+      every: [700, 2500],
+      lasts: [200, 5000],
+      steady: true,
+    },
+  ],
+};
+
+/** No client reads, and compactions are rare, so only verification finds most of the damage. */
+export const latentDamage: Scenario = {
+  ...rottingDisks,
+  name: "latent-damage",
+  summary: "tables that nobody reads rot on two of three stores, which must find and repair them",
+  cluster: { stores: [3], members: [1], replicas: [3] },
+  workload: { coldWriters: 1, thinkMs: 100, splits: 1 },
+  faults: [
+    {
+      type: "damage",
+      kinds: ["rot", "bad_sector"],
+      regardless: true,
+      sparesFirst: true,
+      chance: CHANCE,
+      every: [100, 600],
+      lasts: [1, 1],
+      steady: true,
+    },
+    { ...SERVER_CRASHES, every: [2000, 5000], steady: true },
+  ],
+  network: "calm",
+  settings: "usual",
+  knobs: {
+    memtableBytes: 2048,
+    valueBytes: 200,
+    blockBytes: 256,
+    levelZeroTables: 8,
+    tickMs: 100,
+    heartbeatMs: 300,
+    regionHeartbeatMs: 3000,
+    resolveMs: 3000,
+  },
+  verification: CHANCE,
+  safetyMs: 3500,
+  livenessMs: 120_000,
+  supports: { stores: [3, 3] },
 };

@@ -15,6 +15,7 @@ const { bursts: _, ...WITHOUT_BURSTS } = swarmTransactions;
 const LARGE: Scenario = {
   ...WITHOUT_BURSTS,
   variants: undefined,
+  verification: 0,
   cluster: { stores: [3], members: [1], replicas: [3] },
   features: ["GC", "stale reads", "follower reads", "merges", "balancing", "ingestion"],
   network: "calm",

@@ -6,6 +6,7 @@ import { MOMENTS } from "../sim/faults/moments.ts";
 import { SWARM_FEATURES } from "../sim/runs/swarm-features.ts";
 import { divided } from "../sim/runs/run-length.ts";
 import { lostPlacement, unsafeRecovery } from "./disasters.ts";
+import { DEVICE_FAULTS } from "../sim/disk/read-fault.ts";
 
 /**
  * Each fault is part of about a third of the seeds. What a seed leaves out matters
@@ -184,7 +185,16 @@ export const swarm: Scenario = {
   summary: "any faults at once: each seed has a random subset",
   cluster: { ...ANY_CLUSTER, hosts: [0, 3] },
   workload: { ...WORKLOAD, splits: 5, replicaCounts: [3, 3, 4, 5] },
-  faults: EVERYTHING,
+  faults: [
+    ...EVERYTHING,
+    {
+      type: "bad_reads",
+      kinds: DEVICE_FAULTS,
+      chance: chance / 3,
+      every: [2000, 10_000],
+      lasts: [200, 5000],
+    },
+  ],
   network: "any",
   safetyMs: 30_000,
   livenessMs: 60_000,
@@ -192,6 +202,7 @@ export const swarm: Scenario = {
   extreme: ["hibernateMs"],
   buggify: true,
   requestPath: 200_000,
+  verification: 150_000,
   testsRecoveryTime: true,
   bursts: { maxEvents: 22_000 },
   lengths: [

@@ -44,7 +44,7 @@ export function encryptionUsage(disk: DiskReader): EncryptionUsage | string {
   const usage = { keys, plain: nothing(), oldKeys: nothing(), unreadable: nothing() };
   for (const file of files) {
     const header = readEncryptionHeader(disk, file);
-    const bytes = disk.size(file) ?? 0;
+    const bytes = Math.max(disk.size(file) ?? 0, 0);
     if (header === "missing" || bytes === 0) continue;
     const key = typeof header === "string" ? undefined : byId.get(idText(header.keyId));
     const isPlain = header === "plain" || header === "short";

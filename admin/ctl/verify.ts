@@ -25,6 +25,7 @@ import { tableByItself } from "./table-file.ts";
 import { keyRangeOf } from "../../engine/base/range-set.ts";
 import { decodeMeta } from "../../engine/region/meta.ts";
 import type { ApplyState } from "../../engine/storage/lsm/types.ts";
+import { readExactly } from "../../engine/storage/damage.ts";
 
 /** A place that is not as it was written, or not what another place says it is. */
 export interface Finding {
@@ -75,7 +76,7 @@ export const isOurs = (file: FileName): boolean =>
 /** Yields before each file that is read. */
 export function* verify(reader: DiskReader): Generator<Progress, Report> {
   const files = reader.list().filter(isOurs);
-  const sizes = new Map(files.map((file) => [file, reader.size(file) ?? 0]));
+  const sizes = new Map(files.map((file) => [file, Math.max(reader.size(file) ?? 0, 0)]));
   const total = [...sizes.values()].reduce((sum, size) => sum + size, 0);
   let done = 0;
   const progress = (file: FileName): Progress => {
@@ -204,9 +205,9 @@ function framedFindings(
   mayBeTorn: boolean,
   known: readonly Finding[],
 ): Finding[] {
-  const read = reader.read(file, 0, reader.size(file) ?? 0);
+  const read = readExactly(reader, file, 0, reader.size(file) ?? 0);
   if (!read.ok) {
-    const detail = `read failed: ${read.reason}`;
+    const { detail } = read;
     return isKnown(known, file, 0) ? [] : [{ file, offset: 0, reason: "unreadable", detail }];
   }
   const findings: Finding[] = [];

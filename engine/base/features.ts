@@ -117,6 +117,11 @@ const FEATURES = {
   marker_file: 9,
   /** One event answers a request for a round for all idle subscriptions of the watch. */
   resolve_all: 9,
+  /**
+   * The manifest records the verification of tables, and a leader refuses a repair that it cannot
+   * serve.
+   */
+  table_verification: 10,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

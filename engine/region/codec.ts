@@ -3,7 +3,7 @@
  *
  *   raft            [0, region, from, to, confVer, version, startKey, endKey, message]
  *   snapshot_chunk  [1, region, from, to, index, term, attempt, sequence, last, bytes]
- *   snapshot_ack    [2, region, from, to, index, attempt, next, status]      status: 0 more, 1 done, 2 refused, 3 writing
+ *   snapshot_ack    [2, region, from, to, index, attempt, next, status]      status: 0 more, 1 done, 2 refused, 3 writing, 4 unavailable
  *   peer_removed    [3, region, from, to, confVer, version]
  *   about waits     [4, message], the tuple of concurrency/messages.ts
  *   safe_timestamps [5, [[region, version, index, timestamp], …]]
@@ -64,7 +64,7 @@ const DETECTOR = 4;
 const SAFE_TIMESTAMPS = 5;
 const DISK_FULL = 16;
 const MERGE_READY = 10;
-const STATUSES = ["more", "done", "refused", "writing"] as const;
+const STATUSES = ["more", "done", "refused", "writing", "unavailable"] as const;
 
 export const encodeStoreMessage = (message: StoreMessage, wire: Wire): Uint8Array =>
   wire.encode(toTuple(message));
@@ -195,7 +195,7 @@ function fromTuple(value: unknown): StoreMessage {
         index: expectCount(t[4], "index") as LogIndex,
         attempt: expectCount(t[5], "attempt"),
         next: expectCount(t[6], "next"),
-        status: STATUSES[expectChoice(t[7], [0, 1, 2, 3], "status")] ?? "refused",
+        status: STATUSES[expectChoice(t[7], [0, 1, 2, 3, 4], "status")] ?? "refused",
       };
     case MERGE_READY:
       return { type: "merge_ready", region, from, to, version: expectCount(t[4], "version") };

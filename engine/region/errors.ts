@@ -177,3 +177,6 @@ export const forgottenWrite = (): RegionError => ({
   ...staleCommand(),
   staleCommand: { fence: WriteFence.make({ isForgotten: true }) },
 });
+
+export const AWAITS_REPAIR = "the replica has a damaged table, and awaits repair";
+export const awaitsRepair = (): RegionError => RegionError.make({ message: AWAITS_REPAIR });

@@ -15,13 +15,18 @@ import type { KeyRange } from "../base/range.ts";
 /** A failed read of a table, or another reason to distrust a replica. */
 type Finding = TableDamage | Omit<Damaged, "sinceMs">;
 
+const UNTIL_READABLE =
+  "corruption detected: the replica is quarantined until its data can be read again or another replica replaces it";
+const UNTIL_REPLACED =
+  "corruption detected: the replica may be incomplete, and is quarantined. Only another replica or an operator can repair it";
+
 /** Quarantines `replica`. The caller must then give its Raft group `request_snapshot`. */
 export function quarantine(turn: Turn, replica: Replica, damage: Finding): Replica {
   const region = regionId(replica);
   turn.effects.push({
     type: "log",
     level: "error",
-    message: "corruption detected: the replica is quarantined until a snapshot replaces it",
+    message: "table" in damage || damage.cause !== undefined ? UNTIL_READABLE : UNTIL_REPLACED,
     fields: {
       region,
       peer: replica.peer.id,

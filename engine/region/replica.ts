@@ -163,6 +163,8 @@ export interface IncomingSnapshot extends Receipt {
 
 /** Why a replica is quarantined (`quarantine.ts`). */
 export interface Damaged {
+  /** The damage is latent, and the replica has left service only to receive a snapshot. */
+  readonly isVoluntary?: true;
   /** The failed read, if nothing else is wrong with the data. Absent if that may be incomplete. */
   readonly cause?: TableDamage | undefined;
   /** Without a `cause`: the only ranges that may be incomplete, if they are known. */

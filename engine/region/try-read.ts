@@ -6,6 +6,7 @@ import { assert } from "../base/assert.ts";
 import type { Cause } from "../storage/io-counts.ts";
 import type { ReadResult, ReadView, TableCache } from "../storage/table/cache.ts";
 import type { Turn } from "./turn.ts";
+import type { FileName } from "../storage/disk.ts";
 
 /** The kinds of reader that may wait. `store/read-completions.ts` resumes each kind. */
 export type WaiterKind =
@@ -22,6 +23,7 @@ export type WaiterKind =
   | "feed_scan"
   | "feed_values"
   | "reread"
+  | "verification"
   /** Gives up if it has to wait. */
   | "optional";
 
@@ -39,6 +41,7 @@ const CAUSE_OF: Readonly<Record<WaiterKind | "blocking", Cause>> = {
   feed_scan: "request",
   feed_values: "request",
   reread: "control",
+  verification: "control",
   optional: "request",
   blocking: "request",
 };
@@ -85,4 +88,9 @@ export const isWaiting = ({ tables }: Turn, kind: WaiterKind, id: number): boole
 /** The reader has ended. Without this call its bytes are held for a few seconds. */
 export function releaseWaiter({ tables }: Turn, kind: WaiterKind, id: number): void {
   (tables as TableCache).reads.release(kind, id);
+}
+
+/** For a failure that a job has met. Later reads of the file will not block. */
+export function noteFailingFile({ tables }: Turn, file: FileName): void {
+  (tables as TableCache).reads.failing.add(file);
 }

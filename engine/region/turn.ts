@@ -111,6 +111,9 @@ export interface TreePort {
   expect(tables: readonly TableMeta[], region: Region): void;
   /** Whether that preparation is still under way. */
   isDividing(tables: readonly TableMeta[]): boolean;
+  /** See `store/disk/latent-damage.ts`. */
+  hasLatentDamage(region: Region): boolean;
+  noteLatentDamage(damage: TableDamage): void;
   /** A number for a table that will be received. */
   reserve(): number;
   /**

@@ -84,6 +84,7 @@ export interface Piece {
 /**
  * The receiver's response to a piece. `more`: it wants piece `next`. `writing`: it is still writing
  * the pieces before `next`. `done`: it has the whole snapshot. `refused`: it rejects the transfer.
+ * `unavailable` goes the other way: the leader has no intact data for a requested snapshot.
  */
 export interface SnapshotAck {
   readonly type: "snapshot_ack";
@@ -93,7 +94,7 @@ export interface SnapshotAck {
   readonly index: LogIndex;
   readonly attempt: number;
   readonly next: number;
-  readonly status: "more" | "done" | "refused" | "writing";
+  readonly status: "more" | "done" | "refused" | "writing" | "unavailable";
 }
 
 /**

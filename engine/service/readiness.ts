@@ -16,6 +16,7 @@ import { isMergeSource } from "../region/merge/state.ts";
 import * as engine from "../store/index.ts";
 import type { Replica, StoreState } from "../store/index.ts";
 import type { Server, Timers } from "./ports.ts";
+import { AWAITS_REPAIR } from "../region/errors.ts";
 
 /** From the first check: how long to wait for replicas that cannot be checked, and for new ones. */
 export const GRACE_MS = 30_000;
@@ -122,7 +123,8 @@ export class Readiness {
     this.#server.ask("RawBatchGet", RawBatchGetRequest.make({ context }), {
       answered: (response) => {
         const { regionError, pairs } = response as RawBatchGetResponse;
-        if (regionError === undefined && pairs.length === 0) this.#regions.set(region.id, true);
+        const hasApplied = regionError === undefined || regionError.message === AWAITS_REPAIR;
+        if (hasApplied && pairs.length === 0) this.#regions.set(region.id, true);
         this.#readEnded();
       },
       refused: () => this.#readEnded(),

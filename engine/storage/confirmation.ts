@@ -4,7 +4,7 @@
  */
 import { equalBytes } from "../base/bytes.ts";
 import { type Damage, readExactly, unreadable } from "./damage.ts";
-import type { DiskReader, FileName } from "./disk.ts";
+import { type DiskReader, type FileName, UNKNOWN_SIZE } from "./disk.ts";
 import { isDataFile } from "./encryption/header.ts";
 import { manifestFile, segmentFile } from "./files.ts";
 import { HEADER_BYTES, type Tail } from "./frame.ts";
@@ -27,8 +27,10 @@ export function confirmReads(
   const found = [...reader.list(), ...next.filter((file) => reader.size(file) !== undefined)];
   const unlisted = found.find((file) => !known.has(file) && isDataFile(file));
   if (unlisted !== undefined) return unreadable(unlisted, 0, DIFFERS);
-  if (leftover !== undefined && (reader.size(leftover) ?? 0) > HEADER_BYTES)
-    return unreadable(leftover, 0, DIFFERS);
+  if (leftover !== undefined) {
+    const size = reader.size(leftover) ?? 0;
+    if (size > HEADER_BYTES || size === UNKNOWN_SIZE) return unreadable(leftover, 0, DIFFERS);
+  }
   return (
     (last === 0 ? undefined : confirmEnd(reader, segmentFile(last), tail)) ??
     (read && confirmEnd(reader, manifestFile(current), read.rest))

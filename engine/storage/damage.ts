@@ -1,5 +1,5 @@
 /** The errors with which `open` refuses a directory, and an exact read that reports them. */
-import type { DiskReader, FileName } from "./disk.ts";
+import { type DiskReader, type FileName, UNKNOWN_SIZE } from "./disk.ts";
 
 /** Corrupt or unreadable bytes, with their file and offset. */
 export interface Damage {
@@ -27,6 +27,8 @@ export const unreadable = (file: FileName, offset: number, detail: string): Dama
   detail,
 });
 
+export const NO_SIZE = "the size of the file cannot be read";
+
 /** Exactly `length` bytes from `offset` of a file that has them. */
 export function readExactly(
   reader: DiskReader,
@@ -34,6 +36,7 @@ export function readExactly(
   offset: number,
   length: number,
 ): { readonly ok: true; readonly bytes: Uint8Array } | Damage {
+  if (length === UNKNOWN_SIZE) return unreadable(file, offset, NO_SIZE);
   const read = reader.read(file, offset, length);
   if (!read.ok) return unreadable(file, offset, `read failed: ${read.reason}`);
   if (read.bytes.length < length) {

@@ -106,6 +106,9 @@ export type DiskFill =
   | { readonly ok: true; readonly length: number }
   | { readonly ok: false; readonly reason: ReadFailure };
 
+/** The size of a file whose metadata the device cannot return. */
+export const UNKNOWN_SIZE: number = -1;
+
 /** Synchronous reads of one store's directory. */
 export interface DiskReader {
   /**
@@ -123,8 +126,10 @@ export interface DiskReader {
   readonly logBuffer?: ((size: number) => Uint8Array) | undefined;
   /** All files, in ascending order of name. */
   list(): readonly FileName[];
-  /** Size in bytes, or undefined where there is no such file. */
+  /** Size in bytes or `UNKNOWN_SIZE`; undefined where there is no such file. */
   size(file: FileName): number | undefined;
+  /** True if the process has no descriptor left for the file. A `read` effect waits for one. */
+  lacksDescriptor?(file: FileName): boolean;
   /**
    * Up to `length` bytes from `offset`; fewer only at the end of the file. The caller may keep
    * them.

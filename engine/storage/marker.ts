@@ -5,6 +5,8 @@
  * manifest, and at a clean stop.
  */
 import type { DiskOperation, FileName } from "./disk.ts";
+import type { LogEffect } from "../base/log.ts";
+import { segmentFile } from "./files.ts";
 
 export interface Marker {
   readonly batch: number;
@@ -32,4 +34,27 @@ export function replaceMarker(old: Marker | undefined, next: Marker): readonly D
   const [file, to] = [markerFile(old ?? next), markerFile(next)];
   const rename: DiskOperation[] = file === to ? [] : [{ type: "rename", file, to }];
   return [{ type: "create", file }, ...rename, { type: "sync_directory" }];
+}
+
+const MIXED = "the directory mixes two states, as when a copy is put back over its files";
+const REMEDY = "Restore a copy only into an empty directory";
+export const EARLIER_STATE_USED: string = `${MIXED}. The earlier state is used. ${REMEDY}`;
+export const LATER_STATE_USED: string = `${MIXED}. The later state is used. ${REMEDY}`;
+
+/** Names a marker, or a segment before a gap, that is not part of the recovered state. */
+export function mixtureWarning(
+  {
+    markers,
+    segments,
+  }: { readonly markers: readonly Marker[]; readonly segments: readonly number[] },
+  used: Marker | undefined,
+  firstSegment: number = 0,
+): readonly LogEffect[] {
+  const [file] = [
+    ...markers.filter((marker) => marker !== used).map(markerFile),
+    ...segments.filter((number) => number < firstSegment).map(segmentFile),
+  ];
+  if (file === undefined) return [];
+  const message = used === markers.at(-1) ? LATER_STATE_USED : EARLIER_STATE_USED;
+  return [{ type: "log", level: "warn", message, fields: { file } }];
 }

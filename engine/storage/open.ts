@@ -28,21 +28,31 @@ import { replayManifest } from "./lsm/manifest/manifest.ts";
 import type { ManifestReplay } from "./lsm/manifest/manifest.ts";
 import { recoveredTree } from "./lsm/recovery.ts";
 import { allTables } from "./lsm/version.ts";
-import { type Marker, markerFile, markersIn } from "./marker.ts";
+import {
+  type Marker,
+  markerFile,
+  markersIn,
+  mixtureWarning,
+  EARLIER_STATE_USED,
+  LATER_STATE_USED,
+} from "./marker.ts";
 import { initial, stackOf } from "./state.ts";
 import type { StorageState } from "./state.ts";
 import { tableFile, tableNumber } from "./table/file.ts";
-import { damageOf } from "./table/open-table.ts";
-import type { TableDamage, TableMeta } from "./table/types.ts";
+import type { TableMeta } from "./table/types.ts";
 import { withSpaceReserved, tailRepairs } from "./tails.ts";
 import type { OpenResult, RecoveredGroup, StorageConfig, StorageEffect } from "./types.ts";
 import { isCovered } from "./lsm/exposure.ts";
 import { UNKNOWN_HISTORY } from "./lsm/manifest/quarantine-history.ts";
-import { verifyTable } from "./table/verify.ts";
+import { unusableTables } from "./table/verify.ts";
 import { confirmReads } from "./confirmation.ts";
 
 export const TAIL_CUT =
   "the last write to a file is incomplete or damaged, and is dropped. This is normal only after a crash or a disk failure";
+
+/** Whether a log message says that the recovered data may not be what its user expects. */
+export const isRecoveryWarning = (message: string): boolean =>
+  [TAIL_CUT, EARLIER_STATE_USED, LATER_STATE_USED].includes(message);
 
 /**
  * Reads the directory of a store. Nothing is changed before the effects are performed. Keeps
@@ -93,6 +103,7 @@ export function open(
     operations.length === 0
       ? [{ type: "opened" }]
       : [{ type: "write", lane: "log", ticket, operations }, ...cutTails(replay, manifest)];
+  effects.push(...mixtureWarning(files, marker, replay.segments[0]?.number));
   const settled: StorageState = {
     ...initial(config, wire),
     identity: replay.identity,
@@ -191,29 +202,6 @@ function tablesNamed(
     for (const table of restored?.tables ?? []) named.set(table.number, table);
   }
   return named;
-}
-
-/** Tables that are missing or have the wrong size, and the damage of those `toVerify`. */
-function unusableTables(
-  reader: DiskReader,
-  named: ReadonlyMap<number, TableMeta>,
-  toVerify: readonly number[],
-): readonly TableDamage[] {
-  const damage: TableDamage[] = [];
-  for (const meta of named.values()) {
-    const found = reader.size(tableFile(meta.number));
-    if (found === meta.size) {
-      if (toVerify.includes(meta.number)) damage.push(...verifyTable(reader, meta));
-      continue;
-    }
-    const detail =
-      found === undefined
-        ? "the table is missing"
-        : `the table has ${found} bytes instead of ${meta.size}`;
-    const offset = Math.min(found ?? 0, meta.size);
-    damage.push(damageOf(meta, { offset, reason: "corrupt", detail }));
-  }
-  return damage;
 }
 
 /** Tables that nothing names are deleted, unless they show that the record of them is missing. */

@@ -135,6 +135,7 @@ export function defaultStoreSettings(base: BaseSettings = DEFAULT_BASE): StoreSe
       logBytes: Math.min(freezeLogBytes, Math.floor(memoryBytes / 8)),
       gcSpeedup: 8,
     },
+    verifyMs: 7 * 24 * 3_600_000,
     pessimistic: {
       inMemory: true,
       regionBytes: 512 * KIB,

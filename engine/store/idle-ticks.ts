@@ -72,7 +72,7 @@ function hasDiskWork({ disk, storage, space, waiters, load, config }: StoreState
     disk.freeBytes < config.throttle.reserveBytes ||
     storage.tree.lacksSpace ||
     disk.rereadAt < Infinity ||
-    storage.tree.damaged.size > 0 ||
+    storage.tree.damaged.size + storage.tree.verifying.damage.length > 0 ||
     awaitsRetry(storage) ||
     disk.unsynced.length + storage.tree.staged.length + space.ttl.tables.length > 0 ||
     waiters.byKind.size + timeouts > 0 ||
@@ -110,6 +110,7 @@ function nextTimerAt(state: StoreState): number {
     pd.heartbeatAt + config.storeHeartbeatMs,
     after(pd.access.askedAt, config.permissions?.pollMs ?? 0),
     resolver.reportAt,
+    state.verifier.dueAt,
     resolver.askedAt + (config.resolveMs || PRUNE_MS),
     Math.max(oracle.askedAt, oracle.sample?.askedAt ?? -Infinity) + config.maxTs.syncMs,
     state.gc.polledAt + config.collection.pollMs,

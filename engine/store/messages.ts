@@ -18,6 +18,7 @@ import { onIngestChunk, onIngestRelease } from "./import/receive.ts";
 import { withAppendableEntries } from "./import/missing-tables.ts";
 import { onIngestAck } from "./import/send.ts";
 import { onEnvelope, onRemoved } from "./replicas/raft-messages.ts";
+import { onRepairRefused } from "./verification/repair.ts";
 
 export function onMessage(turn: StoreTurn, from: StoreId, message: StoreMessage): void {
   // The message is for a store that had this address before.
@@ -62,7 +63,8 @@ export function onMessage(turn: StoreTurn, from: StoreId, message: StoreMessage)
       turn.replicas.put(onChunk(turn, wake(turn, replica), message, from));
       return;
     case "snapshot_ack":
-      applySendResult(turn, onAck(turn, replica, message));
+      if (message.status === "unavailable") onRepairRefused(turn, replica);
+      else applySendResult(turn, onAck(turn, replica, message));
       return;
     case "merge_ready":
       onMergeReady(turn, replica, message.from, message.version);

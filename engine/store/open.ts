@@ -67,6 +67,8 @@ import { noDeadlocks } from "./deadlock/state.ts";
 import { NO_FEEDS } from "./feed/state.ts";
 import type { AppliedWrites } from "../region/applied-writes.ts";
 import { withUnfrozen } from "../region/worklists.ts";
+import { initialVerifier } from "./verification/pass.ts";
+import { REREAD_MS } from "./disk/damage.ts";
 
 export type OpenStore =
   | { readonly ok: true; readonly state: StoreState; readonly effects: readonly StoreEffect[] }
@@ -99,6 +101,8 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
       idle: { loggedBytes: 0, since: now.monotonicMs, notified: false },
       rereadAt: opened.state.tree.unreadable.length > 0 ? now.monotonicMs : Infinity,
       toReread: [],
+      rereadMs: REREAD_MS,
+      rereadSince: undefined,
     },
     flow: initialFlow(now.monotonicMs),
     pd: initialPd(now),
@@ -123,6 +127,7 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
     deferredSwaps: opened.state.tree.deferred.map((bytes) => decodeSwap(bytes, wire)),
     imports: NO_IMPORTS,
     feeds: NO_FEEDS,
+    verifier: initialVerifier(opened.state.tree, config, now),
     drain: undefined,
     recovery: undefined,
     problems: NO_PROBLEMS,

@@ -15,6 +15,8 @@ import type { PeerLevels } from "../base/features.ts";
 import { supportedLevel } from "./disk/feature-level.ts";
 import { isDiskHung } from "./load/hung-disk.ts";
 import { isSynced } from "./timestamps/max-ts.ts";
+import { latentDamage, latentDamageIn } from "./disk/latent-damage.ts";
+import { isInitialized } from "../region/descriptor.ts";
 
 /** All replicas, in ascending order of region. */
 export const replicas = (state: StoreState): readonly Replica[] =>
@@ -29,6 +31,17 @@ export const damage = (state: StoreState): readonly (Damaged & { readonly region
   replicas(state).flatMap((replica) =>
     replica.damaged === undefined ? [] : [{ region: regionId(replica), ...replica.damaged }],
   );
+
+/** The regions whose replicas serve although a table of theirs is damaged. */
+export const regionsToRepair = (state: StoreState): readonly RegionId[] =>
+  (latentDamage(state.storage).length === 0 ? [] : replicas(state))
+    .filter(
+      ({ damaged, region }) =>
+        damaged === undefined &&
+        isInitialized(region) &&
+        latentDamageIn(state.storage, region) !== undefined,
+    )
+    .map(regionId);
 
 export const identity = (state: StoreState): Identity | undefined => state.identity;
 export const storeId = (state: StoreState): StoreId | undefined => state.identity?.store;

@@ -13,6 +13,7 @@ import { deleteExpired } from "./space/ttl.ts";
 import { resumeMeasuring } from "./split/checker.ts";
 import type { StoreTurn } from "./turn.ts";
 import { continueRereading } from "./disk/damage.ts";
+import { continueVerification } from "./verification/pass.ts";
 
 export function resumeWaiters(turn: StoreTurn): void {
   let reads: Set<Ticket> | undefined;
@@ -50,6 +51,9 @@ export function resumeWaiters(turn: StoreTurn): void {
         break;
       case "reread":
         continueRereading(turn);
+        break;
+      case "verification":
+        continueVerification(turn);
         break;
       case "optional":
         releaseWaiter(turn, kind, id);

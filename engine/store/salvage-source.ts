@@ -3,11 +3,24 @@ import { keyRangeOf } from "../base/range-set.ts";
 import { EVERYWHERE, isEmptyRange, type KeyRange, within } from "../base/range.ts";
 import type { Now } from "../base/time.ts";
 import { type Replica, withReplica } from "../region/replica.ts";
-import type { TableCache } from "../storage/table/cache.ts";
+import { TableCache } from "../storage/table/cache.ts";
 import { applyRemainingLog } from "./recovery/detach.ts";
 import type { SalvageSource } from "./recovery/salvage.ts";
 import type { StoreState } from "./state.ts";
 import { openTurn } from "./working-copy.ts";
+import { open, type OpenStore } from "./open.ts";
+import type { StoreConfig } from "./types.ts";
+import { fileNumber } from "../storage/files.ts";
+import { withoutFlushedLog } from "./recovery/flushed-log.ts";
+
+/** As `open`, but tolerates damage to a part of the log whose entries are all flushed. */
+export function openForSalvage(tables: TableCache, config: StoreConfig, now: Now): OpenStore {
+  const opened = open(tables, config, now);
+  if (opened.ok || fileNumber("log", opened.file) === undefined) return opened;
+  const disk = withoutFlushedLog(tables.disk, config);
+  const again = disk && open(new TableCache(disk, config.cacheBytes), config, now);
+  return again?.ok === true ? again : opened;
+}
 
 /** Each replica must be its region's only one. Its whole log is then committed. */
 export function salvageSource(state: StoreState, tables: TableCache, now: Now): SalvageSource {

@@ -33,6 +33,7 @@ import type { Scheduler } from "./scheduler/state.ts";
 import type { DeadlockState } from "./deadlock/state.ts";
 import type { Feeds } from "./feed/state.ts";
 import type { DeferredSwap } from "../region/turn.ts";
+import type { VerifierState } from "./verification/state.ts";
 
 export interface StoreState {
   readonly config: StoreConfig;
@@ -68,6 +69,7 @@ export interface StoreState {
   readonly deferredSwaps: readonly DeferredSwap[];
   readonly imports: Imports;
   readonly feeds: Feeds;
+  readonly verifier: VerifierState;
   readonly drain: Drain | undefined;
   readonly recovery: StoreRecovery | undefined;
   readonly problems: Problems;

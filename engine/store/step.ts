@@ -47,6 +47,7 @@ import { serveFeeds } from "./feed/send.ts";
 import { finishFeeds, isFeedInput, onFeedStream } from "./feed/service.ts";
 import type { ImportCall } from "../protocol/services.ts";
 import type { StreamInput } from "../protocol/stream.ts";
+import { checkRepair } from "./verification/repair.ts";
 
 export interface StoreStep {
   readonly state: StoreState;
@@ -70,6 +71,7 @@ export function step(
   handleCompletions(turn, inputs);
   handleInputs(turn, inputs);
   if (turn.disk.failure !== undefined) return failedStep(turn);
+  checkRepair(turn);
   resumeWaiters(turn);
   runImportJob(turn);
   startQueuedWrites(turn);

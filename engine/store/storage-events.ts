@@ -1,7 +1,5 @@
 /** Dispatches storage events to replicas and subsystems. */
 import type { Ticket } from "../base/ids.ts";
-import { exposed, ownerless } from "../region/damage.ts";
-import { clearRange } from "../region/destroy.ts";
 import { drive } from "../region/drive.ts";
 import { onGenerated, onGenerationFailed } from "../region/snapshot/generation.ts";
 import { onFilesFailed, onFilesWritten } from "../region/snapshot/receive.ts";
@@ -19,6 +17,7 @@ import { onPiecesWritten, onTablesStaged } from "./import/receive.ts";
 import { onBuilt } from "./import/tables.ts";
 import { onAppended } from "./import/write.ts";
 import { applySendResult } from "./replicas/snapshots.ts";
+import { onCompactionDamage } from "./disk/damage.ts";
 
 /** The delay before a failed table write is retried. */
 const RETRY_MS = 1000;
@@ -72,8 +71,7 @@ export function onStorageEvent(turn: StoreTurn, effect: StorageEffect): void {
       turn.disk.fileWrites = turn.disk.fileWrites.filter(({ ticket }) => ticket !== effect.ticket);
       return;
     case "damaged":
-      turn.damage.push(...exposed(turn, effect.damage));
-      for (const { start, end } of ownerless(turn, effect.damage)) clearRange(turn, start, end);
+      onCompactionDamage(turn, effect.damage);
       return;
     case "stalled":
       turn.disk.retryAt = turn.now.monotonicMs + RETRY_MS;

@@ -53,6 +53,8 @@ import { tickFeeds } from "./feed/service.ts";
 import { reportExpiry } from "./pd/expiry-report.ts";
 import { pollAccessPolicy } from "./pd/access-policy.ts";
 import { tickDamage } from "./disk/damage.ts";
+import { tickRepairs } from "./verification/repair.ts";
+import { tickVerification } from "./verification/pass.ts";
 
 /** `idle-ticks.ts` must know when each subsystem has work. */
 export function onTick(
@@ -66,6 +68,7 @@ export function onTick(
   if (isMemoryLow(turn)) truncateFlushedLogs(turn);
   retryWrites(turn);
   tickDamage(turn);
+  tickRepairs(turn);
   tickIdle(turn);
   adjustBulkRate(turn, isBusy);
   sumFlow(turn);
@@ -99,6 +102,7 @@ export function onTick(
   tickFeeds(turn);
   tickGc(turn);
   tickSpace(turn);
+  tickVerification(turn);
 }
 
 /** Retries writes that failed for lack of space. */

@@ -22,6 +22,7 @@ import type { LeasesTurn } from "./leases/turn.ts";
 import type { DrainTurn } from "./drain/turn.ts";
 import type { RecoveryTurn } from "./recovery/turn.ts";
 import type { FeedTurn } from "./feed/turn.ts";
+import type { VerifierTurn } from "./verification/turn.ts";
 
 interface StepTurn {
   readonly before: StoreState;
@@ -46,4 +47,5 @@ export type StoreTurn = StepTurn &
   LeasesTurn &
   FeedTurn &
   DrainTurn &
+  VerifierTurn &
   RecoveryTurn;

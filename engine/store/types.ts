@@ -155,6 +155,8 @@ export interface StoreConfig {
   readonly cacheBytes: number;
   readonly collection: CollectionConfig;
   readonly space: SpaceConfig;
+  /** The period in which all tables are verified; 0: never. */
+  readonly verifyMs: number;
   readonly split: SplitConfig;
   /** `DEFAULT_LOAD` if absent. */
   readonly load?: LoadConfig;

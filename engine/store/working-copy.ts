@@ -18,6 +18,7 @@ import { noWork } from "./reads/state.ts";
 import type { StepPorts } from "./reads/state.ts";
 import { logRecordsWithMark } from "./pd/directory-marks.ts";
 import { generateSnapshots } from "./replicas/snapshots.ts";
+import { tableFile } from "../storage/table/file.ts";
 
 /** Begins a step's working copy, its *turn*. `replaying` is set while the store is being opened. */
 export function openTurn(
@@ -115,6 +116,7 @@ export function openTurn(
     imports: state.imports,
     feeds: state.feeds,
     feedEventCount: 0,
+    verifier: state.verifier,
     drain: state.drain,
     recovery: state.recovery,
     lastTicket: state.nextTicket,
@@ -141,6 +143,8 @@ const copyDisk = (disk: StoreState["disk"]): StoreTurn["disk"] => ({
   idle: disk.idle,
   rereadAt: disk.rereadAt,
   toReread: disk.toReread,
+  rereadMs: disk.rereadMs,
+  rereadSince: disk.rereadSince,
 });
 
 /** Writes the step's log records as one batch and returns the next state. */
@@ -163,7 +167,10 @@ export function closeTurn(turn: StoreTurn): {
   }
   stepDisk(turn, { type: "turn_ended" });
   const waiters = turn.tables.reads.endStep(turn.effects);
-  for (const number of turn.evictions.tables) turn.tables.forget(number);
+  for (const number of turn.evictions.tables) {
+    turn.tables.forget(number);
+    turn.tables.reads.failing.delete(tableFile(number));
+  }
   const { config, wire } = turn.before;
   const state: StoreState = {
     config,
@@ -195,6 +202,7 @@ export function closeTurn(turn: StoreTurn): {
     deferredSwaps: turn.deferredSwaps,
     imports: turn.imports,
     feeds: turn.feeds,
+    verifier: turn.verifier,
     drain: turn.drain,
     recovery: turn.recovery,
     problems: turn.problems,

@@ -52,6 +52,8 @@ export function storeConfig(
     "raftstore.raft-log-gc-count-limit": 1,
     // A watch waits for the resolved timestamp, which costs no message here.
     "cdc.min-ts-interval": 50,
+    // There is no other replica to repair from.
+    "storage.verify-interval": 0,
     // There is no other store to take a part of the load.
     "split.qps-threshold": 0,
     "split.byte-threshold": 0,

@@ -11,7 +11,7 @@ import * as placement from "../../engine/placement/index.ts";
 import type { PdCall, PdReply } from "../../engine/protocol/services.ts";
 import { NO_ENCRYPTION } from "../../engine/storage/encryption/keys.ts";
 import { pressure } from "../../engine/storage/lsm/pressure.ts";
-import { TAIL_CUT } from "../../engine/storage/open.ts";
+import { isRecoveryWarning } from "../../engine/storage/open.ts";
 import * as store from "../../engine/store/index.ts";
 import { MonotonicClock } from "../client/clock.ts";
 import type { ClosablePorts } from "../client/override.ts";
@@ -348,7 +348,7 @@ class LocalNodes implements Nodes {
         // It rises in memory only.
         if (readOnly && fields?.["feature_level"] !== undefined) return;
         log(level, message, fields);
-        if (message === TAIL_CUT)
+        if (isRecoveryWarning(message))
           warn(`${join(directory, half, String(fields?.["file"]))}: ${message}`);
         else if (level === "warn" || level === "error") this.#lastWarning = `: ${message}`;
         const problem = level === "error" ? this.#diskProblem() : undefined;

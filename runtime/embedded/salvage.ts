@@ -3,11 +3,11 @@ import { join } from "node:path";
 import type { KeyRange } from "../../engine/base/range.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import { rangeOf } from "../../engine/mvcc/keys.ts";
-import { TAIL_CUT } from "../../engine/storage/open.ts";
+import { isRecoveryWarning } from "../../engine/storage/open.ts";
 import { TableCache } from "../../engine/storage/table/cache.ts";
 import * as store from "../../engine/store/index.ts";
 import { salvage, type SalvagedPair } from "../../engine/store/recovery/salvage.ts";
-import { salvageSource } from "../../engine/store/salvage-source.ts";
+import { openForSalvage, salvageSource } from "../../engine/store/salvage-source.ts";
 import { readClocks } from "../clock.ts";
 import { readOnlyStoreConfig } from "./config.ts";
 import { STORE_DIRECTORY } from "./directory.ts";
@@ -31,8 +31,9 @@ export async function* salvageDatabase(
   if (typeof disk === "string") refuse(disk);
   try {
     const config = readOnlyStoreConfig(MEMORY_BYTES, Number.MAX_SAFE_INTEGER);
-    const [tables, now] = [new TableCache(disk, config.cacheBytes), readClocks()];
-    const opened = store.open(tables, config, now);
+    const now = readClocks();
+    const tables = new TableCache(disk, config.cacheBytes);
+    const opened = openForSalvage(tables, config, now);
     if (!opened.ok)
       refuse(
         `${join(path, opened.file)} at byte ${opened.offset}: ${opened.detail}. Without that file no value is known to be current: restore a backup`,
@@ -42,8 +43,8 @@ export async function* salvageDatabase(
     if (store.hasOtherPeers(state))
       refuse(`${directory} has become part of a cluster, whose other nodes may hold newer data`);
     for (const effect of effects) {
-      if (effect.type === "log" && effect.message === TAIL_CUT)
-        warn(`${join(path, String(effect.fields["file"]))}: ${TAIL_CUT}`);
+      if (effect.type === "log" && isRecoveryWarning(effect.message))
+        warn(`${join(path, String(effect.fields["file"]))}: ${effect.message}`);
     }
     // Only a marker shows that a segment is missing. A clean stop writes one more batch, which
     // would have begun another segment.

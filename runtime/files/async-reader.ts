@@ -21,6 +21,8 @@ const RESERVED_THREADS = 3;
 /** The child starts when this many reads have queued within `DEMAND_MS`, or behind others. */
 const DEMAND_READS = 128;
 const DEMAND_MS = 1000;
+/** It also starts when none of the running reads completes for this long, as on a bad sector. */
+const STALL_MS = 500;
 /** It ends after this long without a read. After a failure the next one starts no sooner. */
 const CHILD_IDLE_MS = 30_000;
 
@@ -45,6 +47,8 @@ export class AsyncReader {
   #lastId = 0;
   #demand = { since: 0, reads: 0 };
   #failedAt = Number.NEGATIVE_INFINITY;
+  #stallTimer: NodeJS.Timeout | undefined;
+  #completed = 0;
   #idleTimer: NodeJS.Timeout | undefined;
   #onIdle: (() => void) | undefined;
 
@@ -76,6 +80,7 @@ export class AsyncReader {
   async close(): Promise<void> {
     this.#stopChild();
     this.#queue.clear();
+    clearTimeout(this.#stallTimer);
     if (this.#local > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve));
   }
 
@@ -93,6 +98,7 @@ export class AsyncReader {
     this.#local += 1;
     readOnPool(this.#pool, range, (outcome, waitedUs) => {
       this.#local -= 1;
+      this.#completed += 1;
       if (this.#onIdle === undefined) done(outcome, waitedUs);
       else if (this.#local === 0) this.#onIdle();
       this.#dispatch();
@@ -112,6 +118,19 @@ export class AsyncReader {
     const isBacklog = this.#queue.size > 1;
     if (!isBacklog && now - this.#demand.since > DEMAND_MS) this.#demand = { since: now, reads: 0 };
     if (++this.#demand.reads >= DEMAND_READS) this.#startChild();
+    else if (this.#stallTimer === undefined) this.#watchForStall();
+  }
+
+  #watchForStall(): void {
+    const completed = this.#completed;
+    const check = (): void => {
+      this.#stallTimer = undefined;
+      if (this.#queue.size === 0 || this.#child !== undefined) return;
+      if (this.#completed === completed) this.#startChild();
+      else this.#watchForStall();
+    };
+    // After a pause of the process, timers run before completions.
+    this.#stallTimer = setTimeout(() => setImmediate(check), STALL_MS).unref();
   }
 
   #startChild(): void {

@@ -29,10 +29,10 @@ import { inMicrotask } from "../microtask.ts";
 import { AsyncReader } from "./async-reader.ts";
 import { withBlockingSyncs } from "./blocking-syncs.ts";
 import { type PinnedDirectory, syncEntries } from "./directory.ts";
-import { finishRemovals, performOperations } from "./operations.ts";
+import { finishRemovals, performOperations, later } from "./operations.ts";
 import type { FileCalls, OperationFailure, OperationsDone } from "./operations.ts";
 import { inheritOwner } from "./owner.ts";
-import { FilePool, MAX_OPEN } from "./pool.ts";
+import { FilePool, MAX_OPEN, isOutOfDescriptors } from "./pool.ts";
 import {
   fillFrom,
   listFiles,
@@ -41,6 +41,7 @@ import {
   capacityIn,
   roomIn,
   sizeOf,
+  isDeviceError,
 } from "./reader.ts";
 import { lockDirectory } from "./lock.ts";
 import type { Lock, Probes } from "./lock.ts";
@@ -116,6 +117,7 @@ export class FileDisk implements DiskReader {
   #layer: EncryptionLayer | undefined;
   #files: DiskReader = this.stored;
   readonly #lock: Lock;
+  readonly #space: { capacity?: number; free?: number } = {};
   readonly #logger: Logger | undefined;
   #placeholder: Placeholder | undefined;
   /** An encrypted log needs a new segment after each start, even to vote. */
@@ -185,11 +187,17 @@ export class FileDisk implements DiskReader {
   ): void {
     assert(this.#closed === undefined, "a closed disk is not read");
     const { ticket, offset } = effect;
+    const retryOrFail = (error: unknown): void => {
+      if (!isOutOfDescriptors(error)) return failed(error);
+      return later(() => {
+        if (!this.isClosed) this.performRead(effect, done, failed);
+      });
+    };
     let layout: Layout | ReadFailure;
     try {
       layout = this.#layer?.layoutOf(effect.file) ?? PLAIN_LAYOUT;
     } catch (error) {
-      return queueMicrotask(() => failed(error));
+      return queueMicrotask(() => retryOrFail(error));
     }
     if (typeof layout === "string") {
       const result = { ok: false, reason: layout } as const;
@@ -204,7 +212,7 @@ export class FileDisk implements DiskReader {
             ? { ok: true, bytes: decrypt(offset, outcome) }
             : { ok: false, reason: readFailure(outcome) };
       } catch (error) {
-        return failed(error);
+        return retryOrFail(error);
       }
       return done({ type: "read_done", ticket, result, waitedUs });
     });
@@ -277,6 +285,10 @@ export class FileDisk implements DiskReader {
     return this.#files.size(file);
   }
 
+  lacksDescriptor(file: FileName): boolean {
+    return this.#pool.lacksDescriptor(file);
+  }
+
   read(file: FileName, offset: number, length: number): DiskRead {
     const begun = performance.now();
     const read = this.#files.read(file, offset, length);
@@ -292,12 +304,25 @@ export class FileDisk implements DiskReader {
   }
 
   capacity(): number {
-    return capacityIn(this.pinned);
+    return this.#measure("capacity", capacityIn);
   }
 
   /** Bytes of the file system that this process may still fill. */
   free(): number {
-    return roomIn(this.pinned);
+    return this.#measure("free", roomIn);
+  }
+
+  /**
+   * While the device fails, the last result stands. A write still finds out that the disk is full.
+   */
+  #measure(what: "capacity" | "free", measure: (directory: PinnedDirectory) => number): number {
+    try {
+      return (this.#space[what] = measure(this.pinned));
+    } catch (error) {
+      const last = this.#space[what];
+      if (last === undefined || !isDeviceError(error)) throw error;
+      return last;
+    }
   }
 
   #nextTask(lane: LaneQueue): void {

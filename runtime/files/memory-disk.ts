@@ -5,7 +5,13 @@
 
 import { assert, unreachable } from "../../engine/base/assert.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
-import type { DiskFill, DiskOperation, DiskRead, FileName } from "../../engine/storage/disk.ts";
+import {
+  type DiskFill,
+  type DiskOperation,
+  type DiskRead,
+  type FileName,
+  UNKNOWN_SIZE,
+} from "../../engine/storage/disk.ts";
 import type {
   DiskReader,
   Lane,
@@ -138,7 +144,9 @@ export class MemoryDisk implements NodeDisk {
   #detach({ type, file }: Exclude<DiskOperation, { readonly type: "sync_directory" }>): boolean {
     try {
       const isDropped = type === "create" || type === "remove";
-      const read = this.read(file, 0, isDropped ? 0 : (this.size(file) ?? 0));
+      const size = isDropped ? 0 : (this.size(file) ?? 0);
+      if (size === UNKNOWN_SIZE) return false;
+      const read = this.read(file, 0, size);
       if (!read.ok) return false;
       this.#files.set(file, { bytes: read.bytes, size: read.bytes.length });
       return this.#unchanged.delete(file);

@@ -50,7 +50,7 @@ export interface FileCalls {
 }
 
 const RETRY_MS = 50;
-const later = (retry: () => void): void => void setTimeout(retry, RETRY_MS);
+export const later = (retry: () => void): void => void setTimeout(retry, RETRY_MS);
 export const ON_POOL: FileCalls = {
   open,
   writev,

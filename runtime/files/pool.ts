@@ -116,11 +116,29 @@ export class FilePool {
     this.#files.clear();
   }
 
-  /** Closes some files that were not used for long; false if there are none. */
+  /** Opens the file for reading. True if that fails for lack of a descriptor. */
+  lacksDescriptor(file: FileName): boolean {
+    if (this.#files.has(file)) return false;
+    try {
+      this.#opened(file, "read");
+      return false;
+    } catch (error) {
+      return isOutOfDescriptors(error);
+    }
+  }
+
+  /**
+   * Closes some files that were not used for long; false if there are none. Others may take their
+   * descriptors, so one file stays open, whose descriptor a blocking read can use.
+   */
   closeSome(): boolean {
+    return this.#closeIdle(Math.ceil(this.#limit / 8), 1);
+  }
+
+  #closeIdle(most: number, kept: number): boolean {
     const idle = [...this.#files].filter(([, { busy }]) => busy === 0);
     idle.sort(([, a], [, b]) => a.used - b.used);
-    const closed = idle.slice(0, Math.ceil(this.#limit / 8));
+    const closed = idle.slice(0, Math.min(most, idle.length - kept));
     for (const [file, { fd }] of closed) {
       this.#files.delete(file);
       closeSync(fd);
@@ -135,14 +153,19 @@ export class FilePool {
 
   #opened(file: FileName, access: Access): OpenFile {
     const fd = this.#open(file, access);
-    return this.#add(file, fd, access, fstatSync(fd).size);
+    try {
+      return this.#add(file, fd, access, fstatSync(fd).size);
+    } catch (error) {
+      closeSync(fd);
+      throw error;
+    }
   }
 
   #open(file: FileName, access: Access): number {
     try {
       return openSync(this.path(file), FLAGS[access]);
     } catch (error) {
-      if (!isOutOfDescriptors(error) || !this.closeSome()) throw error;
+      if (!isOutOfDescriptors(error) || !this.#closeIdle(1, 0)) throw error;
       return this.#open(file, access);
     }
   }

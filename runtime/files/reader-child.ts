@@ -5,6 +5,7 @@ import { FilePool, MAX_OPEN } from "./pool.ts";
 import { readOnPool } from "./pooled-read.ts";
 import { CHANNEL_FD, READY_ID, ReaderChannel } from "./reader-channel.ts";
 import { ignoreDebugSignal } from "../debug-signal.ts";
+import { isDeviceError } from "./reader.ts";
 
 /** A removed file keeps its disk space while it is open here. */
 const REOPEN_MS = 2000;
@@ -16,9 +17,12 @@ const pool = new FilePool(JSON.parse(process.argv[2]!) as PinnedDirectory, MAX_O
 const socket = new Socket({ fd: CHANNEL_FD });
 const channel = new ReaderChannel(socket, setImmediate);
 
+const codeOf = (error: NodeJS.ErrnoException): string =>
+  isDeviceError(error) ? "EIO" : (error.code ?? error.message);
+
 channel.onRead((id, range) =>
   readOnPool(pool, range, (outcome, waitedUs) => {
-    const sent = outcome instanceof Uint8Array ? outcome : (outcome.code ?? outcome.message);
+    const sent = outcome instanceof Uint8Array ? outcome : codeOf(outcome);
     channel.sendResult(id, sent, waitedUs);
   }),
 );

@@ -2,12 +2,13 @@
 import { readSync, readdirSync, statSync } from "node:fs";
 import type { Crc32 } from "../../engine/base/checksum.ts";
 import type { Xxh32 } from "../../engine/base/xxhash.ts";
-import type {
-  DiskFailure,
-  DiskFill,
-  DiskRead,
-  DiskReader,
-  FileName,
+import {
+  type DiskFailure,
+  type DiskFill,
+  type DiskRead,
+  type DiskReader,
+  type FileName,
+  UNKNOWN_SIZE,
 } from "../../engine/storage/disk.ts";
 import { nodeCrc32 } from "./crc32.ts";
 import { nodeXxh32 } from "./xxh32.ts";
@@ -15,6 +16,7 @@ import { type Directory, pathOf } from "./directory.ts";
 import { CLAIM_PREFIX } from "./lock.ts";
 import { FilePool } from "./pool.ts";
 import { spaceAt } from "./space.ts";
+import { constants } from "node:os";
 
 /** Files that a `DirectoryReader` keeps open. */
 const MAX_OPEN = 64;
@@ -75,7 +77,12 @@ export function listFiles(directory: Directory): readonly FileName[] {
 }
 
 export function sizeOf(pool: FilePool, file: FileName): number | undefined {
-  return pool.size(file) ?? statSync(pool.path(file), { throwIfNoEntry: false })?.size;
+  try {
+    return pool.size(file) ?? statSync(pool.path(file), { throwIfNoEntry: false })?.size;
+  } catch (error) {
+    if (isDeviceError(error)) return UNKNOWN_SIZE;
+    throw error;
+  }
 }
 
 export function readFrom(pool: FilePool, file: FileName, offset: number, length: number): DiskRead {
@@ -135,6 +142,17 @@ function roomFor(length: number): Uint8Array {
 export function readFailure(error: unknown): DiskFailure {
   const { code } = error as NodeJS.ErrnoException;
   if (code === "ENOENT") return "missing";
-  if (code === "EIO") return "io_error";
+  if (isDeviceError(error)) return "io_error";
   throw error;
+}
+
+const EUCLEAN = 117;
+
+/**
+ * Whether the device or the file system cannot return what it has stored. ext4 and XFS report
+ * corrupt metadata as `EBADMSG` or `EUCLEAN`, for which Node has no names.
+ */
+export function isDeviceError(error: unknown): boolean {
+  const { code, errno } = error as NodeJS.ErrnoException;
+  return code === "EIO" || errno === -constants.errno.EBADMSG || errno === -EUCLEAN;
 }

@@ -7,7 +7,7 @@ import { closeSync, fstatSync, lstatSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { pathOf, type PinnedDirectory, pinDirectory } from "./directory.ts";
 import { type Probes, useOf } from "./lock.ts";
-import { DirectoryReader } from "./reader.ts";
+import { DirectoryReader, isDeviceError } from "./reader.ts";
 
 /** A string says why it cannot be read, such as that it is in use. */
 export function openUnused(path: string, probes?: Probes): UnusedDirectory | string {
@@ -78,8 +78,13 @@ export class UnusedDirectory {
       .filter((name) => !name.startsWith("."))
       .sort((a, b) => (a < b ? -1 : 1))
       .map((name) => {
-        const file = lstatSync(join(path, name), { throwIfNoEntry: false });
-        return `${name} ${file?.size} ${file?.mtimeMs}`;
+        try {
+          const file = lstatSync(join(path, name), { throwIfNoEntry: false });
+          return `${name} ${file?.size} ${file?.mtimeMs}`;
+        } catch (error) {
+          if (isDeviceError(error)) return name;
+          throw error;
+        }
       })
       .join("/");
   }

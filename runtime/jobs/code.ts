@@ -6,6 +6,7 @@ import type { Job, JobFailure, JobOutcome, TreeInput } from "../../engine/storag
 import type { ReadAhead } from "../../engine/storage/table/stream.ts";
 import type { OperationFailure } from "../files/operations.ts";
 import type { KeyRing } from "../../engine/storage/encryption/keys.ts";
+import { isOutOfDescriptors } from "../files/pool.ts";
 
 /** The pure code of all jobs: yields slices to be performed before it is asked for the next. */
 export type JobCode = (job: Job, disk: DiskReader, buffers?: ReadAhead) => JobSlices;
@@ -49,3 +50,21 @@ export const failed = (
   ticket,
   failure: { reason, file, offset: 0, detail, damage: undefined },
 });
+
+/** A job that cannot open a table for lack of a descriptor fails, and the store repeats it. */
+export function nextSlice(slices: JobSlices): ReturnType<JobSlices["next"]> {
+  try {
+    return slices.next();
+  } catch (error) {
+    if (!isOutOfDescriptors(error)) throw error;
+    const detail = "the process has no file descriptor left";
+    const failure = {
+      reason: "io_error",
+      file: ".",
+      offset: 0,
+      detail,
+      damage: undefined,
+    } as const;
+    return { done: true, value: { ok: false, failure } };
+  }
+}

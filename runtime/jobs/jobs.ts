@@ -15,7 +15,7 @@ import { causeOfJob } from "../../engine/store/io-meter.ts";
 import type { Job } from "../../engine/storage/lsm/types.ts";
 import type { NodeDisk } from "../files/node-disk.ts";
 import type { Logger } from "../log.ts";
-import { endedWith, failed, refused } from "./code.ts";
+import { endedWith, failed, refused, nextSlice } from "./code.ts";
 import type { JobCode, JobReport, JobRequest, JobEnded, JobSlices } from "./code.ts";
 import { Pace, bytesOf } from "./pace.ts";
 import { describeError } from "../log.ts";
@@ -117,7 +117,7 @@ export class JobRunner {
     const begun = performance.now();
     let next: ReturnType<JobSlices["next"]>;
     try {
-      next = slices.next();
+      next = nextSlice(slices);
     } catch (error) {
       this.#options.failed(error);
       return;

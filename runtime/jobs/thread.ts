@@ -8,7 +8,7 @@ import type { PinnedDirectory } from "../files/directory.ts";
 import { DirectoryReader } from "../files/reader.ts";
 import { DirectoryWriter } from "../files/writer.ts";
 import { bufferCollector } from "./buffer-gc.ts";
-import { endedWith, refused } from "./code.ts";
+import { endedWith, refused, nextSlice } from "./code.ts";
 import type { JobCode, JobReport, JobRequest, JobEnded } from "./code.ts";
 import { Pace, bytesOf } from "./pace.ts";
 import { CountingReader, countWrites, type IoCount, noIo } from "../../engine/storage/io-counts.ts";
@@ -59,7 +59,7 @@ async function run(
   const layer = keys && new EncryptionLayer(reader, keys, NODE_CIPHER);
   const slices = code(job, new CountingReader(layer ?? reader, io));
   for (;;) {
-    const next = slices.next();
+    const next = nextSlice(slices);
     if (next.done === true) return endedWith(ticket, next.value);
     countWrites(io, next.value);
     const failure = writer.perform(layer?.translate(next.value) ?? next.value);

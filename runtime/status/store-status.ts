@@ -28,6 +28,8 @@ import { ioFamilies } from "./io-status.ts";
 import { Readiness } from "../../engine/service/readiness.ts";
 import { TIMERS } from "../timers.ts";
 import { capacityOf } from "../../engine/store/disk/usage.ts";
+import { regionsToRepair } from "../../engine/store/query.ts";
+import { remainingTables } from "../../engine/store/verification/pass.ts";
 
 /** TiDB logs two warnings every 12 s unless `/config` has this interval. */
 const NO_LOG_BACKUP = { "log-backup.enable": false, "log-backup.max-flush-interval": "3m" };
@@ -118,8 +120,9 @@ function statusOf(state: StoreState): object {
     leaders: replicas.filter(({ raft }) => isLeader(raft)).length,
     /** The fatal disk error and its file, or null. */
     trouble: failure ?? null,
-    /** Damaged replicas, which are out of service until a snapshot replaces them. */
+    /** The quarantined replicas. */
     damage: engine.damage(state),
+    verification: verificationOf(state),
     collection: collectionOf(state),
     labels: Object.fromEntries(state.config.labels.map(({ key, value }) => [key, value])),
   };
@@ -222,8 +225,8 @@ function storeMetrics({ driver, grpc, transport, calls, tables }: Observed): Met
     ],
     [
       "tikv_store_damaged_regions",
-      "Region replicas that are out of service because their data is damaged",
-      () => engine.damage(driver.state).length,
+      "Region replicas whose data is damaged, in service or not",
+      () => engine.damage(driver.state).length + regionsToRepair(driver.state).length,
     ],
     [
       "tikv_store_disk_free_bytes",
@@ -269,4 +272,15 @@ function storeMetrics({ driver, grpc, transport, calls, tables }: Observed): Met
     metrics.add({ name, help, type: "gauge", read: () => [{ value: read() }] });
   }
   return metrics;
+}
+
+function verificationOf(state: engine.StoreState): object {
+  const { tree } = state.storage;
+  const { beganAtMs, end, damage } = tree.verifying;
+  return {
+    began_at: end === 0 ? null : new Date(beganAtMs).toISOString(),
+    remaining_tables: remainingTables(tree).length,
+    damage: damage.map(({ file, offset, detail }) => ({ file, offset, detail })),
+    damaged_regions: regionsToRepair(state),
+  };
 }

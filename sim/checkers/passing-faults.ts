@@ -4,7 +4,7 @@
  */
 import { allows } from "../../engine/base/features.ts";
 import type { Damaged } from "../../engine/region/replica.ts";
-import { REREAD_MS } from "../../engine/store/disk/damage.ts";
+import { MAX_REREAD_MS, REREAD_MS } from "../../engine/store/disk/damage.ts";
 import { replicasOf } from "../cluster/replicas.ts";
 import { REPLICA_CHANGED, STORE_STEPPED } from "../kernel/events.ts";
 import { on } from "../kernel/run-state.ts";
@@ -54,6 +54,11 @@ export function watchPassingFaults(world: World): void {
       // Older levels can record neither a deferred swap nor the need of an ingestion's tables.
       if (damaged!.cause === undefined && !allows(world.knobs.featureLevel, "unreadable_tables"))
         continue;
+      // After a slow failure the store pauses, and a pause of its process can look like one.
+      const { rereadMs, rereadAt } = after.disk;
+      const isPausing =
+        rereadMs > REREAD_MS && rereadMs <= MAX_REREAD_MS && after.leases.tickedAt! < rereadAt;
+      if (isPausing && !isFaulty) continue;
       const count = isFaulty || raft.restoring !== undefined ? 0 : (ticks.get(damaged!) ?? 0) + 1;
       ticks.set(damaged!, count);
       if (count * after.config.tickMs <= ROUNDS * REREAD_MS) continue;

@@ -62,7 +62,7 @@ function checkBlockingReads(world: World, step: StoreTransition): void {
     effects.some((one) => one.type === "send" && one.message.type === "snapshot_chunk")
   )
     return;
-  const text = `${name} waits for a read of ${file} in a step, although its disk is slow`;
+  const text = `${name} waits for a read of ${file} in a step, although its disk is slow or failing`;
   violated(world, "blocking reads", text, { nodes: [name] });
 }
 

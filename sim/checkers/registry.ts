@@ -42,6 +42,7 @@ import { watchCopies } from "./backups.ts";
 import { watchMessageVariants } from "./variants/messages.ts";
 import { watchStepVariants } from "./variants/steps.ts";
 import { watchPassingFaults } from "./passing-faults.ts";
+import { watchVerification } from "./verification.ts";
 
 export const CHECKERS: readonly ((world: World) => void)[] = [
   watchFailures,
@@ -61,6 +62,7 @@ export const CHECKERS: readonly ((world: World) => void)[] = [
   watchReplicasOutOfService,
   watchTables,
   watchPassingFaults,
+  watchVerification,
   watchReplicaData,
   watchAppliedEntries,
   watchSafeTimestamps,

@@ -69,6 +69,7 @@ function storeSettings(knobs: Knobs): StoreSettings {
       inCompactions: knobs.compactionFilter,
     },
     space: { ...space, checkMs: knobs.spaceCheckMs, logBytes: 1 << 15 },
+    verifyMs: knobs.verifyMs ?? DEFAULT_STORE.verifyMs,
     split: splitConfig(knobs),
     load: knobs.balances ? { ...load, splitQps: 60 } : load,
     maxTs,

@@ -1,11 +1,19 @@
 /** A fault of a disk's reads that changes no byte, and so can pass. Checkers do not see it. */
-import type { DiskRead, DiskReader, FileName } from "../../engine/storage/disk.ts";
+import {
+  type DiskRead,
+  type DiskReader,
+  type FileName,
+  UNKNOWN_SIZE,
+} from "../../engine/storage/disk.ts";
 import { readerOf } from "./reader.ts";
 
 export const READ_FAULTS = ["read_error", "wrong_read", "absent_file"] as const;
 
+/** Only scenarios that name these get them. `kernel/machines/reads.ts` adds their delays. */
+export const DEVICE_FAULTS = ["slow_error", "stat_error", "no_descriptors"] as const;
+
 export interface ReadFault {
-  readonly kind: (typeof READ_FAULTS)[number];
+  readonly kind: (typeof READ_FAULTS | typeof DEVICE_FAULTS)[number];
   readonly affects: (file: FileName) => boolean;
   /** Only every so many reads fail or are wrong. */
   readonly period: number;
@@ -20,20 +28,24 @@ export function faultyReader(
   files: DiskReader,
   disk: { readonly readFault: ReadFault | undefined; readonly hidden: Set<FileName> },
 ): DiskReader {
-  const isAbsent = (file: FileName): boolean => {
+  const hits = (kind: ReadFault["kind"], file: FileName): boolean => {
     const fault = disk.readFault;
-    if (fault?.kind !== "absent_file" || !fault.affects(file)) return false;
+    if (fault?.kind !== kind || !fault.affects(file)) return false;
     fault.onHit(file);
     return true;
   };
+  const isAbsent = (file: FileName): boolean => hits("absent_file", file);
   const read = (file: FileName, offset: number, length: number): DiskRead => {
     const result = files.read(file, offset, length);
     const fault = disk.readFault;
     if (fault === undefined || !result.ok || !fault.affects(file)) return result;
     if (isAbsent(file)) return { ok: false, reason: "missing" };
+    // With a period of 1 the inode is unreadable, so the file cannot be opened either.
+    if (fault.kind === "no_descriptors" || (fault.kind === "stat_error" && fault.period > 1))
+      return result;
     if (++fault.reads % fault.period !== 0) return result;
     fault.onHit(file);
-    if (fault.kind === "read_error") return { ok: false, reason: "io_error" };
+    if (fault.kind !== "wrong_read") return { ok: false, reason: "io_error" };
     return { ok: true, bytes: misread(result.bytes, fault.reads) };
   };
   return {
@@ -42,7 +54,10 @@ export function faultyReader(
       for (const file of files.list()) if (isAbsent(file)) disk.hidden.add(file);
       return files.list().filter((file) => !isAbsent(file));
     },
-    size: (file) => (isAbsent(file) ? undefined : files.size(file)),
+    size(file) {
+      const size = isAbsent(file) ? undefined : files.size(file);
+      return size !== undefined && hits("stat_error", file) ? UNKNOWN_SIZE : size;
+    },
   };
 }
 

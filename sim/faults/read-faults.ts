@@ -28,9 +28,21 @@ export interface BadReads {
 }
 
 const DOWN_US = 10_000;
-const EFFECTS = { read_error: "unreadable", wrong_read: "misread", absent_file: "absent" };
+const EFFECTS = {
+  read_error: "unreadable",
+  wrong_read: "misread",
+  absent_file: "absent",
+  slow_error: "unreadable after a delay",
+  stat_error: "without a readable size",
+  no_descriptors: "without a file descriptor",
+};
 
-export const BAD_READS: TimedFault<{ readonly type: "bad_reads" }, BadReads> = {
+interface BadReadsSpec {
+  readonly type: "bad_reads";
+  readonly kinds?: readonly ReadFault["kind"][];
+}
+
+export const BAD_READS: TimedFault<BadReadsSpec, BadReads> = {
   types: ["bad_reads"],
   events: {
     bad_reads: {
@@ -41,12 +53,12 @@ export const BAD_READS: TimedFault<{ readonly type: "bad_reads" }, BadReads> = {
       restarts: "flag",
     },
   },
-  draw({ servers, stores }, random) {
+  draw({ servers, stores }, random, { kinds = READ_FAULTS }) {
     const files = pick(random, ["all files", "newest files", "all tables", "some tables"] as const);
     const among: readonly Machine[] = files.endsWith("files") ? servers : stores;
     return {
       type: "bad_reads",
-      kind: pick(random, READ_FAULTS),
+      kind: pick(random, kinds),
       machines: (chance(random, 500_000) ? among : [pick(random, among)]).map(({ name }) => name),
       files,
       period: pick(random, [1, 1, 2, 3, 7]),

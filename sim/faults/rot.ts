@@ -10,6 +10,8 @@ import { tableFile } from "../../engine/storage/table/file.ts";
 import { tablesOf } from "../checkers/named-tables.ts";
 import { expendable } from "../liveness/damage-budget.ts";
 import type { InjectedFault, TimedFault } from "./definition.ts";
+import { replicasOf } from "../cluster/replicas.ts";
+import { PeerRole } from "../../engine/protocol/gen/metapb.ts";
 
 export type Damage = "rot" | "bad_sector" | "stray_write";
 
@@ -36,12 +38,20 @@ interface DamageSpec {
   readonly type: "damage";
   readonly kinds: readonly Damage[];
   readonly regardless?: boolean;
+  /** With `regardless`: all stores but the first may be damaged at once. */
+  readonly sparesFirst?: boolean;
 }
 
 export const DAMAGE: TimedFault<DamageSpec, DamageFaultEvent> = {
   types: ["damage"],
   events: { rot: FIELDS, bad_sector: FIELDS, stray_write: FIELDS },
-  draw: (world, random, spec) => drawDamage(world, spec.kinds, spec.regardless ?? false, random),
+  draw(world, random, { kinds, regardless = false, sparesFirst = false }) {
+    const event = drawDamage(world, kinds, regardless, random);
+    const first = world.stores[0]!;
+    if (sparesFirst && (event?.machine === first.name || !votesEverywhere(world, first)))
+      return undefined;
+    return event;
+  },
   inject: damage,
   describe: ({ type, machine, file, offset }) =>
     ({
@@ -51,6 +61,13 @@ export const DAMAGE: TimedFault<DamageSpec, DamageFaultEvent> = {
     })[type],
   isMild: () => true,
 };
+
+const votesEverywhere = (world: World, { id }: StoreMachine): boolean =>
+  world.stores
+    .flatMap(replicasOf)
+    .every(({ region }) =>
+      region.peers.some(({ storeId, role }) => storeId === id && role === PeerRole.Voter),
+    );
 
 export function drawDamage(
   world: World,

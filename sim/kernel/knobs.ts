@@ -124,6 +124,8 @@ export interface Knobs extends ListedKnobs, FieldOverrides {
   readonly balances: boolean;
   /** PD's `split-merge-interval`. */
   readonly mergeIntervalMs: number;
+  /** The period in which stores verify their tables, if it is shorter than in production. */
+  readonly verifyMs?: number;
   readonly ttlEnabled: boolean;
   readonly schedulers: boolean;
   /** Whether restarts change the method of an encrypted disk. */

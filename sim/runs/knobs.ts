@@ -72,6 +72,22 @@ function drawLevels(
   };
 }
 
+function drawVerification(
+  decisions: Decisions,
+  { verification }: Scenario,
+): Pick<Knobs, "verifyMs"> {
+  if (verification === undefined) return {};
+  const random = seededDraws(decisions, "knob/verifyMs");
+  const drawn = chance(random, verification) ? pick(random, [2000, 4000]) : 0;
+  const verifyMs = settle<number>(
+    decisions,
+    "verifyMs",
+    drawn,
+    verification === 1_000_000 ? 2000 : 0,
+  );
+  return verifyMs === 0 ? {} : { verifyMs };
+}
+
 /**
  * For a user's program. Its own deadlines may rest on the short timers, and regions that it splits
  * stay split, as they do for an hour in production.
@@ -135,6 +151,7 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     replicas: Math.min(hosts || stores, sized("replicas", shape.replicas)),
     byReference: given.byReference ?? byReference,
     ...drawLevels(decisions, scenario),
+    ...(given.productionTimers !== true && drawVerification(decisions, scenario)),
     founders: pick(seededDraws(decisions, "knob/founders"), scenario.cluster.founders ?? [0]),
     productionTimers: given.productionTimers === true,
     leaseMs: Math.floor(listed.electionMs * 0.8),

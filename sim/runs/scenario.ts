@@ -64,6 +64,8 @@ export interface Scenario {
   readonly buggify?: boolean;
   /** The share of seeds whose calls take the request path (`service/`), in millionths. */
   readonly requestPath?: number;
+  /** The share of seeds whose stores verify their tables within seconds, in millionths. */
+  readonly verification?: number;
   /** Whether a run may end with one of the tests of `recovery-time/`. */
   readonly testsRecoveryTime?: boolean;
   /** Every run ends with the test `operator` of those. */

@@ -46,3 +46,4 @@ export { MOVED_KEYS as W40 } from "./moved-keys.ts";
 export { TIMED_WATCHES as W41 } from "./feed/timed-watch.ts";
 export { BURSTS as W42 } from "./bursts.ts";
 export { SPIKES as W43 } from "./spikes/workload.ts";
+export { COLD_DATA as W44 } from "./cold-data.ts";

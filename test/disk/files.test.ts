@@ -120,6 +120,34 @@ test("a file that this process must not write to can be read", async () => {
   rmSync(directory, { recursive: true });
 });
 
+test("a read waits for a descriptor, and a damaged inode is an error of its file", () => {
+  needsUnix("a Unix shell");
+  const directory = scratch();
+  const module = new URL("../../runtime/files/disk.js", import.meta.url);
+  const script = `
+    import fs from "node:fs";
+    import { syncBuiltinESMExports } from "node:module";
+    import { openDisk } from ${JSON.stringify(module)};
+    const { disk } = openDisk(${JSON.stringify(directory)});
+    fs.writeFileSync(disk.directory + "/a", Uint8Array.of(7));
+    const taken = [];
+    try { for (;;) taken.push(fs.openSync("/dev/null")); } catch {}
+    const outcomes = [disk.lacksDescriptor("a")];
+    setTimeout(() => taken.forEach((fd) => fs.closeSync(fd)), 10);
+    const effect = { file: "a", offset: 0, length: 1 };
+    const { result } = await new Promise((done, failed) => disk.performRead(effect, done, failed));
+    const free = disk.free();
+    fs.statSync = fs.statfsSync = fs.openSync = () => { throw { errno: -117 }; };
+    syncBuiltinESMExports();
+    outcomes.push(result.bytes[0], disk.size("b"), disk.read("b", 0, 1).reason, disk.free() === free);
+    console.log(outcomes.join(" "));
+    process.exit();`;
+  const command = 'ulimit -n 60; exec "$0" --input-type=module -e "$1"';
+  const child = spawnSync("sh", ["-c", command, process.execPath, script]);
+  assert.is(String(child.stdout), "true 7 -1 io_error true\n");
+  rmSync(directory, { recursive: true });
+});
+
 test("when connections take all descriptors, files are still made, written and read", () => {
   needsUnix("a Unix shell");
   const directory = scratch();

@@ -7,11 +7,12 @@ import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
 import { inRange, type Key } from "../../engine/base/bytes.ts";
 import { EVERYWHERE, type KeyRange } from "../../engine/base/range.ts";
-import { HEADER_BYTES } from "../../engine/storage/frame.ts";
+import { HEADER_BYTES, readFrame, seedOf } from "../../engine/storage/frame.ts";
 import { type Database, open } from "../../runtime/embedded/index.ts";
 import { salvageDatabase } from "../../runtime/embedded/salvage.ts";
 import { suite } from "../harness.ts";
 import { failureOf, get, scratch, text, using } from "./databases.ts";
+import { inspect } from "node:util";
 
 const test = suite("embedded/damage");
 const CLI = fileURLToPath(new URL("../../runtime/cli.js", import.meta.url));
@@ -138,13 +139,54 @@ test("without the end of its log or its manifest, a database is neither opened n
   }
 });
 
-test("a copy may be put back over the files of a small database", async () => {
-  const [own, copy] = [scratch(), scratch()];
-  await using(own, ({ client }) => client.put("k", "copied"));
-  cpSync(own, copy, { recursive: true });
-  await using(own, ({ client }) => client.put("k", "later"));
-  cpSync(copy, own, { recursive: true });
-  assert.is(await using(own, (database) => get(database, "k")), "copied");
+test("a copy that is put back over a database's files opens with a warning", async () => {
+  for (const [state, puts] of [
+    ["earlier", 0],
+    ["later", 12],
+  ] as const) {
+    const own = scratch();
+    const copy = scratch();
+    await using(own, ({ client }) => client.put("k", "earlier"));
+    cpSync(own, copy, { recursive: true });
+    await using(own, async ({ client }) => {
+      for (let i = 0; i < puts; i++) await client.put(`large ${i}`, new Uint8Array(500_000));
+      await client.put("k", "later");
+    });
+    cpSync(copy, own, { recursive: true });
+    const lines: unknown[] = [];
+    const log = (...line: unknown[]): void => void lines.push(line);
+    assert.is(await using(own, (database) => get(database, "k"), { log }), state);
+    assert.match(inspect(lines), `The ${state} state is used`);
+  }
+});
+
+test("damage to the log costs nothing where it is flushed, and never gives an older value", async () => {
+  await fill();
+  const outcomes = new Set<string>();
+  for (const file of readdirSync(store).filter((name) => name.startsWith("log-"))) {
+    const path = join(store, file);
+    const bytes = readFileSync(path);
+    const offsets = [7, 20, HEADER_BYTES - 1];
+    for (let at = HEADER_BYTES; ;) {
+      const frame = readFrame(seedOf(bytes), bytes, at);
+      if (frame.type !== "frame") break;
+      offsets.push(offsets.length % 2 === 0 ? at : frame.end - 1);
+      at = frame.end;
+    }
+    // Damage to the last batch looks like a torn write.
+    for (const at of offsets.slice(0, -1)) {
+      writeFileSync(path, bytes.with(at, bytes[at]! ^ 1));
+      const outcome = await lostKeys().then(String, String);
+      assert.match(
+        outcome,
+        at < HEADER_BYTES ? /^0$/ : /^0$|no value is known to be current/,
+        `${file} at ${at}: ${outcome}`,
+      );
+      if (at >= HEADER_BYTES) outcomes.add(outcome === "0" ? "saved" : "refused");
+    }
+    writeFileSync(path, bytes);
+  }
+  assert.is(outcomes.size, 2);
 });
 
 test.run();

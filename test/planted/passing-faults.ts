@@ -46,4 +46,20 @@ export const PASSING_FAULT_BUGS: readonly PlantedBug[] = [
     }),
     source: "the guarantee of `--skip-damaged`",
   },
+  {
+    ...bug("PF7", "a store blocks again on a sector that fails slowly", "failing-devices", {
+      file: "engine/storage/table/disk-reads.ts",
+      find: "this.failing.has(file)",
+      replace: "this.failing.size < 0",
+    }),
+    source: "Rutile 0.9.0",
+  },
+  {
+    ...bug("PF8", "verification skips the last block of each slice", "latent-damage", {
+      file: "engine/storage/table/verify-slice.ts",
+      find: "let i = block; i < end;",
+      replace: "let i = block; i < end - 1;",
+    }),
+    source: "the guarantee of verification",
+  },
 ];

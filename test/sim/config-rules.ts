@@ -92,6 +92,7 @@ const STORE: Rules<StoreConfig> = {
     fewEntries: "size",
     inCompactions: "switch",
   },
+  verifyMs: "time",
   space: { checkMs: "time", logBytes: "size", gcSpeedup: "fixed" },
   split: {
     checkMs: "time",

@@ -9,7 +9,7 @@ import {
 } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvReply } from "../../engine/protocol/services.ts";
 import { isLeader } from "../../engine/raft/query.ts";
-import type { Replica } from "../../engine/store/index.ts";
+import { type Replica, type StoreConfig } from "../../engine/store/index.ts";
 import { stackOf } from "../../engine/storage/state.ts";
 import { tableFile } from "../../engine/storage/table/file.ts";
 import type { TableMeta } from "../../engine/storage/table/types.ts";
@@ -75,8 +75,9 @@ const SETTINGS = {
 export function filled(
   stores: number,
   level: number = LATEST_LEVEL,
+  settings: Partial<StoreConfig> = {},
 ): { cluster: Cluster; leader: Node; follower: Node } {
-  const cluster = new Cluster(stores, SETTINGS);
+  const cluster = new Cluster(stores, { ...SETTINGS, ...settings });
   cluster.placement = Object.assign(new MergingPlacement(), { announcedLevel: level });
   cluster.run(8000);
   for (let i = 0; i < 100; i++) put(cluster, keyOf(i), valueOf(i));

@@ -47,6 +47,7 @@ export const testConfig = (n: number): StoreConfig => ({
   labels: [],
   capacityBytes: 1 << 30,
   seed: n,
+  verifyMs: DEFAULT_STORE.verifyMs,
   tickMs: 50,
   storeHeartbeatMs: 1000,
   regionHeartbeatMs: 1000,

@@ -215,6 +215,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "leases/",
       "feed/",
       "drain/",
+      "verification/",
       "recovery/",
       "state.ts",
       "turn.ts",

@@ -24,6 +24,7 @@ import { holdsOwnRange, type SnapshotHead } from "./head.ts";
 import { freeSendSlots } from "./limit.ts";
 import type { Turn } from "../turn.ts";
 import { noteSnapshotFailure } from "./failure.ts";
+import { noteDamagedSource } from "./damaged-source.ts";
 
 /** A replica, and the Raft inputs that report its finished transfers. */
 export interface Sent {
@@ -134,7 +135,7 @@ export function onGenerated(
 
 /** Fails the waiting transfers; Raft requests them again. */
 export function onGenerationFailed(turn: Turn, replica: Replica, failure: JobFailure): Sent {
-  if (failure.damage !== undefined) turn.damage.push(failure.damage);
+  if (failure.damage !== undefined) noteDamagedSource(turn, replica, failure.damage);
   noteSnapshotFailure(
     turn,
     replica,

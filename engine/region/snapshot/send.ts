@@ -47,6 +47,7 @@ import type { FileRange, SnapshotAck } from "../types.ts";
 import { buildTable } from "../../storage/lsm/jobs/unwritten.ts";
 import type { ExtractJob } from "../../storage/lsm/types.ts";
 import { noteSnapshotFailure, noteSnapshotSuccess } from "./failure.ts";
+import { noteDamagedSource, refuseRepair } from "./damaged-source.ts";
 
 const NOTHING: readonly RaftInput[] = [];
 
@@ -60,7 +61,8 @@ export function startSending(turn: Turn, replica: Replica, to: PeerId, atLeast: 
   const wanted: OutgoingSnapshot = { to, atLeast, since, sending: undefined };
   const waiting = withOutgoing(replica, known, wanted);
   // Corrupt data must not be sent.
-  if (replica.damaged !== undefined) return failAllRequests(waiting, wanted);
+  if (refuseRepair(turn, replica, to) || replica.damaged !== undefined)
+    return failAllRequests(waiting, wanted);
   return advanceSending(turn, waiting);
 }
 
@@ -111,7 +113,7 @@ function sendPieces(
   for (const sequence of pieces) {
     // A repeated piece does not wait, so each transfer advances, however many there are.
     if (sequence > 0 && !isRepeated && !admitsBulk(turn)) return upTo(sequence);
-    const content = pieceOf(turn, made, source, sequence);
+    const content = pieceOf(turn, replica, made, source, sequence);
     if (content === undefined) {
       noteSnapshotFailure(turn, replica, "its tables cannot be read");
       const cancelled = cancelGeneration(turn, upTo(sequence));
@@ -137,6 +139,7 @@ function sendPieces(
 
 function pieceOf(
   turn: Turn,
+  replica: Replica,
   made: SnapshotHead,
   source: ExtractJob | undefined,
   sequence: number,
@@ -156,7 +159,7 @@ function pieceOf(
   );
   if (read.type !== "value") return undefined;
   const built = read.value;
-  if (!built.ok && built.damage !== undefined) turn.damage.push(built.damage);
+  if (!built.ok && built.damage !== undefined) noteDamagedSource(turn, replica, built.damage);
   return built.ok ? built.bytes.subarray(offset, offset + length) : undefined;
 }
 

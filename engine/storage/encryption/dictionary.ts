@@ -21,7 +21,7 @@ import {
 } from "../../base/big-endian.ts";
 import { concatBytes, equalBytes, type Key, keyToBytes } from "../../base/bytes.ts";
 import { crc32 } from "../../base/checksum.ts";
-import type { DiskOperation, DiskReader, FileName } from "../disk.ts";
+import { type DiskOperation, type DiskReader, type FileName, UNKNOWN_SIZE } from "../disk.ts";
 import { temporary } from "../files.ts";
 import { type Cipher, type CipherKey, type CipherMethod, KEY_BYTES, METHODS } from "./cipher.ts";
 
@@ -52,6 +52,7 @@ export const isDictionaryFile = (file: FileName): boolean =>
 export function readDictionary(disk: DiskReader): Dictionary | string | undefined {
   const size = disk.size(DICTIONARY);
   if (size === undefined) return undefined;
+  if (size === UNKNOWN_SIZE) return `${DICTIONARY} cannot be read: io_error`;
   const read = disk.read(DICTIONARY, 0, size);
   if (!read.ok) return `${DICTIONARY} cannot be read: ${read.reason}`;
   const { bytes } = read;

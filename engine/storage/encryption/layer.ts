@@ -10,13 +10,14 @@ import type { Crc32 } from "../../base/checksum.ts";
 import type { Xxh32 } from "../../base/xxhash.ts";
 import { assert, unreachable } from "../../base/assert.ts";
 import { readSafeU64, readU32 } from "../../base/big-endian.ts";
-import type {
-  DiskFill,
-  DiskOperation,
-  DiskRead,
-  DiskReader,
-  FileName,
-  ReadFailure,
+import {
+  type DiskFill,
+  type DiskOperation,
+  type DiskRead,
+  type DiskReader,
+  type FileName,
+  type ReadFailure,
+  UNKNOWN_SIZE,
 } from "../disk.ts";
 import { fileNumber } from "../files.ts";
 import { isMarkerFile } from "../marker.ts";
@@ -79,7 +80,7 @@ export class EncryptionLayer implements DiskReader {
 
   size(file: FileName): number | undefined {
     const size = this.#disk.size(file);
-    if (size === undefined) return undefined;
+    if (size === undefined || size === UNKNOWN_SIZE) return size;
     // A wrong read of its header makes a file seem plain. A store asks before it repeats a read.
     if (this.#layouts.get(file) === PLAIN_LAYOUT && !this.#streams.has(file))
       this.#layouts.delete(file);
@@ -190,6 +191,10 @@ export class EncryptionLayer implements DiskReader {
     // Without a file the append fails, and writes nothing.
     if (stream === "plain" || size === undefined) return void real.push(operation);
     assert(stream !== undefined, () => `${file} was created by the layer that appends to it`);
+    assert(
+      size !== UNKNOWN_SIZE,
+      () => `the size of ${file} is readable, to continue its key stream`,
+    );
     if (size < ENCRYPTION_HEADER_BYTES) {
       const header = encodeEncryptionHeader({ keyId: stream.key.id, iv: stream.iv });
       real.push({ type: "append", file, bytes: header.subarray(size) });

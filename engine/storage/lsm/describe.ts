@@ -34,6 +34,8 @@ export function describeTreeInput(input: TreeInput): string {
       return `${input.type} region=${input.region}`;
     case "unreadable":
       return `unreadable tables=${input.tables.join()}`;
+    case "verified":
+      return `verified ${Object.keys(input.change).join()}`;
     case "readable":
       return `readable table=${input.table}`;
     case "filter":

@@ -62,6 +62,8 @@ export function enterTreeInput(
       return withTree(state, withoutQuarantine(tree, input.region));
     case "unreadable":
       return withTree(state, { ...tree, toVerify: input.tables });
+    case "verified":
+      return withTree(state, { ...tree, verifying: { ...tree.verifying, ...input.change } });
     case "readable": {
       const damaged = new Map([...tree.damaged].filter(([table]) => table !== input.table));
       return withTree(state, { ...tree, damaged, blockedDebt: NO_DEBT, settled: false });

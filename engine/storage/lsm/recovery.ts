@@ -32,6 +32,7 @@ export function recoveredTree(
     manifest: manifest === undefined ? undefined : { ...manifest, torn: false },
     toQuarantine: facts.quarantined,
     toVerify: facts.unreadable,
+    verifying: facts.verification,
     damaged: new Map(damaged.map((damage) => [damage.table, damage])),
     debt: debtOf(facts.version, config),
     settled: false,

@@ -23,6 +23,7 @@ import type {
 } from "./types.ts";
 import type { Merge } from "./compaction/choices.ts";
 import { isCovered } from "./exposure.ts";
+import { NO_VERIFICATION, type Verification } from "./manifest/verification.ts";
 
 /** The inherited fields equal the durable manifest, except `nextNumber`, which runs ahead. */
 export interface TreeState extends Facts {
@@ -38,6 +39,8 @@ export interface TreeState extends Facts {
   readonly toQuarantineWithFlush: readonly RegionId[];
   /** What `unreadable` is to become. */
   readonly toVerify: readonly number[];
+  /** What `verification` will be after the next edit. */
+  readonly verifying: Verification;
   /** The progress of the oldest layer's flush. */
   readonly flush: Flush;
   /** Compactions that run, or whose result waits for its edit. */
@@ -204,6 +207,8 @@ export const shaped = (tree: TreeState): TreeState => ({
   toQuarantineWithFlush: tree.toQuarantineWithFlush,
   toRelease: tree.toRelease,
   toVerify: tree.toVerify,
+  verification: tree.verification,
+  verifying: tree.verifying,
   flush: tree.flush,
   compactions: tree.compactions,
   extractions: tree.extractions,
@@ -236,6 +241,7 @@ export const emptyTree = (): TreeState => ({
   toQuarantineWithFlush: [],
   toRelease: [],
   toVerify: NO_NUMBERS,
+  verifying: NO_VERIFICATION,
   flush: IDLE,
   compactions: [],
   extractions: [],
@@ -286,4 +292,5 @@ export const isIdle = (now: TreeState): boolean =>
       now.compactions.length === 0 &&
       now.toQuarantine.size + now.toRelease.length === 0 &&
       now.toVerify === now.unreadable &&
+      now.verifying === now.verification &&
       now.staged.length + now.staging.length === 0;

@@ -17,6 +17,7 @@ import type { KeyspaceSafePoints } from "../../base/keyspace.ts";
 import type { Pin } from "./pin.ts";
 import type { RestoredCounts, RestoreRules } from "./restore-rules.ts";
 import type { StoredBytes, UncompressedBytes } from "../../base/sizes.ts";
+import type { Verification } from "./manifest/verification.ts";
 
 type OfFamily<T> = { readonly [F in ColumnFamily]: T };
 
@@ -317,6 +318,7 @@ export type TreeInput =
   | { readonly type: "end_quarantine"; readonly region: RegionId }
   /** Replaces the ascending list of the tables that the next start must verify. */
   | { readonly type: "unreadable"; readonly tables: readonly number[] }
+  | { readonly type: "verified"; readonly change: Partial<Verification> }
   /** Compactions may pick this table again. */
   | { readonly type: "readable"; readonly table: number }
   /** Sets the filter for this family's future compactions. */

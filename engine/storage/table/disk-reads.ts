@@ -13,23 +13,17 @@ import type { DiskFill, DiskRead, DiskReader, FileName, ReadEffect, ReadInput } 
 import { type Cause, countRead, type IoCounts, noIoCounts } from "../io-counts.ts";
 import { ReadLatency } from "./read-latency.ts";
 import { admitsSmallRead, HOLDERS_BYTES, MAX_HELD_BYTES, RESERVE_BYTES } from "./read-memory.ts";
+import { AHEAD_GROWTH, MAX_AHEAD_BYTES, MAX_ATTEMPT_BYTES } from "./read-memory.ts";
+import { MAX_KEPT_AHEAD, PREFETCH_FROM } from "./read-memory.ts";
 import { extentsOf, findWaiter, joinChunks, noWaiters, resultOf, WaitersEdit } from "./waiters.ts";
 import type { Extent, MutableWaiter, Waiter, WaiterName, Waiters } from "./waiters.ts";
 
-/** Beyond this, one attempt requests no more. */
-const MAX_ATTEMPT_BYTES = 2 << 20;
-/** Each extent of a sequential read is this many times the last, up to `MAX_AHEAD_BYTES`. */
-const AHEAD_GROWTH = 8;
-const MAX_AHEAD_BYTES = 256 << 10;
-/** From this extent of a sequential read on, the next is requested before it is needed. */
-const PREFETCH_FROM = 2;
-/** The extents of read-ahead that a waiter keeps from one successful attempt to the next. */
-const MAX_KEPT_AHEAD = 16;
 /** A waiter that makes no attempt for this long has ended. */
 export const ABANDONED_MS: number = 5000;
-
 /** The kind of an attempt between two steps. It gives up where another would request bytes. */
 export const NO_WAIT = "no_wait";
+/** The kind of an attempt that looks for bad sectors, and so never blocks. */
+export const VERIFICATION = "verification";
 
 const PENDING = { ok: false, reason: "pending" } as const;
 const NO_WAITERS: readonly WaiterName[] = [];
@@ -39,6 +33,8 @@ type Gathered =
 
 export class DiskReads implements DiskReader {
   readonly latency: ReadLatency = new ReadLatency();
+  /** Files of which a read has failed. The next failure may take seconds, so no attempt blocks. */
+  readonly failing: Set<FileName> = new Set();
   /** Reads since the start, for the metrics. */
   blockingReads: number = 0;
   asyncReads: number = 0;
@@ -152,7 +148,8 @@ export class DiskReads implements DiskReader {
   complete({ ticket, result, waitedUs }: ReadInput): void {
     this.asyncReads += 1;
     this.latency.observeAsync(waitedUs);
-    const { cause } = this.#edit().complete(ticket, result, (this.#woken ??= []));
+    const { cause, file } = this.#edit().complete(ticket, result, (this.#woken ??= []));
+    this.#noteFailure(file, result);
     countRead(this.io[cause], result.ok ? result.bytes.length : 0);
   }
 
@@ -176,13 +173,14 @@ export class DiskReads implements DiskReader {
   /** The next reads will lie in this range: an attempt requests it at once. */
   expect(file: FileName, start: number, end: number): void {
     if (this.#kind === NO_WAIT) return;
-    if (!this.#defers() || this.#covering(file, end - 1) !== undefined) return;
+    if (!this.#defers(file) || this.#covering(file, end - 1) !== undefined) return;
     if (this.#hasRoom(MAX_HELD_BYTES)) this.#hold(this.#order(file, start, end, 0));
   }
 
   read(file: FileName, offset: number, length: number): DiskRead {
-    if (this.#blocks()) {
+    if (this.#blocks(file)) {
       const read = this.#disk.read(file, offset, length);
+      this.#noteFailure(file, read);
       this.#observe(read.ok ? read.bytes.length : 0);
       return read;
     }
@@ -196,7 +194,7 @@ export class DiskReads implements DiskReader {
   }
 
   readInto(file: FileName, offset: number, length: number, into: Uint8Array): DiskFill {
-    const held = this.#blocks() ? undefined : this.#gather(file, offset, offset + length);
+    const held = this.#blocks(file) ? undefined : this.#gather(file, offset, offset + length);
     if (held === undefined) return this.#readNow(file, offset, length, into);
     if (!held.ok) return held;
     let filled = 0;
@@ -209,6 +207,7 @@ export class DiskReads implements DiskReader {
 
   #readNow(file: FileName, offset: number, length: number, into: Uint8Array): DiskFill {
     const fill = this.#disk.readInto(file, offset, length, into);
+    this.#noteFailure(file, fill);
     this.#observe(fill.ok ? fill.length : 0, length);
     return fill;
   }
@@ -229,23 +228,26 @@ export class DiskReads implements DiskReader {
     return this.#disk.isEncrypted === true;
   }
 
-  list(): readonly FileName[] {
-    return this.#disk.list();
-  }
-
-  size(file: FileName): number | undefined {
-    return this.#disk.size(file);
-  }
-
+  readonly list = (): readonly FileName[] => this.#disk.list();
+  readonly size = (file: FileName): number | undefined => this.#disk.size(file);
+  readonly lacksDescriptor = (file: FileName): boolean =>
+    this.#disk.lacksDescriptor?.(file) === true;
   readonly free = (): number => this.#disk.free();
   readonly capacity = (): number => this.#disk.capacity?.() ?? 0;
 
-  #defers(): boolean {
-    return this.#kind !== undefined && (this.latency.isSlow || this.hasMissed);
+  #defers(file: FileName): boolean {
+    if (this.#kind === undefined) return false;
+    if (this.latency.isSlow || this.hasMissed) return true;
+    if (this.#lastReadUs === undefined) return false;
+    return this.#kind === VERIFICATION || this.failing.has(file) || this.lacksDescriptor(file);
   }
 
-  #blocks(): boolean {
-    return this.#waiter === undefined && !this.#defers();
+  #blocks(file: FileName): boolean {
+    return this.#waiter === undefined && !this.#defers(file);
+  }
+
+  #noteFailure(file: FileName, result: DiskRead | DiskFill): void {
+    if (!result.ok && result.reason === "io_error") this.failing.add(file);
   }
 
   #observe(filled: number, bytes: number = filled): void {
@@ -256,7 +258,7 @@ export class DiskReads implements DiskReader {
 
   /** Finds [start, end) in extents, and requests what is missing. Undefined: the read blocks. */
   #gather(file: FileName, start: number, end: number): Gathered | undefined {
-    if (this.#kind === NO_WAIT && this.#defers()) {
+    if (this.#kind === NO_WAIT && this.#defers(file)) {
       this.hasMissed = true;
       return PENDING;
     }
@@ -269,7 +271,7 @@ export class DiskReads implements DiskReader {
       if (needsOwn)
         extent = extentsOf(this.#waiters, file).find((e) => e.start === start && e.end === end);
       if (extent === undefined) {
-        if (!this.#defers()) return undefined;
+        if (!this.#defers(file)) return undefined;
         if (!this.#mayOrder(end - at)) return this.#withoutMemory();
         extent = needsOwn ? this.#order(file, start, end, 0) : this.#orderAhead(file, at, end);
       }
@@ -358,7 +360,7 @@ export class DiskReads implements DiskReader {
   #prefetch({ file, start, end, sequence }: Extent, length: number): void {
     const ascends = sequence > 0;
     const isLast = ascends ? length < end - start : start === 0;
-    if (isLast || !this.#defers() || !this.#hasRoom(MAX_HELD_BYTES)) return;
+    if (isLast || !this.#defers(file) || !this.#hasRoom(MAX_HELD_BYTES)) return;
     const bytes = Math.min(AHEAD_GROWTH * (end - start), MAX_AHEAD_BYTES);
     this.#hold(
       this.#covering(file, ascends ? end : start - 1) ??

@@ -27,3 +27,13 @@ export function admitsSmallRead(
   for (const { start, end } of waiter?.held.keys() ?? []) own += end - start;
   return own <= SMALL_READ_BYTES && bytes < HOLDERS_BYTES + RESERVE_BYTES / 2;
 }
+
+/** Beyond this, one attempt requests no more. */
+export const MAX_ATTEMPT_BYTES: number = 2 << 20;
+/** Each extent of a sequential read is this many times the last, up to `MAX_AHEAD_BYTES`. */
+export const AHEAD_GROWTH: number = 8;
+export const MAX_AHEAD_BYTES: number = 256 << 10;
+/** From this extent of a sequential read on, the next is requested before it is needed. */
+export const PREFETCH_FROM: number = 2;
+/** The extents of read-ahead that a waiter keeps from one successful attempt to the next. */
+export const MAX_KEPT_AHEAD: number = 16;

@@ -2,7 +2,7 @@
 import { EMPTY_KEY } from "../../base/bytes.ts";
 import type { Key } from "../../base/bytes.ts";
 import { crc32 } from "../../base/checksum.ts";
-import type { DiskReader } from "../disk.ts";
+import { type DiskReader, UNKNOWN_SIZE } from "../disk.ts";
 import { filterKeyLength } from "./filter-key.ts";
 import { Group } from "./block-reader.ts";
 import type { Block } from "./block-reader.ts";
@@ -19,6 +19,7 @@ import {
 } from "./open-table.ts";
 import type { Flaw } from "./open-table.ts";
 import type { TableDamage, TableMeta } from "./types.ts";
+import { NO_SIZE } from "../damage.ts";
 
 /** Bytes of one read. */
 const CHUNK = 1 << 20;
@@ -45,6 +46,8 @@ export function verifyTable(disk: DiskReader, meta: TableMeta): TableDamage[] {
 
 /** Whether the block of `key`, and all that leads to it, is intact now. It uses no cache. */
 export function isReadableAt(disk: DiskReader, meta: TableMeta, key: Key): boolean {
+  // The size of an encrypted file depends on its header.
+  if (disk.lacksDescriptor?.(tableFile(meta.number)) === true) return false;
   if (disk.size(tableFile(meta.number)) !== meta.size) return false;
   const sections = readSectionsOf(disk, meta);
   if (!sections.ok) return false;
@@ -169,4 +172,31 @@ class BlockVerifier {
     this.hash.of(key, filterKeyLength(this.meta.cf, key));
     return filterHas(filter, filterSize, this.hash);
   }
+}
+
+/** Tables that are missing or have the wrong size, and the damage of those `toVerify`. */
+export function unusableTables(
+  reader: DiskReader,
+  named: ReadonlyMap<number, TableMeta>,
+  toVerify: readonly number[],
+): readonly TableDamage[] {
+  const damage: TableDamage[] = [];
+  for (const meta of named.values()) {
+    const found = reader.size(tableFile(meta.number));
+    if (found === meta.size) {
+      if (toVerify.includes(meta.number)) damage.push(...verifyTable(reader, meta));
+      continue;
+    }
+    if (found === UNKNOWN_SIZE) {
+      damage.push(damageOf(meta, { offset: 0, reason: "unreadable", detail: NO_SIZE }));
+      continue;
+    }
+    const detail =
+      found === undefined
+        ? "the table is missing"
+        : `the table has ${found} bytes instead of ${meta.size}`;
+    const offset = Math.min(found ?? 0, meta.size);
+    damage.push(damageOf(meta, { offset, reason: "corrupt", detail }));
+  }
+  return damage;
 }

@@ -7,11 +7,11 @@ import { assert } from "../../base/assert.ts";
 import { keyAfter } from "../../base/bytes.ts";
 import { allows } from "../../base/features.ts";
 import * as idMap from "../../base/id-map.ts";
-import { concerned } from "../../region/damage.ts";
+import { concerned, ownerless, exposed } from "../../region/damage.ts";
 import { drive } from "../../region/drive.ts";
 import { quarantine } from "../../region/quarantine.ts";
 import { regionId, type Replica, withReplica } from "../../region/replica.ts";
-import { isWaiting, tryRead } from "../../region/try-read.ts";
+import { isWaiting, tryRead, noteFailingFile } from "../../region/try-read.ts";
 import { findTable } from "../../storage/lsm/damage.ts";
 import { isCovered } from "../../storage/lsm/exposure.ts";
 import type { TableDamage } from "../../storage/table/types.ts";
@@ -22,9 +22,12 @@ import { keyRangeOf } from "../../base/range-set.ts";
 import { applyDeferred } from "../../region/deferred-swaps.ts";
 import { isDetached } from "../../region/detached.ts";
 import { pendingSplit } from "../../region/pending-split.ts";
+import { latentDamage } from "./latent-damage.ts";
+import { clearRange } from "../../region/destroy.ts";
 
 /** The pause between two rounds of repeated reads. */
 export const REREAD_MS = 1000;
+export const MAX_REREAD_MS = 30_000;
 const REREADS_PER_STEP = 16;
 
 export const QUARANTINE_ENDED = "the replica's data can be read again: its quarantine has ended";
@@ -46,20 +49,55 @@ export function quarantineDamaged(turn: DiskTurn): boolean {
 }
 
 export function scheduleRereading({ disk, now }: DiskTurn): void {
-  disk.rereadAt = Math.min(disk.rereadAt, now.monotonicMs + REREAD_MS);
+  disk.rereadAt = Math.min(disk.rereadAt, now.monotonicMs + disk.rereadMs);
+}
+
+/** A repair divides the damaged table, and must not stop the other replicas in it. */
+export function onCompactionDamage(turn: DiskTurn, damage: TableDamage): void {
+  if (latentDamage(turn.storage).some(({ table }) => table === damage.table))
+    turn.tree.noteLatentDamage(damage);
+  else turn.damage.push(...exposed(turn, damage));
+  clearOwnerless(turn, damage);
+}
+
+function clearOwnerless(turn: DiskTurn, damage: TableDamage): void {
+  for (const { start, end } of ownerless(turn, damage)) clearRange(turn, start, end);
 }
 
 export function tickDamage(turn: DiskTurn): void {
   const { disk, now } = turn;
   const { damaged } = turn.storage.tree;
-  if (damaged.size > 0) scheduleRereading(turn);
+  if (disk.toReread.length === 0) endRound(turn);
+  if (damaged.size + latentDamage(turn.storage).length > 0) scheduleRereading(turn);
   if (disk.toReread.length === 0 && now.monotonicMs >= disk.rereadAt) {
     applyPendingSplits(turn);
-    disk.toReread = [...new Set([...causesOf(turn), ...damaged.values()])];
+    disk.toReread = knownDamage(turn);
+    disk.rereadSince = now.monotonicMs;
+    if (disk.toReread.length === 0) endRound(turn);
     disk.rereadAt = disk.toReread.length === 0 ? Infinity : now.monotonicMs + REREAD_MS;
     recordUnreadable(turn);
   }
   continueRereading(turn);
+}
+
+const knownDamage = (turn: DiskTurn): readonly TableDamage[] => [
+  ...new Set([
+    ...causesOf(turn),
+    ...turn.storage.tree.damaged.values(),
+    ...latentDamage(turn.storage),
+  ]),
+];
+
+/** A disk may retry a bad sector for seconds, and serve nothing else meanwhile. */
+function endRound(turn: DiskTurn): void {
+  const { disk, now } = turn;
+  if (disk.rereadSince === undefined) return;
+  const tookMs = now.monotonicMs - disk.rereadSince;
+  const isSlow =
+    tookMs >= REREAD_MS / 2 && knownDamage(turn).some(({ reason }) => reason === "unreadable");
+  disk.rereadSince = undefined;
+  disk.rereadMs = isSlow ? Math.min(2 * Math.max(disk.rereadMs, tookMs), MAX_REREAD_MS) : REREAD_MS;
+  if (isSlow) disk.rereadAt = now.monotonicMs + disk.rereadMs;
 }
 
 /**
@@ -74,6 +112,10 @@ function applyPendingSplits(turn: DiskTurn): void {
     const { commit, restoring } = replica.raft;
     if (restoring !== undefined || commit <= replica.applied) continue;
     if (pendingSplit(turn, replica) === undefined) continue;
+    if (replica.damaged!.isVoluntary === true) {
+      returnToService(turn, replica);
+      continue;
+    }
     turn.defersSwaps = allows(turn.level, "unreadable_tables");
     drive(turn, withReplica(replica, { damaged: undefined }), { type: "data_recovered" });
     turn.defersSwaps = false;
@@ -108,6 +150,7 @@ export function continueRereading(turn: DiskTurn): void {
   const passed = new Set<TableDamage | undefined>();
   for (const damage of disk.toReread.slice(0, REREADS_PER_STEP)) {
     const table = findTable(turn.data.current(), damage.table);
+    if (table !== undefined && damage.reason === "unreadable") noteFailingFile(turn, damage.file);
     // A table leaves the tree only when all that is needed of it has been read.
     const read = tryRead(turn, "reread", 0, (view) =>
       table === undefined ? true : isReadableAt(view.disk, table, damage.start),
@@ -120,6 +163,7 @@ export function continueRereading(turn: DiskTurn): void {
     if (isObsolete) stepDisk(turn, { type: "purge", table: table! });
     if ((read.value || isObsolete) && damaged.get(damage.table) === damage)
       stepDisk(turn, { type: "readable", table: damage.table });
+    if (latentDamage(turn.storage).includes(damage)) updateLatent(turn, damage, read.value);
   }
   if (passed.size === 0) return;
   for (const region of idMap.values(turn.replicas.worklists.unsettled)) {
@@ -131,6 +175,19 @@ export function continueRereading(turn: DiskTurn): void {
   recordUnreadable(turn);
 }
 
+/** Damage stays listed until its table is gone, so that a failed purge is repeated. */
+function updateLatent(turn: DiskTurn, damage: TableDamage, isGone: boolean): void {
+  if (isGone) {
+    const rest = latentDamage(turn.storage).filter((other) => other !== damage);
+    return stepDisk(turn, { type: "verified", change: { damage: rest } });
+  }
+  clearOwnerless(turn, damage);
+  // A purge needs durable range tombstones, and an idle store would not flush them.
+  const { version, layers } = turn.storage.tree;
+  if (layers.length === 0 && !turn.data.isExposed(damage, damage) && !isCovered(version, damage))
+    turn.wantsFreeze = true;
+}
+
 function endQuarantine(turn: DiskTurn, replica: Replica): void {
   const region = regionId(replica);
   assert(!turn.storage.tree.toQuarantine.has(region), "only a complete replica serves again");
@@ -139,14 +196,19 @@ function endQuarantine(turn: DiskTurn, replica: Replica): void {
     return turn.replicas.put(withReplica(replica, { damaged: { ...replica.damaged!, cause } }));
   const fields = { region, peer: replica.peer.id, file: replica.damaged!.file };
   turn.effects.push({ type: "log", level: "warn", message: QUARANTINE_ENDED, fields });
-  turn.events.push({ type: "role_changed", region });
+  returnToService(turn, replica);
+}
+
+export function returnToService(turn: DiskTurn, replica: Replica): void {
+  turn.events.push({ type: "role_changed", region: regionId(replica) });
   drive(turn, withReplica(replica, { damaged: undefined }), { type: "data_recovered" });
 }
 
 const causesOf = ({ replicas }: DiskTurn): readonly TableDamage[] =>
   idMap
     .values(replicas.worklists.unsettled)
-    .flatMap((region) => replicas.get(region)?.damaged?.cause ?? []);
+    .flatMap((region) => replicas.get(region)?.damaged ?? [])
+    .flatMap(({ cause, isVoluntary }) => (isVoluntary === true ? [] : (cause ?? [])));
 
 /** Without this record, the damage is found again only by the next read of it. */
 function recordUnreadable(turn: DiskTurn): void {

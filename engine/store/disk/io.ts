@@ -13,7 +13,7 @@ import { isSameIngestion, waitingTables } from "../../storage/lsm/staged.ts";
 import type { ApplyState, IngestionId, StagedTables } from "../../storage/lsm/types.ts";
 import { reserve, stackOf, withMemtable } from "../../storage/state.ts";
 import { step as stepStorage } from "../../storage/storage.ts";
-import type { TableMeta } from "../../storage/table/types.ts";
+import { type TableMeta, type TableDamage } from "../../storage/table/types.ts";
 import type { LogRecord, StorageInput } from "../../storage/types.ts";
 import { takeApplyStates } from "./apply-states.ts";
 import { takeTicket } from "../context.ts";
@@ -22,6 +22,7 @@ import type { DiskTurn } from "./turn.ts";
 import { assert } from "../../base/assert.ts";
 import { allows } from "../../base/features.ts";
 import { encodeSwap, ingestOverSwaps } from "../../region/deferred-swaps.ts";
+import { latentDamage, latentDamageIn, withLatentDamage } from "./latent-damage.ts";
 
 /** The result of a disk write or a background job. */
 export type Completion = Extract<
@@ -170,6 +171,17 @@ export class TurnTree implements TreePort {
 
   quarantine({ id }: Region): void {
     stepDisk(this.turn!, { type: "quarantine_with_flush", region: RegionId(id) });
+  }
+
+  hasLatentDamage(region: Region): boolean {
+    return latentDamageIn(this.turn!.storage, region) !== undefined;
+  }
+
+  noteLatentDamage(damage: TableDamage): void {
+    const turn = this.turn!;
+    const all = withLatentDamage(turn, damage);
+    if (all !== latentDamage(turn.storage))
+      stepDisk(turn, { type: "verified", change: { damage: all } });
   }
 
   release(ticket: Ticket): void {

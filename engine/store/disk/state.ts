@@ -28,6 +28,10 @@ export interface DiskState {
   /** When failed reads of tables are next repeated, and those that this round has yet to repeat. */
   readonly rereadAt: number;
   readonly toReread: readonly TableDamage[];
+  /** The pause after a round. It grows while the disk is slow to fail. */
+  readonly rereadMs: number;
+  /** When the last round began, until the first tick after its end. */
+  readonly rereadSince: number | undefined;
 }
 
 export interface UnsyncedBatch {

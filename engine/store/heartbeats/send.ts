@@ -34,6 +34,7 @@ import { askMembership } from "../pd/membership.ts";
 import { checkMembership } from "../replicas/membership.ts";
 import { assert } from "../../base/assert.ts";
 import { withoutGaps } from "../../region/feed-gaps.ts";
+import { replicasToRepair } from "../disk/latent-damage.ts";
 
 /** Sends the heartbeats that are due. `isBusy` tells PD that the store is overloaded. */
 export function report(turn: HeartbeatsTurn, isBusy: boolean, busyMs: number | undefined): void {
@@ -112,7 +113,10 @@ function reportStore(turn: HeartbeatsTurn, isBusy: boolean, busyMs: number | und
           ...diskUsage(turn.storeConfig, turn.storage, turn.tables.disk, turn.disk.freeBytes),
           regionCount: turn.replicas.count(),
           sendingSnapCount: replicas.reduce((sum, { outgoing }) => sum + outgoing.length, 0),
-          damagedRegionsId: replicas.filter(({ damaged }) => damaged !== undefined).map(regionId),
+          damagedRegionsId: [
+            ...replicas.filter(({ damaged }) => damaged !== undefined),
+            ...replicasToRepair(turn),
+          ].map(regionId),
           receivingSnapCount: replicas.filter(({ incoming }) => incoming !== undefined).length,
           startTime: turn.pd.startedSeconds,
           interval: TimeInterval.make({ startTimestamp: seconds, endTimestamp: seconds }),

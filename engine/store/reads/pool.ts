@@ -15,6 +15,7 @@ import {
   regionNotFound,
   serverIsBusy,
   staleCommand,
+  awaitsRepair,
 } from "../../region/errors.ts";
 import type { Replica } from "../../region/replica.ts";
 import { tooOld } from "../../region/safe-point.ts";
@@ -55,6 +56,13 @@ export function startRead(
   const { region } = replica;
   if (replica.damaged !== undefined)
     return answerError(turn, ticket, call, regionNotFound(region.id));
+  // With a read of no keys, `may-stop` asks whether the region could rely on this replica.
+  if (
+    call.method === "RawBatchGet" &&
+    call.request.keys.length === 0 &&
+    turn.tree.hasLatentDamage(region)
+  )
+    return answerError(turn, ticket, call, awaitsRepair());
   const isTransactional = isMvcc(call);
   const refusal = isTransactional ? tooOld(turn, region.id, call) : undefined;
   if (refusal !== undefined) return reply(turn, ticket, refusal);

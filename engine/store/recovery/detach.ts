@@ -95,6 +95,8 @@ export function applyRemainingLog(turn: RecoveryTurn, replica: Replica): void {
 const treeFor = (turn: RecoveryTurn, replica: Replica): TreePort => ({
   expect: (tables, region) => turn.tree.expect(tables, region),
   isDividing: (tables) => turn.tree.isDividing(tables),
+  hasLatentDamage: (region) => turn.tree.hasLatentDamage(region),
+  noteLatentDamage: (damage) => turn.tree.noteLatentDamage(damage),
   reserve: () => turn.tree.reserve(),
   files: (region, operations) => turn.tree.files(region, operations),
   discard: (numbers) => turn.tree.discard(numbers),

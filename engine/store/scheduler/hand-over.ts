@@ -27,15 +27,19 @@ export function transferTargets({ now, regionConfig }: Turn, { raft }: Replica):
 }
 
 /** Starts a transfer, if the replica leads and a live voter has disk space. */
-export function handOver(turn: SchedulerTurn, found: Replica): void {
+export function handOver(
+  turn: SchedulerTurn,
+  found: Replica,
+  choice: number = Math.floor(turn.now.monotonicMs),
+): void {
   if (!isLeader(found.raft) || isTransferring(found.raft) || found.raft.peers.length === 0) return;
   const replica = wake(turn, found);
   const targets = transferTargets(turn, replica).filter((peer) => {
     const store = storeOf(replica, peer);
     return store !== undefined && !isStoreFull(turn, store);
   });
-  // Varies with time, which spreads the leaders and avoids repeating a failed target.
-  const to = targets[Math.floor(turn.now.monotonicMs) % targets.length];
+  // The choice varies, which spreads the leaders and avoids repeating a failed target.
+  const to = targets[choice % targets.length];
   if (to === undefined || mayVoidMemoryLocks(turn, replica)) return;
   const ready = proposeMemoryLocks(turn, replica);
   if (ready !== undefined) drive(turn, ready, { type: "transfer_leader", to });

@@ -45,6 +45,12 @@ export const STORAGE_SETTINGS = {
     isBlankInSample: true,
     meaning: "memory for blocks, indexes and filters of tables",
   },
+  "storage.verify-interval": {
+    kind: "duration",
+    field: "verifyMs",
+    meaning:
+      "the period in which a store [verifies all its tables](../operate/operations.md#verifying-tables); 0 turns that off",
+  },
   "storage.reserve-space": {
     kind: "size",
     field: "throttle.reserveBytes",

@@ -110,6 +110,7 @@ function transferProblem({ step, before, after }: PeerStep): Problem {
     "pd" in step.after &&
     step.after.pd.stoppingSince === undefined &&
     !hasOldRead(step.after) &&
+    step.after.verifier.repairs?.stage !== "transferring" &&
     step.inputs.length === 1 &&
     input?.type === "tick" &&
     isHealthy

@@ -22,4 +22,13 @@ function workOf({ before, after, effects: [effect] }: StoreStep): string | undef
   return changed && `changes the state of ${changed}`;
 }
 
-const FIELDS = ["resolver", "gc", "space", "feeds", "imports", "deadlock", "promises"] as const;
+const FIELDS = [
+  "resolver",
+  "gc",
+  "space",
+  "feeds",
+  "imports",
+  "deadlock",
+  "promises",
+  "verifier",
+] as const;

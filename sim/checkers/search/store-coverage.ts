@@ -116,7 +116,11 @@ const SENTENCES: ReadonlyMap<string, CoveragePoint> = new Map([
   ["replica created by a message", "replica created"],
   ["replica destroyed", "replica destroyed"],
   [
-    "corruption detected: the replica is quarantined until a snapshot replaces it",
+    "corruption detected: the replica is quarantined until its data can be read again or another replica replaces it",
+    "replica quarantined",
+  ],
+  [
+    "corruption detected: the replica may be incomplete, and is quarantined. Only another replica or an operator can repair it",
     "replica quarantined",
   ],
 ]);

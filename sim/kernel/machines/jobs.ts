@@ -10,7 +10,7 @@ import type { DiskOperation } from "../../../engine/storage/disk.ts";
 import { CountingReader, countWrites } from "../../../engine/storage/io-counts.ts";
 import { causeOfJob } from "../../../engine/store/io-meter.ts";
 import { runStoreJob } from "../../../engine/store/disk/jobs.ts";
-import type { Job, JobOutcome } from "../../../engine/storage/lsm/types.ts";
+import type { Job, JobFailure, JobOutcome } from "../../../engine/storage/lsm/types.ts";
 import { appendedBytes } from "../../disk/model.ts";
 import { onBeginning, onEnding } from "../../disk/randomness.ts";
 import { readerOf } from "../../disk/reader.ts";
@@ -57,6 +57,8 @@ function nextSlice(world: World, machine: StoreMachine, ticket: Ticket): void {
   assert(job !== undefined, "a slice is of a job that runs");
   const next = job.slices.next();
   if (next.done === true) return end(world, machine, ticket, next.value);
+  if (job.reads.count > 0 && machine.disk.readFault?.kind === "no_descriptors")
+    return fail(world, machine, ticket, { reason: "io_error", file: "." });
   const slice = next.value;
   countWrites(job.io, slice);
   machine.disk.submitSlice(ticket, slice);
@@ -82,7 +84,15 @@ export function finishSlice(world: World, machine: StoreMachine, ticket: Ticket)
     nextSlice(world, machine, ticket);
     return;
   }
-  const { reason, file } = answer;
+  fail(world, machine, ticket, answer);
+}
+
+function fail(
+  world: World,
+  machine: StoreMachine,
+  ticket: Ticket,
+  { reason, file }: Pick<JobFailure, "reason" | "file">,
+): void {
   const detail = `the disk answers ${reason}`;
   const failure = { reason, file, offset: 0, detail, damage: undefined };
   end(world, machine, ticket, { ok: false, failure });

@@ -16,6 +16,16 @@ import { giveStore } from "../inbox.ts";
 import { departureUs } from "../timing.ts";
 import { faultyReader } from "../../disk/read-fault.ts";
 
+/** How long a disk retries under the fault `slow_error`. */
+const SLOW_ERROR_US = 2_000_000;
+const DESCRIPTOR_RETRY_US = 50_000;
+
+const failsSlowly = ({ disk }: StoreMachine, read: DiskRead): boolean =>
+  !read.ok && read.reason === "io_error" && disk.readFault?.kind === "slow_error";
+
+const lacksDescriptor = ({ disk: { readFault } }: StoreMachine, file: string): boolean =>
+  readFault?.kind === "no_descriptors" && readFault.affects(file);
+
 /** Gives a starting store its block cache. */
 export function openTables(world: World, machine: StoreMachine): void {
   const { disk, config, name, starts } = machine;
@@ -31,15 +41,20 @@ export function openTables(world: World, machine: StoreMachine): void {
   const reads: TimedReads = { random, blockedUs: 0, needless: [] };
   const files = disk.untimed();
   let lastUs = 0;
+  const failedSlowly = new Set<string>();
   const reader = readerOf(files, (file, offset, length) => {
     const read = files.read(file, offset, length);
     const nowUs = world.timeUs + reads.blockedUs;
     const [meanUs, queuedUs] = latencyUs(world, machine, read.ok ? read.bytes.length : 0, nowUs);
-    lastUs = meanUs + queuedUs;
+    const isSlowError = failsSlowly(machine, read);
+    lastUs = meanUs + queuedUs + (isSlowError ? SLOW_ERROR_US : 0);
     reads.blockedUs += lastUs;
-    if (machine.tables.reads.latency.isSlow) reads.needless.push(file);
+    const isForeseeable = (isSlowError && failedSlowly.has(file)) || lacksDescriptor(machine, file);
+    if (machine.tables.reads.latency.isSlow || isForeseeable) reads.needless.push(file);
+    if (isSlowError) failedSlowly.add(file);
     return read;
   });
+  reader.lacksDescriptor = (file) => lacksDescriptor(machine, file);
   machine.timedReads = reads;
   machine.tables = new TableCache(reader, config.cacheBytes, () => lastUs);
 }
@@ -61,13 +76,24 @@ export function beginRead(world: World, machine: StoreMachine, effect: ReadEffec
   // One read in fifty is slow enough for a flush or a compaction to pass it.
   const factor = below(random, 50) === 0 ? 100 * random() : 0.5 + random();
   const waitedUs = Math.ceil(meanUs * factor + queuedUs + (random() < sticking ? stuckUs : 0));
-  const run = (): void => {
-    if (machine.incarnation !== incarnation) return;
+  const at = (timeUs: number, action: () => void): void => {
+    const run = (): void => {
+      if (machine.incarnation === incarnation) action();
+    };
+    schedule(world.queue, timeUs, { type: "action", name: "disk read", run });
+  };
+  const open = (): void => {
+    if (lacksDescriptor(machine, file)) return at(world.timeUs + DESCRIPTOR_RETRY_US, open);
+    const fault = disk.readFault;
+    const retries =
+      fault?.kind === "slow_error" && fault.affects(file) && (fault.reads + 1) % fault.period === 0;
+    return retries ? at(world.timeUs + SLOW_ERROR_US, read) : read();
+  };
+  const read = (): void => {
     const result: DiskRead = disk.untimed().read(file, offset, length);
     giveStore(world, machine, { type: "read_done", ticket, result, waitedUs });
   };
-  const time = departureUs(world, machine.node) + waitedUs;
-  schedule(world.queue, time, { type: "action", name: "disk read", run });
+  at(departureUs(world, machine.node) + waitedUs, open);
 }
 
 function latencyUs(

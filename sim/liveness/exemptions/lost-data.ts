@@ -11,6 +11,7 @@ import { type Gone, goneFrom, describeGone } from "./gone.ts";
 import { committedConfiguration } from "./lost-quorum.ts";
 import { ancestorOn } from "./never-created.ts";
 import { type Placed, placedReplicas } from "../../cluster/replicas.ts";
+import { latentDamageIn } from "../../../engine/store/disk/latent-damage.ts";
 
 /** The proof in words; undefined where there is none. */
 export function lostData(world: World, group: Group): string | undefined {
@@ -68,7 +69,10 @@ function isStranded(group: Group, gone: Gone, { damaged, raft: { log } }: Replic
 }
 
 /** The files for which the replica is out of service, where the run has damaged them. */
-function lostFile({ disk }: StoreMachine, { damaged }: Replica): string | undefined {
+function lostFile({ disk, state }: StoreMachine, { damaged, region }: Replica): string | undefined {
+  // A leader keeps serving when it finds that it cannot repair a follower.
+  const latent = state && latentDamageIn(state.storage, region);
+  if (latent !== undefined && disk.damaged().includes(latent.file)) return latent.file;
   if (damaged === undefined) return undefined;
   const { corrupted } = disk;
   if (corrupted.has(damaged.file)) return damaged.file;

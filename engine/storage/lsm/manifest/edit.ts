@@ -6,11 +6,11 @@
  * ```
  * edit     [batch, next number, [[level, table], …], [[family, level, number], …],
  *           [apply state, …], [region, …], [region, …], [region, …], [[family, level, key], …],
- *           [staged, …]?, [table number, …]?, [bytes, …]?]
+ *           [staged, …]?, [table number, …]?, [bytes, …]?, verification?]
  *          batch: of the log, that must be durable. Then: tables added (of level 0 newest first)
  *          and removed; apply states set and forgotten; regions quarantined and repaired; pointers.
- *          The last three fields replace the lists of staged tables, unreadable tables and deferred
- *          writes. One that does not change is nil, or absent at the end.
+ *          The last four fields replace the staged tables, unreadable tables, deferred writes and
+ *          `verification.ts`. One that does not change is nil, or absent at the end.
  * apply state     [region, applied, term of it, meta]
  * staged          [region, term, id, [table, …]]
  * ```
@@ -39,6 +39,12 @@ import { readFamily, readTable, tableToTuple } from "./table-codec.ts";
 import type { ApplyState, StagedTables, Version } from "../types.ts";
 import { LEVELS, allTables, versionOf, withTables } from "../version.ts";
 import type { Leaving, Placed } from "../version.ts";
+import {
+  NO_VERIFICATION,
+  readVerification,
+  type Verification,
+  verificationToTuple,
+} from "./verification.ts";
 
 /** The state that results from replaying a manifest. */
 export interface Facts {
@@ -52,6 +58,7 @@ export interface Facts {
   /** See the input `freeze`. */
   readonly deferred: readonly Uint8Array[];
   readonly staged: readonly StagedTables[];
+  readonly verification: Verification;
   /** For each family and level, the key at which its next compaction starts to search. */
   readonly pointers: Pointers;
   /** Greater than every table number in use. */
@@ -85,6 +92,7 @@ export interface ManifestEdit {
   /** The same for these lists. */
   readonly unreadable?: readonly number[];
   readonly deferred?: readonly Uint8Array[];
+  readonly verification?: Verification;
 }
 
 export const NO_NUMBERS: readonly number[] = Object.freeze([]);
@@ -97,6 +105,7 @@ export function noFacts(): Facts {
     quarantined: new Set(),
     unreadable: NO_NUMBERS,
     deferred: [],
+    verification: NO_VERIFICATION,
     staged: [],
     pointers: { default: none, lock: none, write: none },
     nextNumber: 1,
@@ -123,6 +132,7 @@ export function applyEdit(facts: Facts, edit: ManifestEdit): Facts | string {
     quarantined,
     unreadable: edit.unreadable ?? facts.unreadable,
     deferred: edit.deferred ?? facts.deferred,
+    verification: edit.verification ?? facts.verification,
     staged: edit.staged ?? facts.staged,
     pointers,
     nextNumber: Math.max(facts.nextNumber, edit.nextNumber),
@@ -147,11 +157,17 @@ export function editOf(facts: Facts): ManifestEdit {
     ...(facts.staged.length > 0 && { staged: facts.staged }),
     ...(facts.unreadable.length > 0 && { unreadable: facts.unreadable }),
     ...(facts.deferred.length > 0 && { deferred: facts.deferred }),
+    ...(facts.verification !== NO_VERIFICATION && { verification: facts.verification }),
   };
 }
 
 export function encodeEdit(edit: ManifestEdit, wire: Wire): Uint8Array {
-  const lists = [edit.staged?.map(stagedToTuple), edit.unreadable, edit.deferred];
+  const lists = [
+    edit.staged?.map(stagedToTuple),
+    edit.unreadable,
+    edit.deferred,
+    edit.verification && verificationToTuple(edit.verification),
+  ];
   return wire.encode([
     edit.batch,
     edit.nextNumber,
@@ -183,7 +199,7 @@ export const decodeEdit = (payload: Uint8Array, wire: Wire): Decoded<ManifestEdi
   wire.decodeWith(payload, readEdit);
 
 function readEdit(value: unknown): ManifestEdit {
-  const length = Array.isArray(value) ? Math.min(Math.max(value.length, 9), 12) : 9;
+  const length = Array.isArray(value) ? Math.min(Math.max(value.length, 9), 13) : 9;
   const tuple = expectTuple(value, length, "edit");
   const has = (field: number): boolean => (tuple[field] ?? undefined) !== undefined;
   return {
@@ -199,6 +215,7 @@ function readEdit(value: unknown): ManifestEdit {
     ...(has(9) && { staged: expectList(tuple[9], readStaged, "staged") }),
     ...(has(10) && { unreadable: expectList(tuple[10], readNumber, "unreadable") }),
     ...(has(11) && { deferred: expectList(tuple[11], readDeferred, "deferred") }),
+    ...(has(12) && { verification: readVerification(tuple[12]) }),
   };
 }
 

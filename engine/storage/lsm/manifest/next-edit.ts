@@ -48,7 +48,7 @@ export function nextEdit(state: StorageState): NextEdit | undefined {
   const facts = plainEdit(now);
   const isDue =
     facts.quarantined.length + facts.repaired.length > 0 ||
-    (facts.staged ?? facts.unreadable) !== undefined;
+    (facts.staged ?? facts.unreadable ?? facts.verification) !== undefined;
   return isDue ? { edit: facts, purpose: { type: "other" } } : undefined;
 }
 
@@ -189,4 +189,5 @@ const plainEdit = (now: TreeState): ManifestEdit => ({
   pointers: [],
   ...(!isStagingDurable(now) && { staged: now.staging }),
   ...(now.toVerify !== now.unreadable && { unreadable: now.toVerify }),
+  ...(now.verifying !== now.verification && { verification: now.verifying }),
 });
