@@ -139,7 +139,8 @@ test("a read waits for a descriptor, and a damaged inode is an error of its file
     const free = disk.free();
     fs.statSync = fs.statfsSync = fs.openSync = () => { throw { errno: -117 }; };
     syncBuiltinESMExports();
-    outcomes.push(result.bytes[0], disk.size("b"), disk.read("b", 0, 1).reason, disk.free() === free);
+    outcomes.push(result.bytes[0], disk.size("b"), disk.read("b", 0, 1).reason);
+    outcomes.push(disk.free() === free);
     console.log(outcomes.join(" "));
     process.exit();`;
   const command = 'ulimit -n 60; exec "$0" --input-type=module -e "$1"';

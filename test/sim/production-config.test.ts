@@ -152,7 +152,7 @@ const CONSTANT: Readonly<Record<string, RegExp>> = {
     /\.(maxKeyBytes|maxEntryBytes|replyBytes|rawBorders|driftMs|split-merge-interval)$/,
   "the simulator's ticks and deadlines follow it": /\.(tickMs|max-store-down-time)$/,
   "the time for repairs and balancing depends on it":
-    /(\.schedulers|-peer-limit|replica-schedule-limit)$/,
+    /(\.schedulers|-peer-limit|replica-schedule-limit|\.verifyMs)$/,
   "users cannot set it, and a seed draws it once":
     /\.(manyTombstones|fewEntries|smallMergeBytes|saturation|lightWork|samplesPerPart|minGain)$/,
   "its unit, a MiB, is larger than any region": /max-merge-region-size$/,

@@ -1,7 +1,4 @@
-/**
- * A few stores in one process, with simulated disks, a lossless network, and a scripted placement
- * driver.
- */
+/** Stores in one process, with simulated disks, a lossless network, and a scripted PD. */
 import { crc32 } from "../../engine/base/checksum.ts";
 import { receivedMessage, sentMessage } from "../../engine/region/transfer.ts";
 import { Ticket, type StoreId } from "../../engine/base/ids.ts";

@@ -24,7 +24,7 @@ export interface Verification {
   /** The Unix time at which the current pass began, and the size of all tables then. */
   readonly beganAtMs: number;
   readonly bytes: number;
-  /** The pass has yet to read the tables with numbers in [next, end). `end` is 0 before the first. */
+  /** The numbers of the tables yet to read are in [next, end). `end` is 0 before any pass. */
   readonly next: number;
   readonly end: number;
   /** Latent damage: no request has needed these blocks, so their replicas still serve. */
