@@ -63,7 +63,7 @@ export const PATHS: Readonly<Record<Group, readonly string[]>> = {
     "runtime/cli",
     "runtime/command-tree",
     "runtime/ctl",
-    "runtime/ctl-ready",
+    "runtime/ctl-serving",
     "runtime/ctl-scheduling",
     "runtime/dashboard",
     "runtime/debug-signal",
@@ -157,7 +157,7 @@ export const RELEASE_ONLY: readonly string[] = [
   "cluster/client-input",
   "cluster/tenants",
   "embedded/short-runs",
-  "runtime/ctl-ready",
+  "runtime/ctl-serving",
   "runtime/debug-signal",
   "runtime/lost-member",
   // Series of whole runs.

@@ -6,7 +6,7 @@ import { parseTtl } from "../ctl/live/input.ts";
 import type { OperateFlags } from "../ctl/operate/api.ts";
 import { mayStop } from "../ctl/operate/may-stop.ts";
 import { featureLevel, listMembers, removeMember, transferLeader } from "../ctl/operate/members.ts";
-import { ready } from "../ctl/operate/ready.ts";
+import { serving } from "../ctl/operate/serving.ts";
 import { cancelRemoval, removeStores, removeTombstones } from "../ctl/operate/store-removal.ts";
 import { setLabels, setWeight, storeLimit, storeStatus } from "../ctl/operate/stores.ts";
 import { abortRecovery, showRecovery, startRecovery } from "../ctl/operate/unsafe-recovery.ts";
@@ -38,7 +38,7 @@ export function addNodeCommands(ctl: Command): void {
   add("may-stop", "say whether nodes may be stopped now: status 0 is yes", mayStop, [
     WAIT,
   ]).argument("<nodes...>", "a store's id, a member's name, an address or a host");
-  add("ready", "say whether a node serves with this release: status 0 is yes", ready, [
+  add("serving", "say whether a node serves with this release: status 0 is yes", serving, [
     WAIT,
   ]).argument("<node>", "a store's id, a member's name, an address or a host");
 

@@ -76,7 +76,7 @@ processes() { for unit in $units; do property "$unit" MainPID; done; }
 await_nodes() {
   started=$(processes)
   deadline=$(($(date +%s) + ready_seconds))
-  probe="ready $host --wait 10s"
+  probe="serving $host --wait 10s"
   while :; do
     answer=$(rutile ctl $probe 2>&1) && status=0 || status=$?
     if [ "$(processes)" != "$started" ] || echo "$started" | grep -qx 0; then
@@ -84,7 +84,7 @@ await_nodes() {
     fi
     case $status:$answer in
       0:*) return ;;
-      *"unknown command 'ready'"*)
+      *"unknown command 'serving'"*)
         echo "releases up to 0.9.0 cannot check one machine: waiting until the whole cluster is healthy" >&2
         probe=health && continue ;;
       [24]:*) fail "the services were started, but cannot be checked: $answer" ;;

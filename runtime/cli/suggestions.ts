@@ -18,7 +18,7 @@ const READING = [
 ] as const;
 /** The other commands that change nothing. */
 const READERS = wordsOf(
-  "watch ttl versions locks export stores regions members may-stop feature-level permissions verify encryption dump",
+  "watch ttl versions locks export stores regions members may-stop serving feature-level permissions verify encryption dump",
 );
 const SYNONYMS = ["remove delete del rm drop", "add create new", "set put update write"].map(
   wordsOf,

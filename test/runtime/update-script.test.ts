@@ -54,7 +54,7 @@ test("an update checks before the stop, syncs before the start, and waits for th
   const { status, log } = update({});
   assert.is(status, 0);
   assert.match(log, /pd-server .* --config-check\ntikv-server .* --config-check\nctl may-stop/);
-  assert.match(log, /\nstop\ninstall\nsync\nstart\nctl ready node1 .*\n$/);
+  assert.match(log, /\nstop\ninstall\nsync\nstart\nctl serving node1 .*\n$/);
 });
 
 test("two packages, a refused configuration or a no of may-stop change nothing", () => {
@@ -70,7 +70,7 @@ test("two packages, a refused configuration or a no of may-stop change nothing",
 
 test("it fails if a service ends, or does not serve in time", () => {
   assert.is(update({ NEW_PID: "0" }).status, 1);
-  const { status, stderr } = update({ FAILS: "ctl ready*", ANSWER: "runs release 0.1.0" });
+  const { status, stderr } = update({ FAILS: "ctl serving*", ANSWER: "runs release 0.1.0" });
   assert.is(status, 1);
   assert.match(stderr, "runs release 0.1.0");
 });
@@ -86,11 +86,11 @@ test("it checks the command of a drop-in file, and warns of one that it cannot r
 test("a machine that is down needs no consent, and all its nodes must serve afterwards", () => {
   const { log } = update({ OLD_PID: "0" }, ["node1:2379", "new.tgz"]);
   assert.not.match(log, "may-stop");
-  assert.match(log, "ctl ready node1 --wait");
+  assert.match(log, "ctl serving node1 --wait");
 });
 
-test("after a rollback to a release without ctl ready, it waits for a healthy cluster", () => {
-  const old = { FAILS: "ctl ready*", STATUS: "2", ANSWER: "error: unknown command 'ready'" };
+test("after a rollback to a release without ctl serving, it waits for a healthy cluster", () => {
+  const old = { FAILS: "ctl serving*", STATUS: "2", ANSWER: "error: unknown command 'serving'" };
   const { status, log } = update(old);
   assert.is(status, 0);
   assert.match(log, /ctl health\n$/);

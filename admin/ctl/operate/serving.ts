@@ -1,4 +1,4 @@
-/** `ready`: whether some nodes serve with this command's release, whatever the others do. */
+/** `serving`: whether some nodes serve with this command's release, whatever the others do. */
 import { type Store, StoreState } from "../../../engine/protocol/gen/metapb.ts";
 import { RUTILE_VERSION } from "../../../runtime/version.ts";
 import type { Connection } from "../../cli/connection.ts";
@@ -12,7 +12,7 @@ import { allStores } from "./survey.ts";
 
 type Problem = Promise<string | undefined>;
 
-export async function ready(name: string, flags: OperateFlags): Promise<void> {
+export async function serving(name: string, flags: OperateFlags): Promise<void> {
   const progress = await poll(flags, (session) => check(session, name));
   report(flags, progress);
   if (!progress.isDone)
