@@ -10,12 +10,14 @@ import { checkRegion } from "../../engine/placement/schedule/checkers/check-regi
 import type { StoreHealth } from "../../engine/placement/schedule/cluster/health.ts";
 import { runningOperator } from "../../engine/placement/schedule/operators/controller.ts";
 import type { OperatorPlan } from "../../engine/placement/schedule/operators/operator.ts";
-import { peerOn } from "../../engine/placement/schedule/operators/order.ts";
+import { type Order, peerOn } from "../../engine/placement/schedule/operators/order.ts";
 import { updateActivity } from "../../engine/placement/schedule/operators/state.ts";
 import { initialScheduling, type ScheduleContext } from "../../engine/placement/schedule/state.ts";
 import { type Peer, StoreState } from "../../engine/protocol/gen/metapb.ts";
 import { StoreStats } from "../../engine/protocol/gen/pdpb.ts";
 import { learner, storeOf, voter } from "./region-kit.ts";
+import { isVoter } from "../../engine/placement/catalog/peer.ts";
+import { dispatch } from "../../engine/placement/schedule/dispatch.ts";
 
 /** Stores are numbered from 1. By default a store is up, empty and without labels. */
 export interface StoreShape {
@@ -31,6 +33,7 @@ export interface StoreShape {
 export type CheckerStep =
   | { readonly type: "add_learner"; readonly store: number }
   | { readonly type: "promote"; readonly peer: Peer }
+  | { readonly type: "joint"; readonly voters: readonly number[] }
   | { readonly type: "remove"; readonly peer: Peer }
   | { readonly type: "transfer_leader"; readonly peer: Peer };
 
@@ -81,23 +84,41 @@ export function contextOf(
 
 /** The operator that a heartbeat starts. */
 export function planOf(context: ScheduleContext, info: RegionInfo): OperatorPlan | undefined {
-  checkRegion(context, info, true);
+  checkRegion(context, info);
   return runningOperator(context, info.region.id)?.plan;
 }
 
-/** The first step of that operator. */
+/** The first order of that operator. */
 export function nextStep(
   info: RegionInfo,
   shapes: readonly StoreShape[],
   maxReplicas: number,
   schedule: Partial<Settings> = {},
 ): CheckerStep | undefined {
-  const step = planOf(contextOf(shapes, maxReplicas, schedule), info)?.steps[0];
-  if (step === undefined) return undefined;
-  if (step.type === "add_learner") return { type: step.type, store: step.store };
-  if (step.type === "promote" || step.type === "remove" || step.type === "transfer_leader")
-    return { type: step.type, peer: peerOn(info, step.store)! };
-  return fail(`a repair under one rule begins with ${step.type}`);
+  return stepOf(
+    info,
+    dispatch(contextOf(shapes, maxReplicas, schedule), info, () => 99),
+  );
+}
+
+export function stepOf(
+  info: RegionInfo,
+  order: Order | "later" | undefined,
+): CheckerStep | undefined {
+  if (order === undefined) return undefined;
+  if (order === "later" || order.type === "split" || order.type === "merge")
+    return fail("a move changes only peers");
+  if (order.type === "rearrange") {
+    const peers = info.region.peers.map(
+      (old) => order.changes.find(({ peer }) => peer!.id === old.id)?.peer ?? old,
+    );
+    return { type: "joint", voters: peers.filter(isVoter).map(({ storeId }) => storeId) };
+  }
+  const {
+    type,
+    peer: { storeId: store },
+  } = order;
+  return type === "add_learner" ? { type, store } : { type, peer: peerOn(info, store)! };
 }
 
 /** The region after the step. A new peer gets `id`. */
@@ -112,6 +133,14 @@ export function carriedOut(info: RegionInfo, step: CheckerStep, id: number): Reg
       return changed([...peers, learner(id, step.store)]);
     case "promote":
       return changed(peers.map((p) => (p.id === step.peer.id ? voter(p.id, p.storeId) : p)));
+    case "joint": {
+      const next = changed(
+        peers.map((p) => (step.voters.includes(p.storeId) ? voter : learner)(p.id, p.storeId)),
+      );
+      return step.voters.includes(info.leader!.storeId)
+        ? next
+        : { ...next, leader: peerOn(next, step.voters[0]!) };
+    }
     case "remove":
       return changed(peers.filter((p) => p.id !== step.peer.id));
     case "transfer_leader":

@@ -1,4 +1,4 @@
-/** The repairs of a region under one rule, which take one operator for each step. */
+/** The repairs of a region under one rule. */
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import type { StoreHealth } from "../../engine/placement/schedule/cluster/health.ts";
@@ -16,6 +16,7 @@ import {
   contextOf,
   nextStep,
   planOf,
+  stepOf,
   type StoreShape,
 } from "./checker-kit.ts";
 import { key, reportOf, learner, voter } from "./region-kit.ts";
@@ -61,14 +62,14 @@ test("a region that fits its rule is left alone", () => {
   assert.is(nextStep(info, stores("up", "up", "disconnected", "up"), 3), undefined);
 });
 
-test("of two voters that must leave, the pending one goes first if the quorum needs the other", () => {
+test("of two voters that must leave, both go at once, so that the quorum never needs the pending one", () => {
   for (const [live, pending] of [
     [voter(11, 2), voter(12, 3)],
     [voter(12, 3), voter(11, 2)],
   ] as const) {
     const info = { ...region(voter(10, 1), live, pending), pendingPeers: [pending] };
     const step = nextStep(info, stores("up", "offline", "offline"), 1);
-    assert.equal(step, { type: "remove", peer: pending });
+    assert.equal(step, { type: "joint", voters: [1] });
   }
 });
 
@@ -122,7 +123,14 @@ test("two replicas on one host are separated as soon as there is another host", 
   const views = hosted(...hosts, "c");
   assert.equal(nextStep(three, views, 3), { type: "add_learner", store: 4 });
   const learning = region(...three.region.peers, learner(13, 4));
-  assert.equal(nextStep(learning, views, 3)?.type, "promote");
+  const context = contextOf(views, 3);
+  const steps = [three, learning].map((info) =>
+    stepOf(
+      info,
+      dispatch(context, info, () => 13),
+    ),
+  );
+  assert.equal(steps[1], { type: "joint", voters: [1, 3, 4] });
   const four = region(...three.region.peers, voter(13, 4));
   // Store 1 leads, so the other one on its host goes.
   assert.equal(nextStep(four, views, 3), { type: "remove", peer: voter(11, 2) });
@@ -152,7 +160,6 @@ test("each repair has PD's operator name and priority, and only its own setting 
     ["remove-orphan-peer", "enable-remove-extra-replica", FOUR, stores("up", "up", "down", "up")],
     ["move-to-better-location", "enable-location-replacement", THREE, hosted("a", "a", "b", "c")],
     ["fix-peer-role", undefined, LEARNING, stores("up", "up", "down", "up")],
-    ["fix-leader-role", undefined, FOUR, stores("offline", "up", "up", "up")],
   ] as const;
   for (const [name, own, info, views] of repairs) {
     const { description, kind, priority } = planOf(contextOf(views, 3), info)!;
@@ -167,34 +174,24 @@ test("each repair has PD's operator name and priority, and only its own setting 
   }
 });
 
-test("replacing the leader's peer counts as four operators in the metrics, one at a time", () => {
+test("one operator replaces the leader's peer, by a joint change", () => {
   const context = contextOf(stores("offline", "up", "up", "up"), 3, {
     "replica-schedule-limit": 1,
   });
-  const moved = { ...FOUR, leader: voter(11, 2) };
-  const waiting = { ...LEARNING, pendingPeers: [learner(13, 4)] };
-  const heartbeats = [THREE, waiting, LEARNING, FOUR, moved, region(...FOUR.region.peers.slice(1))];
-  const orders = heartbeats.map((info) => {
-    const order = dispatch(context, info, () => 13);
-    return typeof order === "object" ? order.type : order;
-  });
-  assert.equal(orders, [
-    "add_learner",
-    undefined,
-    "promote",
-    "transfer_leader",
-    "remove",
-    undefined,
-  ]);
+  const steps: string[] = [];
+  for (
+    let info = THREE, step;
+    (step = stepOf(
+      info,
+      dispatch(context, info, () => 13),
+    ));
+  ) {
+    assert.ok(steps.push(step.type) < 9);
+    info = carriedOut(info, step, 13);
+  }
+  assert.equal(steps, ["add_learner", "transfer_leader", "joint", "remove"]);
   const { totals } = context.scheduling;
-  const names = [
-    "replace-rule-offline-peer",
-    "fix-peer-role",
-    "fix-leader-role",
-    "remove-orphan-peer",
-  ];
-  for (const name of names) assert.is(tree.get(totals, key(`${name}/success`)), 1, name);
-  assert.is(totals.size, names.length);
+  assert.equal([tree.get(totals, key("replace-rule-offline-peer/success")), totals.size], [1, 1]);
 });
 
 test("a learner that goes down is removed at once, even at the schedule limit", () => {
@@ -211,7 +208,7 @@ test("a learner that goes down is removed at once, even at the schedule limit", 
 
 test("a step that the patrol has planned is checked against the next heartbeat", () => {
   const context = contextOf(stores("up", "up", "up", "offline"), 3);
-  assert.ok(checkRegion(context, FOUR, false));
+  assert.ok(checkRegion(context, FOUR));
   const lagging = { ...FOUR, pendingPeers: [voter(11, 2), voter(12, 3)] };
   assert.is(
     dispatch(context, lagging, () => 14),
@@ -232,9 +229,9 @@ test("the surplus follower is one that is down, or else pending, or else on the 
   assert.equal(nextStep(down, views, 3), { type: "remove", peer: voter(11, 2) });
 });
 
-test("of two peers that must leave, one is removed before the second replacement is added", () => {
+test("of two peers that must leave, a live one stays until the rule has all its voters", () => {
   const views = stores("offline", "up", "offline", "up", "up");
-  assert.equal(nextStep(FOUR, views, 3), { type: "remove", peer: voter(12, 3) });
+  assert.equal(nextStep(FOUR, views, 3), { type: "add_learner", store: 5 });
 });
 
 test("a peer that must leave stays, and keeps leading, while no store can replace it", () => {
@@ -251,7 +248,7 @@ test("a pending voter on a full store leaves after its replacement, and a learne
   const views = [{}, {}, { isFull: true }, {}];
   const pendingPeers = [voter(12, 3)];
   assert.equal(nextStep({ ...THREE, pendingPeers }, views, 3), { type: "add_learner", store: 4 });
-  assert.is(nextStep({ ...LEARNING, pendingPeers }, views, 3)?.type, "promote");
+  assert.is(nextStep({ ...LEARNING, pendingPeers }, views, 3)?.type, "joint");
   assert.equal(nextStep({ ...FOUR, pendingPeers }, views, 3), {
     type: "remove",
     peer: voter(12, 3),
@@ -276,7 +273,7 @@ test("a learner is not promoted on the node of a surplus voter, unless that one 
   const info = { ...region(...FOUR.region.peers, peer), pendingPeers: [voter(13, 4)] };
   assert.equal(nextStep(info, views, 3), { type: "remove", peer });
   const leaving = views.with(3, { ...views[3], health: "offline" });
-  assert.equal(nextStep(info, leaving, 3), { type: "promote", peer });
+  assert.equal(nextStep(info, leaving, 4), { type: "joint", voters: [1, 2, 3, 5] });
 });
 
 test("a voter on a full store is replaced although the rule cannot get all its voters", () => {
@@ -288,7 +285,7 @@ test("a voter on a full store is replaced although the rule cannot get all its v
     steps.push(step.type);
     info = carriedOut(info, step, 13);
   }
-  assert.equal(steps, ["add_learner", "promote", "remove"]);
+  assert.equal(steps, ["add_learner", "joint", "remove"]);
   assert.ok(info.region.peers.some(({ storeId }) => storeId === 4));
 });
 

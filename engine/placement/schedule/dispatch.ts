@@ -6,7 +6,6 @@ import { canSchedule, invalidateView } from "./cluster/view.ts";
 import { recordFlows } from "./hot-cache.ts";
 import { planScatter } from "./jobs/scatter.ts";
 import { runningOperator } from "./operators/controller.ts";
-import type { Operator } from "./operators/operator.ts";
 import type { Order } from "./operators/order.ts";
 import { advance, type TakeId } from "./operators/progress.ts";
 import { activityOf, updateActivity } from "./operators/state.ts";
@@ -23,13 +22,9 @@ export function dispatch(
   const order = advance(context, info, takeId);
   if (order !== undefined) return order;
   const running = runningOperator(context, info.region.id);
-  if (running !== undefined && !awaitsLearner(running)) return undefined;
-  return checkRegion(context, info, true) ? advance(context, info, takeId) : undefined;
+  if (running !== undefined && running.plan.kind !== "replica") return undefined;
+  return checkRegion(context, info) ? advance(context, info, takeId) : undefined;
 }
-
-/** Whether a repair has nothing left to order, and only counts against the limits. */
-const awaitsLearner = ({ plan, current }: Operator): boolean =>
-  plan.kind === "replica" && plan.steps[current]?.type === "catch_up";
 
 /** Takes in a store's statistics. `previous` is its last heartbeat to this leader. */
 export function onStoreHeartbeat(

@@ -123,10 +123,12 @@ function repairProblem(
   if (healthy(goal) < healthy(arrangementOf(info))) return "which leaves fewer healthy voters";
   const [step] = steps;
   if (step?.type !== "add_learner") return undefined;
-  // Under one rule, the learner is promoted by the next operator.
+  // Under one rule, the first new voter is compared with all other stores.
+  const present = arrangementOf(info);
+  const others = [...present.voters, ...present.learners.filter((id) => goal.voters.includes(id))];
   const isSingle = known.rulesOf(info).length === 1;
   const scoreWith = (store: number): number =>
-    known.score(info, isSingle ? { voters: [...goal.voters, store], learners: [] } : goal);
+    known.score(info, isSingle ? { voters: [...others, store], learners: [] } : goal);
   const score = scoreWith(step.store);
   if (isSingle ? score <= known.score(info) : !known.improves(info, goal))
     return "which improves nothing";
@@ -140,8 +142,8 @@ function repairProblem(
     if (
       !isUp ||
       free === 0 ||
-      goal.voters.includes(id) ||
-      known.breaksIsolationLevel(info, id, goal)
+      [...present.voters, ...present.learners].includes(id) ||
+      known.breaksIsolationLevel(info, id, { voters: others, learners: [] })
     )
       continue;
     const gain = scoreWith(id) - score;

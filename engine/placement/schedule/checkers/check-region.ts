@@ -3,7 +3,7 @@ import { PeerRole } from "../../../protocol/gen/metapb.ts";
 import { isJoint } from "../../catalog/peer.ts";
 import type { RegionInfo } from "../../catalog/registry.ts";
 import { fitWithoutBlockedVoters } from "./full-stores.ts";
-import { checkRules, isStepwise } from "./rule-checker.ts";
+import { checkRules, removeBlockedLearner } from "./rule-checker.ts";
 import { checkBoundaries } from "./split-checker.ts";
 import type { CheckerContext } from "./state.ts";
 import { noteUnrepaired } from "./unrepaired.ts";
@@ -15,9 +15,9 @@ import { takeTokens } from "../operators/store-limit.ts";
 
 /**
  * Starts the operator that the region needs, if the limits allow it, and returns whether it did.
- * `isFresh` says that `info` is the heartbeat which is being answered.
+ * A running operator gives way only to the removal of a learner that cannot catch up.
  */
-export function checkRegion(context: CheckerContext, info: RegionInfo, isFresh: boolean): boolean {
+export function checkRegion(context: CheckerContext, info: RegionInfo): boolean {
   const view = viewOf(context);
   if (
     view.settings["halt-scheduling"] ||
@@ -31,12 +31,10 @@ export function checkRegion(context: CheckerContext, info: RegionInfo, isFresh: 
   if (split !== undefined) return addOperator(context, info, split) === undefined;
   if (isIdle && !hasRoom(context, "replica")) return false;
   const fit = fitWithoutBlockedVoters(context, info);
-  // In a stepwise move, the operator that waits for the learner gives its place to the next one.
-  if (!isIdle && !isStepwise(fit)) return false;
-  const plan = checkRules(context, info, fit);
+  const plan = (isIdle ? checkRules : removeBlockedLearner)(context, info, fit);
   if (plan === undefined && isIdle) noteUnrepaired(context, info, fit);
   if (plan === undefined || !takeTokens(context, info, plan.steps)) return false;
-  startOperator(context, info, { ...plan, unchecked: isFresh && isStepwise(fit) });
+  startOperator(context, info, plan);
   return true;
 }
 

@@ -4,14 +4,30 @@ import { isLearner, isVoter } from "../../catalog/peer.ts";
 import type { RegionInfo } from "../../catalog/registry.ts";
 import type { CheckerContext } from "./state.ts";
 import { fitRegion, type RegionFit, rivalsOf, ruleFitOn } from "../cluster/fit.ts";
-import { isPending } from "../cluster/health.ts";
-import { viewOf } from "../cluster/view.ts";
+import { isDown, isPending } from "../cluster/health.ts";
+import { rulesAt, viewOf } from "../cluster/view.ts";
 import { isFull, selectStore } from "../filters/filters.ts";
+import { checkerScore } from "../filters/scores.ts";
 
 export function isBlocked(context: CheckerContext, info: RegionInfo, peer: Peer): boolean {
   if (!isPending(info, peer) || peer.id === info.leader?.id) return false;
   const store = viewOf(context).stores.get(peer.storeId);
   return store !== undefined && isFull(context, store);
+}
+
+/** Among equal peers a fit keeps the first. The surplus is then down, or on the fullest store. */
+function inOrderToKeep(context: CheckerContext, info: RegionInfo): readonly Peer[] {
+  const view = viewOf(context);
+  const { peers, startKey } = info.region;
+  const voting = rulesAt(view, startKey).filter(({ role }) => role !== "learner");
+  if (peers.filter(isVoter).length <= voting.reduce((sum, { count }) => sum + count, 0))
+    return peers;
+  const score = ({ storeId }: Peer): number =>
+    view.stores.has(storeId) ? checkerScore(context, view.stores.get(storeId)!) : 0;
+  return peers.toSorted(
+    (a, b) =>
+      Number(isDown(info, a)) - Number(isDown(info, b)) || score(a) - score(b) || b.id - a.id,
+  );
 }
 
 /**
@@ -20,9 +36,10 @@ export function isBlocked(context: CheckerContext, info: RegionInfo, peer: Peer)
  * joined.
  */
 export function fitWithoutBlockedVoters(context: CheckerContext, info: RegionInfo): RegionFit {
-  const [view, { region }] = [viewOf(context), info];
+  const view = viewOf(context);
+  const region = { ...info.region, peers: inOrderToKeep(context, info) };
   const blocked = region.peers.filter((peer) => isVoter(peer) && isBlocked(context, info, peer));
-  const whole = fitRegion(view, info);
+  const whole = fitRegion(view, { ...info, region });
   if (blocked.length === 0) return whole;
   const others = region.peers.filter((peer) => !blocked.includes(peer));
   const { rules, orphans } = fitRegion(view, { ...info, region: { ...region, peers: others } });

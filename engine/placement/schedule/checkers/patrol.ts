@@ -38,8 +38,7 @@ export function patrol(context: CheckerContext): void {
     if (runningOperator(context, info.region.id) !== undefined) continue;
     const needsCheck = !isWellPlaced(view, info);
     if (needsCheck) checked += 1;
-    if ((needsCheck && checkRegion(context, info, false)) || checkMerge(context, info))
-      started += 1;
+    if ((needsCheck && checkRegion(context, info)) || checkMerge(context, info)) started += 1;
   }
   context.scheduling.patrolKey = cursor.valid ? cursor.key : EMPTY_KEY;
   pruneSplits(context);

@@ -1,30 +1,30 @@
 /**
  * The rule checker, which plans every repair from the fit of a region's peers to its rules. In this
- * order it corrects roles, adds missing peers, moves the leader, removes orphans and improves
- * isolation. `docs/design/022-scheduling.md` lists what it guarantees.
+ * order it removes useless learners, corrects roles, adds missing peers, moves the leader, removes
+ * orphans and improves isolation. `docs/design/022-scheduling.md` lists what it guarantees.
  */
-import type { Peer } from "../../../protocol/gen/metapb.ts";
+import { Peer, PeerRole } from "../../../protocol/gen/metapb.ts";
 import { isLearner, isVoter } from "../../catalog/peer.ts";
 import type { RegionInfo } from "../../catalog/registry.ts";
-import { blockedLearnerToRemove } from "./full-stores.ts";
-import { keepsQuorum, mayStay, surplusVoterStep } from "./removals.ts";
+import { blockedLearnerToRemove, isBlocked } from "./full-stores.ts";
 import type { CheckerContext } from "./state.ts";
+import { replacedForIsolation, replacedVoter, spareVoters, votingRules } from "./voters.ts";
 import { minBy } from "../choice.ts";
-import { hasWrongRole, isSatisfied, type RegionFit, rivalsOf, ruleFitOn } from "../cluster/fit.ts";
+import { type RegionFit, rivalsOf, type RuleFit, ruleFitOn } from "../cluster/fit.ts";
 import { isDown, isLive, isPending } from "../cluster/health.ts";
-import { shareNode, sharesNodeWith } from "../cluster/nodes.ts";
-import { isolationOf } from "../cluster/store-pool.ts";
+import { isolationOf, meetsIsolationLevel } from "../cluster/store-pool.ts";
 import { type ClusterView, viewOf } from "../cluster/view.ts";
-import { betterLocation, isHealthy, selectStore } from "../filters/filters.ts";
-import { leaderCandidates, planMove } from "../filters/moves.ts";
-import { leaderScore } from "../filters/scores.ts";
+import { betterLocation, isFull, isHealthy, selectStore } from "../filters/filters.ts";
+import { ableVoters, leaderCandidates, planMove } from "../filters/moves.ts";
+import { checkerScore, leaderScore } from "../filters/scores.ts";
 import {
   type Arrangement,
   arrangementOf,
   type OperatorPlan,
   type OperatorStep,
-  withPeerMoved,
+  stepsTo,
 } from "../operators/operator.ts";
+import { peerOn } from "../operators/order.ts";
 
 /** The causes that a setting can switch off. */
 const SWITCHES = {
@@ -60,37 +60,34 @@ function replacementCause(view: ClusterView, old: Peer | undefined): RepairCause
   return health === "offline" ? "replace-rule-offline-peer" : "add-rule-peer";
 }
 
-/**
- * Under one rule a peer moves stepwise: adding the learner, promoting it, transferring the leader
- * and removing the old voter are an operator each, with its own name and setting. Under several
- * rules, one operator makes the whole move by joint consensus.
- */
-export const isStepwise = (fit: RegionFit): boolean => fit.rules.length === 1;
-
-/** A stepwise move is finished before the next one begins. */
-const hasUnfinishedMove = ({ region: { peers } }: RegionInfo, fit: RegionFit): boolean =>
-  isStepwise(fit) && (peers.length > fit.rules[0]!.rule.count || peers.some(isLearner));
-
 export function checkRules(
   context: CheckerContext,
   info: RegionInfo,
   fit: RegionFit,
 ): OperatorPlan | undefined {
   const first =
-    removal(context, blockedLearnerToRemove(context, info, fit)) ??
-    promotion(context, lastCopy(info));
+    removeBlockedLearner(context, info, fit) ??
+    promotion(context, lastCopy(info)) ??
+    removal(
+      context,
+      uselessLearners(context, info, fit).find((peer) => !isLive(info, peer)),
+    );
   if (first !== undefined) return first;
-  if (hasUnfinishedMove(info, fit)) return finishMove(context, info, fit);
+  // A move whose operator has ended is finished before the next one begins.
+  if (futureVoters(fit).length > 0) return promoteLearner(context, info, fit);
   return (
-    fixRoles(context, info, fit) ??
+    demoteVoters(context, info, fit) ??
     addPeer(context, info, fit) ??
     fixLeader(context, info, fit) ??
-    removeOrphan(context, info, fit) ??
-    improveIsolation(context, info, fit)
+    removal(context, uselessLearners(context, info, fit)[0]) ??
+    improveVoters(context, info, fit)
   );
 }
 
 type Check = typeof checkRules;
+
+export const removeBlockedLearner: Check = (context, info, fit) =>
+  removal(context, blockedLearnerToRemove(context, info, fit));
 
 const withRole = (
   { voters, learners }: Arrangement,
@@ -101,10 +98,25 @@ const withRole = (
   learners: [...learners.filter((id) => id !== store), ...(role === "learner" ? [store] : [])],
 });
 
-const learnerSteps = (store: number): readonly OperatorStep[] => [
-  { type: "add_learner", store },
-  { type: "catch_up", store },
-];
+/** A voter stays as a learner if a rule has such a place for it. */
+const withoutVotes = (goal: Arrangement, fit: RegionFit, voters: readonly Peer[]): Arrangement =>
+  voters.reduce(
+    (rest, peer) => withRole(rest, peer.storeId, fit.orphans.includes(peer) ? "none" : "learner"),
+    goal,
+  );
+
+/** Any store that is up may lead, so that evictions cannot block the removal of a store. */
+function repairSteps(
+  context: CheckerContext,
+  info: RegionInfo,
+  goal: Arrangement,
+): readonly OperatorStep[] | undefined {
+  const steps = planMove(context, info, goal);
+  if (steps !== undefined) return steps;
+  const up = ableVoters(context, info, goal).filter(({ health }) => health === "up");
+  const leader = minBy(up, (store) => checkerScore(context, store));
+  return leader && stepsTo(info, goal, leader.id);
+}
 
 const promotion = (context: CheckerContext, peer: Peer | undefined): OperatorPlan | undefined =>
   peer && repairPlan(viewOf(context), "fix-peer-role", [{ type: "promote", store: peer.storeId }]);
@@ -119,59 +131,116 @@ function lastCopy(info: RegionInfo): Peer | undefined {
   return intact.some(isVoter) ? undefined : intact.find((peer) => !isDown(info, peer));
 }
 
-const finishMove: Check = (context, info, fit) => {
-  const view = viewOf(context);
-  const learner = info.region.peers.find(isLearner);
-  if (learner === undefined) {
-    const step = surplusVoterStep(context, info, fit);
-    const cause = step?.type === "remove" ? "remove-orphan-peer" : "fix-leader-role";
-    return repairPlan(view, cause, step && [step]);
-  }
-  if (!isWanted(context, info, fit, learner)) return removal(context, learner);
-  return isPending(info, learner) ? undefined : promotion(context, learner);
+const uselessLearners = (
+  context: CheckerContext,
+  info: RegionInfo,
+  fit: RegionFit,
+): readonly Peer[] =>
+  fit.orphans.filter(
+    (peer) => isLearner(peer) && !replacedForIsolation(viewOf(context), info, fit, peer),
+  );
+
+/** The learners that hold places of voting rules. */
+const futureVoters = (fit: RegionFit): readonly Peer[] =>
+  votingRules(fit).flatMap(({ peers }) => peers.filter(isLearner));
+
+const promoteLearner: Check = (context, info, fit) => {
+  const learners = futureVoters(fit);
+  const misplaced = learners.find((peer) => isMisplaced(context, info, fit, peer));
+  if (misplaced !== undefined) return removal(context, misplaced);
+  const best = minBy(
+    learners.filter((peer) => !isBlocked(context, info, peer)),
+    ({ storeId }) => {
+      const { pool, peers } = ruleFitOn(fit, storeId)!;
+      return -isolationOf(pool, storeId, peers.filter(isVoter));
+    },
+  );
+  if (best === undefined || isPending(info, best)) return undefined;
+  const store = best.storeId;
+  const { goal } = withVoter(context, info, fit, ruleFitOn(fit, store)!, store);
+  return repairPlan(viewOf(context), "fix-peer-role", repairSteps(context, info, goal));
 };
 
-/**
- * Whether the only rule lacks a voter that the learner can become, or the learner is better
- * isolated than a follower. Each such replacement raises the total isolation, so they end.
- */
-function isWanted(
+/** The learner may be left from the move of another voter, whose location it shares. */
+function isMisplaced(
   context: CheckerContext,
   info: RegionInfo,
   fit: RegionFit,
   learner: Peer,
 ): boolean {
-  const view = viewOf(context);
-  const { rule, pool, peers } = fit.rules[0]!;
-  const [placed, voters] = [peers.filter(isVoter), info.region.peers.filter(isVoter)];
-  const store = learner.storeId;
-  if (view.stores.get(store)?.health !== "up" || isDown(info, learner)) return false;
-  if (!pool.locations.has(store)) return false;
-  const rivals = voters.filter((voter) => mayStay(context, info, fit, voter));
-  if (learner.id !== info.leader?.id && sharesNodeWith(view.nodes, store, rivals)) return false;
-  const isLessIsolated = (voter: Peer): boolean => {
-    const others = voters.filter((other) => other !== voter);
-    return isolationOf(pool, voter.storeId, others) < isolationOf(pool, store, others);
-  };
+  const { rule, pool, peers } = ruleFitOn(fit, learner.storeId)!;
+  const others = peers.filter((peer) => peer !== learner);
+  if (!meetsIsolationLevel(pool, rule, learner.storeId, others)) return true;
+  const best = selectStore(context, info, rule, others, rivalsOf(fit.rules, rule));
   return (
-    placed.length < rule.count ||
-    voters.some((voter) => voter.id !== info.leader?.id && isLessIsolated(voter))
+    best !== undefined &&
+    !isFull(context, best) &&
+    isolationOf(pool, best.id, others) > isolationOf(pool, learner.storeId, others)
   );
 }
 
-const fixRoles: Check = (context, info, fit) => {
+interface Addition {
+  readonly goal: Arrangement;
+  /** The peer that is replaced. */
+  readonly old: Peer | undefined;
+}
+
+function withVoter(
+  context: CheckerContext,
+  info: RegionInfo,
+  fit: RegionFit,
+  place: RuleFit,
+  store: number,
+): Addition {
+  const goal = withRole(arrangementOf(info), store, "voter");
+  const old = replacedVoter(viewOf(context), info, fit, place, store);
+  if (old !== undefined) return { goal: withoutVotes(goal, fit, [old]), old };
+  // A sole voter survives no loss, so the second one does not wait for the third.
+  const isEven = goal.voters.length > 2 && goal.voters.length % 2 === 0;
+  const second = isEven ? secondVoter(context, info, fit, place, store) : undefined;
+  return { goal: second === undefined ? goal : withRole(goal, second, "voter"), old };
+}
+
+/** The store of a voter that can join together with the one on `store`. */
+function secondVoter(
+  context: CheckerContext,
+  info: RegionInfo,
+  fit: RegionFit,
+  place: RuleFit,
+  store: number,
+): number | undefined {
+  const learner = futureVoters(fit).find(
+    (peer) => peer.storeId !== store && !isBlocked(context, info, peer),
+  );
+  if (learner !== undefined) return learner.storeId;
+  if (!viewOf(context).settings["enable-make-up-replica"]) return undefined;
+  const added = peerOn(info, store) ? [] : [Peer.make({ storeId: store, role: PeerRole.Learner })];
+  const grown = { ...info, region: { ...info.region, peers: [...info.region.peers, ...added] } };
+  const rules = votingRules(fit).map((one) =>
+    one === place ? { ...one, peers: [...one.peers, ...added] } : one,
+  );
+  for (const { rule, peers } of rules.filter((one) => one.peers.length < one.rule.count)) {
+    const target = selectStore(context, grown, rule, peers, rivalsOf(rules, rule));
+    if (target !== undefined && !isFull(context, target)) return target.id;
+  }
+  return undefined;
+}
+
+function withLearner(info: RegionInfo, fit: RegionFit, { pool }: RuleFit, store: number): Addition {
+  const old = fit.orphans.find((peer) => isLearner(peer) && pool.locations.has(peer.storeId));
+  const goal = withRole(arrangementOf(info), store, "learner");
+  return { goal: old === undefined ? goal : withRole(goal, old.storeId, "none"), old };
+}
+
+/** Demotes the voters that hold places of learners, together with any orphans. */
+const demoteVoters: Check = (context, info, fit) => {
   const view = viewOf(context);
-  const wrong = fit.rules.flatMap((one) =>
-    one.peers.filter((peer) => hasWrongRole(one.rule, peer)),
-  );
-  if (wrong.some(isLearner)) return promotion(context, wrong.find(isLearner));
-  const [voter] = wrong;
-  if (voter === undefined || !hasAllVoters(info, fit)) return undefined;
-  return repairPlan(
-    view,
-    "fix-peer-role",
-    planMove(context, info, withRole(arrangementOf(info), voter.storeId, "learner")),
-  );
+  const spare = spareVoters(info, fit);
+  const placed = spare.filter((peer) => !fit.orphans.includes(peer));
+  if (placed.length === 0) return undefined;
+  const leaving = view.settings["enable-remove-extra-replica"] ? spare : placed;
+  const goal = withoutVotes(arrangementOf(info), fit, leaving);
+  return repairPlan(view, "fix-peer-role", repairSteps(context, info, goal));
 };
 
 const addPeer: Check = (context, info, fit) => {
@@ -179,28 +248,23 @@ const addPeer: Check = (context, info, fit) => {
   const incomplete = fit.rules
     .filter(({ rule, peers }) => peers.length < rule.count)
     .sort((a, b) => Number(a.rule.role === "learner") - Number(b.rule.role === "learner"));
-  for (const { rule, pool, peers } of incomplete) {
+  for (const place of incomplete) {
+    const { rule, peers } = place;
     const store = selectStore(context, info, rule, peers, rivalsOf(fit.rules, rule));
     if (store === undefined) continue;
-    const replaceable = fit.orphans.filter((peer) => !hasWrongRole(rule, peer));
-    const old =
-      replaceable.find(({ storeId }) => shareNode(view.nodes, storeId, store.id)) ??
-      replaceable.find(({ storeId }) => pool.locations.has(storeId));
-    const goal =
-      old === undefined
-        ? withRole(arrangementOf(info), store.id, rule.role === "learner" ? "learner" : "voter")
-        : withPeerMoved(info, old.storeId, store.id);
-    const plan = isStepwise(fit)
-      ? repairPlan(view, replacementCause(view, fit.orphans[0]), learnerSteps(store.id))
-      : repairPlan(view, replacementCause(view, old), planMove(context, info, goal));
+    const { goal, old } =
+      rule.role === "learner"
+        ? withLearner(info, fit, place, store.id)
+        : withVoter(context, info, fit, place, store.id);
+    const plan = repairPlan(view, replacementCause(view, old), repairSteps(context, info, goal));
     if (plan !== undefined) return plan;
   }
   return undefined;
 };
 
 const fixLeader: Check = (context, info, fit) => {
-  // A stepwise move transfers the leader only when its peer is the next to be removed.
-  if (isStepwise(fit)) return undefined;
+  // All voters of a single rule may lead.
+  if (fit.rules.length === 1) return undefined;
   const present = info.leader?.storeId ?? 0;
   const wanted = fit.rules.some(({ rule }) => rule.role === "leader") ? "leader" : "voter";
   if (ruleFitOn(fit, present)?.rule.role === wanted) return undefined;
@@ -212,33 +276,32 @@ const fixLeader: Check = (context, info, fit) => {
   ]);
 };
 
-const removeOrphan: Check = (context, info, fit) => {
-  const isComplete = hasAllVoters(info, fit);
-  const isUseless = (peer: Peer): boolean => isLearner(peer) && isPending(info, peer);
-  const orphans = fit.orphans.filter((peer) => isComplete || isUseless(peer));
-  const orphan = orphans.find((peer) => keepsQuorum(info, peer)) ?? orphans[0];
-  if (orphan === undefined) return undefined;
-  const goal = withRole(arrangementOf(info), orphan.storeId, "none");
-  return repairPlan(viewOf(context), "remove-orphan-peer", planMove(context, info, goal));
-};
-
-const improveIsolation: Check = (context, info, fit) => {
-  if (!isHealthy(info) || (isStepwise(fit) && !isSatisfied(fit))) return undefined;
-  for (const { rule, peers } of fit.rules) {
-    const move = betterLocation(context, info, rule, peers);
-    if (move === undefined) continue;
-    const steps = isStepwise(fit)
-      ? learnerSteps(move.to.id)
-      : planMove(context, info, withPeerMoved(info, move.from.storeId, move.to.id));
-    return repairPlan(viewOf(context), "move-to-better-location", steps);
+/**
+ * Improves the isolation and removes the spare voters, in one change: those may be the only ones in
+ * their location.
+ */
+const improveVoters: Check = (context, info, fit) => {
+  const view = viewOf(context);
+  const spare = view.settings["enable-remove-extra-replica"] ? spareVoters(info, fit) : [];
+  const rest = withoutVotes(arrangementOf(info), fit, spare);
+  const move = (cause: RepairCause, from: Peer, to: number): OperatorPlan | undefined => {
+    const added = withRole(rest, to, isVoter(from) ? "voter" : "learner");
+    return repairPlan(
+      view,
+      cause,
+      repairSteps(context, info, withRole(added, from.storeId, "none")),
+    );
+  };
+  // The operator of such a move has ended, as it does at each split.
+  for (const learner of fit.orphans) {
+    const old = replacedForIsolation(view, info, fit, learner);
+    if (old !== undefined)
+      return isPending(info, learner) ? undefined : move("fix-peer-role", old, learner.storeId);
   }
-  return undefined;
+  for (const { rule, peers } of isHealthy(info) ? fit.rules : []) {
+    const better = betterLocation(context, info, rule, peers);
+    const plan = better && move("move-to-better-location", better.from, better.to.id);
+    if (plan !== undefined) return plan;
+  }
+  return repairPlan(view, "remove-orphan-peer", repairSteps(context, info, rest));
 };
-
-/** Whether the voting rules have all their voters, each with its data. */
-const hasAllVoters = (info: RegionInfo, { rules }: RegionFit): boolean =>
-  rules.every(
-    ({ rule, peers }) =>
-      rule.role === "learner" ||
-      peers.filter((peer) => isVoter(peer) && isLive(info, peer)).length === rule.count,
-  );

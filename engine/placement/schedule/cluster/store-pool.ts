@@ -7,7 +7,7 @@ import { matchesConstraints, type Rule } from "../../policy/rules.ts";
 import { sample } from "../choice.ts";
 import { stays } from "./health.ts";
 import { distance, locationOf } from "./location.ts";
-import { sharesNodeWith } from "./nodes.ts";
+import { shareNode, sharesNodeWith } from "./nodes.ts";
 import type { ClusterView, StoreInfo, StorePool } from "./view.ts";
 
 const SAMPLE_SIZE = 24;
@@ -87,6 +87,21 @@ export function isolationOf(
   let sum = 0;
   for (const { storeId } of others) sum += distance(here, locations.get(storeId) ?? here);
   return sum;
+}
+
+/** The distance by the labels of `rules`, in their pools or not. It is -1 within a node. */
+export function storeDistance(
+  { stores, nodes }: ClusterView,
+  rules: readonly Rule[],
+  a: number,
+  b: number,
+): number {
+  if (shareNode(nodes, a, b)) return -1;
+  const labels = [...new Set(rules.flatMap(({ locationLabels }) => locationLabels))];
+  const [from, to] = [a, b].map((id) => stores.get(id)?.meta);
+  return from && to
+    ? distance(locationOf(from, labels), locationOf(to, labels))
+    : Number.MAX_SAFE_INTEGER;
 }
 
 /** Whether `store` differs from all `others` at the rule's isolation level or above it. */

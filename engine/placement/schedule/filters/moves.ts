@@ -9,7 +9,7 @@ import {
   rivalsOf,
   ruleFitOn,
 } from "../cluster/fit.ts";
-import { isDown, isPending } from "../cluster/health.ts";
+import { isDown, isLive, isPending } from "../cluster/health.ts";
 import { sharesNodeWith, storeWithIndexOf } from "../cluster/nodes.ts";
 import { keepsIsolation, poolOf } from "../cluster/store-pool.ts";
 import { rulesAt, type StoreInfo, viewOf } from "../cluster/view.ts";
@@ -119,6 +119,21 @@ export function withIndexFollowed(
   return isDistinct ? goal : withPeerMoved(info, from, to);
 }
 
+/** The stores of the voters of `goal`, except those of present voters that are down or pending. */
+export const ableVoters = (
+  context: FilterContext,
+  info: RegionInfo,
+  goal: Arrangement,
+): readonly StoreInfo[] =>
+  goal.voters
+    .filter(
+      (id) =>
+        !info.region.peers.some(
+          (peer) => peer.storeId === id && isVoter(peer) && !isLive(info, peer),
+        ),
+    )
+    .flatMap((id) => viewOf(context).stores.get(id) ?? []);
+
 /** The steps to `goal`. The leader stays if it can. Undefined if no store of `goal` can lead. */
 export function planMove(
   context: FilterContext,
@@ -139,9 +154,7 @@ export function planMove(
   const leader =
     minBy(allowed, (store) => leaderScore(context, store, 1)) ??
     minBy(
-      goal.voters
-        .flatMap((id) => view.stores.get(id) ?? [])
-        .filter((store) => acceptsLeaders(context, store)),
+      ableVoters(context, info, goal).filter((store) => acceptsLeaders(context, store)),
       rank,
     );
   return leader === undefined ? undefined : stepsTo(info, goal, leader.id);

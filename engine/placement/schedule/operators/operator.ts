@@ -8,6 +8,7 @@ import type { Region } from "../../../protocol/gen/metapb.ts";
 import { isLearner } from "../../catalog/peer.ts";
 import { type RegionInfo, sizeOf } from "../../catalog/registry.ts";
 import { type Order, peerOn } from "./order.ts";
+import { isLive } from "../cluster/health.ts";
 
 /** The stores of a region's voters and learners. */
 export interface Arrangement {
@@ -18,9 +19,11 @@ export interface Arrangement {
 export type OperatorStep =
   /** `catch_up` orders nothing: it ends when the peer has its data. */
   | {
-      readonly type: "add_learner" | "catch_up" | "promote" | "remove" | "transfer_leader";
+      readonly type: "add_learner" | "catch_up" | "remove" | "transfer_leader";
       readonly store: number;
     }
+  /** The same change demotes the nearest of the `outgoing` voters, and any on the same node. */
+  | { readonly type: "promote"; readonly store: number; readonly outgoing?: readonly number[] }
   /** Promotes and demotes at once, by joint consensus. Learners that are not named are removed. */
   | ({ readonly type: "change_roles" } & Arrangement)
   /** Without keys, in half. */
@@ -125,7 +128,8 @@ export function withPeerMoved(info: RegionInfo, from: number, to: number): Arran
 
 /**
  * The steps that give a region the arrangement `goal`, led from `leader`, which is one of its
- * voters. New peers are learners first, and the leader moves before it is demoted.
+ * voters. New peers are learners first, and the leader moves before it is demoted. Voters that join
+ * and leave do so by joint consensus.
  */
 export function stepsTo(
   info: RegionInfo,
@@ -141,9 +145,15 @@ export function stepsTo(
   const voters = [...arrangementOf(info).voters];
   const present = info.leader?.storeId ?? 0;
   const leaderStays = goal.voters.includes(present);
-  if (!leaderStays) {
+  const outgoing = voters.filter((store) => !goal.voters.includes(store));
+  // A voter that stays leads during the change, until a new one can take over.
+  const hasInterimLeader =
+    !voters.includes(leader) &&
+    voters.some((store) => goal.voters.includes(store) && isLive(info, peerOn(info, store)!));
+  const transfersLast = leaderStays || hasInterimLeader;
+  if (!transfersLast) {
     if (!voters.includes(leader)) {
-      steps.push({ type: "promote", store: leader });
+      steps.push({ type: "promote", store: leader, outgoing });
       voters.push(leader);
     }
     steps.push({ type: "transfer_leader", store: leader });
@@ -151,17 +161,17 @@ export function stepsTo(
   const leaving = info.region.peers
     .map(({ storeId }) => storeId)
     .filter((store) => !stores.includes(store));
-  const changesRoles = stores.some(
-    (store) => voters.includes(store) !== goal.voters.includes(store),
-  );
-  if (changesRoles)
+  const changed = stores.filter((store) => voters.includes(store) !== goal.voters.includes(store));
+  if (changed.length === 1 && outgoing.length === 0)
+    steps.push({ type: "promote", store: changed[0]! });
+  else if (changed.length > 0 || outgoing.length > 1)
     steps.push({
       type: "change_roles",
       voters: goal.voters,
       learners: [...goal.learners, ...leaving],
     });
   for (const store of leaving) steps.push({ type: "remove", store });
-  if (leaderStays && leader !== present) steps.push({ type: "transfer_leader", store: leader });
+  if (transfersLast && leader !== present) steps.push({ type: "transfer_leader", store: leader });
   return steps;
 }
 

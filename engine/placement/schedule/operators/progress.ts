@@ -9,19 +9,22 @@ import type { ChangePeer } from "../../../protocol/gen/pdpb.ts";
 import { areMergeable } from "../../../region/merge/state.ts";
 import { isJoint, isVoter } from "../../catalog/peer.ts";
 import { confVerOf, type RegionInfo, versionOf } from "../../catalog/registry.ts";
-import { isDown, isPending, type StoreHealth } from "../cluster/health.ts";
+import { isDown, isLive, isPending, type StoreHealth } from "../cluster/health.ts";
 import { type Nodes, sharedNodeOf, shareNode } from "../cluster/nodes.ts";
-import { viewOf } from "../cluster/view.ts";
+import { type ClusterView, rulesAt, viewOf } from "../cluster/view.ts";
 import { finishOperator, putOperator, runningOperator } from "./controller.ts";
 import {
   type Arrangement,
   arrangementOf,
   influenceOf,
   type Operator,
+  type OperatorKind,
   type OperatorStep,
 } from "./operator.ts";
 import { changeOf, isDone, type Order, peerOn } from "./order.ts";
 import type { OperatorContext } from "./state.ts";
+import { minBy } from "../choice.ts";
+import { storeDistance } from "../cluster/store-pool.ts";
 
 /** Returns an id for a new peer, or undefined if more have to be reserved first. */
 export type TakeId = () => number | undefined;
@@ -76,8 +79,8 @@ export function advance(
   for (; current < plan.steps.length; current++) {
     const step = plan.steps[current]!;
     const next =
-      (plan.unchecked === true ? undefined : obstacle(context, info, step)) ??
-      orderOf(viewOf(context).nodes, info, step, takeId);
+      (plan.unchecked === true ? undefined : obstacle(context, info, step, plan.kind)) ??
+      orderOf(viewOf(context), info, step, takeId);
     if (next === "done") continue;
     if (next === "cancel") return end("cancel");
     const order = typeof next === "string" ? undefined : next;
@@ -162,7 +165,7 @@ function transferAway(
   const on = (health: StoreHealth): readonly Peer[] =>
     others.filter(({ storeId }) => stores.get(storeId)?.health === health);
   // If the stores of all voters are being removed, one of them must lead meanwhile.
-  const staying = on("up").length > 0 ? on("up") : on("offline");
+  const staying = [...on("up"), ...on("offline")];
   const peer = staying.find((one) => !isPending(info, one)) ?? staying[0];
   return peer && { type: "transfer_leader", peer };
 }
@@ -170,7 +173,12 @@ function transferAway(
 type Obstacle = "wait" | "cancel" | "move_leader" | undefined;
 
 /** Why a step is not safe now. */
-function obstacle(context: OperatorContext, info: RegionInfo, step: OperatorStep): Obstacle {
+function obstacle(
+  context: OperatorContext,
+  info: RegionInfo,
+  step: OperatorStep,
+  kind: OperatorKind,
+): Obstacle {
   const { stores } = viewOf(context);
   const isSilent = (store: number): boolean =>
     info.downPeers.some(({ peer }) => peer?.storeId === store);
@@ -179,9 +187,13 @@ function obstacle(context: OperatorContext, info: RegionInfo, step: OperatorStep
     info.pendingPeers.some(({ storeId }) => storeId === store);
   const checkQuorum = (voters: readonly number[]): Obstacle => {
     if (!voters.includes(info.leader?.storeId ?? 0)) return "move_leader";
-    const live = voters.filter(
-      (store) => !isLost(store) || (stores.get(store)?.health === "offline" && !isSilent(store)),
-    );
+    const live = voters.filter((store) => {
+      const health = stores.get(store)?.health ?? "gone";
+      // A repair cannot wait for a store that answers the leader and does not reach PD.
+      const counts =
+        kind === "replica" ? health !== "gone" : health === "up" || health === "offline";
+      return counts && !isSilent(store);
+    });
     if (live.length * 2 <= voters.length) return "cancel";
     return live.filter((store) => !lags(store)).length * 2 > voters.length ? undefined : "wait";
   };
@@ -205,7 +217,7 @@ function obstacle(context: OperatorContext, info: RegionInfo, step: OperatorStep
 
 type Next = Order | "done" | "wait" | "later" | "cancel" | "move_leader";
 
-function orderOf(nodes: Nodes, info: RegionInfo, step: OperatorStep, takeId: TakeId): Next {
+function orderOf(view: ClusterView, info: RegionInfo, step: OperatorStep, takeId: TakeId): Next {
   const peer = "store" in step ? peerOn(info, step.store) : undefined;
   switch (step.type) {
     case "add_learner": {
@@ -222,14 +234,14 @@ function orderOf(nodes: Nodes, info: RegionInfo, step: OperatorStep, takeId: Tak
       return isPending(info, peer) ? "wait" : "done";
     case "promote":
       if (peer === undefined) return "cancel";
-      return isVoter(peer) ? "done" : promotion(nodes, info, peer);
+      return isVoter(peer) ? "done" : promotion(view, info, peer, step.outgoing ?? []);
     case "remove":
       return peer === undefined ? "done" : { type: step.type, peer };
     case "transfer_leader":
       if (peer === undefined || !isVoter(peer)) return "cancel";
       return peer.id === info.leader?.id ? "done" : { type: step.type, peer };
     case "change_roles":
-      return roleChanges(nodes, info, step);
+      return roleChanges(view.nodes, info, step);
     case "split":
       return { type: "split", keys: step.keys, version: versionOf(info.region) };
     case "merge":
@@ -252,18 +264,43 @@ function mergeOutcome(before: RegionInfo["region"], { region }: RegionInfo): Nex
     : "cancel";
 }
 
-/**
- * A voter on the learner's node is demoted in the same joint change, so that neither half of any
- * configuration has two voters on one node.
- */
-function promotion(nodes: Nodes, info: RegionInfo, peer: Peer): Next {
+/** The voters that lose their votes in the change that gives one to `store`. */
+function replacedBy(
+  view: ClusterView,
+  info: RegionInfo,
+  store: number,
+  outgoing: readonly number[],
+): readonly number[] {
+  const { voters } = arrangementOf(info);
+  const onNode = voters.filter((voter) => shareNode(view.nodes, voter, store));
+  if (onNode.length > 0) return onNode;
+  const rules = rulesAt(view, info.region.startKey);
+  // Two voters need the same stores as the joint change of an only voter, and allow a transfer.
+  if (voters.length === 1 && rules.every(({ isolationLevel }) => isolationLevel === "")) return [];
+  const nearest = minBy(
+    outgoing,
+    (voter) =>
+      2 * storeDistance(view, rules, voter, store) + Number(voter === info.leader?.storeId),
+  );
+  return nearest === undefined ? [] : [nearest];
+}
+
+/** A replacement is one joint change, so that no location has the old and the new voter at once. */
+function promotion(
+  view: ClusterView,
+  info: RegionInfo,
+  peer: Peer,
+  outgoing: readonly number[],
+): Next {
   const { voters, learners } = arrangementOf(info);
-  const replaced = voters.filter((store) => shareNode(nodes, store, peer.storeId));
+  const replaced = replacedBy(view, info, peer.storeId, outgoing);
   if (replaced.length === 0) return { type: "promote", peer: { ...peer, role: PeerRole.Voter } };
   const staying = voters.filter((store) => !replaced.includes(store));
   // An only voter hands over its leadership when the change is committed.
   if (staying.length > 0 && replaced.includes(info.leader?.storeId ?? 0)) return "move_leader";
-  return roleChanges(nodes, info, {
+  const live = staying.filter((store) => isLive(info, peerOn(info, store)!));
+  if (outgoing.length > 0 && 2 * live.length < staying.length) return "wait";
+  return roleChanges(view.nodes, info, {
     voters: [...staying, peer.storeId],
     learners: [...learners, ...replaced],
   });

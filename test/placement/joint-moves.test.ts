@@ -1,0 +1,94 @@
+/** A region that survives the loss of any zone before and after a change also does so during it. */
+import fc from "fast-check";
+import * as assert from "uvu/assert";
+import type { RegionInfo } from "../../engine/placement/catalog/registry.ts";
+import { dispatch } from "../../engine/placement/schedule/dispatch.ts";
+import {
+  finishOperator,
+  startOperator,
+} from "../../engine/placement/schedule/operators/controller.ts";
+import { arrangementOf, stepsTo } from "../../engine/placement/schedule/operators/operator.ts";
+import type { ScheduleContext } from "../../engine/placement/schedule/state.ts";
+import { suite } from "../harness.ts";
+import { carriedOut, contextOf, type StoreShape, stepOf } from "./checker-kit.ts";
+import { learner, reportOf, voter } from "./region-kit.ts";
+
+const test = suite("placement/joint moves");
+
+const STORES = Array.from({ length: 12 }, (_, i) => i + 1);
+const UNLIMITED = { "default-add-peer-limit": 1e6, "default-remove-peer-limit": 1e6 };
+
+const survives = (voters: readonly number[]): boolean =>
+  [0, 1, 2].every((zone) => 2 * voters.filter((id) => id % 3 === zone).length < voters.length);
+
+const anyCount = fc.constantFrom(3, 5);
+const anyVoters = anyCount
+  .chain((count) => fc.shuffledSubarray(STORES, { minLength: count, maxLength: count }))
+  .filter(survives);
+
+const shapes = (offline: readonly number[]): readonly StoreShape[] =>
+  STORES.map((id) => ({
+    location: [`z${id % 3}`, `h${id}`],
+    health: offline.includes(id) ? "offline" : "up",
+  }));
+
+/**
+ * Carries out all orders, and returns the last voters. PD loses its operator at the steps `lost`.
+ */
+function votersAtRest(
+  context: ScheduleContext,
+  first: RegionInfo,
+  lost: readonly number[],
+): readonly number[] {
+  for (let info = first, i = 0; ; i++) {
+    const { voters, learners } = arrangementOf(info);
+    assert.ok(i < 60, "the steps end");
+    assert.ok(survives(voters), `one zone has half of the voters ${voters.join()}`);
+    if (lost.includes(i)) finishOperator(context, info.region.id, "cancel");
+    const step = stepOf(
+      info,
+      dispatch(context, info, () => 100 + i),
+    );
+    if (step === undefined) {
+      assert.equal(learners, []);
+      return voters;
+    }
+    info = carriedOut(info, step, 100 + i);
+  }
+}
+
+test("during removals of stores and changes of max-replicas, with any learners left over", () => {
+  const property = fc.property(
+    anyVoters,
+    anyCount,
+    fc.subarray(STORES.slice(0, 6)),
+    fc.subarray(STORES, { maxLength: 2 }),
+    fc.array(fc.nat(12)),
+    (voters, count, offline, others, lost) => {
+      const learners = others.filter((id) => !voters.includes(id));
+      const peers = [
+        ...voters.map((id) => voter(id, id)),
+        ...learners.map((id) => learner(id, id)),
+      ];
+      const context = contextOf(shapes(offline), count, UNLIMITED);
+      const last = votersAtRest(context, reportOf({ id: 1, peers }), lost);
+      assert.is(last.length, count);
+      assert.not(last.some((id) => offline.includes(id)));
+    },
+  );
+  fc.assert(property, { numRuns: 500, includeErrorInReport: true });
+});
+
+test("during a move to any other voters and leader", () => {
+  const property = fc.property(anyVoters, anyVoters, (before, voters) => {
+    const info = reportOf({ id: 1, peers: before.map((id) => voter(id, id)) });
+    const context = contextOf(shapes([]), voters.length, { "replica-schedule-limit": 0 });
+    const steps = stepsTo(info, { voters, learners: [] }, voters[0]!);
+    fc.pre(steps.length > 0);
+    startOperator(context, info, { description: "move", kind: "admin", priority: "urgent", steps });
+    assert.equal(new Set(votersAtRest(context, info, [])), new Set(voters));
+  });
+  fc.assert(property, { numRuns: 300, includeErrorInReport: true });
+});
+
+test.run();
