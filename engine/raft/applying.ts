@@ -7,7 +7,7 @@ import type { Draft, RaftState } from "./state.ts";
 import type { Turn } from "./turn.ts";
 import { assert } from "../base/assert.ts";
 import { minIndex, nextIndex } from "../base/ids.ts";
-import { slice } from "./log.ts";
+import { entryAt, entrySize, slice } from "./log.ts";
 import { endRestore } from "./writing.ts";
 
 /** Raises the commit index to `index`. Never lowers it. */
@@ -16,6 +16,16 @@ export function commitTo(turn: Turn, index: LogIndex): void {
   if (index <= draft.commit) return;
   assert(index <= draft.log.last, "only what is in the log is committed");
   draft.commit = index;
+}
+
+/** The same for a leader, which counts its uncommitted bytes. */
+export function commitAsLeader(turn: Turn, index: LogIndex): void {
+  const { draft } = turn;
+  for (let at = nextIndex(draft.commit); at <= index; at = nextIndex(at)) {
+    draft.uncommittedBytes -= entrySize(entryAt(draft.log, at));
+  }
+  assert(draft.uncommittedBytes >= 0, "what is committed was counted when it was appended");
+  commitTo(turn, index);
 }
 
 /** Whether a page of committed and durable entries waits to be applied. */

@@ -4,7 +4,7 @@ import type { Turn } from "./turn.ts";
 import type { AppendRequest, Entry, HeartbeatRequest, RaftMessage } from "./types.ts";
 import { assert, unreachable } from "../base/assert.ts";
 import { minIndex, plusIndex, previousIndex } from "../base/ids.ts";
-import { commitTo } from "./applying.ts";
+import { commitAsLeader, commitTo } from "./applying.ts";
 import * as logs from "./log.ts";
 import { askForSnapshot, heardLeader } from "./roles.ts";
 import { hold, reject, send } from "./turn.ts";
@@ -111,7 +111,9 @@ export function onLeaderIdle(turn: Turn, leader: PeerId, sentAt: number): void {
 
 export function onCommitted(turn: Turn, index: LogIndex, term: Term): void {
   const { role, log } = turn.draft;
-  if (role !== "leader" && logs.termAt(log, index) === term) commitTo(turn, index);
+  if (logs.termAt(log, index) !== term) return;
+  if (role === "leader") commitAsLeader(turn, index);
+  else commitTo(turn, index);
 }
 
 /**

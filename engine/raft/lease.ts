@@ -23,6 +23,13 @@ export function sendStamp(state: RaftState | Draft, now: number): number {
   return state.transfer === undefined ? now : state.transfer.fencedMs;
 }
 
+/** Whether a quorum has answered messages that this leader sent after `ms`. */
+export const isConfirmedAfter = (state: RaftState, ms: number): boolean =>
+  state.role === "leader" &&
+  quorumValue(inForce(state.history).configuration, (voter) =>
+    Number(voter === state.config.id || (progressOf(state, voter)?.echoedMs ?? NEVER_MS) > ms),
+  ) >= 1;
+
 /** Leader: the latest time since which it has heard from a quorum, counting itself. */
 export function quorumHeardMs(state: RaftState | Draft, now: number): number {
   return quorumValue(inForce(state.history).configuration, (voter) => {

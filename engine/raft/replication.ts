@@ -8,7 +8,7 @@ import type { Turn } from "./turn.ts";
 import type { AppendResponse, Entry, HeartbeatResponse } from "./types.ts";
 import { assert } from "../base/assert.ts";
 import { minIndex, nextIndex, plusIndex, previousIndex } from "../base/ids.ts";
-import { commitTo } from "./applying.ts";
+import { commitAsLeader } from "./applying.ts";
 import { inForce } from "./configuration.ts";
 import { sendStamp } from "./lease.ts";
 import * as logs from "./log.ts";
@@ -204,11 +204,7 @@ export function advanceCommit(turn: Turn): void {
     return 0;
   }) as LogIndex;
   if (index <= draft.commit || logs.termAt(log, index) !== draft.term) return;
-  for (let at = nextIndex(draft.commit); at <= index; at = nextIndex(at)) {
-    draft.uncommittedBytes -= logs.entrySize(logs.entryAt(log, at));
-  }
-  assert(draft.uncommittedBytes >= 0, "what is committed was counted when it was appended");
-  commitTo(turn, index);
+  commitAsLeader(turn, index);
 }
 
 /** The connection to `from` broke, so its inflight appends are probably lost. */

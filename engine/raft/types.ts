@@ -253,7 +253,7 @@ export type RaftInput =
   | { readonly type: "snapshot_received"; readonly metadata: SnapshotMetadata }
   /** `peer` cannot append the entry at `atLeast`, which this leader has applied. */
   | { readonly type: "snapshot_needed"; readonly peer: PeerId; readonly atLeast: LogIndex }
-  /** Another peer has applied this entry. Ignored by a leader, and if the log lacks the entry. */
+  /** Another peer has applied this entry. Ignored if the log lacks the entry. */
   | { readonly type: "committed"; readonly index: LogIndex; readonly term: Term }
   /** Compact the log up to `index`, which the state machine holds durably. */
   | { readonly type: "compact"; readonly index: LogIndex }

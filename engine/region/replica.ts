@@ -46,6 +46,8 @@ export interface Replica {
   readonly splitAt: LogIndex;
   /** No region needs the uncommitted splits up to this entry. See `pending-split.ts`. */
   readonly dismissedSplit: { readonly index: LogIndex; readonly term: Term } | undefined;
+  /** When a new leader learned that another region has taken keys of this version of its own. */
+  readonly outdated: { readonly version: number; readonly sinceMs: number } | undefined;
   /** Set while the region is the source or the target of a merge. */
   readonly merge: Merging | undefined;
   /** The last merge that this process has applied; 0 for none. `max_ts` is synced after each. */
@@ -199,6 +201,7 @@ export const newReplica = (
   damaged: undefined,
   splitAt: 0 as LogIndex,
   dismissedSplit: undefined,
+  outdated: undefined,
   merge: undefined,
   mergedAt: 0 as LogIndex,
   flushed: 0 as LogIndex,
@@ -227,6 +230,7 @@ export function withRaft(replica: Replica, raft: RaftState): Replica {
     damaged: replica.damaged,
     splitAt: replica.splitAt,
     dismissedSplit: replica.dismissedSplit,
+    outdated: replica.outdated,
     merge: replica.merge,
     mergedAt: replica.mergedAt,
     flushed: replica.flushed,
@@ -259,6 +263,7 @@ export function withApplied(
     damaged: replica.damaged,
     splitAt: replica.splitAt,
     dismissedSplit: replica.dismissedSplit,
+    outdated: replica.outdated,
     merge: replica.merge,
     mergedAt: replica.mergedAt,
     flushed: replica.flushed,

@@ -19,6 +19,7 @@ import { withAppendableEntries } from "./import/missing-tables.ts";
 import { onIngestAck } from "./import/send.ts";
 import { onEnvelope, onRemoved } from "./replicas/raft-messages.ts";
 import { onRepairRefused } from "./verification/repair.ts";
+import { onSnapshotRefused } from "./replicas/pending-splits.ts";
 
 export function onMessage(turn: StoreTurn, from: StoreId, message: StoreMessage): void {
   // The message is for a store that had this address before.
@@ -63,6 +64,7 @@ export function onMessage(turn: StoreTurn, from: StoreId, message: StoreMessage)
       turn.replicas.put(onChunk(turn, wake(turn, replica), message, from));
       return;
     case "snapshot_ack":
+      if (message.status === "refused") onSnapshotRefused(turn, replica);
       if (message.status === "unavailable") onRepairRefused(turn, replica);
       else applySendResult(turn, onAck(turn, replica, message));
       return;

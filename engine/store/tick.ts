@@ -35,7 +35,7 @@ import { redirectDiskWaiters } from "./scheduler/hung-reads.ts";
 import { retry } from "./scheduler/writes.ts";
 import type { StoreTurn } from "./turn.ts";
 import { tickMerge } from "./replicas/merges.ts";
-import { decideBySnapshot } from "./replicas/pending-splits.ts";
+import { decideAsLeader, decideBySnapshot } from "./replicas/pending-splits.ts";
 import { limitSnapshots } from "./reads/pool.ts";
 import { tickDrain } from "./drain/transfers.ts";
 import { pollSettledLeaders, tickLeases } from "./leases/tick.ts";
@@ -147,6 +147,7 @@ function tickReplica(turn: StoreTurn, replica: Replica): void {
   current = tickReceiving(turn, current);
   turn.replicas.put(current);
   current = decideBySnapshot(turn, current);
+  if (current !== undefined) current = decideAsLeader(turn, current);
   if (current !== undefined) current = useReceived(turn, current);
   if (current === undefined) return;
   syncMaxTs(turn, current);

@@ -11,6 +11,7 @@ import { narrateNow } from "../base/trace/trace.ts";
 import { inWords } from "./configurations.ts";
 import { entryKey, judge, type Member, nameOf, type PeerChange, staysLeader } from "./group.ts";
 import { passed } from "./verdict.ts";
+import { isAtAppliedSplit } from "./durability/acknowledged.ts";
 
 /** Entries remembered of a group; the older half is forgotten above that. */
 const MOST_ENTRIES = 20_000;
@@ -150,10 +151,11 @@ export function checkCommitted(change: PeerChange): void {
 /** A leader counts replicas only for entries of its own term (section 5.4.2 and figure 8). */
 export function checkOwnTerm(change: PeerChange): void {
   const { before, raft } = change;
-  // Nobody else can have told such a leader of commits.
+  // Only the new regions of a split can tell such a leader of a commit.
   if (!staysLeader(change) || before?.commit === raft.commit) return;
   const term = termAt(raft.log, raft.commit) ?? raft.term;
-  if (term === raft.term) return passed(change.world, "own-term commits");
+  if (term === raft.term || isAtAppliedSplit(change.world, change.group.region, raft))
+    return passed(change.world, "own-term commits");
   const problem = `leads in term ${raft.term} and commits up to entry ${raft.commit} of term ${term}, which a later leader may not have`;
   judge(change, "own-term commits", problem);
 }

@@ -98,6 +98,33 @@ test("PD decides if the parent was merged away", () => {
   assert.equal([rangesOn(stores.logging), storedOn(stores.logging, "a")], ["-c", "kept"]);
 });
 
+test("a leader takes a later region for proof of its split only if a quorum follows it afterwards", () => {
+  const stores = new Stores();
+  const { leader, lagging, logging } = stores;
+  stores.crash(lagging);
+  logging.misses = () => stores.hasPendingSplit(logging);
+  stores.split("c");
+  stores.placement.answersScans = false;
+  const isOfParent = (sent: StoreMessage): boolean =>
+    "region" in sent && sent.region === stores.parent;
+  // The old leader's store only campaigns for the new region, and the third one takes no entries.
+  leader.misses = () => true;
+  logging.misses = (sent) =>
+    !isOfParent(sent) || isRaft(sent, "append_request") || isRaft(sent, "heartbeat_request");
+  stores.run(5000);
+  lagging.misses = (sent) => !isOfParent(sent) || isRaft(sent, "append_request");
+  stores.start(lagging);
+  stores.until("the election", () => stores.replicaAt(logging, "l").raft.role === "leader");
+  stores.run(500);
+  const isTold = (): boolean => stores.replicaAt(logging, "l").outdated !== undefined;
+  logging.misses = isTold;
+  stores.until("a request of the new region", isTold);
+  stores.run(3000);
+  assert.ok(stores.hasPendingSplit(logging));
+  logging.misses = () => false;
+  stores.until("the split", () => rangesOn(logging) === "-c c-m m-");
+});
+
 function splitInManyTerms(stores: Stores): void {
   for (let i = 0; i < MAX_SPLIT_TERMS; i++) {
     stores.changeTerm();

@@ -2,6 +2,9 @@
  * Decides the pending split (`region/pending-split.ts`) of a replica that will get no more entries,
  * because it was removed or its leader has truncated them. A later descriptor of the region shows
  * whether the split has taken effect. Without one, PD shows whether a new region needs this store.
+ *
+ * A new leader may have to decide one too. If a follower has only a new region of the split, it
+ * refuses the leader's snapshot of the whole range, and so cannot help to commit anything.
  */
 import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import type { Region } from "../../protocol/gen/metapb.ts";
@@ -19,6 +22,7 @@ import { regionId, type Replica, withReplica } from "../../region/replica.ts";
 import { askRegions } from "../pd/membership.ts";
 import type { SplitCheck } from "../pd/state.ts";
 import type { ReplicasTurn } from "./turn.ts";
+import { isConfirmedAfter } from "../../raft/lease.ts";
 
 /** Decides by the snapshot that `replica` receives. Returns the replica, if it still exists. */
 export function decideBySnapshot(turn: ReplicasTurn, replica: Replica): Replica | undefined {
@@ -50,6 +54,47 @@ export function decideByDescriptor(
   return replica;
 }
 
+/** A leader that has committed nothing of its term does not know which entries are committed. */
+const isNewLeader = ({ raft }: Replica): boolean =>
+  raft.role === "leader" && raft.commit < raft.termStart;
+
+/** The follower may have a region that sends nothing to this store. PD then knows that one. */
+export function onSnapshotRefused(turn: ReplicasTurn, replica: Replica): void {
+  if (isNewLeader(replica)) decideByPd(turn, replica);
+}
+
+/** Tells the new leaders in a range that the region `id` has had those keys at `version`. */
+export function noteRegion(
+  turn: ReplicasTurn,
+  id: number,
+  version: number,
+  { startKey, endKey }: Pick<Region, "startKey" | "endKey">,
+): void {
+  for (const replica of turn.replicas.overlapping(startKey, endKey)) {
+    const own = epochOf(replica.region).version;
+    if (!isNewLeader(replica) || replica.region.id === id || version <= own) continue;
+    if (replica.outdated?.version === own) continue;
+    turn.replicas.put(
+      withReplica(replica, { outdated: { version: own, sinceMs: turn.now.monotonicMs } }),
+    );
+  }
+}
+
+/**
+ * A later region with some of the leader's keys shows that an unapplied split is committed. If a
+ * quorum still follows the leader after that, its log has that entry (Leader Completeness). So the
+ * first split in its log is committed, whichever has created that region.
+ */
+export function decideAsLeader(turn: ReplicasTurn, replica: Replica): Replica | undefined {
+  const { outdated, region, raft } = replica;
+  if (outdated === undefined || outdated.version !== epochOf(region).version) return replica;
+  if (!isNewLeader(replica) || !isConfirmedAfter(raft, outdated.sinceMs)) return replica;
+  const split = undecidedSplit(turn, withReplica(replica, { dismissedSplit: undefined }));
+  return split === undefined || split.index >= raft.termStart
+    ? replica
+    : commit(turn, replica, split);
+}
+
 /** Begins a scan of the regions that now hold the keys of the split's new regions. */
 export function decideByPd(turn: ReplicasTurn, replica: Replica): void {
   const split = undecidedSplit(turn, replica);
@@ -72,6 +117,7 @@ export function onSplitCheck(
   check: SplitCheck,
   { regionMetas }: ScanRegionsResponse,
 ): void {
+  for (const region of regionMetas) noteRegion(turn, region.id, epochOf(region).version, region);
   const replica = turn.replicas.get(check.region);
   const split = replica && undecidedSplit(turn, replica);
   if (replica === undefined || split?.index !== check.index || split.term !== check.term) return;

@@ -28,6 +28,7 @@ import { tombstoneWatermark } from "../disk/tombstone-records.ts";
 import type { PeerCheck } from "../pd/state.ts";
 import type { ReplicasTurn } from "./turn.ts";
 import { assert } from "../../base/assert.ts";
+import { noteRegion } from "./pending-splits.ts";
 
 export function onRemoved(turn: ReplicasTurn, replica: Replica, message: PeerRemoved): void {
   const newer = message.confVer > epochOf(replica.region).confVer;
@@ -85,6 +86,7 @@ function receiverOf(
     destroy(turn, existing, envelope);
   }
   if (envelope.message.type === "vote_request") removeStaleSources(turn, envelope);
+  if (isRequest(envelope.message)) noteRegion(turn, envelope.region, envelope.version, envelope);
   if (!mayCreate(turn, envelope)) return undefined;
   if (envelope.to > tombstoneWatermark(turn)) return create(turn, from, envelope);
   lookUp(turn, { type: "check_peer", region: envelope.region, from, envelope });
@@ -115,8 +117,12 @@ function mayCreate(turn: ReplicasTurn, envelope: RaftEnvelope): boolean {
   if (gone !== undefined && gone.peer >= envelope.to) return false;
   const asleep = turn.replicas.sleeping(envelope.region);
   if (asleep !== undefined && hasLog(asleep)) return false;
-  // An overlapping parent must apply its split first.
-  return turn.replicas.overlapping(envelope.startKey, envelope.endKey).length === 0;
+  // An overlapping parent must apply its split first. A later region is no parent: the candidate
+  // may need this vote to learn that it has split that region off (`pending-splits.ts`).
+  const isCandidate = envelope.message.type === "vote_request";
+  return turn.replicas
+    .overlapping(envelope.startKey, envelope.endKey)
+    .every(({ region }) => isCandidate && epochOf(region).version > envelope.version);
 }
 
 /** A recovered group with a log comes from a split, and waits for it to be applied again. */

@@ -6,7 +6,7 @@ import { LogIndex } from "../../../engine/base/ids.ts";
 import { configurationOf } from "../../../engine/placement/catalog/peers.ts";
 import type { PlacementState } from "../../../engine/placement/index.ts";
 import type { Region } from "../../../engine/protocol/gen/metapb.ts";
-import { entryAt } from "../../../engine/raft/log.ts";
+import { entryAt, termAt } from "../../../engine/raft/log.ts";
 import type { Configuration } from "../../../engine/raft/types.ts";
 import { tupleEntryIn } from "../../../engine/region/command.ts";
 import { epochOf, isInitialized } from "../../../engine/region/descriptor.ts";
@@ -15,6 +15,7 @@ import type { IngestionId } from "../../../engine/storage/lsm/types.ts";
 import { ensure } from "../../base/collections.ts";
 import { type EventType, type PerRun, emit, eventType, perRun } from "../../kernel/run-state.ts";
 import type { World } from "../../kernel/world.ts";
+import type { RaftState } from "../../../engine/raft/state.ts";
 
 export interface EntryId {
   readonly index: number;
@@ -42,7 +43,10 @@ type Dependency =
 interface Histories {
   readonly groups: Map<number, Acknowledged>;
   /** By region, the entry of its parent that has created it. */
-  readonly splits: Map<number, EntryId & { readonly parent: number }>;
+  readonly splits: Map<
+    number,
+    EntryId & { readonly parent: number; readonly appliedInTerm: number }
+  >;
   /** By region, the entry that last prepared it for a merge. */
   readonly prepared: Map<number, number>;
   /** The regions that were merged away, or that an ordered unsafe recovery replaces. */
@@ -119,7 +123,12 @@ function noteEntries(world: World, group: Acknowledged, replica: Replica): void 
       group.dependencies.push({ index, tables: { region, term, id: entry.id } });
     else if (entry.type === "split") {
       for (const child of entry.children)
-        ensure(splits, child.region, () => ({ parent: region, index, term }));
+        ensure(splits, child.region, () => ({
+          parent: region,
+          index,
+          term,
+          appliedInTerm: replica.raft.term,
+        }));
     } else if (entry.type === "merge") {
       const source = entry.other.id;
       if (entry.step === "prepare" && entry.version === version) prepared.set(region, index);
@@ -130,4 +139,19 @@ function noteEntries(world: World, group: Acknowledged, replica: Replica): void 
     }
     if (entry.type === "split" || entry.type === "merge") ({ version } = epochOf(replica.region));
   }
+}
+
+/** Whether the commit index is at a split that a replica has applied in an earlier term. */
+export function isAtAppliedSplit(
+  world: World,
+  region: number,
+  { commit, log, term }: RaftState,
+): boolean {
+  return [...historiesOf(world).splits.values()].some(
+    (split) =>
+      split.parent === region &&
+      split.index === commit &&
+      split.term === termAt(log, commit) &&
+      split.appliedInTerm < term,
+  );
 }

@@ -5,6 +5,7 @@ import type { RaftState } from "../../../engine/raft/state.ts";
 import type { StoreState } from "../../../engine/store/index.ts";
 import { responsesOf } from "./state.ts";
 import { type PeerStep, type Problem, verify, isQuorum } from "./step.ts";
+import { isAtAppliedSplit } from "../durability/acknowledged.ts";
 
 export function checkLeader(peer: PeerStep): void {
   const { step, region, before, after } = peer;
@@ -59,7 +60,7 @@ function commitProblem(peer: PeerStep): Problem {
   if (commit === peer.before.commit) return undefined;
   const holds = (voter: number): boolean =>
     commit <= (voter === config.id ? durable : responsesOf(peer.group, voter, term).index);
-  return hadQuorum(peer, holds)
+  return hadQuorum(peer, holds) || isAtAppliedSplit(peer.step.world, peer.region, peer.after)
     ? undefined
     : `commits entry ${commit} before a quorum has it durably`;
 }
