@@ -25,6 +25,24 @@ const lagging = (among: "stores" | "members"): readonly Fault[] => [
 
 const SPLITS: Fault = { type: "split_region", ...often([300, 900]) };
 
+/** Stores are removed from three machines or zones, each with two stores and a PD member. */
+const removals = (isolationLevel: "host" | "zone"): Variant => ({
+  name: `${isolationLevel}s`,
+  weight: 1,
+  change: (scenario) => ({
+    ...scenario,
+    cluster: { stores: [6], hosts: [3], members: [3], replicas: [3] },
+    knobs: { ...scenario.knobs, isolationLevel, spreadsReplicas: false },
+    workload: { ...scenario.workload, thinkMs: 150 },
+    faults: [
+      ...lagging("stores"),
+      SPLITS,
+      { type: "drain_store", ...often([200, 700], [300, 1000]) },
+    ],
+    safetyMs: 4000,
+  }),
+});
+
 export const lostServers: Scenario = {
   name: "lost-servers",
   summary: "stores and PD members are lost for good amid splits, merges, moves and ingestions",
@@ -55,6 +73,8 @@ export const lostServers: Scenario = {
       // Each window of timestamps is an entry, so PD's log grows fast.
       knobs: { windowMs: 20 },
     }),
+    removals("host"),
+    removals("zone"),
   ],
   network: "calm",
   safetyMs: 5000,

@@ -26,7 +26,7 @@ import { between } from "./base/random.ts";
 import { type CoveragePoint, coverageOf } from "./cluster/coverage-points.ts";
 import { type Novelty, noveltyOf } from "./checkers/search/novelty.ts";
 import { checkInserts } from "./workloads/audit.ts";
-import { type Progress, runSafetyPhase } from "./runs/safety-phase.ts";
+import { hasDrawnFaults, type Progress, runSafetyPhase } from "./runs/safety-phase.ts";
 import { featureUses, type FeatureUses } from "./runs/swarm-features.ts";
 import { allows } from "../engine/base/features.ts";
 import { awaitBalance } from "./liveness/balance.ts";
@@ -38,7 +38,7 @@ import { testRecoveryTime } from "./runs/recovery-time/tests.ts";
 import { AdminWorkload } from "./workloads/admin/workload.ts";
 import { restoreOldCopies } from "./runs/disasters/old-copies.ts";
 import type { Knobs } from "./kernel/knobs.ts";
-import { EVERYBODY } from "./cluster/left-out.ts";
+import { EVERYBODY, hasLostMachine } from "./cluster/left-out.ts";
 import { checkHistories, historyOf } from "./checkers/history.ts";
 import { unavailableOf } from "./cluster/unavailable.ts";
 import type { Violation } from "./kernel/violation.ts";
@@ -49,6 +49,7 @@ import {
   type WindowCounts,
   windowCounts,
 } from "./checkers/search/window-coverage.ts";
+import { loseMachineAfterRepair, planMachineLoss, replaceMachine } from "./runs/lost-machine.ts";
 
 export interface RunResult {
   readonly scenario: string;
@@ -116,9 +117,8 @@ async function runPhases(
     watchWarnings(world);
   startServers(world);
   if (driver !== undefined) await driver.start(world);
-  const faults = drawsRestore(world, scenario)
-    ? startFaultsWithRestore(world, scenario)
-    : startFaults(world, scenario);
+  const restores = drawsRestore(world, scenario);
+  const faults = restores ? startFaultsWithRestore(world, scenario) : startFaults(world, scenario);
   if (scenario.scheduling === "administrator") startAdministrator(world);
   const admin =
     scenario.scheduling === "checked-administrator" ? new AdminWorkload(world) : undefined;
@@ -133,7 +133,17 @@ async function runPhases(
         ? failStores(world, random, built.inserts)
         : (disaster === "placement" ? losePlacement : restoreOldCopies)(world, random),
     );
+  // The recovery from a disaster assumes that the rest of the cluster stays.
+  const mayLoseMachine =
+    scenario.faults.length > 0 &&
+    hasDrawnFaults(world, scenario) &&
+    (driver ?? disaster) === undefined &&
+    !restores;
+  const finishLoss = mayLoseMachine ? planMachineLoss(world, scenario.safetyMs * 1000) : undefined;
   const progress = await runSafetyPhase(world, scenario, options.untilUs);
+  if (!isOver(world)) await finishLoss?.();
+  if (!isOver(world))
+    await loseMachineAfterRepair(world, finishLoss !== undefined, scenario.livenessMs);
   if (!isOver(world) && finishRecovery !== undefined) await finishRecovery(scenario.livenessMs);
   if (!isOver(world) && driver !== undefined) {
     await driver.finish(scenario.livenessMs);
@@ -148,6 +158,7 @@ async function runPhases(
   }
   const recoveredUs = world.timeUs;
   await built.finish("afterRecovery");
+  if (!isOver(world)) await replaceMachine(world, scenario.livenessMs);
   const balances = world.knobs.balances && allows(world.knobs.featureLevel, "scheduling");
   // Waiting for the schedulers to rest would cost more than a short run itself.
   if (!isOver(world) && balances && scenario.length !== "short") {
@@ -196,7 +207,10 @@ function resultOf(
     lines: world.trace.lines,
     raftLines: world.trace.raftLines,
     knobs: world.knobs,
-    faults,
+    faults:
+      hasLostMachine(world) && !faults.includes("lose_machine")
+        ? [...faults, "lose_machine"]
+        : faults,
     features: featureUses(world, scenario, built.features),
     progress,
     operations: historyOf(world).counts,

@@ -18,7 +18,7 @@ import { inForce, isJoint, isVoter } from "../../engine/raft/configuration.ts";
 import { configurationOf, containsKey, isInitialized } from "../../engine/region/descriptor.ts";
 import { isJoined } from "../../engine/store/query.ts";
 import { readClock } from "../clock/clock.ts";
-import { hostOf } from "../cluster/configs.ts";
+import { hostOf, RACK, RACKS } from "../cluster/configs.ts";
 import { aboutMembers, groupOf, groupChecker } from "./group.ts";
 import { misplaced } from "./placement.ts";
 import { epochText, membersText, rangeText } from "../base/trace/region-text.ts";
@@ -30,6 +30,7 @@ import { clientState } from "../cluster/client-state.ts";
 import type { Subject } from "../kernel/violation.ts";
 import { type PerRun, perRun } from "../kernel/run-state.ts";
 import { atEnd } from "./verdict.ts";
+import { itemsAt } from "../../engine/placement/policy/range-index.ts";
 
 interface ConvergenceGoal {
   /** PD's commit index at the last poll. */
@@ -68,14 +69,16 @@ export function watchFinalReplicas(world: World): void {
 export const missing = (world: World): Lack | undefined => lacks(world).next().value ?? undefined;
 
 /** Why PD or some key has no leader, which clients wait for; undefined if all have one. */
-export function missingLeader(world: World): Lack | undefined {
+export function missingLeader(
+  world: World,
+  counts: (leader: Replica) => boolean = () => true,
+): Lack | undefined {
   if (leaderOf(world, driversOf(world)) === undefined)
     return lackOf(0, "the placement driver has no leader");
-  const regions = [...placedReplicas(world).values()].flatMap(
-    (placed) =>
-      leaderOf(world, placed.filter(({ machine }) => machine.state).map(memberOf))?.replica
-        .region ?? [],
-  );
+  const regions = [...placedReplicas(world).values()].flatMap((placed) => {
+    const leader = leaderOf(world, placed.filter(({ machine }) => machine.state).map(memberOf));
+    return leader !== undefined && counts(leader.replica) ? leader.replica.region : [];
+  });
   const start = [EMPTY_KEY, ...regions.map(({ endKey }) => endKey)].find(
     (key) => !regions.some((region) => containsKey(region, key)),
   );
@@ -260,20 +263,26 @@ function* missingReplicas(
   }
 }
 
-/** Whether a host without a peer of this region has a store to which one could be added. */
-function hasRoom(world: World, { peers }: Region): boolean {
+/**
+ * Whether a host without a peer of this region has a store to which one could be added. If a rule
+ * isolates racks, that takes a rack without a peer.
+ */
+function hasRoom(world: World, { peers, startKey }: Region): boolean {
+  const catalog = leaderOf(world, driversOf(world))?.state.catalog;
+  const rules = catalog === undefined ? [] : itemsAt(catalog.policy.rules.index, startKey);
+  const isByRack = rules.some(({ isolationLevel }) => isolationLevel === RACK);
+  const locationOf = ({ node }: Machine): number =>
+    isByRack ? hostOf(world.knobs, node) % RACKS : hostOf(world.knobs, node);
   const taken = world.stores
     .filter(({ id }) => peers.some(({ storeId }) => storeId === id))
-    .map(({ node }) => hostOf(world.knobs, node));
-  const known = leaderOf(world, driversOf(world))?.state.catalog.stores ?? [];
+    .map(locationOf);
+  const known = catalog?.stores ?? [];
   // A tombstone that is left out is not replaced.
   const isTombstone = (id: number): boolean =>
     known.some((store) => store.id === id && store.state === StoreState.Tombstone);
   return world.stores.some(
     (store) =>
-      takesPart(world, store) &&
-      !isTombstone(store.id) &&
-      !taken.includes(hostOf(world.knobs, store.node)),
+      takesPart(world, store) && !isTombstone(store.id) && !taken.includes(locationOf(store)),
   );
 }
 

@@ -21,7 +21,7 @@ import type { LevelFormats, Shape } from "./shapes.ts";
 import { runCodec } from "./failures.ts";
 import { passed, violated } from "./verdict.ts";
 import { isSurvivor } from "../../engine/placement/catalog/recovery-state.ts";
-import { leftOutOf } from "../cluster/left-out.ts";
+import { goneServers, leftOutOf } from "../cluster/left-out.ts";
 import { on } from "../kernel/run-state.ts";
 import { MESSAGE_SENT, EFFECT_STARTING } from "../kernel/events.ts";
 
@@ -40,8 +40,12 @@ const RELEASED: ReadonlyMap<FeatureLevel, LevelFormats> = new Map([
 export const isOldBuild = ({ knobs }: World, { config }: Machine): boolean =>
   config.maxLevel === knobs.firstLevel;
 
+/** A server that is lost for good reads no format, and the operator may have removed it. */
 export const isUpgrading = (world: World): boolean =>
-  world.knobs.upgrades && world.servers.some((machine) => isOldBuild(world, machine));
+  world.knobs.upgrades &&
+  world.servers.some(
+    (one) => isOldBuild(world, one) && !(one.status === "broken" && goneServers(world).has(one)),
+  );
 
 /**
  * The formats that the nodes are limited to: during an upgrade, and throughout a run at a released

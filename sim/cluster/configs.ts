@@ -33,6 +33,8 @@ export const hostOf = ({ hosts }: Knobs, i: number): number => (hosts === 0 ? i 
 
 function labelsOf(knobs: Knobs, i: number): StoreConfig["labels"] {
   const host = hostOf(knobs, i);
+  const { isolationLevel: key } = knobs;
+  if (key !== undefined) return [{ key, value: `${key}${host + 1}` }];
   return [
     { key: "host", value: `host${host + 1}` },
     ...(knobs.spreadsReplicas ? [rackOf(host)] : []),
@@ -167,13 +169,18 @@ export function placementConfig(
     clusterIdSeed: BigInt(seed) + 1n,
     storage: storageConfig(DEFAULT_CONFIG.storage, knobs),
     maxReplicas: knobs.replicas,
-    locationLabels: knobs.spreadsReplicas ? [RACK] : [],
+    locationLabels: knobs.isolationLevel
+      ? [knobs.isolationLevel]
+      : knobs.spreadsReplicas
+        ? [RACK]
+        : [],
     // A window is made once a tick: shorter ones would let the oracle run slower than time.
     windowMs: Math.max(knobs.windowMs, 2 * knobs.tickMs),
     idBatch: knobs.idBatch,
     ...(knobs.schedulers ? {} : { schedulers: [] }),
     schedule: {
       ...(knobs.balances ? tightLimits(knobs) : {}),
+      ...(knobs.isolationLevel && { "isolation-level": knobs.isolationLevel }),
       "split-merge-interval": knobs.mergeIntervalMs,
       "enable-one-way-merge": knobs.oneWayMerges,
     },

@@ -2,6 +2,7 @@
 import type { Machine, World } from "../kernel/world.ts";
 import { isCut } from "../network/network.ts";
 import { perRun, type PerRun } from "../kernel/run-state.ts";
+import { faultLog } from "./fault-log.ts";
 
 /** What is wrong permanently with a server that is left out. */
 export type PermanentFault =
@@ -47,3 +48,6 @@ export function linksOf(world: World, { node }: Machine): string {
 
 /** The servers that a fault has taken away for good. They are always left out. */
 export const goneServers: PerRun<Set<Machine>> = perRun(() => new Set());
+
+export const hasLostMachine = (world: World): boolean =>
+  faultLog(world).some(({ event }) => event.type === "lose_machine");

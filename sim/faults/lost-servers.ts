@@ -1,6 +1,7 @@
 /**
- * A store or a PD member is lost with its disk, at a random time or just when a copy of the data is
- * made or given up. The engine's state cannot prevent it (`liveness/loss-budget.ts`).
+ * A store, a PD member or all servers of a machine are lost with their disks, at a random time or
+ * just when a copy of the data is made or given up. The engine's state cannot prevent it
+ * (`liveness/loss-budget.ts`).
  */
 import { drawsOf } from "../base/decisions/decisions.ts";
 import { pick, type Random, below, between, chance, sample } from "../base/random.ts";
@@ -10,13 +11,13 @@ import { faultLimits } from "../cluster/fault-limits.ts";
 import { later } from "../cluster/later.ts";
 import { goneServers, leftOutOf } from "../cluster/left-out.ts";
 import { FAULTS_ENDED } from "../cluster/phases.ts";
-import { machineCalled } from "../cluster/targets.ts";
+import { listed, machineCalled } from "../cluster/targets.ts";
 import { REPLICA_REMOVED, STORE_STEPPED } from "../kernel/events.ts";
 import { loseDisk } from "../kernel/machines/process.ts";
 import { on } from "../kernel/run-state.ts";
 import type { Machine, World } from "../kernel/world.ts";
 import { mayLose } from "../liveness/loss-budget.ts";
-import type { TimedFault, TriggeredFault } from "./definition.ts";
+import type { InjectedFault, TimedFault, TriggeredFault } from "./definition.ts";
 import { type MemberWipe, isBeingRemoved, loseMemberDisk } from "./lost-members.ts";
 import type { Wipe } from "./wipes.ts";
 
@@ -32,14 +33,7 @@ export const LOSE_SERVER: TimedFault<{ readonly type: "lose_server" }, ServerLos
   draw: (world, random) => ({ type: "lose_server", machine: pick(random, victimsOf(world)).name }),
   inject(world, event) {
     const machine = machineCalled(world, event.machine);
-    if (machine === undefined || machine.status === "broken") return undefined;
-    if (machine.kind === "placement" && isBeingRemoved(machine)) return undefined;
-    if (!mayLose(world, event.type, machine)) return undefined;
-    if (machine.kind === "store") loseDisk(world, machine);
-    else loseMemberDisk(world, machine);
-    machine.status = "broken";
-    goneServers(world).add(machine);
-    return { end: undefined };
+    return machine && loseServers(world, event.type, [machine]);
   },
   describe: ({ machine }) => `${machine} loses its disk and does not come back`,
   isMild: () => true,
@@ -51,12 +45,52 @@ export const LOSE_SERVER: TimedFault<{ readonly type: "lose_server" }, ServerLos
     }),
 };
 
+export interface MachineLoss {
+  readonly type: "lose_machine";
+  /** The servers of the machine or zone. */
+  readonly machines: readonly string[];
+}
+
+/** No scenario lists it: `runs/lost-machine.ts` draws its events for all of them. */
+export const LOSE_MACHINE: TimedFault<never, MachineLoss> = {
+  types: [],
+  events: { lose_machine: { machines: "list" } },
+  draw: () => undefined,
+  inject(world, { type, machines }) {
+    const servers = machines.flatMap((name) => machineCalled(world, name) ?? []);
+    return loseServers(
+      world,
+      type,
+      servers.filter((one) => !goneServers(world).has(one)),
+    );
+  },
+  describe: ({ machines }) => `the machine or zone of ${listed(machines)} is lost for good`,
+};
+
+function loseServers(
+  world: World,
+  fault: string,
+  servers: readonly Machine[],
+): InjectedFault | undefined {
+  const isLeaving = (one: Machine): boolean =>
+    one.status === "broken" || (one.kind === "placement" && isBeingRemoved(one));
+  if (servers.length === 0 || servers.some(isLeaving)) return undefined;
+  if (!mayLose(world, fault, ...servers)) return undefined;
+  for (const server of servers) {
+    if (server.kind === "store") loseDisk(world, server);
+    else loseMemberDisk(world, server);
+    server.status = "broken";
+    goneServers(world).add(server);
+  }
+  return { end: undefined };
+}
+
 const victimsOf = ({ servers, stores, members }: World): readonly Machine[] =>
   members.length < 3 ? stores : servers;
 
 type Trigger = Moment | "splits" | "removals" | "ingestions" | "truncations";
 
-const TRIGGERS: readonly Trigger[] = [
+export const TRIGGERS: readonly Trigger[] = [
   ...MOMENTS,
   "splits",
   "removals",
@@ -106,7 +140,10 @@ function lossOf({ kind, name: machine }: Machine, random: Random): ServerLoss | 
     : { type: "wipe_member", machine, toldUs: below(random, 2_000_000) };
 }
 
-function watchTriggers(world: World, reach: (machine: Machine, trigger: Trigger) => void): void {
+export function watchTriggers(
+  world: World,
+  reach: (machine: Machine, trigger: Trigger) => void,
+): void {
   on(world, MOMENT_REACHED, (_, machine, moment) => reach(machine, moment));
   on(world, REPLICA_REMOVED, (_, machine) => reach(machine, "removals"));
   on(world, PEER_CHANGED, (_world, _group, { machine }, before, { log }) => {

@@ -12,7 +12,7 @@ export { LAGGING_LEADER } from "./lagging-leaders.ts";
 export { LOG_ROT } from "./log-rot.ts";
 export { LONG_PAUSE } from "./long-pauses.ts";
 export { WIPE_MEMBER } from "./lost-members.ts";
-export { LOSE_IN_TRANSITION, LOSE_SERVER } from "./lost-servers.ts";
+export { LOSE_IN_TRANSITION, LOSE_MACHINE, LOSE_SERVER } from "./lost-servers.ts";
 export { MERGE_REGION } from "./merges.ts";
 export { ORACLE_OUTAGE } from "./oracle-outages.ts";
 export { OUTAGE } from "./outages.ts";

@@ -97,6 +97,8 @@ export interface Knobs extends ListedKnobs, FieldOverrides {
   readonly stores: number;
   /** How many hosts the stores are dealt to in turn; 0 if each store has its own. */
   readonly hosts: number;
+  /** If set, PD knows those hosts only by this label, its `isolation-level`, and not as nodes. */
+  readonly isolationLevel?: "host" | "zone";
   readonly members: number;
   readonly replicas: number;
   /** Messages are passed on as they are, not as bytes. Faster; the trace then knows less. */

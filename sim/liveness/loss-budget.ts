@@ -1,8 +1,9 @@
 /**
- * Decides which servers a fault may take away for good. One store and one of three PD members may
- * always be lost, whatever state their peers are in. A loss is withheld only for an earlier fault,
- * or for a group with fewer than three voters. Such a group is new or as the operator ordered it:
- * otherwise `checkers/durability/redundancy.ts` fails the run.
+ * Decides which servers a fault may take away for good. The stores of one host and one of three PD
+ * members may always be lost, whatever state their peers are in. A loss is withheld only for an
+ * earlier fault, or for a group with fewer than three voters. Such a group is new or as the
+ * operator ordered it: otherwise `checkers/durability/redundancy.ts` fails the run. Such a group
+ * only delays the loss of a machine (`lost-machine.ts`).
  */
 import type { Arrangement } from "../../engine/placement/schedule/operators/operator.ts";
 import { isUnconfirmed } from "../../engine/store/pd/registration.ts";
@@ -14,6 +15,7 @@ import { arrangementsOf, latestOf } from "./configurations.ts";
 import { sickStores } from "./damage-budget.ts";
 import { wholeMembers } from "./members.ts";
 import { pendingChangesOf } from "./pending-changes.ts";
+import { hostOf } from "../cluster/configs.ts";
 
 const FEW_VOTERS = "a group is new, or was ordered to have under three voters";
 const EARLIER_FAULT = "another fault has taken a copy";
@@ -53,12 +55,31 @@ function reasonToKeepStores(world: World, without: ReadonlySet<Machine>): string
     if (lacksCopyByFault(world, region)) return EARLIER_FAULT;
     const pending = (pendingChanges.get(region) ?? []).map((one) => onTheWayTo(one, placed));
     const unsafe = [...arrangementsOf(placed), ...pending].find(
-      (one) => !isSafe(one, wanted, stays),
+      (one) => !isSafe(oncePerHost(world, one, without), wanted, stays),
     );
     if (unsafe !== undefined)
       return Math.min(unsafe.voters.length, wanted) < 3 ? FEW_VOTERS : EARLIER_FAULT;
   }
   return undefined;
+}
+
+/**
+ * Counts the lost stores of one host as one peer. PD must never give a host two votes, so a region
+ * in which it has done so does not protect that host.
+ */
+function oncePerHost(
+  { stores, knobs }: World,
+  { voters, learners }: Arrangement,
+  lost: ReadonlySet<Machine>,
+): Arrangement {
+  const hosts = new Set<number>();
+  const counts = (id: number): boolean => {
+    const store = stores.find((one) => one.id === id && lost.has(one));
+    if (store === undefined) return true;
+    const { size } = hosts;
+    return hosts.add(hostOf(knobs, store.node)).size > size;
+  };
+  return { voters: voters.filter(counts), learners: learners.filter(counts) };
 }
 
 /** The lowest number of replicas per region that any PD member has as its setting. */

@@ -20,7 +20,8 @@ import { isOver, runUntil } from "../kernel/loop.ts";
 import { runFinalTasks } from "./final-tasks.ts";
 import { freeze } from "./freeze.ts";
 import { type Latecomer, wait } from "./latecomer.ts";
-import type { LeftOut } from "../cluster/left-out.ts";
+import type { Replica } from "../../engine/region/replica.ts";
+import { hasLostMachine, type LeftOut } from "../cluster/left-out.ts";
 import { unavailableOf } from "../cluster/unavailable.ts";
 import { faultLimits } from "../cluster/fault-limits.ts";
 import { emit } from "../kernel/run-state.ts";
@@ -92,8 +93,33 @@ export async function heal(
   const fromUs = world.timeUs;
   // A leader that has just lost its followers permanently may not have stepped down yet.
   if (leftOut.size > 0) await runUntil(world, world.timeUs + 3000 * world.knobs.electionMs);
-  await converge(world, withinMs, "the faults ended", fromUs, leaderCheck(world, fromUs));
+  const checkLeaders = leaderCheck(world, fromUs);
+  if (leftOut.size > 0 && hasLostMachine(world))
+    await awaitService(world, fromUs, withinMs, checkLeaders);
+  await converge(world, withinMs, "the faults ended", fromUs, checkLeaders);
 }
+
+/** Every range must serve before the operator acts, as at `AWAITING_CONVERGENCE`. */
+async function awaitService(
+  world: World,
+  fromUs: number,
+  withinMs: number,
+  onPoll: () => void,
+): Promise<void> {
+  while (!isOver(world)) {
+    const lack = missingLeader(world, isServing);
+    if (lack === undefined) return passed(world, "convergence");
+    if (world.timeUs >= fromUs + withinMs * 1000) {
+      const text = `${withinMs / 1000} s after the loss of a machine ${lack.text} and serves`;
+      return violated(world, "convergence", text, aboutLack(world, lack));
+    }
+    onPoll();
+    await untilNextLook(world);
+  }
+}
+
+const isServing = ({ applied, raft, damaged, merge }: Replica): boolean =>
+  applied >= raft.termStart && (damaged ?? merge) === undefined;
 
 /** Returns what to call at each poll. PD and all keys must have had leaders within the bound. */
 function leaderCheck(world: World, fromUs: number): () => void {

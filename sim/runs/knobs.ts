@@ -147,6 +147,7 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     ...listed,
     stores,
     hosts,
+    ...(given.isolationLevel && { isolationLevel: given.isolationLevel }),
     members: sized("members", shape.members),
     replicas: Math.min(hosts || stores, sized("replicas", shape.replicas)),
     byReference: given.byReference ?? byReference,

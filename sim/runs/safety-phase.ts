@@ -130,5 +130,5 @@ function wantedOperations(
 }
 
 /** The faults of a script, a user's file or a schedule are never suspended. */
-const hasDrawnFaults = ({ decisions }: World, { digest, faultRules }: Scenario): boolean =>
+export const hasDrawnFaults = ({ decisions }: World, { digest, faultRules }: Scenario): boolean =>
   digest === undefined && faultRules === undefined && isDrawn(decisions, "fault");

@@ -51,11 +51,39 @@ export const DURABILITY_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/placement/schedule/checkers/rule-checker.ts",
-        find: "if (learner === undefined) {",
-        replace: "if (learner === undefined || fit.orphans.some(isVoter)) {",
+        file: "engine/placement/schedule/operators/operator.ts",
+        find: "const voters = [...arrangementOf(info).voters];",
+        replace: "const voters = [...new Set([...arrangementOf(info).voters, ...goal.voters])];",
       },
     ],
     scenarios: ["lost-servers"],
+  },
+  {
+    id: "H02",
+    name: "a new voter joins before the one that it replaces in the same location leaves",
+    source: "Rutile 0.9.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/placement/schedule/checkers/rule-checker.ts",
+        find: "goal: withoutVotes(goal, fit, [old]), old",
+        replace: "goal, old",
+      },
+    ],
+    scenarios: ["lost-servers"],
+  },
+  {
+    id: "H03",
+    name: "a new leader does not learn of a split's commit from the new region",
+    source: "Rutile 0.9.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/raft/following.ts",
+        find: 'if (role === "leader") commitAsLeader(turn, index);',
+        replace: 'if (role === "leader") commitAsLeader(turn, turn.draft.commit);',
+      },
+    ],
+    scenarios: ["rare-states"],
   },
 ];

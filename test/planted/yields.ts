@@ -20,6 +20,8 @@ const ofEngine = [...BUGS, ...FOUND_BUGS].filter(({ edits }) =>
 );
 /** Few mutants are caught late, and no scenario was written for them. */
 const MUTANT_WEIGHT = 2;
+/** A new scenario of the default batch has had no time to catch anything. */
+const DEFAULT_BATCH_WEIGHT = 5;
 
 function countsOf(names: readonly string[]): Record<string, number> {
   const counts = [...new Set(names)]
@@ -48,6 +50,7 @@ if (journals.length > 0)
   await write(CATCHES, JSON.stringify(countsOf(journals.flatMap(lateCatchesIn)), null, 2));
 const mutants = JSON.parse(readFileSync(join(root, CATCHES), "utf8")) as Record<string, number>;
 const catchers = [
+  ...DEFAULT_BATCH.flatMap(({ name }) => Array<string>(DEFAULT_BATCH_WEIGHT).fill(name)),
   ...ofEngine.flatMap((bug) => keptOf(root, bug)?.scenario ?? []),
   ...Object.entries(mutants).flatMap(([name, count]) =>
     Array<string>(MUTANT_WEIGHT * count).fill(name),
@@ -57,8 +60,9 @@ const catchers = [
 const timed = catchers.filter((name) => SCENARIOS.some((one) => one.name === name));
 const table = JSON.stringify(countsOf(timed), null, 2);
 const text = `/**
- * By scenario, the bugs and mutants of the engine that it has caught (design note 016). A campaign
- * divides its time by these. \`test/planted/yields.ts\` counts them.
+ * By scenario, the bugs and mutants of the engine that it has caught (design note 016), and
+ * ${DEFAULT_BATCH_WEIGHT} more if it is in the default batch. A campaign divides its time by these.
+ * \`test/planted/yields.ts\` counts them.
  */
 export const YIELDS: Readonly<Record<string, number>> = ${table};
 `;

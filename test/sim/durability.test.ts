@@ -1,6 +1,10 @@
 import { Key } from "../../engine/base/bytes.ts";
 import { tableFile } from "../../engine/storage/table/file.ts";
-import { MEMBERS_CHANGED, historiesOf } from "../../sim/checkers/durability/acknowledged.ts";
+import {
+  MEMBERS_CHANGED,
+  historiesOf,
+  isAtAppliedSplit,
+} from "../../sim/checkers/durability/acknowledged.ts";
 import { forgetStoreCopies } from "../../sim/checkers/durability/quorums.ts";
 import { checkDamage } from "../../sim/checkers/out-of-service.ts";
 import { skipsOf } from "../../sim/checkers/verdict.ts";
@@ -23,6 +27,8 @@ import { orderLeader } from "../../sim/cluster/admin.ts";
 import { damagedReplicas, wasDamagedSince } from "../../sim/cluster/injected-damage.ts";
 import { REPLICA_DETACHED } from "../../sim/kernel/events.ts";
 import { keepsQuorums } from "../../sim/liveness/loss-budget.ts";
+import { goneServers } from "../../sim/cluster/left-out.ts";
+import { loseMachineAfterRepair } from "../../sim/runs/lost-machine.ts";
 
 const test = suite("sim/checkers: durability");
 
@@ -154,6 +160,41 @@ test("a region may go below three voters only on an operator's order", async () 
     emit(world, MEMBERS_CHANGED, { ...group, configuration }, before);
     assert.is(world.checks.violation?.check, isOrdered ? undefined : "redundancy");
   }
+});
+
+test("a leader may skip the quorum only for a split that was applied in an earlier term", async () => {
+  const world = await running(THREE, false);
+  const { raft, region } = replicasOf(world.stores[0]!)[0]!;
+  const split = {
+    parent: region.id,
+    index: raft.commit,
+    term: raft.log.lastTerm,
+    appliedInTerm: 1,
+  };
+  const results = [{}, { parent: 0 }, { index: 1 }, { term: 1 }, { appliedInTerm: raft.term }].map(
+    (change) => {
+      historiesOf(world).splits.set(999, { ...split, ...change });
+      return isAtAppliedSplit(world, region.id, raft);
+    },
+  );
+  assert.equal(results, [true, false, false, false, false]);
+});
+
+test("a region with one voter only delays the loss of a machine", async () => {
+  const world = await running(THREE, false);
+  const region = replicasOf(world.stores[0]!)[0]!.region.id;
+  rearrange(world, { type: "rearrange_region", region, voters: ["store 1"], learners: [] });
+  assert.not(
+    injectFault(world, "loss", { type: "lose_machine", machines: ["store 1", "pd 1"] }, 0),
+  );
+  await runUntil(world, world.timeUs + 1000);
+  await loseMachineAfterRepair(world, true, 60_000);
+  await heal(world, 60_000, drawLeftOut(world));
+  assert.is(violation(world), "none");
+  assert.equal(
+    [...goneServers(world)].map(({ kind }) => kind),
+    ["store", "placement"],
+  );
 });
 
 test("a store and a member stay lost, and second losses are counted as withheld", async () => {

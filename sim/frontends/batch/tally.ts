@@ -29,6 +29,7 @@ export function tallyOf(result: RunResult): Tally {
   }
   for (const [name, times] of checks) all.push([`check/${name}`, times]);
   for (const name of new Set(faults)) all.push([`fault/${name}`, 1]);
+  for (const [name, times] of result.withheld) all.push([`withheld/${name}`, times]);
   all.push([UNDECIDED, undecided]);
   all.push([STALLED, Number(progress.stalled)], [EXTENDED, Number(progress.extended)]);
   all.push([MEASURED, 1], ...featureTally(features));

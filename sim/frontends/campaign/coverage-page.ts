@@ -42,14 +42,22 @@ function marks({ marks: { reached, never } }: Coverage): string {
   );
 }
 
-function faults({ faults }: Coverage, runs: number): string {
+function faults({ faults, withheld = {} }: Coverage, runs: number): string {
   const rows = Object.entries(faults).map(([name, times]) => [
     escaped(displayName(name)),
     formatNumber(times),
     withFigure(runs > 0 ? times / runs : 0),
   ]);
   const columns = [words("Fault"), number("Runs that had it"), words("Share of runs")];
-  return `<h3>Faults</h3>${folded(`${rows.length} kinds`, columns, rows)}`;
+  const reasons = Object.entries(withheld).map(([name, times]) => [
+    escaped(name),
+    formatNumber(times),
+  ]);
+  const kept =
+    reasons.length === 0
+      ? ""
+      : folded("Faults that were withheld", [words("Fault and reason"), number("Times")], reasons);
+  return `<h3>Faults</h3>${folded(`${rows.length} kinds`, columns, rows)}${kept}`;
 }
 
 function operations({ operations }: Coverage, scenario: string): string {

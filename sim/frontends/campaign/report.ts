@@ -92,6 +92,8 @@ export interface Coverage {
   readonly features?: Readonly<Record<string, number>>;
   /** In how many runs each kind of fault was. */
   readonly faults: Readonly<Record<string, number>>;
+  /** By `FAULT: reason`, how often a fault was due and not injected. Absent if none was counted. */
+  readonly withheld?: Readonly<Record<string, number>>;
 }
 
 /** `headers` are of one build, and of plans that differ in seeds and shards only. */
@@ -145,6 +147,7 @@ export const reportText = (report: Report): string => `${JSON.stringify(report, 
 
 function coverageOf({ sum }: Ledger): Coverage {
   const marks = subsetOf(sum, "mark");
+  const withheld = subsetOf(sum, "withheld");
   const known = new Map(marks.filter(([name]) => name in COVERAGE_POINTS)) as Map<
     CoveragePoint,
     number
@@ -162,6 +165,7 @@ function coverageOf({ sum }: Ledger): Coverage {
     undecided: sum.get(UNDECIDED) ?? 0,
     ...(sum.has(MEASURED) && { features: Object.fromEntries(subsetOf(sum, "feature")) }),
     faults: Object.fromEntries(subsetOf(sum, "fault")),
+    ...(withheld.length > 0 && { withheld: Object.fromEntries(withheld) }),
   };
 }
 

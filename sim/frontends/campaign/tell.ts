@@ -1,5 +1,5 @@
 /** What a campaign has done, for people at a terminal. */
-import { coverageText, stalledText, undecidedText } from "../batch/coverage.ts";
+import { coverageText, stalledText, undecidedText, withheldText } from "../batch/coverage.ts";
 import { commandsOf } from "../batch/summary.ts";
 import { formatTable } from "../batch/table.ts";
 import type { CoveragePoint } from "../../cluster/coverage-points.ts";
@@ -30,6 +30,7 @@ export function tellLedger(ledger: Ledger, plan: Plan): string {
   const marks = new Map(subsetOf(ledger.sum, "mark")) as Map<CoveragePoint, number>;
   return (
     `\n${formatTable(HEADINGS, [...rows, ...all])}\n` +
+    withheldText(subsetOf(ledger.sum, "withheld")) +
     featuresText([...ledger.sum]) +
     stalledText(ledger.runs, ledger.sum.get(STALLED) ?? 0, ledger.sum.get(EXTENDED) ?? 0) +
     coverageText(marks) +

@@ -25,7 +25,7 @@ import { type Run, startClient } from "./run.ts";
 import type { Hold } from "./cluster.ts";
 
 /** Returns the leader and the two followers, after making them the region's only peers. */
-function threeVoters(run: Run): readonly [Node, Node, Node] | undefined {
+export function threeVoters(run: Run): readonly [Node, Node, Node] | undefined {
   const { cluster, range, random } = run;
   if (cluster.nodes.length < 3) return undefined;
   // These states take many steps, which the holds of an earlier state would mostly prevent.
@@ -41,7 +41,7 @@ function threeVoters(run: Run): readonly [Node, Node, Node] | undefined {
 }
 
 /** Drops the messages to `node` for which `matches` holds at the time. */
-function drop({ cluster }: Run, node: Node, matches: Hold["matches"]): void {
+export function drop({ cluster }: Run, node: Node, matches: Hold["matches"]): void {
   cluster.holds.push({
     matches: (one) => one.to === node && one.from !== undefined && matches(one),
     drops: true,

@@ -9,11 +9,28 @@ import { runningClients } from "./clients.ts";
 import { RANGES } from "./placement.ts";
 import { RECOVERY_US, endFaults } from "./recovery.ts";
 import type { Run } from "./run.ts";
+import { countOutcome } from "../../checkers/history.ts";
+import type { Node } from "../raft/stores.ts";
+import { UNHEARD_COMMITS } from "./unheard-commits.ts";
+
+/** Takes the only store that knows of a commit of this kind. Returns false if there is none. */
+export function loseAfterCommit(run: Run, kind: string): boolean {
+  if (!Object.hasOwn(UNHEARD_COMMITS, kind)) return false;
+  const { cluster } = run;
+  const isReached = UNHEARD_COMMITS[kind]!(run);
+  const { outdatedRegions } = cluster;
+  const isLost = isReached && lose(cluster, run.node);
+  countOutcome(cluster.world, "part", `state: unheard ${kind}`, isLost ? "ok" : "refused");
+  // PD's leader may have been on the same machine.
+  if (isLost) cluster.outdatedRegions = outdatedRegions;
+  return isLost;
+}
+
+export const loseStore = ({ cluster, random, range, node }: Run): boolean =>
+  lose(cluster, pick(random, [range.leaderIn(cluster) ?? node, pick(random, cluster.nodes)]));
 
 /** Takes one store away for good, and cuts the power of the others. Returns false if it may not. */
-export function loseStore(run: Run): boolean {
-  const { cluster, random } = run;
-  const node = pick(random, [run.range.leaderIn(cluster) ?? run.node, pick(random, cluster.nodes)]);
+function lose(cluster: Cluster, node: Node): boolean {
   if (!mayLose(cluster.world, "lose_server", node.machine)) return false;
   for (const one of cluster.nodes) cluster.crash(one, "power", 0);
   cluster.lost = node;

@@ -28,7 +28,7 @@ import { ACTIONS, deliverSome } from "./faults.ts";
 import { runWithoutFaults } from "./first-attempts.ts";
 import { GENERATORS } from "./catalog.ts";
 import { expireSnapshots } from "./generators.ts";
-import { awaitClients, loseStore } from "./lost-store.ts";
+import { awaitClients, loseAfterCommit, loseStore } from "./lost-store.ts";
 import { operate, RANGES } from "./placement.ts";
 import { checkRawHistories } from "./raw.ts";
 import { endFaults, recover } from "./recovery.ts";
@@ -60,6 +60,7 @@ export function rareStates(world: World): PartRun {
     for (const watch of VARIANTS) watch(world);
   const damageable = partSetting(world, "damages", false, [true, false]) ? nodes[2] : undefined;
   const losesStore = partSetting(world, "losesStore", false, [true]);
+  const unheard = partSetting<string>(world, "unheardCommit", "none", ["split", "split", "merge"]);
   const actions = ACTIONS.map(
     (action) =>
       [
@@ -80,7 +81,10 @@ export function rareStates(world: World): PartRun {
       range: pickNamed(random, "range", prefer(RANGES, range), ({ key }) => key),
       node: pickNamed(random, "store", prefer(nodes, node), ({ machine }) => machine.name),
     };
-    if (number === RUNS * STEPS - 1 && losesStore && loseStore(run))
+    if (
+      number === RUNS * STEPS - 1 &&
+      (loseAfterCommit(run, unheard) || (losesStore && loseStore(run)))
+    )
       return ["lose a store", `${cluster.lost?.machine.name}, and the others lose power`];
     if (place === STEPS - 1)
       return endRun(run, number === RUNS * STEPS - 1 || below(random, 12) === 0);
