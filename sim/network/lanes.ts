@@ -49,7 +49,7 @@ export function nextDelivery(
   if (lane.taken) {
     const { held, delays } = delivery;
     const taken = { lane: lane.name, number, atUs: timeUs, held, delays: [...delays] };
-    lanes.decisions.decisionLog?.fates.push(taken);
+    lanes.decisions.decisionLog?.deliveries.push(taken);
   }
   return delivery;
 }
@@ -64,7 +64,7 @@ function laneOf(lanes: Lanes, from: number, to: number, type: MessageType): Lane
     base: baseOf(decisions, name),
     drawn: isDrawn(decisions, name),
     planned: planned.length === 0 ? undefined : new Map(planned.map((one) => [one.number, one])),
-    taken: decisions.decisionLog?.wanted(name) === true,
+    taken: decisions.decisionLog?.recordsLane(name) === true,
     sent: 0,
   };
 }

@@ -60,7 +60,11 @@ test("fates laid down do what their draws did", async () => {
   const drawn = await run(scenario, { decisionLog });
   assert.is(drawn.violation, undefined);
   const kinds = explicitSchedule(decisionLog).drawn.filter((kind) => kind !== "net");
-  const schedule = { ...explicitSchedule(decisionLog), drawn: kinds, fates: decisionLog.fates };
+  const schedule = {
+    ...explicitSchedule(decisionLog),
+    drawn: kinds,
+    fates: decisionLog.deliveries,
+  };
   const again = await run(scenario, { schedule });
   assert.is(storyOf(again), storyOf(drawn));
 });

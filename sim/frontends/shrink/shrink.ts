@@ -148,7 +148,7 @@ const MOST_MESSAGES = 3;
 async function singleMessages(shrinker: Shrinker, schedule: Schedule): Promise<Schedule> {
   const lanes = schedule.drawn.filter((name) => name.startsWith("net/"));
   if (lanes.length === 0) return schedule;
-  const { fates: deliveries } = await shrinker.take(schedule, (lane) => lanes.includes(lane));
+  const { deliveries } = await shrinker.take(schedule, (lane) => lanes.includes(lane));
   let best = schedule;
   for (const lane of lanes) {
     const own = deliveries
