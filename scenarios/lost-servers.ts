@@ -81,6 +81,7 @@ export const lostServers: Scenario = {
   livenessMs: 60_000,
   settings: "drawn",
   extreme: ["catalogChunkBytes"],
+  deviations: { "placement.schedule.isolation-level": "some seeds know machines only by labels" },
   knobs: {
     tickMs: 40,
     heartbeatMs: 80,

@@ -51,9 +51,10 @@ export const DURABILITY_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/placement/schedule/operators/operator.ts",
-        find: "const voters = [...arrangementOf(info).voters];",
-        replace: "const voters = [...new Set([...arrangementOf(info).voters, ...goal.voters])];",
+        file: "engine/placement/schedule/checkers/rule-checker.ts",
+        find: "replacementCause(view, old), repairSteps(context, info, goal)",
+        replace:
+          'replacementCause(view, old), repairSteps(context, info, old ? withRole(goal, store.id, "learner") : goal)',
       },
     ],
     scenarios: ["lost-servers"],
