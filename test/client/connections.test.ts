@@ -5,6 +5,7 @@ import { Ending } from "../../engine/client/calls/signals.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import { RawClient } from "../../engine/client/raw/raw-client.ts";
 import { Cluster } from "../../engine/client/routing/cluster.ts";
+import { regionErrorReply, staleCommand } from "../../engine/region/errors.ts";
 import { CONNECT_FAILED, wrongAddresses } from "../../sim/kernel/connections.ts";
 import { backoffOf, withTikv } from "../../sim/workloads/calls.ts";
 import { LOST } from "../../sim/workloads/delayed-writes.ts";
@@ -89,6 +90,47 @@ test("a commit that was never sent times out, unless an earlier attempt was lost
         assert.is(await reasonOf(t.commit({ timeoutMs: 1000 })), expected, method);
         closed.abort();
       }
+  }));
+
+test("an unsent second phase times out, also after a repeated prewrite", () =>
+  single.run(async (_, ports) => {
+    for (const isolation of ["snapshot", "serializable"] as const) {
+      let prewrites = 0;
+      let isDown = false;
+      const own = withTikv(ports, async (address, call, options) => {
+        if (call.method === "KvPrewrite" && prewrites++ === 0)
+          return { ok: true, reply: regionErrorReply(call.method, staleCommand()) };
+        isDown ||= call.method === "KvCommit";
+        return isDown ? CONNECT_FAILED : ports.transport.tikv(address, call, options);
+      });
+      const t = await single.clientOf(own).begin({ isolation, onePC: false, asyncCommit: false });
+      await t.get("d");
+      await t.put(`d/${isolation}`, "v");
+      assert.is(await reasonOf(t.commit({ timeoutMs: 1000 })), "timeout", isolation);
+      isDown = false;
+      await t.settled();
+    }
+  }));
+
+test("a prewrite that has met a lock is revoked, although the lock's check was not sent", () =>
+  single.run(async (txn, ports) => {
+    const holder = await txn.begin({ pessimistic: true });
+    await holder.lockKeys(["e"]);
+    let sendCopy: (() => Promise<unknown>) | undefined;
+    const own = withTikv(ports, async (address, call, options) => {
+      if (sendCopy !== undefined && call.method !== "KvBatchRollback") return CONNECT_FAILED;
+      const send = () => ports.transport.tikv(address, call, options);
+      if (call.method === "KvPrewrite") sendCopy = send;
+      return send();
+    });
+    const t = await single.clientOf(own).begin();
+    await t.put("e", "v");
+    assert.is(await reasonOf(t.commit({ timeoutMs: 1000 })), "timeout");
+    await t.settled();
+    await holder.rollback();
+    await holder.settled();
+    await sendCopy!();
+    assert.is(await txn.get("e"), undefined);
   }));
 
 test("watches that share a stream to the wrong store leave it", () => {

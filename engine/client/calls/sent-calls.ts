@@ -11,7 +11,7 @@ export class SentCalls {
   refused: Set<object> | undefined;
   /** Whether a call was repeated for another reason. */
   isRepeated = false;
-  /** Whether any call has ended, whatever its outcome. */
+  /** Whether any call has ended, except as unsent or refused by an overloaded store. */
   reached = false;
   #longestExpiredMs = 0;
 
@@ -23,6 +23,12 @@ export class SentCalls {
   /** Whether no store has executed one of the batches, or ever will. */
   get lacksBatch(): boolean {
     return (this.refused?.size ?? 0) > 0 && !this.isRepeated;
+  }
+
+  /** None of the calls so far can commit the transaction, so only later ones count. */
+  beginSecondPhase(): void {
+    this.uncertain = false;
+    this.reached = false;
   }
 
   noteExpired(timeoutMs: number): void {

@@ -110,13 +110,13 @@ export class Committer {
     if (prewritten.onePhaseTs > 0n) {
       return { commitTs: prewritten.onePhaseTs, how: "one phase", rest: DONE };
     }
-    const restOf = (left: readonly Key[], commitTs: Timestamp): Committed["rest"] => {
-      return (later) => this.#commitKeys(later, left, commitTs);
-    };
+    const restOf = (left: readonly Key[], commitTs: Timestamp) => (later: Backoff) =>
+      this.#commitKeys(later, left, commitTs);
     if (asyncCommit && !prewritten.fellBack) {
       const commitTs = prewritten.minCommitTs;
       return { commitTs, how: "asynchronous", rest: restOf(keys, commitTs) };
     }
+    if (!onePhase && !asyncCommit) backoff.sent.beginSecondPhase();
     const commitTs =
       validate === undefined
         ? await this.#commitPrimary(backoff, prewritten.triedOnePhase)
@@ -293,6 +293,8 @@ export class Committer {
         throw prewriteFailure(error, (key) => this.#cluster.keys.withoutPrefix(key));
       locks.push(error.locked);
     }
+    // A refusal of the calls that follow says nothing of the prewrite, which the store has got.
+    backoff.sent.isRepeated = true;
     if (this.#isPartlyLocked) return this.#waitBriefly(backoff, locks);
     if (this.#plan.validate !== undefined) return this.#waitOrDie(backoff, locks);
     const [live] = await this.#resolver.liveLocks(backoff, locks, this.#plan.startTs);
@@ -343,7 +345,7 @@ export class Committer {
     for (;;) {
       const commitTs = await this.#cluster.placement.timestamp(backoff);
       await validate(backoff, commitTs);
-      backoff.sent.uncertain = false;
+      backoff.sent.beginSecondPhase();
       try {
         const committedAt = await this.#commitAt(backoff, commitTs);
         if (committedAt > 0n) return committedAt;
