@@ -5,6 +5,8 @@ import { Ending } from "../../engine/client/calls/signals.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import { RawClient } from "../../engine/client/raw/raw-client.ts";
 import { Cluster } from "../../engine/client/routing/cluster.ts";
+import { failed } from "../../engine/client/transport/call-failures.ts";
+import { UNAVAILABLE } from "../../engine/protocol/status.ts";
 import { regionErrorReply, staleCommand } from "../../engine/region/errors.ts";
 import { CONNECT_FAILED, wrongAddresses } from "../../sim/kernel/connections.ts";
 import { backoffOf, withTikv } from "../../sim/workloads/calls.ts";
@@ -59,6 +61,18 @@ test("a swap that was not sent is retried, and one that was lost afterwards is n
   );
   assert.ok((await raw.compareAndSwap("a", undefined, "1")).swapped);
   failures.push(CONNECT_FAILED, LOST);
+  assert.is(await reasonOf(raw.compareAndSwap("a", "1", "2")), "undetermined");
+});
+
+test("a swap that a starting store has refused is retried", async () => {
+  const { ports } = new ScriptedCluster();
+  const unavailable = (message: string) => failed({ code: UNAVAILABLE, message }, undefined);
+  const failures = [unavailable("the store is starting")];
+  const raw = rawOf(
+    withTikv(ports, async (...call) => failures.shift() ?? (await ports.transport.tikv(...call))),
+  );
+  assert.ok((await raw.compareAndSwap("a", undefined, "1")).swapped);
+  failures.push(unavailable("the connection was closed"));
   assert.is(await reasonOf(raw.compareAndSwap("a", "1", "2")), "undetermined");
 });
 

@@ -21,6 +21,7 @@ export const isSizeLimit: Test = (text) =>
 export const isPermissionDenied: Test = (text) => text.startsWith(DENIED);
 
 // The texts of stores.
+export const isStarting: Test = (text) => text === "the store is starting";
 export const isStopping: Test = (text) => text === STOPPING;
 export const isApiMismatch: Test = (text) => text.includes(API_MISMATCH);
 export const isUnissuedTimestamp: Test = (text) => text.includes("invalid max_ts update");

@@ -1,5 +1,6 @@
 /** gRPC statuses as failures of the client's transport port. */
 import { failureReason } from "../calls/call-errors.ts";
+import { isStarting } from "../calls/error-texts.ts";
 import type { CallFailure, Signal } from "../ports.ts";
 import * as status from "../../protocol/status.ts";
 import type { Status } from "../../protocol/status.ts";
@@ -18,5 +19,7 @@ export function failed(
   signal: Signal | undefined,
 ): { readonly ok: false } & CallFailure {
   if (signal?.aborted === true) return isUnsent ? CANCELLED_UNSENT : CANCELLED;
-  return { ok: false, reason: failureReason(code), code, message, ...(isUnsent && { isUnsent }) };
+  // A starting store executes nothing, but answers with the status of a broken connection.
+  const reason = isStarting(message) ? "refused" : failureReason(code);
+  return { ok: false, reason, code, message, ...(isUnsent && { isUnsent }) };
 }
