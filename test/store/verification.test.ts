@@ -20,9 +20,15 @@ function assertServesFor(cluster: Cluster, ms: number): void {
   }
 }
 
-/** What `may-stop` is told. */
-function objectionOf(cluster: Cluster, node: Node): string | undefined {
-  const request = RawBatchGetRequest.make({ context: context(cluster.replicaAt(node, ""), true) });
+/** What `may-stop` is told, or without `replicaRead` a client that searches for the leader. */
+function objectionOf(
+  cluster: Cluster,
+  node: Node,
+  replicaRead: boolean = true,
+): string | undefined {
+  const request = RawBatchGetRequest.make({
+    context: context(cluster.replicaAt(node, ""), replicaRead),
+  });
   const { response } = cluster.call(node, { method: "RawBatchGet", request });
   return (response as RawBatchGetResponse).regionError?.message;
 }
@@ -52,6 +58,7 @@ test("without an intact replica the region serves, and its damage is known after
     assertServesFor(cluster, 15_000);
     put(cluster, keyOf(40), valueOf(40));
     for (const node of cluster.nodes) assert.is(objectionOf(cluster, node), AWAITS_REPAIR);
+    assert.is(objectionOf(cluster, cluster.leaderAt("").node, false), undefined);
     cluster.crash(leader);
     cluster.start(leader);
     assert.is(regionsToRepair(leader.state!).length, 1);

@@ -56,10 +56,12 @@ export function startRead(
   const { region } = replica;
   if (replica.damaged !== undefined)
     return answerError(turn, ticket, call, regionNotFound(region.id));
-  // With a read of no keys, `may-stop` asks whether the region could rely on this replica.
+  // With a replica read of no keys, `may-stop` asks whether the region could rely on this replica.
+  // A leader read of no keys must succeed: a client's calls wait for it after a change of leader.
   if (
     call.method === "RawBatchGet" &&
     call.request.keys.length === 0 &&
+    call.request.context?.replicaRead === true &&
     turn.tree.hasLatentDamage(region)
   )
     return answerError(turn, ticket, call, awaitsRepair());
