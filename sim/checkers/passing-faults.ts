@@ -38,6 +38,7 @@ export function watchPassingFaults(world: World): void {
   expireMisreads(world);
   const watched = new Set<StoreMachine>();
   const ticks = new WeakMap<Damaged, number>();
+  const pauses = new WeakMap<Damaged, number>();
   on(world, REPLICA_CHANGED, (_, machine, before, { damaged }) => {
     if (damaged !== undefined) watched.add(machine);
     else if (before?.damaged !== undefined) passed(world, CHECK);
@@ -56,10 +57,14 @@ export function watchPassingFaults(world: World): void {
         continue;
       // After a slow failure the store pauses, and a pause of its process can look like one.
       const { rereadMs, rereadAt } = after.disk;
-      const isPausing =
-        rereadMs > REREAD_MS && rereadMs <= MAX_REREAD_MS && after.leases.tickedAt! < rereadAt;
-      if (isPausing && !isFaulty) continue;
-      const count = isFaulty || raft.restoring !== undefined ? 0 : (ticks.get(damaged!) ?? 0) + 1;
+      const isExcused = isFaulty || raft.restoring !== undefined;
+      if (isExcused) pauses.delete(damaged!);
+      else if (rereadMs > REREAD_MS && after.leases.tickedAt! < rereadAt) {
+        const pausedMs = (pauses.get(damaged!) ?? 0) + after.config.tickMs;
+        pauses.set(damaged!, pausedMs);
+        if (pausedMs <= MAX_REREAD_MS) continue;
+      }
+      const count = isExcused ? 0 : (ticks.get(damaged!) ?? 0) + 1;
       ticks.set(damaged!, count);
       if (count * after.config.tickMs <= ROUNDS * REREAD_MS) continue;
       const text = `${name} keeps region ${region.id} quarantined (${damaged!.detail}), although all its files are readable`;

@@ -7,6 +7,7 @@ import { append, emptyLog } from "../../engine/raft/log.ts";
 import { encodeEntry } from "../../engine/region/command.ts";
 import { DETACHED_TERM } from "../../engine/region/detached.ts";
 import { erasedPlacement, watchIdentity } from "../../sim/checkers/cluster-identity.ts";
+import { watchPassingFaults } from "../../sim/checkers/passing-faults.ts";
 import { checkLeader } from "../../sim/checkers/published/leader.ts";
 import { watchReadWork } from "../../sim/checkers/read-work.ts";
 import { checkInputIsHandled } from "../../sim/checkers/resources/ignored-input.ts";
@@ -15,7 +16,7 @@ import { checkLogRetention } from "../../sim/checkers/resources/sizes.ts";
 import { noteDetached, replacedRangesOf, survivingKeysOf } from "../../sim/checkers/survivors.ts";
 import { damagedReplicas } from "../../sim/cluster/injected-damage.ts";
 import { faultyReader, type ReadFault } from "../../sim/disk/read-fault.ts";
-import { STORE_STEPPED } from "../../sim/kernel/events.ts";
+import { REPLICA_CHANGED, STORE_STEPPED } from "../../sim/kernel/events.ts";
 import { refuseToStart } from "../../sim/kernel/machines/process.ts";
 import { emit } from "../../sim/kernel/run-state.ts";
 import type { World } from "../../sim/kernel/world.ts";
@@ -58,6 +59,59 @@ test("a quarantined leader with a quorum steps down only if it regains its data 
   assert.match(stepDown(true, {}), "although a quorum is active");
   for (const change of [{}, { applied: 11 }, { dataLost: true }])
     assert.match(stepDown(false, change), "although a quorum is active");
+});
+
+test("a repair excuses only the transfer of its own region, on a store with damage", () => {
+  const before = {
+    role: "leader",
+    commit: 1,
+    durable: 1,
+    config: { electionMs: 1000 },
+    history: [{ configuration: { voters: [1, 2], outgoing: [] } }],
+    peers: [],
+  };
+  const transfer = (stage: string, region: number, damage: readonly object[] = [{}]): string =>
+    verdict((world) => {
+      const storage = { tree: { verifying: { damage } } };
+      const store = { pd: {}, waiters: {}, storage, verifier: { repairs: { stage, region } } };
+      const step = { world, machine: MACHINE, nowMs: 1, inputs: [{ type: "tick" }], after: store };
+      checkLeader({ step, region: 3, before, after: { ...before, transfer: { to: 2 } } } as never);
+    });
+  assert.is(transfer("transferring", 3), "none");
+  for (const text of [
+    transfer("done", 3),
+    transfer("transferring", 4),
+    transfer("transferring", 3, []),
+  ])
+    assert.match(text, "starts a leader transfer without a reason");
+});
+
+test("a slow failure prolongs a quarantine only during the pause, and by at most 30 seconds", () => {
+  const quarantine = (seconds: number, rereadMs: number, rereadAt: number): string =>
+    verdict((world) => {
+      watchPassingFaults(world);
+      const replica = { region: { id: 3 }, raft: {}, damaged: { cause: {} } };
+      const disk = { misread: new Set(), damaged: () => [] };
+      const replicas = { byId: idMap.set(idMap.empty<object>(), 3, replica) };
+      const machine = { ...MACHINE, disk, state: { replicas } };
+      emit(world, REPLICA_CHANGED, machine as never, undefined, replica as never);
+      for (let tickedAt = 0; tickedAt < 1000 * seconds; tickedAt += 1000) {
+        const after = {
+          config: { tickMs: 1000 },
+          disk: { opened: true, rereadMs, rereadAt },
+          leases: { tickedAt },
+          waiters: { bytes: 0 },
+        };
+        emit(world, STORE_STEPPED, { machine, inputs: [{ type: "tick" }], after } as never);
+      }
+    });
+  assert.is(quarantine(35, 30_000, 30_000), "none");
+  for (const text of [
+    quarantine(36, 30_000, Infinity),
+    quarantine(10, 4000, 4000),
+    quarantine(6, 1000, Infinity),
+  ])
+    assert.match(text, "although all its files are readable");
 });
 
 test("a flush keeps the log of a quarantined replica, and of no other", () => {

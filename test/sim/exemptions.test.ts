@@ -6,6 +6,7 @@ import type { LogIndex, PeerId } from "../../engine/base/ids.ts";
 import * as idMap from "../../engine/base/id-map.ts";
 import { inForce } from "../../engine/raft/configuration.ts";
 import { withReplica } from "../../engine/region/replica.ts";
+import { damageOf } from "../../engine/storage/table/open-table.ts";
 import { lostQuorums } from "../../scenarios/lost-quorums.ts";
 import { lacks } from "../../sim/checkers/convergence.ts";
 import { build } from "../../sim/build.ts";
@@ -275,6 +276,40 @@ test("data that nobody has whole is an excuse only where the run itself has dama
       `^no replica has the complete data of region ${region}: damaged are \\S+ of peer \\d+ on`,
     ),
   );
+});
+
+test("latent damage is an excuse only if it is real, and a replica depends on a repair", async () => {
+  const world = await running({ ...THREE, knobs: { ...THREE.knobs, memtableBytes: 4000 } });
+  const groups = [...groupChecker(world).groups.values()].filter(({ region }) => region > 0);
+  const isExcused = (): boolean => groups.some((group) => lostData(world, group) !== undefined);
+  const report = (machine: StoreMachine, isReal: boolean): void => {
+    const { storage } = machine.state!;
+    const damage = storage.tree.version.levels.default
+      .flat()
+      .map((table) => damageOf(table, { offset: 0, reason: "corrupt", detail: "" }));
+    const tree = { ...storage.tree, verifying: { ...storage.tree.verifying, damage } };
+    machine.state = { ...machine.state!, storage: { ...storage, tree } };
+    if (isReal) for (const { file } of damage) machine.disk.flip(file, 0, 1);
+  };
+  const [one, two, three] = world.stores as [StoreMachine, StoreMachine, StoreMachine];
+  for (const machine of [one, two]) report(machine, true);
+  const { state } = one;
+  const quarantine = (change: { readonly isVoluntary?: true }): void => {
+    const damaged = { file: one.disk.damaged()[0]!, offset: 0, detail: "", sinceMs: 0, ...change };
+    for (const replica of one.seen.values())
+      one.seen.set(replica.region.id, withReplica(replica, { damaged }));
+    one.state = undefined;
+  };
+  quarantine({});
+  assert.not(isExcused(), "the third is intact");
+  report(three, false);
+  assert.not(isExcused(), "no fault explains the third report");
+  report(three, true);
+  assert.ok(isExcused());
+  quarantine({ isVoluntary: true });
+  assert.not(isExcused(), "the first can return to service");
+  one.state = state;
+  assert.not(isExcused(), "all three serve");
 });
 
 test("data that only lost disks had is an excuse, too", async () => {

@@ -3,6 +3,7 @@ import { entryAt } from "../../../engine/raft/log.ts";
 import type { Progress } from "../../../engine/raft/progress.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
 import type { StoreState } from "../../../engine/store/index.ts";
+import { latentDamage } from "../../../engine/store/disk/latent-damage.ts";
 import { responsesOf } from "./state.ts";
 import { type PeerStep, type Problem, verify, isQuorum } from "./step.ts";
 import { isAtAppliedSplit } from "../durability/acknowledged.ts";
@@ -92,7 +93,7 @@ function roundProblem(peer: PeerStep): Problem {
 
 const answeredRound = ({ reads }: RaftState): number => reads.round - reads.rounds.length;
 
-function transferProblem({ step, before, after }: PeerStep): Problem {
+function transferProblem({ step, region, before, after }: PeerStep): Problem {
   const { transfer, config } = after;
   const old = before.transfer;
   if (old !== undefined && step.nowMs - old.fencedMs < config.electionMs) {
@@ -111,7 +112,7 @@ function transferProblem({ step, before, after }: PeerStep): Problem {
     "pd" in step.after &&
     step.after.pd.stoppingSince === undefined &&
     !hasOldRead(step.after) &&
-    step.after.verifier.repairs?.stage !== "transferring" &&
+    !transfersForRepair(step.after, region) &&
     step.inputs.length === 1 &&
     input?.type === "tick" &&
     isHealthy
@@ -126,6 +127,14 @@ function transferProblem({ step, before, after }: PeerStep): Problem {
     ? undefined
     : `transfers to peer ${transfer.to}, which is no voter`;
 }
+
+const transfersForRepair = (
+  { verifier: { repairs }, storage }: StoreState,
+  region: number,
+): boolean =>
+  repairs?.stage === "transferring" &&
+  repairs.region === region &&
+  latentDamage(storage).length > 0;
 
 const hasOldRead = ({ waiters, load, config }: StoreState): boolean =>
   waiters.inFlight > 0 && (load.health.read?.ms ?? 0) >= 3 * config.region.raft.electionMs;

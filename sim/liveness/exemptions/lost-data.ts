@@ -2,6 +2,7 @@
  * Proves that no voter has complete data: each is lost, uninitialized, damaged by a fault or too
  * far behind.
  */
+import type { PeerId } from "../../../engine/base/ids.ts";
 import { members } from "../../../engine/raft/configuration.ts";
 import { isInitialized } from "../../../engine/region/descriptor.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
@@ -19,6 +20,15 @@ export function lostData(world: World, group: Group): string | undefined {
   if (committed === undefined) return undefined;
   const regions = placedReplicas(world);
   const gone = goneFrom(world, group);
+  const canServe = (peer: PeerId): boolean => {
+    const replica = placeOf(regions, group, peer)?.replica;
+    if (gone.has(peer) || replica?.peer.id !== peer || !isInitialized(replica.region)) return false;
+    return replica.damaged === undefined
+      ? !isStranded(group, gone, replica)
+      : replica.damaged.isVoluntary === true;
+  };
+  // Latent damage alone must not stop a region, even if all its replicas have some.
+  if (members(committed).every(canServe)) return undefined;
   const damaged: string[] = [];
   const behind: string[] = [];
   for (const peer of members(committed)) {
