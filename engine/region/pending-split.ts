@@ -10,7 +10,8 @@ import { LogPosition, type Region } from "../protocol/gen/metapb.ts";
 import { entryAt, slice, termAt } from "../raft/log.ts";
 import { type SplitEntry, tupleEntryIn } from "./command.ts";
 import { epochOf, peerById, peerIdOf } from "./descriptor.ts";
-import type { Replica } from "./replica.ts";
+import { isMergeSource } from "./merge/state.ts";
+import { type Replica, withReplica } from "./replica.ts";
 import type { Turn } from "./turn.ts";
 import { needsNoTable } from "./damage.ts";
 
@@ -30,6 +31,7 @@ export const MAX_SPLIT_TERMS = 16;
 export function pendingSplit(
   { wire, level }: Pick<Turn, "wire" | "level">,
   { raft, region, peer, applied, damaged, dismissedSplit }: Replica,
+  leastVersion: number = epochOf(region).version,
 ): PendingSplit | undefined {
   if (damaged !== undefined && damaged.cause === undefined) return undefined;
   if (peerById(region, peerIdOf(peer)) === undefined) return undefined;
@@ -40,7 +42,7 @@ export function pendingSplit(
     if (index > commit && index <= dismissedUpTo) continue;
     const { type, term, data } = entryAt(log, index);
     const entry = type === "normal" ? tupleEntryIn(data, wire) : undefined;
-    if (entry?.type !== "split" || entry.version < epochOf(region).version) continue;
+    if (entry?.type !== "split" || entry.version < leastVersion) continue;
     const isReachable =
       damaged === undefined ||
       allows(level, "unreadable_tables") ||
@@ -49,6 +51,20 @@ export function pendingSplit(
   }
   return undefined;
 }
+
+/**
+ * The split that is committed if another region has taken keys of a replica whose log is complete.
+ * The source of a merge can also lose them to its target, so only a split after a rollback counts.
+ */
+export const splitProvenByLaterRegion = (
+  turn: Pick<Turn, "wire" | "level">,
+  replica: Replica,
+): PendingSplit | undefined =>
+  pendingSplit(
+    turn,
+    withReplica(replica, { dismissedSplit: undefined }),
+    epochOf(replica.region).version + Number(isMergeSource(replica)),
+  );
 
 /** `Region.lastSplits` after the split that `replica` is applying. */
 export function recordedSplits({ region, applied, appliedTerm }: Replica): readonly LogPosition[] {

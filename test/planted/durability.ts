@@ -24,8 +24,8 @@ export const DURABILITY_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/region/pending-split.ts",
-        find: "entry.version < epochOf(region).version",
-        replace: "entry.version <= epochOf(region).version",
+        find: "entry.version < leastVersion",
+        replace: "entry.version <= leastVersion",
       },
     ],
     scenarios: ["rare-states"],

@@ -2,7 +2,13 @@
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import { SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
-import { MAX_SPLIT_TERMS, pendingSplit } from "../../engine/region/pending-split.ts";
+import {
+  MAX_SPLIT_TERMS,
+  pendingSplit,
+  splitProvenByLaterRegion,
+} from "../../engine/region/pending-split.ts";
+import { epochOf } from "../../engine/region/descriptor.ts";
+import { mergingFrom } from "../../engine/region/merge/state.ts";
 import type { StoreMessage } from "../../engine/region/types.ts";
 import { storeId } from "../../engine/store/query.ts";
 import { suite } from "../harness.ts";
@@ -123,6 +129,24 @@ test("a leader takes a later region for proof of its split only if a quorum foll
   assert.ok(stores.hasPendingSplit(logging));
   logging.misses = () => false;
   stores.until("the split", () => rangesOn(logging) === "-c c-m m-");
+});
+
+test("a later region proves the split of a merge's source only if a rollback precedes it", () => {
+  const stores = new Stores();
+  stores.logging.misses = () => stores.hasPendingSplit(stores.logging);
+  stores.split("c");
+  const replica = stores.replicaAt(stores.logging, "l");
+  const other = stores.leaderAt("z").replica.region;
+  const source = {
+    ...replica,
+    merge: mergingFrom({ phase: "prepared", other }, replica.applied, 0),
+  };
+  const epoch = epochOf(replica.region);
+  const region = { ...replica.region, regionEpoch: { ...epoch, version: epoch.version - 1 } };
+  const proven = [replica, source, { ...source, region }].map(
+    (one) => splitProvenByLaterRegion({ wire: stores.wire, level: 9 }, one) !== undefined,
+  );
+  assert.equal(proven, [true, false, true]);
 });
 
 function splitInManyTerms(stores: Stores): void {

@@ -17,6 +17,7 @@ import {
   isCommittedBy,
   type PendingSplit,
   pendingSplit,
+  splitProvenByLaterRegion,
 } from "../../region/pending-split.ts";
 import { regionId, type Replica, withReplica } from "../../region/replica.ts";
 import { askRegions } from "../pd/membership.ts";
@@ -89,7 +90,8 @@ export function decideAsLeader(turn: ReplicasTurn, replica: Replica): Replica | 
   const { outdated, region, raft } = replica;
   if (outdated === undefined || outdated.version !== epochOf(region).version) return replica;
   if (!isNewLeader(replica) || !isConfirmedAfter(raft, outdated.sinceMs)) return replica;
-  const split = undecidedSplit(turn, withReplica(replica, { dismissedSplit: undefined }));
+  if (replica.applied < raft.commit) return replica;
+  const split = splitProvenByLaterRegion(turn, replica);
   return split === undefined || split.index >= raft.termStart
     ? replica
     : commit(turn, replica, split);
