@@ -12,6 +12,7 @@ import { replacedForIsolation, replacedVoter, spareVoters, votingRules } from ".
 import { minBy } from "../choice.ts";
 import { type RegionFit, rivalsOf, type RuleFit, ruleFitOn } from "../cluster/fit.ts";
 import { isDown, isLive, isPending } from "../cluster/health.ts";
+import { shareNode } from "../cluster/nodes.ts";
 import { isolationOf, meetsIsolationLevel } from "../cluster/store-pool.ts";
 import { type ClusterView, viewOf } from "../cluster/view.ts";
 import { betterLocation, isFull, isHealthy, selectStore } from "../filters/filters.ts";
@@ -171,6 +172,8 @@ function isMisplaced(
   const { rule, pool, peers } = ruleFitOn(fit, learner.storeId)!;
   const others = peers.filter((peer) => peer !== learner);
   if (!meetsIsolationLevel(pool, rule, learner.storeId, others)) return true;
+  // It could not make way for a better one.
+  if (!viewOf(context).settings["enable-remove-extra-replica"]) return false;
   const best = selectStore(context, info, rule, others, rivalsOf(fit.rules, rule));
   return (
     best !== undefined &&
@@ -192,13 +195,21 @@ function withVoter(
   place: RuleFit,
   store: number,
 ): Addition {
-  const goal = withRole(arrangementOf(info), store, "voter");
-  const old = replacedVoter(viewOf(context), info, fit, place, store);
+  const view = viewOf(context);
+  // A node can have several voters if its stores were grouped later. All of them must make way.
+  const withVote = (before: Arrangement, to: number): Arrangement =>
+    withoutVotes(
+      withRole(before, to, "voter"),
+      fit,
+      info.region.peers.filter((peer) => isVoter(peer) && shareNode(view.nodes, peer.storeId, to)),
+    );
+  const goal = withVote(arrangementOf(info), store);
+  const old = replacedVoter(view, info, fit, place, store);
   if (old !== undefined) return { goal: withoutVotes(goal, fit, [old]), old };
   // A sole voter survives no loss, so the second one does not wait for the third.
   const isEven = goal.voters.length > 2 && goal.voters.length % 2 === 0;
   const second = isEven ? secondVoter(context, info, fit, place, store) : undefined;
-  return { goal: second === undefined ? goal : withRole(goal, second, "voter"), old };
+  return { goal: second === undefined ? goal : withVote(goal, second), old };
 }
 
 /** The store of a voter that can join together with the one on `store`. */

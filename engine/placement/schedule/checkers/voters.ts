@@ -58,7 +58,10 @@ export function replacedVoter(
   );
 }
 
-/** A follower that is less isolated than this orphaned learner would be in its place. */
+/**
+ * A follower that is less isolated than this orphaned learner would be in its place. One that is
+ * down or pending comes first.
+ */
 export function replacedForIsolation(
   view: ClusterView,
   info: RegionInfo,
@@ -69,7 +72,7 @@ export function replacedForIsolation(
   if (isVoter(learner) || isDown(info, learner) || view.stores.get(to)?.health !== "up")
     return undefined;
   if (sharesNodeWith(view.nodes, to, info.region.peers)) return undefined;
-  return votingRules(fit).flatMap(({ rule, pool, peers }) =>
+  const followers = votingRules(fit).flatMap(({ rule, pool, peers }) =>
     peers.filter(({ id, storeId: from }) => {
       const others = peers.filter((peer) => peer.id !== id);
       return (
@@ -78,7 +81,8 @@ export function replacedForIsolation(
         isolationOf(pool, to, others) > isolationOf(pool, from, others)
       );
     }),
-  )[0];
+  );
+  return followers.find((peer) => !isLive(info, peer)) ?? followers[0];
 }
 
 /** The voters that can give up their votes now. A live one waits until all that stay are live. */
