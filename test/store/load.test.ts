@@ -160,6 +160,7 @@ test("a load is light while twice as much would split nothing", () => {
     return node.state!.load.window.processor!.lightMs > 0;
   };
   assert.equal([isLight(0.2, 30), isLight(0.4, 30), isLight(0.2, 20)], [true, false, false]);
+  assert.not(isLight(0.2, 0), "with splits by load off, hot regions stay apart");
 });
 
 test("a busy store that sees its writes complete late is not slow, unless its disk is", () => {

@@ -5,7 +5,7 @@ import { PeerStat, QueryStats, type StoreStats } from "../../protocol/gen/pdpb.t
 import { DEFAULT_LOAD } from "../defaults.ts";
 import { withSamples, workOfFlow } from "./samples.ts";
 import { findHotspots } from "./hotspots.ts";
-import { type EndedWindow, exceedsReadThreshold, reviewCandidates } from "./split.ts";
+import { type EndedWindow, exceedsReadThreshold, reviewCandidates, splitsByLoad } from "./split.ts";
 import type { Counters, FlowEvent, ProcessorUse } from "./state.ts";
 import { slowScoreOf } from "./health.ts";
 import type { LoadTurn } from "./turn.ts";
@@ -139,7 +139,9 @@ function processorUse(
   const least = saturation * (before?.saturatedSinceMs === undefined ? 1 : HYSTERESIS);
   const isSaturated = utilization >= least && work * 1000 > lightWork * elapsedMs;
   const sinceMs = before?.saturatedSinceMs ?? turn.now.monotonicMs - elapsedMs;
+  // Hot regions must not merge if nothing would split them again.
   const isLight =
+    splitsByLoad(turn) &&
     utilization < LIGHT_FRACTION * saturation &&
     !flows.some((flow) => exceedsReadThreshold(turn, flow, LIGHT_FRACTION * elapsedMs));
   const lightMs = isLight ? (before?.lightMs ?? 0) + elapsedMs : 0;

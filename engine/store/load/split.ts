@@ -86,10 +86,15 @@ function splitByReads(
   return split(turn, replica, [boundary], "splitting a region by load", { qps });
 }
 
+export function splitsByLoad({ storeConfig }: LoadTurn): boolean {
+  const { splitQps } = storeConfig.load ?? DEFAULT_LOAD;
+  return splitQps > 0 && splitQps < UNREACHABLE_QPS;
+}
+
 /** Takes the splits that PD offers in its response to a store heartbeat, if they pay. */
 export function onLoadSplits(turn: LoadTurn, offers: readonly LoadSplit[]): void {
-  const { splitQps, minGain } = turn.storeConfig.load ?? DEFAULT_LOAD;
-  if (splitQps === 0 || splitQps >= UNREACHABLE_QPS) return;
+  const { minGain } = turn.storeConfig.load ?? DEFAULT_LOAD;
+  if (!splitsByLoad(turn)) return;
   if (!hasLasted(turn, turn.load.window.processor?.saturatedSinceMs)) return;
   for (const offer of offers.slice(0, MAX_CANDIDATES)) {
     const { regionId, gain } = offer;
