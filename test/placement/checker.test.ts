@@ -56,26 +56,6 @@ test("a learner that alone has the data is promoted, though enough replicas vote
   assert.equal(nextStep(lacking, views, 1), { type: "promote", peer: learner(12, 3) });
 });
 
-test("a learner that may not be removed repairs the region, though another store is better isolated", () => {
-  const info = region(voter(10, 1), voter(11, 2), learner(12, 3));
-  const views = hosted("a", "b", "b", "c");
-  assert.is(nextStep(info, views, 3)?.type, "remove");
-  assert.is(nextStep(info, views, 3, { "enable-remove-extra-replica": false })?.type, "promote");
-});
-
-test("a new voter replaces all voters on its node", () => {
-  const info = region(voter(10, 1), voter(11, 2), voter(12, 3), learner(13, 4));
-  const removed: StoreShape = { node: "b", health: "offline" };
-  const step = nextStep(info, [{ node: "a" }, removed, removed, { node: "b" }], 3);
-  assert.equal(step, { type: "joint", voters: [1, 4] });
-});
-
-test("a better isolated learner replaces a pending follower rather than a live one", () => {
-  const info = region(voter(10, 1), voter(11, 2), voter(12, 3), learner(13, 4));
-  const step = nextStep({ ...info, pendingPeers: [voter(12, 3)] }, hosted("a", "b", "b", "c"), 3);
-  assert.equal(step, { type: "joint", voters: [1, 2, 4] });
-});
-
 test("a region that fits its rule is left alone", () => {
   const info = region(voter(10, 1), voter(11, 2), voter(12, 3));
   assert.is(nextStep(info, stores("up", "up", "up", "up"), 3), undefined);

@@ -10,7 +10,7 @@ import {
 import { arrangementOf, stepsTo } from "../../engine/placement/schedule/operators/operator.ts";
 import type { ScheduleContext } from "../../engine/placement/schedule/state.ts";
 import { suite } from "../harness.ts";
-import { carriedOut, contextOf, type StoreShape, stepOf } from "./checker-kit.ts";
+import { carriedOut, contextOf, nextStep, type StoreShape, stepOf } from "./checker-kit.ts";
 import { learner, reportOf, voter } from "./region-kit.ts";
 
 const test = suite("placement/joint moves");
@@ -89,6 +89,33 @@ test("during a move to any other voters and leader", () => {
     assert.equal(new Set(votersAtRest(context, info, [])), new Set(voters));
   });
   fc.assert(property, { numRuns: 300, includeErrorInReport: true });
+});
+
+const TWO_IN_B: readonly StoreShape[] = ["a", "b", "b", "c"].map((zone) => ({ location: [zone] }));
+
+test("a learner that may not be removed repairs the region, though another store is better isolated", () => {
+  const info = reportOf({ id: 1, peers: [voter(10, 1), voter(11, 2), learner(12, 3)] });
+  assert.is(nextStep(info, TWO_IN_B, 3)?.type, "remove");
+  assert.is(nextStep(info, TWO_IN_B, 3, { "enable-remove-extra-replica": false })?.type, "promote");
+});
+
+test("a new voter replaces all voters on its node", () => {
+  const info = reportOf({
+    id: 1,
+    peers: [voter(10, 1), voter(11, 2), voter(12, 3), learner(13, 4)],
+  });
+  const removed: StoreShape = { node: "b", health: "offline" };
+  const step = nextStep(info, [{ node: "a" }, removed, removed, { node: "b" }], 3);
+  assert.equal(step, { type: "joint", voters: [1, 4] });
+});
+
+test("a better isolated learner replaces a pending follower rather than a live one", () => {
+  const info = reportOf({
+    id: 1,
+    peers: [voter(10, 1), voter(11, 2), voter(12, 3), learner(13, 4)],
+  });
+  const step = nextStep({ ...info, pendingPeers: [voter(12, 3)] }, TWO_IN_B, 3);
+  assert.equal(step, { type: "joint", voters: [1, 2, 4] });
 });
 
 test.run();
