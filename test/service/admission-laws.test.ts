@@ -136,6 +136,16 @@ test("reads with short signals do not get a connection's raw writes refused", ()
   assert.is(served(puts), puts.length);
 });
 
+test("a slow store keeps its batches large unless deadlines are short", () => {
+  const [large, small] = [30_000, 9000].map((timeoutMs) => {
+    const store = new ModelStore(30);
+    const calls = store.burst(store.connect(), { method: "KvPrewrite", timeoutMs }, 2500);
+    store.run(5000);
+    return calls.filter(({ startedMs }) => startedMs === calls[2000]!.startedMs).length;
+  });
+  assert.ok(large! > 100 && small! < 30, `${large} and ${small} writes in a turn`);
+});
+
 test("work that has begun starts at once behind any queue", () => {
   const store = new ModelStore(30);
   const queue = store.connect();

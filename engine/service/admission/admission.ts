@@ -304,7 +304,7 @@ export class Admission {
   #start(flow: Flow, entry: Entry, waitedMs: number): void {
     this.#virtualTime = Math.max(this.#virtualTime, flow.used);
     this.charge(flow, entry.cost.work);
-    this.#budget.spend(flow, entry);
+    this.#budget.spend(flow, entry, waitedMs);
     this.#bulk.noteStart(flow, entry);
     this.#overload.noteStart(entry);
     this.#admitted += 1;

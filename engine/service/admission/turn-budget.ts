@@ -8,6 +8,14 @@ import type { Entry } from "./entry.ts";
 import type { Flow } from "./flow.ts";
 
 const TURN_MS = 40;
+/**
+ * Turns with less work than this batch poorly. A slow store takes longer ones instead, unless a
+ * caller has recently had a short deadline.
+ */
+const BATCH_WORK = 8000;
+const LONG_TURN_MS = 250;
+const SHORT_DEADLINE_MS = 10_000;
+const RECENT_MS = 2000;
 /** In an overload, this many turns must fit into the callers' deadline. */
 const TURNS_PER_DEADLINE = 25;
 const MAX_WORK = 48_000;
@@ -26,6 +34,7 @@ export class TurnBudget {
   readonly #minWork: number;
   #limit = MAX_WORK / 4;
   #turnAtMs = 0;
+  #shortDeadlineAtMs = -Infinity;
   /** The work of the turn that is being filled, and of the last one if that is being timed. */
   #spent = 0;
   #timed = 0;
@@ -55,7 +64,8 @@ export class TurnBudget {
     return !isLargeRead(flow, entry) || this.#reads.large + this.#largeReads < this.#maxLargeReads;
   }
 
-  spend(flow: Flow, entry: Entry): void {
+  spend(flow: Flow, entry: Entry, waitedMs: number): void {
+    if (mayLeaveSoon(entry, waitedMs)) this.#shortDeadlineAtMs = this.#turnAtMs;
     this.#spent += entry.cost.work;
     if (isLargeRead(flow, entry)) this.#largeReads += 1;
   }
@@ -76,7 +86,12 @@ export class TurnBudget {
     const lacksTime = deadlineMs !== undefined && nowMs - this.#suspendedAtMs < deadlineMs;
     this.#maxLargeReads = lacksTime ? MAX_LARGE_READS_IN_OVERLOAD : MAX_LARGE_READS;
     if (this.#timed === 0) return;
-    const targetMs = Math.min(TURN_MS, (deadlineMs ?? Infinity) / TURNS_PER_DEADLINE);
+    const hasTime = deadlineMs === undefined && nowMs - this.#shortDeadlineAtMs > RECENT_MS;
+    const usualMs = hasTime ? Math.min(LONG_TURN_MS, BATCH_WORK / this.workPerMs) : 0;
+    const targetMs = Math.min(
+      Math.max(TURN_MS, usualMs),
+      (deadlineMs ?? Infinity) / TURNS_PER_DEADLINE,
+    );
     const least = deadlineMs === undefined ? this.#minWork : MIN_WORK;
     // One turn changes the limit by little, because a stall may have lengthened it.
     const factor = Math.max(0.5, 1 + (1 - tookMs / targetMs) / 8);
@@ -97,6 +112,12 @@ export class TurnBudget {
     this.#largeReads = 0;
     return isTimed;
   }
+}
+
+function mayLeaveSoon(entry: Entry, waitedMs: number): boolean {
+  if (entry.hidesDeadline) return waitedMs >= LONG_TURN_MS;
+  const ageMs = entry.context?.signalAgeMs ?? 0;
+  return entry.timeoutMs < SHORT_DEADLINE_MS || (ageMs > 0 && ageMs < SHORT_DEADLINE_MS);
 }
 
 const isLargeRead = (flow: Flow, { cost: { kind } }: Entry): boolean =>
