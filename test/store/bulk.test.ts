@@ -98,7 +98,8 @@ test("GC reads a table that has two versions of a key", () => {
 });
 
 test("the TTL scan reads a table only once a value in it has expired", () => {
-  const cluster = new SpaceCluster(1, true, { tickMs: 500 });
+  // The meter would also count the reads of table verification.
+  const cluster = new SpaceCluster(1, true, { tickMs: 500, verifyMs: 0 });
   const [node] = cluster.nodes as [Node];
   cluster.put(keys(200, "a"), 500);
   cluster.put(keys(1, "b"), 500, BigInt(FULL_SCAN_MS / 1000 + 100));
