@@ -341,6 +341,12 @@ test("repairs end if stores are full or share nodes or zones", () => {
   fc.assert(property, { examples, numRuns: 2000, includeErrorInReport: true });
 });
 
+test("a leader is replaced although the other voter's store does not reach PD", () => {
+  const info = region(voter(10, 1), voter(11, 2), learner(12, 3));
+  const views = stores("offline", "disconnected", "up");
+  assert.equal(nextStep(info, views, 2), { type: "joint", voters: [2, 3] });
+});
+
 test("repairs end for any stores, and satisfy the rule if enough stores are up", () => {
   const anyHealth = fc.constantFrom<StoreHealth>(
     "up",

@@ -185,8 +185,13 @@ function obstacle(
   const isLost = (store: number): boolean => stores.get(store)?.health !== "up" || isSilent(store);
   const lags = (store: number): boolean =>
     info.pendingPeers.some(({ storeId }) => storeId === store);
+  // If only a new voter can lead, a repair demotes the leader, which then hands over.
+  const handsOverLater = (): boolean =>
+    kind === "replica" &&
+    step.type === "change_roles" &&
+    transferAway(context, info, step) === undefined;
   const checkQuorum = (voters: readonly number[]): Obstacle => {
-    if (!voters.includes(info.leader?.storeId ?? 0)) return "move_leader";
+    if (!voters.includes(info.leader?.storeId ?? 0) && !handsOverLater()) return "move_leader";
     const live = voters.filter((store) => {
       const health = stores.get(store)?.health ?? "gone";
       // A repair cannot wait for a store that answers the leader and does not reach PD.
