@@ -6,6 +6,7 @@ import { LogIndex, Term } from "../../engine/base/ids.ts";
 import { append, emptyLog } from "../../engine/raft/log.ts";
 import { encodeEntry } from "../../engine/region/command.ts";
 import { DETACHED_TERM } from "../../engine/region/detached.ts";
+import { QUARANTINE_ENDED } from "../../engine/store/disk/damage.ts";
 import { erasedPlacement, watchIdentity } from "../../sim/checkers/cluster-identity.ts";
 import { watchPassingFaults } from "../../sim/checkers/passing-faults.ts";
 import { checkLeader } from "../../sim/checkers/published/leader.ts";
@@ -48,17 +49,27 @@ test("a quarantined leader with a quorum steps down only if it regains its data 
     history: [{ configuration: { voters: [1, 2, 3], outgoing: [] } }],
     peers: [{ peer: 2, heardMs: 0 }],
   };
-  const stepDown = (dataLost: boolean, change: object): string =>
+  const stepDown = (dataLost: boolean, change: object, effects: object[] = []): string =>
     verdict((world) => {
       const before = { ...leader, dataLost };
       const after = { ...before, role: "follower", ...change };
-      checkLeader({ step: { world, machine: MACHINE, nowMs: 1 }, before, after } as never);
+      checkLeader({
+        step: { world, machine: MACHINE, effects, nowMs: 1 },
+        region: 3,
+        before,
+        after,
+      } as never);
     });
   assert.is(stepDown(true, { dataLost: false }), "none");
   assert.is(stepDown(true, { applied: 11 }), "none");
   assert.match(stepDown(true, {}), "although a quorum is active");
   for (const change of [{}, { applied: 11 }, { dataLost: true }])
     assert.match(stepDown(false, change), "although a quorum is active");
+  const logged = (message: string, region: number) =>
+    stepDown(false, {}, [{ type: "log", message, fields: { region } }]);
+  assert.is(logged(QUARANTINE_ENDED, 3), "none");
+  for (const text of [logged(QUARANTINE_ENDED, 4), logged("another message", 3)])
+    assert.match(text, "although a quorum is active");
 });
 
 test("a repair excuses only the transfer of its own region, on a store with damage", () => {

@@ -3,6 +3,7 @@ import { entryAt } from "../../../engine/raft/log.ts";
 import type { Progress } from "../../../engine/raft/progress.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
 import type { StoreState } from "../../../engine/store/index.ts";
+import { QUARANTINE_ENDED } from "../../../engine/store/disk/damage.ts";
 import { latentDamage } from "../../../engine/store/disk/latent-damage.ts";
 import { responsesOf } from "./state.ts";
 import { type PeerStep, type Problem, verify, isQuorum } from "./step.ts";
@@ -139,12 +140,18 @@ const transfersForRepair = (
 const hasOldRead = ({ waiters, load, config }: StoreState): boolean =>
   waiters.inFlight > 0 && (load.health.read?.ms ?? 0) >= 3 * config.region.raft.electionMs;
 
-function stepDownProblem({ step, before, after }: PeerStep): Problem {
+function stepDownProblem({ step, region, before, after }: PeerStep): Problem {
   const { id, electionMs } = before.config;
   const { configuration } = after.history.at(-1)!;
   if (after.restoring !== undefined || before.history !== after.history) return undefined;
   // It has failed its proposals, and must not serve in their term again.
   if (before.dataLost && (!after.dataLost || after.applied > before.applied)) return undefined;
+  // One step can both begin and end that quarantine.
+  const hasRecovered = step.effects.some(
+    (one) =>
+      one.type === "log" && one.message === QUARANTINE_ENDED && one.fields?.["region"] === region,
+  );
+  if (hasRecovered) return undefined;
   const isActive = (voter: number): boolean =>
     voter === id ||
     before.peers.some(({ peer, heardMs }) => peer === voter && step.nowMs - heardMs < electionMs);

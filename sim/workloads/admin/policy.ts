@@ -14,6 +14,7 @@ import type { PolicyChange } from "../../../engine/placement/policy/policy.ts";
 import { labelsOf } from "../../../engine/placement/policy/region-labels.ts";
 import { bundleEdits, DEFAULT_RULE, type Rule } from "../../../engine/placement/policy/rules.ts";
 import { settingsOf } from "../../../engine/placement/schedule/cluster/view.ts";
+import { StoreState } from "../../../engine/protocol/gen/metapb.ts";
 import { RACK, RACKS } from "../../cluster/configs.ts";
 import type { World } from "../../kernel/world.ts";
 import { between, chance, pick, type Random } from "../../base/random.ts";
@@ -38,12 +39,21 @@ export function readPolicy(context: CallContext): PolicyValues {
   const settings = settingsOf(context);
   const schedulers = schedulerStatuses(context);
   const rules = allBundles(context).find(({ id }) => id === GROUP)?.rules ?? [];
+  // An eviction stays listed until its store's tombstone is removed.
+  const isTombstone = (id: number): boolean =>
+    storeStatuses(context).some(
+      ({ store }) => store.id === id && store.state === StoreState.Tombstone,
+    );
   const values: Record<string, PolicyValues[string]> = {
     "max-snapshot-count": settings["max-snapshot-count"],
     "enable-cross-table-merge": settings["enable-cross-table-merge"],
     "location-labels": settings["location-labels"].join(),
     [HOT]: schedulers.some(({ name, enabled }) => name === HOT && enabled),
-    evicted: schedulers.find(({ name }) => name === "evict-leader-scheduler")?.stores.join() ?? "",
+    evicted:
+      schedulers
+        .find(({ name }) => name === "evict-leader-scheduler")
+        ?.stores.filter((id) => !isTombstone(id))
+        .join() ?? "",
     "leader rack": rules.find(({ role }) => role === "leader")?.constraints[0]?.values[0] ?? "",
     owner: labelsOf(context.catalog.policy.labels, RULED, context.now.wallMs).get("owner") ?? "",
   };
