@@ -9,6 +9,7 @@ import { dispatch } from "../../engine/placement/schedule/dispatch.ts";
 import * as tree from "../../engine/base/tree.ts";
 import { PeerRole } from "../../engine/protocol/gen/metapb.ts";
 import type { Peer } from "../../engine/protocol/gen/metapb.ts";
+import { runningOperator } from "../../engine/placement/schedule/operators/controller.ts";
 import { suite } from "../harness.ts";
 import {
   carriedOut,
@@ -347,15 +348,14 @@ test("a leader is replaced although the other voter's store does not reach PD", 
   assert.equal(nextStep(info, views, 2), { type: "joint", voters: [2, 3] });
 });
 
+test("an only voter on a down store stays while the region gets its second one", () => {
+  const context = contextOf(stores("down", "up"), 3);
+  assert.ok(checkRegion(context, region(voter(10, 1))));
+  assert.equal(runningOperator(context, 1)!.plan.steps.at(-1), { type: "promote", store: 2 });
+});
+
 test("repairs end for any stores, and satisfy the rule if enough stores are up", () => {
-  const anyHealth = fc.constantFrom<StoreHealth>(
-    "up",
-    "up",
-    "up",
-    "disconnected",
-    "down",
-    "offline",
-  );
+  const anyHealth = fc.constantFrom("up", "up", "up", "disconnected", "down", "offline");
   const property = fc.property(
     fc.array(anyHealth, { minLength: 1, maxLength: 6 }),
     fc.integer({ min: 1, max: 5 }),

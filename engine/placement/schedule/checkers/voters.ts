@@ -41,6 +41,8 @@ export function replacedVoter(
   store: number,
 ): Peer | undefined {
   const hasEnough = surplusVoters(info, fit) >= 0;
+  // A region that lacks voters must not go back from two copies to one.
+  if (!hasEnough && info.region.peers.filter(isVoter).length === 1) return undefined;
   const candidates = unplacedVoters(info, fit).filter(
     ({ storeId }) =>
       hasEnough || pool.locations.has(storeId) || shareNode(view.nodes, storeId, store),
