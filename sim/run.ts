@@ -50,6 +50,7 @@ import {
   windowCounts,
 } from "./checkers/search/window-coverage.ts";
 import { loseMachineAfterRepair, planMachineLoss, replaceMachine } from "./runs/lost-machine.ts";
+import { missedPreconditions } from "./checkers/preconditions.ts";
 
 export interface RunResult {
   readonly scenario: string;
@@ -74,6 +75,8 @@ export interface RunResult {
   readonly skips: ReadonlyMap<string, number>;
   /** By `FAULT: reason`, how often a fault was withheld. */
   readonly withheld: ReadonlyMap<string, number>;
+  /** The preconditions that did not hold (`preconditions.ts`). */
+  readonly missed: readonly string[];
   /** How often each coverage point was reached (`coverage-points.ts`). */
   readonly marks: ReadonlyMap<CoveragePoint, number>;
   readonly windows: WindowCounts;
@@ -217,6 +220,7 @@ function resultOf(
     checks: world.checks.counts,
     skips: skipsOf(world),
     withheld: withheldFaults(world),
+    missed: [...missedPreconditions(world)],
     marks: coverageOf(world),
     windows: windowCounts(world),
     novelty: noveltyOf(world),

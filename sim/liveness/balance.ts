@@ -11,6 +11,7 @@ import { replicasOf } from "../cluster/replicas.ts";
 import { leaderOf } from "../cluster/admin.ts";
 import { leftOutOf } from "../cluster/left-out.ts";
 import { unavailableOf } from "../cluster/unavailable.ts";
+import { precondition } from "../checkers/preconditions.ts";
 
 /** Longer than any pause of a scheduler, and than flow statistics last. */
 const QUIET_US = 10_000_000;
@@ -20,9 +21,11 @@ const WITHIN_US = 180_000_000;
 const TOLERANCE = 0.02;
 
 export async function awaitBalance(world: World, livenessMs: number): Promise<void> {
-  if (leftOutOf(world).size > 0 || unavailableOf(world).exemptions.size > 0) return;
+  const isHealed = leftOutOf(world).size === 0 && unavailableOf(world).exemptions.size === 0;
+  if (!precondition(world, "balance", "all servers and regions are healed", isHealed)) return;
   // The schedulers do not run before the last node is upgraded.
-  if (isUpgrading(world) || hasLostOldStore(world)) return;
+  const isUpgraded = !isUpgrading(world) && !hasLostOldStore(world);
+  if (!precondition(world, "balance", "the upgrade has finished", isUpgraded)) return;
   let progress: BalanceProgress | undefined;
   let totals: unknown;
   for (let quietSinceUs = world.timeUs; world.timeUs - quietSinceUs < QUIET_US;) {

@@ -4,6 +4,7 @@ import { runUntil } from "../kernel/loop.ts";
 import { type PerRun, perRun } from "../kernel/run-state.ts";
 import type { World } from "../kernel/world.ts";
 import { narrateNow } from "../base/trace/trace.ts";
+import { precondition } from "../checkers/preconditions.ts";
 
 export interface FinalTask {
   readonly client: string;
@@ -23,9 +24,11 @@ export async function runFinalTasks(
   isDataLost: () => boolean,
 ): Promise<void> {
   const running = new Set(finalTasks(world));
-  if (running.size === 0 || isDataLost()) return;
+  const isWhole = (): boolean =>
+    precondition(world, "final tasks", "no region is lost", !isDataLost());
+  if (running.size === 0 || !isWhole()) return;
   const fail = ({ client, check, what }: FinalTask, problem: string): void => {
-    if (isDataLost()) return;
+    if (!isWhole()) return;
     violated(world, check, `${client}: after the faults, ${what} ${problem}`, { nodes: [client] });
   };
   for (const task of running) {
@@ -42,7 +45,7 @@ export async function runFinalTasks(
   const deadlineUs = world.timeUs + withinMs * 1000;
   while (running.size > 0 && world.timeUs < deadlineUs && world.checks.violation === undefined) {
     await runUntil(world, world.timeUs + POLL_US);
-    if (isDataLost()) return;
+    if (!isWhole()) return;
   }
   for (const task of running) fail(task, `does not end in ${withinMs / 1000} s`);
 }

@@ -17,6 +17,7 @@ import type { ClientContext, WorkloadDefinition } from "./definition.ts";
 import { OwnRange } from "./own-range.ts";
 import { libraryOf, PATIENCE } from "./library.ts";
 import { acceptsSharedLocks, withSharedLocks } from "./shared-locks.ts";
+import { precondition } from "../checkers/preconditions.ts";
 
 type Run = (user: User, random: Random) => Promise<unknown>;
 
@@ -46,7 +47,9 @@ const lock: Run = async ({ world, cluster, caller, context }, random) => {
   if (key === primary) return;
   const { history, host } = caller;
   if (![...history.roots].some((root) => key.startsWith(root))) history.foreign.add(key);
-  const shares = isShared && acceptsSharedLocks(world);
+  const shares =
+    isShared &&
+    precondition(world, "shared locks", "all stores accept them", acceptsSharedLocks(world));
   const ports = withSharedLocks(cluster.ports, (one) => shares && one === key);
   const mode = { pessimistic: true, asyncCommit: false, onePC: false, lockTtlMs: 300, ...PATIENCE };
   const holder = callerOf(context, libraryOf(world, ports), history);

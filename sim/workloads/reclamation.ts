@@ -16,6 +16,7 @@ import { failureOf, libraryOf } from "./library.ts";
 import { isOver, pollUntil, runUntil } from "../kernel/loop.ts";
 import { leftOutOf } from "../cluster/left-out.ts";
 import { unavailableOf } from "../cluster/unavailable.ts";
+import { precondition } from "../checkers/preconditions.ts";
 
 /** At least 32 space checks. GC, which TTL excludes, may scan only a few records per tick. */
 const WITHIN_S = { raw: 32, transactional: 120 };
@@ -24,7 +25,8 @@ const POLL_S = 4;
 
 /** `auditor` has finished; its network node advances the safe point once more. */
 export async function awaitReclamation(world: World, auditor: Client): Promise<void> {
-  if (unavailableOf(world).exemptions.size > 0) return;
+  const isWhole = unavailableOf(world).exemptions.size === 0;
+  if (!precondition(world, "reclamation", "no region is lost", isWhole)) return;
   narrateNow(world, "phase", "idle; disk space must be reclaimed");
   asyncClient(world, auditor.node, auditor.name, async (ports) => {
     const { cluster } = libraryOf(world, ports);

@@ -35,6 +35,7 @@ import { refuseNullOptions, warnUnknownOptions } from "./unknown-options.ts";
 import { displayName } from "../../sim/base/labels.ts";
 import type { CoprocessorPlugin } from "../../engine/plugin/types.ts";
 import { validatePlugin } from "../../runtime/plugins/validate.ts";
+import { kindNote } from "../../sim/checkers/check-kinds.ts";
 
 export interface SimulationOptions extends Options {
   /** Runs in the first process before faults start, to load initial data. */
@@ -153,7 +154,7 @@ export async function simulateOnce<T>(
   if (problems.length > 0) problems.push(...guard.stoppedMock(), ...unhandled(thrown, whole));
   if (violation !== undefined) {
     const { check, text } = violation;
-    problems.push(`a bug in Rutile: ${displayName(check)} is violated: ${text}`);
+    problems.push(`a bug in Rutile: ${displayName(check)} is violated: ${text}${kindNote(check)}`);
   }
   if (end.type === "returned" && problems.length === 0) {
     if (coverage !== undefined) addRun(coverage, run.reached);

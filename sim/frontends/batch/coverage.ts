@@ -53,13 +53,26 @@ export const skipsText = (skips: Reasons, most: number = Infinity): string =>
 export const withheldText = (faults: Reasons, most: number = Infinity): string =>
   reasonsTable("faults that were withheld", faults, most);
 
+/** How many runs have missed each precondition, and how many `runs` have missed any. */
+export const missedText = (preconditions: Reasons, runs: number): string =>
+  runs === 0
+    ? ""
+    : formatTable(
+        ["preconditions that were missed", "runs"],
+        [...mostFrequentFirst(preconditions), ["any of them", runs]],
+      );
+
 function reasonsTable(heading: string, reasons: Reasons, most: number): string {
-  const sum = new Map<string, number>();
-  for (const [reason, times] of reasons) sum.set(reason, (sum.get(reason) ?? 0) + times);
-  if (sum.size === 0) return "";
-  const rows = [...sum].sort(([, a], [, b]) => b - a);
+  const rows = mostFrequentFirst(reasons);
+  if (rows.length === 0) return "";
   const total = rows.reduce((all, [, times]) => all + times, 0);
   return formatTable([heading, "times"], [...rows.slice(0, most), ["for any reason", total]]);
+}
+
+function mostFrequentFirst(reasons: Reasons): readonly (readonly [string, number])[] {
+  const sum = new Map<string, number>();
+  for (const [reason, times] of reasons) sum.set(reason, (sum.get(reason) ?? 0) + times);
+  return [...sum].sort(([, a], [, b]) => b - a);
 }
 
 /** Says how many runs were stalled or extended (`safety-phase.ts`), if any were. */

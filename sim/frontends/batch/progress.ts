@@ -4,6 +4,7 @@ import { replayCommand, type RunName, type Summary } from "./summary.ts";
 import { formatLine, type Line } from "../../base/trace/trace.ts";
 import { formatNumber } from "./table.ts";
 import { displayName } from "../../base/labels.ts";
+import { kindNote } from "../../checkers/check-kinds.ts";
 
 /** Clears the current line, on a terminal. */
 export function clearLine(host: Host): void {
@@ -14,7 +15,7 @@ export const failureText = (
   run: RunName,
   { check, text }: Pick<Summary, "check" | "text">,
 ): string =>
-  `FAIL ${run.scenario} seed=${run.seed}: ${displayName(check)}: ${text.split("\n")[0]}\n` +
+  `FAIL ${run.scenario} seed=${run.seed}: ${displayName(check)}: ${text.split("\n")[0]}${kindNote(check)}\n` +
   `     ${replayCommand(run)}\n`;
 
 /** Shows the latest log line of a run. Undefined without a terminal. */

@@ -72,6 +72,8 @@ export interface Summary extends RunName, Progress {
   readonly skips?: readonly (readonly [string, number])[];
   /** By `FAULT: reason`, how often a fault was withheld. */
   readonly withheld?: readonly (readonly [string, number])[];
+  /** The preconditions that did not hold. */
+  readonly missed?: readonly string[];
   readonly windows?: WindowCounts;
   /** The first violated check, and what is wrong in words; empty where all passed. */
   readonly check: string;
@@ -99,6 +101,7 @@ export function summaryOf(job: Job, result: RunResult, wallSeconds: number): Sum
     marks: [...result.marks],
     skips: [...result.skips],
     withheld: [...result.withheld],
+    missed: result.missed,
     windows: result.windows,
     ...(job.novelty === true ? { novelty: [...result.novelty] } : {}),
     ...(job.tally === true ? { tally: tallyOf(result) } : {}),

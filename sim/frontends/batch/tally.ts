@@ -18,6 +18,9 @@ export const EXTENDED = "runs/extended";
 /** Absent from journals of release 0.1.0, which did not count stalled runs. */
 export const MEASURED = "runs/measured";
 
+/** Runs that have missed any precondition. */
+export const MISSED = "runs/missed";
+
 export function tallyOf(result: RunResult): Tally {
   const { marks, operations, checks, faults, undecided, progress, features } = result;
   const all: (readonly [string, number])[] = [];
@@ -30,6 +33,8 @@ export function tallyOf(result: RunResult): Tally {
   for (const [name, times] of checks) all.push([`check/${name}`, times]);
   for (const name of new Set(faults)) all.push([`fault/${name}`, 1]);
   for (const [name, times] of result.withheld) all.push([`withheld/${name}`, times]);
+  for (const name of result.missed) all.push([`missed/${name}`, 1]);
+  all.push([MISSED, Number(result.missed.length > 0)]);
   all.push([UNDECIDED, undecided]);
   all.push([STALLED, Number(progress.stalled)], [EXTENDED, Number(progress.extended)]);
   all.push([MEASURED, 1], ...featureTally(features));

@@ -13,11 +13,16 @@ import {
 } from "./markup.ts";
 import type { Coverage } from "./report.ts";
 import { displayName, operationName } from "../../base/labels.ts";
+import { runsText } from "./duration.ts";
 
 /** `runs` is how many there were. */
 export function coverageSection(coverage: Coverage, runs: number, scenario: string): string {
   const sections = [marks(coverage), faults(coverage, runs), operations(coverage, scenario)];
-  return sectionOf("coverage", "Coverage", [...sections, checks(coverage)].join("\n"));
+  return sectionOf(
+    "coverage",
+    "Coverage",
+    [...sections, checks(coverage) + preconditions(coverage)].join("\n"),
+  );
 }
 
 function marks({ marks: { reached, never } }: Coverage): string {
@@ -82,6 +87,16 @@ function checks({ checks }: Coverage): string {
   ]);
   const columns = [words("Check"), number("Evaluations")];
   return `<h3>Checks</h3>${folded(`${rows.length} checks`, columns, rows)}`;
+}
+
+function preconditions({ missed }: Coverage): string {
+  if (missed === undefined) return "";
+  const rows = Object.entries(missed.preconditions).map(([name, runs]) => [
+    escaped(name),
+    formatNumber(runs),
+  ]);
+  const columns = [words("Workload and precondition"), number("Runs")];
+  return folded(`${runsText(missed.runs)} missed a precondition`, columns, rows);
 }
 
 const folded = (

@@ -6,6 +6,7 @@ import { barOf, commandOf, escaped, number, percent, sectionOf, tableOf, words }
 import type { FailureReport, Report, ScenarioReport, SeedReport } from "./report.ts";
 import { NO_LAST } from "./plan.ts";
 import { displayName } from "../../base/labels.ts";
+import { kindNote } from "../../checkers/check-kinds.ts";
 
 export function pageBody(report: Report): string {
   return [
@@ -76,7 +77,7 @@ function failureSection({ failures }: Report): string {
 const NAMED = 4;
 
 function failureArticle(
-  { signature, runs, scenarios, seeds }: FailureReport,
+  { signature, check, runs, scenarios, seeds }: FailureReport,
   isOpen: boolean,
 ): string {
   const where = Object.entries(scenarios).sort(([, a], [, b]) => b - a);
@@ -88,7 +89,7 @@ function failureArticle(
   const more =
     others.length === 0 ? "" : `<h4>Other short runs</h4>${others.map(otherRun).join("")}`;
   return (
-    `<details class="failure"${isOpen ? " open" : ""}><summary><h3>${escaped(displayName(signature))}</h3> ` +
+    `<details class="failure"${isOpen ? " open" : ""}><summary><h3>${escaped(displayName(signature) + kindNote(check))}</h3> ` +
     `<span class="count">${runsText(runs)}</span> <span class="soft">${named.join(", ")}${unnamed}</span>` +
     `</summary>\n` +
     `${shortest === undefined ? "" : shortestRun(shortest)}${more}</details>`

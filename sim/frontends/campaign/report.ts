@@ -13,8 +13,9 @@ import { type Example, inOrder } from "./failures.ts";
 import type { Header } from "./journal.ts";
 import type { Ledger } from "./ledger.ts";
 import { runNameIn, shardText } from "./plan.ts";
-import { MEASURED, subsetOf, UNDECIDED } from "../batch/tally.ts";
+import { MEASURED, MISSED, subsetOf, UNDECIDED } from "../batch/tally.ts";
 import type { Origin } from "../batch/campaign-files.ts";
+import { type CheckKind, kindOfCheck } from "../../checkers/check-kinds.ts";
 
 export const REPORT_VERSION = 1;
 
@@ -67,6 +68,7 @@ export interface ScenarioReport extends Totals {
 export interface FailureReport {
   readonly signature: string;
   readonly check: string;
+  readonly checkKind: CheckKind;
   readonly runs: number;
   readonly scenarios: Readonly<Record<string, number>>;
   /** The shortest first. */
@@ -94,6 +96,11 @@ export interface Coverage {
   readonly faults: Readonly<Record<string, number>>;
   /** By `FAULT: reason`, how often a fault was due and not injected. Absent if none was counted. */
   readonly withheld?: Readonly<Record<string, number>>;
+  /** How many runs have missed any precondition, and how many each one. Absent if none has. */
+  readonly missed?: {
+    readonly runs: number;
+    readonly preconditions: Readonly<Record<string, number>>;
+  };
 }
 
 /** `headers` are of one build, and of plans that differ in seeds and shards only. */
@@ -132,6 +139,7 @@ export function reportOf(headers: readonly [Header, ...Header[]], ledger: Ledger
     failures: inOrder(ledger.failures.values()).map((group) => ({
       signature: group.signature,
       check: group.check,
+      checkKind: kindOfCheck(group.check),
       runs: group.runs,
       scenarios: Object.fromEntries([...group.scenarios].sort(byName)),
       seeds: group.examples.map((one) => ({
@@ -148,6 +156,10 @@ export const reportText = (report: Report): string => `${JSON.stringify(report, 
 function coverageOf({ sum }: Ledger): Coverage {
   const marks = subsetOf(sum, "mark");
   const withheld = subsetOf(sum, "withheld");
+  const missed = {
+    runs: sum.get(MISSED) ?? 0,
+    preconditions: Object.fromEntries(subsetOf(sum, "missed")),
+  };
   const known = new Map(marks.filter(([name]) => name in COVERAGE_POINTS)) as Map<
     CoveragePoint,
     number
@@ -166,6 +178,7 @@ function coverageOf({ sum }: Ledger): Coverage {
     ...(sum.has(MEASURED) && { features: Object.fromEntries(subsetOf(sum, "feature")) }),
     faults: Object.fromEntries(subsetOf(sum, "fault")),
     ...(withheld.length > 0 && { withheld: Object.fromEntries(withheld) }),
+    ...(missed.runs > 0 && { missed }),
   };
 }
 

@@ -1,5 +1,11 @@
 /** What a campaign has done, for people at a terminal. */
-import { coverageText, stalledText, undecidedText, withheldText } from "../batch/coverage.ts";
+import {
+  coverageText,
+  missedText,
+  stalledText,
+  undecidedText,
+  withheldText,
+} from "../batch/coverage.ts";
 import { commandsOf } from "../batch/summary.ts";
 import { formatTable } from "../batch/table.ts";
 import type { CoveragePoint } from "../../cluster/coverage-points.ts";
@@ -7,9 +13,10 @@ import { runsText } from "./duration.ts";
 import { inOrder } from "./failures.ts";
 import type { Ledger, ScenarioTotals } from "./ledger.ts";
 import { type Plan, runNameIn } from "./plan.ts";
-import { EXTENDED, subsetOf, STALLED, UNDECIDED } from "../batch/tally.ts";
+import { EXTENDED, MISSED, subsetOf, STALLED, UNDECIDED } from "../batch/tally.ts";
 import { displayName } from "../../base/labels.ts";
 import { featuresText } from "../batch/features.ts";
+import { kindNote } from "../../checkers/check-kinds.ts";
 
 const HEADINGS = [
   "scenario",
@@ -31,6 +38,7 @@ export function tellLedger(ledger: Ledger, plan: Plan): string {
   return (
     `\n${formatTable(HEADINGS, [...rows, ...all])}\n` +
     withheldText(subsetOf(ledger.sum, "withheld")) +
+    missedText(subsetOf(ledger.sum, "missed"), ledger.sum.get(MISSED) ?? 0) +
     featuresText([...ledger.sum]) +
     stalledText(ledger.runs, ledger.sum.get(STALLED) ?? 0, ledger.sum.get(EXTENDED) ?? 0) +
     coverageText(marks) +
@@ -74,7 +82,7 @@ function tellFailures(ledger: Ledger, plan: Plan): string {
     if (shortest === undefined) return "";
     const commands = Object.values(commandsOf(runNameIn(plan, shortest), check)).slice(0, 2);
     const [first = ""] = shortest.text.split("\n");
-    const heading = `${displayName(signature)}, in ${runsText(runs)}: ${first}`;
+    const heading = `${displayName(signature)}, in ${runsText(runs)}: ${first}${kindNote(check)}`;
     return `\n${[heading, ...commands].join("\n     ")}\n`;
   });
   return sections.length === 0 ? "" : `${sections.join("")}\n`;

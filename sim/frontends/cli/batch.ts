@@ -7,6 +7,7 @@ import {
   coverageText,
   skipsText,
   coverageCountsOf,
+  missedText,
   noveltyText,
   stalledText,
   undecidedText,
@@ -18,6 +19,7 @@ import { formatTable } from "../batch/table.ts";
 import { featuresText } from "../batch/features.ts";
 import { featureTally } from "../batch/tally.ts";
 import type { Seeds } from "../campaign/plan.ts";
+import { kindOfCheck } from "../../checkers/check-kinds.ts";
 
 /** Every scenario on every seed. */
 export interface Batch extends Seeds {
@@ -76,6 +78,8 @@ export async function runBatch(
   host.write(skipsText(skips, SHOWN_REASONS));
   const withheld = ordered.flatMap((one) => one.withheld ?? []);
   host.write(withheldText(withheld, SHOWN_REASONS));
+  const missed = ordered.flatMap((one) => one.missed ?? []).map((name) => [name, 1] as const);
+  host.write(missedText(missed, ordered.filter(hasMissed).length));
   host.write(featuresText(ordered.flatMap(({ features }) => featureTally(features))));
   host.write(stalledRuns(ordered));
   const undecided = ordered.reduce((sum, one) => sum + one.undecided, 0);
@@ -146,12 +150,15 @@ function row(scenario: string, summaries: readonly Summary[]): (string | number)
 
 const hasExemption = ({ excused }: Summary): boolean => excused.length > 0;
 
+const hasMissed = ({ missed = [] }: Summary): boolean => missed.length > 0;
+
 function jsonText(command: Batch, summaries: readonly Summary[], wallSeconds: number): string {
   const runs = summaries.map((one) => ({
     ...one,
     novelty: one.novelty?.length,
     before: undefined,
     windows: undefined,
+    checkKind: one.passed ? undefined : kindOfCheck(one.check),
     replay: replayCommand(one),
   }));
   const failed = summaries.filter(({ passed }) => !passed).length;
@@ -159,8 +166,9 @@ function jsonText(command: Batch, summaries: readonly Summary[], wallSeconds: nu
   const { first, last, jobs } = command;
   const stalled = summaries.filter((one) => one.stalled).length;
   const head = { first, last, jobs, runs: summaries.length, failed, excused, stalled, wallSeconds };
+  const missed = summaries.filter(hasMissed).length;
   const marks = coverageJson(coverageCountsOf(summaries));
-  return `${JSON.stringify({ ...head, marks, results: runs }, undefined, 1)}\n`;
+  return `${JSON.stringify({ ...head, missed, marks, results: runs }, undefined, 1)}\n`;
 }
 
 function lastLine(summaries: readonly Summary[], differing: number, wallSeconds: number): string {

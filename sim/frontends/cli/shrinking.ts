@@ -23,6 +23,7 @@ import { formatNumber } from "../batch/table.ts";
 import { runsText } from "../campaign/duration.ts";
 import { counted, displayName } from "../../base/labels.ts";
 import type { Violation } from "../../kernel/violation.ts";
+import { kindNote } from "../../checkers/check-kinds.ts";
 
 /** How much longer than the failure took a candidate may run, where the failure came early. */
 const PATIENCE_US = 3_000_000;
@@ -98,7 +99,8 @@ async function runFirst(
     host.writeError(`sim: ${name}, does not fail: there is nothing to shrink\n`);
     return undefined;
   }
-  host.write(`${name}: ${displayName(violation.check)}: ${violation.text.split("\n")[0]}\n`);
+  const problem = `${violation.text.split("\n")[0]}${kindNote(violation.check)}`;
+  host.write(`${name}: ${displayName(violation.check)}: ${problem}\n`);
   const explicit =
     command.file === undefined
       ? explicitSchedule(decisionLog, violation.timeUs, whole)

@@ -14,6 +14,7 @@ import { skipsText, undecidedText, withheldText } from "../batch/coverage.ts";
 import { formatTable } from "../batch/table.ts";
 import { counted, displayName, operationName } from "../../base/labels.ts";
 import { featuresLine } from "../batch/features.ts";
+import { kindNote } from "../../checkers/check-kinds.ts";
 
 /** Commands that lead on from a run, by what they do. */
 export type Next = Readonly<Record<string, string>>;
@@ -92,7 +93,8 @@ function tellChecks(result: RunResult, verbose: boolean): string {
   const checks = verbose
     ? formatTable(["checks", "times"], rows) +
       skipsText(result.skips) +
-      withheldText(result.withheld)
+      withheldText(result.withheld) +
+      result.missed.map((name) => `missed precondition of ${name}\n`).join("")
     : `${counted(rows.length, "check")} ran (--verbose lists them)\n`;
   return checks + undecidedText(result.undecided);
 }
@@ -110,7 +112,7 @@ export function tellViolation({ violation }: Pick<RunResult, "violation">, next:
   );
   return (
     `\n${displayName(violation.check)} is violated at ${(violation.timeUs / 1_000_000).toFixed(6)}s of virtual time:\n` +
-    `${violation.text}\n${detail}\n${commands.join("")}`
+    `${violation.text}${kindNote(violation.check)}\n${detail}\n${commands.join("")}`
   );
 }
 

@@ -4,6 +4,7 @@ import { type EventLog, eventsUntil, timeAt } from "../../runs/event-log.ts";
 import { clientLinesAt, eventText } from "./application.ts";
 import { isAtEnd, type Session } from "./session.ts";
 import { displayName } from "../../base/labels.ts";
+import { kindNote } from "../../checkers/check-kinds.ts";
 
 /** Events that are run before somebody looks whether it is enough. */
 const PIECE = 1000;
@@ -105,7 +106,7 @@ function verdict(session: Session): string {
   if (violation !== undefined && session.at === violatedAfter(session)) {
     const { check, text, timeUs, happenedUs } = violation;
     const found = timeUs > happenedUs ? `found by a check at ${seconds(timeUs)}\n` : "";
-    return `violated: ${displayName(check)}: ${text}\n${found}`;
+    return `violated: ${displayName(check)}: ${text}${kindNote(check)}\n${found}`;
   }
   return isAtEnd(session) ? "the run ends here\n" : "";
 }

@@ -23,6 +23,8 @@ import {
 } from "./clients.ts";
 import { ERRORS } from "./errors.ts";
 import { tellErrors } from "./injection.ts";
+import { precondition } from "../../checkers/preconditions.ts";
+import { hasLiveLockOutside } from "./live-locks.ts";
 
 /** Longer than any lock lives without a heartbeat. */
 const LOCKS_EXPIRE_MS = 21_000;
@@ -161,13 +163,15 @@ const OPERATIONS: readonly OperationFactory[] = [
     const { story, ports, signal } = c.caller;
     // An earlier story may have left live locks, which would rightly hold the safe point back.
     if (story.faults === 1) await story.sleep(LOCKS_EXPIRE_MS);
+    const isAlone = !hasLiveLockOutside(story.world, c.prefix);
+    precondition(story.world, "story of GC", "the locks of other stories have expired", isAlone);
     await leaveLocks(c, c.variant.locks ?? "undecided");
     const round = await collect(
       libraryOf(story.world, ports).cluster,
       { lifeTimeMs: 0, intervalMs: 0, longestMs: 1e6 },
       signal,
     );
-    return round?.points.garbage === round?.target && round!.cleared > 0;
+    return !isAlone || (round?.points.garbage === round?.target && round!.cleared > 0);
   }),
   transaction("one region", "1", "a=1 b=1 d=3 e=4", async (t, c) => {
     const value = text(await t.get(`${c.prefix}a`));

@@ -22,6 +22,7 @@ import { givePlacement } from "../../kernel/inbox.ts";
 import { leaderOf, orderLeader } from "../../cluster/admin.ts";
 import { expectedFailures } from "../../checkers/failures.ts";
 import { groupChecker } from "../../checkers/group.ts";
+import { precondition } from "../../checkers/preconditions.ts";
 
 export function* restoreOldCopies(world: World, random: Random): Script {
   yield* waitForCluster(world);
@@ -35,7 +36,8 @@ function* restorePlacement(world: World, random: Random): Script {
   restartMembers(world, random);
   yield* allocateIds(world, between(random, 5000, 7000));
   // The wait was cut short, so the clocks may not have passed the last timestamp yet.
-  if (world.phase !== "safety") return;
+  const isInTime = world.phase === "safety";
+  if (!precondition(world, "old copies", "the run lasts until the restore", isInTime)) return;
   restoreMembers(world, copies, random);
   yield* allocateIds(world, 3000);
   while ((leaderCatalog(world)?.safePoints.transaction ?? -1n) < replicaChecker(world).safePoint)

@@ -13,6 +13,7 @@ import { narrateNow, seconds } from "../../base/trace/trace.ts";
 import { isOver, pollUntil, runUntil } from "../../kernel/loop.ts";
 import { placedReplicas, replicasOf } from "../../cluster/replicas.ts";
 import { leaderOf } from "../../cluster/admin.ts";
+import { precondition } from "../../checkers/preconditions.ts";
 
 const POLL_US = 100_000;
 
@@ -37,6 +38,7 @@ export async function testFailover(world: World, random: Random): Promise<void> 
   );
   const failed =
     chance(random, 750_000) && stores.length > 0 ? pick(random, stores) : leaderOf(world);
+  precondition(world, "failover", "there is a leader", failed !== undefined);
   if (failed === undefined) return;
   narrateNow(world, "phase", `recovery test: ${failed.name} loses power`);
   crash(world, failed, "power");

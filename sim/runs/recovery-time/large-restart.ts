@@ -19,6 +19,7 @@ import { narrateNow } from "../../base/trace/trace.ts";
 import { runUntil } from "../../kernel/loop.ts";
 import { restartAndAwaitLeaders } from "./elections.ts";
 import { placedReplicas } from "../../cluster/replicas.ts";
+import { precondition } from "../../checkers/preconditions.ts";
 
 const REGIONS = 50;
 const SCALE = 30_000 / REGIONS;
@@ -37,7 +38,8 @@ export async function testLargeRestart(world: World): Promise<void> {
     state === undefined ? BASE_LEVEL : levelsOf(state).active,
   );
   // An upgrade may be unfinished. No store can keep so many regions awake.
-  if (!levels.every((level) => allows(level, "hibernation"))) return;
+  const hibernates = levels.every((level) => allows(level, "hibernation"));
+  if (!precondition(world, "large restart", "regions may hibernate", hibernates)) return;
   narrateNow(world, "phase", `recovery test: a split into ${REGIONS} regions`);
   // These keys sort after all keys of the workloads.
   const keys = Array.from({ length: REGIONS }, (_, i) => `~${100 + i}` as Key);
@@ -47,8 +49,10 @@ export async function testLargeRestart(world: World): Promise<void> {
     if (replica !== undefined) requestSplit(world, store, replica, keys, false);
   }
   await runUntil(world, world.timeUs + SPLIT_US);
+  if (world.checks.violation !== undefined) return;
   // The split may have met a leader transfer or a merge.
-  if (world.checks.violation !== undefined || placedReplicas(world).size < wanted) return;
+  const isSplit = placedReplicas(world).size >= wanted;
+  if (!precondition(world, "large restart", "there are many regions", isSplit)) return;
   const { knobs, timing, stores } = world;
   // The same load relative to the timeouts, and to the number of followers, as with the defaults.
   const followers = Math.max(

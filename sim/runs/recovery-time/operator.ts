@@ -23,6 +23,7 @@ import { cut } from "../../network/network.ts";
 import { callOf } from "../../workloads/calls.ts";
 import { electionUs } from "./elections.ts";
 import { ask, layoutOf, newestLeader, probesOf, settled } from "./operator-probes.ts";
+import { precondition } from "../../checkers/preconditions.ts";
 
 const CHECK = checkName("approved changes");
 const REQUESTS = 4;
@@ -40,8 +41,9 @@ interface Request {
 
 export async function testOperator(world: World, random: Random): Promise<void> {
   // Its writes are raw, and it has no certificate.
-  if (world.authorize !== undefined || world.stores.some(({ config }) => config.region.raw.apiV2))
-    return;
+  const mayWrite =
+    world.authorize === undefined && !world.stores.some(({ config }) => config.region.raw.apiV2);
+  if (!precondition(world, "operator", "anybody may write raw keys", mayWrite)) return;
   const tell = (text: string): void => narrateNow(world, "phase", text);
   injectFaults(world, random, tell);
   await runUntil(world, world.timeUs + between(random, 0, 3 * electionUs(world)));
@@ -51,6 +53,7 @@ export async function testOperator(world: World, random: Random): Promise<void> 
     const failing = await unwritable(world, all);
     const leader = newestLeader(world);
     const layout = leader && layoutOf(leader.state!);
+    precondition(world, "operator", "PD has a leader", layout !== undefined);
     if (leader === undefined || layout === undefined) return;
     const { text, change, perform } = drawRequest(world, random, leader.state!, layout);
     const evidence = await settled(world, gatherEvidence(change, layout, probesOf(world, leader)));

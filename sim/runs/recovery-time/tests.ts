@@ -14,6 +14,7 @@ import { testOperator } from "./operator.ts";
 import { testThroughput } from "./throughput.ts";
 import { leftOutOf } from "../../cluster/left-out.ts";
 import { unavailableOf } from "../../cluster/unavailable.ts";
+import { precondition } from "../../checkers/preconditions.ts";
 
 const TESTS: Readonly<Record<string, (world: World, random: Random) => Promise<void>>> = {
   failover: testFailover,
@@ -36,7 +37,8 @@ const WEIGHTS: readonly (readonly [weight: number, test: string])[] = [
 export async function testRecoveryTime(world: World, scenario: Scenario): Promise<void> {
   if (scenario.endsWithOperator === true)
     return testOperator(world, seededDraws(world.decisions, "operator"));
-  if (scenario.testsRecoveryTime !== true || !isTimed(world) || !isIntact(world)) return;
+  if (scenario.testsRecoveryTime !== true || !isTimed(world)) return;
+  if (!precondition(world, "recovery time", "all servers are intact", isIntact(world))) return;
   const random = seededDraws(world.decisions, "knob/recoveryTest");
   const name = settle(world.decisions, "recoveryTest", pickWeighted(random, WEIGHTS), "none");
   if (Object.hasOwn(TESTS, name)) await TESTS[name]?.(world, random);

@@ -11,6 +11,7 @@ import { startLoad } from "../../workloads/load.ts";
 import { isOver, pollUntil, runUntil } from "../../kernel/loop.ts";
 import { clientState } from "../../cluster/client-state.ts";
 import { describeFault } from "../../faults/fault-event.ts";
+import { precondition } from "../../checkers/preconditions.ts";
 
 const USERS = 2;
 const OPERATIONS = 10;
@@ -26,6 +27,8 @@ export async function testThroughput(world: World, random: Random): Promise<void
   const fault = drawOverload(random);
   narrateNow(world, "phase", `recovery test: ${describeFault(fault, OVERLOAD_US)}`);
   const beforeUs = await timeLoad(world);
+  // Without that time, the load must still succeed after the overload.
+  precondition(world, "throughput", "the load is timed before the overload", beforeUs < Infinity);
   const { end } = overload(world, fault);
   await pollUntil(
     world,

@@ -20,6 +20,7 @@ import {
 import { type Recorder, wordOf } from "./recorder.ts";
 import { transactionsOf, type NotedOperation } from "./transactions.ts";
 import { displayName } from "../../base/labels.ts";
+import { kindNote } from "../../checkers/check-kinds.ts";
 
 /** Instantaneous faults, whose duration is ignored. */
 const MOMENTARY = ["clock_drift", "clock_step", "transfer_leader", "damage"];
@@ -196,7 +197,7 @@ export function violationIn(
     check: displayName(check),
     timeUs,
     foundUs,
-    text,
+    text: text + kindNote(check),
     detail,
     nodes,
     group,

@@ -28,6 +28,7 @@ import { leaderOf, order } from "../../cluster/admin.ts";
 import { leftOutOf } from "../../cluster/left-out.ts";
 import { on } from "../../kernel/run-state.ts";
 import { PLACEMENT_STEPPED } from "../../kernel/events.ts";
+import { precondition } from "../../checkers/preconditions.ts";
 
 const MAX_POSSIBLE = 64;
 
@@ -68,7 +69,9 @@ export class AdminWorkload {
   finish(): void {
     const world = this.#world;
     const context = this.#inspect(leaderOf(world));
-    if (context === undefined || leftOutOf(world).size > 0) return;
+    const isHealed = context !== undefined && leftOutOf(world).size === 0;
+    precondition(world, "administration", "all servers are healed", isHealed);
+    if (!isHealed) return;
     if (this.#possible.length > 0) this.#checkPolicy(context, this.#possible);
     const problems = [...problemsAtRest(world, context)];
     if (this.#isWaiting()) problems.push(`${this.#pending?.order.type} has no answer`);

@@ -14,6 +14,7 @@ import { collectAsClient } from "../client-gc.ts";
 import type { Counts, WorkloadDefinition } from "../definition.ts";
 import { libraryOf } from "../library.ts";
 import { KEYSPACES } from "./workload.ts";
+import { precondition } from "../../checkers/preconditions.ts";
 
 const LIFE_TIME_MS = 1000;
 
@@ -27,7 +28,8 @@ export const KEYSPACE_GC_CLIENTS: WorkloadDefinition<Counts<"keyspaceGcClients">
     await operate(500_000, async (random, number) => {
       // At lower levels, PD relies on the caller to resolve the locks of the whole scope.
       const level = leaderOf(world)?.state?.catalog.level ?? BASE_LEVEL;
-      if (!allows(level, "checked_safe_points")) return;
+      const isChecked = allows(level, "checked_safe_points");
+      if (!precondition(world, "client GC", "a leader of PD checks safe points", isChecked)) return;
       const program = pick(random, programs);
       await attempt(
         context,

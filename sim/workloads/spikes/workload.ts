@@ -19,6 +19,7 @@ import {
 import { Caller, type Kind } from "./caller.ts";
 import { withHiddenDeadlines } from "./hidden-deadlines.ts";
 import { Traffic } from "./traffic.ts";
+import { precondition } from "../../checkers/preconditions.ts";
 
 export interface SpikeParams {
   /** A `measured` spike is judged by its successes too, so its run must have no other faults. */
@@ -105,7 +106,8 @@ async function briefSpike(
   const traffic = new Traffic(world, clock, callers, ALL_KINDS, random);
   await traffic.connect();
   if (below(random, 4) === 0) callers[1]!.hideDeadlines();
-  if (!clientState(world).clientsActive) return;
+  const { clientsActive } = clientState(world);
+  if (!precondition(world, "spike", "its clients connect in time", clientsActive)) return;
   const { scans, perSecond, forMs, deadlineMs } = BRIEF;
   setSlowdown(world, SLOWDOWN / Math.max(1, world.timing.cpuFactor));
   // A turn starts few scans, so they are the cheapest way to make callers miss their deadlines.

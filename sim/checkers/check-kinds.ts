@@ -1,0 +1,67 @@
+/** What the failure of a check means. Every kind fails the run. */
+import { INTERNAL_CHECKS } from "./internal-checks.ts";
+
+export type CheckKind = "guarantee" | "mechanism" | "efficiency";
+
+/** These bound the time, work or space that correct results take. */
+export const EFFICIENCY_CHECKS: readonly string[] = [
+  "balance",
+  "blocking reads",
+  "bulk rate",
+  "cost",
+  "disk space",
+  "ended transactions",
+  "expired garbage",
+  "file memory",
+  "first attempts",
+  "job retries",
+  "leaks",
+  "load splits",
+  "log size",
+  "memory bounds",
+  "queued pieces",
+  "redundant work",
+  "retries",
+  "shared lookups",
+  "stalled work",
+  "throughput",
+  "watch delay",
+  "work per step",
+];
+
+/** These state how the engine keeps its guarantees. Another correct engine could fail them. */
+export const MECHANISM_CHECKS: readonly string[] = [
+  ...INTERNAL_CHECKS.filter((check) => !EFFICIENCY_CHECKS.includes(check)),
+  "candidates",
+  "connections",
+  "counted I/O",
+  "disjoint leases",
+  "GC scans",
+  "heartbeats",
+  "malformed messages",
+  "members",
+  "monotone state",
+  "one change at a time",
+  "operators",
+  "own-term commits",
+  "possible leases",
+  "removed peers",
+  "request path",
+  "schedule limits",
+  "variants of requests",
+  "variants of steps",
+];
+
+export function kindOfCheck(check: string): CheckKind {
+  if (EFFICIENCY_CHECKS.includes(check)) return "efficiency";
+  return MECHANISM_CHECKS.includes(check) ? "mechanism" : "guarantee";
+}
+
+const NOTES: Readonly<Record<CheckKind, string>> = {
+  guarantee: "",
+  mechanism: " (a check of a mechanism, not of a guarantee)",
+  efficiency: " (a check of efficiency, not of a guarantee)",
+};
+
+/** What reports append to the text of a violation. It is empty for a guarantee. */
+export const kindNote = (check: string): string => NOTES[kindOfCheck(check)];
