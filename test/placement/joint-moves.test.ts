@@ -10,7 +10,7 @@ import {
 import { arrangementOf, stepsTo } from "../../engine/placement/schedule/operators/operator.ts";
 import type { ScheduleContext } from "../../engine/placement/schedule/state.ts";
 import { suite } from "../harness.ts";
-import { carriedOut, contextOf, nextStep, type StoreShape, stepOf } from "./checker-kit.ts";
+import { carriedOut, contextOf, nextStep, planOf, type StoreShape, stepOf } from "./checker-kit.ts";
 import { learner, reportOf, voter } from "./region-kit.ts";
 
 const test = suite("placement/joint moves");
@@ -116,6 +116,42 @@ test("a better isolated learner replaces a pending follower rather than a live o
   });
   const step = nextStep({ ...info, pendingPeers: [voter(12, 3)] }, TWO_IN_B, 3);
   assert.equal(step, { type: "joint", voters: [1, 2, 4] });
+});
+
+test("if extra replicas are kept, a replaced voter stays as a learner", () => {
+  const settings = { ...UNLIMITED, "enable-remove-extra-replica": false };
+  const property = fc.property(anyVoters, fc.subarray(STORES.slice(0, 6)), (before, offline) => {
+    const context = contextOf(shapes(offline), before.length, settings);
+    let info = reportOf({ id: 1, peers: before.map((id) => voter(id, id)) });
+    for (let i = 0; ; i++) {
+      assert.ok(i < 60, "the steps end");
+      const order = dispatch(context, info, () => 100 + i);
+      if (order === undefined) break;
+      const step = stepOf(info, order)!;
+      assert.is.not(step.type, "remove");
+      info = carriedOut(info, step, 100 + i);
+    }
+    const { voters } = arrangementOf(info);
+    assert.is(voters.length, before.length);
+    assert.not(voters.some((id) => offline.includes(id)));
+  });
+  fc.assert(property, { includeErrorInReport: true });
+});
+
+test("only its own setting stops the replacement of a voter on a removed store", () => {
+  const stores: StoreShape[] = [{ health: "offline" }, { health: "down" }, {}, {}];
+  const down = voter(11, 2);
+  const alone = reportOf({ id: 1, peers: [voter(10, 1)] });
+  const besideDown = {
+    ...reportOf({ id: 1, peers: [voter(10, 1), down, voter(12, 3)] }),
+    pendingPeers: [down],
+  };
+  for (const info of [alone, besideDown]) {
+    const settings = { "enable-make-up-replica": false, "enable-remove-down-replica": false };
+    const plan = planOf(contextOf(stores, 3, settings), info);
+    assert.is(plan?.description, "replace-rule-offline-peer");
+  }
+  assert.is(nextStep(alone, stores, 3, { "enable-replace-offline-replica": false }), undefined);
 });
 
 test.run();

@@ -8,13 +8,19 @@ import { isLearner, isVoter } from "../../catalog/peer.ts";
 import type { RegionInfo } from "../../catalog/registry.ts";
 import { blockedLearnerToRemove, isBlocked } from "./full-stores.ts";
 import type { CheckerContext } from "./state.ts";
-import { replacedForIsolation, replacedVoter, spareVoters, votingRules } from "./voters.ts";
+import {
+  replacedForIsolation,
+  replacedVoter,
+  spareVoters,
+  surplusVoters,
+  votingRules,
+} from "./voters.ts";
 import { minBy } from "../choice.ts";
 import { type RegionFit, rivalsOf, type RuleFit, ruleFitOn } from "../cluster/fit.ts";
 import { isDown, isLive, isPending } from "../cluster/health.ts";
 import { shareNode } from "../cluster/nodes.ts";
 import { isolationOf, meetsIsolationLevel } from "../cluster/store-pool.ts";
-import { type ClusterView, viewOf } from "../cluster/view.ts";
+import { type ClusterView, rulesAt, viewOf } from "../cluster/view.ts";
 import { betterLocation, isFull, isHealthy, selectStore } from "../filters/filters.ts";
 import { ableVoters, leaderCandidates, planMove } from "../filters/moves.ts";
 import { checkerScore, leaderScore } from "../filters/scores.ts";
@@ -55,7 +61,7 @@ function repairPlan(
 }
 
 /** Why a peer is added, given the one that it replaces. */
-function replacementCause(view: ClusterView, old: Peer | undefined): RepairCause {
+function replacementCause(view: ClusterView, old: Peer | undefined): keyof typeof SWITCHES {
   const health = view.stores.get(old?.storeId ?? 0)?.health;
   if (health === "down") return "replace-rule-down-peer";
   return health === "offline" ? "replace-rule-offline-peer" : "add-rule-peer";
@@ -106,8 +112,21 @@ const withoutVotes = (goal: Arrangement, fit: RegionFit, voters: readonly Peer[]
     goal,
   );
 
-/** Any store that is up may lead, so that evictions cannot block the removal of a store. */
+/** Under one rule a replaced voter counts as an extra replica, and so may stay as a learner. */
 function repairSteps(
+  context: CheckerContext,
+  info: RegionInfo,
+  goal: Arrangement,
+): readonly OperatorStep[] | undefined {
+  const view = viewOf(context);
+  const steps = stepsWithAnyLeader(context, info, goal);
+  const removes =
+    view.settings["enable-remove-extra-replica"] || rulesAt(view, info.region.startKey).length > 1;
+  return removes ? steps : steps?.filter(({ type }) => type !== "remove");
+}
+
+/** Any store that is up may lead, so that evictions cannot block the removal of a store. */
+function stepsWithAnyLeader(
   context: CheckerContext,
   info: RegionInfo,
   goal: Arrangement,
@@ -204,7 +223,12 @@ function withVoter(
       info.region.peers.filter((peer) => isVoter(peer) && shareNode(view.nodes, peer.storeId, to)),
     );
   const goal = withVote(arrangementOf(info), store);
-  const old = replacedVoter(view, info, fit, place, store);
+  // One voter whose replacement is switched off must not hold back that of another.
+  const mayReplace = (peer: Peer): boolean =>
+    view.settings[SWITCHES[replacementCause(view, peer)]] || !goal.voters.includes(peer.storeId);
+  const old = replacedVoter(view, info, fit, place, store, mayReplace);
+  // A region that lacks voters must not go back from two copies to one.
+  if (arrangementOf(info).voters.length === 1 && surplusVoters(info, fit) < 0) return { goal, old };
   if (old !== undefined) return { goal: withoutVotes(goal, fit, [old]), old };
   // A sole voter survives no loss, so the second one does not wait for the third.
   const isEven = goal.voters.length > 2 && goal.voters.length % 2 === 0;

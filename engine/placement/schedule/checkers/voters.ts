@@ -39,14 +39,14 @@ export function replacedVoter(
   fit: RegionFit,
   { rule, pool }: RuleFit,
   store: number,
+  isPreferred: (voter: Peer) => boolean,
 ): Peer | undefined {
   const hasEnough = surplusVoters(info, fit) >= 0;
-  // A region that lacks voters must not go back from two copies to one.
-  if (!hasEnough && info.region.peers.filter(isVoter).length === 1) return undefined;
-  const candidates = unplacedVoters(info, fit).filter(
+  const unplaced = unplacedVoters(info, fit).filter(
     ({ storeId }) =>
       hasEnough || pool.locations.has(storeId) || shareNode(view.nodes, storeId, store),
   );
+  const candidates = unplaced.some(isPreferred) ? unplaced.filter(isPreferred) : unplaced;
   const isFollower = (peer: Peer): boolean => isVoter(peer) && peer.id !== info.leader?.id;
   const canHandOver = info.region.peers.filter(isFollower).some(({ storeId }) => {
     const health = view.stores.get(storeId)?.health;
