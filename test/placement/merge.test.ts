@@ -107,14 +107,15 @@ test("after the interval, a small region merges into its smaller neighbour", () 
   assert.is(pd.run(100), "");
 });
 
-test("hot regions merge only if their stores are lightly loaded", () => {
+test("hot regions merge only if their stores are lightly loaded, and PD would split them again", () => {
   const interval = { startTimestamp: 0, endTimestamp: 3 };
-  const peerStats = [10, 20, 30].map((regionId) =>
-    pdpb.PeerStat.make({ regionId, writtenKeys: 150 }),
-  );
+  const peerStats = [10, 20].map((regionId) => pdpb.PeerStat.make({ regionId, writtenKeys: 150 }));
   const pd = new Fixture([100, 5, 200]);
   for (let i = 0; i < 6; i++) assert.is(pd.run(1000, { interval, peerStats }), "");
-  assert.is(pd.run(2000, { interval, peerStats, isLightlyLoaded: true }), "10+20 20+10");
+  const light = { interval, peerStats, isLightlyLoaded: true };
+  assert.is(pd.run(2000, light), "");
+  pd.change({ type: "set_scheduler", name: "balance-hot-region-scheduler", enabled: true });
+  assert.is(pd.run(2000, light), "10+20 20+10");
 });
 
 test("a rollback ends both operators and restarts the interval", () => {

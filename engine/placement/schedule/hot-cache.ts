@@ -9,7 +9,7 @@ import type { Tree } from "../../base/tree.ts";
 import type { QueryStats, StoreStats } from "../../protocol/gen/pdpb.ts";
 import { readWork, writeWork } from "../../protocol/work.ts";
 import { byId, type RegionInfo, versionOf } from "../catalog/registry.ts";
-import { viewOf, type ViewState } from "./cluster/view.ts";
+import { isSchedulerEnabled, viewOf, type ViewState } from "./cluster/view.ts";
 import type { Draft } from "./context.ts";
 import { runningOperator } from "./operators/controller.ts";
 import type { OperatorContext, OperatorState } from "./operators/state.ts";
@@ -289,4 +289,17 @@ function finalPlacement(
     else if (step.type === "transfer_leader") leader = step.store;
   }
   return { stores, leader };
+}
+
+const SCHEDULER = "balance-hot-region-scheduler";
+
+export function movesHotRegions(context: OperatorContext): boolean {
+  const { settings } = viewOf(context);
+  const pausedUntilMs = context.catalog.policy.schedulers.get(SCHEDULER)?.pausedUntilMs ?? 0;
+  return (
+    isSchedulerEnabled(context, SCHEDULER) &&
+    context.now.wallMs >= pausedUntilMs &&
+    !settings["halt-scheduling"] &&
+    settings["hot-region-schedule-limit"] > 0
+  );
 }

@@ -17,7 +17,7 @@ import { viewOf, NEEDS_UPGRADE } from "../cluster/view.ts";
 import { isDenied, isFull, isHealthy } from "../filters/filters.ts";
 import { isSchedulable, movableFit, planMove } from "../filters/moves.ts";
 import { statsOf } from "../filters/scores.ts";
-import { isHot, isMeasuredHot } from "../hot-cache.ts";
+import { isHot, isMeasuredHot, movesHotRegions } from "../hot-cache.ts";
 import { addOperator, hasRoom, runningOperator, startOperator } from "../operators/controller.ts";
 import { arrangementOf, type OperatorPlan } from "../operators/operator.ts";
 import { peerOn } from "../operators/order.ts";
@@ -161,6 +161,8 @@ function fitTogether(context: CheckerContext, source: RegionInfo, target: Region
 /** A few writes a second make a region hot, so that alone does not keep it from merging. */
 function hasLightLoad(context: CheckerContext, info: RegionInfo): boolean {
   if (!isHot(context, info.region.id)) return true;
+  // Nothing would split it again when the load rises.
+  if (!movesHotRegions(context)) return false;
   const store = viewOf(context).stores.get(info.leader?.storeId ?? 0);
   const stats = store && statsOf(context, store);
   return stats?.isLightlyLoaded === true && isMeasuredHot(context, info);

@@ -5,17 +5,23 @@
 import type { LoadSplit, StoreStats } from "../../../protocol/gen/pdpb.ts";
 import { byId, type RegionInfo } from "../../catalog/registry.ts";
 import { poolOf } from "../cluster/store-pool.ts";
-import { isSchedulerEnabled, rulesAt, type StoreInfo, viewOf } from "../cluster/view.ts";
+import { rulesAt, type StoreInfo, viewOf } from "../cluster/view.ts";
 import { acceptsLeaders, acceptsPeers } from "../filters/filters.ts";
 import { isSchedulable } from "../filters/moves.ts";
 import { statsOf } from "../filters/scores.ts";
-import { flowOf, isMeasuredHot, loadOfFlow, refreshLoads, totalLoad } from "../hot-cache.ts";
+import {
+  flowOf,
+  isMeasuredHot,
+  loadOfFlow,
+  movesHotRegions,
+  refreshLoads,
+  totalLoad,
+} from "../hot-cache.ts";
 import { peerOn } from "../operators/order.ts";
 import { isDue } from "../timers.ts";
 import { movesTimer } from "./hot-region.ts";
 import type { SchedulerContext } from "./selection.ts";
 
-const SCHEDULER = "balance-hot-region-scheduler";
 const MAX_REGIONS = 4;
 const MAX_PARTS = 32;
 /**
@@ -41,17 +47,6 @@ export function loadSplits(context: SchedulerContext, stats: StoreStats): readon
     if (split !== undefined) splits.push(split);
   }
   return splits;
-}
-
-function movesHotRegions(context: SchedulerContext): boolean {
-  const { settings } = viewOf(context);
-  const pausedUntilMs = context.catalog.policy.schedulers.get(SCHEDULER)?.pausedUntilMs ?? 0;
-  return (
-    isSchedulerEnabled(context, SCHEDULER) &&
-    context.now.wallMs >= pausedUntilMs &&
-    !settings["halt-scheduling"] &&
-    settings["hot-region-schedule-limit"] > 0
-  );
 }
 
 function splitOf(
