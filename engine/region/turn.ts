@@ -66,7 +66,7 @@ export interface Turn {
   defersSwaps: boolean;
   /** Read them with `tryRead`. */
   readonly tables: Pick<TableCache, "usedBytes"> & {
-    readonly disk: Pick<DiskReader, "free" | "capacity" | "xxh32">;
+    readonly disk: Pick<DiskReader, "free" | "capacity" | "xxh32" | "isDenied">;
   };
   /** Starts a read of what the replica has applied. It may be answered in a later step. */
   readonly startRead: (replica: Replica, ticket: Ticket, call: RawRead | MvccRead) => void;

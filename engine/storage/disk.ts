@@ -130,6 +130,8 @@ export interface DiskReader {
   size(file: FileName): number | undefined;
   /** True if the process has no descriptor left for the file. A `read` effect waits for one. */
   lacksDescriptor?(file: FileName): boolean;
+  /** True if the process lacks the permission to open the file. A read would end the process. */
+  isDenied?(file: FileName): boolean;
   /**
    * Up to `length` bytes from `offset`; fewer only at the end of the file. The caller may keep
    * them.

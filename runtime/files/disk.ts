@@ -285,6 +285,10 @@ export class FileDisk implements DiskReader {
     return this.#files.size(file);
   }
 
+  isDenied(file: FileName): boolean {
+    return this.#pool.isDenied(file);
+  }
+
   lacksDescriptor(file: FileName): boolean {
     return this.#pool.lacksDescriptor(file);
   }

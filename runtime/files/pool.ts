@@ -116,6 +116,17 @@ export class FilePool {
     this.#files.clear();
   }
 
+  /** Opens the file even if the pool has it, because the reader process would. */
+  isDenied(file: FileName): boolean {
+    try {
+      closeSync(openSync(this.path(file), FLAGS.read));
+      return false;
+    } catch (error) {
+      const { code } = error as NodeJS.ErrnoException;
+      return code === "EACCES" || code === "EPERM";
+    }
+  }
+
   /** Opens the file for reading. True if that fails for lack of a descriptor. */
   lacksDescriptor(file: FileName): boolean {
     if (this.#files.has(file)) return false;

@@ -112,4 +112,16 @@ test("nothing is verified below level 10, or in an embedded database", () => {
   assert.is(filled(1, 9, FAST).leader.state!.storage.tree.verifying, NO_VERIFICATION);
 });
 
+test("a pass skips the tables that the store may not open, and a later one reads them", () => {
+  const { cluster, leader } = filled(1, 10, FAST);
+  rotStart(leader);
+  for (const isDenied of [true, false]) {
+    Object.assign(leader.disk, { isDenied: () => isDenied });
+    const { beganAtMs } = leader.state!.storage.tree.verifying;
+    assertServesFor(cluster, 5000);
+    assert.ok(leader.state!.storage.tree.verifying.beganAtMs > beganAtMs);
+    assert.is(regionsToRepair(leader.state!).length, isDenied ? 0 : 1);
+  }
+});
+
 test.run();

@@ -11,6 +11,7 @@ import { assert } from "../../base/assert.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { DiskFill, DiskRead, DiskReader, FileName, ReadEffect, ReadInput } from "../disk.ts";
 import { type Cause, countRead, type IoCounts, noIoCounts } from "../io-counts.ts";
+import { FailingFiles, IO_ERROR } from "./failing-files.ts";
 import { ReadLatency } from "./read-latency.ts";
 import { admitsSmallRead, HOLDERS_BYTES, MAX_HELD_BYTES, RESERVE_BYTES } from "./read-memory.ts";
 import { AHEAD_GROWTH, MAX_AHEAD_BYTES, MAX_ATTEMPT_BYTES } from "./read-memory.ts";
@@ -33,8 +34,7 @@ type Gathered =
 
 export class DiskReads implements DiskReader {
   readonly latency: ReadLatency = new ReadLatency();
-  /** Files of which a read has failed. The next failure may take seconds, so no attempt blocks. */
-  readonly failing: Set<FileName> = new Set();
+  readonly failing: FailingFiles = new FailingFiles();
   /** Reads since the start, for the metrics. */
   blockingReads: number = 0;
   asyncReads: number = 0;
@@ -70,6 +70,7 @@ export class DiskReads implements DiskReader {
   beginStep(waiters: Waiters): void {
     this.#waiters = waiters;
     this.cause = "request";
+    this.failing.beginStep();
     this.#edited = this.#effects = this.#woken = undefined;
   }
 
@@ -149,7 +150,7 @@ export class DiskReads implements DiskReader {
     this.asyncReads += 1;
     this.latency.observeAsync(waitedUs);
     const { cause, file } = this.#edit().complete(ticket, result, (this.#woken ??= []));
-    this.#noteFailure(file, result);
+    this.failing.note(file, result);
     countRead(this.io[cause], result.ok ? result.bytes.length : 0);
   }
 
@@ -179,8 +180,9 @@ export class DiskReads implements DiskReader {
 
   read(file: FileName, offset: number, length: number): DiskRead {
     if (this.#blocks(file)) {
+      if (this.failing.hasFailedSlowly(file, offset, length)) return IO_ERROR;
       const read = this.#disk.read(file, offset, length);
-      this.#noteFailure(file, read);
+      this.failing.noteBlocking(file, offset, length, read, this.#lastReadUs?.());
       this.#observe(read.ok ? read.bytes.length : 0);
       return read;
     }
@@ -206,8 +208,9 @@ export class DiskReads implements DiskReader {
   }
 
   #readNow(file: FileName, offset: number, length: number, into: Uint8Array): DiskFill {
+    if (this.failing.hasFailedSlowly(file, offset, length)) return IO_ERROR;
     const fill = this.#disk.readInto(file, offset, length, into);
-    this.#noteFailure(file, fill);
+    this.failing.noteBlocking(file, offset, length, fill, this.#lastReadUs?.());
     this.#observe(fill.ok ? fill.length : 0, length);
     return fill;
   }
@@ -232,6 +235,7 @@ export class DiskReads implements DiskReader {
   readonly size = (file: FileName): number | undefined => this.#disk.size(file);
   readonly lacksDescriptor = (file: FileName): boolean =>
     this.#disk.lacksDescriptor?.(file) === true;
+  readonly isDenied = (file: FileName): boolean => this.#disk.isDenied?.(file) === true;
   readonly free = (): number => this.#disk.free();
   readonly capacity = (): number => this.#disk.capacity?.() ?? 0;
 
@@ -244,10 +248,6 @@ export class DiskReads implements DiskReader {
 
   #blocks(file: FileName): boolean {
     return this.#waiter === undefined && !this.#defers(file);
-  }
-
-  #noteFailure(file: FileName, result: DiskRead | DiskFill): void {
-    if (!result.ok && result.reason === "io_error") this.failing.add(file);
   }
 
   #observe(filled: number, bytes: number = filled): void {

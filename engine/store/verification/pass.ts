@@ -10,6 +10,7 @@ import { isWaiting, releaseWaiter, tryRead } from "../../region/try-read.ts";
 import type { TreeState } from "../../storage/lsm/state.ts";
 import { allTables, tableNumbered, totalBytes } from "../../storage/lsm/version.ts";
 import { VERIFICATION } from "../../storage/table/disk-reads.ts";
+import { tableFile } from "../../storage/table/file.ts";
 import type { TableMeta } from "../../storage/table/types.ts";
 import { verifySlice } from "../../storage/table/verify-slice.ts";
 import { stepDisk } from "../disk/io.ts";
@@ -25,6 +26,9 @@ const SLICE_BYTES = 512 << 10;
 const BUSY_PAUSE_MS = 1000;
 /** Until a pass can begin, a store checks at this fraction of the period: ten minutes of a week. */
 const POLL_FRACTION = 1 / 1000;
+
+const TABLE_DENIED =
+  "a table is not verified, because the store may not open it. Correct its owner and mode, or a read of it will stop the store";
 
 export const initialVerifier = (
   tree: TreeState,
@@ -49,6 +53,11 @@ export function continueVerification(turn: VerifierTurn): void {
   const { meta } = position;
   if (tableNumbered(turn.storage.tree.version, meta.number) === undefined)
     return endTable(turn, meta);
+  const file = tableFile(meta.number);
+  if (turn.tables.disk.isDenied?.(file) === true) {
+    turn.effects.push({ type: "log", level: "error", message: TABLE_DENIED, fields: { file } });
+    return endTable(turn, meta);
+  }
   const read = tryRead(turn, VERIFICATION, 0, ({ disk }) =>
     verifySlice(disk, position, SLICE_BYTES),
   );

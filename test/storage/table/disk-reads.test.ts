@@ -151,4 +151,21 @@ test("reads block on a fast disk, hardly ever on a slow one, and again when it r
   assert.is(blockingOf(latency, 1000, 5), 1000);
 });
 
+test("a step does not repeat a read that has failed slowly, but the next step does", () => {
+  const failure = { ok: false, reason: "io_error" } as const;
+  const disk = readerOf(new SimulatedDisk(), () => failure);
+  const readsInTwoSteps = (tookUs: number): number => {
+    const reads = new DiskReads(disk, () => tookUs);
+    for (let step = 0; step < 2; step++) {
+      for (const offset of [0, 0, 8]) {
+        assert.equal(reads.read("a", offset, 8), failure);
+        assert.equal(reads.readInto("a", offset, 8, new Uint8Array(8)), failure);
+      }
+      reads.beginStep(reads.endStep([]));
+    }
+    return reads.blockingReads;
+  };
+  assert.equal([2_000_000, 100].map(readsInTwoSteps), [4, 12]);
+});
+
 test.run();
