@@ -8,6 +8,8 @@ import { ClientError } from "./errors.ts";
 import type { Observer, Priority, Signal } from "./ports.ts";
 
 export interface OptionRule {
+  /** Set if older programs may pass a field of their own with this name or a similar one. */
+  readonly onlyWarns?: true;
   /** Completes "NAME must be ...". */
   readonly expected: string;
   readonly accepts: (value: unknown) => boolean;
@@ -143,8 +145,10 @@ export const SNAPSHOT_RULES: OptionRules = {
 const isPriority = (value: unknown): value is Priority =>
   value === "low" || value === "normal" || value === "high";
 
-/** Programs have passed their own field of this name, so another value gets only a warning. */
-export const PRIORITY_RULE: OptionRule = rule('"low", "normal" or "high"', isPriority);
+export const PRIORITY_RULE: OptionRule = {
+  ...rule('"low", "normal" or "high"', isPriority),
+  onlyWarns: true,
+};
 
 export const priorityOf = (options: unknown): Priority | undefined => {
   const priority = isObject(options) ? options["priority"] : undefined;
@@ -197,9 +201,9 @@ export class OptionChecker {
       const value = options[name];
       if (isAbsent(value)) continue;
       const found = Object.hasOwn(rules, name) ? rules[name] : undefined;
-      if (found === PRIORITY_RULE) {
+      if (found?.onlyWarns === true) {
         if (!found.accepts(value))
-          this.warnOnce(`ignores a priority that is not ${found.expected}`);
+          this.warnOnce(`ignores the option ${name}, which is not ${found.expected}`);
       } else if (found !== undefined) {
         if (!found.accepts(value)) misuse(name, found.expected, value);
         if (name === "signal") this.#useSignal?.(value as Signal);
@@ -210,7 +214,7 @@ export class OptionChecker {
         const isHarmless =
           meant === undefined ||
           meant === "expireInMs" ||
-          meant === "priority" ||
+          rules[meant]?.onlyWarns === true ||
           meant in options ||
           (meant === "after" && "start" in options);
         if (isHarmless) this.warnOnce(ignoredOption(name, this.#known));

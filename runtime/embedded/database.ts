@@ -76,7 +76,7 @@ const isNumber = (value: unknown): boolean => typeof value === "number";
 
 const OPEN_RULES: OptionRules = {
   readOnly: rule("a boolean", (value) => typeof value === "boolean", "readonly isReadOnly"),
-  shared: rule("a boolean", (value) => typeof value === "boolean"),
+  shared: { ...rule("a boolean", (value) => typeof value === "boolean"), onlyWarns: true },
   memoryBytes: rule("a number", isNumber, "memory memoryLimit cacheSize cacheBytes"),
   gcLifeTimeMs: rule("a number", isNumber, "gcLifeTime lifeTimeMs"),
   log: rule("a function", (value) => typeof value === "function", "logger"),

@@ -90,7 +90,7 @@ for (const [ofConnection, ofTransaction, expected] of [
       const methods = "KvGet KvBatchGet KvScan KvPessimisticLock KvPrewrite KvCommit";
       assertPriority(calls, CommandPri[expected], methods);
       assert.is(warnings.length, ofTransaction === INVALID ? 1 : 0);
-      for (const text of warnings) assert.match(text, "ignores a priority");
+      for (const text of warnings) assert.match(text, "ignores the option priority");
     }));
 }
 
@@ -132,7 +132,7 @@ for (const [connect, methods] of [
     const warned = once(process, "warning");
     // A client connects at its first call.
     connect("127.0.0.1:1", { priority: INVALID }).close();
-    assert.match(String(await warned), "ignores a priority");
+    assert.match(String(await warned), "ignores the option priority");
   });
 }
 

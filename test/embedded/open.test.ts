@@ -15,6 +15,7 @@ import { maxTimestampNotSynced, regionErrorReply } from "../../engine/region/err
 import { openDatabase } from "../../runtime/embedded/database.ts";
 import { DirectoryReader } from "../../runtime/files/reader.ts";
 import { simulate } from "../../simhost/simulation/index.ts";
+import { warningsOf } from "../client/schema-support.ts";
 import { suite } from "../harness.ts";
 import { eventually } from "../runtime/eventually.ts";
 import { failureOf, get, put, scratch, text, using } from "./databases.ts";
@@ -304,6 +305,12 @@ test("wrong arguments are misuse, and create nothing", async () => {
     assert.match(failure, new RegExp(`^misuse: .*${Object.keys(options)[0]}`));
   }
   assert.equal(readdirSync(parent), []);
+});
+
+test("a program's own fields that resemble `shared` only get warnings", async () => {
+  const own: object = { shard: 1, shared: {} };
+  const warnings = await warningsOf(async () => (await open(":memory:", own)).close());
+  assert.match(warnings.join(), /unknown option "shard".*option shared, which is not a boolean/);
 });
 
 test.run();
