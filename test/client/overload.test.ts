@@ -148,48 +148,117 @@ test("a commit is undetermined if the refusal follows a lost attempt", () =>
 
 type Write = (raw: RawClient, options: ReadOptions) => Promise<unknown>;
 
-const put: Write = (raw, options) => raw.put("c", "v", options);
-const deleteRange: Write = (raw, options) => raw.deleteRange("c", "d", options);
-const ORDERS: readonly (readonly [string, refused: Write, later: Write, isRepeated: boolean])[] = [
-  ["put behind a put of its key", put, put, false],
-  ["put behind a batch delete of its key", put, (raw) => raw.batchDelete(["b", "c"]), false],
-  ["put behind a deletion of its range", put, deleteRange, false],
-  ["range deletion behind a put in it", deleteRange, put, false],
-  ["put behind a put of another key", put, (raw) => raw.put("d", "v"), true],
-  ["range deletion behind a put at its end", deleteRange, (raw) => raw.put("d", "v"), true],
+const put: Write = (raw, options) => raw.put("c", "1", options);
+const batchPut: Write = (raw, options) =>
+  raw.batchPut(
+    [
+      ["c", "1"],
+      ["d", "1"],
+    ],
+    options,
+  );
+const putLater: Write = (raw, options) => raw.put("c", "2", options);
+const swap: Write = (raw, options) => raw.compareAndSwap("c", "0", "2", options);
+
+/** Both keys begin as 0. Returns the outcomes of both writes, and then the values of c and d. */
+async function race(ports: Ports, refusals: number, first: Write, later: Write): Promise<string> {
+  let left = 0;
+  const raw = new RawClient(cluster.rawClusterOf(refusing(ports, [], () => left-- > 0)));
+  for (const key of ["c", "d"]) await raw.put(key, "0");
+  left = refusals;
+  const refused = failureOf(first(raw, { signal: new Ending() }));
+  await ports.clock.sleep(100, undefined);
+  const errors = await Promise.all([refused, failureOf(later(raw, { signal: new Ending() }))]);
+  return [...errors.map((error) => error?.reason ?? "ok"), await valuesOf(raw)].join(" ");
+}
+
+async function valuesOf(raw: RawClient): Promise<string> {
+  const values = [await raw.get("c"), await raw.get("d")];
+  return values.map((value) => (value ? String.fromCharCode(...value) : "-")).join("");
+}
+
+const ORDERS: readonly (readonly [string, refused: Write, later: Write, expected: string])[] = [
+  ["put before a put", put, putLater, "ok ok 20"],
+  ["put before a batch delete", put, (raw) => raw.batchDelete(["b", "c"]), "ok ok -0"],
+  ["put before a put of another key", put, (raw) => raw.put("d", "2"), "ok ok 12"],
+  [
+    "put before one in another family",
+    put,
+    (raw) => raw.delete("c", { columnFamily: "lock" }),
+    "ok ok 10",
+  ],
+  ["put before a swap", put, swap, "timeout ok 20"],
+  ["batch put before a put", batchPut, putLater, "ok ok 21"],
+  ["batch put before a range deletion", batchPut, (raw) => raw.deleteRange("c", "d"), "ok ok -1"],
+  ["batch delete before a put", (raw, o) => raw.batchDelete(["c", "d"], o), putLater, "ok ok 2-"],
 ];
 
-for (const [name, refused, later, isRepeated] of ORDERS) {
-  test(`a client ${isRepeated ? "repeats" : "does not repeat"} a refused raw ${name}`, () =>
+for (const [name, refused, later, expected] of ORDERS) {
+  test(`a refused raw ${name} keeps its order`, () =>
     cluster.run(async (_, ports) => {
-      const sent: string[] = [];
-      const raw = new RawClient(
-        cluster.rawClusterOf(refusing(ports, sent, () => sent.length === 1)),
-      );
-      const first = failureOf(refused(raw, { signal: new Ending() }));
-      await ports.clock.sleep(100, undefined);
-      await later(raw, {});
-      const { length } = sent;
-      const error = await first;
-      assert.is(sent.length - length, isRepeated ? 1 : 0);
-      assert.is(error?.reason, isRepeated ? undefined : "timeout");
-      if (!isRepeated) assert.match(error!.message, NAMED);
+      for (const refusals of [1, 2])
+        assert.is(await race(ports, refusals, refused, later), expected);
     }));
 }
 
-test("only the overtaken write of a refused shared request fails", () =>
+test("a refused raw put is repeated if the later one fails", () =>
   cluster.run(async (_, ports) => {
-    const sent: string[] = [];
-    const routing = cluster.rawClusterOf(refusing(ports, sent, () => sent.length === 1));
-    const raw = new RawClient(routing);
-    await whileCrowded(routing, "c", async () => {
-      const puts = ["c", "d"].map((key) => failureOf(raw.put(key, "v", { signal: new Ending() })));
-      await ports.clock.sleep(100, undefined);
-      assert.equal(sent, ["RawBatchPut"]);
-      await raw.put("c", "later");
-      const reasons = (await Promise.all(puts)).map((error) => error?.reason);
-      assert.equal(reasons, ["timeout", undefined]);
-    });
+    const expiring: Write = (raw) => putLater(raw, { timeoutMs: PAUSE_MS });
+    assert.is(await race(ports, 2, put, expiring), "ok timeout 10");
   }));
+
+test("a later put with a lost attempt does not stand for a refused one", () =>
+  cluster.run(async (_, ports) => {
+    let losses = 1;
+    const losing = withTikv(ports, async (address, call, options) =>
+      call.method === "RawDelete" && losses-- > 0
+        ? { ok: false, reason: "lost", code: 14, message: "lost" }
+        : ports.transport.tikv(address, call, options),
+    );
+    assert.is(await race(losing, 1, put, (raw) => raw.delete("c")), "timeout ok -0");
+  }));
+
+test("raw writes of one key succeed while a store refuses every new signal", () =>
+  cluster.run(async (_, ports) => {
+    const isNew = ({ request }: TikvCall): boolean => {
+      const ageMs = "context" in request ? request.context!.signalAgeMs : 0;
+      return ageMs > 0 && ageMs < PAUSE_MS;
+    };
+    const raw = new RawClient(cluster.rawClusterOf(refusing(ports, [], isNew)));
+    await swap(raw, { signal: new Ending(), timeoutMs: 1000 });
+    await raw.deleteRange("c", "e", { signal: new Ending(), timeoutMs: 1000 });
+    const puts: Promise<unknown>[] = [];
+    for (let i = 0; i < 10; i++) {
+      puts.push(failureOf(raw.put("c", String(i), { signal: new Ending(), timeoutMs: 5000 })));
+      await ports.clock.sleep(900, undefined);
+    }
+    assert.equal((await Promise.all(puts)).filter(Boolean), []);
+    assert.is(await valuesOf(raw), "9-");
+  }));
+
+for (const [later, reason] of [
+  [putLater, undefined],
+  [swap, "timeout"],
+] as const) {
+  test(`a refused shared request is repeated without the key of ${later.name}`, () =>
+    cluster.run(async (_, ports) => {
+      let left = 0;
+      const sent: string[] = [];
+      const routing = cluster.rawClusterOf(refusing(ports, sent, () => left-- > 0));
+      const raw = new RawClient(routing);
+      for (const key of ["c", "d"]) await raw.put(key, "0");
+      await whileCrowded(routing, "c", async () => {
+        left = 1;
+        const puts = ["c", "d"].map((key) =>
+          failureOf(raw.put(key, "1", { signal: new Ending() })),
+        );
+        await ports.clock.sleep(100, undefined);
+        assert.is(sent.at(-1), "RawBatchPut");
+        await later(raw, {});
+        const reasons = (await Promise.all(puts)).map((error) => error?.reason);
+        assert.equal([...reasons, await valuesOf(raw)], [reason, undefined, "21"]);
+      });
+    }));
+}
 
 test.run();

@@ -15,7 +15,7 @@ import type { Answer, Observer, Ports } from "../ports.ts";
 import { RegionCache, type Route } from "./regions.ts";
 import { CALL_WITHIN_MS, REPEATABLE, type SendOptions } from "./send-options.ts";
 import { CallContexts } from "./call-context.ts";
-import { OrderedWrite, WriteOrder } from "./write-order.ts";
+import { OrderedWrite, successOf, WriteOrder } from "./write-order.ts";
 import { SlowCalls } from "./slow-calls.ts";
 import { StoreCache } from "./stores.ts";
 import { tracerOf } from "../keyspaces/keyspace-errors.ts";
@@ -208,9 +208,9 @@ export class Cluster {
     make: (context: Context) => Extract<TikvCall, { readonly method: M }>,
   ): Promise<Sent<M>> {
     if (options.isFenced !== true) return this.#sendTo(backoff, located, options, make);
-    const write = new OrderedWrite();
+    const write = new OrderedWrite(this.#order, options.write);
     const sending = this.#sendTo(backoff, located, options, make, write);
-    const end = (): void => this.#order.end(write);
+    const end = (): void => write.end();
     sending.then(end, end);
     return sending;
   }
@@ -260,8 +260,9 @@ export class Cluster {
       const send = (one: TikvCall): Promise<Answer<TikvReply>> => {
         timeoutMs = backoff.timeoutMs(backoff.sent.nextTimeoutMs(options.timeoutMs));
         backoff.sent.count += 1;
-        if (write !== undefined) this.#order.begin(write, one, context.signalAgeMs > 0);
-        return this.#slowCalls.send(route, address, one, { timeoutMs, signal: backoff.signal });
+        const rest = write === undefined ? one : write.attempt(one);
+        if (rest === undefined) return Promise.resolve({ ok: true, reply: successOf(one) });
+        return this.#slowCalls.send(route, address, rest, { timeoutMs, signal: backoff.signal });
       };
       const answer = await this.#inTurn(backoff, route, call, () =>
         options.isFenced === true
@@ -279,7 +280,10 @@ export class Cluster {
         assert(answer.reply.method === call.method, "an answer is to the call that was made");
         const response = this.keys.response(answer.reply) as ResponseOf<M>;
         const { regionError } = response as { readonly regionError?: RegionError | undefined };
-        if (regionError === undefined) return { type: "reply", response };
+        if (regionError === undefined) {
+          write?.noteResponse(response);
+          return { type: "reply", response };
+        }
         backoff.sent.isRepeated = true;
         if (await this.#errors.onRegionError(backoff, route, regionError, options))
           return { type: "moved" };

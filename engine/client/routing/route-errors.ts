@@ -14,7 +14,7 @@ import { isEarlier, type RegionCache, type Route } from "./regions.ts";
 import type { SendOptions } from "./send-options.ts";
 import type { StoreCache } from "./stores.ts";
 import type { StoreHealth } from "./store-health.ts";
-import { type OrderedWrite, OvertakenError } from "./write-order.ts";
+import type { OrderedWrite } from "./write-order.ts";
 
 /** The refusal, if an overloaded store has not started the call. */
 export function overloadOf(answer: Answer<TikvReply>): ServerIsBusy | undefined {
@@ -106,7 +106,7 @@ export class RouteErrors {
     backoff.sent.count -= 1;
     (backoff.sent.refused ??= new Set()).add(backoff);
     await backoff.wait("overload", reason, backoffMs);
-    if (write?.overtaken !== undefined) throw new OvertakenError(write.overtaken, reason);
+    if (write !== undefined) await write.awaitLater(backoff, reason);
     backoff.sent.refused.delete(backoff);
   }
 

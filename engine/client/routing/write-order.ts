@@ -1,13 +1,17 @@
 /**
  * Keeps the order of a client's raw writes to one key in an overload. A store may refuse a write
- * with a signal, and that write must not be sent again behind a later one.
+ * with a signal, and that write must not be sent again behind a later one. If the later one
+ * replaces the key, the refused write needs no attempt: it is linearized just before that one.
  */
 import { inRange, type Key } from "../../base/bytes.ts";
-import type { KeyRange } from "../../base/range.ts";
-import type { TikvCall } from "../../protocol/services.ts";
+import type { Context } from "../../protocol/gen/kvrpcpb.ts";
+import type { TikvCall, TikvReply } from "../../protocol/services.ts";
+import type { Backoff } from "../calls/backoff.ts";
 import { ClientError } from "../errors.ts";
+import type { FencedWrite } from "./write-fence.ts";
 
 const OVERTAKEN = "the write was not repeated, because it would follow a later write of its key";
+const POLL_MS = 50;
 
 export class OvertakenError extends ClientError {
   readonly #keys: ReadonlySet<Key>;
@@ -22,52 +26,161 @@ export class OvertakenError extends ClientError {
   }
 }
 
-export class OrderedWrite {
-  keys: readonly Key[] | undefined;
-  /** Those of its keys for which a later write has been sent, if any. */
-  overtaken: Set<Key> | undefined;
-
-  noteLater(key: Key): void {
-    (this.overtaken ??= new Set()).add(key);
-  }
+/** The writes of one key, by their sequence numbers. */
+interface KeyWrites {
+  /** Those in progress, in ascending order. */
+  readonly pending: number[];
+  /** The latest that has succeeded, and the latest that is known to have replaced the value. */
+  succeeded: number;
+  replaced: number;
+  /** The latest that has waited for later ones. */
+  waiter: number;
 }
 
 export class WriteOrder {
-  /** The writes in progress that a store may refuse, and that are the latest of their key. */
-  readonly #latest = new Map<Key, OrderedWrite>();
-  readonly #ranges = new Map<OrderedWrite, KeyRange>();
+  sequence = 0;
+  /** By column family, the keys of the writes in progress that a store may refuse. */
+  readonly families: Map<string, Map<Key, KeyWrites>> = new Map();
+}
 
-  /** Call this before each attempt. Only the first one counts. */
-  begin(write: OrderedWrite, call: TikvCall, hasSignal: boolean): void {
-    if (write.keys !== undefined) return;
-    write.keys = [];
-    if (!hasSignal && this.#latest.size + this.#ranges.size === 0) return;
-    if (call.method === "RawDeleteRange") {
-      const { startKey: start, endKey: end } = call.request;
-      // The order of two deletions does not matter.
-      for (const [key, earlier] of this.#latest)
-        if (inRange(key, start, end)) earlier.noteLater(key);
-      if (hasSignal) this.#ranges.set(write, { start, end });
-      return;
-    }
-    write.keys = keysOf(call);
-    for (const key of write.keys) {
-      const latest = this.#latest.get(key);
-      if (latest !== undefined && latest !== write) latest.noteLater(key);
-      if (hasSignal) this.#latest.set(key, write);
-      for (const [earlier, { start, end }] of this.#ranges)
-        if (inRange(key, start, end)) earlier.noteLater(key);
+export class OrderedWrite {
+  readonly #order: WriteOrder;
+  readonly #fenced: FencedWrite | undefined;
+  #sequence = 0;
+  #cf = "";
+  readonly #keys: (readonly [Key, KeyWrites])[] = [];
+  /** The keys that later writes have replaced. */
+  #omitted: ReadonlySet<Key> | undefined;
+  #hidesSignal = false;
+  #sent: TikvCall | undefined;
+
+  constructor(order: WriteOrder, fenced: FencedWrite | undefined) {
+    this.#order = order;
+    this.#fenced = fenced;
+  }
+
+  /** Returns what to send as the next attempt, or undefined if all its keys were replaced. */
+  attempt(call: TikvCall): TikvCall | undefined {
+    if (this.#sequence === 0) this.#begin(call);
+    const rest = this.#omitted === undefined ? call : without(call, this.#omitted);
+    this.#sent = rest;
+    return rest !== undefined && this.#hidesSignal ? withoutSignal(rest) : rest;
+  }
+
+  /** Call this with the response to the last attempt, unless it has a region error. */
+  noteResponse(response: object): void {
+    const { error, succeed } = response as { readonly error?: string; readonly succeed?: boolean };
+    if (this.#keys.length === 0 || !this.#sent || error !== "" || succeed === false) return;
+    const family = this.#order.families.get(this.#cf)!;
+    // A shared request may have left out some keys of its first attempt.
+    for (const key of keysOf(this.#sent, family)) {
+      const writes = family.get(key);
+      if (writes === undefined) continue;
+      writes.succeeded = Math.max(writes.succeeded, this.#sequence);
+      if (this.#hasNoLoss) writes.replaced = Math.max(writes.replaced, this.#sequence);
     }
   }
 
-  end(write: OrderedWrite): void {
-    if (this.#ranges.size > 0) this.#ranges.delete(write);
-    for (const key of write.keys ?? [])
-      if (this.#latest.get(key) === write) this.#latest.delete(key);
+  /**
+   * After a refusal, waits for the outcomes of later writes. Throws if it cannot keep its order.
+   */
+  async awaitLater(backoff: Backoff, cause: string): Promise<void> {
+    const own = this.#sequence;
+    const isOpen = ([, { succeeded, pending }]: readonly [Key, KeyWrites]): boolean =>
+      succeeded < own && pending.at(-1)! > own;
+    for (const [, writes] of this.#keys) writes.waiter = Math.max(writes.waiter, own);
+    while (this.#keys.some(isOpen))
+      await backoff.ports.clock.sleep(backoff.timeoutMs(POLL_MS), backoff.signal);
+    const omitted = new Set(this.#omitted);
+    const overtaken = new Set<Key>();
+    for (const [key, { succeeded, replaced }] of this.#keys) {
+      if (replaced > own && this.#isReplaceable) omitted.add(key);
+      else if (succeeded > own && !omitted.has(key)) overtaken.add(key);
+    }
+    if (overtaken.size > 0) throw new OvertakenError(new Set([...overtaken, ...omitted]), cause);
+    if (omitted.size > 0) this.#omitted = omitted;
+  }
+
+  end(): void {
+    if (this.#keys.length === 0) return;
+    const { families } = this.#order;
+    const family = families.get(this.#cf)!;
+    for (const [key, { pending }] of this.#keys) {
+      pending.splice(pending.indexOf(this.#sequence), 1);
+      if (pending.length === 0) family.delete(key);
+    }
+    if (family.size === 0) families.delete(this.#cf);
+  }
+
+  /**
+   * A lost attempt may take effect at an unknown time. This is also false for a compare-and-swap,
+   * which depends on the value before it.
+   */
+  get #hasNoLoss(): boolean {
+    return this.#fenced?.lost.length === 0 && !this.#fenced.hasUnrecordedLoss;
+  }
+
+  get #isReplaceable(): boolean {
+    return this.#hasNoLoss && this.#sent?.method !== "RawDeleteRange";
+  }
+
+  #begin(call: TikvCall): void {
+    const { families } = this.#order;
+    const { context, cf = "" } = call.request as { readonly context: Context; cf?: string };
+    const hasSignal = context.signalAgeMs > 0;
+    this.#sequence = ++this.#order.sequence;
+    if (!hasSignal && families.size === 0) return;
+    this.#sent = call;
+    this.#cf = cf;
+    this.#hidesSignal = !this.#isReplaceable;
+    const family = families.get(cf) ?? new Map<Key, KeyWrites>();
+    for (const key of keysOf(call, family)) {
+      let writes = family.get(key);
+      if (writes === undefined) {
+        if (!hasSignal) continue;
+        family.set(key, (writes = { pending: [], succeeded: 0, replaced: 0, waiter: 0 }));
+      }
+      // If each new write of a key were refused too, the earlier ones would wait for ever.
+      this.#hidesSignal ||= writes.waiter > writes.succeeded;
+      writes.pending.push(this.#sequence);
+      this.#keys.push([key, writes]);
+    }
+    if (family.size > 0) families.set(cf, family);
   }
 }
 
-function keysOf({ method, request }: TikvCall): readonly Key[] {
+/** The reply to a put or a deletion that needs no attempt. */
+export const successOf = ({ method }: TikvCall): TikvReply =>
+  ({ method, response: { regionError: undefined, error: "" } }) as TikvReply;
+
+/** For a range deletion, these are its keys among the `known` ones. */
+function keysOf({ method, request }: TikvCall, known: ReadonlyMap<Key, unknown>): readonly Key[] {
   if (method === "RawBatchPut") return request.pairs.map(({ key }) => key);
-  return method === "RawBatchDelete" ? request.keys : [(request as { readonly key: Key }).key];
+  if (method === "RawBatchDelete") return request.keys;
+  if (method === "RawDeleteRange")
+    return [...known.keys()].filter((key) => inRange(key, request.startKey, request.endKey));
+  const hasKey = method === "RawPut" || method === "RawDelete" || method === "RawCompareAndSwap";
+  return hasKey ? [request.key] : [];
+}
+
+/** Undefined if no key is left. */
+function without(call: TikvCall, omitted: ReadonlySet<Key>): TikvCall | undefined {
+  const { method, request } = call;
+  if (method === "RawPut" || method === "RawDelete")
+    return omitted.has(request.key) ? undefined : call;
+  if (method === "RawBatchDelete") {
+    const keys = request.keys.filter((key) => !omitted.has(key));
+    return keys.length === 0 ? undefined : { method, request: { ...request, keys } };
+  }
+  if (method !== "RawBatchPut") return call;
+  const isKept = (_: unknown, i: number): boolean => !omitted.has(request.pairs[i]!.key);
+  const pairs = request.pairs.filter(isKept);
+  const ttls = request.ttls.length > 1 ? request.ttls.filter(isKept) : request.ttls;
+  return pairs.length === 0 ? undefined : { method, request: { ...request, pairs, ttls } };
+}
+
+/** A store then refuses the call only if its timeout is short. */
+function withoutSignal({ method, request }: TikvCall): TikvCall {
+  const { context } = request as { readonly context: Context };
+  return { method, request: { ...request, context: { ...context, signalAgeMs: 0 } } } as TikvCall;
 }

@@ -55,10 +55,7 @@ export class ServiceChecker {
         isLowPriority && error === undefined && endMs >= toMs / 4 && endMs < toMs,
     );
     this.#expect(progresses, "no call of low priority succeeds in a spike");
-    // A refused raw put is not repeated behind a later one of its key.
-    const waiting = results.filter(
-      ({ hasLongDeadline, error }) => hasLongDeadline && !error?.message.includes("later write"),
-    );
+    const waiting = results.filter(({ hasLongDeadline }) => hasLongDeadline);
     this.#expectSuccess(waiting, "in spite of a long deadline");
   }
 
