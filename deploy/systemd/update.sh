@@ -72,21 +72,41 @@ check_unit() {
 
 processes() { for unit in $units; do property "$unit" MainPID; done; }
 
+# restarted KIND: prints the addresses of the nodes in the answer that started with the services.
+restarted() {
+  echo "$answer" | tail -n 1 | tr ';' '\n' | sed -nE "s/^ ($1) .* at (.*) since (.*)/\3 \2/p" |
+    while read -r time address; do [ "$(date -d "$time" +%s)" -lt "$since" ] || echo "$address"; done
+}
+
+# Whether the answer has a node of each service. If not, the next probe asks for their whole host:
+# NAME may name only one of them, and a new node may not have registered yet.
+covers_units() {
+  address=$(restarted 'member|store' | head -n 1)
+  [ -n "$address" ] || fail "the services were restarted, but the nodes of $name were not: name this machine"
+  for unit in $units; do
+    case $unit in rutile-pd) kind=member ;; *) kind=store ;; esac
+    [ -z "$(restarted $kind)" ] || continue
+    answer="$host has no $kind that $unit has started"
+    host=$(echo "${address%:*}" | tr -d '[]')
+    return 1
+  done
+}
+
 # `systemctl start` returns before the program has run.
 await_nodes() {
   started=$(processes)
   deadline=$(($(date +%s) + ready_seconds))
-  probe="serving $host --wait 10s"
+  fallback=
   while :; do
-    answer=$(rutile ctl $probe 2>&1) && status=0 || status=$?
+    answer=$(rutile ctl ${fallback:-serving $host --wait 10s} 2>&1) && status=0 || status=$?
     if [ "$(processes)" != "$started" ] || echo "$started" | grep -qx 0; then
       fail "a service has ended after its start: see journalctl -u rutile-pd -u rutile-store"
     fi
     case $status:$answer in
-      0:*) return ;;
+      0:*) if [ -n "$fallback" ] || covers_units; then return; fi ;;
       *"unknown command 'serving'"*)
         echo "releases up to 0.9.0 cannot check one machine: waiting until the whole cluster is healthy" >&2
-        probe=health && continue ;;
+        fallback=health && continue ;;
       [24]:*) fail "the services were started, but cannot be checked: $answer" ;;
     esac
     [ "$(date +%s)" -lt "$deadline" ] || fail "the services run, but after $ready_seconds s: $answer"
@@ -96,15 +116,16 @@ await_nodes() {
 }
 
 units= runs= host=$name
+enabled=$(for unit in rutile-pd rutile-store; do property "$unit" UnitFileState; done | grep -x enabled) || true
 for unit in rutile-pd rutile-store; do
   systemctl cat "$unit" >/dev/null 2>&1 || continue
-  units="$units $unit"
   if [ "$(property "$unit" MainPID)" != 0 ]; then
     runs=yes
-  else
-    # NAME may be the address of the service that runs, but both must serve afterwards.
-    host=$(echo "$name" | sed -E 's#^https?://##; s/^\[(.*)\]:[0-9]+$/\1/; s/^([^:]*):[0-9]+$/\1/')
+  elif [ -n "$enabled" ] && property "$unit" UnitFileState | grep -qx 'disabled\|masked'; then
+    # Both units are installed, but this machine uses only the other.
+    echo "$unit is disabled, and stays stopped" >&2 && continue
   fi
+  units="$units $unit"
 done
 [ -n "$units" ] || fail "systemd has neither rutile-pd nor rutile-store"
 
@@ -140,6 +161,7 @@ if [ -n "$package" ]; then
   sync --file-system "$modules"
 fi
 stopped=
+since=$(date +%s)
 systemctl start $units
 await_nodes
 echo "$host serves with $release"

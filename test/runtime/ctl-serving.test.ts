@@ -2,7 +2,9 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { freePort } from "../../bench/cluster/ports.ts";
 import { suite } from "../harness.ts";
+import { makeCertificates } from "./certificates.ts";
 import { ctlWith } from "./ctl-command.ts";
 import { eventually } from "./eventually.ts";
 import { startSmallCluster } from "./small-cluster.ts";
@@ -11,14 +13,18 @@ const test = suite("runtime/ctl-serving");
 
 test("a node is ready only if it serves with the command's release", async () => {
   let status = 503;
+  const page = { version: "0.1.0", store_id: 0 };
   const server = createServer((_, response) =>
-    response.writeHead(status).end(status === 200 ? '{"version":"0.1.0"}' : "catching up"),
+    response.writeHead(status).end(status === 200 ? JSON.stringify(page) : "catching up"),
   ).listen(0, "127.0.0.1");
   await once(server, "listening");
   const cluster = await startSmallCluster({ pd: { "replication.max-replicas": 1 } });
   const ctl = ctlWith(`--pd=${cluster.pd}`);
   try {
-    await ctl.says("serving 127.0.0.1 --wait 1m", /^0 .*serves with release/s);
+    await ctl.says(
+      "serving 127.0.0.1 --wait 1m",
+      /^0 .*with release \S+; member pd0 at \S+ since 2\S+Z; store \d+ at \S+ since 2\S+Z\n$/s,
+    );
     await ctl.says("serving nowhere", /^1 no store or member is named nowhere/);
     const { port } = server.address() as AddressInfo;
     await cluster.add("other", 0, { "server.advertise-status-addr": { host: "127.0.0.1", port } });
@@ -26,6 +32,8 @@ test("a node is ready only if it serves with the command's release", async () =>
       /^1 store \d+: catching up/.test(await ctl("serving 127.0.0.1")),
     );
     status = 200;
+    await ctl.says("serving 127.0.0.1", /^1 store \d+: another node answers/);
+    page.store_id = Number(/store (\d+)/.exec(await ctl("serving 127.0.0.1"))![1]);
     await ctl.says("serving 127.0.0.1", /^1 store \d+: runs release 0\.1\.0, not/);
     await cluster.stopNode(cluster.store);
     await ctl.says(`serving ${cluster.store.endpoints["addr"]}`, /^1 store \d+: cannot reach/);
@@ -33,6 +41,36 @@ test("a node is ready only if it serves with the command's release", async () =>
   } finally {
     server.close();
     await cluster.stop();
+  }
+});
+
+test("a status port needs a certificate for its own host or for the store's", async () => {
+  const files = await makeCertificates();
+  const { ca, cert, key } = files;
+  const tls = { "security.cert-path": cert, "security.key-path": key };
+  const cluster = await startSmallCluster({
+    pd: { ...tls, "security.cacert-path": ca, "replication.max-replicas": 1 },
+    tikv: { ...tls, "security.ca-path": ca },
+  });
+  const ctl = ctlWith(`--pd=${cluster.pd}`, `--cacert=${ca}`, `--cert=${cert}`, `--key=${key}`);
+  // The first store's status port answers for each of the others.
+  const statusPort = Number(cluster.store.endpoints["status-addr"]!.split(":")[1]);
+  try {
+    for (const [host, statusHost, answer] of [
+      ["127.0.0.1", "localhost", "another node answers"],
+      ["localhost", "127.0.0.1", "another node answers"],
+      ["localhost", "0.0.0.0", `localhost:${statusPort}: its certificate is not accepted`],
+    ] as const) {
+      const port = await freePort();
+      await cluster.add(statusHost, port, {
+        "server.advertise-addr": { host, port },
+        "server.advertise-status-addr": { host: statusHost, port: statusPort },
+      });
+      await eventually(answer, async () => (await ctl(`serving ${host}:${port}`)).includes(answer));
+    }
+  } finally {
+    await cluster.stop();
+    files.remove();
   }
 });
 

@@ -10,16 +10,24 @@ import { needsLinux } from "../systems/needs.ts";
 
 const test = suite("deploy/systemd");
 
+const MEMBER = "member pd1 at node1:2379 since 2999-01-01T00:00:00.000Z";
+const STORE = "store 1 at node1:20160 since 2999-01-01T00:00:00.000Z";
+
 const PROGRAMS = {
   systemctl: `case "$*" in
     cat*) cat "$UNITS/$2.service"; printf '%s\\n' "$DROP_IN" ;;
+    *UnitFileState*) if [ "$4" = "$DISABLED" ]; then echo disabled; else echo enabled; fi ;;
     *MainPID*)
       if grep -q ^start "$LOG"; then echo "\${NEW_PID:-8}"; else echo "\${OLD_PID:-7}"; fi ;;
     start* | stop*) echo "$1" >>"$LOG" ;;
   esac`,
   npm: `case "$*" in pack*) touch "$4/new.tgz" ;; *prefer-offline*) echo install >>"$LOG" ;; esac`,
   sync: `echo sync >>"$LOG"`,
-  node: `shift; echo "$*" >>"$LOG"; case "$*" in $FAILS) echo "$ANSWER"; exit "\${STATUS:-1}" ;; esac`,
+  node: `shift; echo "$*" >>"$LOG"; case "$*" in
+    $FAILS) echo "$ANSWER"; exit "\${STATUS:-1}" ;;
+    "ctl serving node1 "*) echo "serves; ${MEMBER}; ${STORE}" ;;
+    "ctl serving "*) echo "serves; ${MEMBER}" ;;
+  esac`,
 };
 
 interface Update {
@@ -84,9 +92,28 @@ test("it checks the command of a drop-in file, and warns of one that it cannot r
 });
 
 test("a machine that is down needs no consent, and all its nodes must serve afterwards", () => {
-  const { log } = update({ OLD_PID: "0" }, ["node1:2379", "new.tgz"]);
+  const { status, log } = update({ OLD_PID: "0", RUTILE_READY_SECONDS: "600" }, ["pd1", "new.tgz"]);
+  assert.is(status, 0);
   assert.not.match(log, "may-stop");
   assert.match(log, "ctl serving node1 --wait");
+});
+
+test("it fails if the nodes that serve are another machine's, or lack a service", () => {
+  for (const [nodes, message] of [
+    [`${MEMBER}; ${STORE}`.replaceAll("2999", "2000"), "name this machine"],
+    [MEMBER, "has no store"],
+    [STORE, "has no member"],
+  ] as const) {
+    const { status, stderr } = update({ FAILS: "ctl serving*", STATUS: "0", ANSWER: `; ${nodes}` });
+    assert.is(status, 1);
+    assert.match(stderr, message);
+  }
+});
+
+test("a disabled unit is left out, unless it runs", () => {
+  const unused = { DISABLED: "rutile-pd", FAILS: "pd-server*" };
+  assert.is(update({ ...unused, OLD_PID: "0" }).status, 0);
+  assert.is(update(unused).status, 1);
 });
 
 test("after a rollback to a release without ctl serving, it waits for a healthy cluster", () => {
