@@ -10,6 +10,7 @@ import { REPLICA_CHANGED, STORE_STEPPED } from "../kernel/events.ts";
 import { on } from "../kernel/run-state.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { checkName, passed, violated } from "./verdict.ts";
+import { chosenLevel } from "../cluster/chosen-level.ts";
 
 const CHECK = checkName("passing faults");
 /** Counted in ticks at which the store waits for no disk, so pauses and slow disks do not count. */
@@ -53,7 +54,7 @@ export function watchPassingFaults(world: World): void {
     if (!after.disk.opened || after.disk.failure !== undefined) return;
     for (const { damaged, region, raft } of quarantined) {
       // Older levels can record neither a deferred swap nor the need of an ingestion's tables.
-      if (damaged!.cause === undefined && !allows(world.knobs.featureLevel, "unreadable_tables"))
+      if (damaged!.cause === undefined && !allows(chosenLevel(world), "unreadable_tables"))
         continue;
       // After a slow failure the store pauses, and a pause of its process can look like one.
       const { rereadMs, rereadAt } = after.disk;

@@ -34,6 +34,7 @@ import { suite } from "../harness.ts";
 import { bytes, commitCall, prewriteCall } from "../store/calls.ts";
 import { numberedKeys } from "../store/clients.ts";
 import { violation } from "./running.ts";
+import { partLevel } from "../../sim/cluster/chosen-level.ts";
 
 const test = suite("sim: false alarms");
 
@@ -181,7 +182,20 @@ test("the specification's callers take shared locks only from feature level 2 on
 
 test("a story of GC may follow one whose closed client has left a live lock", async () => {
   const result = await runSeed(byName(PART_SCENARIOS, "client-errors"), "3002", drain);
+  assert.equal(result.missed, []);
   assert.is(result.violation?.text, undefined);
+});
+
+test("a replica may wait for missing tables only if its part has chosen an old level", async () => {
+  const scenario = byName(PART_SCENARIOS, "rare-states");
+  const seed = "1303300003";
+  assert.is((await runSeed(scenario, seed, drain)).violation?.text, undefined);
+  const part: typeof scenario.part = (world) => {
+    const run = scenario.part!(world);
+    delete partLevel(world).level;
+    return run;
+  };
+  assert.is((await runSeed({ ...scenario, part }, seed, drain)).violation?.check, "passing faults");
 });
 
 test.run();

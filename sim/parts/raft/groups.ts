@@ -20,6 +20,7 @@ import { probeIsolation, probeLeases, probeProgress, probeReads } from "./probes
 import { Register } from "./registers.ts";
 import { type Node, replicasOf, type Rule, Stores, TICK_US } from "./stores.ts";
 import { isReadyForUpload, upload } from "./uploads.ts";
+import { partLevel } from "../../cluster/chosen-level.ts";
 
 const OPERATOR_US = 3_000_000;
 /** A removed follower that hibernates asks PD after 35 election timeouts. */
@@ -29,6 +30,7 @@ const OF_UPLOADS = /^(import|incoming tables|staged|the closed|the orphan)/;
 export function raftGroups(world: World): PartRun {
   const registers = Array.from("abcd", (key) => new Register(key as Key));
   const level = partSetting(world, "level", LATEST_LEVEL, [LATEST_LEVEL, 5, 3, 4]);
+  partLevel(world).level = level;
   const starts = registers.slice(0, partSetting(world, "regions", 2, [1, 3, 4]));
   const chunkBytes = partSetting(world, "pieceBytes", world.knobs.chunkBytes, [100, 300]);
   for (const machine of world.stores)

@@ -33,6 +33,7 @@ import { operate, RANGES } from "./placement.ts";
 import { checkRawHistories } from "./raw.ts";
 import { endFaults, recover } from "./recovery.ts";
 import { type Run, startClient } from "./run.ts";
+import { partLevel } from "../../cluster/chosen-level.ts";
 
 /** The steps of one run are its states, its actions and its end. */
 const [RUNS, STATES, STEPS] = [5, 3, 12];
@@ -186,6 +187,7 @@ function startCluster(world: World): Cluster {
     return { machine, work: [], responses: [], stalledUntilUs: 0, stoppedUntilUs };
   });
   const level = partSetting(world, "level", LATEST_LEVEL, [LATEST_LEVEL, LATEST_LEVEL, 6, 4]);
+  partLevel(world).level = level;
   const cluster = new Cluster(world, nodes, {
     level,
     lastId: 0,
