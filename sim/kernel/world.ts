@@ -8,7 +8,7 @@ import type { PeerId, StoreId, Ticket } from "../../engine/base/ids.ts";
 import type { Wire } from "../../engine/base/wire.ts";
 import type { Replica } from "../../engine/region/replica.ts";
 import type { PlacementConfig } from "../../engine/placement/config.ts";
-import type { PlacementState } from "../../engine/placement/index.ts";
+import type { PlacementState } from "../../engine/placement/state.ts";
 import type {
   PlacementCall,
   PlacementInput,
@@ -17,7 +17,8 @@ import type {
 } from "../../engine/placement/types.ts";
 import type { PdCall, TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import type { IoCount } from "../../engine/storage/io-counts.ts";
-import type { IoMeter, StoreState } from "../../engine/store/index.ts";
+import type { IoMeter } from "../../engine/store/io-meter.ts";
+import type { StoreState } from "../../engine/store/state.ts";
 import type { StoreConfig, StoreInput, StoreMessage } from "../../engine/store/types.ts";
 import type { LocalReader } from "../../engine/store/local-reader.ts";
 import type { TableCache } from "../../engine/storage/table/cache.ts";
