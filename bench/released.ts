@@ -26,7 +26,7 @@ const CLI = "dist/runtime/cli.js";
 /** What the binary may load. */
 const FOLDERS = ["engine", "runtime", "admin", "cli", "sim", "scenarios", "simhost"];
 /** The first module of each process and thread of a node, below `runtime/`. */
-const NODE_ENTRIES = [
+export const NODE_ENTRIES: readonly string[] = [
   "cli.js",
   "cli/store-thread.js",
   "cli/supervised-store.js",
