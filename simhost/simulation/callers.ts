@@ -13,6 +13,8 @@ export interface Caller {
   readonly library: string | undefined;
   /** True if Rutile's client for real clusters made the call. */
   readonly isOurs: boolean;
+  /** True if a mock of `node:http` made the call, itself or through other packages. */
+  readonly isHttpMock: boolean;
 }
 
 interface Frame {
@@ -36,8 +38,7 @@ const ownPath = (file: string): string =>
 export const isLibrary = (file: string): boolean => LIBRARY.test(file);
 
 /** These packages answer `node:http` in memory, with timers and random ids of their own. */
-export const isHttpMock = ({ library = "" }: Caller): boolean =>
-  /^(?:nock|msw|@mswjs[\\/]interceptors)$/.test(library);
+const HTTP_MOCKS = /^(?:nock|msw|@mswjs[\\/]interceptors)$/;
 
 export const isOurs = (file: string): boolean =>
   /^(?:engine|runtime|sim|simhost|scenarios)\b/.test(ownPath(file));
@@ -147,11 +148,17 @@ function callerIn(frames: readonly Frame[]): Caller {
   const inner = first === -1 ? frames : frames.slice(0, first);
   const loads = inner.some(({ file }) => file.startsWith("node:internal/modules/"));
   const called = inner.at(-1)?.name.replace(/ \[as .*/, "");
+  const end = frames.findIndex(({ file }) => !file.startsWith("node:") && !isLibrary(file));
+  const libraries = (end === -1 ? frames : frames.slice(0, end)).map(
+    ({ file }) => LIBRARY.exec(file)?.[1] ?? "",
+  );
+  const isOwn = isOurs(caller?.file ?? "");
   return {
     called: loads ? "import()" : `${called || "a call"}()`,
     line: user === undefined ? undefined : `${user.file}${user.place}`,
     library: LIBRARY.exec(caller?.file ?? "")?.[1],
-    isOurs: isOurs(caller?.file ?? ""),
+    isOurs: isOwn,
+    isHttpMock: !isOwn && libraries.some((name) => HTTP_MOCKS.test(name)),
   };
 }
 

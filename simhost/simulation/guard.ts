@@ -13,7 +13,7 @@ import {
   trapNamedImports,
   trapNewFetch,
 } from "./ambience.ts";
-import { type Caller, findCaller, isHttpMock } from "./callers.ts";
+import { type Caller, findCaller } from "./callers.ts";
 import { routeCalls, sharedClients } from "./clients.ts";
 import { type Inside, inside, unlessCrashed } from "./context.ts";
 import { callMock } from "./mocked-fetch.ts";
@@ -226,7 +226,7 @@ export class Guard implements Watch {
     const own = isSimulated ? simulated(name, process) : undefined;
     if (own !== undefined || matter === "clearing") return own;
     const call = findCaller();
-    if (isHttpMock(call) && matter !== "network") return simulated(name, process);
+    if (call.isHttpMock && matter !== "network") return simulated(name, process);
     throw this.#catch(call.isOurs ? whyNot(call) : `${name}${at(call)}: ${REAL}; ${HINTS[matter]}`);
   }
 

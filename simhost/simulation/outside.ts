@@ -9,7 +9,7 @@ import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { Socket } from "node:net";
 import { setImmediate } from "node:timers";
 import { types } from "node:util";
-import { type Caller, findCaller, isHttpMock } from "./callers.ts";
+import { type Caller, findCaller } from "./callers.ts";
 import { type Inside, inside } from "./context.ts";
 import { type Computation, interceptComputation } from "./pool.ts";
 import { makeVirtual } from "./virtual.ts";
@@ -41,7 +41,7 @@ const WITHOUT_PROMISES = { trackPromises: false };
 
 const isTimer = (type: string): boolean => type === "Timeout" || type === "Immediate";
 const isTimerOfMock = ({ isInMock = false }: Inside, call: Caller): boolean =>
-  (isInMock || isHttpMock(call)) && /set(?:Timeout|Immediate)/.test(call.called);
+  (isInMock || call.isHttpMock) && /set(?:Timeout|Immediate)/.test(call.called);
 const CONNECTING = ["GETADDRINFOREQWRAP", "TCPCONNECTWRAP", "PIPECONNECTWRAP"];
 const PASSED_ON =
   "uses a real connection from a mock of fetch(); let the mock answer every request";

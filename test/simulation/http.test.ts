@@ -1,4 +1,5 @@
 import { once } from "node:events";
+import { runInThisContext } from "node:vm";
 import http from "node:http";
 import type { AddressInfo } from "node:net";
 import { Duplex } from "node:stream";
@@ -61,6 +62,22 @@ test("an answer from a real socket is refused, also on a connection from before 
     agent.destroy();
     server.close().closeAllConnections();
   }
+});
+
+test("a mock's own libraries get the simulated clock, but the user's handler does not", async () => {
+  const inPackage = (name: string, code: string) =>
+    runInThisContext(code, { filename: `/app/node_modules/${name}/index.js` }) as (
+      act?: () => number,
+    ) => number;
+  const now = inPackage("tough-cookie", "() => Date.now()");
+  const mock = inPackage("msw", "(act) => act()");
+  const { value } = await simulate(({ nowMs }) => Promise.resolve(mock(now) - nowMs()), SMALL);
+  assert.ok(Math.abs(value) < 1);
+  for (const refused of [now, () => mock(() => now())])
+    assert.match(
+      (await failureOf(() => Promise.resolve(refused()), SMALL)).message,
+      "the real world",
+    );
 });
 
 test.run();
