@@ -81,7 +81,7 @@ restarted() {
 # Whether the answer has a node of each service. If not, the next probe asks for their whole host:
 # NAME may name only one of them, and a new node may not have registered yet.
 covers_units() {
-  address=$(restarted 'member|store' | head -n 1)
+  address=$(restarted 'member|store' | sed -n 1p)
   [ -n "$address" ] || fail "the services were restarted, but the nodes of $name were not: name this machine"
   for unit in $units; do
     case $unit in rutile-pd) kind=member ;; *) kind=store ;; esac
