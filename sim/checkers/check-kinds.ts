@@ -22,16 +22,20 @@ export const EFFICIENCY_CHECKS: readonly string[] = [
   "queued pieces",
   "redundant work",
   "retries",
-  "shared lookups",
   "stalled work",
   "throughput",
   "watch delay",
   "work per step",
 ];
 
+/** These also fail for a stale read, a lost version or an incomplete backup. */
+const INTERNAL_GUARANTEES: readonly string[] = ["read index", "replica bounds", "log backup steps"];
+
 /** These state how the engine keeps its guarantees. Another correct engine could fail them. */
 export const MECHANISM_CHECKS: readonly string[] = [
-  ...INTERNAL_CHECKS.filter((check) => !EFFICIENCY_CHECKS.includes(check)),
+  ...INTERNAL_CHECKS.filter(
+    (check) => !EFFICIENCY_CHECKS.includes(check) && !INTERNAL_GUARANTEES.includes(check),
+  ),
   "candidates",
   "connections",
   "counted I/O",

@@ -3,7 +3,11 @@ import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import { build } from "../../sim/build.ts";
-import { EFFICIENCY_CHECKS, MECHANISM_CHECKS } from "../../sim/checkers/check-kinds.ts";
+import {
+  EFFICIENCY_CHECKS,
+  kindOfCheck,
+  MECHANISM_CHECKS,
+} from "../../sim/checkers/check-kinds.ts";
 import { missedPreconditions } from "../../sim/checkers/preconditions.ts";
 import { summaryOf } from "../../sim/frontends/batch/summary.ts";
 import type { Report } from "../../sim/frontends/campaign/report.ts";
@@ -37,6 +41,11 @@ test("each check that has a kind exists", () => {
     [...EFFICIENCY_CHECKS, ...MECHANISM_CHECKS].filter((check) => !isDeclared(check)),
     [],
   );
+});
+
+test("a check that also finds wrong results or lost data is one of a guarantee", () => {
+  for (const check of ["read index", "replica bounds", "log backup steps", "shared lookups"])
+    assert.is(kindOfCheck(check), "guarantee", check);
 });
 
 for (const [check, kind, note] of [
