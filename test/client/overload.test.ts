@@ -1,10 +1,14 @@
 /** What a client does with the refusals of an overloaded store. */
 import * as assert from "uvu/assert";
+import { Key } from "../../engine/base/bytes.ts";
+import * as tree from "../../engine/base/tree.ts";
+import { Backoff } from "../../engine/client/calls/backoff.ts";
 import { Ending } from "../../engine/client/calls/signals.ts";
-import type { Ports } from "../../engine/client/ports.ts";
+import type { KeyTranslation, Ports } from "../../engine/client/ports.ts";
 import { RawClient } from "../../engine/client/raw/raw-client.ts";
 import type { ReadOptions } from "../../engine/client/reads/snapshot.ts";
 import { StoreRefusals } from "../../engine/client/routing/store-refusals.ts";
+import { OrderedWrite, WriteOrder } from "../../engine/client/routing/write-order.ts";
 import { overloadReason } from "../../engine/protocol/overload.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { regionErrorReply, serverIsBusy } from "../../engine/region/errors.ts";
@@ -187,6 +191,12 @@ const ORDERS: readonly (readonly [string, refused: Write, later: Write, expected
     (raw) => raw.delete("c", { columnFamily: "lock" }),
     "ok ok 10",
   ],
+  [
+    "put before one that names the default family",
+    put,
+    (raw) => raw.put("c", "2", { columnFamily: "default" }),
+    "ok ok 20",
+  ],
   ["put before a swap", put, swap, "timeout ok 20"],
   ["batch put before a put", batchPut, putLater, "ok ok 21"],
   ["batch put before a range deletion", batchPut, (raw) => raw.deleteRange("c", "d"), "ok ok -1"],
@@ -236,6 +246,13 @@ test("raw writes of one key succeed while a store refuses every new signal", () 
     assert.is(await valuesOf(raw), "9-");
   }));
 
+/** Requests then have other keys than the caller, as in a keyspace. */
+const PREFIXED: KeyTranslation = {
+  add: (key) => Key(`e${key}`),
+  strip: (key) => Key(key.slice(1)),
+  end: Key("f"),
+};
+
 for (const [later, reason] of [
   [putLater, undefined],
   [swap, "timeout"],
@@ -244,7 +261,10 @@ for (const [later, reason] of [
     cluster.run(async (_, ports) => {
       let left = 0;
       const sent: string[] = [];
-      const routing = cluster.rawClusterOf(refusing(ports, sent, () => left-- > 0));
+      const routing = cluster.rawClusterOf({
+        ...refusing(ports, sent, () => left-- > 0),
+        keys: PREFIXED,
+      });
       const raw = new RawClient(routing);
       for (const key of ["c", "d"]) await raw.put(key, "0");
       await whileCrowded(routing, "c", async () => {
@@ -260,5 +280,60 @@ for (const [later, reason] of [
       });
     }));
 }
+
+test("swaps that fail until a refused put is written do not hold it back", () =>
+  cluster.run(async (_, ports) => {
+    const spin: Write = async (raw) => {
+      for (let i = 0; i < 100; i++) if ((await raw.compareAndSwap("c", "1", "2")).swapped) return;
+    };
+    const slow = withTikv(ports, async (address, call, options) => {
+      if (call.method === "RawCompareAndSwap") await ports.clock.sleep(333, undefined);
+      return ports.transport.tikv(address, call, options);
+    });
+    assert.is(await race(slow, 1, put, spin), "ok ok 20");
+  }));
+
+for (const [name, refused, isShared, expected] of [
+  ["put", put, false, "20"],
+  ["batch", batchPut, false, "21"],
+  ["shared request", batchPut, true, "21"],
+] as const) {
+  test(`a refused ${name} leaves out a replaced key also after its route has changed`, () =>
+    cluster.run(async (_, ports) => {
+      let left = 0;
+      const routing = cluster.rawClusterOf(refusing(ports, [], () => left-- > 0));
+      const raw = new RawClient(routing);
+      for (const key of ["c", "d"]) await raw.put(key, "0");
+      const run = async (): Promise<void> => {
+        left = 1;
+        const first = refused(raw, { signal: new Ending() });
+        await ports.clock.sleep(100, undefined);
+        await putLater(raw, {});
+        const { route } = await routing.locate(new Backoff(ports, 1000, undefined), Key("c"));
+        routing.regions.forget(route);
+        await first;
+      };
+      await (isShared ? whileCrowded(routing, "c", run) : run());
+      assert.is(await valuesOf(raw), expected);
+    }));
+}
+
+test("repeated keys and overlapping range deletions are recorded once, and then forgotten", () => {
+  const order = new WriteOrder();
+  const request: object = {
+    context: { signalAgeMs: 1 },
+    keys: ["c", "c"],
+    startKey: "a",
+    endKey: "",
+  };
+  const writes = ["RawBatchDelete", "RawDeleteRange", "RawDeleteRange"].map((method) => {
+    const write = new OrderedWrite(order, undefined);
+    write.attempt({ method, request } as TikvCall);
+    return write;
+  });
+  assert.equal(tree.get(order.families.get("default")!, Key("c"))?.pending, [1, 2]);
+  for (const write of writes) write.end();
+  assert.is(order.families.size, 0);
+});
 
 test.run();

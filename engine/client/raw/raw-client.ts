@@ -1,7 +1,7 @@
 /**
  * The raw API: single keys and ranges without transactions. Each call on one key is
  * linearizable, also if it is repeated (`write-fence.ts`).
- * Operations on several keys are atomic within a region only.
+ * Operations on several keys are not atomic.
  */
 import { EMPTY_BYTES, EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import {
@@ -176,7 +176,7 @@ export class RawClient {
     });
   }
 
-  /** Removes these keys; atomic within a region only. */
+  /** Removes these keys. The batch as a whole is not atomic. */
   batchDelete(keys: readonly BytesLike[], options: RawOptions = {}): Promise<void> {
     return this.#cluster.trace("batchDelete", undefined, async () => {
       refuseIgnored("batchDelete", options, RAW_RULES);

@@ -21,6 +21,7 @@ import {
   hasLostOwnAttempt,
   type KeysCall,
   type KeysMethod,
+  mustBeParent,
   throwIfRefused,
 } from "./write-calls.ts";
 
@@ -94,8 +95,8 @@ export async function writeBatches<T>(
         throwIfRefused(sent.response.error);
         return [];
       }
-      if (!hasLostOwnAttempt(write, parent)) return items;
-      // The lost attempt may have been applied, so these items must stay apart from other batches.
+      if (!mustBeParent(write, parent)) return items;
+      // A lost attempt may have been applied, so these items must stay apart from other batches.
       for (let remaining = items; remaining.length > 0;) {
         const moved: T[] = [];
         for (const part of await cluster.group(batchBackoff, remaining, keyOf))

@@ -12,9 +12,9 @@ import { OvertakenError } from "../routing/write-order.ts";
 import type { Item, WaitingWrite } from "./waiting-write.ts";
 import {
   fencedOptions,
-  hasLostOwnAttempt,
   type KeysCall,
   type KeysMethod,
+  mustBeParent,
   throwIfRefused,
 } from "./write-calls.ts";
 import type { FencedWrite } from "../routing/write-fence.ts";
@@ -33,8 +33,8 @@ export async function sendShared(
     Promise.all(parts.map((part) => sendShared(cluster, part, whole)));
   const independent = await cluster.fencing.once(async (write): Promise<Parts> => {
     const parts = await new SharedRequest(cluster, located, items).send(write);
-    if (!hasLostOwnAttempt(write, parent)) return parts;
-    // The lost attempt may have been applied, so each part must name it.
+    if (!mustBeParent(write, parent)) return parts;
+    // A lost attempt may have been applied, so each part must name it.
     await sendParts(parts, write);
     return [];
   }, parent);
@@ -74,8 +74,9 @@ class SharedRequest {
       return await this.#sendWhileInOneRegion(fenced);
     } catch (error) {
       if (error instanceof OvertakenError) {
+        const keys = new Set([...error.keys].map((key) => this.#cluster.keys.withoutPrefix(key)));
         for (const { key, write } of this.#items)
-          if (error.concerns(key)) write.end({ error: copyOf(error) });
+          if (keys.has(key)) write.end({ error: copyOf(error) });
         return [{ located: this.#located, items: this.#waitingItems() }];
       }
       // A store refuses a whole request for one key, TTL or size. Halving it finds that write.

@@ -12,6 +12,10 @@ export const hasLostOwnAttempt = (write: FencedWrite, parent: FencedWrite | unde
   write.lost.length > (parent?.lost.length ?? 0) ||
   write.hasUnrecordedLoss !== (parent?.hasUnrecordedLoss ?? false);
 
+/** Whether the parts of `write` must inherit from it, and not only from `parent`. */
+export const mustBeParent = (write: FencedWrite, parent: FencedWrite | undefined): boolean =>
+  hasLostOwnAttempt(write, parent) || write.omitted !== parent?.omitted;
+
 export const fencedOptions = (write: FencedWrite): SendOptions => ({
   timeoutMs: REPEATABLE.timeoutMs,
   repeatable: true,

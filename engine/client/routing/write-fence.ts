@@ -4,6 +4,7 @@
  * store's side is `store/scheduler/fences.ts` and `region/applied-writes.ts`, and the argument is
  * in docs/design/008-regions-and-stores.md.
  */
+import type { Key } from "../../base/bytes.ts";
 import {
   type Error as RegionError,
   type WriteAttempt,
@@ -36,12 +37,14 @@ const UNRECORDED =
 
 type Send = (call: TikvCall) => Promise<Answer<TikvReply>>;
 
-/** The attempts that write one set of keys. Only `Fencing` changes it. */
+/** The attempts that write one set of keys. Only `Fencing` and `OrderedWrite` change it. */
 export interface FencedWrite {
   /** The first lost attempt of this write, and of each write that it is a part of. */
   lost: readonly WriteAttempt[];
   /** Whether an attempt without a slot was lost. Only an older store applies such a one. */
   hasUnrecordedLoss: boolean;
+  /** The keys that later writes have replaced after a refusal (`write-order.ts`). */
+  omitted: ReadonlySet<Key> | undefined;
   slot: { readonly id: number; readonly freeSlots: number[] } | undefined;
   /**
    * False for most range deletions, and for a part of a divided write, whose whole has the permit.
@@ -90,6 +93,7 @@ export class Fencing {
     const write: FencedWrite = {
       lost,
       hasUnrecordedLoss,
+      omitted: whole?.omitted,
       slot: undefined,
       needsPermit,
       admittedTo: undefined,

@@ -3,7 +3,9 @@
  * with a signal, and that write must not be sent again behind a later one. If the later one
  * replaces the key, the refused write needs no attempt: it is linearized just before that one.
  */
-import { inRange, type Key } from "../../base/bytes.ts";
+import type { Key } from "../../base/bytes.ts";
+import * as tree from "../../base/tree.ts";
+import type { Tree } from "../../base/tree.ts";
 import type { Context } from "../../protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../protocol/services.ts";
 import type { Backoff } from "../calls/backoff.ts";
@@ -14,15 +16,12 @@ const OVERTAKEN = "the write was not repeated, because it would follow a later w
 const POLL_MS = 50;
 
 export class OvertakenError extends ClientError {
-  readonly #keys: ReadonlySet<Key>;
+  /** As in the request: with the prefix of a keyspace. */
+  readonly keys: ReadonlySet<Key>;
 
   constructor(keys: ReadonlySet<Key>, cause: string) {
     super("timeout", `${OVERTAKEN}: ${cause}`);
-    this.#keys = keys;
-  }
-
-  concerns(key: Key): boolean {
-    return this.#keys.has(key);
+    this.keys = keys;
   }
 }
 
@@ -35,12 +34,16 @@ interface KeyWrites {
   replaced: number;
   /** The latest that has waited for later ones. */
   waiter: number;
+  /** The latest compare-and-swap that has found another value than it expected. */
+  mismatched: number;
+  /** The latest range deletion in `pending`. */
+  range: number;
 }
 
 export class WriteOrder {
   sequence = 0;
   /** By column family, the keys of the writes in progress that a store may refuse. */
-  readonly families: Map<string, Map<Key, KeyWrites>> = new Map();
+  readonly families: Map<string, Tree<KeyWrites>> = new Map();
 }
 
 export class OrderedWrite {
@@ -49,8 +52,6 @@ export class OrderedWrite {
   #sequence = 0;
   #cf = "";
   readonly #keys: (readonly [Key, KeyWrites])[] = [];
-  /** The keys that later writes have replaced. */
-  #omitted: ReadonlySet<Key> | undefined;
   #hidesSignal = false;
   #sent: TikvCall | undefined;
 
@@ -61,8 +62,9 @@ export class OrderedWrite {
 
   /** Returns what to send as the next attempt, or undefined if all its keys were replaced. */
   attempt(call: TikvCall): TikvCall | undefined {
-    if (this.#sequence === 0) this.#begin(call);
-    const rest = this.#omitted === undefined ? call : without(call, this.#omitted);
+    const omitted = this.#fenced?.omitted;
+    const rest = omitted === undefined ? call : without(call, omitted);
+    if (this.#sequence === 0 && rest !== undefined) this.#begin(rest);
     this.#sent = rest;
     return rest !== undefined && this.#hidesSignal ? withoutSignal(rest) : rest;
   }
@@ -70,13 +72,14 @@ export class OrderedWrite {
   /** Call this with the response to the last attempt, unless it has a region error. */
   noteResponse(response: object): void {
     const { error, succeed } = response as { readonly error?: string; readonly succeed?: boolean };
-    if (this.#keys.length === 0 || !this.#sent || error !== "" || succeed === false) return;
-    const family = this.#order.families.get(this.#cf)!;
+    const family = this.#order.families.get(this.#cf);
+    if (family === undefined || !this.#sent || error !== "") return;
     // A shared request may have left out some keys of its first attempt.
     for (const key of keysOf(this.#sent, family)) {
-      const writes = family.get(key);
+      const writes = tree.get(family, key);
       if (writes === undefined) continue;
-      writes.succeeded = Math.max(writes.succeeded, this.#sequence);
+      if (succeed === false) writes.mismatched = Math.max(writes.mismatched, this.#sequence);
+      else writes.succeeded = Math.max(writes.succeeded, this.#sequence);
       if (this.#hasNoLoss) writes.replaced = Math.max(writes.replaced, this.#sequence);
     }
   }
@@ -91,25 +94,30 @@ export class OrderedWrite {
     for (const [, writes] of this.#keys) writes.waiter = Math.max(writes.waiter, own);
     while (this.#keys.some(isOpen))
       await backoff.ports.clock.sleep(backoff.timeoutMs(POLL_MS), backoff.signal);
-    const omitted = new Set(this.#omitted);
+    const omitted = new Set(this.#fenced?.omitted);
     const overtaken = new Set<Key>();
     for (const [key, { succeeded, replaced }] of this.#keys) {
       if (replaced > own && this.#isReplaceable) omitted.add(key);
       else if (succeeded > own && !omitted.has(key)) overtaken.add(key);
     }
     if (overtaken.size > 0) throw new OvertakenError(new Set([...overtaken, ...omitted]), cause);
-    if (omitted.size > 0) this.#omitted = omitted;
+    if (omitted.size > 0) this.#fenced!.omitted = omitted;
   }
 
   end(): void {
     if (this.#keys.length === 0) return;
     const { families } = this.#order;
-    const family = families.get(this.#cf)!;
+    const family = tree.edit(families.get(this.#cf)!);
     for (const [key, { pending }] of this.#keys) {
       pending.splice(pending.indexOf(this.#sequence), 1);
-      if (pending.length === 0) family.delete(key);
+      if (pending.length === 0) family.remove(key);
     }
-    if (family.size === 0) families.delete(this.#cf);
+    this.#save(family.done());
+  }
+
+  #save(family: Tree<KeyWrites>): void {
+    if (family.size === 0) this.#order.families.delete(this.#cf);
+    else this.#order.families.set(this.#cf, family);
   }
 
   /**
@@ -126,26 +134,39 @@ export class OrderedWrite {
 
   #begin(call: TikvCall): void {
     const { families } = this.#order;
-    const { context, cf = "" } = call.request as { readonly context: Context; cf?: string };
+    const { context, cf: named } = call.request as { readonly context: Context; cf?: string };
+    const cf = named || "default";
     const hasSignal = context.signalAgeMs > 0;
     this.#sequence = ++this.#order.sequence;
     if (!hasSignal && families.size === 0) return;
     this.#sent = call;
     this.#cf = cf;
     this.#hidesSignal = !this.#isReplaceable;
-    const family = families.get(cf) ?? new Map<Key, KeyWrites>();
-    for (const key of keysOf(call, family)) {
+    const known = families.get(cf) ?? tree.empty<KeyWrites>();
+    const family = tree.edit(known);
+    for (const key of keysOf(call, known)) {
       let writes = family.get(key);
       if (writes === undefined) {
         if (!hasSignal) continue;
-        family.set(key, (writes = { pending: [], succeeded: 0, replaced: 0, waiter: 0 }));
+        writes = { pending: [], succeeded: 0, replaced: 0, waiter: 0, mismatched: 0, range: 0 };
+        family.set(key, writes);
       }
+      // A shared request may have a key many times.
+      if (writes.pending.at(-1) === this.#sequence) continue;
+      if (call.method === "RawDeleteRange") {
+        // Otherwise a series of overlapping deletions would keep every key, once for each.
+        if (writes.pending.at(-1) === writes.range) continue;
+        writes.range = this.#sequence;
+      }
+      // Swaps may go on failing until the refused write takes effect, such as a lock's release.
+      const maySpin = Math.min(writes.waiter, writes.mismatched) > writes.succeeded;
+      if (maySpin && call.method === "RawCompareAndSwap") continue;
       // If each new write of a key were refused too, the earlier ones would wait for ever.
       this.#hidesSignal ||= writes.waiter > writes.succeeded;
       writes.pending.push(this.#sequence);
       this.#keys.push([key, writes]);
     }
-    if (family.size > 0) families.set(cf, family);
+    this.#save(family.done());
   }
 }
 
@@ -154,11 +175,11 @@ export const successOf = ({ method }: TikvCall): TikvReply =>
   ({ method, response: { regionError: undefined, error: "" } }) as TikvReply;
 
 /** For a range deletion, these are its keys among the `known` ones. */
-function keysOf({ method, request }: TikvCall, known: ReadonlyMap<Key, unknown>): readonly Key[] {
+function keysOf({ method, request }: TikvCall, known: Tree<unknown>): readonly Key[] {
   if (method === "RawBatchPut") return request.pairs.map(({ key }) => key);
   if (method === "RawBatchDelete") return request.keys;
   if (method === "RawDeleteRange")
-    return [...known.keys()].filter((key) => inRange(key, request.startKey, request.endKey));
+    return Array.from(tree.entries(known, request.startKey, request.endKey), ([key]) => key);
   const hasKey = method === "RawPut" || method === "RawDelete" || method === "RawCompareAndSwap";
   return hasKey ? [request.key] : [];
 }
