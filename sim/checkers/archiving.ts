@@ -89,6 +89,7 @@ function archiveEntries(applier: Applier, applied: number = applier.replica.appl
     unknown.push(range);
   /** The region's version at the entry, unless an entry before it may have changed that. */
   let current = known.version;
+  const ingested: KeyRange[] = [];
   for (let index = Math.max(known.applied, raft.log.base) + 1; index <= applied; index++) {
     known.commitsBefore.set(index, commits.length);
     const { type, data } = entryAt(raft.log, index as LogIndex);
@@ -99,12 +100,28 @@ function archiveEntries(applier: Applier, applied: number = applier.replica.appl
     if (entry.type === "backup_mark") continue;
     const isCertain =
       entry.version === current || (entry.version === version && !isMergeSource(replica));
-    if (entry.type === "write") archiveWrite(applier, entry, isCertain);
-    else if (entry.type === "ingest") archiveTables(applier, entry);
-    else current = -1;
+    if (entry.type === "write") {
+      archiveWrite(applier, entry, isCertain);
+      // Ingested versions are read after the step, so those that it has also deleted are missed.
+      unknown.push(...ingested.filter((one) => deletesVersionsIn(entry, one)));
+    } else if (entry.type === "ingest") {
+      archiveTables(applier, entry);
+      ingested.push({ start: entry.start, end: entry.end });
+    } else current = -1;
   }
   [known.applied, known.version] = [applied, version];
 }
+
+export const deletesVersionsIn = (
+  { operations }: Pick<WriteEntry, "operations">,
+  { start, end }: KeyRange,
+): boolean =>
+  operations.some(
+    (one) =>
+      one.type === "delete_range" &&
+      one.cf === "write" &&
+      (inRange(start, one.start, one.end) || inRange(one.start, start, end)),
+  );
 
 function archiveWrite(applier: Applier, entry: WriteEntry, isCertain: boolean): void {
   const { world } = applier;

@@ -35,6 +35,14 @@ import { bytes, commitCall, prewriteCall } from "../store/calls.ts";
 import { numberedKeys } from "../store/clients.ts";
 import { violation } from "./running.ts";
 import { partLevel } from "../../sim/cluster/chosen-level.ts";
+import { deletesVersionsIn } from "../../sim/checkers/archiving.ts";
+import { type Acknowledged, historiesOf } from "../../sim/checkers/durability/acknowledged.ts";
+import { lackOfCopy } from "../../sim/checkers/durability/copies.ts";
+import type { SyncedFiles } from "../../sim/checkers/durability/synced-files.ts";
+import { encodeTombstone } from "../../engine/region/meta.ts";
+import { Peer, Region } from "../../engine/protocol/gen/metapb.ts";
+import type { RegionId } from "../../engine/base/ids.ts";
+import { INITIAL_INDEX } from "../../engine/region/split.ts";
 
 const test = suite("sim: false alarms");
 
@@ -196,6 +204,37 @@ test("a replica may wait for missing tables only if its part has chosen an old l
     return run;
   };
   assert.is((await runSeed({ ...scenario, part }, seed, drain)).violation?.check, "passing faults");
+});
+
+test("an ingestion is unknown only if its own step deletes some of its versions", async () => {
+  const result = await runSeed(byName(PART_SCENARIOS, "rare-states"), "1303300043", drain);
+  assert.is(result.violation?.text, undefined);
+  const deletes = (cf: "write" | "lock", start: string, end: string) =>
+    deletesVersionsIn(
+      { operations: [{ type: "delete_range", cf, start: Key(start), end: Key(end) }] },
+      { start: Key("c"), end: Key("e") },
+    );
+  assert.ok(deletes("write", "a", "d") && deletes("write", "d", ""));
+  assert.not(deletes("write", "a", "c") || deletes("write", "e", "") || deletes("lock", "a", ""));
+});
+
+test("a damaged store may exclude older peers of a new region, but not destroy its own", () => {
+  const { world } = new SimulatedCluster("tombstones", 1);
+  const region = Region.make({ id: 13, peers: [Peer.make({ id: 12, storeId: 6 })] });
+  historiesOf(world).groups.set(13, { region } as Acknowledged);
+  const lackWith = (peer: number, isDamaged: boolean, index: number = INITIAL_INDEX) => {
+    const tombstone = encodeTombstone(
+      { region: 13 as RegionId, peer, confVer: 0, version: 0 },
+      world.wire,
+    );
+    const logs = new Map([[13, { base: 0, entries: [], tombstone }]]);
+    const files = { owner: 6, logs, manifest: { applyStates: new Map() } };
+    return lackOfCopy(world, files as unknown as SyncedFiles, 13, { index, term: 5 }, isDamaged);
+  };
+  assert.is(lackWith(11, true), undefined);
+  assert.is(lackWith(11, true, INITIAL_INDEX + 1), "has not synced the entry");
+  assert.is(lackWith(11, false), "has destroyed its replica");
+  assert.is(lackWith(12, true), "has destroyed its replica");
 });
 
 test.run();

@@ -19,7 +19,11 @@ export function lackOfCopy(
   isLogEnough: boolean = false,
 ): string | undefined {
   const log = files.logs.get(group);
-  if (log?.tombstone !== undefined) return "has destroyed its replica";
+  if (
+    log?.tombstone !== undefined &&
+    !(isLogEnough && isOfOlderPeer(world, files, group, log.tombstone))
+  )
+    return "has destroyed its replica";
   let stored = log === undefined ? 0 : storedIndex(files, group);
   if (stored === 0 && group !== 0) {
     const lack = isLogEnough ? undefined : lackOfParent(world, files, group);
@@ -42,6 +46,21 @@ export function lackOfCopy(
       return `lacks the data of region ${needed.source}, which entry ${needed.index} merges`;
   }
   return undefined;
+}
+
+/** A store also writes a tombstone when it creates an empty peer, to exclude all older ones. */
+function isOfOlderPeer(
+  world: World,
+  { owner }: SyncedFiles,
+  group: number,
+  tombstone: Uint8Array,
+): boolean {
+  const peers = historiesOf(world).groups.get(group)?.region?.peers ?? [];
+  const meta = decodeMeta(tombstone, world.wire);
+  return (
+    meta?.type === "tombstone" &&
+    peers.some(({ id, storeId }) => storeId === owner && id > meta.tombstone.peer)
+  );
 }
 
 /** Until its first flush, a new region exists only through a replay of its parent's split. */
