@@ -151,6 +151,24 @@ test("an empty store that takes no leaders does not stop the balancing of single
   assert.equal(model.loads().peers, [6, 0, 0, 6]);
 });
 
+test("a leader's replica moves although both followers are evicted", () => {
+  const model = new Model();
+  for (const zone of ["a", "b", "c", "a"]) model.addStore({ zone });
+  model.member.change(
+    { type: "set_settings", settings: { "location-labels": ["zone"] } },
+    { type: "evict_leader", store: 2, evict: true },
+    { type: "evict_leader", store: 3, evict: true },
+  );
+  model.createRegions(
+    12,
+    () => 96,
+    () => [1, 2, 3],
+  );
+  settle(model);
+  assert.equal(model.loads().peers, [6, 12, 12, 6]);
+  assert.equal(model.loads().leaders, [6, 0, 0, 6]);
+});
+
 test("an evicted store and a slow one lose their leaders, and get them back", () => {
   const model = modelOf(3, 9);
   model.member.change({ type: "evict_leader", store: 1, evict: true });

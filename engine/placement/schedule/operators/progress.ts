@@ -210,9 +210,13 @@ function obstacle(
     case "transfer_leader":
       if (isLost(step.store)) return "cancel";
       return lags(step.store) ? "wait" : undefined;
-    case "change_roles":
-      if (step.voters.some((store) => !voters.includes(store) && isLost(store))) return "cancel";
-      return checkQuorum(step.voters);
+    case "change_roles": {
+      const joining = step.voters.filter((store) => !voters.includes(store));
+      if (joining.some(isLost)) return "cancel";
+      const found = checkQuorum(step.voters);
+      // The voter that leads meanwhile may be evicted, so it must not have to wait for a snapshot.
+      return found === "move_leader" && kind !== "replica" && joining.some(lags) ? "wait" : found;
+    }
     case "remove":
       return checkQuorum(voters.filter((store) => store !== step.store));
     default:

@@ -1,12 +1,12 @@
 /** `evict-leader-scheduler` and `evict-slow-store-scheduler`: both move all leaders off a store. */
-import { byId, loadOf, regionsOn } from "../../catalog/registry.ts";
+import { byId, type RegionInfo, loadOf, regionsOn } from "../../catalog/registry.ts";
 import { minBy, sample } from "../choice.ts";
 import { viewOf } from "../cluster/view.ts";
 import { log } from "../context.ts";
 import { setSlowStore } from "../filters/filters.ts";
 import { leaderCandidates } from "../filters/moves.ts";
 import { leaderScore, statsOf } from "../filters/scores.ts";
-import { addOperator, hasRoom, lastOperator } from "../operators/controller.ts";
+import { addOperator, hasRoom, lastOperator, runningOperator } from "../operators/controller.ts";
 import type { SchedulerContext } from "./selection.ts";
 import { continueScan } from "../timers.ts";
 
@@ -85,6 +85,7 @@ function evict(context: SchedulerContext, store: number, description: string): v
   continueScan(context, `evict/${store}`, regionsOn(registry, store), REGIONS_PER_STORE, (id) => {
     const info = byId(registry, id);
     if (info?.leader?.storeId !== store) return false;
+    if (leadsDuringMove(context, info)) return false;
     const candidates = leaderCandidates(context, info);
     const failed = timedOutTarget(context, id);
     const others = candidates.filter((one) => one.id !== failed);
@@ -100,6 +101,22 @@ function evict(context: SchedulerContext, store: number, description: string): v
     });
     return !hasRoom(context, "leader");
   });
+}
+
+/**
+ * Whether the leader only stands in during a joint change, whose operator then hands over to a new
+ * voter. An eviction would undo that move each time it is planned.
+ */
+function leadsDuringMove(context: SchedulerContext, info: RegionInfo): boolean {
+  const operator = runningOperator(context, info.region.id);
+  if (operator === undefined || info.pendingPeers.length + info.downPeers.length > 0) return false;
+  const { steps } = operator.plan;
+  const step = steps[operator.current]!;
+  return (
+    step.type === "change_roles" &&
+    step.voters.includes(info.leader!.storeId) &&
+    steps.at(-1)!.type === "transfer_leader"
+  );
 }
 
 /** The target of the region's last transfer, if that timed out: the leader may not reach it. */
