@@ -43,6 +43,8 @@ import { encodeTombstone } from "../../engine/region/meta.ts";
 import { Peer, Region } from "../../engine/protocol/gen/metapb.ts";
 import type { RegionId } from "../../engine/base/ids.ts";
 import { INITIAL_INDEX } from "../../engine/region/split.ts";
+import { stayingVoters } from "../../sim/parts/scheduler/safety.ts";
+import { NAMED_SCENARIOS } from "../../scenarios/index.ts";
 
 const test = suite("sim: false alarms");
 
@@ -235,6 +237,34 @@ test("a damaged store may exclude older peers of a new region, but not destroy i
   assert.is(lackWith(11, true, INITIAL_INDEX + 1), "has not synced the entry");
   assert.is(lackWith(11, false), "has destroyed its replica");
   assert.is(lackWith(12, true), "has destroyed its replica");
+});
+
+test("the GC of short runs does not pass an upload that may still commit", async () => {
+  const result = await runSeed(byName(PART_SCENARIOS, "rare-states"), "1303300124", drain);
+  assert.is(result.violation?.text, undefined);
+  assert.equal(result.missed, ["GC of short runs: no upload may still commit"]);
+});
+
+for (const [title, scenario, seed] of [
+  ["a flashback may refuse a transaction's clean-up", "specification", "1303300003"],
+  ["a heartbeat does not belong to another call's prewrite", "service", "1303300056"],
+  ["a node writes no table before its identity", "mvcc-storage", "1303300036"],
+] as const) {
+  test(title, async () => {
+    const result = await runSeed(byName(NAMED_SCENARIOS, scenario), seed, drain);
+    assert.is(result.violation?.text, undefined);
+  });
+}
+
+test("a store that is being removed may lead only in place of voters that the step demotes", () => {
+  const steps = [
+    { type: "change_roles", voters: [3, 5], learners: [4, 7] },
+    { type: "transfer_leader", store: 5 },
+  ] as const;
+  const plan = { description: "", kind: "admin", priority: "urgent", steps } as const;
+  assert.equal(stayingVoters([4, 5, 7], { plan, current: 0 }), [5]);
+  assert.equal(stayingVoters([4, 5, 7], { plan, current: 1 }), [4, 5, 7]);
+  assert.equal(stayingVoters([4, 5, 7], undefined), [4, 5, 7]);
 });
 
 test.run();

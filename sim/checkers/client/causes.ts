@@ -42,7 +42,7 @@ interface ClientRecord {
 }
 
 export interface ResponseErrors {
-  readonly regionError?: unknown;
+  readonly regionError?: { readonly flashbackInProgress?: unknown } | undefined;
   readonly error?: KeyError | string | undefined;
   readonly errors?: readonly KeyError[];
   readonly pairs?: readonly { readonly error?: KeyError | undefined }[];

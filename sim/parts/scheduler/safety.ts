@@ -6,6 +6,7 @@ import type { SettingName } from "../../../engine/placement/policy/settings.ts";
 import {
   type Arrangement,
   arrangementOf,
+  type Operator,
   type OperatorPlan,
 } from "../../../engine/placement/schedule/operators/operator.ts";
 import type { PlacementState } from "../../../engine/placement/state.ts";
@@ -17,6 +18,7 @@ import { type Problem, verify } from "../../checkers/published/step.ts";
 import { checkName } from "../../checkers/verdict.ts";
 import type { PlacementMachine, World } from "../../kernel/world.ts";
 import { Knowledge, lags, PLACED } from "./knowledge.ts";
+import { runningOperator } from "../../../engine/placement/schedule/operators/controller.ts";
 
 type Observed = ConstructorParameters<typeof Knowledge>[0] & {
   world: World;
@@ -196,6 +198,15 @@ export function checkOrder(
   );
 }
 
+/** A voter that the current step demotes cannot lead during that step. */
+export function stayingVoters(
+  voters: readonly number[],
+  operator: Pick<Operator, "plan" | "current"> | undefined,
+): readonly number[] {
+  const step = operator?.plan.steps[operator.current];
+  return step?.type === "change_roles" ? voters.filter((id) => step.voters.includes(id)) : voters;
+}
+
 function orderProblem(
   known: Knowledge,
   info: RegionInfo,
@@ -215,6 +226,7 @@ function orderProblem(
   const next = orders.transferLeader?.peer?.storeId;
   if (!voters.includes(next ?? leader!.storeId) && old.length > 1)
     return "orders a leader that is not a voter";
+  const staying = stayingVoters(voters, runningOperator(known.leadership, region.id));
   for (const { storeId: id } of peers) {
     const [isNew, isPromoted] = [
       region.peers.every(({ storeId }) => storeId !== id),
@@ -223,7 +235,7 @@ function orderProblem(
     // A store that is being removed leads only if no other can.
     const isChoice =
       id === next &&
-      voters.some(
+      staying.some(
         (other) => other !== leader!.storeId && known.store(other).isUp && !lags(info, other),
       );
     if ((isNew || isPromoted || isChoice) && !known.store(id).isUp)

@@ -77,6 +77,8 @@ export function drawCall(random: Random, id: number, only?: string): Asked {
     key: start,
     primaryKey: start,
     primaryLock: start,
+    // The node itself answers the heartbeat of a transaction whose prewrite waits.
+    ...(method === "KvTxnHeartBeat" && { startVersion: 1n }),
     keys,
     reverse,
     mutations: keys.map((key) => Mutation.make({ key })),

@@ -13,12 +13,25 @@ import { archiveOf } from "../../checkers/version-archive.ts";
 import { type Client, FIRST_ATTEMPTS, runningClients, type Script } from "./clients.ts";
 import type { Cluster } from "./cluster.ts";
 import { RANGES } from "./placement.ts";
+import { precondition } from "../../checkers/preconditions.ts";
+import { type PerRun, perRun } from "../../kernel/run-state.ts";
+import type { World } from "../../kernel/world.ts";
 
 /** Transactions do not write these keys, but their readers scan them. */
 const bulkKeysOf = ({ range }: Client): Record<"startKey" | "endKey", Key> => ({
   startKey: Key(`${range.key}4`),
   endKey: Key(`${range.key}5`),
 });
+
+/** The uploads whose last chunk had no answer, or failed. They may still commit. */
+const undeterminedUploads: PerRun<{ readonly key: Key; readonly commitVersion: bigint }[]> = perRun(
+  () => [],
+);
+
+const isArchived = (world: World, key: Key, version: bigint): boolean =>
+  archiveOf(world)
+    .versionsOf(key)
+    .some(({ commitTs }) => commitTs === version);
 
 /** Makes one attempt, with two chunks. */
 export function* upload(client: Client): Script {
@@ -30,14 +43,15 @@ export function* upload(client: Client): Script {
     const mutations = [kv.Mutation.make({ key, value: client.value() })];
     return client.callOf(node, "KvImport", { upload: chunk, commitVersion, mutations });
   });
+  const { world } = client.cluster;
   for (const call of calls) {
     const response = yield* client.attempt<"KvImport">(node, call);
+    if (response?.error !== "" && call === calls.at(-1))
+      undeterminedUploads(world).push({ key: keys[0]!, commitVersion });
     if (response?.error !== "" || response.regionError !== undefined) return;
   }
-  const archive = archiveOf(client.cluster.world);
   const isStored = (key: Key): boolean =>
-    archive.isUnknown(key) ||
-    archive.versionsOf(key).some(({ commitTs }) => commitTs === commitVersion);
+    archiveOf(world).isUnknown(key) || isArchived(world, key, commitVersion);
   client.verify("ingestion", keys.every(isStored), () => "is acknowledged, but not stored");
 }
 
@@ -125,10 +139,15 @@ export function* subscribe(client: Client): Script {
 
 /** Only running clients have locks, so GC may collect up to the oldest of them. */
 export function advanceSafePoint({ world, pd }: Cluster): void {
-  const oldest = [...runningClients(world)].reduce<bigint>(
-    (ts, { oldestTs }) => (oldestTs < ts ? oldestTs : ts),
-    pd.lastTs,
+  // An import leaves no lock that GC could resolve, so its caller must hold the safe point back.
+  const uploads = undeterminedUploads(world).filter(
+    ({ key, commitVersion }) => !isArchived(world, key, commitVersion),
   );
+  precondition(world, "GC of short runs", "no upload may still commit", uploads.length === 0);
+  const oldest = [
+    ...Array.from(runningClients(world), ({ oldestTs }) => oldestTs),
+    ...uploads.map(({ commitVersion }) => commitVersion),
+  ].reduce<bigint>((least, ts) => (ts < least ? ts : least), pd.lastTs);
   const safePoint = oldest - 1n;
   if (safePoint <= allowedGc(world).safePoint) return;
   pd.gcState = GCState.make({ txnSafePoint: safePoint, gcSafePoint: safePoint });
