@@ -56,10 +56,10 @@ export function storageLife(world: World): PartRun {
     const node = new Node(model, encryption === "off" ? new SimulatedDisk() : encrypted, name);
     node.disk.staleCaching = 0.5;
     node.restart("power");
-    // A store gets no replica, and so writes no table, before its identity is synced.
-    node.advance(Infinity);
     return node;
   });
+  // A store gets no replica, and so writes no table, before its identity is synced.
+  for (const node of nodes) node.advance(Infinity);
   const leaderOf = (region: Region): Node => lead(nodes[region.leader]!, region);
   const followerOf = (region: Region): Node => nodes[1 - region.leader]!;
   const snapshot = (region: Region): void =>
