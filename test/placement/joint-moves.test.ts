@@ -154,4 +154,22 @@ test("only its own setting stops the replacement of a voter on a removed store",
   assert.is(nextStep(alone, stores, 3, { "enable-replace-offline-replica": false }), undefined);
 });
 
+test("a removal waits while the next quorum would need a pending voter", () => {
+  const info = reportOf({ id: 1, peers: [voter(10, 1), voter(11, 2), voter(12, 3)] });
+  const context = contextOf([{}, {}, {}], 2);
+  const steps = [{ type: "remove", store: 3 }] as const;
+  startOperator(context, info, { description: "remove", kind: "admin", priority: "urgent", steps });
+  assert.is(
+    dispatch(context, { ...info, pendingPeers: [voter(11, 2)] }, () => 100),
+    undefined,
+  );
+  assert.is(
+    stepOf(
+      info,
+      dispatch(context, info, () => 100),
+    )?.type,
+    "remove",
+  );
+});
+
 test.run();

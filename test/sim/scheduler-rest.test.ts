@@ -150,4 +150,26 @@ test("a scatter keeps to a leader rule when the leader's store is full", () => {
   assert.equal([region!.leader, region!.term], [ids[2], term + 1]);
 });
 
+test("a hot leader must move to a store with less work, in which a put counts more than a get", () => {
+  const problemBeside = (load: { get: number; put: number }) => {
+    const { member, stores, rounds, addRegion } = clusterOf(ZONES, {
+      "halt-scheduling": true,
+      "max-merge-region-size": 0,
+    });
+    const borders = ["", keyAt(100), keyAt(200), keyAt(300), ""];
+    for (const [i, leader] of [0, 0, 1, 2].entries())
+      addRegion([leader, (leader + 1) % 3, (leader + 2) % 3], {
+        startKey: borders[i],
+        endKey: borders[i + 1],
+      });
+    for (const [i, region] of [...stores.regions.values()].entries())
+      region.load = i < 2 ? { get: 2000, put: 0 } : load;
+    rounds();
+    return restProblem(member, stores, Infinity) ?? "";
+  };
+  assert.match(problemBeside({ get: 900, put: 0 }), "has less work");
+  assert.match(problemBeside({ get: 0, put: 500 }), "has less work");
+  assert.not.match(problemBeside({ get: 0, put: 900 }), "has less work");
+});
+
 test.run();

@@ -167,7 +167,7 @@ function onAnswer(one: Transaction, call: TikvCall, answer: Answer<TikvReply>): 
   if (!answer.ok && isLocking) one.excuse ??= LATE;
   if (!answer.ok) return;
   const response = answer.reply.response as ResponseErrors;
-  const isRelease = /Commit|Rollback|ResolveLock/.test(call.method) && one.endedUs !== undefined;
+  const isRelease = /Commit|Rollback|ResolveLock/.test(call.method);
   // `region errors` verifies that there is a flashback, which removes the region's locks itself.
   if (isRelease && response.regionError?.flashbackInProgress !== undefined)
     one.excuse ??= "a flashback has refused the clean-up";
@@ -175,7 +175,7 @@ function onAnswer(one: Transaction, call: TikvCall, answer: Answer<TikvReply>): 
     if (call.method === "KvPessimisticLock" && call.request.checkExistence)
       one.refusedTs = call.request.forUpdateTs;
     // The client can do no more. Without a fault, `ended-transactions.ts` still refuses the lock.
-    if (isRelease) one.excuse ??= "a store has refused the clean-up";
+    if (isRelease && one.endedUs !== undefined) one.excuse ??= "a store has refused the clean-up";
   } else if (response.regionError === undefined) {
     for (const name of writesOf(call)) one.acknowledged.add(name);
   }

@@ -10,6 +10,7 @@ import type { Problem } from "../../checkers/published/step.ts";
 import { Knowledge } from "./knowledge.ts";
 import type { Member } from "./member.ts";
 import type { ModelRegion, Stores } from "./stores.ts";
+import { readWork, writeWork } from "../../../engine/protocol/work.ts";
 
 const TOLERANCE = 0.98;
 
@@ -60,7 +61,10 @@ function leaderProblem(known: Knowledge, info: RegionInfo, busy: readonly ModelR
   if (free === 0 && !evictLeader && from !== known.slowStore) return undefined;
   if (able.length > 0 && !able.includes(from)) return `is led by store ${from}, which may not lead`;
   const sum = (some: readonly ModelRegion[]): number =>
-    some.reduce((total, { load }) => total + load.get + load.put, 0);
+    some.reduce(
+      (total, { load }) => total + readWork(load.get, 0, 0) + writeWork(load.put, 0, 0),
+      0,
+    );
   const loadOn = (store: number): number => sum(busy.filter(({ leader }) => leader === store));
   const own = sum(busy.filter(({ meta }) => meta.id === info.region.id));
   const field = known.settings["leader-schedule-policy"] === "size" ? "leaderSize" : "leaders";
