@@ -14,6 +14,12 @@ import { readWork, writeWork } from "../../../engine/protocol/work.ts";
 
 const TOLERANCE = 0.98;
 
+/** Repairs and removals of stores are guarantees. The other conditions concern efficiency. */
+export const checkOf = (problem: string): "convergence" | "balance" =>
+  /not a tombstone|against its rules|has no answer|^PD has/.test(problem)
+    ? "convergence"
+    : "balance";
+
 /** No operator may have run after `sinceMs`. */
 export function restProblem(member: Member, { regions }: Stores, sinceMs: number): Problem {
   const known = new Knowledge(member);

@@ -11,7 +11,7 @@ import { runUntil } from "../../kernel/loop.ts";
 import type { World } from "../../kernel/world.ts";
 import { type PartRun, partSetting, type Step } from "../part.ts";
 import { Member, type Sample } from "./member.ts";
-import { restProblem } from "./rest.ts";
+import { checkOf, restProblem } from "./rest.ts";
 import { keyAt, KEYS, ROUND_MS, Stores } from "./stores.ts";
 
 /** What a scenario does to the cluster. */
@@ -98,7 +98,8 @@ export function schedulerPart(world: World, events: SchedulerEvents): PartRun {
       const { registry } = member.state.leadership!;
       const sizes = new Map(stores.all.map(({ id }) => [id, loadOf(registry, id).size]));
       const us = world.timeUs - startUs;
-      if (isLate(us, sizes)) violated(world, "balance", `after ${us / 1e6} s, ${problem}`, {});
+      if (isLate(us, sizes))
+        violated(world, checkOf(problem), `after ${us / 1e6} s, ${problem}`, {});
     }
   };
   return { steps: 40, meanGapUs: 1_000_000, step, finish };
