@@ -248,6 +248,7 @@ test("the GC of short runs does not pass an upload that may still commit", async
 for (const [title, scenario, seed] of [
   ["a flashback may refuse a transaction's clean-up", "specification", "1303300003"],
   ["a heartbeat does not belong to another call's prewrite", "service", "1303300056"],
+  ["a probe keeps the stores that an ordered change needs", "raft-groups", "1303300181"],
   ["a node writes no table before its identity", "mvcc-storage", "1303300036"],
 ] as const) {
   test(title, async () => {

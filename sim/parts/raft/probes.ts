@@ -22,6 +22,7 @@ import { readClock, trueDelay } from "../../clock/clock.ts";
 import { issueTimestamp } from "./placement.ts";
 import type { Register, Request } from "./registers.ts";
 import { type Node, replicasOf, type Stores, TICK_US } from "./stores.ts";
+import { precondition } from "../../checkers/preconditions.ts";
 
 const LEASES = checkName("possible leases");
 const PROGRESS = checkName("progress of a quorum");
@@ -146,10 +147,17 @@ export function probeProgress(
   keys: readonly Register[],
   losesPower: boolean,
 ): void {
+  // Such a change may need another quorum, so the probe then keeps all stores.
+  const mayLoseStores = precondition(
+    stores.world,
+    "bare quorum",
+    "no change of members is in flight",
+    !stores.hasChangeInFlight,
+  );
   let kept = stores.nodes;
   for (const node of shuffled(stores.random, kept)) {
     const others = kept.filter((other) => other !== node);
-    if (isQuorumOfAll(stores, others)) kept = others;
+    if (mayLoseStores && isQuorumOfAll(stores, others)) kept = others;
   }
   const copy = stores.copy(kept);
   if (losesPower) for (const node of copy.nodes) copy.crash(node, "power", 0);

@@ -95,6 +95,21 @@ export class Stores {
     return copy;
   }
 
+  /** Whether PD's order to change a region's members is on its way to a store. */
+  get hasChangeInFlight(): boolean {
+    const inputs = [
+      ...this.#late.map(({ input }) => input),
+      ...this.nodes.flatMap(({ machine }) => machine.inbox),
+    ];
+    return inputs.some((input) => {
+      if (input.type !== "placement_answer" || !input.answer.ok) return false;
+      const { method, response } = input.answer.reply;
+      return (
+        method === "RegionHeartbeat" && (response.changePeer ?? response.changePeerV2) !== undefined
+      );
+    });
+  }
+
   /** When a store next has work, apart from ticks. */
   get dueUs(): number {
     let us = this.#late.reduce((least, { atUs }) => Math.min(least, atUs), Infinity);
