@@ -185,8 +185,7 @@ test("a failure is reported with what to type next", () => {
   const next = { replay: "npm run sim -- calm", draw: "npm run sim -- calm --html run.html" };
   assert.is(
     tellViolation({ violation }, next),
-    "\ndisjoint leases is violated at 1.500000s of virtual time:\n" +
-      "two leaders (a check of a mechanism, not of a guarantee)\n\n" +
+    "\ndisjoint leases is violated at 1.500000s of virtual time:\ntwo leaders\n\n" +
       "replay: npm run sim -- calm\ndraw:   npm run sim -- calm --html run.html\n",
   );
 });

@@ -11,7 +11,7 @@ import {
 import { missedPreconditions } from "../../sim/checkers/preconditions.ts";
 import { summaryOf } from "../../sim/frontends/batch/summary.ts";
 import type { Report } from "../../sim/frontends/campaign/report.ts";
-import { tellStory } from "../../sim/frontends/cli/story.ts";
+import { tellStory, tellViolation } from "../../sim/frontends/cli/story.ts";
 import { finalTasks, runFinalTasks } from "../../sim/liveness/final-tasks.ts";
 import { hasLiveLockOutside } from "../../sim/parts/client/live-locks.ts";
 import { runSeed } from "../../sim/run.ts";
@@ -60,6 +60,15 @@ for (const [check, kind, note] of [
       assert.is(status, 1);
       assert.match(out, `FAIL calm seed=1: ${check}: it is wrong${note}\n`);
     }
+    const violation = {
+      check,
+      text: "it is wrong",
+      timeUs: 0,
+      happenedUs: 0,
+      about: {},
+      detail: undefined,
+    };
+    assert.match(tellViolation({ violation }, { replay: "" } as never), `it is wrong${note}\n`);
     assert.is((reportIn(m, "d") as unknown as Report).failures[0]?.checkKind, kind);
     assert.match(m.files.get("d/report.html")!, `<h3>${check}${note}</h3>`);
   });
