@@ -172,4 +172,21 @@ test("a removal waits while the next quorum would need a pending voter", () => {
   );
 });
 
+test("a leader that leaves waits for the new voter's snapshot only in a scheduler's move", () => {
+  const peers = [voter(10, 1), voter(11, 2), voter(12, 3), learner(13, 4)];
+  const info = { ...reportOf({ id: 1, peers }), pendingPeers: [learner(13, 4)] };
+  const steps = stepsTo(info, { voters: [2, 3, 4], learners: [] }, 4);
+  for (const kind of ["admin", "replica", "region"] as const) {
+    const context = contextOf([{}, {}, {}, {}], 3);
+    startOperator(context, info, { description: "move", kind, priority: "high", steps });
+    assert.is(
+      stepOf(
+        info,
+        dispatch(context, info, () => 100),
+      )?.type,
+      kind === "region" ? undefined : "transfer_leader",
+    );
+  }
+});
+
 test.run();

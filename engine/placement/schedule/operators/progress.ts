@@ -214,8 +214,9 @@ function obstacle(
       const joining = step.voters.filter((store) => !voters.includes(store));
       if (joining.some(isLost)) return "cancel";
       const found = checkQuorum(step.voters);
-      // The voter that leads meanwhile may be evicted, so it must not have to wait for a snapshot.
-      return found === "move_leader" && kind !== "replica" && joining.some(lags) ? "wait" : found;
+      // An eviction of the voter that leads meanwhile would replace a scheduler's operator.
+      const isReplaceable = kind !== "replica" && kind !== "admin";
+      return found === "move_leader" && isReplaceable && joining.some(lags) ? "wait" : found;
     }
     case "remove":
       return checkQuorum(voters.filter((store) => store !== step.store));

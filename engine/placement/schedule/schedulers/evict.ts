@@ -15,6 +15,8 @@ const REGIONS_PER_STORE = 128;
 const SLOW_SCORE = 100;
 const STRAINED_SCORE = 10;
 const RECOVERED_SCORE = 1;
+/** An eviction waits at most so long for a joint change that has been ordered. */
+const JOINT_CHANGE_MS = 15_000;
 
 /** Returns whether it should run again soon. */
 export function evictLeaders(context: SchedulerContext): boolean {
@@ -110,6 +112,8 @@ function evict(context: SchedulerContext, store: number, description: string): v
 function leadsDuringMove(context: SchedulerContext, info: RegionInfo): boolean {
   const operator = runningOperator(context, info.region.id);
   if (operator === undefined || info.pendingPeers.length + info.downPeers.length > 0) return false;
+  const orderedMs = operator.order === undefined ? 0 : context.now.monotonicMs - operator.sinceMs;
+  if (orderedMs >= JOINT_CHANGE_MS) return false;
   const { steps } = operator.plan;
   const step = steps[operator.current]!;
   return (
