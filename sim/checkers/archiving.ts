@@ -103,7 +103,7 @@ function archiveEntries(applier: Applier, applied: number = applier.replica.appl
     if (entry.type === "write") {
       archiveWrite(applier, entry, isCertain);
       // Ingested versions are read after the step, so those that it has also deleted are missed.
-      unknown.push(...ingested.filter((one) => deletesVersionsIn(entry, one)));
+      unknown.push(...ingested.flatMap((one) => deletedParts(entry, one)));
     } else if (entry.type === "ingest") {
       archiveTables(applier, entry);
       ingested.push({ start: entry.start, end: entry.end });
@@ -112,16 +112,17 @@ function archiveEntries(applier: Applier, applied: number = applier.replica.appl
   [known.applied, known.version] = [applied, version];
 }
 
-export const deletesVersionsIn = (
+/** The parts of `range` whose versions the entry deletes. */
+export const deletedParts = (
   { operations }: Pick<WriteEntry, "operations">,
-  { start, end }: KeyRange,
-): boolean =>
-  operations.some(
-    (one) =>
-      one.type === "delete_range" &&
-      one.cf === "write" &&
-      (inRange(start, one.start, one.end) || inRange(one.start, start, end)),
-  );
+  range: KeyRange,
+): KeyRange[] =>
+  operations.flatMap((one) => {
+    if (one.type !== "delete_range" || one.cf !== "write") return [];
+    const start = one.start > range.start ? one.start : range.start;
+    const end = range.end === "" || (one.end !== "" && one.end < range.end) ? one.end : range.end;
+    return inRange(start, start, end) ? [{ start, end }] : [];
+  });
 
 function archiveWrite(applier: Applier, entry: WriteEntry, isCertain: boolean): void {
   const { world } = applier;

@@ -35,7 +35,7 @@ import { bytes, commitCall, prewriteCall } from "../store/calls.ts";
 import { numberedKeys } from "../store/clients.ts";
 import { violation } from "./running.ts";
 import { partLevel } from "../../sim/cluster/chosen-level.ts";
-import { deletesVersionsIn } from "../../sim/checkers/archiving.ts";
+import { deletedParts } from "../../sim/checkers/archiving.ts";
 import { type Acknowledged, historiesOf } from "../../sim/checkers/durability/acknowledged.ts";
 import { lackOfCopy } from "../../sim/checkers/durability/copies.ts";
 import type { SyncedFiles } from "../../sim/checkers/durability/synced-files.ts";
@@ -208,16 +208,20 @@ test("a replica may wait for missing tables only if its part has chosen an old l
   assert.is((await runSeed({ ...scenario, part }, seed, drain)).violation?.check, "passing faults");
 });
 
-test("an ingestion is unknown only if its own step deletes some of its versions", async () => {
+test("an ingestion is unknown only where its own step deletes its versions", async () => {
   const result = await runSeed(byName(PART_SCENARIOS, "rare-states"), "1303300043", drain);
   assert.is(result.violation?.text, undefined);
   const deletes = (cf: "write" | "lock", start: string, end: string) =>
-    deletesVersionsIn(
+    deletedParts(
       { operations: [{ type: "delete_range", cf, start: Key(start), end: Key(end) }] },
       { start: Key("c"), end: Key("e") },
     );
-  assert.ok(deletes("write", "a", "d") && deletes("write", "d", ""));
-  assert.not(deletes("write", "a", "c") || deletes("write", "e", "") || deletes("lock", "a", ""));
+  assert.equal(deletes("write", "a", "d"), [{ start: "c", end: "d" }]);
+  assert.equal(deletes("write", "d", ""), [{ start: "d", end: "e" }]);
+  assert.equal(
+    [deletes("write", "a", "c"), deletes("write", "e", ""), deletes("lock", "a", "")].flat(),
+    [],
+  );
 });
 
 test("a damaged store may exclude older peers of a new region, but not destroy its own", () => {

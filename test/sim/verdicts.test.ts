@@ -68,7 +68,7 @@ for (const [check, kind, note] of [
       about: {},
       detail: undefined,
     };
-    assert.match(tellViolation({ violation }, { replay: "" } as never), `it is wrong${note}\n`);
+    assert.match(tellViolation({ violation }, { replay: "" }), `it is wrong${note}\n`);
     assert.is((reportIn(m, "d") as unknown as Report).failures[0]?.checkKind, kind);
     assert.match(m.files.get("d/report.html")!, `<h3>${check}${note}</h3>`);
   });

@@ -168,7 +168,7 @@ function onAnswer(one: Transaction, call: TikvCall, answer: Answer<TikvReply>): 
   if (!answer.ok) return;
   const response = answer.reply.response as ResponseErrors;
   const isRelease = /Commit|Rollback|ResolveLock/.test(call.method);
-  // `region errors` verifies that there is a flashback, which removes the region's locks itself.
+  // `region errors` verifies that there is a flashback, which ends the whole clean-up.
   if (isRelease && response.regionError?.flashbackInProgress !== undefined)
     one.excuse ??= "a flashback has refused the clean-up";
   if (keyErrorsOf(response).length > 0) {

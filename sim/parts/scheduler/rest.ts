@@ -16,7 +16,7 @@ const TOLERANCE = 0.98;
 
 /** Repairs and removals of stores are guarantees. The other conditions concern efficiency. */
 export const checkOf = (problem: string): "convergence" | "balance" =>
-  /not a tombstone|against its rules|has no answer|^PD has/.test(problem)
+  /not a tombstone|against its rules|(add|replace)-rule|has no answer|^PD has/.test(problem)
     ? "convergence"
     : "balance";
 
