@@ -80,4 +80,16 @@ test("what others of the process do between its turns is none of its business", 
   assert.type(now, "number");
 });
 
+test("the tick of a real node may read the runtime's clock, but the engine may read no other", () => {
+  const inFile = (file: string, code: string) =>
+    runInThisContext(code, { filename: `/dist/${file}.js` }) as (act?: () => number) => number;
+  const tick = inFile("engine/service/tick-timer", "(nowMs) => nowMs()");
+  const clockIn = (file: string) => inFile(file, "() => performance.now()");
+  assert.type(
+    withoutAmbience(() => tick(clockIn("runtime/timers"))),
+    "number",
+  );
+  assert.throws(() => withoutAmbience(() => tick(clockIn("engine/timers"))), /nondeterminism/);
+});
+
 test.run();

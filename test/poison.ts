@@ -29,7 +29,8 @@ const WATCHED = /\/dist\/(?:bench|engine|scenarios|sim|test)\//;
 /**
  * A real node or client, which another test file keeps running, has the engine on its stack too.
  */
-const REAL = /\/dist\/runtime\/(?:driver\.|node\/|network\/|peers\/|client\/(?:transport|clock)\.)/;
+const REAL =
+  /\/dist\/runtime\/(?:(?:driver|timers)\.|node\/|network\/|peers\/|client\/(?:transport|clock)\.)/;
 
 /**
  * Throws where watched code is on the stack. An asynchronous body leaves turns of the event loop to
