@@ -42,6 +42,7 @@ import { Ticker } from "./ticker.ts";
 import { TimeSlices } from "./time-slices.ts";
 import { LocalTransport } from "./transport.ts";
 import { shellWord } from "../system.ts";
+import { awaitLostWindow } from "./lost-window.ts";
 
 /** The client takes its clock from here, where fake timers do not reach: see `real-timers.ts`. */
 export const realClock = (): MonotonicClock =>
@@ -168,6 +169,7 @@ class LocalNodes implements Nodes {
   readonly #readOnly: ReadOnlyTime | undefined;
   #collector: Collector | undefined;
   #lastWarning = "";
+  #lostWindow: Promise<undefined> | undefined;
   #failure: string | undefined;
   #reporting: Promise<void> | undefined;
   #stopping: Promise<void> | undefined;
@@ -227,6 +229,7 @@ class LocalNodes implements Nodes {
       this.#problem() ??
       this.#mismatch() ??
       (await this.#run(this.#store, () => store.leadsAll(driver.state))) ??
+      (await this.#lostWindow) ??
       (this.#options.readOnly ? undefined : (this.#startCollector() ?? (await this.#serve())))
     );
   }
@@ -348,6 +351,7 @@ class LocalNodes implements Nodes {
         // It rises in memory only.
         if (readOnly && fields?.["feature_level"] !== undefined) return;
         log(level, message, fields);
+        if (half === STORE_DIRECTORY) this.#lostWindow ??= awaitLostWindow(message);
         if (isRecoveryWarning(message))
           warn(`${join(directory, half, String(fields?.["file"]))}: ${message}`);
         else if (level === "warn" || level === "error") this.#lastWarning = `: ${message}`;
