@@ -2,13 +2,14 @@
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import type { RegionInfo } from "../../engine/placement/catalog/registry.ts";
+import { DEFAULT_RULE, type RuleSet, ruleSetOf } from "../../engine/placement/policy/rules.ts";
 import { dispatch } from "../../engine/placement/schedule/dispatch.ts";
 import {
   finishOperator,
   startOperator,
 } from "../../engine/placement/schedule/operators/controller.ts";
 import { arrangementOf, stepsTo } from "../../engine/placement/schedule/operators/operator.ts";
-import type { ScheduleContext } from "../../engine/placement/schedule/state.ts";
+import { initialScheduling, type ScheduleContext } from "../../engine/placement/schedule/state.ts";
 import { suite } from "../harness.ts";
 import { carriedOut, contextOf, nextStep, planOf, type StoreShape, stepOf } from "./checker-kit.ts";
 import { learner, reportOf, voter } from "./region-kit.ts";
@@ -187,6 +188,38 @@ test("a leader that leaves waits for the new voter's snapshot only in a schedule
       kind === "region" ? undefined : "transfer_leader",
     );
   }
+});
+
+test("a voter makes room for a rule's learner, unless the voters would lose isolation", () => {
+  const constraints = [{ key: "zone", op: "in", values: ["c"] }] as const;
+  const copy = { ...DEFAULT_RULE, id: "copy", role: "learner", count: 1, constraints } as const;
+  const rules = ruleSetOf([DEFAULT_RULE, copy], new Map()) as RuleSet;
+  const result = (spare: StoreShape, settings = {}, isInterrupted = false): object => {
+    const stores = [...["a", "b", "c"].map((zone) => ({ location: [zone] })), spare];
+    const base = contextOf(stores, 3, { ...UNLIMITED, ...settings });
+    const context = {
+      ...base,
+      catalog: { ...base.catalog, policy: { ...base.catalog.policy, rules } },
+    };
+    let info = reportOf({ id: 1, peers: [voter(10, 1), voter(11, 2), voter(12, 3)] });
+    for (let i = 0; ; i++) {
+      assert.ok(i < 10, "the steps end");
+      if (isInterrupted) context.scheduling = initialScheduling();
+      const order = dispatch(context, info, () => 100 + i);
+      if (order === undefined) return arrangementOf(info);
+      info = carriedOut(info, stepOf(info, order)!, 100 + i);
+      assert.is(arrangementOf(info).voters.length, 3);
+    }
+  };
+  for (const isInterrupted of [false, true])
+    assert.equal(result({ location: ["d"] }, {}, isInterrupted), {
+      voters: [1, 2, 4],
+      learners: [3],
+    });
+  const unchanged = { voters: [1, 2, 3], learners: [] };
+  assert.equal(result({ location: ["a"] }), unchanged);
+  assert.equal(result({ location: ["d"], isFull: true }), unchanged);
+  assert.equal(result({ location: ["d"] }, { "enable-make-up-replica": false }), unchanged);
 });
 
 test.run();

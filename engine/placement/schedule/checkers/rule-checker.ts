@@ -1,12 +1,14 @@
 /**
  * The rule checker, which plans every repair from the fit of a region's peers to its rules. In this
  * order it removes useless learners, corrects roles, adds missing peers, moves the leader, removes
- * orphans and improves isolation. `docs/design/022-scheduling.md` lists what it guarantees.
+ * orphans, improves isolation and makes room for learners. `docs/design/022-scheduling.md` lists
+ * what it guarantees.
  */
 import { Peer, PeerRole } from "../../../protocol/gen/metapb.ts";
 import { isLearner, isVoter } from "../../catalog/peer.ts";
 import type { RegionInfo } from "../../catalog/registry.ts";
 import { blockedLearnerToRemove, isBlocked } from "./full-stores.ts";
+import { moveForLearner } from "./learner-room.ts";
 import type { CheckerContext } from "./state.ts";
 import {
   replacedForIsolation,
@@ -87,7 +89,8 @@ export function checkRules(
     addPeer(context, info, fit) ??
     fixLeader(context, info, fit) ??
     removal(context, uselessLearners(context, info, fit)[0]) ??
-    improveVoters(context, info, fit)
+    improveVoters(context, info, fit) ??
+    makeRoomForLearner(context, info, fit)
   );
 }
 
@@ -295,6 +298,13 @@ const addPeer: Check = (context, info, fit) => {
     if (plan !== undefined) return plan;
   }
   return undefined;
+};
+
+const makeRoomForLearner: Check = (context, info, fit) => {
+  const move = moveForLearner(context, info, fit);
+  if (move === undefined) return undefined;
+  const goal = withRole(withRole(arrangementOf(info), move.to, "voter"), move.from, "learner");
+  return repairPlan(viewOf(context), "add-rule-peer", repairSteps(context, info, goal));
 };
 
 const fixLeader: Check = (context, info, fit) => {
