@@ -37,6 +37,12 @@ function disturbed(): SimulatedCluster {
   return simulated;
 }
 
+/** A rollback then releases only its first key. */
+const forgetting = (call: TikvCall): TikvCall =>
+  call.method === "KVPessimisticRollback"
+    ? { ...call, request: { ...call.request, keys: call.request.keys.slice(0, 1) } }
+    : call;
+
 async function split(world: World, ports: Ports, key: string): Promise<void> {
   const { cluster } = libraryOf(world, ports);
   await cluster.send(new Backoff(ports, 9000, undefined), Key(key), REPEATABLE, (context) => ({
@@ -131,10 +137,6 @@ test("a commit across splits repeats nothing and leaves no lock", async () => {
 });
 
 test("a rollback that leaves a lock is rejected, also after a fault", async () => {
-  const forgetting = (call: TikvCall): TikvCall =>
-    call.method === "KVPessimisticRollback"
-      ? { ...call, request: { ...call.request, keys: call.request.keys.slice(0, 1) } }
-      : call;
   for (const calls of [["ab"], ["abcde"], ["abcde", "f"]]) {
     const simulated = disturbed();
     const running = simulated.run(async (_, ports) => {
@@ -149,10 +151,6 @@ test("a rollback that leaves a lock is rejected, also after a fault", async () =
 
 test("a rollback that leaves a lock is rejected also after a refused batch of locks", async () => {
   const simulated = disturbed();
-  const forgetting = (call: TikvCall): TikvCall =>
-    call.method === "KVPessimisticRollback"
-      ? { ...call, request: { ...call.request, keys: call.request.keys.slice(0, 1) } }
-      : call;
   const running = simulated.run(async (txn, ports) => {
     const rival = await txn.begin({ pessimistic: true });
     await rival.lockKeys(["e"]);
@@ -167,14 +165,43 @@ test("a rollback that leaves a lock is rejected also after a refused batch of lo
   assert.match(await running.then(() => "accepted", String), /released locks: .* lock on "b"/);
 });
 
+test("a flashback excuses a lock only if it has refused the clean-up of that transaction", async () => {
+  const verdict = (closed: string): Promise<string> => {
+    const simulated = disturbed();
+    const { world } = simulated;
+    const running = simulated.run(async (txn, ports) => {
+      await split(world, ports, "m");
+      const t = await simulated.clientOf(withCalls(ports, forgetting)).begin({ pessimistic: true });
+      await t.lockKeys(["a", "b"]);
+      const fields = {
+        startKey: Key(closed),
+        endKey: Key(`${closed}z`),
+        version: await txn.timestamp(),
+        startTs: await txn.timestamp(),
+      };
+      const { cluster } = libraryOf(world, ports);
+      await cluster.send(
+        new Backoff(ports, 9000, undefined),
+        Key(closed),
+        REPEATABLE,
+        (context) => ({
+          method: "KvPrepareFlashbackToVersion",
+          request: kv.PrepareFlashbackToVersionRequest.make({ context, ...fields }),
+        }),
+      );
+      await t.rollback();
+      await ports.clock.sleep(500, undefined);
+    });
+    return running.then(() => "accepted", String);
+  };
+  assert.is(await verdict("c"), "accepted");
+  assert.match(await verdict("x"), /released locks: .* lock on "b"/);
+});
+
 test("ended transactions are judged again once the cluster has recovered from a fault", async () => {
   const verdict = (type: string, afterMs: number): Promise<string> => {
     const simulated = new SimulatedCluster("resumed", 1, {}, ["released locks"]);
     const { world } = simulated;
-    const forgetting = (call: TikvCall): TikvCall =>
-      call.method === "KVPessimisticRollback"
-        ? { ...call, request: { ...call.request, keys: call.request.keys.slice(0, 1) } }
-        : call;
     faultLog(world).push({ event: { type }, fromUs: 0, toUs: 1 });
     const running = simulated.run(async (txn, ports) => {
       await ports.clock.sleep(afterMs, undefined);
