@@ -40,6 +40,7 @@ export function addNodeCommands(ctl: Command): void {
   ]).argument("<nodes...>", "a store's id, a member's name, an address or a host");
   add("serving", "say whether a node serves with this release: status 0 is yes", serving, [
     WAIT,
+    new Option("--local", "also check the nodes whose hosts resolve to this machine"),
   ]).argument("<node>", "a store's id, a member's name, an address or a host");
 
   const store = group("store", "remove, label or inspect a store, named by id or address");

@@ -79,7 +79,8 @@ restarted() {
 }
 
 # Whether the answer has a node of each service. If not, the next probe asks for their whole host:
-# NAME may name only one of them, and a new node may not have registered yet.
+# NAME may name only one of them, and a new node may not have registered yet. The member and the
+# stores may also advertise different hosts, so the probes after that include all local addresses.
 covers_units() {
   address=$(restarted 'member|store' | sed -n 1p)
   [ -n "$address" ] || fail "the services were restarted, but the nodes of $name were not: name this machine"
@@ -87,7 +88,9 @@ covers_units() {
     case $unit in rutile-pd) kind=member ;; *) kind=store ;; esac
     [ -z "$(restarted $kind)" ] || continue
     answer="$host has no $kind that $unit has started"
-    host=$(echo "${address%:*}" | tr -d '[]')
+    advertised=$(echo "${address%:*}" | tr -d '[]')
+    [ "$host" != "$advertised" ] || scope=--local
+    host=$advertised
     return 1
   done
 }
@@ -98,7 +101,7 @@ await_nodes() {
   deadline=$(($(date +%s) + ready_seconds))
   fallback=
   while :; do
-    answer=$(rutile ctl ${fallback:-serving $host --wait 10s} 2>&1) && status=0 || status=$?
+    answer=$(rutile ctl ${fallback:-serving $host $scope --wait 10s} 2>&1) && status=0 || status=$?
     if [ "$(processes)" != "$started" ] || echo "$started" | grep -qx 0; then
       fail "a service has ended after its start: see journalctl -u rutile-pd -u rutile-store"
     fi
@@ -115,7 +118,7 @@ await_nodes() {
   done
 }
 
-units= runs= host=$name
+units= runs= scope= host=$name
 enabled=$(for unit in rutile-pd rutile-store; do property "$unit" UnitFileState; done | grep -x enabled) || true
 for unit in rutile-pd rutile-store; do
   systemctl cat "$unit" >/dev/null 2>&1 || continue

@@ -2,6 +2,8 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import * as assert from "uvu/assert";
+import { localHosts } from "../../admin/ctl/operate/local-hosts.ts";
 import { freePort } from "../../bench/cluster/ports.ts";
 import { suite } from "../harness.ts";
 import { makeCertificates } from "./certificates.ts";
@@ -26,6 +28,7 @@ test("a node is ready only if it serves with the command's release", async () =>
       /^0 .*with release \S+; member pd0 at \S+ since 2\S+Z; store \d+ at \S+ since 2\S+Z\n$/s,
     );
     await ctl.says("serving nowhere", /^1 no store or member is named nowhere/);
+    await ctl.says("serving pd0 --local", /^0 .*; member pd0 at .*; store \d+ at/);
     const { port } = server.address() as AddressInfo;
     await cluster.add("other", 0, { "server.advertise-status-addr": { host: "127.0.0.1", port } });
     await eventually("the other store is not ready", async () =>
@@ -38,10 +41,16 @@ test("a node is ready only if it serves with the command's release", async () =>
     await cluster.stopNode(cluster.store);
     await ctl.says(`serving ${cluster.store.endpoints["addr"]}`, /^1 store \d+: cannot reach/);
     await ctl.says("serving pd0", /^0 /);
+    await ctl.says("serving pd0 --local", /^1 store \d+: /);
   } finally {
     server.close();
     await cluster.stop();
   }
+});
+
+test("only the hosts of this machine are local", async () => {
+  const addresses = ["localhost:1", "localhost:2", "127.0.1.1:1", "203.0.113.77:1", ""];
+  assert.equal(await localHosts(addresses), ["localhost", "127.0.1.1"]);
 });
 
 test("a status port needs a certificate for its own host or for the store's", async () => {

@@ -98,6 +98,17 @@ test("a machine that is down needs no consent, and all its nodes must serve afte
   assert.match(log, "ctl serving node1 --wait");
 });
 
+test("a member and stores that advertise different hosts are found by their local addresses", () => {
+  const { status, log } = update({
+    FAILS: "ctl serving node1 --wait*",
+    STATUS: "0",
+    ANSWER: `; ${STORE}`,
+    RUTILE_READY_SECONDS: "60",
+  });
+  assert.is(status, 0);
+  assert.match(log, /ctl serving node1 --local .*\n$/);
+});
+
 test("it fails if the nodes that serve are another machine's, or lack a service", () => {
   for (const [nodes, message] of [
     [`${MEMBER}; ${STORE}`.replaceAll("2999", "2000"), "name this machine"],

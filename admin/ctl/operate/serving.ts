@@ -8,6 +8,7 @@ import { CommandError, EXIT } from "../../cli/failure.ts";
 import { exchange, pdRequest } from "../../cli/pd-http.ts";
 import type { Session } from "../live/session.ts";
 import { firstOf, type OperateFlags, poll, type Progress, report } from "./api.ts";
+import { localHosts } from "./local-hosts.ts";
 import { type Member, select } from "./nodes.ts";
 import { fetchMembers, ownProblem } from "./probe-members.ts";
 import { allStores } from "./survey.ts";
@@ -16,26 +17,32 @@ import { allStores } from "./survey.ts";
 type Probe = Promise<Date | string>;
 type StatusPage = Partial<Record<"version" | "start_timestamp" | "store_id", unknown>> | null;
 
-export async function serving(name: string, flags: OperateFlags): Promise<void> {
-  const progress = await poll(flags, (session) => check(session, name));
+export async function serving(
+  name: string,
+  flags: OperateFlags & { readonly local?: true },
+): Promise<void> {
+  const progress = await poll(flags, (session) => check(session, name, flags.local === true));
   report(flags, progress);
   if (!progress.isDone)
     process.exitCode = "isUnknown" in progress ? EXIT.unavailable : EXIT.negative;
 }
 
-async function check(session: Session, name: string): Promise<Progress> {
+async function check(session: Session, name: string, withLocal: boolean): Promise<Progress> {
   const { connection } = session;
   const members = await fetchMembers(session);
   const stores = (await allStores(session)).filter(
     ({ state, physicallyDestroyed }) => state !== StoreState.Tombstone && !physicallyDestroyed,
   );
-  const named = select(name, stores, members);
+  const hosts = withLocal
+    ? await localHosts([...members, ...stores].map(({ address }) => address))
+    : [];
+  const named = [name, ...hosts].map((one) => select(one, stores, members));
   const results = await Promise.all([
     ...members
-      .filter((member) => named.members.includes(member.name))
+      .filter((member) => named.some((one) => one.members.includes(member.name)))
       .map((one) => describe(`member ${one.name}`, one.address, probeMember(connection, one))),
     ...stores
-      .filter(({ id }) => named.stores.includes(id))
+      .filter(({ id }) => named.some((one) => one.stores.includes(id)))
       .map((one) => describe(`store ${one.id}`, one.address, probeStore(connection, one))),
   ]);
   // Not a usage error: a new node may be about to register.
