@@ -65,8 +65,8 @@ export class SharedWrites {
   /** Sends the region's gathered writes now if one lies in the range, ahead of its deletion. */
   flush(region: number, { start, end }: KeyRange): void {
     const open = this.#gatherings.get(region);
-    if (open !== undefined && [...open.kindOfKey.keys()].some((key) => inRange(key, start, end)))
-      this.#send(open);
+    if (open === undefined) return;
+    for (const key of open.kindOfKey.keys()) if (inRange(key, start, end)) return this.#send(open);
   }
 
   #excess(region: number): number {

@@ -27,6 +27,7 @@ export class OvertakenError extends ClientError {
 
 /** The writes of one key, by their sequence numbers. */
 interface KeyWrites {
+  readonly key: Key;
   /** Those in progress, in ascending order. */
   readonly pending: number[];
   /** The latest that has succeeded, and the latest that is known to have replaced the value. */
@@ -51,7 +52,7 @@ export class OrderedWrite {
   readonly #fenced: FencedWrite | undefined;
   #sequence = 0;
   #cf = "";
-  readonly #keys: (readonly [Key, KeyWrites])[] = [];
+  readonly #keys: KeyWrites[] = [];
   #hidesSignal = false;
   #sent: TikvCall | undefined;
 
@@ -75,8 +76,9 @@ export class OrderedWrite {
     const family = this.#order.families.get(this.#cf);
     if (family === undefined || !this.#sent || error !== "") return;
     // A shared request may have left out some keys of its first attempt.
+    let at = 0;
     for (const key of keysOf(this.#sent, family)) {
-      const writes = tree.get(family, key);
+      const writes = this.#keys[at]?.key === key ? this.#keys[at++] : tree.get(family, key);
       if (writes === undefined) continue;
       if (succeed === false) writes.mismatched = Math.max(writes.mismatched, this.#sequence);
       else writes.succeeded = Math.max(writes.succeeded, this.#sequence);
@@ -89,14 +91,14 @@ export class OrderedWrite {
    */
   async awaitLater(backoff: Backoff, cause: string): Promise<void> {
     const own = this.#sequence;
-    const isOpen = ([, { succeeded, pending }]: readonly [Key, KeyWrites]): boolean =>
+    const isOpen = ({ succeeded, pending }: KeyWrites): boolean =>
       succeeded < own && pending.at(-1)! > own;
-    for (const [, writes] of this.#keys) writes.waiter = Math.max(writes.waiter, own);
+    for (const writes of this.#keys) writes.waiter = Math.max(writes.waiter, own);
     while (this.#keys.some(isOpen))
       await backoff.ports.clock.sleep(backoff.timeoutMs(POLL_MS), backoff.signal);
     const omitted = new Set(this.#fenced?.omitted);
     const overtaken = new Set<Key>();
-    for (const [key, { succeeded, replaced }] of this.#keys) {
+    for (const { key, succeeded, replaced } of this.#keys) {
       if (replaced > own && this.#isReplaceable) omitted.add(key);
       else if (succeeded > own && !omitted.has(key)) overtaken.add(key);
     }
@@ -108,9 +110,9 @@ export class OrderedWrite {
     if (this.#keys.length === 0) return;
     const { families } = this.#order;
     const family = tree.edit(families.get(this.#cf)!);
-    for (const [key, { pending }] of this.#keys) {
-      pending.splice(pending.indexOf(this.#sequence), 1);
-      if (pending.length === 0) family.remove(key);
+    for (const { key, pending } of this.#keys) {
+      if (pending.length === 1) family.remove(key);
+      else pending.splice(pending.indexOf(this.#sequence), 1);
     }
     this.#save(family.done());
   }
@@ -145,11 +147,23 @@ export class OrderedWrite {
     const known = families.get(cf) ?? tree.empty<KeyWrites>();
     const family = tree.edit(known);
     for (const key of keysOf(call, known)) {
-      let writes = family.get(key);
+      const writes = family.get(key);
       if (writes === undefined) {
         if (!hasSignal) continue;
-        writes = { pending: [], succeeded: 0, replaced: 0, waiter: 0, mismatched: 0, range: 0 };
-        family.set(key, writes);
+        // A push to an empty array would reserve room for many more elements.
+        const pending = [this.#sequence];
+        const added = {
+          key,
+          pending,
+          succeeded: 0,
+          replaced: 0,
+          waiter: 0,
+          mismatched: 0,
+          range: 0,
+        };
+        family.set(key, added);
+        this.#keys.push(added);
+        continue;
       }
       // A shared request may have a key many times.
       if (writes.pending.at(-1) === this.#sequence) continue;
@@ -164,7 +178,7 @@ export class OrderedWrite {
       // If each new write of a key were refused too, the earlier ones would wait for ever.
       this.#hidesSignal ||= writes.waiter > writes.succeeded;
       writes.pending.push(this.#sequence);
-      this.#keys.push([key, writes]);
+      this.#keys.push(writes);
     }
     this.#save(family.done());
   }
