@@ -48,8 +48,8 @@ export class Entry implements Waiter {
   rank = 0;
   /** Whether the store has recently started another request of its transaction. */
   continues = false;
-  /** The hash of its transaction, or else of its sequence, in [0, 1). */
-  hash = 0;
+  /** The hash of its transaction, or else of its sequence, in [0, 1). Only an overload sets it. */
+  hash: number | undefined = undefined;
   /** Whether it has waited behind a request of its own connection, or runs again. */
   followsOwn = false;
   /** The period of the reply gate in which it started. */

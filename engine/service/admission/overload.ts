@@ -104,8 +104,7 @@ export class Overload {
   noteQueued(entry: Entry): void {
     this.#growth += entry.cost.work;
     const startTs = transactionOf(entry);
-    // Only the oldest raw write can start, and its age already lowers its rank.
-    if (entry.cost.kind !== "raw_write") entry.hash = hashOf(startTs ?? BigInt(entry.sequence));
+    entry.hash = undefined;
     if (startTs === undefined) return;
     entry.continues = this.#started.has(startTs) || this.#startedEarlier.has(startTs);
   }
@@ -127,6 +126,7 @@ export class Overload {
     const overdueMs = Math.min(LONG_DEADLINE * this.deadlineMs, entry.timeoutMs / 2);
     if (nowMs - entry.queuedAtMs > overdueMs || (entry.hidesDeadline && entry.isRetry))
       return nowMs + RANK_SPREAD_MS;
+    entry.hash ??= hashOf(entry);
     return entry.queuedAtMs + RANK_SPREAD_MS * (entry.continues ? 1 : -entry.hash);
   }
 
@@ -166,5 +166,9 @@ function transactionOf({ request, context }: Entry): bigint | undefined {
 }
 
 /** Fibonacci hashing, which spreads consecutive timestamps evenly over [0, 1). */
-const hashOf = (startTs: bigint): number =>
-  (Math.imul(Number(startTs & 0xffff_ffffn), 0x9e37_79b1) >>> 0) / 2 ** 32;
+function hashOf(entry: Entry): number {
+  // Only the oldest raw write can start, and its age already lowers its rank.
+  if (entry.cost.kind === "raw_write") return 0;
+  const id = transactionOf(entry) ?? BigInt(entry.sequence);
+  return (Math.imul(Number(id & 0xffff_ffffn), 0x9e37_79b1) >>> 0) / 2 ** 32;
+}

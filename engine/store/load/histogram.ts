@@ -12,8 +12,6 @@ export interface Histogram {
   /** Ascending. Bound `i` lies between the buckets `i` and `i + 1`. */
   readonly bounds: readonly Key[];
   readonly buckets: readonly number[];
-  /** For each bound, the work of the requests with keys on both sides. */
-  readonly crossing: readonly number[];
   readonly total: number;
   /** The samples that were weighed. */
   readonly samples: readonly Sample[];
@@ -33,6 +31,9 @@ export interface Bucket extends Omit<Hotspot, "regionId"> {
   readonly share: number;
 }
 
+/** The positions of a bucket's samples among all, ascending. */
+type Members = readonly number[];
+
 const OLDEST_FRACTION = 1 / 4;
 /** Random keys put three samples into a bucket. So many are of one key or of a sequence. */
 const LARGE_BUCKET = 16;
@@ -45,61 +46,70 @@ export function histogramOf(
 ): Histogram {
   const oldest = all.slice(0, Math.ceil(all.length * OLDEST_FRACTION));
   const samples = all.slice(oldest.length);
-  const keys = new Set(oldest.flatMap(({ key, first }) => [key, first]));
+  const keys = new Set<Key>();
+  for (const { key, first } of oldest) keys.add(key).add(first);
   const possible = [...new Set(Array.from(keys, round))]
     .filter((key) => key !== EMPTY_KEY)
     .sort(compareKeys);
-  const bounds = outsideQueues(possible, samples);
-  const buckets = zeros(bounds.length + 1);
-  const crossing = zeros(bounds.length + 1);
-  let total = 0;
-  for (const sample of samples) {
+  const members = zeros(possible.length + 1).map((): number[] => []);
+  samples.forEach(({ key }, at) => members[bucketOf(possible, key)]!.push(at));
+  const isKept = outsideQueues(members, samples);
+  const buckets = [0];
+  members.forEach((bucket, i) => {
     // Sums of whole numbers are exact.
-    const work = Math.round(weigh(sample, 1));
-    total += work;
-    buckets[bucketOf(bounds, sample.key)]! += work;
+    for (const at of bucket) buckets[buckets.length - 1]! += Math.round(weigh(samples[at]!, 1));
+    if (isKept[i] === true) buckets.push(0);
+  });
+  const total = buckets.reduce((sum, work) => sum + work);
+  return { bounds: possible.filter((_, i) => isKept[i]), buckets, total, samples, weigh };
+}
+
+/** For each bound, the work of the requests with keys on both sides. */
+function crossingWork({ bounds, samples, weigh }: Histogram): readonly number[] {
+  const crossing = zeros(bounds.length + 1);
+  for (const sample of samples) {
     if (sample.first === sample.last) continue;
+    const work = Math.round(weigh(sample, 1));
     crossing[bucketOf(bounds, sample.first)]! += work;
     crossing[bucketOf(bounds, sample.last)]! -= work;
   }
-  return { bounds, buckets, crossing: runningSums(crossing), total, samples, weigh };
+  return runningSums(crossing);
 }
 
 /**
- * Drops the bounds between the head and the tail of a queue. The head would pass such a split key,
- * and the next region would then be split in turn.
+ * False for each bound between the head and the tail of a queue. The head would pass such a split
+ * key, and the next region would then be split in turn.
  */
-function outsideQueues(bounds: readonly Key[], samples: readonly Sample[]): readonly Key[] {
-  const buckets = Array.from({ length: bounds.length + 1 }, (): Sample[] => []);
-  for (const sample of samples) buckets[bucketOf(bounds, sample.key)]!.push(sample);
-  const arrivals = new Map(samples.map((sample, i) => [sample, i]));
+function outsideQueues(
+  buckets: readonly Members[],
+  samples: readonly Sample[],
+): readonly boolean[] {
+  const isSequence = (bucket: Members): boolean =>
+    bucket.length >= LARGE_BUCKET &&
+    describe(bucket.map((at) => samples[at]!)).kind === "ascending";
   // The keys within a queue are used only while its head or its tail passes them.
-  const isInSteadyUse = (bucket: readonly Sample[]): boolean =>
-    bucket.length > 0 &&
-    arrivals.get(bucket.at(-1)!)! - arrivals.get(bucket[0]!)! > samples.length / 2;
-  const has = (bucket: readonly Sample[], wanted: Sample["mutation"]): boolean =>
-    isInSteadyUse(bucket.filter(({ mutation }) => mutation === wanted));
+  const isInSteadyUse = (bucket: Members): boolean =>
+    bucket.length > 0 && bucket.at(-1)! - bucket[0]! > samples.length / 2;
+  const has = (bucket: Members, wanted: Sample["mutation"]): boolean =>
+    isInSteadyUse(bucket.filter((at) => samples[at]!.mutation === wanted));
   // A head deletes what the tail puts, reads it in order, or scans for it from a fixed key.
-  const isHead = (bucket: readonly Sample[], tail: readonly Sample[]): boolean => {
+  const isHead = (bucket: Members, tail: Members): boolean => {
     if (bucket.length < LARGE_BUCKET) return false;
     // If both buckets have both kinds of mutation, they are whole queues under two prefixes.
     if (has(bucket, "put")) return has(bucket, "delete") && !has(tail, "delete");
-    return isSequence(bucket) || bucket.some(({ type }) => type === "scan");
+    return isSequence(bucket) || bucket.some((at) => samples[at]!.type === "scan");
   };
-  const isKept = bounds.map(() => true);
+  const isKept = buckets.slice(1).map(() => true);
   let tail: number | undefined;
-  for (let i = bounds.length; i >= 0; i--) {
+  for (let i = buckets.length - 1; i >= 0; i--) {
     const bucket = buckets[i]!;
     if (bucket.length === 0) continue;
     if (tail !== undefined && (!isInSteadyUse(bucket) || isHead(bucket, buckets[tail]!)))
       isKept.fill(false, i, tail);
     else tail = isSequence(bucket) && has(bucket, "put") ? i : undefined;
   }
-  return bounds.filter((_, i) => isKept[i]);
+  return isKept;
 }
-
-const isSequence = (bucket: readonly Sample[]): boolean =>
-  bucket.length >= LARGE_BUCKET && describe(bucket).kind === "ascending";
 
 /** Divides the work into about `wanted` equal parts, or fewer if one bucket has much of it. */
 export function planSplit(histogram: Histogram, wanted: number): SplitPlan {
@@ -117,7 +127,9 @@ export function planSplit(histogram: Histogram, wanted: number): SplitPlan {
   return { keys, largestShare: Math.max(...works) / after, cost: after / total };
 }
 
-function chooseBounds({ bounds, buckets, crossing, total }: Histogram, parts: number): number[] {
+function chooseBounds(histogram: Histogram, parts: number): number[] {
+  const { bounds, buckets, total } = histogram;
+  const crossing = crossingWork(histogram);
   const below = runningSums(buckets);
   const partWork = total / parts;
   const chosen: number[] = [];
@@ -178,7 +190,7 @@ function bucketOf(bounds: readonly Key[], key: Key): number {
   return low;
 }
 
-const zeros = (length: number): number[] => Array.from({ length }, () => 0);
+const zeros = (length: number): number[] => Array<number>(length).fill(0);
 
 function runningSums(values: readonly number[]): readonly number[] {
   let sum = 0;
