@@ -222,4 +222,16 @@ test("a voter makes room for a rule's learner, unless the voters would lose isol
   assert.equal(result({ location: ["d"] }, { "enable-make-up-replica": false }), unchanged);
 });
 
+test("a store that accepts no leaders leads during a move only if no other voter can", () => {
+  const peers = [voter(10, 1), voter(11, 2), voter(12, 3), learner(13, 4)];
+  const info = reportOf({ id: 1, peers });
+  const steps = stepsTo(info, { voters: [2, 3, 4], learners: [] }, 4);
+  for (const isFull of [false, true]) {
+    const context = contextOf([{}, { isFull: true }, { isFull }, {}], 3);
+    startOperator(context, info, { description: "move", kind: "admin", priority: "high", steps });
+    const order = dispatch(context, info, () => 100);
+    assert.equal(order, { type: "transfer_leader", peer: peers[isFull ? 1 : 2] });
+  }
+});
+
 test.run();

@@ -2,7 +2,8 @@
 import type { StoreHeartbeatResponse, StoreStats } from "../../protocol/gen/pdpb.ts";
 import type { RegionInfo } from "../catalog/registry.ts";
 import { checkRegion } from "./checkers/check-region.ts";
-import { canSchedule, invalidateView } from "./cluster/view.ts";
+import { canSchedule, invalidateView, type StoreInfo } from "./cluster/view.ts";
+import { acceptsLeaders } from "./filters/filters.ts";
 import { recordFlows } from "./hot-cache.ts";
 import { planScatter } from "./jobs/scatter.ts";
 import { runningOperator } from "./operators/controller.ts";
@@ -19,11 +20,12 @@ export function dispatch(
   takeId: TakeId,
 ): Order | "later" | undefined {
   planScatter(context, info);
-  const order = advance(context, info, takeId);
+  const accepts = (store: StoreInfo): boolean => acceptsLeaders(context, store);
+  const order = advance(context, info, takeId, accepts);
   if (order !== undefined) return order;
   const running = runningOperator(context, info.region.id);
   if (running !== undefined && running.plan.kind !== "replica") return undefined;
-  return checkRegion(context, info) ? advance(context, info, takeId) : undefined;
+  return checkRegion(context, info) ? advance(context, info, takeId, accepts) : undefined;
 }
 
 /** Takes in a store's statistics. `previous` is its last heartbeat to this leader. */

@@ -11,7 +11,7 @@ import { isJoint, isVoter } from "../../catalog/peer.ts";
 import { confVerOf, type RegionInfo, versionOf } from "../../catalog/registry.ts";
 import { isDown, isLive, isPending, type StoreHealth } from "../cluster/health.ts";
 import { type Nodes, sharedNodeOf, shareNode } from "../cluster/nodes.ts";
-import { type ClusterView, rulesAt, viewOf } from "../cluster/view.ts";
+import { type ClusterView, rulesAt, type StoreInfo, viewOf } from "../cluster/view.ts";
 import { finishOperator, putOperator, runningOperator } from "./controller.ts";
 import {
   type Arrangement,
@@ -63,6 +63,7 @@ export function advance(
   context: OperatorContext,
   info: RegionInfo,
   takeId: TakeId,
+  acceptsLeaders?: (store: StoreInfo) => boolean,
 ): Order | "later" | undefined {
   const operator = runningOperator(context, info.region.id);
   if (operator === undefined) return undefined;
@@ -98,7 +99,8 @@ export function advance(
       snapshotSeenMs: operator.snapshotSeenMs,
       influence: influenceOf(plan, current, info),
     });
-    if (next === "move_leader") return transferAway(context, info, step) ?? end("cancel");
+    if (next === "move_leader")
+      return transferAway(context, info, step, acceptsLeaders) ?? end("cancel");
     return next === "later" ? next : order;
   }
   return end("success");
@@ -153,6 +155,7 @@ function transferAway(
   context: OperatorContext,
   info: RegionInfo,
   step: OperatorStep,
+  acceptsLeaders: (store: StoreInfo) => boolean = () => true,
 ): Order | undefined {
   const { stores } = viewOf(context);
   const others = info.region.peers.filter(
@@ -166,7 +169,9 @@ function transferAway(
     others.filter(({ storeId }) => stores.get(storeId)?.health === health);
   // If the stores of all voters are being removed, one of them must lead meanwhile.
   const staying = [...on("up"), ...on("offline")];
-  const peer = staying.find((one) => !isPending(info, one)) ?? staying[0];
+  const ready = staying.filter((one) => !isPending(info, one));
+  const peer =
+    ready.find(({ storeId }) => acceptsLeaders(stores.get(storeId)!)) ?? ready[0] ?? staying[0];
   return peer && { type: "transfer_leader", peer };
 }
 
