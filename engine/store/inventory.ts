@@ -6,6 +6,7 @@
 import { idKey, readSafeU64 } from "../base/big-endian.ts";
 import { EMPTY_KEY, type Key, keyToBytes } from "../base/bytes.ts";
 import { nextIndex } from "../base/ids.ts";
+import { EVERYWHERE } from "../base/range.ts";
 import type { Now } from "../base/time.ts";
 import { type Timestamp, ZERO_TIMESTAMP, maxTimestamp, physicalOf } from "../base/timestamp.ts";
 import * as idMap from "../base/id-map.ts";
@@ -23,6 +24,7 @@ import { stackView } from "../storage/lsm/reading/view.ts";
 import { ReadBudget } from "../storage/read-budget.ts";
 import { stackOf } from "../storage/state.ts";
 import type { ColumnFamily } from "../storage/types.ts";
+import { changedSources } from "./backup/changed-sources.ts";
 import { describeStore } from "./pd/registration.ts";
 import type { StoreState } from "./state.ts";
 
@@ -34,19 +36,29 @@ const PAGE_WORK = 8 << 20;
 /** Clients use greater values as markers; the oracle does not issue them. */
 const MAX_ISSUED = 1n << 63n;
 
-/** Undefined if the store has never joined a cluster. Corrupt blocks read as empty. */
+/**
+ * Undefined if the store has never joined a cluster. Corrupt blocks read as empty. Versions up to
+ * `baseTs` may be skipped.
+ */
 export function inventoryPage(
   state: StoreState,
   tables: TableReader,
   now: Now,
   position: Key,
+  baseTs?: Timestamp,
 ): StoreInventory | undefined {
   const { identity, safePoint } = state;
   if (identity === undefined) return undefined;
   const from = position.slice(1) as Key;
   const page = position.startsWith(REPLICAS_START)
     ? replicaPage(state, from)
-    : recordPage(state, tables, position.startsWith(RECORDS_START) ? "lock" : "write", from);
+    : recordPage(
+        state,
+        tables,
+        position.startsWith(RECORDS_START) ? "lock" : "write",
+        from,
+        baseTs,
+      );
   const {
     oracle: { sample },
     concurrency,
@@ -122,9 +134,14 @@ function recordPage(
   tables: TableReader,
   cf: "lock" | "write",
   from: Key,
+  baseTs: Timestamp | undefined,
 ): StoreInventory {
   const budget = new ReadBudget(PAGE_WORK, cf);
-  const cursor = stackView(stackOf(storage), tables, budget).cursor(cf, {
+  const stack =
+    cf === "write" && baseTs !== undefined
+      ? changedSources(stackOf(storage), EVERYWHERE, baseTs, ZERO_TIMESTAMP)
+      : stackOf(storage);
+  const cursor = stackView(stack, tables, budget).cursor(cf, {
     lower: from,
     upper: EMPTY_KEY,
   });

@@ -38,11 +38,12 @@ import { finishJobs, isLogging } from "./finish-jobs.ts";
 import { withoutGarbage } from "./read-only-calls.ts";
 import { openReadOnlyDisk, ReadOnlyDisk } from "./read-only-disk.ts";
 import { ReadOnlyTime } from "./read-only-time.ts";
+import { syncQuarantine } from "./sync-quarantine.ts";
 import { Ticker } from "./ticker.ts";
 import { TimeSlices } from "./time-slices.ts";
 import { LocalTransport } from "./transport.ts";
 import { shellWord } from "../system.ts";
-import { awaitLostWindow } from "./lost-window.ts";
+import { hasReported, lostWindowMs, moveOracle } from "./lost-window.ts";
 
 /** The client takes its clock from here, where fake timers do not reach: see `real-timers.ts`. */
 export const realClock = (): MonotonicClock =>
@@ -90,8 +91,6 @@ export interface Nodes {
   stop(): Promise<void>;
 }
 
-/** How long the nodes run on so that a quarantine reaches the disk. */
-const QUARANTINE_MS = 10_000;
 /** A millisecond or more apart. They are counted because the application may block the thread. */
 const START_TICKS = 20_000;
 /** Enough to remove the placeholder file and to retry a write. */
@@ -145,7 +144,7 @@ async function openNodes(options: NodesOptions, disks: NodeDisk[]): Promise<Loca
     : storeConfig(inMemory ? undefined : directory, memoryBytes, gcLifeTimeMs);
   const openedStore = openStore(disks[1]!, config);
   if (typeof openedStore === "string") return openedStore;
-  return new LocalNodes(options, openedMember, openedStore);
+  return new LocalNodes(options, openedMember, openedStore, await lostWindowMs(openedStore));
 }
 
 /** Undefined in an application's bundle, which has only this module's code. */
@@ -167,20 +166,26 @@ class LocalNodes implements Nodes {
   readonly #store: StoreHost;
   readonly #ticker: Ticker;
   readonly #readOnly: ReadOnlyTime | undefined;
+  readonly #lostMs: number;
   #collector: Collector | undefined;
   #lastWarning = "";
-  #lostWindow: Promise<undefined> | undefined;
   #failure: string | undefined;
   #reporting: Promise<void> | undefined;
   #stopping: Promise<void> | undefined;
 
-  constructor(options: NodesOptions, openedMember: OpenedMember, openedStore: OpenedStore) {
+  constructor(
+    options: NodesOptions,
+    openedMember: OpenedMember,
+    openedStore: OpenedStore,
+    lostMs: number,
+  ) {
+    this.#lostMs = lostMs;
     this.#options = options;
     this.#disks = [openedMember.disk, openedStore.disk];
     this.#logger = this.#loggerOf(STORE_DIRECTORY);
     const slices = new TimeSlices();
     if (options.readOnly)
-      this.#readOnly = new ReadOnlyTime(() => this.#member.driver.state, this.#isCurrent);
+      this.#readOnly = new ReadOnlyTime(() => this.#member.driver.state, this.#isCurrent, lostMs);
     // Neither has a peer to send to.
     const shared = { failed: this.#fail, send: () => undefined, schedule: slices.schedule };
     this.#member = new MemberHost(openedMember, {
@@ -222,14 +227,17 @@ class LocalNodes implements Nodes {
   async start(): Promise<string | undefined> {
     const member = this.#member.driver;
     const { driver } = this.#store;
+    const moveToMs = this.#options.readOnly ? 0 : this.#lostMs;
+    const isChecked = (): boolean => this.#lostMs === 0 || hasReported(this.#member, this.#store);
     // The catalog is complete only when the member leads, so the check is made again then.
     return (
       this.#problem() ??
       (await this.#run(this.#member, () => placement.isServing(member.state))) ??
       this.#problem() ??
       this.#mismatch() ??
+      (await this.#tickUntil(this.#member, moveOracle(this.#member, moveToMs))) ??
       (await this.#run(this.#store, () => store.leadsAll(driver.state))) ??
-      (await this.#lostWindow) ??
+      (await this.#tickUntil(this.#store, isChecked)) ??
       (this.#options.readOnly ? undefined : (this.#startCollector() ?? (await this.#serve())))
     );
   }
@@ -251,10 +259,17 @@ class LocalNodes implements Nodes {
   }
 
   /** Starts a node, and ticks it without the usual pauses until it is ready. */
-  async #run(host: MemberHost | StoreHost, isReady: () => boolean): Promise<string | undefined> {
+  #run(host: MemberHost | StoreHost, isReady: () => boolean): Promise<string | undefined> {
     host.start();
     // Only now may both nodes make steps.
     if (host === this.#store && this.#stopping === undefined) this.#ticker.start();
+    return this.#tickUntil(host, isReady);
+  }
+
+  async #tickUntil(
+    host: MemberHost | StoreHost,
+    isReady: () => boolean,
+  ): Promise<string | undefined> {
     for (let ticks = 0; this.#failure === undefined && !isReady(); ticks++) {
       if (ticks === START_TICKS) return `it is not ready in time${this.#lastWarning}`;
       if (ticks >= FULL_DISK_TICKS && pressure(host.driver.state.storage).blocked)
@@ -351,7 +366,6 @@ class LocalNodes implements Nodes {
         // It rises in memory only.
         if (readOnly && fields?.["feature_level"] !== undefined) return;
         log(level, message, fields);
-        if (half === STORE_DIRECTORY) this.#lostWindow ??= awaitLostWindow(message);
         if (isRecoveryWarning(message))
           warn(`${join(directory, half, String(fields?.["file"]))}: ${message}`);
         else if (level === "warn" || level === "error") this.#lastWarning = `: ${message}`;
@@ -375,24 +389,8 @@ class LocalNodes implements Nodes {
     // At once, so that the call which has found a change does not read on.
     this.#reporting = readOnly
       ? Promise.resolve(failed(cause))
-      : this.#syncQuarantine().then(() => failed(cause));
+      : syncQuarantine(this.#store).then(() => failed(cause));
     // `close` reports an error of this.
     this.#reporting.then(() => this.stop()).catch(() => undefined);
   };
-
-  /** Once corruption has been reported to the application, the next open must check it. */
-  async #syncQuarantine(): Promise<void> {
-    const { driver } = this.#store;
-    const deadline = performance.now() + QUARANTINE_MS;
-    const isPending = (state: store.StoreState): boolean =>
-      store.diskFailure(state) === undefined &&
-      (state.storage.tree.toVerify !== state.storage.tree.unreadable ||
-        store
-          .damage(state)
-          .some(
-            ({ region, cause }) =>
-              cause === undefined && !state.storage.tree.quarantined.has(region),
-          ));
-    while (isPending(driver.state) && performance.now() < deadline) await sleep(1);
-  }
 }

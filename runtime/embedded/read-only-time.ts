@@ -5,7 +5,7 @@
  * a count of 0: above every commit, as late as a writable open for expiry, and below its commits.
  */
 import { assert } from "../../engine/base/assert.ts";
-import { composeTimestamp, type Timestamp } from "../../engine/base/timestamp.ts";
+import { composeTimestamp, physicalOf, Timestamp } from "../../engine/base/timestamp.ts";
 import { believed } from "../../engine/placement/oracle/time-estimate.ts";
 import type { PlacementState } from "../../engine/placement/state.ts";
 import type { PdReply } from "../../engine/protocol/services.ts";
@@ -16,18 +16,23 @@ const CHECK_MS = 1;
 export class ReadOnlyTime {
   readonly #member: () => PlacementState;
   readonly #isCurrent: () => boolean;
+  readonly #lostMs: number;
   #physical = 0;
   #checkedMs = -Infinity;
 
-  /** `isCurrent` is false once the directory has changed. The time then stands still. */
-  constructor(member: () => PlacementState, isCurrent: () => boolean) {
+  /**
+   * `isCurrent` is false once the directory has changed. The time then stands still. A writable
+   * open would move its oracle past `lostMs` (`lost-window.ts`).
+   */
+  constructor(member: () => PlacementState, isCurrent: () => boolean, lostMs: number) {
+    this.#lostMs = lostMs;
     this.#member = member;
     this.#isCurrent = isCurrent;
   }
 
   /** Below all later commits even if the clock is set back, which does not hold for `now`. */
   stored(): Timestamp {
-    return composeTimestamp(this.#leadership().origin.windowEnd, 0);
+    return composeTimestamp(this.#windowEnd(), 0);
   }
 
   now(): Timestamp {
@@ -45,12 +50,23 @@ export class ReadOnlyTime {
     const { origin, oracle } = this.#leadership();
     // An oracle whose clock is behind the window makes up an offset, which the next one will lack.
     const offsetMs = origin.sinceMs > origin.windowEnd ? Math.floor(oracle.estimate.offsetMs) : 0;
-    const physical = Math.max(this.#physical, origin.windowEnd, believed(Date.now() + offsetMs));
+    // A member on an older copy raises its safe point beyond the stored window.
+    const safeMs = physicalOf(Timestamp(this.#member().catalog.safePoints.transaction));
+    const physical = Math.max(
+      this.#physical,
+      this.#windowEnd(),
+      safeMs,
+      believed(Date.now() + offsetMs),
+    );
     const nowMs = performance.now();
     if (physical === this.#physical && nowMs - this.#checkedMs < CHECK_MS) return physical;
     this.#checkedMs = nowMs;
     if (this.#isCurrent()) this.#physical = physical;
-    return Math.max(this.#physical, origin.windowEnd);
+    return Math.max(this.#physical, this.#windowEnd());
+  }
+
+  #windowEnd(): number {
+    return Math.max(this.#leadership().origin.windowEnd, this.#lostMs + 1);
   }
 
   #leadership(): NonNullable<PlacementState["leadership"]> {

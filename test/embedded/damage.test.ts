@@ -160,6 +160,22 @@ test("a copy that is put back over a database's files opens with a warning", asy
   }
 });
 
+test("the later of two states is read whole, although the clock is behind its commits", async () => {
+  const own = scratch();
+  const copy = scratch();
+  const { now } = Date;
+  await using(own, ({ client }) => client.put("k", "earlier"));
+  cpSync(own, copy, { recursive: true });
+  await using(own, async ({ client }) => {
+    for (let i = 0; i < 12; i++) await client.put(`large ${i}`, new Uint8Array(500_000));
+    Date.now = (): number => now() + 48 * 3_600_000;
+    await client.put("k", "later");
+  }).finally(() => (Date.now = now));
+  cpSync(copy, own, { recursive: true });
+  for (const readOnly of [true, false, true])
+    assert.is(await using(own, (database) => get(database, "k"), { readOnly }), "later");
+});
+
 test("damage to the log costs nothing where it is flushed, and never gives an older value", async () => {
   await fill();
   const outcomes = new Set<string>();
