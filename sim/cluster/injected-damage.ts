@@ -27,20 +27,19 @@ export interface DamagedReplica {
 
 export const damagedReplicas: PerRun<DamagedReplica[]> = perRun(() => []);
 
+/** The store's regions that injected damage may have left incomplete at `event` or later. */
+export const damagedSince = (world: World, store: number, event: number): Region[] =>
+  damagedReplicas(world)
+    .filter((one) => one.store === store && one.isComplete !== true && one.repairedAt >= event)
+    .map(({ region }) => region);
+
 /** Whether injected damage may have left a part of `region` incomplete at `event` or later. */
 export const wasDamagedSince = (
   world: World,
   store: number,
   region: Region,
   event: number,
-): boolean =>
-  damagedReplicas(world).some(
-    (one) =>
-      one.store === store &&
-      one.isComplete !== true &&
-      one.repairedAt >= event &&
-      overlaps(one.region, region),
-  );
+): boolean => damagedSince(world, store, event).some((one) => overlaps(one, region));
 
 /** The regions that an ordered unsafe recovery replaces. Their last commits may be lost. */
 export const abandonedRegions: PerRun<Region[]> = perRun(() => []);

@@ -5,6 +5,7 @@ import {
   historiesOf,
   isAtAppliedSplit,
 } from "../../sim/checkers/durability/acknowledged.ts";
+import { hasDamagedAncestor } from "../../sim/checkers/durability/copies.ts";
 import { forgetStoreCopies } from "../../sim/checkers/durability/quorums.ts";
 import { checkDamage } from "../../sim/checkers/out-of-service.ts";
 import { skipsOf } from "../../sim/checkers/verdict.ts";
@@ -119,6 +120,30 @@ test("lost data excuses a later quarantine only in its range", async () => {
   assert.match(violation(world), "no fault has damaged that file");
 });
 
+test("damage excuses the descendants of a replica only if it precedes the split, until its repair", async () => {
+  const world = await running(THREE, false);
+  const region = {
+    ...replicasOf(world.stores[0]!)[0]!.region,
+    regionEpoch: { confVer: 1, version: 5 },
+  };
+  damagedReplicas(world).push(
+    { store: 1, region, repairedAt: 10 },
+    { store: 2, region, repairedAt: 10, isComplete: true },
+  );
+  const split = { index: 9, term: 6, appliedInTerm: 6, parent: region.id, version: 7 };
+  historiesOf(world)
+    .splits.set(901, split)
+    .set(902, { ...split, parent: 901 })
+    .set(903, { ...split, version: 5 })
+    .set(904, { ...split, parent: 903 });
+  const excused = (store: number, event: number): number[] =>
+    [901, 902, 903, 904].filter((id) => hasDamagedAncestor(world, store, id, event));
+  assert.equal(
+    [excused(1, 10), excused(1, 11), excused(2, 10), excused(3, 10)],
+    [[901, 902], [], [], []],
+  );
+});
+
 test("a passing read fault costs no copy, whatever the store says, and soon excuses nothing", async () => {
   const world = await running(THREE, false);
   const store = world.stores[0]!;
@@ -170,6 +195,7 @@ test("a leader may skip the quorum only for a split that was applied in an earli
     index: raft.commit,
     term: raft.log.lastTerm,
     appliedInTerm: 1,
+    version: 1,
   };
   const results = [{}, { parent: 0 }, { index: 1 }, { term: 1 }, { appliedInTerm: raft.term }].map(
     (change) => {

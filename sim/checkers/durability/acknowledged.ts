@@ -40,13 +40,17 @@ type Dependency =
   | { readonly index: number; readonly tables: IngestionId }
   | { readonly index: number; readonly source: number; readonly preparedAt: number };
 
+interface Split extends EntryId {
+  readonly parent: number;
+  readonly appliedInTerm: number;
+  /** The parent's version after the step that applied it. */
+  readonly version: number;
+}
+
 interface Histories {
   readonly groups: Map<number, Acknowledged>;
   /** By region, the entry of its parent that has created it. */
-  readonly splits: Map<
-    number,
-    EntryId & { readonly parent: number; readonly appliedInTerm: number }
-  >;
+  readonly splits: Map<number, Split>;
   /** By region, the entry that last prepared it for a merge. */
   readonly prepared: Map<number, number>;
   /** The regions that were merged away, or that an ordered unsafe recovery replaces. */
@@ -128,6 +132,7 @@ function noteEntries(world: World, group: Acknowledged, replica: Replica): void 
           index,
           term,
           appliedInTerm: replica.raft.term,
+          version: epochOf(replica.region).version,
         }));
     } else if (entry.type === "merge") {
       const source = entry.other.id;

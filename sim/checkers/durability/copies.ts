@@ -1,7 +1,10 @@
 /** Decides whether a disk alone can rebuild a group's data up to an entry. */
+import type { Region } from "../../../engine/protocol/gen/metapb.ts";
+import { epochOf } from "../../../engine/region/descriptor.ts";
 import { decodeMeta } from "../../../engine/region/meta.ts";
 import { INITIAL_INDEX } from "../../../engine/region/split.ts";
 import { isSameIngestion } from "../../../engine/storage/lsm/staged.ts";
+import { damagedSince } from "../../cluster/injected-damage.ts";
 import type { World } from "../../kernel/world.ts";
 import { type EntryId, historiesOf } from "./acknowledged.ts";
 import { SyncedFiles, pendingSnapshot, storedIndex } from "./synced-files.ts";
@@ -72,6 +75,26 @@ function lackOfParent(world: World, files: SyncedFiles, region: number): string 
       ? "has kept only the other part"
       : lackOfCopy(world, files, split.parent, split);
   return lack && `cannot repeat the split of region ${split.parent}, because it ${lack}`;
+}
+
+/**
+ * Whether a fault has damaged the store's replica of an ancestor before its split. After a merge
+ * that this replica could not apply, the region lies outside the damaged range.
+ */
+export function hasDamagedAncestor(
+  world: World,
+  store: number,
+  region: number,
+  event: number,
+): boolean {
+  const split = historiesOf(world).splits.get(region);
+  if (split === undefined) return false;
+  const isParent = (one: Region): boolean =>
+    one.id === split.parent && epochOf(one).version < split.version;
+  return (
+    damagedSince(world, store, event).some(isParent) ||
+    hasDamagedAncestor(world, store, split.parent, event)
+  );
 }
 
 /** The data of a destroyed source stays only if its tombstone names the target. */

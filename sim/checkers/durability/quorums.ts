@@ -28,7 +28,7 @@ import {
   noteMember,
   noteReplica,
 } from "./acknowledged.ts";
-import { lackOfCopy } from "./copies.ts";
+import { hasDamagedAncestor, lackOfCopy } from "./copies.ts";
 import { isNeeded, recoveryProblem } from "./recoverable.ts";
 import { SyncedFiles } from "./synced-files.ts";
 import { termIn } from "./synced-log.ts";
@@ -203,7 +203,9 @@ function checkCopy(world: World, files: SyncedFiles, acknowledged: Acknowledged)
  */
 const mayLackData = (world: World, files: SyncedFiles, { region, event }: Acknowledged): boolean =>
   region !== undefined &&
-  (disksOf(world).restored.has(files) || wasDamagedSince(world, files.owner, region, event));
+  (disksOf(world).restored.has(files) ||
+    wasDamagedSince(world, files.owner, region, event) ||
+    hasDamagedAncestor(world, files.owner, region.id, event));
 
 /** Whether every quorum has a voter that `matches`. It does not use the engine's arithmetic. */
 export function isInEveryQuorum(
