@@ -234,4 +234,23 @@ test("a store that accepts no leaders leads during a move only if no other voter
   }
 });
 
+test("an ordered change whose next quorum has failed since gives way to the repair", () => {
+  const info = reportOf({ id: 1, peers: [voter(10, 1), voter(11, 2), voter(12, 3)] });
+  const steps = [{ type: "change_roles", voters: [1, 2], learners: [3] }] as const;
+  const after = (shape: StoreShape, pendingPeers = [voter(11, 2)]): unknown => {
+    const context = contextOf([{}, {}, {}, {}], 3);
+    startOperator(context, info, { description: "move", kind: "admin", priority: "high", steps });
+    dispatch(context, info, () => 100);
+    const later = { ...contextOf([{}, shape, {}, {}], 3), scheduling: context.scheduling };
+    return stepOf(
+      info,
+      dispatch(later, { ...info, pendingPeers }, () => 100),
+    )?.type;
+  };
+  assert.is(after({ health: "offline" }), "add_learner");
+  assert.is(after({ health: "down" }), "add_learner");
+  assert.is(after({ health: "offline" }, []), "joint");
+  assert.is(after({}), "joint");
+});
+
 test.run();

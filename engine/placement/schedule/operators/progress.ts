@@ -128,7 +128,7 @@ function isStale({ plan, current, order, confVer, version }: Operator, info: Reg
  */
 function blocksRepair(
   context: OperatorContext,
-  { plan, current }: Operator,
+  { plan, current, order }: Operator,
   info: RegionInfo,
 ): boolean {
   const step = plan.steps[current]!;
@@ -144,9 +144,15 @@ function blocksRepair(
   if (step.type !== "change_roles")
     return "store" in step && step.type !== "remove" && isRemoved(step.store);
   const { voters } = arrangementOf(info);
+  // The leader refuses the order for as long as the new voters lack a live quorum.
+  const hasFailed = (store: number): boolean =>
+    order !== undefined &&
+    (isRemoved(store) || healthOf(store) === "down") &&
+    info.region.peers.some((peer) => peer.storeId === store && !isLive(info, peer));
   return (
     step.voters.some((store) => !voters.includes(store) && isRemoved(store)) ||
-    2 * step.voters.filter(isGone).length >= step.voters.length
+    2 * step.voters.filter((store) => isGone(store) || hasFailed(store)).length >=
+      step.voters.length
   );
 }
 
