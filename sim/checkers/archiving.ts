@@ -33,6 +33,13 @@ import {
 /** The first bytes of entries with raw writes. */
 const RAW_ENTRIES: ReadonlySet<number> = new Set([1, 10]);
 
+const BOOKKEEPING = ["forget_writes", "gap_timestamp", "backup_mark"] as const;
+
+const changesNoVersion = (entry: {
+  type: string;
+}): entry is { type: (typeof BOOKKEEPING)[number] } =>
+  BOOKKEEPING.some((type) => type === entry.type);
+
 /** A replica after a step. */
 interface Applier {
   readonly world: World;
@@ -63,6 +70,7 @@ function archiveFromLog(applier: Applier): void {
     const { type, data } = entryAt(log, (last + 1) as LogIndex);
     if (type !== "normal" || data.length === 0 || RAW_ENTRIES.has(data[0]!)) continue;
     const entry = decodeEntry(data, world.wire);
+    if (changesNoVersion(entry)) continue;
     if (entry.type !== "write" || entry.version !== known.version) break;
   }
   archiveEntries(applier, last);
@@ -95,9 +103,7 @@ function archiveEntries(applier: Applier, applied: number = applier.replica.appl
     const { type, data } = entryAt(raft.log, index as LogIndex);
     if (type !== "normal" || data.length === 0 || RAW_ENTRIES.has(data[0]!)) continue;
     const entry = decodeEntry(data, world.wire);
-    if (entry.type === "forget_writes") continue;
-    if (entry.type === "gap_timestamp" || entry.version < known.version) continue;
-    if (entry.type === "backup_mark") continue;
+    if (changesNoVersion(entry) || entry.version < known.version) continue;
     const isCertain =
       entry.version === current || (entry.version === version && !isMergeSource(replica));
     if (entry.type === "write") {
