@@ -72,7 +72,7 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
     },
     {
       file: "engine/placement/schedule/operators/progress.ts",
-      find: "2 * step.voters.filter((store) => isGone(store) || hasFailed(store)).length >= step.voters.length",
+      find: "2 * step.voters.filter((store) => isGone(store) || hasFailed(store)).length >=\n      step.voters.length",
       replace: "false",
     },
   ),
