@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import {
@@ -75,19 +76,47 @@ test("a mock that outlives fast-check's shrinking leaves the first report", asyn
   );
 });
 
-test("a failure shrinks although its keys and its error have other ids in each run", async () => {
-  const ids = Array.from({ length: 5000 }, () => crypto.randomUUID());
-  const program = async ({ txn }: Simulation): Promise<void> => {
-    let failures = 0;
-    for (let i = 0; i < 20; i++)
-      failures += Number((await outcomeOf(txn.put(ids.pop()!, "x"))) !== "ok");
-    if (failures > 0) throw new Error(`order ${ids.pop()} is lost`);
-  };
-  const found = await failureOf(program, { ...SMALL, ...FAILURES });
-  const least = await found.shrink();
-  assert.ok(found.schedule.strikes.length > 1);
-  assert.is(least.schedule.strikes.length, 1);
-  assert.not.match(least.message, "Make mocks");
+const bytesOf = (n: number): Buffer => createHash("md5").update(String(n)).digest();
+const uuidOf = (n: number): string =>
+  bytesOf(n)
+    .toString("hex")
+    .replace(/(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
+const IDS = {
+  UUIDs: uuidOf,
+  "prefixed UUIDs": (n: number): string => `order_${uuidOf(n)}`,
+  "ids like nanoid's": (n: number): string => bytesOf(n).toString("base64url").slice(0, 21),
+};
+
+for (const [name, idOf] of Object.entries(IDS))
+  test(`a failure shrinks although its keys and its error have other ${name} in each run`, async () => {
+    let used = 0;
+    const program = async ({ txn }: Simulation): Promise<void> => {
+      let failures = 0;
+      for (let i = 0; i < 20; i++)
+        failures += Number((await outcomeOf(txn.put(idOf(used++), "x"))) !== "ok");
+      if (failures > 0) throw new Error(`order ${idOf(used++)} is lost`);
+    };
+    const found = await failureOf(program, { ...SMALL, ...FAILURES });
+    const least = await found.shrink();
+    assert.ok(found.schedule.strikes.length > 1);
+    assert.is(least.schedule.strikes.length, 1);
+    assert.not.match(least.message, "Make mocks");
+  });
+
+test("a schedule may name a request by the letters of its id, as release 0.9.0 did", async () => {
+  const program = ({ txn }: Simulation): Promise<unknown> =>
+    txn.put("12ab5678-0000-4000-8000-000000000000", "x");
+  const found = (await simulateEachFault(program, FAILURES).catch(
+    (error: unknown) => error,
+  )) as SimulationError;
+  const named = (site: string): SimulationOptions => ({
+    ...found.options,
+    schedule: JSON.parse(
+      JSON.stringify(found.schedule).replace("prewrite …", site),
+    ) as SimulationOptions["schedule"],
+  });
+  assert.is((await failureOf(program, named("prewrite ab"))).schedule.strikes.length, 1);
+  await simulate(program, named("prewrite cd"));
 });
 
 test("a failure that recurs after other events has a remark", async () => {

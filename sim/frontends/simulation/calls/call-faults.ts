@@ -98,10 +98,12 @@ export class CallFaults {
   faultAt(client: Client, request: Request, held: Target["held"]): AimedFault | undefined {
     const target = this.#targets.count(client, request, held);
     this.#onTarget?.(target);
-    const { site, number } = target;
     const planned = this.#planned.find(
       ({ strike }) =>
-        strike.number === number && strike.site === site && strike.client === client.name,
+        strike.client === client.name &&
+        [target, target.unmasked].some(
+          ({ site, number }) => strike.number === number && strike.site === site,
+        ),
     );
     if (planned !== undefined)
       return { ...planned, strike: { ...planned.strike, request: describeRequest(request) } };

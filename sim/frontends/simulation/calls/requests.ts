@@ -45,6 +45,8 @@ export interface Request {
   readonly isEmbedded?: boolean;
   /** The first word of each key. They only name the request in a schedule. */
   readonly tables: readonly string[];
+  /** The same with ids masked, because a library may make other ids in each run. */
+  readonly maskedTables?: readonly string[];
 }
 
 /** Heartbeats, rollbacks and lookups of regions are left out: no result depends on one of them. */
@@ -103,9 +105,7 @@ export function requestOf(call: TikvCall | PdCall): Request | undefined {
   const single = key ?? startKey ?? primaryKey;
   const all = keys ?? items?.map((item) => item.key) ?? (single ? [single] : []);
   const prefixBytes = context?.apiVersion === APIVersion.V2 ? PREFIX_BYTES : 0;
-  const tables = new Set(
-    all.map((one) => /[A-Za-z_]{2,32}/.exec(one.slice(prefixBytes))?.[0] ?? ""),
-  );
+  const names = all.map((one) => one.slice(prefixBytes));
   return {
     kind,
     keys: all,
@@ -115,7 +115,8 @@ export function requestOf(call: TikvCall | PdCall): Request | undefined {
     needsCommit:
       call.method === "KvPrewrite" && !call.request.tryOnePc && !call.request.useAsyncCommit,
     lockerTs: call.method === "KvPessimisticLock" ? call.request.startVersion : undefined,
-    tables: [...tables].sort(byText).slice(0, MAX_TABLES),
+    tables: tablesOf(names),
+    maskedTables: tablesOf(names.map(maskIds)),
   };
 }
 
@@ -130,7 +131,23 @@ const checksumOf = (items: readonly Pick<KeyFields, "value">[]): number =>
 
 const byText = (a: string, b: string): number => (a < b ? -1 : 1);
 
-export const siteOf = ({ kind, tables }: Request): string => `${kind} ${tables.join(",")}`.trim();
+/** Masks UUIDs and ids like nanoid's, with a character that no key has. */
+const maskIds = (key: string): string =>
+  key
+    .replace(/[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}/i, "…")
+    .replace(/[\w-]{20,}/, (word) => (/\d|.[A-Z]/.test(word) ? "…" : word));
+
+function tablesOf(keys: readonly string[]): readonly string[] {
+  const words = new Set(keys.map((key) => /[A-Za-z_]{2,32}…?|…/.exec(key)?.[0] ?? ""));
+  return [...words].sort(byText).slice(0, MAX_TABLES);
+}
+
+/** Undefined unless the first word of a key is part of an id. */
+export const maskedSiteOf = ({ kind, maskedTables: tables = [] }: Request): string | undefined =>
+  tables.some((table) => table.endsWith("…")) ? siteOf({ kind, tables }) : undefined;
+
+export const siteOf = ({ kind, tables }: Pick<Request, "kind" | "tables">): string =>
+  `${kind} ${tables.join(",")}`.trim();
 
 /** A transaction that has only locked keys writes nothing. */
 export const isWrite = ({ kind, keys }: Request): boolean =>

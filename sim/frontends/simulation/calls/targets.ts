@@ -5,7 +5,7 @@ import type { Key } from "../../../../engine/base/bytes.ts";
 import { ensure } from "../../../base/collections.ts";
 import type { Client, World } from "../../../kernel/world.ts";
 import type { Target } from "./choices.ts";
-import { isWrite, type Request, siteOf } from "./requests.ts";
+import { isWrite, maskedSiteOf, type Request, siteOf } from "./requests.ts";
 import type { Waits } from "./waits.ts";
 
 /** What the host knows of the code that is running. */
@@ -78,14 +78,19 @@ export class Targets {
 
   count({ name, guest }: Client, request: Request, held: Target["held"]): Target {
     const counts = this.#countsOf(name);
-    const site = siteOf(request);
+    const next = (site: string): Target["unmasked"] => ({
+      site,
+      number: increment(counts.bySite, site),
+    });
+    const unmasked = next(siteOf(request));
+    const masked = maskedSiteOf(request);
     if (request.kind === "sleep") this.#sleeps += 1;
     const { id, repeats, attempts } = this.#seriesOf(counts, request);
     const rank = increment(counts.bySource, sourceOf(request));
     return {
       client: name,
-      site,
-      number: increment(counts.bySite, site),
+      ...(masked === undefined ? unmasked : next(masked)),
+      unmasked,
       rank,
       series: id,
       position: this.#series,
