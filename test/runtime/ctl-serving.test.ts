@@ -28,6 +28,7 @@ test("a node is ready only if it serves with the command's release", async () =>
       /^0 .*with release \S+; member pd0 at \S+ since 2\S+Z; store \d+ at \S+ since 2\S+Z\n$/s,
     );
     await ctl.says("serving nowhere", /^1 no store or member is named nowhere/);
+    await ctl.says("serving nowhere --local", /^1 no store or member is named nowhere/);
     await ctl.says("serving pd0 --local", /^0 .*; member pd0 at .*; store \d+ at/);
     const { port } = server.address() as AddressInfo;
     await cluster.add("other", 0, { "server.advertise-status-addr": { host: "127.0.0.1", port } });

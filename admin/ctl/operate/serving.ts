@@ -33,10 +33,14 @@ async function check(session: Session, name: string, withLocal: boolean): Promis
   const stores = (await allStores(session)).filter(
     ({ state, physicallyDestroyed }) => state !== StoreState.Tombstone && !physicallyDestroyed,
   );
+  const own = select(name, stores, members);
+  // Not a usage error: a new node may be about to register.
+  if (own.members.length + own.stores.length === 0)
+    return { isDone: false, text: `no store or member is named ${name}` };
   const hosts = withLocal
     ? await localHosts([...members, ...stores].map(({ address }) => address))
     : [];
-  const named = [name, ...hosts].map((one) => select(one, stores, members));
+  const named = [own, ...hosts.map((host) => select(host, stores, members))];
   const results = await Promise.all([
     ...members
       .filter((member) => named.some((one) => one.members.includes(member.name)))
@@ -45,8 +49,6 @@ async function check(session: Session, name: string, withLocal: boolean): Promis
       .filter(({ id }) => named.some((one) => one.stores.includes(id)))
       .map((one) => describe(`store ${one.id}`, one.address, probeStore(connection, one))),
   ]);
-  // Not a usage error: a new node may be about to register.
-  if (results.length === 0) return { isDone: false, text: `no store or member is named ${name}` };
   const problems = results.filter(({ isDone }) => !isDone).map(({ text }) => text);
   if (problems.length > 0) return { isDone: false, text: firstOf(problems).join("; ") };
   const nodes = results.map(({ text }) => text);
