@@ -222,6 +222,44 @@ test("a voter makes room for a rule's learner, unless the voters would lose isol
   assert.equal(result({ location: ["d"] }, { "enable-make-up-replica": false }), unchanged);
 });
 
+test("the learners of rules come to rest, within the voters' isolation level", () => {
+  const result = (zones: string, isolationLevel: string, ...wanted: string[][]): object => {
+    const copies = wanted.map((values, i) => {
+      const constraints = [{ key: "zone", op: "in", values }] as const;
+      return { ...DEFAULT_RULE, id: `copy${i}`, role: "learner", count: 1, constraints } as const;
+    });
+    const voters = {
+      ...DEFAULT_RULE,
+      id: "voters",
+      count: 3,
+      locationLabels: ["zone"],
+      isolationLevel,
+    };
+    const rules = ruleSetOf([voters, ...copies], new Map()) as RuleSet;
+    const stores = zones
+      .split(" ")
+      .map((zone, i): StoreShape => ({
+        location: [zone],
+        size: 100 * i,
+        health: zone === "down" ? zone : "up",
+      }));
+    const base = contextOf(stores, 3, UNLIMITED);
+    const catalog = { ...base.catalog, policy: { ...base.catalog.policy, rules } };
+    const context = { ...base, catalog };
+    let info = reportOf({ id: 1, peers: [voter(10, 1), voter(11, 2), voter(12, 3)] });
+    for (let i = 0; ; i++) {
+      assert.ok(i < 20, "the steps end");
+      const order = dispatch(context, info, () => 100 + i);
+      if (order === undefined) return arrangementOf(info);
+      info = carriedOut(info, stepOf(info, order)!, 100 + i);
+    }
+  };
+  for (const level of ["", "zone"])
+    assert.equal(result("a b c a d", level, ["a"], ["c"]), { voters: [1, 2, 5], learners: [3, 4] });
+  assert.equal(result("a b down a", "zone", ["a"]), { voters: [1, 2, 3], learners: [4] });
+  assert.equal(result("a b c a", "zone", ["a"], ["c"]), { voters: [1, 2, 3], learners: [4] });
+});
+
 test("a store that accepts no leaders leads during a move only if no other voter can", () => {
   const peers = [voter(10, 1), voter(11, 2), voter(12, 3), learner(13, 4)];
   const info = reportOf({ id: 1, peers });

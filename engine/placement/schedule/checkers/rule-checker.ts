@@ -18,7 +18,13 @@ import {
   votingRules,
 } from "./voters.ts";
 import { minBy } from "../choice.ts";
-import { type RegionFit, rivalsOf, type RuleFit, ruleFitOn } from "../cluster/fit.ts";
+import {
+  hasLearnerPlace,
+  type RegionFit,
+  rivalsOf,
+  type RuleFit,
+  ruleFitOn,
+} from "../cluster/fit.ts";
 import { isDown, isLive, isPending } from "../cluster/health.ts";
 import { shareNode } from "../cluster/nodes.ts";
 import { isolationOf, meetsIsolationLevel } from "../cluster/store-pool.ts";
@@ -194,6 +200,7 @@ function isMisplaced(
   const { rule, pool, peers } = ruleFitOn(fit, learner.storeId)!;
   const others = peers.filter((peer) => peer !== learner);
   if (!meetsIsolationLevel(pool, rule, learner.storeId, others)) return true;
+  if (freesVoter(fit, learner)) return false;
   // It could not make way for a better one.
   if (!viewOf(context).settings["enable-remove-extra-replica"]) return false;
   const best = selectStore(context, info, rule, others, rivalsOf(fit.rules, rule));
@@ -203,6 +210,14 @@ function isMisplaced(
     isolationOf(pool, best.id, others) > isolationOf(pool, learner.storeId, others)
   );
 }
+
+/**
+ * Whether one rule's learner is to vote, so that a voter can become the learner of another rule. If
+ * it were removed, the first rule would add it again.
+ */
+const freesVoter = ({ rules }: RegionFit, { storeId }: Peer): boolean =>
+  hasLearnerPlace(rules, storeId) &&
+  rules.some(({ rule, peers }) => rule.role === "learner" && peers.some(isVoter));
 
 interface Addition {
   readonly goal: Arrangement;

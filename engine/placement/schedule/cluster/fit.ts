@@ -9,7 +9,7 @@ import type { RegionInfo } from "../../catalog/registry.ts";
 import type { Rule } from "../../policy/rules.ts";
 import { isDown, isPending, stays } from "./health.ts";
 import { sharesNodeWith, surplusOf } from "./nodes.ts";
-import { isolationOf, poolOf } from "./store-pool.ts";
+import { isolationOf, meetsIsolationLevel, poolOf } from "./store-pool.ts";
 import { type ClusterView, rulesAt, type StorePool } from "./view.ts";
 
 export interface RuleFit {
@@ -121,8 +121,30 @@ function scoreOf(
       if (peer.storeId === leader) leading = ["voter", "leader"].indexOf(rule.role) + 1;
     }
   }
-  return [voting, placed, spare, -wrongRoles, -unhealthy, isolation, leading];
+  const isAllowed = Number(wrongRoles === 0 || !takesExcludedLearner(fits));
+  return [isAllowed, voting, placed, spare, -wrongRoles, -unhealthy, isolation, leading];
 }
+
+export const hasLearnerPlace = (fits: readonly RuleFit[], store: number): boolean =>
+  fits.some(
+    ({ rule, pool, peers }) =>
+      rule.role === "learner" && peers.length < rule.count && pool.locations.has(store),
+  );
+
+/**
+ * Whether a voting rule takes another rule's learner against its own isolation level. That learner
+ * would be removed and added for ever.
+ */
+const takesExcludedLearner = (fits: readonly RuleFit[]): boolean =>
+  fits.some(
+    ({ rule, pool, peers }) =>
+      rule.role !== "learner" &&
+      peers.some((peer) => {
+        if (!isLearner(peer) || !hasLearnerPlace(fits, peer.storeId)) return false;
+        const others = peers.filter((other) => other !== peer);
+        return !meetsIsolationLevel(pool, rule, peer.storeId, others);
+      }),
+  );
 
 function isHigher(a: readonly number[], b: readonly number[]): boolean {
   const i = a.findIndex((value, at) => value !== b[at]);
