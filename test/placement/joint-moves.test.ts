@@ -236,13 +236,12 @@ test("the learners of rules come to rest, within the voters' isolation level", (
       isolationLevel,
     };
     const rules = ruleSetOf([voters, ...copies], new Map()) as RuleSet;
-    const stores = zones
-      .split(" ")
-      .map((zone, i): StoreShape => ({
-        location: [zone],
-        size: 100 * i,
-        health: zone === "down" ? zone : "up",
-      }));
+    const stores = zones.split(" ").map((zone, i): StoreShape => ({
+      location: [zone.split("/")[0]!],
+      node: zone.split("/")[1] ?? "",
+      size: 100 * i,
+      health: zone === "down" ? zone : "up",
+    }));
     const base = contextOf(stores, 3, UNLIMITED);
     const catalog = { ...base.catalog, policy: { ...base.catalog.policy, rules } };
     const context = { ...base, catalog };
@@ -256,6 +255,11 @@ test("the learners of rules come to rest, within the voters' isolation level", (
   };
   for (const level of ["", "zone"])
     assert.equal(result("a b c a d", level, ["a"], ["c"]), { voters: [1, 2, 5], learners: [3, 4] });
+  // Two voters share a node, so the fit gives one of them the place of a learner.
+  assert.equal(result("a/n a/n b b", "zone", ["a", "b"], ["a"]), {
+    voters: [1, 2, 3],
+    learners: [4],
+  });
   assert.equal(result("a b down a", "zone", ["a"]), { voters: [1, 2, 3], learners: [4] });
   assert.equal(result("a b c a", "zone", ["a"], ["c"]), { voters: [1, 2, 3], learners: [4] });
 });

@@ -125,10 +125,13 @@ function scoreOf(
   return [isAllowed, voting, placed, spare, -wrongRoles, -unhealthy, isolation, leading];
 }
 
+/** Whether a rule lacks a learner that the store may hold. A voter in its place does not count. */
 export const hasLearnerPlace = (fits: readonly RuleFit[], store: number): boolean =>
   fits.some(
     ({ rule, pool, peers }) =>
-      rule.role === "learner" && peers.length < rule.count && pool.locations.has(store),
+      rule.role === "learner" &&
+      peers.filter(isLearner).length < rule.count &&
+      pool.locations.has(store),
   );
 
 /**
