@@ -8,6 +8,7 @@ import { DEFAULT_LSM } from "../storage/lsm/config.ts";
 import { MANY_TOMBSTONES } from "../region/lock-tombstones.ts";
 import { MANY_ENTRIES } from "../storage/lsm/memtable/memtable.ts";
 import {
+  type AdmissionConfig,
   FEW_ENTRIES,
   type SizeLimit,
   type StoreConfig,
@@ -23,6 +24,8 @@ export const MAX_TOMBSTONES = 1024;
 export const DEFAULT_MAX_ELECTIONS = 256;
 /** Each ingestion of tables flushes the memtable, which less data is not worth. */
 export const DEFAULT_INGEST_BYTES: number = MIB;
+
+export const DEFAULT_ADMISSION: AdmissionConfig = { ranks: true, assumedDeadlineMs: 0 };
 
 export const defaultReads = (memoryBytes: number): ReadConfig => ({
   sliceWork: 256 << 10,
@@ -162,6 +165,7 @@ export function defaultStoreSettings(base: BaseSettings = DEFAULT_BASE): StoreSe
       quotaBytes: Math.min(512 * MIB, Math.floor(memoryBytes / 8)),
       stallMs: 10_000,
     },
+    admission: DEFAULT_ADMISSION,
     maxTs: { action: "error", syncMs: 15_000, driftMs: 60_000 },
     region: {
       raft: {

@@ -184,8 +184,17 @@ export interface StoreConfig {
   /** Without it the store does not ask for the access policy. */
   readonly permissions?: PermissionsConfig | undefined;
   readonly maxTs: MaxTsConfig;
+  /** The drivers pass it to admission control. */
+  readonly admission?: AdmissionConfig;
   readonly region: RegionConfig;
   readonly storage: StorageConfig;
+}
+
+export interface AdmissionConfig {
+  /** If false, each connection's requests start in order, and none is refused early. */
+  readonly ranks: boolean;
+  /** The deadline of callers that hide theirs, or 0. */
+  readonly assumedDeadlineMs: number;
 }
 
 /** Settings of the change feed. */

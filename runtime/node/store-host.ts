@@ -130,6 +130,7 @@ export class StoreHost {
     });
     this.admission = new Admission({
       timers: TIMERS,
+      config: state.config.admission,
       memoryBytes: state.config.throttle.memoryBytes,
       minWork: options.schedule && SHARED_THREAD_WORK,
       storeId: () => engine.storeId(this.driver.state) ?? 0,

@@ -12,7 +12,9 @@ import {
   serverIsBusy,
   staleCommand,
 } from "../../region/errors.ts";
+import { DEFAULT_ADMISSION } from "../../store/defaults.ts";
 import type { ReadBacklog } from "../../store/reads/state.ts";
+import type { AdmissionConfig } from "../../store/types.ts";
 import type { Timers } from "../ports.ts";
 import { BulkPacing } from "./bulk-pacing.ts";
 import { CallerProbes } from "./caller-probes.ts";
@@ -38,6 +40,7 @@ const MIN_QUEUE_BYTES = 64 << 20;
 
 export interface AdmissionPorts {
   readonly timers: Timers;
+  readonly config?: AdmissionConfig | undefined;
   /** The store's memory limit. */
   readonly memoryBytes: number;
   /** The least work of a turn, for a store whose turns an application's code lengthens. */
@@ -73,6 +76,7 @@ export class Admission {
   readonly waiting: Waiting = new Waiting();
   readonly primaries: WaitingPrimaries = new WaitingPrimaries();
   readonly #ports: AdmissionPorts;
+  readonly #config: AdmissionConfig;
   readonly #budget: TurnBudget;
   readonly #bulk = new BulkPacing();
   readonly #overload = new Overload();
@@ -94,6 +98,7 @@ export class Admission {
 
   constructor(ports: AdmissionPorts) {
     this.#ports = ports;
+    this.#config = ports.config ?? DEFAULT_ADMISSION;
     this.#budget = new TurnBudget(ports.minWork ?? MIN_WORK);
   }
 
@@ -130,7 +135,7 @@ export class Admission {
     if (entry.sequence === 0) entry.queuedAtMs = this.#ports.timers.nowMs();
     entry.sequence = at === "last" ? ++this.#sequence : -1;
     this.#overload.noteQueued(entry);
-    entry.rank = this.#overload.rankOf(entry, entry.queuedAtMs);
+    entry.rank = this.#config.ranks ? this.#overload.rankOf(entry, entry.queuedAtMs) : 0;
     if (flow.waiting.count === 0) this.charge(flow, 0);
     flow.add(entry, this.#probes.noteQueued(entry) ? "first" : at);
     this.primaries.add(entry);
@@ -169,7 +174,7 @@ export class Admission {
     if (this.waiting.count === 0) this.#probes.reset();
     const goneAfterMs = this.#probes.conclude(nowMs);
     if (goneAfterMs !== undefined) overload.noteSampledMisses(goneAfterMs, nowMs);
-    const hasChanged = overload.update(nowMs);
+    const hasChanged = this.#config.ranks && overload.update(nowMs);
     const deadlineMs = overload.isActive ? overload.deadlineMs : undefined;
     this.#budget.beginTurn(nowMs, this.#ports.unfinishedReads(), deadlineMs);
     this.#bulk.beginTurn(nowMs);
@@ -283,6 +288,7 @@ export class Admission {
 
   /** Returns true if the caller must repeat the request, to show that it still waits. */
   #probe(entry: Entry, nowMs: number): boolean {
+    if (!this.#config.ranks) return false;
     if (this.#overload.isActive || !this.#probes.selects(entry, nowMs)) return false;
     answerWith(entry, staleCommand());
     return true;

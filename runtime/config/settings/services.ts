@@ -34,6 +34,23 @@ export const ADDRESS_SETTINGS = {
       "PD's HTTP API requires; others get a warning",
     ],
   },
+  "server.enable-overload-control": {
+    kind: "flag",
+    field: "admission.ranks",
+    meaning: [
+      "whether an [overloaded](../design/030-overload.md#bursts-and-overloads) store ranks requests",
+      "and refuses late ones early. Without it, they wait in order, within the same bounds on memory",
+    ],
+  },
+  "server.assumed-deadline": {
+    kind: "duration",
+    bounds: ["0s", "1h"],
+    field: "admission.assumedDeadlineMs",
+    meaning: [
+      "how long the callers wait that do not tell a store, such as those of client-go. 0 assumes",
+      "nothing",
+    ],
+  },
   "pd.endpoints": {
     kind: "texts",
     default: "127.0.0.1:2379",

@@ -35,6 +35,7 @@ export class Requests implements Server {
     });
     this.admission = new Admission({
       timers,
+      config: machine.config.admission,
       memoryBytes: machine.config.throttle.memoryBytes,
       storeId: () => machine.id,
       unfinishedReads: () => machine.state?.readPool.backlog ?? NO_BACKLOG,
