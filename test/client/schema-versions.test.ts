@@ -1,5 +1,5 @@
 /** A subspace with a version converts old values only as it states, and refuses later ones. */
-import { deepStrictEqual, rejects } from "node:assert/strict";
+import { deepStrictEqual, rejects, throws } from "node:assert/strict";
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { z } from "zod";
@@ -111,7 +111,7 @@ test("a missing or faulty migration fails the read, and is named", async () => {
   await rejects(read({ 2: () => ({}) }), misuse(/price: .* convert it in `migrations`/));
 });
 
-test("an invalid declaration is ignored as in 0.9.0, with one warning", async () => {
+test("an invalid declaration without migrations is ignored as in 0.9.0, with one warning", async () => {
   async function ignored(value: unknown, fields: object, message: RegExp): Promise<void> {
     const cell = { bytes: new Uint8Array(0) };
     const client = clientOf(cell);
@@ -128,14 +128,77 @@ test("an invalid declaration is ignored as in 0.9.0, with one warning", async ()
   }
   for (const version of [0, 1.5, "1", 1e9])
     await ignored(codecs.json(), { version }, /version must/);
-  await ignored(codecs.json(), { migrations: {} }, /version must/);
-  await ignored(codecs.json(), { version: 1, migrate: String }, /migrate/);
-  for (const migrations of [[String], String, { 0: String }, { 2: String }, { 1: priced }])
-    await ignored(codecs.json(), { version: 1, migrations }, /migrations\S* must/);
+  for (const own of [{ owner: "ada" }, { onChange: String }, { hooks: [String] }, { migrated: 1 }])
+    await ignored(codecs.json(), { version: 1, ...own }, /a field of a subspace/);
+  await ignored(codecs.json(), { migrations: "./sql" }, /version must/);
+  await ignored(codecs.json(), { version: 2, migrations: ["1.sql", "2.sql"] }, /migrations must/);
   await ignored(codecs.json(), { version: 1, output: {} }, /Standard Schema/);
   await ignored(codecs.text, { version: 1 }, /needs a schema, codecs.json/);
   for (const value of [text, codecs.msgpack(text)])
     await ignored(value, { version: 1 }, /needs `output`/);
+});
+
+const toCents = { 1: (old: any) => ({ price: 100 * old.price }) };
+
+test("an invalid declaration with migrations is refused", () => {
+  function refused(value: unknown, fields: object, message: RegExp): void {
+    throws(() => spaceOf(value, fields), misuse(message));
+  }
+  const valid = { version: 1, migrations: toCents };
+  for (const version of [undefined, 0, 1.5, "1", 1n, 1e9])
+    refused(codecs.json(), { ...valid, version }, /version must/);
+  const steps = [{ 0: String }, { 2: String }, { v1: String }, { 1: priced }, { 1: undefined }];
+  for (const migrations of [[], [String], String, new Map([[1, String]]), ...steps])
+    refused(codecs.json(), { version: 1, migrations }, /migrations\S* must/);
+  for (const value of [priced, codecs.json(priced), codecs.msgpack(priced)])
+    refused(value, valid, /needs `output`/);
+  refused(priced, { ...valid, output: codecs.json(priced) }, /output must be a Standard Schema/);
+  refused(priced, { ...valid, ouptut: priced }, /a field of a subspace .* "ouptut"/);
+  refused(codecs.text, valid, /needs a schema, codecs.json/);
+  for (const misplaced of [
+    { version: 1, migration: toCents },
+    { version: 1, mirgations: [String] },
+    { version: 1, migrate: String },
+    { version: 1, upgrades: toCents },
+    { version: 1, ...toCents },
+    { Version: 1, Migrations: toCents },
+    { options: valid },
+  ])
+    refused(codecs.json(), misplaced, /unknown field .* declare migrations as/);
+  const types = { key: ["integer"], value: priced };
+  throws(() => (subspace as any)("any", types, valid), misuse(/third argument/));
+  for (const codec of CODECS) throws(() => (codec as any)(priced, valid), misuse(/second arg/));
+});
+
+test("with migrations, an application's codec that stores no version neither reads nor writes", async () => {
+  const own = {
+    encode: (value: unknown) => Buffer.from(JSON.stringify(value)),
+    decode: (bytes: Uint8Array) => JSON.parse(Buffer.from(bytes).toString()),
+  };
+  for (const [value, message] of [
+    [{ ...codecs.json(priced) }, /needs `output`/],
+    [own, /needs a schema, codecs.json/],
+  ] as const) {
+    const client = clientOf({});
+    await spaceOf(value).put(client, [1], { price: 3 });
+    const space = spaceOf(value, { version: 1, migrations: toCents });
+    await rejects(space.get(client, [1]), misuse(message));
+    for (const put of ["put", "putInput", "putOutput"] as const)
+      await rejects(space[put](client, [1], { price: 500 }), misuse(message));
+    const corrected = spaceOf(priced, { output: priced, version: 1, migrations: toCents });
+    deepStrictEqual(await corrected.get(client, [1]), { price: 300 });
+  }
+});
+
+test("a gap in the migrations fails only the reads that need the missing one", async () => {
+  const client = clientOf({});
+  const space = spaceOf(codecs.json(), { version: 3, migrations: { ...toCents, 3: String } });
+  for (const version of [undefined, 1]) {
+    await spaceOf(codecs.json(), { version }).put(client, [1], { price: 3 });
+    await rejects(space.get(client, [1]), misuse(/add migrations\[2\]/));
+  }
+  await spaceOf(codecs.json(), { version: 2 }).put(client, [1], 3);
+  assert.is(await space.get(client, [1]), "3");
 });
 
 test("an ignored declaration still applies `output`, and refuses a value with a version", async () => {

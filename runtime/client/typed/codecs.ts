@@ -4,6 +4,7 @@ import { decodeMsgpack, encodeMsgpack } from "./msgpack.ts";
 import { checkedCodec } from "./inference/checked-codec.ts";
 import type { Format } from "./envelope.ts";
 import { isPlainData, tagOf } from "./fields.ts";
+import { refuseMigrationsIn } from "./migrations.ts";
 import { isSchema, type StandardSchema } from "./schema.ts";
 import { uncheckedCodec } from "./unchecked-codec.ts";
 import { versionedCodec } from "./versioned-codec.ts";
@@ -130,7 +131,9 @@ export const MSGPACK: Format = {
 function withSchema<Value, Input>(
   format: Format,
   schema: StandardSchema<Input, Value> | undefined,
+  rest: readonly unknown[],
 ): Codec<Value, Input> {
+  refuseMigrationsIn("the second argument of a codec", rest[0]);
   if (schema === undefined)
     return versionedCodec(format, schema, (codec) => uncheckedCodec(format, codec));
   if (!isSchema(schema)) misuse("the argument of a codec", "a Standard Schema", schema);
@@ -154,6 +157,6 @@ export const codecs: Codecs = {
       value === undefined ? new Uint8Array(0) : misuse("a value", "undefined", value),
     decode: () => undefined,
   },
-  json: (schema) => withSchema(jsonFormat(schema === undefined), schema),
-  msgpack: (schema) => withSchema(MSGPACK, schema),
+  json: (schema, ...rest) => withSchema(jsonFormat(schema === undefined), schema, rest),
+  msgpack: (schema, ...rest) => withSchema(MSGPACK, schema, rest),
 };

@@ -1,6 +1,8 @@
 /** The version that a subspace declares, and its functions that convert older values. */
-import { isAbsent, misuse } from "../../../engine/client/arguments.ts";
-import { tagOf } from "./fields.ts";
+import { nearestName } from "../../../engine/base/spelling.ts";
+import { isAbsent, isObject, misuse } from "../../../engine/client/arguments.ts";
+import { ClientError } from "../../../engine/client/errors.ts";
+import { isPlain, tagOf } from "./fields.ts";
 import type { SubspaceOptions } from "./subspace-types.ts";
 import { MAX_VERSION } from "./version-header.ts";
 
@@ -11,14 +13,58 @@ export interface Migrations {
 }
 
 const FIELDS = ["key", "value", "output", "version", "migrations"];
+const PLACE =
+  "declare migrations as subspace(prefix, { key, value, version: 1, migrations: { 1: (old) => ... } })";
+
+/**
+ * Whether the declaration is meant to convert values, even if it is invalid. Text, such as the
+ * names of files, is an older program's own field.
+ */
+export function hasMigrations(options: SubspaceOptions): boolean {
+  const given: unknown = options.migrations;
+  const items: readonly unknown[] = Array.isArray(given) && given.length > 0 ? given : [given];
+  const isText = items.every((item) => typeof item === "string");
+  return (!isAbsent(given) && !isText) || misplacedMigrations(options) !== undefined;
+}
+
+/** The unknown field that holds what was meant for `migrations`. */
+function misplacedMigrations(options: SubspaceOptions): string | undefined {
+  const hasVersion = !isAbsent(options.version);
+  return Object.entries(options).find(([name, field]) => {
+    if (FIELDS.includes(name)) return false;
+    if (holdsMigrations(field)) return true;
+    const isSimilar = /^migrat/i.test(name) || nearestName(name, FIELDS) === "migrations";
+    if (isNumberedFunctions(field)) return hasVersion || isSimilar;
+    const parts: readonly unknown[] = isSimilar && isObject(field) ? Object.values(field) : [field];
+    const hasFunction = parts.some((part) => typeof part === "function");
+    return hasVersion && hasFunction && (isSimilar || isNumber(name));
+  })?.[0];
+}
+
+/** For an argument that is otherwise ignored. */
+export function refuseMigrationsIn(name: string, argument: unknown): void {
+  if (holdsMigrations(argument))
+    throw new ClientError("misuse", `${name} cannot have \`migrations\`: ${PLACE}`);
+}
+
+const holdsMigrations = (value: unknown): boolean =>
+  isPlain(value) && isNumberedFunctions(value["migrations"]);
+
+const isNumberedFunctions = (value: unknown): boolean =>
+  isPlain(value) &&
+  Object.entries(value).some(([name, step]) => isNumber(name) && typeof step === "function");
+
+const isNumber = (name: string): boolean => /^\d+$/.test(name);
 
 /** Throws if the declaration is invalid. Returns undefined if it has no version. */
 export function migrationsOf(options: SubspaceOptions): Migrations | undefined {
   const { version, migrations } = options;
-  if (isAbsent(version) && isAbsent(migrations)) return undefined;
+  if (isAbsent(version) && isAbsent(migrations) && !hasMigrations(options)) return undefined;
+  const misplaced = misplacedMigrations(options);
+  if (misplaced !== undefined)
+    throw new ClientError("misuse", `unknown field ${JSON.stringify(misplaced)}: ${PLACE}`);
   if (typeof version !== "number" || !isVersion(version, MAX_VERSION))
     return misuse("version", `an integer from 1 to ${MAX_VERSION}`, version);
-  // A misspelled `migrations` would leave old values unconverted.
   const unknown = Object.keys(options).find((name) => !FIELDS.includes(name));
   if (unknown !== undefined)
     misuse("a field of a subspace with a version", `one of ${FIELDS.join(", ")}`, unknown);

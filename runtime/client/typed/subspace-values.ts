@@ -1,7 +1,8 @@
 /**
  * Calls the codec of a subspace with what the subspace declares, and names the key in errors.
- * Releases up to 0.9.0 ignored the fields `version` and `migrations`, so they may be a program's
- * own. An invalid declaration is therefore ignored with a warning, and not refused.
+ * Releases up to 0.9.0 ignored the field `version`, so it may be a program's own, and an invalid
+ * declaration only gets a warning. One with migrations is refused: its writes would have the new
+ * shape and no version, and be converted again once the declaration is corrected.
  */
 import { keyFromBytes } from "../../../engine/base/bytes.ts";
 import { isAbsent, misuse } from "../../../engine/client/arguments.ts";
@@ -11,9 +12,10 @@ import { type CodecCall, during, type Side } from "./codec-call.ts";
 import { type Codec, codecs } from "./codecs.ts";
 import { checkedOutput } from "./inference/checked-codec.ts";
 import { UndecidedFields } from "./inference/undecided-fields.ts";
-import { type Migrations, migrationsOf } from "./migrations.ts";
+import { hasMigrations, type Migrations, migrationsOf } from "./migrations.ts";
 import { isBytesCodec, isSchema, type StandardSchema } from "./schema.ts";
 import type { SubspaceOptions } from "./subspace-types.ts";
+import { needsOutput } from "./versioned-codec.ts";
 
 const NEEDS_FORMAT =
   "a subspace with a version needs a schema, codecs.json, codecs.msgpack or a codec that calls one";
@@ -21,6 +23,7 @@ const NEEDS_OUTPUT =
   "a subspace with a version and a schema needs `output`, the schema of its stored values. If " +
   "`value` transforms nothing, pass the same schema as both";
 const IGNORED = "ignores `version` and `migrations`";
+const WITHOUT_FORMAT: readonly object[] = [codecs.text, codecs.bytes, codecs.none];
 
 export class SubspaceValues<Value, Input> {
   readonly #codec: Codec<Value, Input>;
@@ -34,6 +37,7 @@ export class SubspaceValues<Value, Input> {
   #hasWarned = false;
   /** The problem of a declaration that is ignored. */
   readonly #problem: string | undefined;
+  readonly #hasMigrations: boolean;
 
   constructor(given: Codec<Value, Input> | StandardSchema<Input, Value>, options: SubspaceOptions) {
     const codec =
@@ -43,15 +47,20 @@ export class SubspaceValues<Value, Input> {
     const { output } = options;
     this.#codec = codec;
     this.#output = output;
+    this.#hasMigrations = hasMigrations(options);
     try {
       const migrations = migrationsOf(options);
       if (migrations === undefined) return;
       if (!isAbsent(output) && !isSchema(output)) misuse("output", "a Standard Schema", output);
       this.#migrations = migrations;
     } catch (error) {
-      if (!(error instanceof ClientError)) throw error;
+      if (this.#hasMigrations || !(error instanceof ClientError)) throw error;
       this.#problem = error.message;
     }
+    if (!this.#hasMigrations) return;
+    // An application's codec shows these mistakes only when it is called.
+    if (isAbsent(output) && needsOutput(codec)) throw new ClientError("misuse", NEEDS_OUTPUT);
+    if (WITHOUT_FORMAT.includes(codec)) throw new ClientError("misuse", NEEDS_FORMAT);
   }
 
   encode(key: Uint8Array, value: Input | Value, side: Side | undefined): Uint8Array {
@@ -88,17 +97,22 @@ export class SubspaceValues<Value, Input> {
     try {
       result = during(call, body);
     } finally {
-      if (call.lacksOutput === true) this.#warnOnce(call, `${IGNORED}: ${NEEDS_OUTPUT}`);
+      if (call.lacksOutput === true) this.#onInvalid(call, NEEDS_OUTPUT);
     }
     const { migrations, storedVersion } = call;
     if (migrations === undefined) this.#hasReadVersion ||= (storedVersion ?? 0) > 0;
-    else if (storedVersion === undefined) this.#warnOnce(call, `${IGNORED}: ${NEEDS_FORMAT}`);
+    else if (storedVersion === undefined) this.#onInvalid(call, NEEDS_FORMAT);
     else if (storedVersion === 0 && migrations.version > 1 && migrations.steps === undefined)
       this.#warnOnce(
         call,
         `takes values without a version for version ${migrations.version}: declare \`migrations\``,
       );
     return result;
+  }
+
+  #onInvalid(call: CodecCall, problem: string): void {
+    if (this.#hasMigrations) throw new Error(problem);
+    this.#warnOnce(call, `${IGNORED}: ${problem}`);
   }
 
   #warnOnce({ key }: CodecCall, message: string): void {

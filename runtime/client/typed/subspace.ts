@@ -30,6 +30,7 @@ import type { PutOptions } from "../../../engine/client/writes/transaction-optio
 import type { RetryOptions, TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import type { Side } from "./codec-call.ts";
 import type { Codec } from "./codecs.ts";
+import { refuseMigrationsIn } from "./migrations.ts";
 import type { StandardSchema } from "./schema.ts";
 import { SUBSPACE_FORMAT } from "./subspace-range.ts";
 import type {
@@ -72,6 +73,7 @@ export function subspace<Value, Input>(
   },
 ): Subspace<unknown, Value, Input> {
   if (!isRecord(types)) misuse("the types of a subspace", "{ key, value }", types);
+  refuseMigrationsIn("the third argument of subspace", arguments[2]);
   const values = new SubspaceValues(types.value, types);
   const elements = typeof prefix === "string" ? [prefix] : listOf("prefix", prefix);
   if (elements.length === 0)

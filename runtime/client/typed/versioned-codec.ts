@@ -20,6 +20,11 @@ import { splitVersion, withVersion } from "./version-header.ts";
 
 const MOVE_TRANSFORMS = "move the transforms of `output` to `value`";
 
+const codecsWithSchema = new WeakSet<object>();
+
+/** Whether the codec is known to have a schema, and so needs `output` for a version. */
+export const needsOutput = (codec: object): boolean => codecsWithSchema.has(codec);
+
 /** `unversionedFor` makes the codec for subspaces without a version, and for direct calls. */
 export function versionedCodec<Value, Input>(
   format: Format,
@@ -61,6 +66,7 @@ export function versionedCodec<Value, Input>(
     },
   };
   const unversioned = unversionedFor(codec);
+  if (schema !== undefined) codecsWithSchema.add(codec);
   return codec;
 }
 
