@@ -8,6 +8,7 @@ import type { Declare } from "./options.ts";
 
 /** Loaded when they are wanted, as one must not weigh on another. */
 const BENCHMARKS: Readonly<Record<string, () => Promise<{ readonly declare: Declare }>>> = {
+  app: () => import("./app.ts"),
   counts: () => import("./counts.ts"),
   sim: () => import("./sim.ts"),
   "last-level": () => import("./last-level.ts"),

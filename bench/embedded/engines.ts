@@ -16,12 +16,12 @@ export interface Engine {
 
 export const THIS_CHECKOUT: string = fileURLToPath(new URL("../../../", import.meta.url));
 
-/** The URL of the code that a built checkout ships as `rutile/embedded`. */
-export function entryOf(checkout: string): string {
+/** The URL of the code that a built checkout ships under this export. */
+export function entryOf(checkout: string, name: "./embedded" | "./client" = "./embedded"): string {
   const { exports } = JSON.parse(readFileSync(join(checkout, "package.json"), "utf8")) as {
-    readonly exports: Readonly<Record<"./embedded", { readonly default: string }>>;
+    readonly exports: Readonly<Record<typeof name, { readonly default: string }>>;
   };
-  return pathToFileURL(resolve(checkout, exports["./embedded"].default)).href;
+  return pathToFileURL(resolve(checkout, exports[name].default)).href;
 }
 
 /** Each imports its library, and returns the function that opens a directory. */

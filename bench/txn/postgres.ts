@@ -7,7 +7,7 @@ import { execFile } from "node:child_process";
 import { chownSync, existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { Client } from "pg";
+import { Client, type ClientConfig } from "pg";
 import { familyCpuSeconds } from "../cluster/cpu.ts";
 import { startProcess, waitFor } from "../cluster/processes.ts";
 import type { User } from "../cluster/processes.ts";
@@ -27,6 +27,7 @@ export const HOW_TO_INSTALL: string =
 export interface Postgres {
   /** For example `PostgreSQL 15.8`. */
   readonly version: string;
+  readonly connection: ClientConfig;
   connect(): Promise<Client>;
   /** Returns the CPU time of the server and all its backends and helpers. */
   cpuSeconds(): number;
@@ -70,8 +71,9 @@ export async function startPostgres(
     signals: { stop: "SIGINT", kill: "SIGQUIT" },
     ...(user === undefined ? {} : { user }),
   });
+  const connection = { host: sockets, user: "bench", database: "postgres" };
   const connect = async (): Promise<Client> => {
-    const client = new Client({ host: sockets, user: "bench", database: "postgres" });
+    const client = new Client(connection);
     // Whoever waits for an answer hears of a broken connection; nobody else need.
     client.on("error", () => undefined);
     await client.connect();
@@ -90,6 +92,7 @@ export async function startPostgres(
     const version = await versionOf(await connect());
     return {
       version,
+      connection,
       connect,
       cpuSeconds: () => familyCpuSeconds(server.pid),
       stop: () => server.stop(),
