@@ -17,6 +17,7 @@ export const RELEASES = {
   "0.7.0": { commit: "3dd1d455", level: 7, variable: "RUTILE_RELEASED_0_7_0" },
   "0.8.0": { commit: "114a27f8", level: 8, variable: "RUTILE_RELEASED_0_8_0" },
   "0.9.0": { commit: "8a0e4458", level: 9, variable: "RUTILE_RELEASED_0_9_0" },
+  "0.10.0": { commit: "e796c999", level: 10, variable: "RUTILE_RELEASED_0_10_0" },
 } as const;
 
 export type Release = keyof typeof RELEASES;

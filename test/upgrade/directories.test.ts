@@ -142,7 +142,16 @@ for (const release of releasesWith("keyspaces")) {
     }));
 }
 
-for (const release of ["0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0"] as const) {
+for (const release of [
+  "0.3.0",
+  "0.4.0",
+  "0.5.0",
+  "0.6.0",
+  "0.7.0",
+  "0.8.0",
+  "0.9.0",
+  "0.10.0",
+] as const) {
   for (const name of ["closed", "killed"]) {
     test(`${release}: an embedded database that was ${name} opens, takes a write and opens again`, () =>
       withNodes(async ({ directory }) => {
@@ -202,7 +211,7 @@ for (const release of ["0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.
     }));
 }
 
-for (const release of ["0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0"] as const) {
+for (const release of ["0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0", "0.10.0"] as const) {
   test(`${release}: an export file is imported with its expiry times`, () =>
     withNodes(async ({ directory }) => {
       await runCli("ctl", "import", fixtureOf(release, "export.jsonl"), "--data-dir", directory);

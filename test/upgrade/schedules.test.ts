@@ -32,7 +32,7 @@ const namesOf = ({ strikes, operations }: Schedule): string[] =>
 function savedNames(bytes: Buffer): string[] {
   const text = bytes.toString();
   if (!text.startsWith("rutile schedule")) return namesOf((decode(bytes) as ScheduleFile).schedule);
-  const faults = [...text.matchAll(/s {2}fault .* named "(.*)"/g)].map(([, name]) => name!);
+  const faults = [...text.matchAll(/s {2}fault .* named "?([^"\n]+)/g)].map(([, name]) => name!);
   const operations = [...text.matchAll(/s {2}client(\d+) operation (\d+)/g)];
   return [...faults, ...operations.map(([, id, number]) => `client${id} ${number}`)].sort();
 }
