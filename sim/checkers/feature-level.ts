@@ -17,6 +17,7 @@ import { LEVEL_6_FORMATS } from "./level-6-formats.ts";
 import { LEVEL_7_FORMATS } from "./level-7-formats.ts";
 import { LEVEL_8_FORMATS } from "./level-8-formats.ts";
 import { LEVEL_9_FORMATS } from "./level-9-formats.ts";
+import { LEVEL_10_FORMATS } from "./level-10-formats.ts";
 import type { LevelFormats, Shape } from "./shapes.ts";
 import { runCodec } from "./failures.ts";
 import { passed, violated } from "./verdict.ts";
@@ -35,6 +36,7 @@ const RELEASED: ReadonlyMap<FeatureLevel, LevelFormats> = new Map([
   [7, LEVEL_7_FORMATS],
   [8, LEVEL_8_FORMATS],
   [9, LEVEL_9_FORMATS],
+  [10, LEVEL_10_FORMATS],
 ]);
 
 export const isOldBuild = ({ knobs }: World, { config }: Machine): boolean =>

@@ -43,16 +43,24 @@ const SNAPSHOT_HEAD = snapshotHead7Of(TABLE);
 const STAGED_TABLES = list(tuple(...atoms(3), list(TABLE)));
 const UNREADABLE_TABLES = IDS;
 const DEFERRED_RAW_WRITES = list(bytes((data) => data[0] === 1 || data[0] === 10));
-const editEndingWith = (...lists: readonly Shape[]): Shape =>
+export const editEndingWith = (...lists: readonly Shape[]): Shape =>
   manifestEditWithTables(TABLE, REPLICA_META_7, ...lists);
+
+/** The optional lists of a manifest edit that has a further field after them. */
+export const EDIT_LISTS_9: readonly Shape[] = [
+  STAGED_TABLES,
+  UNREADABLE_TABLES,
+  DEFERRED_RAW_WRITES,
+].map(orNil);
 
 const TABLES_MISSING = tuple(is(31), ...atoms(6), is(5));
 const REQUIRED_CHUNK = tuple(is(33), ...atoms(8));
 const MOVE_MEMBER = tuple(is(39), atom, ADDRESS);
+export const COMMAND_9: Shape = either(COMMAND_7, tuple(is(17), is(8, 9)), MOVE_MEMBER);
 
 const { store, fileName, magic } = LEVEL_8_FORMATS;
 const { placement, catalogChunk } = placementFormats(
-  either(COMMAND_7, tuple(is(17), is(8, 9)), MOVE_MEMBER),
+  COMMAND_9,
   PAGE_7,
   is(2, 3, 4, 5, 6, 7, 8, 9),
   SAFE_POINTS_7,

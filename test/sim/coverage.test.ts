@@ -68,9 +68,10 @@ const BY_LEVEL: Readonly<Record<number, readonly string[]>> = {
   7: ["backups", "merges", "swarm-keyspaces"],
   8: ["table-ingestion", "struck-snapshots"],
   9: ["table-ingestion"],
+  10: ["latent-damage"],
 };
 
-for (const featureLevel of [2, 3, 4, 5, 6, 7, 8, 9]) {
+for (const featureLevel of [2, 3, 4, 5, 6, 7, 8, 9, 10]) {
   for (const name of BY_LEVEL[featureLevel]!) {
     test(`${name} writes and sends only what the release of level ${featureLevel} reads`, async () => {
       const schedule = { ...QUICK.schedule, settings: { featureLevel } };

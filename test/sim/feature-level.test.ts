@@ -14,6 +14,7 @@ import { LEVEL_6_FORMATS } from "../../sim/checkers/level-6-formats.ts";
 import { LEVEL_7_FORMATS } from "../../sim/checkers/level-7-formats.ts";
 import { LEVEL_8_FORMATS } from "../../sim/checkers/level-8-formats.ts";
 import { LEVEL_9_FORMATS } from "../../sim/checkers/level-9-formats.ts";
+import { LEVEL_10_FORMATS } from "../../sim/checkers/level-10-formats.ts";
 import { crash, startLater } from "../../sim/kernel/machines/process.ts";
 import { runUntil } from "../../sim/kernel/loop.ts";
 import { suite } from "../harness.ts";
@@ -196,7 +197,36 @@ test("level 9 has the moves, required tables and manifest lists of 0.9.0, and no
   assert.not(LEVEL_9_FORMATS.fileName.test("current-48-1-2"));
 });
 
-for (const firstLevel of [1, 2, 3, 4, 5, 9]) {
+test("level 10 has the verification and the refused repair of 0.10.0, and nothing later", () => {
+  const wire = createWire();
+  const raise = (level: number): unknown => [
+    1,
+    [[1, 1, null, [[5, 2, 0, wire.encode([17, level])]]]],
+  ];
+  const edit = (...last: unknown[]): unknown => [
+    1,
+    1,
+    ...Array.from({ length: 7 }, () => []),
+    null,
+    [4],
+    null,
+    ...last,
+  ];
+  const pass = [1000, 50, 3, 9, [[4, 0, 1, "a", "b", false, "checksum"]]];
+  const ids = [1, 2, 3, 4, 5, 6];
+  for (const [node, kind, added, later] of [
+    ["placement", "log", raise(10), raise(11)],
+    ["store", "message", [2, ...ids, 4], [2, ...ids, 5]],
+    ["store", "manifest", edit(pass), edit([...pass, 1])],
+    ["store", "manifest", edit(pass), edit(pass, 1)],
+  ] as const) {
+    assert.not(LEVEL_9_FORMATS[node][kind](wire.encode(added), wire));
+    assert.ok(LEVEL_10_FORMATS[node][kind](wire.encode(added), wire));
+    assert.not(LEVEL_10_FORMATS[node][kind](wire.encode(later), wire));
+  }
+});
+
+for (const firstLevel of [1, 2, 3, 4, 5, 10]) {
   test(`a store that takes the new level beside a node of level ${firstLevel} is caught`, async () => {
     const scenario = { ...THREE, faults: rollingUpgrade.faults };
     const schedule = { ...QUICK.schedule, settings: { firstLevel } };
