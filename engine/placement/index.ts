@@ -8,6 +8,7 @@ import type { RegionInfo } from "./catalog/registry.ts";
 import type { PlacementState } from "./state.ts";
 import { resolvedOf } from "./resolved.ts";
 import type { Resolved } from "./resolved.ts";
+import { catalogFile } from "./snapshot-file.ts";
 import type { Member } from "./types.ts";
 import type { AccessPolicy } from "../protocol/gen/accesspb.ts";
 
@@ -61,6 +62,10 @@ export const regions = (state: PlacementState): readonly RegionInfo[] => [
 
 /** The replicated state as of `applied`, equal on all members at equal `applied`. */
 export const catalogOf = (state: PlacementState): PlacementState["catalog"] => state.catalog;
+
+/** The snapshots of the catalog that the log may refer to. */
+export const catalogFiles = ({ snapshots }: PlacementState): readonly string[] =>
+  snapshots.files.map(({ number }) => catalogFile(number));
 
 /** What the stores have told of settled data; undefined where this member does not lead. */
 export const resolved = ({ leadership, catalog }: PlacementState): Resolved | undefined =>

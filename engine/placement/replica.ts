@@ -10,6 +10,7 @@ import { keepingPromises, withPromiseLength } from "../raft/promise.ts";
 import { withRejection } from "../raft/rejections.ts";
 import { step as stepRaft } from "../raft/step.ts";
 import type { Entry, RaftEffect } from "../raft/types.ts";
+import { describeStop, isDenial } from "../storage/disk.ts";
 import { warnOfFailedWrite } from "../storage/write-warning.ts";
 import { awaitsRetry } from "../storage/lsm/pressure.ts";
 import type { ApplyState } from "../storage/lsm/types.ts";
@@ -191,6 +192,7 @@ function carry(turn: Turn, effect: StorageEffect): void {
   const { draft } = turn;
   switch (effect.type) {
     case "write":
+    case "log":
       turn.effects.push(effect);
       break;
     case "opened":
@@ -214,7 +216,9 @@ function carry(turn: Turn, effect: StorageEffect): void {
     case "failed": {
       draft.stopped = true;
       abdicate(turn);
-      const reason = `the disk failed: ${effect.reason} at ${effect.file}`;
+      const reason = isDenial(effect.reason)
+        ? describeStop(effect.reason, effect.file)
+        : `the disk failed: ${effect.reason} at ${effect.file}`;
       turn.effects.push({ type: "stop", reason });
       break;
     }

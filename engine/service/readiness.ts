@@ -3,6 +3,7 @@
  * not know its leader's commit index, so it is checked with a follower read of no keys, which
  * succeeds once a read index is applied. As in TiKV, a store catches up only once per start.
  */
+import { describeStop } from "../storage/disk.ts";
 import * as idMap from "../base/id-map.ts";
 import {
   APIVersion,
@@ -50,7 +51,7 @@ export class Readiness {
   /** Calls `done` once, with the reason why the store is not ready, or undefined if it is. */
   check(done: (problem: string | undefined) => void): void {
     const failure = engine.diskFailure(this.#state());
-    if (failure !== undefined) return done(`the disk has failed at ${failure.file}`);
+    if (failure !== undefined) return done(describeStop(failure.reason, failure.file));
     if (!engine.isJoined(this.#state())) return done("the store has not registered with PD");
     if (this.#hasCaughtUp) return done(undefined);
     this.#graceEndsMs ??= this.#timers.nowMs() + GRACE_MS;

@@ -55,7 +55,26 @@ export interface WriteEffect {
  * can be trusted. The page cache may have dropped it, or may keep it and never write it, even for a
  * later process and a later sync.
  */
-export type DiskFailure = "no_space" | "io_error" | "missing";
+export type DiskFailure = "no_space" | "io_error" | "missing" | Denial;
+
+/** The process may not change the file. That says nothing about the disk or the data. */
+export type Denial = "permission_denied" | "read_only";
+
+const REMEDIES: Readonly<Record<Denial, string>> = {
+  permission_denied:
+    "permission denied. Run as the owner of the data directory, or give this user the right to read and write it and its files",
+  read_only: "the file system is read-only. Mount it for writing, or use another directory",
+};
+
+export const isDenial = (reason: string): reason is Denial => Object.hasOwn(REMEDIES, reason);
+
+/** The reason, for a message. That of a denial includes the remedy. */
+export const describeFailure = (reason: string): string =>
+  isDenial(reason) ? REMEDIES[reason] : reason;
+
+/** Why a node has stopped writing. */
+export const describeStop = (reason: DiskFailure, file: FileName): string =>
+  isDenial(reason) ? `cannot write ${file}: ${REMEDIES[reason]}` : `the disk has failed at ${file}`;
 
 /** Each lane is its own write queue, so that the log never waits for a table write. */
 export type Lane = "log" | "table";

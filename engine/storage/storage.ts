@@ -13,13 +13,13 @@
  */
 import { assert } from "../base/assert.ts";
 import type { Ticket } from "../base/ids.ts";
-import type { DiskFailure, FileName } from "./disk.ts";
-import { endTurn, enqueue, finishLog, nextLogWrite, refuseLog, retryLog } from "./log/lane.ts";
+import { describeFailure, type DiskFailure, type FileName } from "./disk.ts";
+import { endTurn, enqueue, finishLog, nextLogWrite, refuseLog, retryLog, skipRemoval } from "./log/lane.ts";
 import { enterTreeInput } from "./lsm/inputs.ts";
 import { failTreeWrite, finishTreeWrite } from "./lsm/lane.ts";
 import { isIdle } from "./lsm/state.ts";
 import { beginTreeWork } from "./lsm/work.ts";
-import { withLog } from "./state.ts";
+import { withLog, withTree } from "./state.ts";
 import type { StorageState } from "./state.ts";
 import type { StorageEffect, StorageInput } from "./types.ts";
 
@@ -84,6 +84,8 @@ function onWriteFailed(
     if (next !== undefined) return next;
   } else {
     assert(state.log.writing?.ticket === ticket, "only a write under way can fail");
+    const rest = skipRemoval(state.log, file);
+    if (rest !== undefined) return leaveFile(withLog(state, rest), reason, file, effects);
     const waiting = reason === "no_space" ? refuseLog(state.log, file) : undefined;
     if (waiting !== undefined) {
       effects.push({ type: "stalled", reason, file });
@@ -92,6 +94,20 @@ function onWriteFailed(
   }
   effects.push({ type: "failed", reason, file });
   return { ...state, closed: true };
+}
+
+/** Nothing needs the file, so the store goes on, and the tree tries to remove it again. */
+function leaveFile(
+  state: StorageState,
+  reason: DiskFailure,
+  file: FileName,
+  effects: StorageEffect[],
+): StorageState {
+  if (reason === "missing") return state;
+  const message = "cannot remove a file that is no longer needed; retrying until it succeeds";
+  effects.push({ type: "log", level: "warn", message, fields: { reason: describeFailure(reason), file } });
+  const undeleted = [...state.tree.undeleted, { file, isDue: false }];
+  return withTree(state, { ...state.tree, undeleted });
 }
 
 /** Starts the work that is due in both lanes. */

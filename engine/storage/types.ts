@@ -145,7 +145,7 @@ export type StorageInput =
 
 export type StorageEffect =
   | WriteEffect
-  /** Only from `open`: one warning for each tail that it cuts off. */
+  /** A warning: `open` has cut off a tail, or a file cannot be removed. */
   | LogEffect
   /**
    * The recovered state is durable. The owner must not act on it earlier: a killed process leaves

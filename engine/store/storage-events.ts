@@ -1,4 +1,5 @@
 /** Dispatches storage events to replicas and subsystems. */
+import { describeFailure, isDenial } from "../storage/disk.ts";
 import type { Ticket } from "../base/ids.ts";
 import { drive } from "../region/drive.ts";
 import { onGenerated, onGenerationFailed } from "../region/snapshot/generation.ts";
@@ -26,6 +27,9 @@ export function onStorageEvent(turn: StoreTurn, effect: StorageEffect): void {
   switch (effect.type) {
     case "durable":
       onDurable(turn, effect.ticket);
+      return;
+    case "log":
+      turn.effects.push(effect);
       return;
     case "opened":
       turn.disk.opened = true;
@@ -82,8 +86,10 @@ export function onStorageEvent(turn: StoreTurn, effect: StorageEffect): void {
       turn.effects.push({
         type: "log",
         level: "error",
-        message: "disk write failed: the store rejects all requests until it is restarted",
-        fields: { reason: effect.reason, file: effect.file },
+        message: isDenial(effect.reason)
+          ? "a write is not allowed: the store rejects all requests until it is restarted"
+          : "disk write failed: the store rejects all requests until it is restarted",
+        fields: { reason: describeFailure(effect.reason), file: effect.file },
       });
       return;
     default:

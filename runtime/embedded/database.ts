@@ -19,6 +19,7 @@ import {
   simulatedPorts,
 } from "../client/override.ts";
 import { observer } from "../client/tracing.ts";
+import { problemOf } from "../problem.ts";
 import type { BackupOptions } from "./backup-options.ts";
 import type { BackupSummary } from "./backup.ts";
 import { withPermissionProblem, withSharingAdvice } from "./directory.ts";
@@ -144,7 +145,10 @@ export async function openDatabase(
   }
   const { transport, direct, endpoints } = nodes;
   const ports = { transport, direct, clock, wallMs, random: chance, log: undefined, warn };
-  const stop = (): Promise<void> => nodes.stop();
+  const stop = (): Promise<void> =>
+    nodes.stop().catch((error: unknown) => {
+      throw new ClientError("refused", `the database in ${path} has stopped: ${problemOf(error)}`);
+    });
   const backUp: Backend["backUp"] = async (source, addresses, location, given) =>
     (await import("./backup.ts")).backUp(source, addresses, location, nodes.storedTs, given);
   const backend = { readOnly, endpoints, keyspace: undefined, ending, backUp, stop };

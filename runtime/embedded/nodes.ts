@@ -9,6 +9,7 @@ import type { Timestamp } from "../../engine/base/timestamp.ts";
 import type { DirectCalls } from "../../engine/client/ports.ts";
 import * as placement from "../../engine/placement/index.ts";
 import type { PdCall, PdReply } from "../../engine/protocol/services.ts";
+import { describeFailure } from "../../engine/storage/disk.ts";
 import { NO_ENCRYPTION } from "../../engine/storage/encryption/keys.ts";
 import { pressure } from "../../engine/storage/lsm/pressure.ts";
 import { isRecoveryWarning } from "../../engine/storage/open.ts";
@@ -22,6 +23,7 @@ import { MemoryDisk } from "../files/memory-disk.ts";
 import type { NodeDisk } from "../files/node-disk.ts";
 import { describeError, type Logger } from "../log.ts";
 import { type Collector, startCollector } from "../node/collector.ts";
+import { DIRECTORY_MOVED } from "../node/file-watch.ts";
 import { MemberHost, type OpenedMember, openMember } from "../node/member-host.ts";
 import { type OpenedStore, openStore, StoreHost } from "../node/store-host.ts";
 import { catchUp } from "./catch-up.ts";
@@ -87,7 +89,7 @@ export interface Nodes {
   readonly endpoints: readonly string[];
   /** If read-only: above all commits so far, and below all later ones whatever the clock does. */
   readonly storedTs: Timestamp | undefined;
-  /** Ends all calls, and releases the directory. */
+  /** Ends all calls, and releases the directory. Then rejects if files were removed or replaced. */
   stop(): Promise<void>;
 }
 
@@ -110,7 +112,7 @@ export async function startNodes(options: NodesOptions): Promise<Nodes | string>
   removeSocketsAtExit();
   const problem = await nodes.start();
   if (problem === undefined) return nodes;
-  await nodes.stop();
+  await nodes.stop().catch(() => undefined);
   return `cannot open the database in ${options.directory}: ${problem}`;
 }
 
@@ -191,11 +193,13 @@ class LocalNodes implements Nodes {
     this.#member = new MemberHost(openedMember, {
       ...shared,
       logger: this.#loggerOf(MEMBER_DIRECTORY),
+      sibling: openedStore.disk,
       responseOf: (reply) => this.#readOnly?.responseOf(reply as PdReply) ?? reply.response,
     });
     this.#store = new StoreHost(openedStore, {
       ...shared,
       logger: this.#logger,
+      sibling: openedMember.disk,
       askPlacement: (call) => this.#askPlacement(call),
       worker: openedStore.disk.pinned && jobWorker(),
       // The application's loaders and preloaded modules are not for this thread.
@@ -256,6 +260,8 @@ class LocalNodes implements Nodes {
     this.#ticker.stop();
     await Promise.all([this.#member.stop(), this.#store.stop(), this.#collector?.stop()]);
     await Promise.all(this.#disks.map((disk) => disk.close()));
+    const lost = this.#store.files.cause ?? this.#member.files.cause;
+    if (lost !== undefined) throw new Error(lost);
   }
 
   /** Starts a node, and ticks it without the usual pauses until it is ready. */
@@ -302,7 +308,10 @@ class LocalNodes implements Nodes {
     const { state } = this.#store.driver;
     const failure = store.diskFailure(state);
     if (failure !== undefined)
-      return `cannot write ${join(STORE_DIRECTORY, failure.file)}: ${failure.reason}`;
+      return (
+        this.#store.files.finish() ??
+        `cannot write ${join(STORE_DIRECTORY, failure.file)}: ${describeFailure(failure.reason)}`
+      );
     const [damage] = store.damage(state);
     if (damage === undefined) return undefined;
     const place = damage.file && ` in ${join(STORE_DIRECTORY, damage.file)}`;
@@ -368,6 +377,8 @@ class LocalNodes implements Nodes {
         log(level, message, fields);
         if (isRecoveryWarning(message))
           warn(`${join(directory, half, String(fields?.["file"]))}: ${message}`);
+        else if (message === DIRECTORY_MOVED && half === STORE_DIRECTORY)
+          warn(`${directory}: ${message}`);
         else if (level === "warn" || level === "error") this.#lastWarning = `: ${message}`;
         const problem = level === "error" ? this.#diskProblem() : undefined;
         if (problem !== undefined) this.#fail(problem);

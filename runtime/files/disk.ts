@@ -25,10 +25,13 @@ import type {
   ReadInput,
   WriteEffect,
 } from "../../engine/storage/disk.ts";
+import { describeFailure } from "../../engine/storage/disk.ts";
 import { inMicrotask } from "../microtask.ts";
 import { AsyncReader } from "./async-reader.ts";
 import { withBlockingSyncs } from "./blocking-syncs.ts";
+import { denialOf } from "./denials.ts";
 import { type PinnedDirectory, syncEntries } from "./directory.ts";
+import { FileCheck, sampleOf } from "./file-check.ts";
 import { finishRemovals, performOperations, later } from "./operations.ts";
 import type { FileCalls, OperationFailure, OperationsDone } from "./operations.ts";
 import { inheritOwner } from "./owner.ts";
@@ -77,6 +80,8 @@ interface LaneQueue {
   calls?: FileCalls;
 }
 
+const MAX_LOGGED_FAILURES = 1024;
+
 /** Creates `directory` if it is missing, and locks it for this process. */
 export function openDisk(
   directory: string,
@@ -91,8 +96,11 @@ export function openDisk(
     finishRemovals(locked.pinned);
     return { ok: true, disk: new FileDisk(locked.pinned, locked.lock, logger, maxOpen) };
   } catch (error) {
-    const { message } = error as Error;
-    return { ok: false, detail: `the data directory ${directory} cannot be used: ${message}` };
+    const { message, path = directory } = error as NodeJS.ErrnoException;
+    const denial = denialOf(error);
+    const file = path.replace(/^\/proc\/self\/fd\/\d+/, () => directory);
+    const why = denial === undefined ? message : `${file}: ${describeFailure(denial)}`;
+    return { ok: false, detail: `the data directory ${directory} cannot be used: ${why}` };
   }
 }
 
@@ -104,6 +112,7 @@ export class FileDisk implements DiskReader {
   readonly directory: string;
   /** Valid until the disk is closed. */
   readonly pinned: PinnedDirectory;
+  readonly check: FileCheck;
   /** The duration of the last blocking read, in microseconds. */
   lastReadUs = 0;
   /** The files as they are stored, without decryption. */
@@ -119,6 +128,7 @@ export class FileDisk implements DiskReader {
   readonly #lock: Lock;
   readonly #space: { capacity?: number; free?: number } = {};
   readonly #logger: Logger | undefined;
+  readonly #loggedFailures = new Set<FileName>();
   #placeholder: Placeholder | undefined;
   /** An encrypted log needs a new segment after each start, even to vote. */
   #firstSegment: "unwritten" | "refused" | "written" = "unwritten";
@@ -140,6 +150,7 @@ export class FileDisk implements DiskReader {
     this.#lock = lock;
     this.#pool = new FilePool(this.pinned, maxOpen);
     this.#reader = new AsyncReader(this.pinned, this.#pool, logger);
+    this.check = new FileCheck(pinned, this.#pool, (...place) => this.#files.read(...place));
   }
 
   /** From now on all reads and writes pass through the returned layer. */
@@ -259,6 +270,10 @@ export class FileDisk implements DiskReader {
   #logFailure(failure: OperationFailure | undefined): void {
     if (failure?.reason !== "io_error") return;
     const { file, code } = failure;
+    // The removal of a left-over file is repeated for as long as it fails.
+    if (this.#loggedFailures.has(file)) return;
+    if (this.#loggedFailures.size === MAX_LOGGED_FAILURES) this.#loggedFailures.clear();
+    this.#loggedFailures.add(file);
     this.#logger?.log("error", "file operation failed", { file, code });
   }
 
@@ -339,6 +354,7 @@ export class FileDisk implements DiskReader {
       return;
     }
     const { ticket, operations } = task.effect;
+    const sample = task.effect.lane === "log" ? sampleOf(operations) : undefined;
     const stored = this.#layer?.translate(operations) ?? operations;
     const isFirstSegment =
       this.#firstSegment !== "written" &&
@@ -349,6 +365,7 @@ export class FileDisk implements DiskReader {
       this.#logFailure(failure);
       if (isFirstSegment) this.#firstSegment = failure === undefined ? "written" : "refused";
       if (failure === undefined) lane.written = ticket;
+      if (failure === undefined && sample !== undefined) this.check.newest = sample;
       task.done(
         failure === undefined
           ? { type: "written", ticket }

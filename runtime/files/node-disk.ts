@@ -2,6 +2,7 @@
 import type { DiskReader } from "../../engine/storage/disk.ts";
 import type { PinnedDirectory } from "./directory.ts";
 import type { FileDisk } from "./disk.ts";
+import type { FileCheck } from "./file-check.ts";
 
 type Writes = "perform" | "performSlice" | "lastWritten" | "reserveSpace";
 type Reads = "performRead" | "lastReadUs" | "keys";
@@ -10,4 +11,6 @@ export interface NodeDisk
   extends DiskReader, Pick<FileDisk, Writes | Reads | "directory" | "close" | "closeSome"> {
   /** Undefined if the files are in memory, where no other thread reaches them. */
   readonly pinned: PinnedDirectory | undefined;
+  /** Set for files that the node writes and that others can remove. */
+  readonly check?: FileCheck;
 }

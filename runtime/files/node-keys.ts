@@ -1,5 +1,5 @@
 /** Opens the keys of a node's directory before anything else reads it, and rotates them. */
-import type { DiskOperation } from "../../engine/storage/disk.ts";
+import { describeFailure, type DiskOperation, isDenial } from "../../engine/storage/disk.ts";
 import {
   type EncryptionConfig,
   openKeys,
@@ -44,7 +44,7 @@ async function useKeys(
   for (const [i, operation] of opened.operations.entries()) {
     const failure = await perform(disk, [operation]);
     if (failure === undefined) continue;
-    const problem = `cannot write the key dictionary: ${failure.code}`;
+    const problem = `cannot write the key dictionary: ${isDenial(failure.reason) ? describeFailure(failure.reason) : failure.code}`;
     if (i === 0 || opened.fallback === undefined) return problem;
     logger.log("warn", problem);
     ring = opened.fallback;

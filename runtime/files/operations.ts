@@ -10,6 +10,7 @@ import { dirname, join } from "node:path";
 import { unreachable } from "../../engine/base/assert.ts";
 import type { DiskFailure, DiskOperation, FileName } from "../../engine/storage/disk.ts";
 import { fileNumber } from "../../engine/storage/files.ts";
+import { denialOf } from "./denials.ts";
 import { inheritOwner } from "./owner.ts";
 import { isOutOfDescriptors } from "./pool.ts";
 import type { FilePool, OpenFile } from "./pool.ts";
@@ -269,8 +270,9 @@ function behind(chunks: readonly Uint8Array[], written: number): readonly Uint8A
 }
 
 /** Maps a system error of this operation to the engine's failure reason. */
-function failureOf({ code }: NodeJS.ErrnoException, operation: DiskOperation): DiskFailure {
+function failureOf(error: NodeJS.ErrnoException, operation: DiskOperation): DiskFailure {
+  const { code } = error;
   const syncs = operation.type === "sync" || operation.type === "sync_directory";
   if (code === "ENOSPC" || code === "EDQUOT") return syncs ? "io_error" : "no_space";
-  return code === "ENOENT" ? "missing" : "io_error";
+  return code === "ENOENT" ? "missing" : (denialOf(error) ?? "io_error");
 }

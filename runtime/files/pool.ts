@@ -7,7 +7,8 @@ import { close, closeSync, constants, fstatSync, openSync, readFileSync } from "
 import { join } from "node:path";
 import { assert } from "../../engine/base/assert.ts";
 import type { FileName } from "../../engine/storage/disk.ts";
-import { type Directory, pathOf } from "./directory.ts";
+import { withRemedy } from "./denials.ts";
+import { type Directory, nameOf, pathOf } from "./directory.ts";
 import { OPEN_FILES_KEEP_NAMES } from "../system.ts";
 
 export interface OpenFile {
@@ -70,6 +71,12 @@ export class FilePool {
   /** Size of an open file; undefined where it is not open. */
   size(file: FileName): number | undefined {
     return this.#files.get(file)?.size;
+  }
+
+  /** The file, if it is open for writing. That does not count as a use. */
+  written(file: FileName): OpenFile | undefined {
+    const known = this.#files.get(file);
+    return known?.access === "write" ? known : undefined;
   }
 
   /** Adds a new, empty file with the descriptor `fd`. */
@@ -176,7 +183,8 @@ export class FilePool {
     try {
       return openSync(this.path(file), FLAGS[access]);
     } catch (error) {
-      if (!isOutOfDescriptors(error) || !this.#closeIdle(1, 0)) throw error;
+      if (!isOutOfDescriptors(error) || !this.#closeIdle(1, 0))
+        throw withRemedy(error, join(nameOf(this.#directory), file));
       return this.#open(file, access);
     }
   }

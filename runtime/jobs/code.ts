@@ -1,4 +1,5 @@
 /** Job messages and results, shared by the main thread and the worker. */
+import { describeFailure } from "../../engine/storage/disk.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
 import type { DiskOperation, DiskReader } from "../../engine/storage/disk.ts";
 import type { IoCount } from "../../engine/storage/io-counts.ts";
@@ -37,7 +38,7 @@ export const endedWith = (ticket: Ticket, outcome: JobOutcome): JobEnded =>
 
 /** A failed write ends its job. */
 export const refused = (ticket: Ticket, { reason, file }: OperationFailure): JobEnded =>
-  failed(ticket, reason, file, `write failed: ${reason}`);
+  failed(ticket, reason, file, `write failed: ${describeFailure(reason)}`);
 
 /** The job failed, but not because of a corrupt table. */
 export const failed = (

@@ -20,6 +20,7 @@ import { describeError, type Logger } from "../log.ts";
 import { Requests } from "../service/requests.ts";
 import { Streams } from "../service/streams.ts";
 import { closeLog } from "./close-log.ts";
+import { FileWatch } from "./file-watch.ts";
 import { type Failed, logEffect } from "./node.ts";
 import { MEMBER_RESERVE_BYTES } from "./reserved-space.ts";
 
@@ -37,6 +38,8 @@ export interface MemberHostOptions extends Pacing {
   /** The response that the caller gets. */
   readonly responseOf: (reply: engine.PlacementReply) => unknown;
   readonly called?: (call: PlacementCall) => void;
+  /** The store's disk, in an embedded database. */
+  readonly sibling?: NodeDisk;
 }
 
 /** A string says why the directory cannot be used. */
@@ -56,6 +59,7 @@ export class MemberHost {
     (input) => this.driver.push(input),
     methodOfPath,
   );
+  readonly files: FileWatch;
   readonly #disk: NodeDisk;
   readonly #options: MemberHostOptions;
   #hasFailed = false;
@@ -75,8 +79,16 @@ export class MemberHost {
       tickMs: engine.TICK_MS,
       failed: (error) => {
         this.#hasFailed = true;
-        options.failed(describeError(error));
+        this.#end(describeError(error));
       },
+    });
+    this.files = new FileWatch({
+      disk,
+      storage: () => this.driver.state.storage,
+      others: () => engine.catalogFiles(this.driver.state),
+      sibling: options.sibling,
+      logger: options.logger,
+      lost: (cause) => this.#end(cause),
     });
     this.requests = new Requests({
       request: (ticket, method, request) => {
@@ -96,6 +108,7 @@ export class MemberHost {
   }
 
   start(): void {
+    this.files.start();
     this.driver.start();
     this.#disk.reserveSpace(MEMBER_RESERVE_BYTES, () => MEMBER_RESERVE_BYTES);
   }
@@ -103,8 +116,13 @@ export class MemberHost {
   /** The disk may be closed afterwards. */
   async stop(): Promise<void> {
     this.driver.stop();
-    if (!this.#hasFailed)
+    if (this.files.finish() === undefined && !this.#hasFailed)
       await (this.#logClosed ??= closeLog(this.#disk, this.driver.state.storage));
+  }
+
+  #end(reason: string): void {
+    this.driver.stop();
+    this.#options.failed(this.files.finish() ?? reason);
   }
 
   #perform(effect: PlacementEffect): void {
@@ -133,8 +151,7 @@ export class MemberHost {
         logEffect(options.logger, effect);
         return;
       case "stop":
-        this.driver.stop();
-        options.failed(effect.reason);
+        this.#end(`${effect.reason} (data directory: ${this.#disk.directory})`);
         return;
       default:
         unreachable(effect);

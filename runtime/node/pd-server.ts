@@ -105,7 +105,8 @@ async function startOnDisk(
     for (const listener of listening.listeners) listener.stop();
     await member.stop();
     await disk.close();
-    logger.log("info", "the placement member has stopped");
+    if (member.lostFiles !== undefined) return failed(member.lostFiles);
+    return logger.log("info", "the placement member has stopped");
   };
   return { ok: true, node: { endpoints: { "client-url": url }, stop } };
 }
@@ -250,6 +251,10 @@ class Member {
       order: (order) => this.#host.orders.outcome(order.type, order),
     });
     await Promise.race([transfer, sleep(RESIGN_MS, undefined, { ref: false })]);
+  }
+
+  get lostFiles(): string | undefined {
+    return this.#host.files.cause;
   }
 
   async stop(): Promise<void> {

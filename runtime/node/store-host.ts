@@ -10,6 +10,9 @@ import type { Coprocessor } from "../../engine/coprocessor/job.ts";
 import type { GetResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { PdCall, StoreStreamCall, TikvCall } from "../../engine/protocol/services.ts";
 import { Admission } from "../../engine/service/admission/admission.ts";
+import type { FileName } from "../../engine/storage/disk.ts";
+import { allTables } from "../../engine/storage/lsm/version.ts";
+import { tableFile } from "../../engine/storage/table/file.ts";
 import { TableCache } from "../../engine/storage/table/cache.ts";
 import { runStoreJob } from "../../engine/store/disk/jobs.ts";
 import * as engine from "../../engine/store/index.ts";
@@ -24,6 +27,7 @@ import { Requests } from "../service/requests.ts";
 import { Streams } from "../service/streams.ts";
 import { TIMERS } from "../timers.ts";
 import { closeLog } from "./close-log.ts";
+import { FileWatch } from "./file-watch.ts";
 import { type Failed, logEffect } from "./node.ts";
 import { recoveryBytes } from "./reserved-space.ts";
 
@@ -57,6 +61,8 @@ export interface StoreHostOptions
   readonly cancelled?: (ticket: Ticket) => void;
   /** Sees all stream effects, for streams that are not in `StoreHost.streams`. */
   readonly streamed?: (effect: EffectOf<"stream">) => void;
+  /** The member's disk, in an embedded database. No other store can then replace a lost table. */
+  readonly sibling?: NodeDisk;
 }
 
 /** A string says why the directory cannot be used. */
@@ -71,6 +77,12 @@ export function openStore(disk: NodeDisk, config: StoreConfig): OpenedStore | st
   return `${disk.directory}/${machine.file} at byte ${machine.offset}: ${machine.detail}`;
 }
 
+/** A store that knows of corruption reports that instead. */
+function tableFiles(state: StoreState): readonly FileName[] {
+  if (engine.damage(state).length > 0) return [];
+  return Array.from(allTables(state.storage.tree.version), ({ table }) => tableFile(table.number));
+}
+
 export class StoreHost {
   readonly driver: Driver<StoreState, StoreInput>;
   readonly requests: Requests;
@@ -79,6 +91,7 @@ export class StoreHost {
   readonly jobs: JobRunner;
   readonly meter: engine.IoMeter;
   readonly reader: engine.LocalReader = new engine.LocalReader();
+  readonly files: FileWatch;
   readonly #tables: TableCache;
   readonly #disk: NodeDisk;
   readonly #options: StoreHostOptions;
@@ -118,6 +131,14 @@ export class StoreHost {
       admit: () => this.admission.turn(),
       failed: this.#fail,
     });
+    this.files = new FileWatch({
+      disk,
+      storage: () => this.driver.state.storage,
+      others: () => (options.sibling === undefined ? [] : tableFiles(this.driver.state)),
+      sibling: options.sibling,
+      logger,
+      lost: (cause) => this.#end(cause),
+    });
     this.jobs = new JobRunner({
       disk,
       code: runStoreJob,
@@ -156,6 +177,7 @@ export class StoreHost {
   start(): void {
     const { reserveBytes } = this.driver.state.config.throttle;
     this.#disk.reserveSpace(reserveBytes, () => recoveryBytes(this.driver.state));
+    this.files.start();
     this.driver.start();
   }
 
@@ -175,7 +197,7 @@ export class StoreHost {
     this.driver.stop();
     await this.jobs.close();
     const { state } = this.driver;
-    if (!this.#hasFailed && engine.diskFailure(state) === undefined)
+    if (this.files.finish() === undefined && !this.#hasFailed && engine.diskFailure(state) === undefined)
       await (this.#logClosed ??= closeLog(this.#disk, state.storage));
   }
 
@@ -218,8 +240,7 @@ export class StoreHost {
         logEffect(options.logger, effect);
         return;
       case "stop":
-        this.driver.stop();
-        options.failed(effect.reason);
+        this.#end(effect.reason);
         return;
       default:
         unreachable(effect);
@@ -228,9 +249,13 @@ export class StoreHost {
 
   readonly #fail = (error: unknown): void => {
     this.#hasFailed = true;
-    this.driver.stop();
-    this.#options.failed(describeError(error));
+    this.#end(describeError(error));
   };
+
+  #end(reason: string): void {
+    this.driver.stop();
+    this.#options.failed(this.files.finish() ?? reason);
+  }
 
   async #ask({ ticket, call }: EffectOf<"ask_placement">): Promise<void> {
     const answer = await this.#options.askPlacement(call);

@@ -140,7 +140,8 @@ async function startOnDisk(
     status.listener.stop();
     await running.stop();
     await disk.close();
-    logger.log("info", "the store has stopped");
+    if (running.lostFiles !== undefined) return failed(running.lostFiles);
+    return logger.log("info", "the store has stopped");
   };
   return { ok: true, node: { endpoints, stop, page: (target) => running.http.get(target) } };
 }
@@ -268,6 +269,10 @@ class Store {
       }
       await new Promise((resolve) => setTimeout(resolve, 20));
     }
+  }
+
+  get lostFiles(): string | undefined {
+    return this.#host.files.cause;
   }
 
   async stop(): Promise<void> {

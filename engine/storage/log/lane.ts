@@ -15,11 +15,13 @@
  * 7. A group is compacted only up to its flushed apply state, or up to its truncated index.
  * 8. A segment is deleted only when no group has entries or a snapshot in it, and a durable batch
  *    has rewritten the hard states, truncated states and tombstones that it holds.
- * 9. Segments are deleted oldest first, each with a directory sync, so a crash leaves no gap.
+ * 9. Segments are deleted oldest first, each with a directory sync, so a crash leaves no gap. Only
+ *    one that cannot be deleted is skipped, and recovery ignores what precedes that gap.
  */
 import { assert, unreachable } from "../../base/assert.ts";
 import type { Ticket } from "../../base/ids.ts";
 import type { DiskOperation, FileName } from "../disk.ts";
+import { fileNumber } from "../files.ts";
 import { isMarkerFile, replaceMarker } from "../marker.ts";
 import type { StorageState } from "../state.ts";
 import type { LogRecord, StorageEffect } from "../types.ts";
@@ -141,6 +143,24 @@ export function refuseLog(log: LogState, file: FileName): LogState | undefined {
     return withWriting(log, { ...writing, operations, behind: undefined, stage: "refused" });
   }
   return withWriting(log, { ...writing, stage: "refused" });
+}
+
+/**
+ * The write in flight has failed to remove `file`. The rest of it follows at once. Undefined if it
+ * was another operation that failed, or if recovery would use the file.
+ */
+export function skipRemoval(log: LogState, file: FileName): LogState | undefined {
+  const { writing } = log;
+  if (writing?.type === "removal") {
+    const at = log.segments.findIndex((segment) => segment.file === file);
+    return at < 0 ? undefined : withWriting({ ...log, segments: log.segments.slice(at + 1) }, undefined);
+  }
+  if (writing?.type !== "repairs" || isMarkerFile(file)) return undefined;
+  // A segment that was left unfinished has the name of the next one.
+  if ((fileNumber("log", file) ?? 0) >= (log.segments[0]?.number ?? 1)) return undefined;
+  const at = writing.operations.findIndex((one) => one.type === "remove" && one.file === file);
+  const operations = writing.operations.slice(at + 1);
+  return at < 0 ? undefined : withWriting(log, { ...writing, operations, stage: "again" });
 }
 
 /** Makes a write that failed for lack of space due again. */

@@ -221,9 +221,9 @@ export interface JobResult {
   readonly restored?: RestoredCounts;
 }
 
-/** Why a job has failed. Failed writes are `no_space` or `io_error`. */
+/** Why a job has failed. */
 export interface JobFailure {
-  readonly reason: "no_space" | "io_error" | "missing" | "corrupt";
+  readonly reason: DiskFailure | "corrupt";
   readonly file: FileName;
   readonly offset: number;
   readonly detail: string;

@@ -1,4 +1,5 @@
 /** Answers calls with errors. */
+import { describeStop } from "../../storage/disk.ts";
 import type { Ticket } from "../../base/ids.ts";
 import { NotLeader } from "../../protocol/gen/errorpb.ts";
 import type { TikvCall } from "../../protocol/services.ts";
@@ -26,6 +27,6 @@ export function diskFailureError(turn: Uses<DiskTurn>): RegionError {
   const error =
     turn.disk.failure?.reason === "no_space"
       ? diskFull(turn.store, `no space for ${turn.disk.failure.file}`)
-      : serverIsBusy(`the disk has failed at ${turn.disk.failure?.file ?? "start"}`, 1000);
+      : serverIsBusy(describeStop(turn.disk.failure?.reason ?? "io_error", turn.disk.failure?.file ?? "start"), 1000);
   return { ...error, notLeader: NotLeader.make() };
 }

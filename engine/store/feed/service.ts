@@ -1,4 +1,5 @@
 /** `cdcpb.ChangeData`: streams, and the registration of their subscriptions. */
+import { describeStop } from "../../storage/disk.ts";
 import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import { allows } from "../../base/features.ts";
 import * as idMap from "../../base/id-map.ts";
@@ -75,7 +76,7 @@ function onOpened(turn: FeedTurn, ticket: Ticket, { method, request }: FeedCall)
 }
 
 function rejectionOf({ disk, identity, level }: FeedTurn): string | undefined {
-  if (disk.failure !== undefined) return "the disk has failed";
+  if (disk.failure !== undefined) return describeStop(disk.failure.reason, disk.failure.file);
   if (identity === undefined || !disk.opened) return "the store is starting";
   if (allows(level, "change_feed")) return undefined;
   return "the change feed needs feature level 3: upgrade all nodes";
@@ -199,5 +200,5 @@ export function finishFeeds(turn: FeedTurn): void {
 /** Fails the feeds after a fatal disk error. */
 export function failFeeds(turn: FeedTurn): void {
   for (const { ticket } of idMap.values(turn.feeds.streams))
-    turn.effects.push(endStream(ticket, UNAVAILABLE, "the disk has failed"));
+    turn.effects.push(endStream(ticket, UNAVAILABLE, "the store cannot write its files"));
 }

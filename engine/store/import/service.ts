@@ -1,6 +1,7 @@
 /**
  * Dispatches the calls of the ImportSST service, which all arrive as streams, and runs its jobs.
  */
+import { describeStop } from "../../storage/disk.ts";
 import { unreachable } from "../../base/assert.ts";
 import type { Ticket } from "../../base/ids.ts";
 import { SSTMeta } from "../../protocol/gen/import_sstpb.ts";
@@ -78,7 +79,8 @@ function rejectionOf(
   turn: ImportTurn,
   isProbe: boolean,
 ): [code: number, message: string] | undefined {
-  if (turn.disk.failure !== undefined) return [status.UNAVAILABLE, "the disk has failed"];
+  const { failure } = turn.disk;
+  if (failure !== undefined) return [status.UNAVAILABLE, describeStop(failure.reason, failure.file)];
   if (turn.identity === undefined || !turn.disk.opened) {
     return [status.UNAVAILABLE, "the store is starting"];
   }
@@ -147,5 +149,5 @@ export function tickImports(turn: ImportTurn): void {
 /** Fails the imports after a fatal disk error. */
 export function failImports(turn: ImportTurn): void {
   for (const job of turn.imports.jobs)
-    end(turn, job.stream, status.UNAVAILABLE, "the disk has failed");
+    end(turn, job.stream, status.UNAVAILABLE, "the store cannot write its files");
 }

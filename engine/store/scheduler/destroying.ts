@@ -6,6 +6,7 @@
  * success covers all its replicas however leaders move. It repeats a failed attempt until its
  * deadline, because some of TiKV's clients do not.
  */
+import { describeStop } from "../../storage/disk.ts";
 import { assert } from "../../base/assert.ts";
 import { idKey } from "../../base/big-endian.ts";
 import { allows } from "../../base/features.ts";
@@ -57,7 +58,7 @@ export function onUnsafeDestroyRange(
     return;
   }
   if (turn.disk.failure !== undefined) {
-    answerClient(turn, ticket, `the disk has failed at ${turn.disk.failure.file}`);
+    answerClient(turn, ticket, describeStop(turn.disk.failure.reason, turn.disk.failure.file));
     return;
   }
   attempt(turn, ticket, { id: ticket, startKey, endKey }, turn.now.monotonicMs + TIMEOUT_MS);

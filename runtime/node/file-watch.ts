@@ -1,0 +1,101 @@
+/**
+ * Stops a node whose files were removed or replaced, since a restart would not find what it goes on
+ * to acknowledge. A directory that was moved as a whole has lost nothing, and only gets a warning.
+ */
+import type { FileName } from "../../engine/storage/disk.ts";
+import { DICTIONARY } from "../../engine/storage/encryption/dictionary.ts";
+import { manifestFile } from "../../engine/storage/files.ts";
+import type { StorageState } from "../../engine/storage/state.ts";
+import type { NeededFiles } from "../files/file-check.ts";
+import type { NodeDisk } from "../files/node-disk.ts";
+import type { Logger } from "../log.ts";
+import { every } from "../periodic.ts";
+
+/** Two checks in a row must find a change, so that a transient error stops nothing. */
+const CHECK_MS = 500;
+
+export const DIRECTORY_MOVED: string =
+  "the directory was moved, or a link to it was changed. Writes still go to the files that were " +
+  "opened, which a new start at this path will not find";
+
+export interface FileWatchOptions {
+  readonly disk: NodeDisk;
+  readonly storage: () => StorageState;
+  /** Needed files besides the log and the manifest. */
+  readonly others: () => readonly FileName[];
+  /** The other directory of an embedded database. One is useless without the other. */
+  readonly sibling: NodeDisk | undefined;
+  readonly logger: Logger;
+  /** Called at most once. */
+  readonly lost: (cause: string) => void;
+}
+
+export class FileWatch {
+  /** Why the node has stopped, if it was for its files. */
+  cause: string | undefined;
+  readonly #options: FileWatchOptions;
+  #stopChecks: (() => void) | undefined;
+  #wasChanged = false;
+  #displacedChecks = 0;
+
+  constructor(options: FileWatchOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    if (this.#options.disk.check !== undefined)
+      this.#stopChecks = every(CHECK_MS, () => this.#check());
+  }
+
+  /** Checks for the last time, and returns `cause`. It does not call `lost`. */
+  finish(): string | undefined {
+    if (this.#stopChecks === undefined) return this.cause;
+    this.#stopChecks();
+    this.#stopChecks = undefined;
+    return (this.cause ??= this.#confirm());
+  }
+
+  #confirm(): string | undefined {
+    const change = this.#change(true) && this.#change(true);
+    return change && `${change} while in use, so recent writes may be lost`;
+  }
+
+  #check(): void {
+    const { disk, logger, lost } = this.#options;
+    const isChanged = this.#change(false) !== undefined;
+    if (isChanged && this.#wasChanged) this.cause = this.#confirm();
+    if (this.cause !== undefined) return lost(this.finish()!);
+    this.#wasChanged = isChanged;
+    const isMoved = !isChanged && disk.check?.isDisplaced() === true;
+    this.#displacedChecks = isMoved ? this.#displacedChecks + 1 : 0;
+    if (this.#displacedChecks === 2)
+      logger.log("warn", DIRECTORY_MOVED, { data_dir: disk.directory });
+    return undefined;
+  }
+
+  #change(isFinal: boolean): string | undefined {
+    const { disk, sibling } = this.#options;
+    const change = disk.check?.change(this.#needed(), isFinal);
+    if (change !== undefined || sibling === undefined) return change;
+    const isApart = disk.check?.isDisplaced() === true && sibling.check?.isDisplaced() === false;
+    return isApart ? `${disk.directory} was moved or replaced` : undefined;
+  }
+
+  /** Leaves out the files that a write in flight creates or removes. */
+  #needed(): NeededFiles {
+    const { disk, storage, others } = this.#options;
+    const { log, tree } = storage();
+    const [first] = log.writing?.type === "records" ? log.writing.operations : [];
+    const created = first?.type === "create" ? first.file : undefined;
+    const segments = log.segments.flatMap(({ number, file }) =>
+      number < log.oldest || file === created ? [] : file,
+    );
+    const isRewritten = tree.writing?.type === "edit" && tree.writing.rewrites;
+    const manifest = tree.manifest && !isRewritten ? [manifestFile(tree.manifest.number)] : [];
+    const keys = disk.keys === undefined ? [] : [DICTIONARY];
+    return {
+      current: [...segments.slice(-1), ...manifest],
+      all: () => [...segments, ...manifest, ...keys, ...others()],
+    };
+  }
+}

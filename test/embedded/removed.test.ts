@@ -1,0 +1,140 @@
+/** The files of an open database are removed or replaced. */
+import fs from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import * as assert from "uvu/assert";
+import { type Database, open } from "../../runtime/embedded/index.ts";
+import { suite } from "../harness.ts";
+import { needsLinux } from "../systems/needs.ts";
+import { failureOf, get, put, scratch, using } from "./databases.ts";
+
+const test = suite("embedded, removed files");
+
+const TREE = { recursive: true, filter: (path: string) => !path.includes("lock.") };
+const newest = (directory: string, kind: string): string =>
+  join(
+    directory,
+    fs
+      .readdirSync(directory)
+      .sort()
+      .findLast((file) => file.startsWith(kind))!,
+  );
+
+let template: Promise<string> | undefined;
+/** A copy of a closed database that has a table and a manifest. */
+async function filled(): Promise<string> {
+  const fill = async (path: string): Promise<string> => {
+    await using(path, async (database) => {
+      for (let i = 0; i < 6; i++)
+        await put(database, `padding ${i}`, crypto.getRandomValues(new Uint8Array(65_536)));
+    });
+    return path;
+  };
+  const path = scratch();
+  fs.cpSync(await (template ??= fill(scratch())), path, TREE);
+  return path;
+}
+
+function replaceFile(path: string): void {
+  fs.renameSync(path, `${path}_old`);
+  fs.copyFileSync(`${path}_old`, path);
+}
+
+/** `copy` was made while the database was open, before its last commit. */
+const HARMS: Record<string, (path: string, copy: string) => void> = {
+  "store was removed|pd was removed": (path) => fs.rmSync(path, TREE),
+  "pd was removed": (path) => fs.rmSync(join(path, "pd"), TREE),
+  "store.log-\\d+ was removed": (path) => fs.rmSync(newest(join(path, "store"), "log")),
+  "pd.log-\\d+ was removed": (path) => fs.rmSync(newest(join(path, "pd"), "log")),
+  "manifest-\\d+ was removed": (path) => fs.rmSync(newest(join(path, "store"), "manifest")),
+  "table-\\d+ was removed": (path) => fs.rmSync(newest(join(path, "store"), "table")),
+  "manifest-\\d+ was replaced": (path) => replaceFile(newest(join(path, "store"), "manifest")),
+  "store was moved": (path) => fs.renameSync(join(path, "store"), join(path, "old")),
+  "(store|pd) was removed": (path, copy) => {
+    fs.rmSync(path, TREE);
+    fs.cpSync(copy, path, TREE);
+  },
+  "store.log-\\d+ was replaced": (path, copy) => {
+    const log = newest(join(path, "store"), "log");
+    fs.writeFileSync(log, fs.readFileSync(log.replace(path, copy)));
+  },
+};
+
+async function harmed(harm: (typeof HARMS)[string]): Promise<Database> {
+  const [path, copy] = [await filled(), scratch()];
+  const database = await open(path);
+  fs.cpSync(path, copy, TREE);
+  await put(database, "key", "value");
+  harm(path, copy);
+  return database;
+}
+
+test("an idle database stops after two checks and says why, and so does its close", async () => {
+  needsLinux("the removal of open files");
+  const tries = Object.entries(HARMS).map(async ([cause, harm]) => {
+    const database = await harmed(harm);
+    // Timers of one process keep their order under any load.
+    for (let i = 0; i < 3; i++) await sleep(550);
+    const stopped = new RegExp(`^refused: the database in .* has stopped: .*(${cause})`);
+    assert.match(await failureOf(put(database, "key", "later")), stopped);
+    assert.match(await failureOf(database.close()), stopped);
+  });
+  await Promise.all(tries);
+});
+
+test("a close right after a removal does not report success", async () => {
+  needsLinux("the removal of open files");
+  for (const [cause, harm] of Object.entries(HARMS))
+    assert.match(await failureOf((await harmed(harm)).close()), new RegExp(cause));
+});
+
+test("a directory that is moved, or whose link is changed, only gets a warning", async () => {
+  needsLinux("/proc");
+  const [moved, target, link] = [scratch(), scratch(), join(scratch(), "link")];
+  fs.symlinkSync(target, link);
+  const warnings: string[] = [];
+  const note = ({ message }: Error): void => void warnings.push(message);
+  process.on("warning", note);
+  const databases = [await open(moved), await open(link)];
+  fs.renameSync(moved, `${moved}-moved`);
+  fs.rmSync(link);
+  fs.symlinkSync(scratch(), link);
+  for (let i = 0; i < 4; i++) await sleep(550);
+  process.off("warning", note);
+  for (const database of databases) await put(database, "key", "kept").finally(database.close);
+  assert.equal(
+    warnings.map((one) => one.split(": the directory was moved")[0]),
+    [moved, link],
+  );
+  for (const path of [`${moved}-moved`, target])
+    assert.is(await using(path, (database) => get(database, "key")), "kept");
+});
+
+test("unstable inode numbers, failing calls and another working directory stop nothing", async () => {
+  const path = await filled();
+  const cwd = process.cwd();
+  process.chdir(path);
+  const database = await open(".").finally(() => process.chdir(cwd));
+  const { statSync } = fs;
+  let calls = 0;
+  const unreliable = (file: string, options?: object): unknown => {
+    const isLog = file.includes("log-");
+    if (isLog && ++calls % 7 === 0)
+      throw Object.assign(new Error("failed"), { code: calls % 2 ? "EIO" : "ENOENT" });
+    const stats = statSync(file, options) as { ino: number | bigint } | undefined;
+    if (typeof stats?.ino === "bigint" && isLog) stats.ino += BigInt(calls);
+    return stats;
+  };
+  Object.assign(fs, { statSync: unreliable });
+  syncBuiltinESMExports();
+  try {
+    for (let i = 0; calls < 20; i++) await put(database, "key", `${i}`).then(() => sleep(50));
+    await database.close();
+  } finally {
+    Object.assign(fs, { statSync });
+    syncBuiltinESMExports();
+  }
+});
+
+test.run();
