@@ -14,7 +14,15 @@
 import { assert } from "../base/assert.ts";
 import type { Ticket } from "../base/ids.ts";
 import { describeFailure, type DiskFailure, type FileName } from "./disk.ts";
-import { endTurn, enqueue, finishLog, nextLogWrite, refuseLog, retryLog, skipRemoval } from "./log/lane.ts";
+import {
+  endTurn,
+  enqueue,
+  finishLog,
+  nextLogWrite,
+  refuseLog,
+  retryLog,
+  skipRemoval,
+} from "./log/lane.ts";
 import { enterTreeInput } from "./lsm/inputs.ts";
 import { failTreeWrite, finishTreeWrite } from "./lsm/lane.ts";
 import { isIdle } from "./lsm/state.ts";
@@ -105,7 +113,12 @@ function leaveFile(
 ): StorageState {
   if (reason === "missing") return state;
   const message = "cannot remove a file that is no longer needed; retrying until it succeeds";
-  effects.push({ type: "log", level: "warn", message, fields: { reason: describeFailure(reason), file } });
+  effects.push({
+    type: "log",
+    level: "warn",
+    message,
+    fields: { reason: describeFailure(reason), file },
+  });
   const undeleted = [...state.tree.undeleted, { file, isDue: false }];
   return withTree(state, { ...state.tree, undeleted });
 }

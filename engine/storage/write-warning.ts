@@ -17,6 +17,11 @@ export function warnOfFailedWrite(
   const message = isDenial(reason)
     ? "a write is not allowed; retrying until it succeeds"
     : "disk write failed; retrying until it succeeds";
-  effects.push({ type: "log", level: "warn", message, fields: { reason: describeFailure(reason), file } });
+  effects.push({
+    type: "log",
+    level: "warn",
+    message,
+    fields: { reason: describeFailure(reason), file },
+  });
   return now.monotonicMs;
 }

@@ -197,7 +197,11 @@ export class StoreHost {
     this.driver.stop();
     await this.jobs.close();
     const { state } = this.driver;
-    if (this.files.finish() === undefined && !this.#hasFailed && engine.diskFailure(state) === undefined)
+    if (
+      this.files.finish() === undefined &&
+      !this.#hasFailed &&
+      engine.diskFailure(state) === undefined
+    )
       await (this.#logClosed ??= closeLog(this.#disk, state.storage));
   }
 

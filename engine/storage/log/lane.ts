@@ -153,7 +153,9 @@ export function skipRemoval(log: LogState, file: FileName): LogState | undefined
   const { writing } = log;
   if (writing?.type === "removal") {
     const at = log.segments.findIndex((segment) => segment.file === file);
-    return at < 0 ? undefined : withWriting({ ...log, segments: log.segments.slice(at + 1) }, undefined);
+    return at < 0
+      ? undefined
+      : withWriting({ ...log, segments: log.segments.slice(at + 1) }, undefined);
   }
   if (writing?.type !== "repairs" || isMarkerFile(file)) return undefined;
   // A segment that was left unfinished has the name of the next one.

@@ -27,6 +27,9 @@ export function diskFailureError(turn: Uses<DiskTurn>): RegionError {
   const error =
     turn.disk.failure?.reason === "no_space"
       ? diskFull(turn.store, `no space for ${turn.disk.failure.file}`)
-      : serverIsBusy(describeStop(turn.disk.failure?.reason ?? "io_error", turn.disk.failure?.file ?? "start"), 1000);
+      : serverIsBusy(
+          describeStop(turn.disk.failure?.reason ?? "io_error", turn.disk.failure?.file ?? "start"),
+          1000,
+        );
   return { ...error, notLeader: NotLeader.make() };
 }

@@ -80,7 +80,8 @@ function rejectionOf(
   isProbe: boolean,
 ): [code: number, message: string] | undefined {
   const { failure } = turn.disk;
-  if (failure !== undefined) return [status.UNAVAILABLE, describeStop(failure.reason, failure.file)];
+  if (failure !== undefined)
+    return [status.UNAVAILABLE, describeStop(failure.reason, failure.file)];
   if (turn.identity === undefined || !turn.disk.opened) {
     return [status.UNAVAILABLE, "the store is starting"];
   }
