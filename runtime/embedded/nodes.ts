@@ -9,7 +9,6 @@ import type { Timestamp } from "../../engine/base/timestamp.ts";
 import type { DirectCalls } from "../../engine/client/ports.ts";
 import * as placement from "../../engine/placement/index.ts";
 import type { PdCall, PdReply } from "../../engine/protocol/services.ts";
-import { describeFailure } from "../../engine/storage/disk.ts";
 import { NO_ENCRYPTION } from "../../engine/storage/encryption/keys.ts";
 import { pressure } from "../../engine/storage/lsm/pressure.ts";
 import { isRecoveryWarning } from "../../engine/storage/open.ts";
@@ -36,6 +35,7 @@ import {
 } from "./config.ts";
 import { LocalDirectCalls } from "./direct-calls.ts";
 import { layoutProblem, MEMBER_DIRECTORY, STORE_DIRECTORY } from "./directory.ts";
+import { diskProblem } from "./disk-problem.ts";
 import { finishJobs, isLogging } from "./finish-jobs.ts";
 import { withoutGarbage } from "./read-only-calls.ts";
 import { openReadOnlyDisk, ReadOnlyDisk } from "./read-only-disk.ts";
@@ -44,7 +44,6 @@ import { syncQuarantine } from "./sync-quarantine.ts";
 import { Ticker } from "./ticker.ts";
 import { TimeSlices } from "./time-slices.ts";
 import { LocalTransport } from "./transport.ts";
-import { shellWord } from "../system.ts";
 import { hasReported, lostWindowMs, moveOracle } from "./lost-window.ts";
 
 /** The client takes its clock from here, where fake timers do not reach: see `real-timers.ts`. */
@@ -290,7 +289,7 @@ class LocalNodes implements Nodes {
     const { state } = this.#store.driver;
     const hasGrown =
       placement.hasOtherNodes(this.#member.driver.state) || store.hasOtherPeers(state);
-    if (!hasGrown) return this.#diskProblem();
+    if (!hasGrown) return diskProblem(this.#store, this.#options.directory);
     return "it has become part of a cluster with other nodes, which may hold newer data. Start it with pd-server and tikv-server, and use connectTxn";
   }
 
@@ -301,23 +300,6 @@ class LocalNodes implements Nodes {
       return bootstrapped ? `its directory "${STORE_DIRECTORY}" has lost its files` : undefined;
     if (identity.cluster === clusterId) return undefined;
     return `its directories "${MEMBER_DIRECTORY}" and "${STORE_DIRECTORY}" are not of the same database`;
-  }
-
-  /** A server would wait for a restart or for a snapshot from another replica. */
-  #diskProblem(): string | undefined {
-    const { state } = this.#store.driver;
-    const failure = store.diskFailure(state);
-    if (failure !== undefined)
-      return (
-        this.#store.files.finish() ??
-        `cannot write ${join(STORE_DIRECTORY, failure.file)}: ${describeFailure(failure.reason)}`
-      );
-    const [damage] = store.damage(state);
-    if (damage === undefined) return undefined;
-    const place = damage.file && ` in ${join(STORE_DIRECTORY, damage.file)}`;
-    const retry = damage.cause === undefined ? "" : "It opens again once that file is readable. ";
-    const command = `rutile ctl export FILE --data-dir ${shellWord(this.#options.directory)} --skip-damaged`;
-    return `its data is corrupt${place}: ${damage.detail}. ${retry}To save the readable keys, run: ${command}`;
   }
 
   #startCollector(): undefined {
@@ -380,7 +362,7 @@ class LocalNodes implements Nodes {
         else if (message === DIRECTORY_MOVED && half === STORE_DIRECTORY)
           warn(`${directory}: ${message}`);
         else if (level === "warn" || level === "error") this.#lastWarning = `: ${message}`;
-        const problem = level === "error" ? this.#diskProblem() : undefined;
+        const problem = level === "error" ? diskProblem(this.#store, directory) : undefined;
         if (problem !== undefined) this.#fail(problem);
       },
       close: () => undefined,

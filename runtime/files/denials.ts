@@ -16,3 +16,11 @@ export function withRemedy(error: unknown, path: string): unknown {
   // The stack would only hide the remedy.
   return Object.assign(new Error(message), { code, path, stack: message });
 }
+
+/** The message of an error of a file in `directory`. That of a denial names the remedy. */
+export function describeRefusal(error: unknown, directory: string): string {
+  const { message, path = directory } = error as NodeJS.ErrnoException;
+  const denial = denialOf(error);
+  if (denial === undefined) return message;
+  return `${path.replace(/^\/proc\/self\/fd\/\d+/, () => directory)}: ${describeFailure(denial)}`;
+}

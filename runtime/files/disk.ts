@@ -25,11 +25,10 @@ import type {
   ReadInput,
   WriteEffect,
 } from "../../engine/storage/disk.ts";
-import { describeFailure } from "../../engine/storage/disk.ts";
 import { inMicrotask } from "../microtask.ts";
 import { AsyncReader } from "./async-reader.ts";
 import { withBlockingSyncs } from "./blocking-syncs.ts";
-import { denialOf } from "./denials.ts";
+import { describeRefusal } from "./denials.ts";
 import { type PinnedDirectory, syncEntries } from "./directory.ts";
 import { FileCheck, sampleOf } from "./file-check.ts";
 import { finishRemovals, performOperations, later } from "./operations.ts";
@@ -96,10 +95,7 @@ export function openDisk(
     finishRemovals(locked.pinned);
     return { ok: true, disk: new FileDisk(locked.pinned, locked.lock, logger, maxOpen) };
   } catch (error) {
-    const { message, path = directory } = error as NodeJS.ErrnoException;
-    const denial = denialOf(error);
-    const file = path.replace(/^\/proc\/self\/fd\/\d+/, () => directory);
-    const why = denial === undefined ? message : `${file}: ${describeFailure(denial)}`;
+    const why = describeRefusal(error, directory);
     return { ok: false, detail: `the data directory ${directory} cannot be used: ${why}` };
   }
 }

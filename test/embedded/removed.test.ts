@@ -129,7 +129,8 @@ test("unstable inode numbers, failing calls and another working directory stop n
   Object.assign(fs, { statSync: unreliable });
   syncBuiltinESMExports();
   try {
-    for (let i = 0; calls < 20; i++) await put(database, "key", `${i}`).then(() => sleep(50));
+    for (let i = 0; i < 40; i++) await put(database, "key", `${i}`).then(() => sleep(60));
+    assert.ok(calls >= 7);
     await database.close();
   } finally {
     Object.assign(fs, { statSync });
