@@ -71,7 +71,7 @@ async function harmed(harm: (typeof HARMS)[string]): Promise<Database> {
 }
 
 test("an idle database stops after two checks and says why, and so does its close", async () => {
-  needsLinux("the removal of open files");
+  needsLinux("/proc");
   const tries = Object.entries(HARMS).map(async ([cause, harm]) => {
     const database = await harmed(harm);
     // Timers of one process keep their order under any load.
@@ -84,7 +84,7 @@ test("an idle database stops after two checks and says why, and so does its clos
 });
 
 test("a close right after a removal does not report success", async () => {
-  needsLinux("the removal of open files");
+  needsLinux("/proc");
   for (const [cause, harm] of Object.entries(HARMS))
     assert.match(await failureOf((await harmed(harm)).close()), new RegExp(cause));
 });
