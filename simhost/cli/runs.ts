@@ -36,6 +36,7 @@ interface Flags extends Overrides {
   readonly json?: string;
   readonly novelty?: true;
   readonly neverRun?: string;
+  readonly since?: string;
   /** In seconds, all three. */
   readonly hours?: number;
   readonly minutes?: number;
@@ -46,7 +47,7 @@ interface Flags extends Overrides {
 
 /** The flags of each mode: single run, batch, campaign. */
 const ONE = ["seed", "verbose", "twice", "html", "save"];
-const BATCH = ["json", "novelty", "neverRun"];
+const BATCH = ["json", "novelty", "neverRun", "since"];
 const MANY = ["seeds", "jobs", ...BATCH];
 const TIME = ["hours", "minutes", "seconds"];
 const CAMPAIGN = [...TIME, "dir", "shard"];
@@ -85,6 +86,7 @@ function declare(program: Command, names: readonly string[]): Command {
       "--never-run <file>",
       "list the functions, rules, error branches and limits not reached",
     )
+    .option("--since <commit>", "limit --never-run to the code that has changed since then")
     .option("--novelty", "count the abstract states that the batch reaches");
   program
     .optionsGroup("A resumable campaign:")
@@ -115,6 +117,8 @@ export function addRuns(program: Command, { scenarios, host, end }: Simulator): 
       those.find((flag) => command.getOptionValueSource(flag) === "cli");
     if (name === undefined && given([...MANY, ...CAMPAIGN]) === undefined)
       return refuse(`missing scenario; ${LIST}. With --seeds or --minutes, none is needed`);
+    if (flags.since !== undefined && flags.neverRun === undefined)
+      return refuse("--since needs --never-run");
     const timed = [...defaults, ...TIMED_ONLY.filter((one) => known.includes(one))];
     const unnamed = given(TIME) === undefined ? defaults : [...new Set([...timed, ...names])];
     const asked = name === undefined ? unnamed : name === ALL ? names : [name];
@@ -134,7 +138,7 @@ export function addRuns(program: Command, { scenarios, host, end }: Simulator): 
       const batch = { ...batchOf(chosen, flags, refuse), areFiles: sources.every(isScenarioFile) };
       if (flags.neverRun === undefined) return runBatch(batch, host);
       const { runWithCoverage } = await import("../coverage/never-run.ts");
-      return runWithCoverage(batch, flags.neverRun, host);
+      return runWithCoverage(batch, flags.neverRun, flags.since, host);
     }
     return runOne(oneOf(formatReference(name, flags), flags), loaded, host);
   };

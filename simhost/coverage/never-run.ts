@@ -5,6 +5,7 @@ import { type Batch, type Host, runBatch } from "../../sim/frontends/cli.ts";
 import { formatNumber, formatTable } from "../../sim/frontends/batch/table.ts";
 import { LIMITS } from "../cli/watchdog.ts";
 import { startWorkers } from "../cli/workers.ts";
+import { changesSince } from "./changed-lines.ts";
 import type { PlaceKind } from "./finders.ts";
 import { listBundledPlaces, listPlaces, type Place, type RanBlock } from "./places.ts";
 import { missedWindows } from "../../sim/checkers/search/window-coverage.ts";
@@ -26,8 +27,21 @@ const placesIn = (
     ? listPlaces(pathOf(`../../${folder}`), pathOf(`../../../${folder}`), kinds, ran)
     : listBundledPlaces(pathOf("../../runtime/bundle"), folder, kinds, ran);
 
-/** Prints the totals and writes them, with the list, to `path`. Returns the exit status. */
-export async function runWithCoverage(batch: Batch, path: string, host: Host): Promise<number> {
+/**
+ * Prints the totals and writes them, with the list, to `path`. With `since`, only places that have
+ * changed since that commit count. Returns the exit status.
+ */
+export async function runWithCoverage(
+  batch: Batch,
+  path: string,
+  since: string | undefined,
+  host: Host,
+): Promise<number> {
+  const changes = since === undefined ? undefined : changesSince(pathOf("../../.."), since);
+  if (changes?.ok === false) {
+    host.writeError(`sim: ${changes.problem}\n`);
+    return 2;
+  }
   const write = (text: string): boolean => {
     const problem = host.writeFile(path, text);
     if (problem !== undefined) host.writeError(`sim: cannot write ${path}: ${problem}\n`);
@@ -46,14 +60,16 @@ export async function runWithCoverage(batch: Batch, path: string, host: Host): P
     const places = [
       ...placesIn("engine", ["function", "error", "limit"], ran),
       ...placesIn("sim/checkers", ["rule"], ran),
-    ];
+    ].filter((one) => changes?.hasChanged(sourceOf(one), one.line, one.lastLine) ?? true);
     const functions = places.filter(({ kind }) => kind === "function");
     const sections = SECTIONS.map(([kind, title]) => {
       const own = places.filter((one) => one.kind === kind && !one.isGenerated);
       return { head: headText(title, own), list: listText(own) };
     });
-    sections.push(missedWindows(summaries.map(({ windows = {} }) => windows)));
-    const totals = totalsText(functions);
+    if (since === undefined)
+      sections.push(missedWindows(summaries.map(({ windows = {} }) => windows)));
+    const scope = since === undefined ? "" : `only code that has changed since ${since}\n`;
+    const totals = scope + totalsText(functions);
     host.write(`\n${sections.map(({ head }) => head).join("")}\n${totals}list: ${path}\n`);
     const lists = sections.map(({ head, list }) => `\n${head}${list}`);
     return write(`${totals}\n${listText(functions)}${lists.join("")}`);
@@ -83,11 +99,11 @@ export function totalsText(functions: readonly Place[]): string {
 
 const listText = (places: readonly Place[]): string =>
   neverRun(places)
-    .map(
-      ({ kind, file, line, name }) =>
-        `${kind === "rule" ? "sim/checkers" : "engine"}/${file}:${line} ${name}\n`,
-    )
+    .map((place) => `${sourceOf(place)}:${place.line} ${place.name}\n`)
     .join("");
+
+const sourceOf = ({ kind, file }: Place): string =>
+  `${kind === "rule" ? "sim/checkers" : "engine"}/${file}`;
 
 const folderOf = ({ file, isGenerated }: Place): string =>
   `${file.split("/")[0]}${isGenerated ? " (generated)" : ""}`;
@@ -96,4 +112,4 @@ const neverRun = (places: readonly Place[]): readonly Place[] =>
   places.filter(({ ran }) => ran === false);
 
 const percent = (functions: readonly Place[]): string =>
-  `${((100 * neverRun(functions).length) / functions.length).toFixed(1)} %`;
+  `${((100 * neverRun(functions).length) / Math.max(1, functions.length)).toFixed(1)} %`;

@@ -25,6 +25,7 @@ export interface Place {
   /** Relative to the folder. The compiled file stands in if it has no source map. */
   readonly file: string;
   readonly line: number;
+  readonly lastLine: number;
   /**
    * A function is named with its enclosing ones, as `outer > (anonymous)`. Any other place is named
    * by its code.
@@ -112,6 +113,8 @@ function placesOf(
       const at = node.loc?.start ?? { line: 1, column: 0 };
       const entry = map?.findEntry(at.line - 1, at.column);
       const isMapped = entry !== undefined && "originalLine" in entry;
+      const end = node.loc?.end ?? at;
+      const last = map?.findEntry(end.line - 1, end.column);
       const name =
         kind === "function"
           ? nodes.flatMap((one, i) => nameOf(one, nodes[i - 1]) ?? []).join(" > ")
@@ -122,6 +125,7 @@ function placesOf(
           kind,
           file: isMapped ? sourceName(file) : file,
           line: isMapped ? entry.originalLine + 1 : at.line,
+          lastLine: last !== undefined && "originalLine" in last ? last.originalLine + 1 : end.line,
           name,
           isGenerated: file.split("/").includes("gen"),
           ran: witness === "unknown" ? undefined : hasRun(witness, nodes, byEnd),

@@ -7,6 +7,7 @@ import { commandLine, endWithReader, statusOf } from "../../runtime/cli/command-
 import { whole } from "../../runtime/cli/numbers.ts";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { buildName } from "../../simhost/campaign/build.ts";
+import { changesSince } from "../../simhost/coverage/changed-lines.ts";
 import { runCounted } from "../planted/counted-runs.ts";
 import { runCommand } from "./command.ts";
 import { HARMLESS } from "./harmless.ts";
@@ -24,6 +25,7 @@ interface Options {
   readonly firstSeed: number;
   readonly journal?: string;
   readonly scenario?: readonly string[];
+  readonly since?: string;
   readonly list?: true;
 }
 
@@ -61,6 +63,13 @@ function append(journal: string | undefined, text: string): void {
   }
 }
 
+function changedOf(sites: readonly Site[], since: string | undefined): readonly Site[] {
+  if (since === undefined) return sites;
+  const changes = changesSince(root, since);
+  if (!changes.ok) return program.error(`error: ${changes.problem}`);
+  return sites.filter(({ file, place }) => changes.hasChanged(file, Number(place.split(":")[1])));
+}
+
 async function mutate(places: readonly string[], options: Options): Promise<void> {
   const isAt = ({ place }: Site, given: string): boolean =>
     `${place}:`.startsWith(`${given}:`) || place.startsWith(given.replace(/\/?$/, "/"));
@@ -70,7 +79,10 @@ async function mutate(places: readonly string[], options: Options): Promise<void
   );
   const unknown = places.find((place) => !all.some((site) => isAt(site, place)));
   if (unknown !== undefined) program.error(`error: there is no mutant at ${unknown}; see --list`);
-  const sites = all.filter((site) => places.length === 0 || places.some((one) => isAt(site, one)));
+  const sites = changedOf(all, options.since).filter(
+    (site) => places.length === 0 || places.some((one) => isAt(site, one)),
+  );
+  if (sites.length === 0) return console.log(`no guard has changed since ${options.since}`);
   if (options.list) {
     for (const { place, name } of sites)
       console.log(`${place}  ${name}${name in HARMLESS ? `  (harmless: ${HARMLESS[name]})` : ""}`);
@@ -105,6 +117,7 @@ async function mutate(places: readonly string[], options: Options): Promise<void
 const program = commandLine("npm run mutate --")
   .description("Removes guards and their terms from the engine, and hunts them in the simulator.")
   .argument("[places...]", "sample only these folders, files, or FILE:LINE[:COLUMN]")
+  .option("--since <commit>", "sample only the lines that have changed since then")
   .option("--seed <text>", "selects the sample", "1")
   .option("--count <n>", "size of the sample", whole(1), 200)
   .option("--budget <n>", "CPU-seconds of runs, without the search for causes", whole(1), 600)

@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
 import { listPlaces, type RanBlock } from "../../simhost/coverage/places.ts";
+import { changesSince } from "../../simhost/coverage/changed-lines.ts";
 import { totalsText } from "../../simhost/coverage/never-run.ts";
 import { suite } from "../harness.ts";
 
@@ -131,6 +132,31 @@ test("rules, error branches and limits count as reached in any run of a worker",
         ["rule", 'violated("split")', false],
       ],
     );
+  });
+});
+
+test("the lines since a commit are those added or edited, also in new and moved files", () => {
+  const lines = Array.from({ length: 20 }, (_, i) => `const line${i + 1} = 0;\n`);
+  const files = { "engine/a.ts": lines.join(""), "engine/b.ts": lines.join("//\n") };
+  inFolder(files, (root) => {
+    const identity = ["-c", "user.name=test", "-c", "user.email=test@example.com"];
+    const git = (...args: string[]) => execFileSync("git", [...identity, ...args], { cwd: root });
+    assert.match(JSON.stringify(changesSince(root, "HEAD")), "a clone of");
+    git("init", "-q");
+    git("add", ".");
+    git("commit", "-qm", "first", "--no-gpg-sign");
+    git("mv", "engine/b.ts", "engine/moved.ts");
+    const edited = lines.toSpliced(14, 1).toSpliced(9, 0, "one;\n", "two;\n").with(2, "edit;\n");
+    writeFileSync(join(root, "engine/a.ts"), edited.join(""));
+    writeFileSync(join(root, "engine/new.ts"), "new;\n");
+    const changes = changesSince(root, "HEAD");
+    assert.ok(changes.ok);
+    const changed = (file: string) =>
+      lines.map((_, i) => i + 1).filter((line) => changes.hasChanged(`engine/${file}.ts`, line));
+    assert.equal([changed("a"), changed("moved"), changed("new").length], [[3, 10, 11], [], 20]);
+    const inRanges = [9, 10].map((last) => changes.hasChanged("engine/a.ts", 4, last));
+    assert.equal(inRanges, [false, true]);
+    assert.match(JSON.stringify(changesSince(root, "--help")), "there is no commit --help");
   });
 });
 
