@@ -238,4 +238,35 @@ test("the faults of clocks during a hang are folded, and leave room for the writ
   assert.ok(message.split("\n").length < 30, message);
 });
 
+test("a report begins with the writes of the record that its error names", async () => {
+  const rowsOf = (id: string) => ["bookings", "byRoom", "byGuest"].map((name) => `${name}/${id}`);
+  const firstPart = async (error: string): Promise<string> => {
+    const { message } = await failureOf(async ({ txn, raw }) => {
+      const write = (keys: string[], value?: string) =>
+        txn.transaction(async (t) => {
+          for (const key of keys) await (value ? t.put(key, value) : t.delete(key));
+        });
+      await write([...rowsOf("b7"), "byId/b7/day"], "made");
+      await write(rowsOf("b7"));
+      await raw.put("cache/b7", "old");
+      for (let i = 1; i <= 8; i++) await write([...rowsOf(`${i}`), "total"], `${i}`);
+      for await (const _ of txn.scan({ prefix: "bookings/" }));
+      throw new Error(error);
+    }, SMALL);
+    return message.split("\n\n")[1]!.replaceAll(/ of process 1 at \S+s/g, "");
+  };
+  assert.equal((await firstPart("2 bookings have no mail, such as b7")).split("\n"), [
+    "The writes of b7, which the error names:",
+    "  T1: put bookings/b7 = made, put byRoom/b7 = made and 2 more",
+    "  T2: delete bookings/b7, delete byRoom/b7 and 1 more",
+    "  T3: put(cache/b7, old)",
+  ]);
+  assert.is(
+    await firstPart("booking 3 is lost"),
+    "The writes of booking 3, which the error names:\n  T6: put bookings/3 = 3",
+  );
+  assert.match(await firstPart("the total is wrong"), /T4: .*\n  … 4 more writers\n  T9: /);
+  assert.not.match(await firstPart("3 of 8 bookings are lost"), "which the error names");
+});
+
 test.run();

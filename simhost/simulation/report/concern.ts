@@ -12,7 +12,7 @@ const CHECKED = 3;
 /** A word in a key's values counts less than one in the key. */
 const IN_VALUE = 0.4;
 
-const wordsOf = (text: string): Set<string> => new Set(text.match(/[\p{L}\p{N}_-]+/gu));
+export const wordsOf = (text: string): string[] => [...(text.match(/[\p{L}\p{N}_-]+/gu) ?? [])];
 
 export class Concern {
   readonly #weights = new Map<Key, number>();
@@ -24,7 +24,7 @@ export class Concern {
     activities: readonly Activity[],
     checked: readonly (readonly Key[])[],
   ) {
-    this.#words = wordsOf(problem);
+    this.#words = new Set(wordsOf(problem));
     const values = new Map<Key, string[]>(activities.flatMap(keysOf).map((key) => [key, []]));
     for (const { step } of activities.flatMap(({ steps }) => steps))
       if (isWrite(step) && step.value) values.get(step.key)!.push(valueText(step.value));
@@ -44,7 +44,9 @@ export class Concern {
 
   /** Weighs texts by the words that they share with the error. Words that many share count less. */
   weighTexts(texts: readonly string[]): number[] {
-    const shared = texts.map((text) => [...wordsOf(text)].filter((word) => this.#words.has(word)));
+    const shared = texts.map((text) =>
+      [...new Set(wordsOf(text))].filter((word) => this.#words.has(word)),
+    );
     const weights = new Map<string, number>();
     return shared.map((words) =>
       ensure(weights, words.join(), () => {

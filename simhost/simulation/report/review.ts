@@ -20,6 +20,7 @@ import { Concern, lastReadsOf } from "./concern.ts";
 import { describeCycle, findCycle } from "./cycles.ts";
 import { entriesOf, linesOf } from "./entries.ts";
 import { excerptOf } from "./excerpt.ts";
+import { namedRecord } from "./named-record.ts";
 import { type BrokenInvariant, checkInvariant } from "./invariant.ts";
 import { recordRawClient } from "./raw-calls.ts";
 import { Recording } from "./recording.ts";
@@ -144,12 +145,15 @@ export class Review implements Reviewer {
     const missed = missedWrites(this.#recording.watches, shown, versions, endUs)
       .sort((a, b) => concern.weightOf(a.key) - concern.weightOf(b.key))
       .at(-1);
+    const record = namedRecord(problem, shown, versions);
     const named = new Set([
+      ...(record?.activities ?? []),
       ...culprits,
       ...(cycle ?? []).map(({ from }) => from),
       ...(missed?.activities ?? []),
     ]);
     const parts = [
+      record?.text,
       this.#broken && this.#describeBroken(this.#broken, culprits, versions, concern),
       cycle && describeCycle(cycle, versions),
       missed?.text,
