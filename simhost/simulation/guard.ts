@@ -22,6 +22,7 @@ import { type Steps, Turns } from "./outside.ts";
 import type { SimulatedProcess } from "../../sim/frontends/simulation/process.ts";
 import type { Simulation, Watch } from "../../sim/frontends/simulation/simulation.ts";
 import { lifeOf } from "../../sim/frontends/simulation/supervisor.ts";
+import { keepRealProcess, trapRealProcess } from "./real-process.ts";
 import { errorText, messageOf } from "./report/text.ts";
 import { trapUncaughtErrors } from "./uncaught.ts";
 import { simulated } from "./virtual.ts";
@@ -57,6 +58,7 @@ const undo: (() => void)[] = [];
 const asked: Asked = (...given) => inside.getStore()?.asked(...given);
 
 // Now, before a test installs its mocks.
+trapRealProcess();
 trapNamedImports(asked);
 routeCalls();
 
@@ -64,6 +66,7 @@ routeCalls();
 export class Guard implements Watch {
   readonly #ambient: Ambient;
   readonly #turns = new Turns((call) => this.#catch(whyNot(call)));
+  readonly #restoreProcess = keepRealProcess(this.#turns);
   #caught: Error | undefined;
   #note: Simulation["note"] | undefined;
   readonly #processes: SimulatedProcess[] = [];
@@ -83,6 +86,7 @@ export class Guard implements Watch {
   end(): void {
     this.#turns.end();
     disposeModules(this.simulation);
+    this.#restoreProcess();
     guards.delete(this);
     if (guards.size === 0) for (const one of undo.splice(0).reverse()) one();
   }

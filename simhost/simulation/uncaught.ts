@@ -5,6 +5,7 @@
 import timers from "node:timers";
 import { runInThisContext } from "node:vm";
 import { inside } from "./context.ts";
+import { ProcessEnded } from "./real-process.ts";
 
 type Emit = (event: string | symbol, ...args: unknown[]) => boolean;
 
@@ -23,7 +24,8 @@ export function trapUncaughtErrors(): void {
   realProcess.emit = function (event, ...args) {
     if (event === "rejectionHandled" && reported.has(args[0] as object)) return true;
     const isUncaught = event === "unhandledRejection" || event === "uncaughtException";
-    if (!isUncaught || inside.getStore()?.uncaught(args[0]) !== true)
+    const isExit = args[0] instanceof ProcessEnded;
+    if (!isUncaught || (!isExit && inside.getStore()?.uncaught(args[0]) !== true))
       return emit.call(this, event, ...args);
     if (event === "unhandledRejection") reported.add(args[1] as object);
     else allowNextImmediate();

@@ -5,12 +5,11 @@ import * as assert from "uvu/assert";
 import fc from "fast-check";
 import { blocksOf, runNode } from "../docs/examples.ts";
 import { suite } from "../harness.ts";
-import { checkout } from "./guide/checkout.ts";
-import { checkout as fixed } from "./guide/fixed.ts";
 import { neverOversold } from "./guide/oversell.ts";
 
 const test = suite("simulation/guide");
 
+const [checkout, fixed] = ["./checkout.js", "./fixed.js"];
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 const read = (path: string): string => readFileSync(`${root}${path}`, "utf8");
 

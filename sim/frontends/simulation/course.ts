@@ -51,7 +51,7 @@ export interface Simulation extends SimulatedProcess {
 /**
  * Runs `body` as another process of the program, on a node of its own. Use `Promise.all` to run
  * several at once. Rejects if `body` throws. Resolves to undefined if the process has crashed and
- * is not restarted.
+ * is not restarted, or has called `process.exit(0)`. Another status restarts it, or else rejects.
  */
 export interface StartProcess {
   <T>(

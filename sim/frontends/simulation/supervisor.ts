@@ -28,6 +28,8 @@ export interface Life {
   /** Its body has ended without a crash, so it can have none any more. */
   hasFinished: boolean;
   readonly atCrash: (() => void)[];
+  /** The process ends itself. Its code stops as in a crash. With an error, it may be restarted. */
+  readonly exit: (error: Error | undefined) => void;
 }
 
 const LIFE = Symbol("life");
@@ -40,7 +42,7 @@ type Body<T> = (process: SimulatedProcess) => Promise<T>;
 
 /** How one life of a process has ended. */
 type End<T> =
-  | { readonly type: "returned"; readonly value: T }
+  | { readonly type: "returned"; readonly value: T | undefined }
   | { readonly type: "crashed"; readonly downUs: number };
 
 /** What a supervisor waits before it starts a process again that was killed. */
@@ -96,15 +98,26 @@ export class Supervisor {
   #live<T>(seat: Seat, life: number, guest: Guest, body: Body<T>): Promise<End<T>> {
     const world = this.#world;
     return new Promise((resolve, reject) => {
-      const state: Life = { hasCrashed: false, hasFinished: false, atCrash: [] };
+      const exit = (error: Error | undefined): void => {
+        if (state.hasCrashed) return;
+        narrateNow(world, "client", `${seat.name} ${error ? "ends with an error" : "exits"}`);
+        stop();
+        if (error === undefined) resolve({ type: "returned", value: undefined });
+        else if (guest.restarts) resolve({ type: "crashed", downUs: KILLED_US });
+        else reject(error);
+      };
+      const state: Life = { hasCrashed: false, hasFinished: false, atCrash: [], exit };
       const process = { ...processOf(world, seat, life, guest, this.#observer), [LIFE]: state };
       const client = world.clients[seat.place] as Client;
-      guest.crash = (downUs) => {
+      const stop = (): void => {
         guest.crash = undefined;
         world.pausedClients.set(client, Number.POSITIVE_INFINITY);
         world.needsDrain = true;
         state.hasCrashed = true;
         for (const act of state.atCrash) act();
+      };
+      guest.crash = (downUs) => {
+        stop();
         resolve({ type: "crashed", downUs });
       };
       const fail = (error: unknown): void => {

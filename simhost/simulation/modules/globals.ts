@@ -10,7 +10,8 @@ export function createGlobals(): Record<string, unknown> {
   const global = overlay(globalThis, own);
   // The fields in which an `EventEmitter` keeps its listeners.
   const listeners = { _events: Object.create(null) as object, _eventsCount: 0 };
-  return Object.assign(own, { global, globalThis: global, process: overlay(process, listeners) });
+  const ownProcess = overlay(process, { ...listeners, exitCode: undefined });
+  return Object.assign(own, { global, globalThis: global, process: ownProcess });
 }
 
 /** A view of `base` in which the properties of `own` come first. All changes go to `own`. */

@@ -8,7 +8,7 @@ import {
 } from "../../../sim/frontends/simulation/process.ts";
 import { lifeOf } from "../../../sim/frontends/simulation/supervisor.ts";
 import { fileOfCaller } from "../callers.ts";
-import { inside, unlessCrashed } from "../context.ts";
+import { type Inside, inside, unlessCrashed } from "../context.ts";
 import { refuseNullOptions, warnUnknownOptions } from "../unknown-options.ts";
 import { ModuleRegistry } from "./registry.ts";
 
@@ -41,6 +41,10 @@ export function createLoad(): SimulatedProcess["load"] {
     ) as Promise<T>;
   };
 }
+
+/** The object that the loaded modules of a process have as `process`, if it has loaded any. */
+export const loadedProcessOf = ({ simulation, process }: Inside): NodeJS.Process | undefined =>
+  registries.get(simulation)?.get((process as ConnectedProcess)[CONNECTION])?.process;
 
 export function disposeModules(simulation: object): void {
   for (const registry of registries.get(simulation)?.values() ?? []) registry.dispose();

@@ -63,6 +63,10 @@ export class ModuleRegistry {
     for (const storage of this.#storages.splice(0)) storage.disable();
   }
 
+  get process(): NodeJS.Process | undefined {
+    return this.#globals["process"] as NodeJS.Process | undefined;
+  }
+
   #instanceOf(specifier: string, importer: string, kind: ImportKind): Instance {
     const id = this.#shared.has(specifier) ? specifier : resolveModule(specifier, importer, kind);
     return ensure(this.#instances, id, () => {
@@ -82,7 +86,7 @@ export class ModuleRegistry {
       case "rutile/embedded":
         return embedded;
       case "node:process":
-        return this.#globals["process"] ?? process;
+        return this.process ?? process;
       case "node:async_hooks":
         return { ...asyncHooks, AsyncLocalStorage: trackedStorage(this.#storages) };
       case "node:module": {

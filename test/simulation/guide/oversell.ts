@@ -1,10 +1,8 @@
 /** What must hold of the service, whatever happens around it. */
 import fc from "fast-check";
-import type { Snapshot, TxnClient } from "rutile/client";
+import type { Snapshot } from "rutile/client";
 import { simulate, type SimulatedProcess, type Simulation } from "rutile/sim";
 import { arbitraryScenario } from "rutile/sim/fast-check";
-
-type Checkout = (txn: TxnClient, item: string, order: string) => Promise<void>;
 
 const STOCK = 30;
 
@@ -17,8 +15,9 @@ async function invariant(snapshot: Snapshot): Promise<void> {
   if (sold + left > STOCK) throw new Error(`${sold} of ${STOCK} rings are sold, ${left} left`);
 }
 
-export function neverOversold(checkout: Checkout): fc.IRawProperty<unknown> {
-  const customer = async ({ name, txn }: SimulatedProcess, orders: number) => {
+export function neverOversold(service: string): fc.IRawProperty<unknown> {
+  const customer = async ({ name, txn, load }: SimulatedProcess, orders: number) => {
+    const { checkout } = await load<typeof import("./checkout.js")>(service);
     for (let i = 1; i <= orders; i++) await checkout(txn, "ring", `${name}/${i}`).catch(String);
   };
   const anyCustomers = fc.array(fc.integer({ min: 1, max: 5 }), { minLength: 1, maxLength: 3 });

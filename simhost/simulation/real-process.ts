@@ -1,0 +1,132 @@
+/**
+ * Keeps simulated code from ending or changing the test's own process. An exit would otherwise
+ * skip the checks that follow it, and the test runner could report a pass.
+ */
+import { constants } from "node:os";
+import { lifeOf } from "../../sim/frontends/simulation/supervisor.ts";
+import { type Inside, inside } from "./context.ts";
+import { loadedProcessOf } from "./modules/load.ts";
+
+/** Unwinds the stack of a process that has ended. It is no error of the program. */
+export class ProcessEnded extends Error {
+  override readonly name = "ProcessEnded";
+}
+
+type Handler = (here: Inside, args: unknown[], real: (...args: unknown[]) => unknown) => unknown;
+
+/** By simulation and name, what undoes a change of the real process. */
+const changes = new WeakMap<object, Map<string, () => void>>();
+
+/** Without a listener, these do not end a process. */
+const HARMLESS_SIGNALS = ["SIGCHLD", "SIGCONT", "SIGPIPE", "SIGURG", "SIGUSR1", "SIGWINCH"];
+const SIGNALS: Partial<Record<string, number>> = constants.signals;
+const IRREVERSIBLE = [
+  "setuid",
+  "setgid",
+  "seteuid",
+  "setegid",
+  "setgroups",
+  "initgroups",
+  "execve",
+];
+
+const HANDLERS: Readonly<Record<string, Handler>> = {
+  exit(here, [given]) {
+    const loaded = loadedProcessOf(here);
+    const status = Number(given ?? loaded?.exitCode ?? changedExitCode(here) ?? 0);
+    // A listener may exit too.
+    const listeners = loaded?.listeners("exit") ?? [];
+    loaded?.removeAllListeners("exit");
+    for (const listener of listeners) listener(status);
+    end(here, `process.exit(${status})`, status);
+  },
+  reallyExit: (here, [status = 0]) => end(here, "process.reallyExit()", Number(status)),
+  abort: (here) => end(here, "process.abort()", 134),
+  kill(here, args, real) {
+    const [pid, given = "SIGTERM"] = args;
+    const signal = Object.keys(SIGNALS).find((name) =>
+      [name, SIGNALS[name]].includes(given as never),
+    );
+    if (![process.pid, -process.pid, 0].includes(Number(pid)) || signal === undefined)
+      return real(...args);
+    const loaded = loadedProcessOf(here);
+    if (signal !== "SIGKILL" && loaded !== undefined && loaded.listenerCount(signal) > 0)
+      void Promise.resolve().then(() => loaded.emit(signal as NodeJS.Signals, signal as never));
+    else if (!HARMLESS_SIGNALS.includes(signal))
+      end(here, `process.kill() with ${signal}`, 128 + SIGNALS[signal]!);
+    return true;
+  },
+  chdir(here, args, real) {
+    const before = process.cwd();
+    real(...args);
+    noteChange(here, "chdir", () => real(before));
+  },
+  umask(here, args, real) {
+    const before = real(...args);
+    if (args[0] !== undefined) noteChange(here, "umask", () => real(before));
+    return before;
+  },
+  // As with a listener of `uncaughtException`, the run must still get the error.
+  setUncaughtExceptionCaptureCallback: () => undefined,
+  // The channel belongs to the test runner.
+  disconnect: () => undefined,
+  ...Object.fromEntries(
+    IRREVERSIBLE.map((name): [string, Handler] => [
+      name,
+      ({ refuse }) => {
+        const problem = `would change the test's own process with process.${name}(); skip it in tests`;
+        throw refuse(problem) ?? new ProcessEnded("the simulation has ended");
+      },
+    ]),
+  ),
+};
+
+/** The traps stay, because real I/O can wake the code of a simulation that has ended. */
+export function trapRealProcess(): void {
+  for (const [name, handler] of Object.entries(HANDLERS)) {
+    const original: unknown = Reflect.get(process, name);
+    if (typeof original !== "function") continue;
+    const real = (...args: unknown[]): unknown => Reflect.apply(original, process, args);
+    const apply = (_: unknown, __: unknown, args: unknown[]): unknown => {
+      const here = inside.getStore();
+      return here === undefined ? real(...args) : handler(here, args, real);
+    };
+    Reflect.set(process, name, new Proxy(original, { apply }));
+  }
+}
+
+const exitCodes = new WeakMap<object, typeof process.exitCode>();
+
+/** Call this when a simulation begins. It returns what restores the real process at its end. */
+export function keepRealProcess(simulation: object): () => void {
+  const { exitCode } = process;
+  exitCodes.set(simulation, exitCode);
+  return () => {
+    for (const undo of changes.get(simulation)?.values() ?? []) undo();
+    // Node allows no trap for it. Another test may have failed meanwhile, so it is never lowered.
+    if (exitCode && !process.exitCode) process.exitCode = exitCode;
+  };
+}
+
+const changedExitCode = ({ simulation }: Inside): typeof process.exitCode =>
+  process.exitCode === exitCodes.get(simulation) ? undefined : process.exitCode;
+
+function noteChange({ simulation }: Inside, name: string, undo: () => void): void {
+  const own = changes.get(simulation) ?? new Map<string, () => void>();
+  changes.set(simulation, own);
+  if (!own.has(name)) own.set(name, undo);
+}
+
+function end(here: Inside, call: string, status: number): never {
+  const { name } = here.process;
+  const life = lifeOf(here.process);
+  if (life === undefined) {
+    const problem = `ends ${name} with ${call}, so the checks after it would never run; start such code with sim.process()`;
+    throw here.refuse(problem) ?? new ProcessEnded("the simulation has ended");
+  }
+  const error = status === 0 ? undefined : new Error(`${name} has ended with ${call}`);
+  // Its function has returned, so nobody waits for it any more.
+  if (error !== undefined && life.hasFinished) here.uncaught(error);
+  life.exit(error);
+  throw new ProcessEnded(`${name} has ended with ${call}`);
+}
