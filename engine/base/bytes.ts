@@ -40,6 +40,12 @@ export function keyFromRange(bytes: Uint8Array, start: number, end: number): Key
   return String.fromCharCode.apply(undefined, characters) as Key;
 }
 
+/** As `keyFromBytes`, for an array of numbers. A typed array would cost more than the key. */
+export const keyFromCodes = (codes: number[]): Key =>
+  codes.length > CHUNK
+    ? keyFromBytes(Uint8Array.from(codes))
+    : (String.fromCharCode.apply(undefined, codes) as Key);
+
 function longKey(bytes: Uint8Array, start: number, end: number): Key {
   let text = "";
   for (let at = start; at < end; at += CHUNK) {
@@ -73,9 +79,13 @@ export function prefixEnd(key: Key): Key {
   return (key.slice(0, length - 1) + String.fromCharCode(key.charCodeAt(length - 1) + 1)) as Key;
 }
 
-/** As `startsWith`, which V8 does not inline for a variable prefix. */
+/** A call into V8's runtime costs as much as comparing this many characters in a loop. */
+const SHORT_PREFIX = 8;
+
+/** As `startsWith`, which takes up to four times as long for a variable prefix. */
 export function hasPrefix(key: Key, prefix: Key): boolean {
   if (key.length < prefix.length) return false;
+  if (prefix.length > SHORT_PREFIX) return key.lastIndexOf(prefix, 0) === 0;
   for (let i = prefix.length - 1; i >= 0; i--)
     if (key.charCodeAt(i) !== prefix.charCodeAt(i)) return false;
   return true;

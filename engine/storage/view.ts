@@ -8,6 +8,8 @@ import type { ColumnFamily } from "./types.ts";
 export interface KvView {
   /** The value, or undefined where there is none. Values are never changed. */
   get(cf: ColumnFamily, key: Key): Uint8Array | undefined;
+  /** A faster `get` for keys that strictly ascend, or descend if `reverse` is set. */
+  inOrder?(cf: ColumnFamily, reverse: boolean): (key: Key) => Uint8Array | undefined;
   /**
    * The first entry whose key is the filter key `prefix` (`table/filter-key.ts`) followed by a
    * suffix >= `rest`. It is cheaper than a cursor for a single entry. Sources are searched newest

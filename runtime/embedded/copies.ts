@@ -53,7 +53,8 @@ function copyOfPairs(pairs: readonly KvPair[]): KvPair[] {
     const value = new Uint8Array(buffer, offset, pair.value.length);
     value.set(pair.value);
     offset += value.length;
-    return { ...pair, value };
+    const { error, key, commitTs, expiresAt, startTs, isDeleted, expiresAtMs } = pair;
+    return { error, key, value, commitTs, expiresAt, startTs, isDeleted, expiresAtMs };
   });
 }
 

@@ -84,6 +84,20 @@ export const READ_BUGS: readonly PlantedBug[] = [
     scenarios: ["coprocessor"],
   },
   {
+    id: "passed-value",
+    name: "a scan's lookup of a long value passes the source that has it as its next key",
+    source: "design note 032",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/storage/lsm/reading/ordered-lookups.ts",
+        find: "this.precedes(key, source.nextKey)) continue;",
+        replace: "!this.precedes(source.nextKey, key)) continue;",
+      },
+    ],
+    scenarios: ["mvcc-storage"],
+  },
+  {
     id: "C20",
     name: "a direct get passes the in-memory lock of a commit in progress",
     source: "design note 010",

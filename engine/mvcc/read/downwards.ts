@@ -33,7 +33,7 @@ export class OldestFirst {
     const { reader, cursor } = this;
     let candidate: Version | undefined;
     for (let steps = 0; steps < NEAR_STEPS; steps++) {
-      const commitTs = this.here();
+      const commitTs = steps === 0 ? timestampOfVersion(cursor.key) : this.here();
       if (commitTs === undefined || commitTs > readTs) {
         return { version: asSeen(candidate), newerTs: commitTs };
       }
@@ -54,10 +54,10 @@ export class OldestFirst {
     return { version: versions.visibleAt(readTs, readTs), newerTs };
   }
 
-  /** The commit ts at the cursor; undefined if the cursor has left the key. */
+  /** The commit ts at the cursor; undefined if the cursor has stepped below the key. */
   private here(): Timestamp | undefined {
     const { cursor, key } = this;
-    if (!cursor.valid || !cursor.key.startsWith(key)) return undefined;
+    if (!cursor.valid || cursor.key < key) return undefined;
     return timestampOfVersion(cursor.key);
   }
 }

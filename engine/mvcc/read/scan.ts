@@ -6,7 +6,7 @@
 import { EMPTY_BYTES, type Key, keyAfter } from "../../base/bytes.ts";
 import { MAX_TIMESTAMP, type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { IsolationLevel } from "../../protocol/gen/kvrpcpb.ts";
-import { afterVersions, keyOfVersion, versionKey } from "../keys.ts";
+import { afterVersions, keyOfVersion, timestampOfVersion } from "../keys.ts";
 import { type Outcome, done, refused } from "../outcome.ts";
 import type { Refusal } from "../refusal.ts";
 import { OldestFirst } from "./downwards.ts";
@@ -17,7 +17,7 @@ import { type ScanRanges, Skipping } from "./skipping.ts";
 import { type Snapshot, checksLocks, conflictOf, hasExpired, newerVersion } from "./snapshot.ts";
 import { deleteOfExpired, type Version, Versions } from "./versions.ts";
 import type { KeyRange } from "../../base/range.ts";
-import type { ReadBudget } from "../../storage/read-budget.ts";
+import { ENTRY_WORK, LOOKUP_WORK, type ReadBudget } from "../../storage/read-budget.ts";
 import type { KvCursor } from "../../storage/view.ts";
 
 export interface ScanRange {
@@ -62,6 +62,8 @@ export interface ScanProgress {
 
 /** The maximum number of keys in a batch. */
 const AHEAD = 256;
+/** What a forward scan is charged for decoding a row, besides its cursor's steps. */
+const ROW_WORK = LOOKUP_WORK + ENTRY_WORK;
 
 /** The items of the range at `snapshot`, in scan order. */
 export function scan(
@@ -216,6 +218,7 @@ class Data {
   private readonly snapshot: Snapshot;
   private readonly range: ScanRange;
   private readonly writes: NearCursor;
+  private readonly longValues: ((stored: Key) => Uint8Array | undefined) | undefined;
   private readonly budget: ReadBudget | undefined;
   private readonly skipping: Skipping | undefined;
   /** The last key that was read completely. */
@@ -246,6 +249,7 @@ class Data {
       const from = reverse ? upper : lower;
       this.skipping = new Skipping(progress.emptyRanges, since, progress.budget, from, reverse);
     }
+    this.longValues = reader.view.inOrder?.("default", reverse);
     this.writes = new NearCursor(reader.view.cursor("write", { lower, upper }));
     if (!reverse) this.writes.seek(this.skip(lower));
     else if (upper === "") this.writes.seekBefore(upper);
@@ -312,15 +316,27 @@ class Data {
         : done(this.unexpired(found.version));
     }
     const versions = new Versions(reader, key, writes);
-    this.hasNewer = writes.key < versionKey(key, readTs);
+    const commitTs = timestampOfVersion(writes.key)!;
+    this.hasNewer = commitTs > readTs;
     if (snapshot.isolation === IsolationLevel.RCCheckTS && this.hasNewer) {
       const newest = versions.newest()?.commitTs ?? ZERO_TIMESTAMP;
       return refused(newerVersion(snapshot, user, newest));
     }
     const { changedAfter = ZERO_TIMESTAMP } = range;
-    if (changedAfter === 0n) return done(this.unexpired(versions.visibleAt(readTs, readTs)));
+    if (changedAfter === 0n) {
+      const newest = commitTs < readTs ? this.here(commitTs) : versions.atOrBefore(readTs);
+      return done(this.unexpired(versions.visibleFrom(newest, readTs)));
+    }
     const change = versions.changeBetween(changedAfter, readTs);
     return done(change && (this.unexpired(change) ?? deleteOfExpired(change)));
+  }
+
+  /** The record at the cursor. */
+  private here(commitTs: Timestamp): Version | undefined {
+    const { key, value } = this.writes;
+    if (this.budget !== undefined) this.budget.used += ROW_WORK + value.length;
+    const write = this.reader.writeOf(key, value);
+    return write && { commitTs, write };
   }
 
   private unexpired(version: Version | undefined): Version | undefined {
@@ -331,7 +347,7 @@ class Data {
     if (version === undefined) return undefined;
     const { commitTs, write } = version;
     const isEmpty = this.range.keyOnly || write.type === "delete";
-    const value = isEmpty ? EMPTY_BYTES : this.reader.value(key, write);
+    const value = isEmpty ? EMPTY_BYTES : this.reader.value(key, write, this.longValues);
     return value === undefined ? undefined : { value, commitTs, expiresAtMs: write.expiresAtMs };
   }
 

@@ -1,7 +1,7 @@
 /**
  * Iterates over the write records of one key, newest first, and finds the version that a read sees.
  */
-import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
+import { EMPTY_KEY, hasPrefix, type Key } from "../../base/bytes.ts";
 import { descendingSuffix } from "../../base/memcomparable.ts";
 import { composeTimestamp, maxTimestamp, type Timestamp } from "../../base/timestamp.ts";
 import { isExpiredAt } from "../expiry.ts";
@@ -61,7 +61,7 @@ export class Versions {
   /** The next older record after the last result. */
   older(): Version | undefined {
     const cursor = this.cursor ?? this.opened();
-    if (cursor === undefined || !cursor.valid || !cursor.key.startsWith(this.key)) return undefined;
+    if (cursor === undefined || !cursor.valid || !hasPrefix(cursor.key, this.key)) return undefined;
     cursor.next();
     return this.here(cursor);
   }
@@ -156,7 +156,7 @@ export class Versions {
   }
 
   private here(cursor: NearCursor): Version | undefined {
-    if (!cursor.valid || !cursor.key.startsWith(this.key)) return undefined;
+    if (!cursor.valid || !hasPrefix(cursor.key, this.key)) return undefined;
     return this.version(cursor.key, cursor.value);
   }
 

@@ -4,7 +4,7 @@
  * checked before they are followed.
  */
 import { readU32 } from "../../base/big-endian.ts";
-import { EMPTY_BYTES, keyFromRange } from "../../base/bytes.ts";
+import { EMPTY_BYTES, keyFromCodes, keyFromRange } from "../../base/bytes.ts";
 import type { Key } from "../../base/bytes.ts";
 import { RESTARTS_AT, RESTART_BYTES } from "./block.ts";
 import type { Resident } from "./eviction.ts";
@@ -107,10 +107,10 @@ export class Block implements Resident {
     return group + 1 < this.groups ? this.valueStart(group + 1) : this.valuesEnd;
   }
 
-  /** The last group whose first key is at most `key`; -1 where there is none. Uses `head`. */
+  /** The last group whose first key is at most `key`, or else the first. Uses `head`. */
   groupOf(key: Key, head: EntryHead): number {
     const { bytes } = this;
-    let low = 0;
+    let low = 1;
     let high = this.groups;
     while (low < high) {
       const middle = (low + high) >>> 1;
@@ -127,7 +127,6 @@ export class Block implements Resident {
    */
   find(key: Key, head: EntryHead): number {
     const group = this.groupOf(key, head);
-    if (group < 0) return ABSENT;
     const { bytes } = this;
     const end = this.headEnd(group);
     let value = this.valueStart(group);
@@ -150,12 +149,12 @@ export class Block implements Resident {
   }
 
   /**
-   * As `find`, for the first entry from `key` on. The bytes that its head does not store are those
-   * of `key`.
+   * As `find`, for the first entry from `key` on. Its first `head.matched` bytes are those of
+   * `key`.
    */
   ceiling(key: Key, head: EntryHead): number {
     const { bytes } = this;
-    for (let group = Math.max(this.groupOf(key, head), 0); group < this.groups; group++) {
+    for (let group = this.groupOf(key, head); group < this.groups; group++) {
       const end = this.headEnd(group);
       let value = this.valueStart(group);
       let matched = 0;
@@ -257,7 +256,7 @@ export class Group {
     const length = shared + places[at + KEY_END]! - start;
     if (shared === 0) return keyFromRange(bytes, start, start + length);
     // Collect the shared prefix from earlier entries, going back at most to the restart point.
-    const key = new Uint8Array(length);
+    const key = Array<number>(length);
     for (let k = shared; k < length; k++) key[k] = bytes[start + k - shared]!;
     while (shared > 0) {
       at -= STRIDE;
@@ -266,7 +265,7 @@ export class Group {
       for (let k = own; k < shared; k++) key[k] = bytes[ownStart + k - own]!;
       shared = Math.min(shared, own);
     }
-    return keyFromRange(key, 0, length);
+    return keyFromCodes(key);
   }
 
   /** Reads group `group` of `block`. False where its entries are not in order. */

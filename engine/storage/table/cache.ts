@@ -5,13 +5,8 @@
  */
 import { type Key, keyFromRange } from "../../base/bytes.ts";
 import type { DiskReader } from "../disk.ts";
-import {
-  CachedBlocks,
-  COPY_COST,
-  PassedBlocks,
-  ScannedBlocks,
-  SHARED_FROM,
-} from "./cached-blocks.ts";
+import { CachedBlocks, COPY_COST, PassedBlocks, ResidentBlocks } from "./cached-blocks.ts";
+import { ScannedBlocks, SHARED_FROM } from "./cached-blocks.ts";
 import { filterKeyLength } from "./filter-key.ts";
 import { CORRUPT, blockWeight } from "./block-reader.ts";
 import type { Block } from "./block-reader.ts";
@@ -55,12 +50,11 @@ export type ReadResult<T> =
   | { readonly type: "pending" }
   | { readonly type: "corrupt"; readonly damage: readonly TableDamage[] };
 
-type Lookups = "get" | "ceiling" | "mayContain" | "table" | "partition";
+type Lookups = "get" | "ceiling" | "mayContain" | "table" | "partition" | "hash";
+type Cursors = "cursor" | "cachedCursor" | "scanCursor" | "passCursor" | "stream";
 
 /** What a reader may use during an attempt. */
-export interface ReadView extends Readonly<
-  Pick<TableCache, Lookups | "cursor" | "scanCursor" | "passCursor" | "stream" | "disk">
-> {
+export interface ReadView extends Readonly<Pick<TableCache, Lookups | Cursors | "disk">> {
   /** For a reader that keeps its progress when the attempt is pending. */
   readonly reads: Readonly<Pick<DiskReads, "hasMissed" | "advance">>;
 }
@@ -78,16 +72,13 @@ export class TableCache {
   isPending = false;
   /** What it lends is valid until the running attempt ends. */
   readonly aheads: ReadAheads = new ReadAheads();
+  readonly hash: KeyHash = new KeyHash();
   private readonly capacityBytes: number;
   private readonly tables: Map<number, OpenTable> = new Map();
   private readonly ring: EvictionRing<OpenTable | Block> = new EvictionRing();
   private readonly head: EntryHead = new EntryHead();
-  private readonly hash: KeyHash = new KeyHash();
   private readonly spares: Spares = new Spares();
   private readonly copies: Copies = new Copies();
-  /** The input of `hash`. A lookup probes many tables with one key, and hashes it once. */
-  private hashedKey: Key | undefined;
-  private hashedLength = 0;
   private damage: TableDamage[] = [];
 
   /** A cache that takes up to `capacityBytes` of memory. See `DiskReads` for `lastReadUs`. */
@@ -163,8 +154,12 @@ export class TableCache {
         if (block === undefined) return undefined;
         const value = block.ceiling(key, head);
         if (value >= 0) {
-          const own = keyFromRange(block.bytes, head.keyStart, head.keyEnd);
-          return [(key.slice(0, head.shared) + own) as Key, this.entryAt(block, value)];
+          const own = keyFromRange(
+            block.bytes,
+            head.keyStart + head.matched - head.shared,
+            head.keyEnd,
+          );
+          return [(key.slice(0, head.matched) + own) as Key, this.entryAt(block, value)];
         }
         if (value !== CORRUPT) continue;
         this.noteDisorder(table, at);
@@ -186,6 +181,12 @@ export class TableCache {
   /** An unpositioned cursor. The caller may keep its entries. */
   cursor(meta: TableMeta): EntryCursor {
     return new TableCursor(new CachedBlocks(this, meta));
+  }
+
+  /** As `cursor`, but it reads nothing: it becomes invalid at a block that is not cached. */
+  cachedCursor(meta: TableMeta): EntryCursor | undefined {
+    const table = this.tables.get(meta.number);
+    return table && new TableCursor(new ResidentBlocks(this, table));
   }
 
   /** As `cursor`, for scans that may be longer than the cache is large. */
@@ -344,11 +345,7 @@ export class TableCache {
   private passes(table: OpenTable, key: Key, length: number): boolean {
     const { filter } = table;
     if (filter === undefined) return true;
-    if (key !== this.hashedKey || length !== this.hashedLength) {
-      this.hash.of(key, length);
-      this.hashedKey = key;
-      this.hashedLength = length;
-    }
+    this.hash.of(key, length);
     return filterHas(filter, table.filterSize, this.hash);
   }
 

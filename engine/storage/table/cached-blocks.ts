@@ -1,7 +1,10 @@
 /** The block sources of cursors that read through the cache. */
+import type { Key } from "../../base/bytes.ts";
 import { Block } from "./block-reader.ts";
 import { TableBlocks } from "./blocks.ts";
 import type { TableCache } from "./cache.ts";
+import type { BlockSource } from "./cursor.ts";
+import type { TableIndex } from "./index-block.ts";
 import type { OpenTable } from "./open-table.ts";
 import { BlockStream, KeptReadAhead, type ReadAhead } from "./stream.ts";
 
@@ -23,6 +26,42 @@ export class CachedBlocks extends TableBlocks<TableCache> {
   protected used(): OpenTable {
     this.partition!.parent?.touch();
     return this.partition!.touch();
+  }
+}
+
+/** Supplies only the partitions and blocks that are in the cache already. */
+export class ResidentBlocks implements BlockSource {
+  private readonly tables: TableCache;
+  private readonly table: OpenTable;
+  private partition: OpenTable | undefined;
+
+  constructor(tables: TableCache, table: OpenTable) {
+    this.tables = tables;
+    this.table = table;
+  }
+
+  index(key: Key | undefined): TableIndex | undefined {
+    const { table } = this;
+    const at = key === undefined ? table.partitionCount - 1 : table.partitionOf(key);
+    this.partition = table.directory === undefined ? table : table.partitions[at];
+    return this.partition?.index;
+  }
+
+  neighbour(step: 1 | -1): TableIndex | undefined {
+    this.partition = this.table.partitions[this.partition!.ordinal + step];
+    return this.partition?.index;
+  }
+
+  block(ordinal: number): Block | undefined {
+    const partition = this.partition!;
+    // The eviction of a partition leaves its list of blocks empty.
+    if (partition.blocks[ordinal] === undefined) return undefined;
+    this.table.touch();
+    return this.tables.copied(partition.touch(), ordinal);
+  }
+
+  corrupt(ordinal: number): void {
+    this.tables.noteDisorder(this.partition!, ordinal);
   }
 }
 

@@ -62,7 +62,7 @@ export class TableCursor implements EntryCursor {
     if (index === undefined || index.count === 0) return;
     const ordinal = Math.max(index.find(key), 0);
     if (!this.enterBlock(ordinal)) return;
-    if (!this.enterGroup(Math.max(this.block!.groupOf(key, this.head), 0))) return;
+    if (!this.enterGroup(this.block!.groupOf(key, this.head))) return;
     this.at = this.group.lowerBound(key, this.head);
     this.settleForward();
   }
@@ -76,23 +76,25 @@ export class TableCursor implements EntryCursor {
     if (ordinal < 0 || !this.enterBlock(ordinal)) return;
     const block = this.block!;
     const group = isBounded ? block.groupOf(key, this.head) : block.groups - 1;
-    if (!this.enterGroup(Math.max(group, 0))) return;
+    if (!this.enterGroup(group)) return;
     this.at = (isBounded ? this.group.lowerBound(key, this.head) : this.group.count) - 1;
     this.settleBackward();
   }
 
   next(): void {
     assert(this.isValid, "only a valid cursor moves");
+    const left = this.madeKey;
     this.leave();
     this.at += 1;
-    this.settleForward();
+    this.settleForward(left);
   }
 
   previous(): void {
     assert(this.isValid, "only a valid cursor moves");
+    const left = this.madeKey;
     this.leave();
     this.at -= 1;
-    this.settleBackward();
+    this.settleBackward(left);
   }
 
   /** Parses the entry heads directly. Only the group in which it stops is decoded. */
@@ -150,15 +152,20 @@ export class TableCursor implements EntryCursor {
     return true;
   }
 
-  /** If the cursor is past the end of its group, moves it to the first entry of the next. */
-  private settleForward(): void {
+  /**
+   * If the cursor is past the end of its group, moves it to the first entry of the next. `left` is
+   * the key that it has just left, if that is known.
+   */
+  private settleForward(left?: Key): void {
     const { group } = this;
     if (this.at === group.count) {
-      const last = group.key(group.count - 1);
+      const last = left ?? group.key(group.count - 1);
       const isLastGroup = this.groupNumber + 1 === this.block!.groups;
       if (isLastGroup && !this.enterNeighbour(1)) return;
       if (!this.enterGroup(isLastGroup ? 0 : this.groupNumber + 1)) return;
-      if (group.key(0) <= last) return this.source.corrupt(this.ordinal);
+      const key = group.key(0);
+      if (key <= last) return this.source.corrupt(this.ordinal);
+      this.madeKey = key;
       this.at = 0;
     }
     this.isValid = true;
@@ -167,15 +174,17 @@ export class TableCursor implements EntryCursor {
   /**
    * If the cursor is before the start of its group, moves it to the previous group's last entry.
    */
-  private settleBackward(): void {
+  private settleBackward(left?: Key): void {
     const { group } = this;
     if (this.at < 0) {
-      const first = group.key(0);
+      const first = left ?? group.key(0);
       const isFirstGroup = this.groupNumber === 0;
       if (isFirstGroup && !this.enterNeighbour(-1)) return;
       const before = isFirstGroup ? this.block!.groups - 1 : this.groupNumber - 1;
       if (!this.enterGroup(before)) return;
-      if (group.key(group.count - 1) >= first) return this.source.corrupt(this.ordinal);
+      const key = group.key(group.count - 1);
+      if (key >= first) return this.source.corrupt(this.ordinal);
+      this.madeKey = key;
       this.at = group.count - 1;
     }
     this.isValid = true;

@@ -29,9 +29,15 @@ const GOLDEN = 0x9e3779b9 | 0;
 export class KeyHash {
   line = 0;
   bits = 0;
+  /** The last input of `of`. A lookup probes many sources with one key, and hashes it once. */
+  private key: Key | undefined = undefined;
+  private length = 0;
 
   /** Hashes the first `length` bytes of `key`. */
   of(key: Key, length: number): void {
+    if (length === this.length && key === this.key) return;
+    this.key = key;
+    this.length = length;
     let a = length | 0;
     let b = ~length;
     let at = 0;
@@ -53,6 +59,7 @@ export class KeyHash {
 
   /** As `of`, for a key in a buffer. */
   ofBytes({ keys, keyWords, keyStart }: KeyBytes, length: number): void {
+    this.key = undefined;
     const end = keyStart + length;
     let a = length | 0;
     let b = ~length;

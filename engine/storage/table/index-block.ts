@@ -13,7 +13,7 @@
  * all keys before the block. The first block's start is its first key. A block's keys therefore lie
  * in [its start, next start). Data blocks are contiguous from offset 0.
  */
-import { EMPTY_KEY, hasPrefix, keyFromRange } from "../../base/bytes.ts";
+import { EMPTY_KEY, keyFromRange, prefixEnd } from "../../base/bytes.ts";
 import type { Key } from "../../base/bytes.ts";
 import { MAX_VARINT_BYTES, readVarint, writeVarint } from "../../base/varint.ts";
 import { grown, sharedLength } from "./block.ts";
@@ -54,6 +54,7 @@ export class TableIndex {
   readonly count: number;
   /** The common prefix of all start keys. */
   private readonly prefix: Key;
+  private readonly prefixEnd: Key;
   /** The start keys without the prefix, concatenated. `places` has their offsets and the end. */
   private readonly rests: Uint8Array;
   private readonly places: Uint32Array;
@@ -62,6 +63,7 @@ export class TableIndex {
     this.offsets = offsets;
     this.count = offsets.length - 1;
     this.prefix = prefix;
+    this.prefixEnd = prefixEnd(prefix);
     this.rests = rests;
     this.places = places;
   }
@@ -92,8 +94,9 @@ export class TableIndex {
 
   /** The only block that can contain `key`; -1 if the key is before all blocks. */
   find(key: Key): number {
-    const { prefix, count } = this;
-    if (!hasPrefix(key, prefix)) return key < prefix ? -1 : count - 1;
+    const { count } = this;
+    if (key < this.prefix) return -1;
+    if (this.prefixEnd.length > 0 && key >= this.prefixEnd) return count - 1;
     let low = 0;
     let high = count;
     while (low < high) {

@@ -56,6 +56,14 @@ export function compareCursors({ model, state, tables }: Node, region: Region): 
   const expectedKeys = allKeys.filter((key) => inRange(key, lower, upper)).join();
   for (const direction of ["next", "previous"] as const)
     expect(`"${direction}"`, scan(lower, upper, direction).join() === expectedKeys);
+  const both = [...new Set([...keys, ...allKeys])]
+    .filter((key) => inRange(key, lower, upper))
+    .sort();
+  for (const reverse of [false, true]) {
+    const get = view.inOrder!(cf, reverse);
+    const found = (reverse ? both.toReversed() : both).filter((key) => get(key) !== undefined);
+    expect("a lookup in order", (reverse ? found.reverse() : found).join() === expectedKeys);
+  }
   for (const key of keys) {
     expect("a lookup", (view.get(cf, key) !== undefined) === allKeys.includes(key));
     if (cf !== "write" || region.isRaw) continue;

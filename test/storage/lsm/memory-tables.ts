@@ -55,6 +55,10 @@ export class MemoryTables implements TableReader {
     return new ArrayCursor(this.pairsOf(number));
   }
 
+  cachedCursor({ number }: TableMeta): EntryCursor {
+    return new ArrayCursor(this.pairsOf(number));
+  }
+
   mayContain({ number, cf }: TableMeta, wanted: Key): boolean {
     return this.pairsOf(number).some(([key]) => filterKey(cf, key) === wanted);
   }

@@ -35,9 +35,8 @@ export class BloomFilter {
   }
 
   /** False only where the key was never added. */
-  mayContain(key: Key): boolean {
+  mayContain(key: Key, hash: KeyHash = this.hash): boolean {
     if (this.count === 0) return false;
-    const { hash } = this;
     hash.of(key, key.length);
     return lineHas(this.filter, lineOf(hash.line, this.lines), hash.bits, PROBES);
   }

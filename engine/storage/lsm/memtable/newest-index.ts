@@ -58,10 +58,10 @@ export class NewestIndex {
    * The slot of the newest version of the filter key that is the first `length` bytes of `key`; or
    * `NONE`, or `UNSURE`.
    */
-  find(key: Key, length: number): Slot {
+  find(key: Key, length: number, hash: KeyHash = this.hash): Slot {
     if (this.isOverrun) return UNSURE;
     if (this.count === 0) return NONE;
-    const bucket = this.bucketOf(key, length);
+    const bucket = this.bucketOf(key, length, hash);
     return this.isOverrun ? UNSURE : Math.max(this.buckets[bucket + 1]!, UNSURE);
   }
 
@@ -79,7 +79,7 @@ export class NewestIndex {
     const high = length < key.length ? ~kept.keyWords.getInt32(kept.keyStart + length) >>> 0 : 0;
     if (high < this.oldestHigh) this.oldestHigh = high;
     this.hash.ofBytes(kept, length);
-    const bucket = this.probe(key, length);
+    const bucket = this.probe(key, length, this.hash);
     if (this.isOverrun) return false;
     const known = Math.abs(this.buckets[bucket + 1]!);
     if (known === NONE) {
@@ -93,7 +93,7 @@ export class NewestIndex {
   /** Records that `key` was removed from the tree or replaced by a tombstone. */
   delete(key: Key): void {
     const length = filterKeyLength("write", key);
-    const bucket = this.bucketOf(key, length);
+    const bucket = this.bucketOf(key, length, this.hash);
     if (this.isOverrun) return;
     const known = Math.abs(this.buckets[bucket + 1]!);
     if (known !== NONE && keptPrecedes(this.arena, known, key, length)) return;
@@ -104,14 +104,14 @@ export class NewestIndex {
   }
 
   /** The bucket of the first `length` bytes of `key`, or the empty bucket for them. */
-  private bucketOf(key: Key, length: number): number {
-    this.hash.of(key, length);
-    return this.probe(key, length);
+  private bucketOf(key: Key, length: number, hash: KeyHash): number {
+    hash.of(key, length);
+    return this.probe(key, length, hash);
   }
 
   /** As `bucketOf`, once `hash` is that of these bytes. */
-  private probe(key: Key, length: number): number {
-    const { arena, buckets, hash } = this;
+  private probe(key: Key, length: number, hash: KeyHash): number {
+    const { arena, buckets } = this;
     const mask = buckets.length - 2;
     let bucket = (hash.line << 1) & mask;
     for (let step = 1; step <= MOST_STEPS; step++) {

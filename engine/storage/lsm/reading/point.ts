@@ -62,7 +62,7 @@ class Finder {
     const { newest, generation, arena, rangeTombstones } = memtable;
     const { length } = this.#prefix;
     const isIndexed = this.#cf === "write" && newest.generation === generation;
-    const slot = isIndexed ? newest.find(this.#prefix, length) : UNSURE;
+    const slot = isIndexed ? newest.find(this.#prefix, length, this.#tables.hash) : UNSURE;
     const rest = slot > NONE ? keptRest(arena, slot, length) : undefined;
     if (rest !== undefined && rest >= this.#lowest) this.#met(arena, rest, slot);
     else if (slot !== NONE) this.#descend(memtable);

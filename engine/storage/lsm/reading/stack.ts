@@ -10,6 +10,7 @@ import { TOMBSTONE } from "../../table/types.ts";
 import type { Entry, EntryCursor, TableMeta } from "../../table/types.ts";
 import type { ColumnFamily } from "../../types.ts";
 import { filterKey, filterKeyLength } from "../../table/filter-key.ts";
+import type { KeyHash } from "../../table/filter.ts";
 import { entryAt } from "../memtable/arena.ts";
 import { NONE } from "../memtable/newest-index.ts";
 import { isRangeDeleted, isRangeDeletedIn } from "../range-tombstones.ts";
@@ -27,6 +28,10 @@ export interface TableReader {
   cursor(table: TableMeta): EntryCursor;
   /** False only where no key with this filter key is in the table. */
   mayContain(table: TableMeta, filterKey: Key): boolean;
+  /** A cursor that becomes invalid where it would have to read from the disk. */
+  cachedCursor?(table: TableMeta): EntryCursor | undefined;
+  /** What hashes keys for the tables' filters. The memtables' filters use the same result. */
+  readonly hash?: KeyHash;
 }
 
 /** The reader for a stack without tables. */
@@ -56,7 +61,7 @@ export function lookUp(
   cf: ColumnFamily,
   key: Key,
 ): Uint8Array | undefined {
-  const found = inMemtable(stack.memtable, cf, key);
+  const found = inMemtable(stack.memtable, cf, key, tables.hash);
   const entry = found === undefined ? findOlder(stack, tables, cf, key) : found;
   return entry === TOMBSTONE ? undefined : entry;
 }
@@ -71,7 +76,7 @@ export function findOlder(
   for (const layer of layers) {
     const found =
       layer.type === "memtable"
-        ? inMemtable(layer.memtable, cf, key)
+        ? inMemtable(layer.memtable, cf, key, tables.hash)
         : inTables(layer.tables, tables, cf, key);
     if (found !== undefined) return found;
   }
@@ -155,9 +160,14 @@ export function mayMeet(
 }
 
 /** The entry of a memtable; a tombstone where the memtable range-deletes the key. */
-export function inMemtable(memtable: Memtable, cf: ColumnFamily, key: Key): Entry | undefined {
+export function inMemtable(
+  memtable: Memtable,
+  cf: ColumnFamily,
+  key: Key,
+  hash?: KeyHash,
+): Entry | undefined {
   const entries = memtable.entries[cf];
-  if (entries.size > 0 && mayContain(memtable, cf, key)) {
+  if (entries.size > 0 && mayContain(memtable, cf, key, hash)) {
     const slot = tree.get(entries, key);
     if (slot !== undefined) return entryAt(memtable.arena, slot);
   }
@@ -165,10 +175,12 @@ export function inMemtable(memtable: Memtable, cf: ColumnFamily, key: Key): Entr
 }
 
 /** False only where the memtable has no entry for `key`. */
-function mayContain(memtable: Memtable, cf: ColumnFamily, key: Key): boolean {
-  if (cf !== "write") return memtable.bloomFilters[cf].mayContain(key);
+function mayContain(memtable: Memtable, cf: ColumnFamily, key: Key, hash?: KeyHash): boolean {
+  if (cf !== "write") return memtable.bloomFilters[cf].mayContain(key, hash);
   const { newest, generation } = memtable;
-  return newest.generation !== generation || newest.find(key, filterKeyLength(cf, key)) !== NONE;
+  return (
+    newest.generation !== generation || newest.find(key, filterKeyLength(cf, key), hash) !== NONE
+  );
 }
 
 /** Looks up `key` in tables that may overlap, newest first. */
@@ -187,7 +199,8 @@ function inTables(
   return undefined;
 }
 
-function inTable(table: TableMeta, tables: TableReader, key: Key): Entry | undefined {
+/** The entry of a table; a tombstone where the table range-deletes the key. */
+export function inTable(table: TableMeta, tables: TableReader, key: Key): Entry | undefined {
   const entry = tables.get(table, key);
   if (entry !== undefined) return entry;
   return isRangeDeletedIn(table.rangeTombstones, key) ? TOMBSTONE : undefined;

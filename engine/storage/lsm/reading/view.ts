@@ -21,6 +21,7 @@ import {
   unite,
 } from "../range-tombstones.ts";
 import { MergeCursor, type MergeInput } from "./merge.ts";
+import { OrderedLookups } from "./ordered-lookups.ts";
 import { firstEntry, HIDDEN } from "./point.ts";
 import { MemtableEntries, RunEntries } from "./source.ts";
 import { lookUp, type TableReader } from "./stack.ts";
@@ -61,7 +62,15 @@ class StackView implements KvView {
   }
 
   get(cf: ColumnFamily, key: Key): Uint8Array | undefined {
-    const value = lookUp(this.stack, this.tables, cf, key);
+    return this.charged(lookUp(this.stack, this.tables, cf, key));
+  }
+
+  inOrder(cf: ColumnFamily, reverse: boolean): (key: Key) => Uint8Array | undefined {
+    const lookups = new OrderedLookups(this.stack, this.tables, cf, reverse);
+    return (key) => this.charged(lookups.get(key));
+  }
+
+  private charged(value: Uint8Array | undefined): Uint8Array | undefined {
     if (this.budget !== undefined) this.budget.used += LOOKUP_WORK + (value?.length ?? 0);
     return value;
   }

@@ -1,0 +1,164 @@
+/**
+ * Point lookups of keys that come in order, such as the long values of a scan. Each source
+ * remembers how far it is known to have nothing, and each run keeps a cursor at its last hit. So a
+ * lookup usually costs one comparison for each source, and one step.
+ *
+ * The cursors use only cached blocks, and an ordinary lookup takes over where they end. So these
+ * lookups read the same blocks from the disk as ordinary ones, and meet the same damage.
+ */
+import { assert } from "../../../base/assert.ts";
+import { type Key, keyAfter } from "../../../base/bytes.ts";
+import * as tree from "../../../base/tree.ts";
+import { type Entry, type EntryCursor, type TableMeta, TOMBSTONE } from "../../table/types.ts";
+import type { ColumnFamily } from "../../types.ts";
+import { type Run, tableOf } from "../run.ts";
+import type { Memtable, Stack } from "../types.ts";
+import { inMemtable, inTable, lookUp, type TableReader } from "./stack.ts";
+
+/** This many steps of a cursor cost about as much as a lookup and a seek. */
+const MAX_STEPS = 6;
+/**
+ * A seek is wasted if the next keys are far away or in blocks that are not cached. So each lookup
+ * earns one credit, and one that a cursor has answered earns more.
+ */
+const SEEK_CREDITS = 4;
+const HIT_CREDITS = 2;
+
+interface Source {
+  /** The source has nothing between the last key and this one, exclusively. */
+  nextKey: Key | undefined;
+  /** As `inMemtable` or `inTable`. */
+  find(key: Key): Entry | undefined;
+}
+
+export class OrderedLookups {
+  readonly tables: TableReader;
+  readonly reverse: boolean;
+  credits = 0;
+  readonly #stack: Stack;
+  readonly #cf: ColumnFamily;
+  /** Newest first. A few lookups do without them. */
+  #sources: readonly Source[] | undefined;
+  #lastKey: Key | undefined;
+
+  constructor(stack: Stack, tables: TableReader, cf: ColumnFamily, reverse: boolean) {
+    this.#stack = stack;
+    this.tables = tables;
+    this.#cf = cf;
+    this.reverse = reverse;
+  }
+
+  /** As `lookUp`. */
+  get(key: Key): Uint8Array | undefined {
+    const last = this.#lastKey;
+    assert(last === undefined || this.precedes(last, key), "the keys come in order");
+    this.#lastKey = key;
+    this.credits += 1;
+    if (this.#sources === undefined && this.credits < SEEK_CREDITS)
+      return lookUp(this.#stack, this.tables, this.#cf, key);
+    for (const source of (this.#sources ??= this.#allSources())) {
+      if (source.nextKey !== undefined && this.precedes(key, source.nextKey)) continue;
+      const entry = source.find(key);
+      if (entry !== undefined) return entry === TOMBSTONE ? undefined : entry;
+    }
+    return undefined;
+  }
+
+  precedes(a: Key, b: Key): boolean {
+    return this.reverse ? a > b : a < b;
+  }
+
+  #allSources(): Source[] {
+    const cf = this.#cf;
+    const { memtable, layers, version } = this.#stack;
+    const sources: Source[] = [new MemtableSource(this, memtable, cf)];
+    const addTables = (tables: readonly TableMeta[]): void => {
+      for (const table of tables) if (table.cf === cf) sources.push(new RunSource(this, [table]));
+    };
+    for (const layer of layers) {
+      if (layer.type === "memtable") sources.push(new MemtableSource(this, layer.memtable, cf));
+      else addTables(layer.tables);
+    }
+    version.levels[cf].forEach((run, level) => {
+      if (level === 0) addTables(run);
+      else if (run.length > 0) sources.push(new RunSource(this, run));
+    });
+    return sources;
+  }
+}
+
+class MemtableSource implements Source {
+  nextKey: Key | undefined = undefined;
+  readonly #lookups: OrderedLookups;
+  readonly #memtable: Memtable;
+  readonly #cf: ColumnFamily;
+  #hasEnded = false;
+
+  constructor(lookups: OrderedLookups, memtable: Memtable, cf: ColumnFamily) {
+    this.#lookups = lookups;
+    this.#memtable = memtable;
+    this.#cf = cf;
+  }
+
+  find(key: Key): Entry | undefined {
+    if (this.#hasEnded) return undefined;
+    const { tables, reverse } = this.#lookups;
+    const cf = this.#cf;
+    const entry = inMemtable(this.#memtable, cf, key, tables.hash);
+    const { entries, rangeTombstones } = this.#memtable;
+    if (entry !== undefined || rangeTombstones[cf].size > 0) return entry;
+    const next = reverse
+      ? tree.seekBefore(entries[cf], keyAfter(key))
+      : tree.seek(entries[cf], key);
+    if (next.valid) this.nextKey = next.key;
+    else this.#hasEnded = true;
+    return undefined;
+  }
+}
+
+class RunSource implements Source {
+  nextKey: Key | undefined = undefined;
+  readonly #lookups: OrderedLookups;
+  readonly #run: Run;
+  /** In a table without range tombstones. It has passed only entries that precede the last key. */
+  #cursor: EntryCursor | undefined;
+
+  constructor(lookups: OrderedLookups, run: Run) {
+    this.#lookups = lookups;
+    this.#run = run;
+  }
+
+  find(key: Key): Entry | undefined {
+    const lookups = this.#lookups;
+    const cursor = this.#cursor;
+    for (let steps = 0; steps < MAX_STEPS; steps++) {
+      if (cursor?.valid !== true) break;
+      const at = cursor.key;
+      if (!lookups.precedes(at, key)) {
+        this.nextKey = at;
+        if (at !== key) return undefined;
+        lookups.credits += HIT_CREDITS;
+        return cursor.entry;
+      }
+      if (lookups.reverse) cursor.previous();
+      else cursor.next();
+    }
+    this.#cursor = undefined;
+    this.nextKey = undefined;
+    return this.#lookUp(key);
+  }
+
+  #lookUp(key: Key): Entry | undefined {
+    const lookups = this.#lookups;
+    const table = tableOf(this.#run, key);
+    if (table === undefined) return undefined;
+    const entry = inTable(table, lookups.tables, key);
+    if (entry === undefined || table.rangeTombstones.length > 0) return entry;
+    if (lookups.credits < SEEK_CREDITS) return entry;
+    lookups.credits -= SEEK_CREDITS;
+    this.#cursor = lookups.tables.cachedCursor?.(table);
+    if (lookups.reverse) this.#cursor?.seekBefore(keyAfter(key));
+    else this.#cursor?.seek(key);
+    return entry;
+  }
+}
