@@ -122,6 +122,8 @@ async function openSqlite(directory: string, { encode, decode }: PeerCodec): Pro
   // The cache is as large as all of Rutile's default memory.
   db.exec(`PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA cache_size = -262144;
     CREATE TABLE IF NOT EXISTS kv (k TEXT PRIMARY KEY, v TEXT)`);
+  // Its statements do not keep it from being collected, which would close it.
+  process.on("exit", () => db.close());
   const begin = db.prepare("BEGIN");
   const commit = db.prepare("COMMIT");
   const put = db.prepare(
