@@ -1,4 +1,4 @@
-// Includes two libraries in the compiled modules that name them.
+// Includes fast-check in the compiled module that names it.
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
@@ -13,10 +13,6 @@ const onlyLibraries = {
     plugin.onResolve({ filter: /^\..*\.ts$/ }, ({ path, kind }) =>
       kind === "entry-point" ? undefined : { path: path.replace(/ts$/, "js"), external: true },
     );
-    plugin.onResolve({ filter: /^assert$/ }, ({ path }) => ({ path, namespace: "inline" }));
-    plugin.onLoad({ filter: /^assert$/, namespace: "inline" }, () => ({
-      contents: "module.exports = (holds, message) => { if (!holds) throw new Error(message); };",
-    }));
   },
 };
 
@@ -35,5 +31,3 @@ const include = (module, libraries) =>
 
 // For users, fast-check is an optional peer dependency of any version.
 await include("sim/specification/fast-check", ["fast-check", "pure-rand"]);
-// fdb-tuple calls require("assert"), which fails in an application's ES module bundle.
-await include("runtime/client/typed/tuple", ["fdb-tuple"]);

@@ -69,7 +69,7 @@ const GROUPS = [
   [],
 ];
 /** Compiled modules that `bundle-libraries.mjs` has made. */
-const WITH_LIBRARIES = ["sim/specification/fast-check", "runtime/client/typed/tuple"];
+const WITH_LIBRARIES = ["sim/specification/fast-check"];
 
 const sourceOf = (module) => join(root, module === "runtime/cli" ? "cli/cli.ts" : `${module}.ts`);
 const moduleOf = (path) =>

@@ -33,7 +33,10 @@ export function packElements(elements: readonly TypedElement[]): Uint8Array | st
   if (elements.length === 0) return "it has no elements";
   const types = elements.map(([type]) => type);
   try {
-    return new TupleFormat([], types).packKey(elements.map(([, value]) => value));
+    return new TupleFormat([], types).packPrefix(
+      elements.map(([, value]) => value),
+      "key",
+    );
   } catch (error) {
     if (error instanceof ClientError) return error.message;
     throw error;

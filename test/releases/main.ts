@@ -37,7 +37,7 @@ const command: Command = new Command("test:releases")
   .option("--new <build>", "the build under test (default: this checkout)")
   .option("--seed <text>", "chooses the programs", "1")
   .option("--size <n>", "multiplies the number of cases", whole(1, 1000), 1)
-  .option("--only <programs...>", "schemas, calls, backups or ctl");
+  .option("--only <programs...>", "schemas, typed, calls, backups or ctl");
 const flags = command.parse().opts<Flags>();
 
 function cliOf(name: string): string {
@@ -95,7 +95,7 @@ const newest = record(newerCli, work);
 const verdicts = olderBuilds.flatMap(({ name, cli }) => {
   const { version } = readJson(join(cli, "../../../package.json")) as { version: string };
   return Object.entries(record(cli, work)).map(([program, transcript]) =>
-    compare(`${program} against ${name}`, version, transcript, newest[program]!),
+    compare(`${program} against ${name}`, version, transcript, newest[program] ?? {}),
   );
 });
 const failed = verdicts.filter((agrees) => !agrees).length;

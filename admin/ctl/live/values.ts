@@ -6,7 +6,7 @@ import {
   type Format,
   recordedValue,
 } from "../../../runtime/client/typed/envelope.ts";
-import { splitVersion } from "../../../runtime/client/typed/version-header.ts";
+import { bodyOf, versionOf } from "../../../runtime/client/typed/version-header.ts";
 import { printableJson } from "../../../runtime/printable.ts";
 import { type EncodingFlags, formatBytes } from "../../cli/bytes.ts";
 
@@ -44,7 +44,8 @@ export function showValue(bytes: Uint8Array | undefined, flags: ValueFlags): Sho
   if (bytes === undefined) return { value: null };
   const value = formatBytes(bytes, flags.encoding);
   if (flags.decode === undefined) return { value };
-  const { version, body } = splitVersion(bytes);
+  const version = versionOf(bytes);
+  const body = bodyOf(bytes, version);
   try {
     const decoded = pack(recordedValue(decodeStored(FORMATS[flags.decode], body))).value;
     return { value, decoded, ...(version > 0 && { version }) };

@@ -16,17 +16,23 @@ export class ReadSet {
   /** Disjoint, by start key. */
   #ranges: tree.Tree<KeyRange> = tree.empty();
   #bytes = 0;
+  /**
+   * Not yet in `#ranges`. A scan adds a longer range with each row, which only replaces this one.
+   */
+  #latest: KeyRange | undefined;
 
   constructor(maxBytes: number = MAX_BYTES) {
     this.#maxBytes = maxBytes;
   }
 
   get bytes(): number {
+    this.#flush();
     return this.#bytes;
   }
 
   /** Disjoint, in key order. */
   ranges(): readonly KeyRange[] {
+    this.#flush();
     return Array.from(tree.entries(this.#ranges), ([, range]) => range);
   }
 
@@ -35,11 +41,20 @@ export class ReadSet {
   }
 
   rangeOf(key: Key): KeyRange | undefined {
+    this.#flush();
     const range = tree.floor(this.#ranges, key);
     return range !== undefined && (range.end === EMPTY_KEY || key < range.end) ? range : undefined;
   }
 
   add(range: KeyRange): void {
+    if (this.#latest !== undefined && !covers(range, this.#latest)) this.#flush();
+    this.#latest = range;
+  }
+
+  #flush(): void {
+    const range = this.#latest;
+    if (range === undefined) return;
+    this.#latest = undefined;
     const before = tree.floor(this.#ranges, range.start);
     const touches = before !== undefined && (before.end === EMPTY_KEY || range.start <= before.end);
     const covered = tree.entries(this.#ranges, touches ? before.start : range.start, range.end);
@@ -67,5 +82,9 @@ export class ReadSet {
     this.#ranges = edit.done();
   }
 }
+
+const covers = (outer: KeyRange, inner: KeyRange): boolean =>
+  outer.start <= inner.start &&
+  (outer.end === EMPTY_KEY || (inner.end !== EMPTY_KEY && outer.end >= inner.end));
 
 const sizeOf = ({ start, end }: KeyRange): number => RANGE_BYTES + start.length + end.length;

@@ -58,41 +58,114 @@ interface ScanReply {
 export const PAGE = 256;
 const MAX_PAGE = 2 ** 32 - 1;
 
+const PAGES = Symbol("pages");
+
 /**
  * The pairs of a range, of which `ask` gives a page at a time. `observe` is told the part of the
  * range whose content the caller has learned: up to the pair that it is about to get, or all of it.
  */
-export async function* scan(
+export function scan(
   cluster: Cluster,
   rules: OptionRules,
   options: RangeOptions,
   ask: (request: PageRequest) => Promise<Page>,
   observe?: (range: KeyRange) => void,
 ): AsyncGenerator<KeyValue, void, undefined> {
-  cluster.options.check(options, rules);
-  const { limit = Number.POSITIVE_INFINITY, pageSize = PAGE } = options;
-  let left = limit === Number.POSITIVE_INFINITY ? limit : whole("limit", limit, 0);
-  const page = whole("pageSize", pageSize, 1, MAX_PAGE);
-  const range = rangeOf(cluster, options);
-  if (isEmptyRange(range)) return;
-  const reverse = options.reverse === true;
-  const keysOnly = options.keysOnly === true;
-  const sizer = new ReplySizer();
-  let rest = range;
-  while (left > 0 && !isEmptyRange(rest)) {
-    const { start, end } = rest;
-    const request = { start, end, sizer, reverse, keysOnly, limit: Math.min(left, page) };
-    const { pairs, next } = await cluster.trace("scan", undefined, () => ask(request));
-    for (const pair of pairs.slice(0, left)) {
-      const { key } = pair;
-      observe?.(reverse ? { ...range, start: key } : { ...range, end: keyAfter(key) });
-      yield userPair(pair);
-    }
-    left -= pairs.length;
-    if (next === undefined) break;
-    rest = reverse ? { start, end: next } : { start: next, end };
+  const pages = new Pages(cluster, rules, options, ask, observe);
+  return Object.defineProperty(pages.rows, PAGES, { value: pages });
+}
+
+/**
+ * The pages of a scan, for a caller that would convert each of its rows anyway. Undefined unless
+ * `rows` is the unused result of `scan`, and no wrapper has replaced it or its methods.
+ */
+export function pagesOf(rows: object): Pages | undefined {
+  const pages = Object.getOwnPropertyDescriptor(rows, PAGES)?.value as Pages | undefined;
+  const isOwn = pages?.rows === rows && !pages.hasBegun && Reflect.ownKeys(rows).length === 1;
+  return isOwn ? pages : undefined;
+}
+
+/** One scan. It checks its options when the first page is asked for. */
+export class Pages {
+  readonly rows: AsyncGenerator<KeyValue, void, undefined> = this.#rows();
+  hasBegun = false;
+  readonly #cluster: Cluster;
+  readonly #rules: OptionRules;
+  readonly #options: RangeOptions;
+  readonly #ask: (request: PageRequest) => Promise<Page>;
+  readonly #observe: ((range: KeyRange) => void) | undefined;
+  #range: KeyRange = NO_KEYS;
+  /** Undefined after the last page. Its limit is the size of a page. */
+  #rest: PageRequest | undefined;
+  #reverse = false;
+  /** The pairs that the limit still allows. */
+  #left = 0;
+
+  constructor(
+    cluster: Cluster,
+    rules: OptionRules,
+    options: RangeOptions,
+    ask: (request: PageRequest) => Promise<Page>,
+    observe: ((range: KeyRange) => void) | undefined,
+  ) {
+    this.#cluster = cluster;
+    this.#rules = rules;
+    this.#options = options;
+    this.#ask = ask;
+    this.#observe = observe;
   }
-  if (left > 0) observe?.(range);
+
+  /** The next page, which may be empty, or undefined at the end. */
+  next(): Promise<readonly Pair[]> | undefined {
+    if (!this.hasBegun) this.#begin();
+    if (this.#left <= 0) return undefined;
+    if (this.#rest !== undefined && !isEmptyRange(this.#rest)) return this.#read(this.#rest);
+    this.#observe?.(this.#range);
+    return undefined;
+  }
+
+  /** Call it before each pair of a page is given to the application. */
+  observeUpTo(key: Key): void {
+    const range = this.#range;
+    this.#observe?.(this.#reverse ? { ...range, start: key } : { ...range, end: keyAfter(key) });
+  }
+
+  async *#rows(): AsyncGenerator<KeyValue, void, undefined> {
+    for (let page; (page = this.next()) !== undefined;) {
+      for (const pair of await page) {
+        this.observeUpTo(pair.key);
+        yield userPair(pair);
+      }
+    }
+  }
+
+  #begin(): void {
+    this.hasBegun = true;
+    const options = this.#options;
+    this.#cluster.options.check(options, this.#rules);
+    const { limit = Number.POSITIVE_INFINITY, pageSize = PAGE } = options;
+    const left = limit === Number.POSITIVE_INFINITY ? limit : whole("limit", limit, 0);
+    const page = whole("pageSize", pageSize, 1, MAX_PAGE);
+    const range = rangeOf(this.#cluster, options);
+    if (isEmptyRange(range)) return;
+    const reverse = options.reverse === true;
+    const keysOnly = options.keysOnly === true;
+    const { start, end } = range;
+    this.#rest = { start, end, sizer: new ReplySizer(), reverse, keysOnly, limit: page };
+    this.#range = range;
+    this.#reverse = reverse;
+    this.#left = left;
+  }
+
+  async #read(rest: PageRequest): Promise<readonly Pair[]> {
+    const left = this.#left;
+    const request = { ...rest, limit: Math.min(left, rest.limit) };
+    const { pairs, next } = await this.#cluster.trace("scan", undefined, () => this.#ask(request));
+    this.#left -= pairs.length;
+    if (next === undefined) this.#rest = undefined;
+    else this.#rest = rest.reverse ? { ...rest, end: next } : { ...rest, start: next };
+    return pairs.length > left ? pairs.slice(0, left) : pairs;
+  }
 }
 
 const NO_KEYS = hullOf([]);

@@ -1,8 +1,19 @@
 /** Turns the built-in classes of a schema's output into what JSON can hold, and back. */
-import { contentOf, define, isPlain, fieldAt, type Path, tagOf } from "./fields.ts";
+import {
+  contentOf,
+  define,
+  isPlain,
+  isPlainObject,
+  isValidDate,
+  fieldAt,
+  type Path,
+  tagOf,
+} from "./fields.ts";
 
 /** Where a packed value stands for a built-in type. Inner fields come first. */
 export type Types = readonly (readonly [Path, string])[];
+
+type Fields = Record<string, unknown>;
 
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
 
@@ -37,43 +48,103 @@ export function isPackable(value: unknown): boolean {
   return Array.isArray(value) && value.every(isPackable);
 }
 
+export interface Packed {
+  /** It shares the objects and arrays in which nothing had to be converted. */
+  readonly value: unknown;
+  readonly types: Types;
+  /** If set, a read of the stored form is known to give back an equal value of the same types. */
+  readonly isExact: boolean;
+}
+
 /** An instance of another class becomes its `toJSON()` or its own properties. */
-export function pack(
-  whole: unknown,
-  options?: { readonly keepsUndefined: boolean },
-): { readonly value: unknown; readonly types: Types } {
-  const types: (readonly [Path, string])[] = [];
-  const path: Path[number][] = [];
-  function packedChild(child: unknown, name: Path[number]): unknown {
-    path.push(name);
-    const result = packed(child);
-    path.pop();
-    return result;
+export function pack(whole: unknown, options?: { readonly keepsUndefined: boolean }): Packed {
+  const packer = new Packer(options?.keepsUndefined === true);
+  const value = packer.pack(whole);
+  return { value, types: packer.types, isExact: packer.isExact };
+}
+
+const isKeptAsItIs = (value: unknown): boolean =>
+  typeof value === "string" ||
+  typeof value === "boolean" ||
+  value === null ||
+  (Number.isFinite(value) && !Object.is(value, -0));
+
+class Packer {
+  readonly types: (readonly [Path, string])[] = [];
+  isExact = true;
+  readonly #path: Path[number][] = [];
+  readonly #keepsUndefined: boolean;
+
+  constructor(keepsUndefined: boolean) {
+    this.#keepsUndefined = keepsUndefined;
   }
-  function packed(value: unknown): unknown {
-    const type = typeOf(value);
-    if (type !== undefined) {
-      const content = packed(TYPES.get(type)![0](value as never));
-      types.push([[...path], type]);
-      return content;
+
+  pack(value: unknown): unknown {
+    if (isKeptAsItIs(value)) return value;
+    if (typeof value === "object" && value !== null) {
+      if (Array.isArray(value)) return this.#packArray(value);
+      if (isPlainObject(value) && !("toJSON" in value)) return this.#packFields(value, undefined);
+      if (isValidDate(value)) return this.#packAs("Date", value);
+      if (Object.getPrototypeOf(value) === Uint8Array.prototype)
+        return this.#packAs("Uint8Array", value);
     }
+    this.isExact &&= typeof value === "bigint" || (value === undefined && this.#keepsUndefined);
+    const type = typeOf(value);
+    if (type !== undefined) return this.#packAs(type, value);
     if (typeof value === "function" || typeof value === "symbol") return null;
     if (typeof value !== "object" || value === null) return value;
-    if (Array.isArray(value)) return Array.from(value, packedChild);
-    if (!isPlain(value)) {
-      // The format refuses an object whose content is not in its properties.
-      const isOpaque = tagOf(value) !== "Object" || Object.keys(value).length === 0;
-      return isOpaque && !("toJSON" in value) ? value : packed(contentOf(value));
-    }
-    const copy = {};
-    for (const name of Object.keys(value)) {
-      const field = value[name];
-      if ((field !== undefined || options?.keepsUndefined === true) && typeof field !== "function")
-        define(copy, name, packedChild(field, name));
-    }
-    return copy;
+    if (isPlain(value)) return this.#packFields(value, {});
+    // The format refuses an object whose content is not in its properties.
+    const isOpaque = tagOf(value) !== "Object" || Object.keys(value).length === 0;
+    return isOpaque && !("toJSON" in value) ? value : this.pack(contentOf(value));
   }
-  return { value: packed(whole), types };
+
+  #packAs(type: string, value: unknown): unknown {
+    const content = this.pack(TYPES.get(type)![0](value as never));
+    this.types.push([this.#path.slice(), type]);
+    return content;
+  }
+
+  #packChild(child: unknown, name: Path[number]): unknown {
+    this.#path.push(name);
+    const packed = this.pack(child);
+    this.#path.pop();
+    return packed;
+  }
+
+  #packArray(items: readonly unknown[]): readonly unknown[] {
+    const isOrdinary = Object.getPrototypeOf(items) === Array.prototype && !("toJSON" in items);
+    this.isExact &&= isOrdinary;
+    let copy = isOrdinary ? undefined : [...items];
+    for (let i = 0; i < items.length; i++) {
+      const item = items[i];
+      if (isKeptAsItIs(item)) continue;
+      const packed = this.#packChild(item, i);
+      if (packed !== item) (copy ??= [...items])[i] = packed;
+    }
+    return copy ?? items;
+  }
+
+  /** Without a `target`, the object is copied only once a field has changed. */
+  #packFields(object: Readonly<Record<string, unknown>>, target: Fields | undefined): object {
+    const names = Object.keys(object);
+    const fields = Object.values(object);
+    let copy = target;
+    for (let i = 0; i < names.length; i++) {
+      const field = fields[i];
+      const isLeftOut =
+        typeof field === "function" || (field === undefined && !this.#keepsUndefined);
+      const packed = isLeftOut || isKeptAsItIs(field) ? field : this.#packChild(field, names[i]!);
+      if (copy === undefined && (isLeftOut || packed !== field)) {
+        copy = {};
+        for (let earlier = 0; earlier < i; earlier++)
+          define(copy, names[earlier]!, fields[earlier]);
+      }
+      if (isLeftOut) this.isExact = false;
+      else if (copy !== undefined) define(copy, names[i]!, packed);
+    }
+    return copy ?? object;
+  }
 }
 
 /** Changes `value`, which must have just been decoded. */
@@ -81,11 +152,12 @@ export function unpack(value: unknown, types: Types): unknown {
   const root = [value];
   for (const [path, type] of types) {
     const convert = TYPES.get(type)?.[1];
-    const parent = fieldAt(root, [0, ...path].slice(0, -1));
+    const parent = path.length === 0 ? root : fieldAt(root[0], path.slice(0, -1));
     const name = path.at(-1) ?? 0;
     if (convert === undefined || !Object.hasOwn(parent ?? {}, name))
       throw new Error(`the stored value has no ${type} that this release can read`);
-    Object.defineProperty(parent, name, { value: convert(fieldAt(parent, [name]) as never) });
+    // The property exists, so this is an ordinary assignment even for `__proto__`.
+    (parent as Fields)[name] = convert((parent as Fields)[name] as never);
   }
   return root[0];
 }

@@ -2,11 +2,12 @@
 import { misuse } from "../../../engine/client/arguments.ts";
 import { decodeMsgpack, encodeMsgpack } from "./msgpack.ts";
 import { checkedCodec } from "./inference/checked-codec.ts";
-import type { Format } from "./envelope.ts";
-import { isPlainData, tagOf } from "./fields.ts";
+import { encodeEnvelope, type Format, TAG } from "./envelope.ts";
+import { isPlainObject, isValidDate, MAX_PLAIN_DEPTH, tagOf } from "./fields.ts";
 import { refuseMigrationsIn } from "./migrations.ts";
 import { isSchema, type StandardSchema } from "./schema.ts";
 import { uncheckedCodec } from "./unchecked-codec.ts";
+import { withHeader } from "./version-header.ts";
 import { versionedCodec } from "./versioned-codec.ts";
 
 /** Converts values of one type. An error of either function becomes `misuse` with the key. */
@@ -49,7 +50,7 @@ const BOXED = new Set(["Number", "String", "Boolean"]);
 
 /** Both formats store only an object's own properties, which for most built-in ones gives `{}`. */
 function refuseOpaque(value: object): void {
-  if (Array.isArray(value)) return;
+  if (Array.isArray(value) || isPlainObject(value)) return;
   const tag = tagOf(value);
   const isHidden = Object.keys(value).length === 0 && (tag !== "Object" || hasGetters(value));
   if (isHidden || OPAQUE.has(tag)) misuse("a value", "made of arrays and plain objects", value);
@@ -60,6 +61,22 @@ const hasGetters = (value: object): boolean =>
   Object.entries(Object.getOwnPropertyDescriptors(Object.getPrototypeOf(value) ?? {})).some(
     ([name, property]) => name !== "__proto__" && "get" in property,
   );
+
+/** True only if `jsonOf` would find nothing in `value`. Its callback costs more than this walk. */
+function needsNoCheck(value: unknown, depth: number): boolean {
+  if (typeof value === "number") return Number.isFinite(value);
+  if (typeof value !== "object") return typeof value !== "function" && typeof value !== "bigint";
+  if (value === null) return true;
+  if (depth === MAX_PLAIN_DEPTH) return false;
+  if ("toJSON" in value) return isValidDate(value);
+  if (Array.isArray(value)) {
+    for (const item of value) if (!needsNoCheck(item, depth + 1)) return false;
+    return true;
+  }
+  if (!isPlainObject(value)) return false;
+  for (const name in value) if (!needsNoCheck(value[name], depth + 1)) return false;
+  return true;
+}
 
 /** `changed` is told of each field that comes back as something else. */
 function jsonOf(value: unknown, changed: (how: string) => void): string {
@@ -73,7 +90,9 @@ function jsonOf(value: unknown, changed: (how: string) => void): string {
     else if (!BOXED.has(tagOf(field))) refuseOpaque(field);
     return field;
   }
-  const text: string | undefined = JSON.stringify(value, check);
+  const text: string | undefined = needsNoCheck(value, 0)
+    ? JSON.stringify(value)
+    : JSON.stringify(value, check);
   return text ?? misuse("a value", "something that JSON can hold", value);
 }
 
@@ -86,9 +105,12 @@ export function jsonFormat(warns: boolean): Format {
     warned.add(how);
   };
   return {
-    // A write with a schema encodes several times, and the checks of `jsonOf` cost the most.
-    encode: (value) =>
-      encoder.encode(!warns && isPlainData(value) ? JSON.stringify(value) : jsonOf(value, changed)),
+    encode: (value, header = "") => encoder.encode(header + jsonOf(value, changed)),
+    encodeExact(value, types, header = "") {
+      const text = JSON.stringify(value);
+      if (types.length === 0) return encoder.encode(header + text);
+      return encoder.encode(`${header}[ "${TAG}",${text},{"types":${JSON.stringify(types)}}]`);
+    },
     decode: (bytes) => JSON.parse(decoder.decode(bytes)) as unknown,
     envelopeHeader: encoder.encode("[ "),
     nativeTypes: [],
@@ -110,18 +132,22 @@ function checkMsgpack(value: unknown): void {
     if (tagOf(value) !== "Uint8Array") misuse("bytes", "a Uint8Array", tagOf(value));
   } else {
     refuseOpaque(value);
-    if (!Array.isArray(value)) Object.keys(value).forEach(checkMsgpack);
-    Object.values(value).forEach(checkMsgpack);
+    if (!Array.isArray(value)) for (const name of Object.keys(value)) checkMsgpack(name);
+    for (const field of Object.values(value)) checkMsgpack(field);
   }
 }
 
 export const MSGPACK: Format = {
-  encode(value) {
+  encode(value, header = "") {
     if (value === undefined) misuse("a value", "something that MessagePack can hold", value);
     const bytes = encodeMsgpack(value);
     checkMsgpack(value);
-    return bytes;
+    return withHeader(header, bytes);
   },
+  encodeExact: (value, types, header = "") =>
+    types.length === 0
+      ? MSGPACK.encode(value, header)
+      : withHeader(header, encodeEnvelope(MSGPACK, value, { types })),
   decode: (bytes) => decodeMsgpack(bytes),
   // Three items, as an array 16.
   envelopeHeader: Uint8Array.of(0xdc, 0, 3),

@@ -40,8 +40,15 @@ export interface Stored {
   readonly notes?: Notes;
 }
 
+export const hasFinalFields = ({ notes }: Stored): boolean =>
+  notes !== undefined &&
+  (notes.transformed?.length ?? 0) + (notes.derived?.length ?? 0) + (notes.times?.length ?? 0) > 0;
+
 export interface Format {
-  readonly encode: (value: unknown) => Uint8Array;
+  /** `header` is ASCII text to store before the value. */
+  readonly encode: (value: unknown, header?: string) => Uint8Array;
+  /** For an exact result of `pack`, which needs fewer checks. With `types`, it gets an envelope. */
+  readonly encodeExact: (value: unknown, types: Types, header?: string) => Uint8Array;
   readonly decode: (bytes: Uint8Array) => unknown;
   /** Replaces the first byte of the encoded array. */
   readonly envelopeHeader: Uint8Array;
@@ -49,7 +56,11 @@ export interface Format {
   readonly nativeTypes: readonly string[];
 }
 
-const TAG = "rutile/output";
+export const TAG = "rutile/output";
+
+/** Whether the format keeps all these types without an envelope. */
+export const isNative = (format: Format, types: Types): boolean =>
+  types.every(([, type]) => format.nativeTypes.includes(type));
 
 export function encodeEnvelope(format: Format, value: unknown, notes: Notes): Uint8Array {
   const lists = Object.entries(notes).filter(([, note]) => !Array.isArray(note) || note.length > 0);
@@ -61,6 +72,7 @@ export function encodeEnvelope(format: Format, value: unknown, notes: Notes): Ui
 }
 
 export const hasEnvelopeHeader = (format: Format, bytes: Uint8Array): boolean =>
+  bytes[0] === format.envelopeHeader[0] &&
   format.envelopeHeader.every((byte, at) => bytes[at] === byte);
 
 export function decodeStored(format: Format, bytes: Uint8Array): Stored {
@@ -75,6 +87,7 @@ export function decodeStored(format: Format, bytes: Uint8Array): Stored {
  * decoded.
  */
 export function recordedValue({ value, notes }: Stored): unknown {
+  if (notes === undefined) return value;
   const { types = notes?.types ?? [], defaults = [] } = notes?.output ?? {};
-  return unpack(withFields(value, defaults), types);
+  return unpack(defaults.length === 0 ? value : withFields(value, defaults), types);
 }

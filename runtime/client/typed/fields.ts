@@ -9,18 +9,28 @@ type Fields = Readonly<Record<string | number, unknown>>;
 export const tagOf = (value: unknown): string =>
   Object.prototype.toString.call(value).slice("[object ".length, -1);
 
+/** The usual case of `isPlain`, which needs no tag. An `arguments` object has `callee`. */
+export const isPlainObject = (value: object): value is Fields =>
+  Object.getPrototypeOf(value) === Object.prototype &&
+  !(Symbol.toStringTag in value) &&
+  !("callee" in value);
+
 export function isPlain(value: unknown): value is Fields {
   if (typeof value !== "object" || value === null) return false;
+  if (isPlainObject(value)) return true;
   const prototype: unknown = Object.getPrototypeOf(value);
-  // The usual case needs no tag. An `arguments` object has `callee`.
-  if (prototype === Object.prototype && !(Symbol.toStringTag in value) && !("callee" in value))
-    return true;
   if (prototype !== null && Object.getPrototypeOf(prototype) !== null) return false;
   return Object.prototype.toString.call(value) === "[object Object]";
 }
 
+/** False also for an instance of a subclass, and for a date with a `toJSON` of its own. */
+export const isValidDate = (value: object): boolean =>
+  Object.getPrototypeOf(value) === Date.prototype &&
+  !Object.hasOwn(value, "toJSON") &&
+  !Number.isNaN((value as Date).getTime());
+
 /** Deeper values count as not plain, which also ends the walk of a cycle. */
-const MAX_PLAIN_DEPTH = 32;
+export const MAX_PLAIN_DEPTH = 32;
 
 /** Whether `value` consists only of what JSON holds as it is. */
 export function isPlainData(value: unknown, depth: number = 0): boolean {
@@ -146,40 +156,74 @@ export function define(
   } else object[name] = value;
 }
 
+/** Mutable. */
+interface Comparison {
+  readonly found: Path[];
+  /** A stack. */
+  readonly path: Path[number][];
+  /** The comparison stops soon after it has found this many. */
+  readonly limit: number;
+  /**
+   * Whether an object of the first value has a field that is not enumerable. Undefined: not asked.
+   */
+  hasHidden: boolean | undefined;
+}
+
 /** The smallest fields in which two values differ. An undefined field equals a missing one. */
 export function differences(a: unknown, b: unknown, prefix: Path = []): Path[] {
   const found: Path[] = [];
-  compare(a, b, [...prefix], found, Infinity);
+  compare(a, b, { found, path: [...prefix], limit: Infinity, hasHidden: undefined });
   return found;
 }
 
+/**
+ * What a schema has changed. Undefined if the input has fields that are not enumerable: a schema
+ * reads them, but they are neither compared nor stored.
+ */
+export function changesOf(input: unknown, output: unknown): Path[] | undefined {
+  const comparison: Comparison = { found: [], path: [], limit: Infinity, hasHidden: false };
+  compare(input, output, comparison);
+  return comparison.hasHidden === true ? undefined : comparison.found;
+}
+
 export function isSame(a: unknown, b: unknown): boolean {
+  if (a === b) return true;
   const found: Path[] = [];
-  compare(a, b, [], found, 1);
+  compare(a, b, { found, path: [], limit: 1, hasHidden: undefined });
   return found.length === 0;
 }
 
-/** Stops soon after `found` has reached `limit`. `path` is a stack. */
-function compare(a: unknown, b: unknown, path: Path[number][], found: Path[], limit: number): void {
-  if (a === b || found.length >= limit) return;
+function compare(a: unknown, b: unknown, comparison: Comparison): void {
+  const { found, path } = comparison;
+  if (a === b || found.length >= comparison.limit) return;
   if (Array.isArray(a) && Array.isArray(b) && a.length === b.length) {
     for (let i = 0; i < a.length; i++) {
+      if (a[i] === b[i]) continue;
       path.push(i);
-      compare(a[i], b[i], path, found, limit);
+      compare(a[i], b[i], comparison);
       path.pop();
     }
   } else if (isPlain(a) && isPlain(b)) {
     const names = Object.keys(a);
-    for (const name of names) {
-      if (a[name] === b[name]) continue;
+    if (comparison.hasHidden === false)
+      comparison.hasHidden = Object.getOwnPropertyNames(a).length > names.length;
+    const others = Object.keys(b);
+    const fields = Object.values(a);
+    const otherFields = Object.values(b);
+    for (let i = 0; i < names.length; i++) {
+      const name = names[i]!;
+      // Most objects have their fields in the same order, which saves the lookups.
+      const other = name === others[i] ? otherFields[i] : childOf(b, name);
+      if (fields[i] === other) continue;
       path.push(name);
-      compare(a[name], childOf(b, name), path, found, limit);
+      compare(fields[i], other, comparison);
       path.pop();
     }
-    Object.keys(b).forEach((name, i) => {
-      if (name !== names[i] && !Object.hasOwn(a, name) && b[name] !== undefined)
+    for (let i = 0; i < others.length; i++) {
+      const name = others[i]!;
+      if (name !== names[i] && !Object.hasOwn(a, name) && otherFields[i] !== undefined)
         found.push([...path, name]);
-    });
+    }
   } else if (!isSameLeaf(a, b)) found.push(path.slice());
 }
 

@@ -2,7 +2,7 @@
  * MessagePack that returns what was stored. The library alone refuses the key `__proto__` when it
  * decodes, and drops U+FEFF from the start of a long string.
  */
-import { decode, encode } from "@msgpack/msgpack";
+import { decode, Encoder } from "@msgpack/msgpack";
 
 const OPTIONS = { useBigInt64: true, ignoreUndefined: true };
 const PROTO = Buffer.from("__proto__");
@@ -14,7 +14,17 @@ const KEY_PREFIX = ".";
 const bufferOf = (bytes: Uint8Array): Buffer =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
-export const encodeMsgpack = (value: unknown): Uint8Array => encode(value, OPTIONS);
+/** An encoder keeps the buffer of its largest value, so it is replaced after a larger one. */
+const MAX_KEPT_BYTES = 64 << 10;
+let idleEncoder: Encoder | undefined;
+
+export function encodeMsgpack(value: unknown): Uint8Array {
+  const encoder = idleEncoder ?? new Encoder(OPTIONS);
+  idleEncoder = undefined;
+  const bytes = encoder.encode(value);
+  if (bytes.length <= MAX_KEPT_BYTES) idleEncoder = encoder;
+  return bytes;
+}
 
 export function decodeMsgpack(bytes: Uint8Array): unknown {
   const buffer = bufferOf(bytes);

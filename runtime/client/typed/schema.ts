@@ -1,6 +1,7 @@
 /** Values that a validation library checks, through the Standard Schema interface. */
 import { isObject } from "../../../engine/client/arguments.ts";
 import { copyOf, isSame, type Path } from "./fields.ts";
+import { traitsOf } from "./schema-traits.ts";
 import { undoingChanges } from "./undo.ts";
 
 /** What a subspace needs of a Standard Schema, such as one of Zod, Valibot or ArkType. */
@@ -66,6 +67,7 @@ export function resultOf(schema: StandardSchema, value: unknown): Result {
 
 /** As `resultOf`, but `value` stays as it is. */
 export function resultKeepingInput(schema: StandardSchema, value: unknown): Result {
+  if (!traitsOf(schema).changesInput) return resultOf(schema, value);
   let issues: Result["issues"];
   const output = undoingChanges(value, () => {
     const result = resultOf(schema, value);
@@ -82,9 +84,18 @@ export function validated(schema: StandardSchema, value: unknown): unknown {
   return result.value;
 }
 
+/** As `validated`, but the schema may change `value`. */
+export function validatedInPlace(schema: StandardSchema, value: unknown): unknown {
+  const result = resultOf(schema, value);
+  if (result.issues !== undefined) throw errorOf(result.issues);
+  return result.value;
+}
+
 /** As `accepts`, but `value` stays as it is. */
 export const passes = (schema: StandardSchema, value: unknown): boolean =>
-  undoingChanges(value, () => accepts(schema, value));
+  traitsOf(schema).changesInput
+    ? undoingChanges(value, () => accepts(schema, value))
+    : accepts(schema, value);
 
 export function accepts(schema: StandardSchema, value: unknown): boolean {
   try {

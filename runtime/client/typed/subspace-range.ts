@@ -13,5 +13,7 @@ export const SUBSPACE_FORMAT: unique symbol = Symbol.for("rutile.Subspace.format
 export function rangeOfSubspace(value: unknown): KeyRange | undefined {
   const subspace = value as { readonly [SUBSPACE_FORMAT]?: TupleFormat } | undefined;
   const prefix = subspace?.[SUBSPACE_FORMAT]?.packPrefix([], "prefix");
-  return prefix && { start: keyFromBytes(prefix), end: keyFromBytes(afterTuple(prefix)) };
+  if (prefix === undefined) return undefined;
+  const start = keyFromBytes(prefix);
+  return { start, end: afterTuple(start) };
 }

@@ -4,7 +4,7 @@
  * declaration only gets a warning. One with migrations is refused: its writes would have the new
  * shape and no version, and be converted again once the declaration is corrected.
  */
-import { keyFromBytes } from "../../../engine/base/bytes.ts";
+import { type Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
 import { isAbsent, misuse } from "../../../engine/client/arguments.ts";
 import { keyText } from "../../../engine/client/bytes.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
@@ -28,6 +28,9 @@ const WITHOUT_FORMAT: readonly object[] = [codecs.text, codecs.bytes, codecs.non
 export class SubspaceValues<Value, Input> {
   readonly #codec: Codec<Value, Input>;
   readonly #output: StandardSchema | undefined;
+  /** `#output`, if it is a schema. */
+  readonly #outputSchema: StandardSchema | undefined;
+  readonly #undecided: UndecidedFields | undefined;
   readonly #migrations: Migrations | undefined;
   /**
    * Without a schema and a version, a subspace reads values of any version. If it wrote one back,
@@ -47,6 +50,8 @@ export class SubspaceValues<Value, Input> {
     const { output } = options;
     this.#codec = codec;
     this.#output = output;
+    this.#outputSchema = isSchema(output) ? output : undefined;
+    this.#undecided = this.#outputSchema && UndecidedFields.of(this.#outputSchema);
     this.#hasMigrations = hasMigrations(options);
     try {
       const migrations = migrationsOf(options);
@@ -83,11 +88,12 @@ export class SubspaceValues<Value, Input> {
     }
   }
 
-  decode(key: Uint8Array, bytes: Uint8Array): Value {
+  decode(key: Uint8Array | Key, bytes: Uint8Array): Value {
+    const call = this.#callOf(key);
     try {
-      return this.#run(this.#callOf(key), () => this.#codec.decode(bytes));
+      return this.#run(call, () => this.#codec.decode(bytes));
     } catch (error) {
-      throw keyMisuse(key, "has a value that the codec cannot decode", error);
+      throw keyMisuse(call.key, "has a value that the codec cannot decode", error);
     }
   }
 
@@ -115,21 +121,53 @@ export class SubspaceValues<Value, Input> {
     this.#warnOnce(call, `${IGNORED}: ${problem}`);
   }
 
-  #warnOnce({ key }: CodecCall, message: string): void {
+  #warnOnce(call: CodecCall, message: string): void {
     if (this.#hasWarned) return;
     this.#hasWarned = true;
     process.emitWarning(
-      `the subspace of key ${keyText(keyFromBytes(key))} ${message}`,
+      `the subspace of key ${keyText(keyFromBytes(call.key))} ${message}`,
       "RutileWarning",
     );
   }
 
-  #callOf(key: Uint8Array, side?: Side, isChecked: boolean = false): CodecCall {
-    const output = isSchema(this.#output) ? this.#output : undefined;
-    const undecided = output && UndecidedFields.of(output);
-    const codec = this.#codec;
-    const migrations = this.#migrations;
-    return { key, codec, output, undecided, side, isChecked, migrations, storedVersion: undefined };
+  #callOf(key: Uint8Array | Key, side?: Side, isChecked: boolean = false): CodecCall {
+    const output = this.#outputSchema;
+    return new Call(key, this.#codec, output, this.#undecided, this.#migrations, side, isChecked);
+  }
+}
+
+/** Few reads need the bytes of their key, so these are made on demand. */
+class Call implements CodecCall {
+  readonly #key: Uint8Array | Key;
+  readonly codec: object;
+  readonly output: StandardSchema | undefined;
+  readonly undecided: UndecidedFields | undefined;
+  readonly migrations: Migrations | undefined;
+  readonly side: Side | undefined;
+  readonly isChecked: boolean;
+  storedVersion: number | undefined = undefined;
+  lacksOutput = false;
+
+  constructor(
+    key: Uint8Array | Key,
+    codec: object,
+    output: StandardSchema | undefined,
+    undecided: UndecidedFields | undefined,
+    migrations: Migrations | undefined,
+    side: Side | undefined,
+    isChecked: boolean,
+  ) {
+    this.#key = key;
+    this.codec = codec;
+    this.output = output;
+    this.undecided = undecided;
+    this.migrations = migrations;
+    this.side = side;
+    this.isChecked = isChecked;
+  }
+
+  get key(): Uint8Array {
+    return typeof this.#key === "string" ? keyToBytes(this.#key) : this.#key;
   }
 }
 

@@ -2,7 +2,7 @@
  * Typed keys and values under one prefix. A subspace only encodes and decodes: it is given the
  * transaction, snapshot or client with each call, so it works with every kind of connection.
  */
-import { compareBytes, keyFromBytes } from "../../../engine/base/bytes.ts";
+import { type Key as Packed, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
 import { isAbsent, isObject, listOf, misuse } from "../../../engine/client/arguments.ts";
 import { withExpiry } from "../../../engine/client/bytes.ts";
 import { refuseIgnored } from "../../../engine/client/delete-options.ts";
@@ -25,11 +25,13 @@ import type {
   SnapshotOptions,
   Versioned,
 } from "../../../engine/client/reads/snapshot.ts";
+import { pagesOf } from "../../../engine/client/routing/paging.ts";
 import type { Transaction } from "../../../engine/client/txn/transaction.ts";
 import type { PutOptions } from "../../../engine/client/writes/transaction-options.ts";
 import type { RetryOptions, TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import type { Side } from "./codec-call.ts";
 import type { Codec } from "./codecs.ts";
+import { tagOf } from "./fields.ts";
 import { refuseMigrationsIn } from "./migrations.ts";
 import type { StandardSchema } from "./schema.ts";
 import { SUBSPACE_FORMAT } from "./subspace-range.ts";
@@ -81,6 +83,9 @@ export function subspace<Value, Input>(
   return new Subspace(new TupleFormat(elements, types.key), values);
 }
 
+/** It only refuses: the client warns of unknown options. */
+const OPTIONS = new OptionChecker(TXN_CLIENT_RULES, undefined);
+
 /** Typed access to the keys of one prefix. Made by `subspace`. */
 export class Subspace<Key, Value, Input = Value> {
   readonly #format: TupleFormat;
@@ -94,12 +99,14 @@ export class Subspace<Key, Value, Input = Value> {
 
   /** The key as it is stored, for calls that take bytes, such as `lockKeys`. */
   pack(key: Key): Uint8Array {
-    return this.#format.packKey(key);
+    return keyToBytes(this.#format.packKey(key));
   }
 
   /** The key of stored bytes, such as `error.key`; undefined if it is not of this subspace. */
   unpack(bytes: Uint8Array | undefined): Key | undefined {
-    return (bytes && this.#format.unpackKey(bytes)) as Key | undefined;
+    if (!bytes) return bytes;
+    if (!(bytes instanceof Uint8Array) && tagOf(bytes) !== "Uint8Array") return undefined;
+    return this.#format.unpackKey(keyFromBytes(bytes)) as Key | undefined;
   }
 
   /** The value, or undefined if there is none. */
@@ -152,10 +159,11 @@ export class Subspace<Key, Value, Input = Value> {
     options: ReadOptions & SnapshotOptions = {},
   ): Promise<(Value | undefined)[]> {
     const reader = checked(from, "batchGet");
-    const packed = listOf("keys", keys).map((key) => this.pack(key));
-    const pairs = await reader.batchGet(packed, options);
-    const found = new Map(pairs.map(({ key, value }) => [keyFromBytes(key), value]));
-    return packed.map((key) => this.#decodeIfAny(key, found.get(keyFromBytes(key))));
+    const packed = listOf("keys", keys).map((key) => this.#format.packKey(key));
+    const pairs = await reader.batchGet(packed.map(keyToBytes), options);
+    const found = new Map<Packed, Uint8Array>();
+    for (const { key, value } of pairs) found.set(keyFromBytes(key), value);
+    return packed.map((key) => this.#decodeIfAny(key, found.get(key)));
   }
 
   /** The entries of a range, in key order or its reverse. */
@@ -169,13 +177,21 @@ export class Subspace<Key, Value, Input = Value> {
       misuse("keysOnly", "left out in a subspace", true);
     const last = isAbsent(options.after)
       ? undefined
-      : this.#format.packPrefix(options.after, "after");
-    const after = last === undefined || options.reverse === true ? last : afterTuple(last);
-    for await (const { key, value, expiresAtMs } of reader.scan({ ...options, ...range, after })) {
-      yield withExpiry(
-        { key: this.#keyOf(key), value: this.#values.decode(key, value) },
-        expiresAtMs,
-      );
+      : this.#format.packLeading(options.after, "after");
+    const after =
+      last === undefined ? last : keyToBytes(options.reverse === true ? last : afterTuple(last));
+    const rows = reader.scan({ ...options, ...range, after });
+    const pages = pagesOf(rows);
+    if (pages === undefined) {
+      for await (const { key, value, expiresAtMs } of rows)
+        yield this.#entryOf(keyFromBytes(key), value, expiresAtMs);
+      return;
+    }
+    for (let page; (page = pages.next()) !== undefined;) {
+      for (const { key, value, expiresAtMs } of await page) {
+        pages.observeUpTo(key);
+        yield this.#entryOf(key, value, expiresAtMs);
+      }
     }
   }
 
@@ -289,7 +305,7 @@ export class Subspace<Key, Value, Input = Value> {
       const changes = event.changes.map(({ key, value, previous, expiresAtMs }) =>
         withExpiry(
           {
-            key: this.#keyOf(key),
+            key: this.#keyOf(keyFromBytes(key)),
             value: this.#decodeIfAny(key, value),
             previous: this.#decodePrevious(key, previous),
             deleted: value === undefined,
@@ -306,21 +322,35 @@ export class Subspace<Key, Value, Input = Value> {
     rules: OptionRules,
   ): Record<"prefix" | "start" | "end", Uint8Array> {
     if (!isRecord(options)) misuse("options", "an object", options);
-    const { prefix: leading, start: lower, end: upper, ...rest }: SubspaceRange<Key> = options;
+    const {
+      prefix: leading,
+      start: lower,
+      end: upper,
+      after: _,
+      ...others
+    }: SubspaceRange<Key> & { readonly after?: unknown } = options;
     // The client is given all bounds, and would take a misnamed one for the caller's own field.
-    const { after: _, ...others } = rest as { after?: unknown };
-    new OptionChecker(TXN_CLIENT_RULES, undefined).check(others, rules);
-    const prefix = this.#format.packPrefix(leading ?? [], "prefix");
-    const start = this.#format.packPrefix(lower ?? [], "start");
+    OPTIONS.check(others, rules);
+    const prefix = this.#format.packLeading(leading ?? [], "prefix");
+    const start = this.#format.packLeading(lower ?? [], "start");
     const last = afterTuple(prefix);
-    const end = isAbsent(upper) ? last : this.#format.packPrefix(upper, "end");
-    return { prefix, start, end: compareBytes(end, last) < 0 ? end : last };
+    const end = isAbsent(upper) ? last : this.#format.packLeading(upper, "end");
+    return {
+      prefix: keyToBytes(prefix),
+      start: keyToBytes(start),
+      end: keyToBytes(end < last ? end : last),
+    };
   }
 
-  #keyOf(bytes: Uint8Array): Key {
-    const key = this.unpack(bytes);
-    if (key === undefined) throw keyMisuse(bytes, "does not have the subspace's key types");
-    return key;
+  #entryOf(key: Packed, bytes: Uint8Array, expiresAtMs: number | undefined): Entry<Key, Value> {
+    const entry = { key: this.#keyOf(key), value: this.#values.decode(key, bytes) };
+    return withExpiry(entry, expiresAtMs);
+  }
+
+  #keyOf(packed: Packed): Key {
+    const key = this.#format.unpackKey(packed);
+    if (key !== undefined) return key as Key;
+    throw keyMisuse(keyToBytes(packed), "does not have the subspace's key types");
   }
 
   #encode(key: Key, value: Input | Value, side?: Side): [Uint8Array, Uint8Array] {
@@ -328,7 +358,7 @@ export class Subspace<Key, Value, Input = Value> {
     return [packed, this.#values.encode(packed, value, side)];
   }
 
-  #decodeIfAny(key: Uint8Array, bytes: Uint8Array | undefined): Value | undefined {
+  #decodeIfAny(key: Uint8Array | Packed, bytes: Uint8Array | undefined): Value | undefined {
     return bytes === undefined ? undefined : this.#values.decode(key, bytes);
   }
 

@@ -3,29 +3,37 @@
  * The whole is valid in neither format. So no other value can be taken for it, and releases up to
  * 0.9.0 fail to read it. They would otherwise write it back without its version and new fields.
  */
+import { type Key, writeKey } from "../../../engine/base/bytes.ts";
 
 export const MAX_VERSION = 999_999_999;
 
-const HEADER = /^rutile\/v([1-9]\d{0,8}) /;
-const headerOf = (version: number): string => `rutile/v${version} `;
-const LONGEST = headerOf(MAX_VERSION);
+const START = "rutile/v";
+const MAX_DIGITS = 9;
+const ZERO = 0x30;
+const SPACE = 0x20;
 
-export function withVersion(version: number, body: Uint8Array): Uint8Array {
-  const header = Buffer.from(headerOf(version));
+export const headerOf = (version: number): string => `${START}${version} `;
+
+export function withHeader(header: string, body: Uint8Array): Uint8Array {
+  if (header === "") return body;
   const bytes = new Uint8Array(header.length + body.length);
-  bytes.set(header);
-  bytes.set(body, header.length);
+  bytes.set(body, writeKey(header as Key, bytes, 0));
   return bytes;
 }
 
-/** The version is 0 if there is no header. `body` borrows `bytes`. */
-export function splitVersion(bytes: Uint8Array): {
-  readonly version: number;
-  readonly body: Uint8Array;
-} {
-  const match =
-    bytes[0] === LONGEST.charCodeAt(0) &&
-    HEADER.exec(String.fromCharCode(...bytes.subarray(0, LONGEST.length)));
-  if (!match) return { version: 0, body: bytes };
-  return { version: Number(match[1]), body: bytes.subarray(match[0].length) };
+/** 0 if there is no header. */
+export function versionOf(bytes: Uint8Array): number {
+  for (let at = 0; at < START.length; at++) if (bytes[at] !== START.charCodeAt(at)) return 0;
+  let version = 0;
+  for (let at = START.length; at <= START.length + MAX_DIGITS && at < bytes.length; at++) {
+    if (bytes[at] === SPACE) return version;
+    const digit = bytes[at]! - ZERO;
+    if (digit < (version === 0 ? 1 : 0) || digit > 9) break;
+    version = 10 * version + digit;
+  }
+  return 0;
 }
+
+/** The result borrows `bytes`, which have this version. */
+export const bodyOf = (bytes: Uint8Array, version: number): Uint8Array =>
+  version === 0 ? bytes : bytes.subarray(bytes.indexOf(SPACE) + 1);

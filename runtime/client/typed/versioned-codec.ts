@@ -2,11 +2,12 @@
  * JSON and MessagePack in a subspace with a version. The input schema runs once, in `putInput`. A
  * read applies the migrations and `output`, and refuses a value of a later version.
  */
-import { isPackable, pack } from "./built-ins.ts";
+import { isPackable, pack, type Packed } from "./built-ins.ts";
 import { type CodecCall, currentCall, during, type Side } from "./codec-call.ts";
 import type { Codec } from "./codecs.ts";
-import { decodeStored, encodeEnvelope, type Format, recordedValue } from "./envelope.ts";
-import { differences, isPlainData, isSame, pathText } from "./fields.ts";
+import { decodeStored, encodeEnvelope, type Format, isNative, recordedValue } from "./envelope.ts";
+import { reproducesChanged } from "./field-schemas.ts";
+import { changesOf, differences, isPlainData, isSame, pathText } from "./fields.ts";
 import { migrate, type Migrations, versionText } from "./migrations.ts";
 import {
   errorOf,
@@ -16,7 +17,8 @@ import {
   type StandardSchema,
   validated,
 } from "./schema.ts";
-import { splitVersion, withVersion } from "./version-header.ts";
+import { traitsOf } from "./schema-traits.ts";
+import { bodyOf, headerOf, versionOf, withHeader } from "./version-header.ts";
 
 const MOVE_TRANSFORMS = "move the transforms of `output` to `value`";
 
@@ -43,19 +45,25 @@ export function versionedCodec<Value, Input>(
       if (call === undefined || migrations === undefined) return unversioned.encode(value);
       const { output, side } = call;
       call.storedVersion = migrations.version;
+      const header = headerOf(migrations.version);
       // A transform or a migration may use a codec for purposes of its own.
-      const body = during(undefined, () =>
+      return during(undefined, () =>
         output === undefined
-          ? format.encode(value)
-          : encodeOutput(format, output, transformed(schema ?? output, output, side, value)),
+          ? format.encode(value, header)
+          : encodeOutput(
+              format,
+              header,
+              output,
+              transformed(schema ?? output, output, side, value),
+            ),
       );
-      return withVersion(migrations.version, body);
     },
     decode(bytes) {
       const call = currentCall();
       const migrations = migrationsIn(call);
       const output = call?.output;
-      const { version, body } = splitVersion(bytes);
+      const version = versionOf(bytes);
+      const body = bodyOf(bytes, version);
       if (call !== undefined) call.storedVersion = version;
       if (migrations === undefined) {
         if (version === 0) return unversioned.decode(bytes);
@@ -85,13 +93,25 @@ function transformed(
 }
 
 /** Stores the result of `output`. Throws unless a read would return exactly that. */
-function encodeOutput(format: Format, output: StandardSchema, given: unknown): Uint8Array {
+function encodeOutput(
+  format: Format,
+  header: string,
+  output: StandardSchema,
+  given: unknown,
+): Uint8Array {
   const value = validated(output, given);
-  if (isPlainData(value) && isSame(given, value)) return format.encode(value);
-  const body = encodeWithTypes(format, value);
+  const packed = pack(value, { keepsUndefined: true });
+  if (packed.isExact && needsNoTrial(output, given, value, packed)) {
+    return isNative(format, packed.types)
+      ? format.encodeExact(value, [], header)
+      : format.encodeExact(packed.value, packed.types, header);
+  }
+  if (!packed.isExact && isPlainData(value) && isSame(given, value))
+    return format.encode(value, header);
+  const body = encodeWithTypes(format, value, packed);
   const trial = resultOf(output, storedValue(format, new Uint8Array(body)));
   const [changed] = differences(value, trial.value);
-  if (trial.issues === undefined && changed === undefined) return body;
+  if (trial.issues === undefined && changed === undefined) return withHeader(header, body);
   const problem =
     trial.issues === undefined
       ? `change ${pathText(changed!)}`
@@ -102,11 +122,28 @@ function encodeOutput(format: Format, output: StandardSchema, given: unknown): U
   throw new Error(`a read would ${problem}: ${remedy}`);
 }
 
-function encodeWithTypes(format: Format, value: unknown): Uint8Array {
-  const { value: packed, types } = pack(value, { keepsUndefined: true });
+/** Whether `output` is known to return `value` again, which it has made of `given`. */
+function needsNoTrial(
+  output: StandardSchema,
+  given: unknown,
+  value: unknown,
+  { types }: Packed,
+): boolean {
+  const changed = changesOf(given, value);
+  if (changed === undefined) return types.length === 0 && isSame(given, value);
+  if (changed.length === 0 && types.length === 0) return true;
+  if (traitsOf(output).spansFields) return false;
+  // A result that is the caller's own object may have more than is stored.
+  return given === value ? reproduces(output, value) : reproducesChanged(output, value, changed);
+}
+
+function encodeWithTypes(
+  format: Format,
+  value: unknown,
+  { value: packed, types }: Packed,
+): Uint8Array {
   if (types.length === 0) return format.encode(packed);
-  const isNative = types.every(([, type]) => format.nativeTypes.includes(type));
-  return isNative && isPackable(value)
+  return isNative(format, types) && isPackable(value)
     ? format.encode(value)
     : encodeEnvelope(format, packed, { types });
 }
@@ -121,7 +158,8 @@ function read(
   if (version > migrations.version) throw laterVersion(version, migrations.version);
   const isOlder = version < migrations.version;
   // MessagePack decodes to views of its bytes, which a migration may change.
-  const stored = storedValue(format, isOlder ? new Uint8Array(body) : body);
+  const isShared = isOlder && format.nativeTypes.includes("Uint8Array");
+  const stored = storedValue(format, isShared ? new Uint8Array(body) : body);
   const converted = migrate(migrations, version, stored);
   if (output === undefined) return converted;
   const { issues, value } = (isOlder ? resultKeepingInput : resultOf)(output, converted);
@@ -131,7 +169,7 @@ function read(
     throw new Error(`${message}. It has ${versionText(version)}: ${remedy}`, { cause: issues });
   }
   // For a value of the current version, its write has checked this.
-  if (isOlder && !isSame(converted, value) && !reproduces(output, value))
+  if (isOlder && !reproducesChanged(output, value, differences(converted, value)))
     throw new Error(`\`output\` changes or rejects its own result: ${MOVE_TRANSFORMS}`);
   return value;
 }

@@ -5,10 +5,12 @@
  */
 import { keyFromBytes } from "../../../../engine/base/bytes.ts";
 import { keyText } from "../../../../engine/client/bytes.ts";
+import { unpack } from "../built-ins.ts";
 import { type CodecCall, currentCall } from "../codec-call.ts";
 import type { Codec } from "../codecs.ts";
 import { checkInputTypes, checkOutputTypes, hasInstances, lostFields } from "./declared-types.ts";
-import { decodeStored, type Format } from "../envelope.ts";
+import { decodeStored, type Format, hasFinalFields } from "../envelope.ts";
+import { reproducesChanged } from "../field-schemas.ts";
 import { storeWithInstances } from "./instances.ts";
 import { copyOf, differences, fieldAt, isSame, type Path, pathText } from "../fields.ts";
 import { PlainPut } from "./plain-put/plain-put.ts";
@@ -31,7 +33,10 @@ import {
   resultOf,
   type StandardSchema,
   validated,
+  validatedInPlace,
 } from "../schema.ts";
+import { traitsOf } from "../schema-traits.ts";
+import { encodeReproduced } from "./reproduced-output.ts";
 import { type Read, readOutput, writeOf, type Write } from "./stored-output.ts";
 import { UndecidedFields } from "./undecided-fields.ts";
 
@@ -70,6 +75,12 @@ class CheckedCodec {
     const output = call?.side === undefined ? undefined : call.output;
     const plain = output && encodePlainRecord(this.#schema, output, this.#format, write);
     if (plain?.bytes !== undefined) return plain.bytes;
+    const reproduced = encodeReproduced(this.#schema, this.#format, write);
+    if (reproduced !== undefined) {
+      if (output === undefined) return reproduced;
+      const read = this.#read(reproduced.slice());
+      return this.#record(write, reproduced, read, output, { ...plain, call });
+    }
     const { bytes, read, inputs } = storeWithInstances(this.#schema, this.#format, write);
     if (output !== undefined && inputs.length === 0)
       return this.#record(write, bytes, read(), output, { ...plain, call });
@@ -82,8 +93,11 @@ class CheckedCodec {
   decode(bytes: Uint8Array, call: CodecCall | undefined): unknown {
     const stored = decodeStored(this.#format, bytes);
     if (stored.notes?.output === undefined || call?.output === undefined) {
+      const isPlain = !hasFinalFields(stored);
+      if (isPlain && !traitsOf(this.#schema).replacesValues)
+        return validatedInPlace(this.#schema, unpack(stored.value, stored.notes?.types ?? []));
       const read = readOutput(this.#schema, stored);
-      this.#plainPut.remember(read, call);
+      if (!isPlain || !this.#isReproduced(read)) this.#plainPut.remember(read, call);
       return read.output;
     }
     let read: RecordedRead;
@@ -108,12 +122,19 @@ class CheckedCodec {
     return read.output;
   }
 
+  /** False if only a run of the whole schema could tell. */
+  #isReproduced({ stored, output, transformed, derived }: Read): boolean {
+    if (transformed.length + derived.length === 0) return true;
+    if (traitsOf(this.#schema).spansFields) return false;
+    return reproducesChanged(this.#schema, output, differences(stored, output));
+  }
+
   #validate(value: unknown, call: CodecCall | undefined): Write {
     if (call?.side === undefined) return this.#plainPut.check(value, call);
     if (call.side === "input") return writeOf(this.#schema, value);
     const output = call.isChecked !== true ? ownOutput(this.#schema, value) : value;
     const isReproduced = call.isChecked !== true || reproduces(this.#schema, output);
-    return { input: output, output, hasInput: false, isReproduced, kept: [] };
+    return { input: output, output, hasInput: false, changed: [], isReproduced, kept: [] };
   }
 
   /** Adds the record of an output to `bytes`, or warns that `output` cannot read them. */

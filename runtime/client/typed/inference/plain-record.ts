@@ -38,8 +38,8 @@ export function encodePlainRecord(
 }
 
 /** Whether the schema may read the clock, or depend on the identity of the input's objects. */
-function needsNotes(schema: StandardSchema, { input, output, hasInput }: Write): boolean {
-  const made = hasInput ? differences(input, output) : [[]];
+function needsNotes(schema: StandardSchema, { input, output, hasInput, changed }: Write): boolean {
+  const made = hasInput ? (changed ?? differences(input, output)) : [[]];
   if (made.length === 0) return !reproduces(schema, output);
   const fields = made.map((path) => fieldAt(output, path));
   return timesIn(fields, []).length > 0;

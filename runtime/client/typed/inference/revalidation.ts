@@ -4,13 +4,13 @@
  * accepts there, and its result for that field is discarded.
  */
 import { pack } from "../built-ins.ts";
-import { fieldAt, type Path, PathSet, withFields } from "../fields.ts";
+import { copyOf, fieldAt, type Path, PathSet, withFields } from "../fields.ts";
 import { type Issue, pathOf, resultKeepingInput, type StandardSchema } from "../schema.ts";
 
 /** Tried in order. Most transforms keep the type, or parse a text. */
 const PLACEHOLDERS: readonly ((field: unknown) => unknown)[] = [
   (field) => field,
-  (field) => pack(field).value,
+  (field) => copyOf(pack(field).value),
   (field) => String(pack(field).value),
   (field) => JSON.stringify(pack(field).value),
   (field) => Number(field),

@@ -11,7 +11,9 @@ import {
   type Format,
   type Stored,
 } from "../envelope.ts";
+import { reproducesChanged } from "../field-schemas.ts";
 import {
+  changesOf,
   copyOf,
   differences,
   isSame,
@@ -32,7 +34,7 @@ import {
   type StandardSchema,
   validated,
 } from "../schema.ts";
-import { isSameTime, timesIn, timesSetBy } from "./times.ts";
+import { possibleClocks, timesSetBy } from "./times.ts";
 
 /** Each round of the search for final fields adds some. After these, the whole value is final. */
 const MAX_ROUNDS = 8;
@@ -42,6 +44,8 @@ export interface Write {
   readonly input: unknown;
   readonly output: unknown;
   readonly hasInput: boolean;
+  /** The result of `changesOf`, if it is known. */
+  readonly changed: readonly Path[] | undefined;
   /** The schema returns this output unchanged. */
   readonly isReproduced: boolean;
   /** The fields of `input` that were transformed by an earlier write. */
@@ -51,8 +55,12 @@ export interface Write {
 /** Validates an input. */
 export function writeOf(schema: StandardSchema, input: unknown): Write {
   const output = validated(schema, input);
-  const isReproduced = isSame(input, output) || reproduces(schema, output);
-  return { input, output, hasInput: true, isReproduced, kept: [] };
+  const changed = changesOf(input, output);
+  const isReproduced =
+    changed === undefined
+      ? isSame(input, output) || reproduces(schema, output)
+      : reproducesChanged(schema, output, changed);
+  return { input, output, hasInput: true, changed, isReproduced, kept: [] };
 }
 
 export interface Read extends FinalFields {
@@ -145,11 +153,7 @@ export function storeOutput(
   const content = withFields(output, inputs);
   const changed = differences(input, content);
   const replaced = isReproduced ? [] : [...kept, ...replacedAmong(changed, input, content)];
-  const anyTimes = hasInput
-    ? changed
-        .flatMap((path) => timesIn(fieldAt(content, path), path))
-        .filter((path) => !isSameTime(fieldAt(input, path), fieldAt(content, path)))
-    : timesIn(content, []);
+  const anyTimes = possibleClocks(content, hasInput ? { input, changed } : undefined);
   const clocks = timesSetBy(schema, content, anyTimes, replaced);
   // An instance that the schema has only passed on may lose its class, unless `declared-types.ts`
   // refuses that. The read must then return its stored form, and not transform that again.

@@ -11,8 +11,22 @@ const SHIFT = 1e8;
 export const timesIn = (field: unknown, path: Path): readonly Path[] =>
   findFields(field, (one) => timeOf(one) >= MIN_TIME, path);
 
+/** The times that the schema may have set. Without the input, these are all of them. */
+export function possibleClocks(
+  output: unknown,
+  from: { readonly input: unknown; readonly changed: readonly Path[] } | undefined,
+): readonly Path[] {
+  if (from === undefined) return timesIn(output, []);
+  const times: Path[] = [];
+  for (const changed of from.changed) {
+    for (const path of timesIn(fieldAt(output, changed), changed))
+      if (!isSameTime(fieldAt(from.input, path), fieldAt(output, path))) times.push(path);
+  }
+  return times;
+}
+
 /** Whether the schema has only changed the type of a time. */
-export const isSameTime = (input: unknown, output: unknown): boolean =>
+const isSameTime = (input: unknown, output: unknown): boolean =>
   timeOf(output) === (typeof input === "string" ? Date.parse(input) : timeOf(input)) ||
   (typeof input === "string" && timeOf(output) === Number(input));
 

@@ -20,7 +20,7 @@ import {
   type PathSet,
 } from "../../fields.ts";
 import { accepts, type Result, resultOf } from "../../schema.ts";
-import { type SchemaNode, type Step, stepsOf } from "./schema-structure.ts";
+import { type SchemaNode, type Step, stepsOf } from "../../schema-structure.ts";
 
 /** A plain `put` that the schema has accepted with placeholders. */
 export interface Update {

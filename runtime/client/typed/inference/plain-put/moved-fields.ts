@@ -5,7 +5,7 @@
 import { childrenOf, copyOf, isSame, fieldAt, type Path } from "../../fields.ts";
 import { possibleInputs } from "./possible-inputs.ts";
 import { accepts, resultOf } from "../../schema.ts";
-import { checksOnlyType, type SchemaNode, type Step, stepsOf } from "./schema-structure.ts";
+import { checksOnlyType, type SchemaNode, type Step, stepsOf } from "../../schema-structure.ts";
 
 const isTransform = ({ type }: Step): boolean => type === "transform";
 

@@ -45,6 +45,7 @@ export class PlainPut {
             input,
             output: outputOf(this.#schema, input, known),
             hasInput: true,
+            changed: undefined,
             isReproduced: false,
             kept: known.paths,
           };

@@ -1,8 +1,8 @@
 /**
  * The structure of a schema of Zod 3 or 4, Valibot or ArkType, which the Standard Schema interface
- * does not show. It is only read, and only for a plain `put`.
+ * does not show. It is only read.
  */
-import { type Issue, type Result, resultOf, type StandardSchema } from "../../schema.ts";
+import { type Issue, type Result, resultOf, type StandardSchema } from "./schema.ts";
 
 /** The libraries are no dependencies, so their types are not available. */
 export type SchemaNode = any;

@@ -1,0 +1,62 @@
+/**
+ * A schema that has returned a field unchanged will do so again, unless its fields depend on each
+ * other. So a check of its result needs only the parts of the schema for the changed fields.
+ */
+import { fieldAt, type Path } from "./fields.ts";
+import { isSchema, reproduces, type StandardSchema } from "./schema.ts";
+import { stepsOf } from "./schema-structure.ts";
+import { traitsOf } from "./schema-traits.ts";
+
+/** A field of a result, which its own schema can check alone. */
+export interface FieldSchema {
+  readonly schema: StandardSchema;
+  readonly value: unknown;
+  /** The given paths that lie within the field, relative to it. */
+  readonly paths: Path[];
+}
+
+/** The fields that hold `paths`, which are in depth-first order. Removed fields are left out. */
+export function fieldSchemas(
+  schema: StandardSchema,
+  output: unknown,
+  paths: readonly Path[],
+): readonly FieldSchema[] {
+  if (paths.length === 0) return [];
+  if (traitsOf(schema).spansFields) return [{ schema, value: output, paths: [...paths] }];
+  const fields: FieldSchema[] = [];
+  for (const path of paths) {
+    const field = fieldSchemaAt(schema, output, path);
+    if (field === undefined) continue;
+    const last = fields.at(-1);
+    if (last?.schema === field.schema && last.value === field.value)
+      last.paths.push(...field.paths);
+    else fields.push(field);
+  }
+  return fields;
+}
+
+function fieldSchemaAt(root: StandardSchema, output: unknown, path: Path): FieldSchema | undefined {
+  let schema = root;
+  let value = output;
+  let depth = 0;
+  for (const name of path) {
+    const [step] = stepsOf(schema);
+    if (step?.type !== "children") break;
+    const child: unknown = step.child(name);
+    const field = fieldAt(value, [name]);
+    if (field === undefined && !isSchema(child)) return undefined;
+    if (field === undefined || !isSchema(child)) break;
+    schema = child;
+    value = field;
+    depth += 1;
+  }
+  return { schema, value, paths: [path.slice(depth)] };
+}
+
+/** As `reproduces`, for the result of an input from which it differs only at `changed`. */
+export const reproducesChanged = (
+  schema: StandardSchema,
+  output: unknown,
+  changed: readonly Path[],
+): boolean =>
+  fieldSchemas(schema, output, changed).every((field) => reproduces(field.schema, field.value));
