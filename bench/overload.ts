@@ -1,6 +1,7 @@
 /** What a cluster completes above its capacity, and what a batch job does to small calls. */
 import { accessSync, constants, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
+import { fileURLToPath } from "node:url";
 import { type Command, Option } from "commander";
 import { refuse, time, whole } from "../runtime/cli/numbers.ts";
 import { etcdVersion } from "./cluster/etcd.ts";
@@ -14,6 +15,7 @@ import { type Load, SPIKE_LOADS } from "./overload/protocol.ts";
 import { plotOf, printSeries, type Series } from "./overload/report.ts";
 import { measureSpikes, SETTLING_SECONDS, type SpikeOptions } from "./overload/spikes.ts";
 import { type Product, withSystem } from "./overload/systems.ts";
+import { installPython } from "./python.ts";
 import { CURRENT_CLI, releasedCli } from "./released.ts";
 
 interface Options extends SpikeOptions, BatchOptions {
@@ -22,6 +24,7 @@ interface Options extends SpikeOptions, BatchOptions {
   readonly clients: readonly string[];
   readonly loads: readonly Load[];
   readonly rows: number;
+  readonly assumeDeadline?: boolean;
   readonly plot?: string;
   readonly etcd: string;
   readonly directory: string;
@@ -29,15 +32,26 @@ interface Options extends SpikeOptions, BatchOptions {
 
 /** The last release whose stores have no admission control. */
 const RELEASE = "0.9.0";
+const SYSTEMS = ["current", RELEASE, "0.10.0", "etcd"];
 const MAX_FACTOR = 100;
+const PYTHON_GENERATOR = new URL("../../bench/overload/python/main.py", import.meta.url);
+
+interface Generator {
+  readonly name: string;
+  readonly program: readonly string[];
+  readonly expires?: boolean;
+  readonly isRaw?: boolean;
+}
 
 export const declare: Declare = (program) =>
   program
     .command("overload")
     .description(`load above the capacity, and calls beside a batch job, with ${RELEASE} and etcd`)
     .addOption(listOption("--only", ["spikes", "batch"]))
-    .addOption(listOption("--systems", ["current", RELEASE, "etcd"]))
-    .addOption(listOption("--clients", ["node", "go"]))
+    .addOption(listOption("--systems", SYSTEMS).default(["current", RELEASE, "etcd"]))
+    .addOption(
+      listOption("--clients", ["node", "go", "go-timeout", "python"]).default(["node", "go"]),
+    )
     .addOption(listOption("--loads", SPIKE_LOADS).default(["transfers", "scans"]))
     .addOption(
       new Option("--factors <list>", "offered loads, as multiples of the capacity")
@@ -47,7 +61,10 @@ export const declare: Declare = (program) =>
     .addOption(listOption("--jobs", Object.keys(JOBS)))
     .option("--seconds <n>", "length of a window", whole(SETTLING_SECONDS + 1, 300), 20)
     .option("--warm-up <n>", "seconds of each load before its first window", time(1), 25)
-    .option("--recovery <n>", "seconds measured from 5 s after a spike, or 0", whole(0, 300), 10)
+    .option("--recovery <n>", "seconds measured after a spike, or 0", whole(0, 300), 10)
+    .option("--recovery-after <n>", "seconds between a spike and those", whole(0, 300), 5)
+    .option("--deadline <ms>", "of each call in a spike", whole(50, 60_000), 1000)
+    .option("--assume-deadline", "gives it to this build as server.assumed-deadline")
     .option("--busy-loops <n>", "processes that share the stores' core", whole(0, 100), 6)
     .option("--rows <n>", "rows in the cluster", whole(1000, 10_000_000), 100_000)
     .option("--plot <file>", "writes successes against offered load as SVG")
@@ -91,9 +108,12 @@ async function run(options: Options, command: Command): Promise<void> {
   }
 }
 
-async function productOf(name: string, { etcd }: Options, command: Command): Promise<Product> {
-  if (name === "current") return { type: "rutile", name: "this build", path: CURRENT_CLI };
-  if (name === RELEASE) {
+async function productOf(name: string, options: Options, command: Command): Promise<Product> {
+  const { etcd, assumeDeadline, deadline } = options;
+  const settings = assumeDeadline ? `server.assumed-deadline = "${deadline}ms"\n` : "";
+  if (name === "current")
+    return { type: "rutile", name: "this build", path: CURRENT_CLI, settings };
+  if (name === RELEASE || name === "0.10.0") {
     const path = releasedCli(name) ?? command.error(`error: this repository lacks release ${name}`);
     return { type: "rutile", name, path };
   }
@@ -107,23 +127,36 @@ async function runSpikes(
   options: Options,
   command: Command,
 ): Promise<readonly Series[]> {
-  const programs = new Map<string, readonly string[]>();
-  if (options.clients.includes("node")) programs.set("Node.js", NODE_GENERATOR);
-  if (options.clients.includes("go")) {
-    const binary = await buildGo("bench/overload/go");
-    programs.set("Go", [binary ?? command.error("error: Go was not found: use --clients node")]);
-  }
+  const generators: Generator[] = [];
+  for (const name of options.clients) generators.push(await generatorOf(name, command));
   const series: Series[] = [];
   for (const product of products)
     await withSystem(product, { ...options, stores: 3 }, async (system) => {
-      for (const [client, program] of programs)
-        for (const load of options.loads) {
+      for (const { name: client, program, expires = false, isRaw } of generators) {
+        if (isRaw && product.type === "etcd") continue;
+        for (const load of isRaw ? (["writes"] as const) : options.loads) {
           console.error(`${product.name}: ${load} from ${client}`);
-          const spikes = await withGenerator(program, await system.target(), (generate) =>
+          const target = { ...(await system.target()), expires };
+          const spikes = await withGenerator(program, target, (generate) =>
             measureSpikes(system, generate, load, options),
           );
           series.push({ system: product.name, client, load, ...spikes });
         }
+      }
     });
   return series;
+}
+
+async function generatorOf(client: string, command: Command): Promise<Generator> {
+  if (client === "node") return { name: "Node.js", program: NODE_GENERATOR };
+  if (client === "python") {
+    const python = await installPython();
+    if (typeof python !== "string") command.error(`error: --clients python: ${python.missing}`);
+    return { name: "Python", program: [python, fileURLToPath(PYTHON_GENERATOR)], isRaw: true };
+  }
+  const binary = await buildGo("bench/overload/go");
+  const program = [binary ?? command.error("error: Go was not found: use --clients node")];
+  return client === "go"
+    ? { name: "Go", program }
+    : { name: "Go, WithTimeout", program, expires: true };
 }

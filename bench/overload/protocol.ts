@@ -1,6 +1,7 @@
 /**
- * The JSON between the benchmark and a load generator, which `go/main.go` also implements. The
- * generator gets a `Target` as its argument, and answers each line with a `Run` by a `Report`.
+ * The JSON between the benchmark and a load generator, which `go/` and `python/` also
+ * implement. The generator gets a `Target` as its argument, and answers each line with a `Run` by a
+ * `Report`.
  */
 
 export const SPIKE_LOADS = ["transfers", "scans", "gets", "writes"] as const;
@@ -9,7 +10,7 @@ export const SPIKE_LOADS = ["transfers", "scans", "gets", "writes"] as const;
 export const JOB_ROWS = { scan: 50_000, load: 500, large: 50_000 } as const;
 export type Job = keyof typeof JOB_ROWS;
 
-/** The generator in Go has only `SPIKE_LOADS`. */
+/** The generator in Go has only `SPIKE_LOADS`. That in Python always makes raw puts. */
 export type Load = (typeof SPIKE_LOADS)[number] | Job | "service";
 
 export interface Target {
@@ -18,6 +19,8 @@ export interface Target {
   readonly library?: string;
   readonly rows: number;
   readonly priority?: "low";
+  /** Whether the contexts of client-go expire. Otherwise a timer cancels them. */
+  readonly expires?: boolean;
 }
 
 /** Calls start at `rate` a second, or each of `callers` makes one call after another. */

@@ -10,6 +10,8 @@ export interface SpikeOptions {
   readonly seconds: number;
   readonly warmUp: number;
   readonly recovery: number;
+  readonly recoveryAfter: number;
+  readonly deadline: number;
   readonly busyLoops: number;
 }
 
@@ -29,16 +31,16 @@ export interface Spikes {
 
 /** Rates leave out this much of a window's start. */
 export const SETTLING_SECONDS = 2;
-const DEADLINE_MS = 1000;
 const CALLERS = 128;
-const RECOVERY = { factor: 0.5, afterSeconds: 5 };
+const RECOVERY_FACTOR = 0.5;
 
 export async function measureSpikes(
   system: System,
   generate: Generate,
   load: Load,
-  { factors, seconds, warmUp, recovery, busyLoops }: SpikeOptions,
+  options: SpikeOptions,
 ): Promise<Spikes> {
+  const { factors, seconds, warmUp, recovery, recoveryAfter, deadline, busyLoops } = options;
   await successfulCalls(generate, load, { callers: CALLERS, seconds: warmUp });
   await untilIdle(system);
   const saturating = successfulCalls(generate, load, { callers: CALLERS, seconds });
@@ -49,23 +51,31 @@ export async function measureSpikes(
   for (const factor of factors) {
     const periods = [{ rate: factor * capacity, seconds }];
     if (factor > 1 && recovery > 0)
-      periods.push({ rate: RECOVERY.factor * capacity, seconds: RECOVERY.afterSeconds + recovery });
-    const slowSeconds = periods.reduce((sum, one) => sum + one.seconds, DEADLINE_MS / 1000);
+      periods.push({ rate: RECOVERY_FACTOR * capacity, seconds: recoveryAfter + recovery });
+    const slowSeconds = periods.reduce((sum, one) => sum + one.seconds, deadline / 1000);
     await untilIdle(system);
     const [report] = await Promise.all([
-      generate({ load, deadlineMs: DEADLINE_MS, periods }),
+      generate({ load, deadlineMs: deadline, periods }),
       // Calls that outlast their deadline finish at full speed.
       slowServers(busyLoops, sleep(1000 * slowSeconds)),
     ]);
-    windows.push({ factor, ...figuresOf(report, seconds) });
+    windows.push({ factor, ...figuresOf(report, options) });
   }
   return { capacity, windows };
 }
 
 /** The window is the first `seconds` of the report. */
-export function figuresOf({ calls, cpuSeconds }: Report, seconds: number): Figures {
+export function figuresOf(
+  { calls, cpuSeconds }: Report,
+  {
+    seconds,
+    recoveryAfter,
+    deadline,
+  }: Pick<SpikeOptions, "seconds" | "recoveryAfter" | "deadline">,
+): Figures {
+  const isSuccess = ({ outcome, tookMs }: Call): boolean => outcome === "ok" && tookMs <= deadline;
   const during = calls.filter(({ startMs }) => startMs < 1000 * seconds);
-  const after = calls.filter(({ startMs }) => startMs >= 1000 * (seconds + RECOVERY.afterSeconds));
+  const after = calls.filter(({ startMs }) => startMs >= 1000 * (seconds + recoveryAfter));
   const undetermined = during.filter(({ outcome }) => outcome === "undetermined");
   return {
     offered: rateOf(calls.map(startOf), seconds),
@@ -76,7 +86,6 @@ export function figuresOf({ calls, cpuSeconds }: Report, seconds: number): Figur
   };
 }
 
-const isSuccess = ({ outcome, tookMs }: Call): boolean => outcome === "ok" && tookMs <= DEADLINE_MS;
 const startOf = ({ startMs }: Call): number => startMs;
 const endOf = ({ startMs, tookMs }: Call): number => startMs + tookMs;
 

@@ -21,6 +21,8 @@ export interface Product {
   readonly name: string;
   /** Its `cli.js`, or its binary. */
   readonly path: string;
+  /** Further settings of the stores, as TOML. */
+  readonly settings?: string;
 }
 
 export interface System {
@@ -71,7 +73,7 @@ export function untilIdle({ pids }: System): Promise<void> {
 }
 
 async function rutileSystem(product: Product, { directory, rows, stores }: Plan): Promise<System> {
-  const storeConfig = 'memory-usage-limit = "2GiB"\n';
+  const storeConfig = `memory-usage-limit = "2GiB"\n${product.settings ?? ""}`;
   const firstCli = product.path;
   const cluster = await startCluster({ directory, pds: 1, stores, firstCli, storeConfig });
   const starts = [PREFIXES.rows, ...rangeStarts(rows, REGIONS).map(keyOf), PREFIXES.jobs];

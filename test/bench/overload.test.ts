@@ -27,13 +27,19 @@ test("a success counts if it meets its deadline and ends in the settled part of 
     call(9000, 10),
     call(9500, 1001),
   ];
-  assert.equal(figuresOf({ calls, lastError: "", cpuSeconds: [1, 9] }, 4), {
-    offered: 1.5,
-    successes: 0.5,
-    undeterminedShare: 0.2,
-    recoveredShare: 0.5,
-    clientCores: 0.25,
-  });
+  assert.equal(
+    figuresOf(
+      { calls, lastError: "", cpuSeconds: [1, 9] },
+      { seconds: 4, recoveryAfter: 5, deadline: 1000 },
+    ),
+    {
+      offered: 1.5,
+      successes: 0.5,
+      undeterminedShare: 0.2,
+      recoveredShare: 0.5,
+      clientCores: 0.25,
+    },
+  );
 });
 
 test("a plot escapes names, draws zeros, and refuses a missing value", () => {

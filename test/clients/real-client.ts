@@ -1,11 +1,11 @@
 /** The official clients as programs: which can run on this machine, and how. */
 import { execFile } from "node:child_process";
-import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { buildGo } from "../../bench/go.ts";
+import { installPython } from "../../bench/python.ts";
 
 const exec = promisify(execFile);
 const root = fileURLToPath(new URL("../../../", import.meta.url));
@@ -126,21 +126,9 @@ async function rustClient(name: string): Promise<Found> {
 }
 
 async function pythonClient(name: string): Promise<Found> {
-  const environment = join(root, "dist", "python");
-  const python = join(environment, "bin", "python");
-  const directory = join(root, "test", "clients", "python");
-  try {
-    if (!existsSync(python)) await exec("python3", ["-m", "venv", environment]);
-  } catch (error) {
-    return { name, missing: `no python3 with venv on this machine (${firstLine(error)})` };
-  }
-  try {
-    const install = ["-m", "pip", "install", "--quiet", "--disable-pip-version-check"];
-    await exec(python, [...install, "-r", join(directory, "requirements.txt")]);
-  } catch (error) {
-    return { name, missing: `its wheel does not install here (${firstLine(error)})` };
-  }
-  const args = [join(directory, "client.py")];
+  const python = await installPython();
+  if (typeof python !== "string") return { name, ...python };
+  const args = [join(root, "test", "clients", "python", "client.py")];
   return {
     name,
     client: { name, file: python, args, transactions: "none", bank: false, storeConfig: "" },
@@ -180,5 +168,3 @@ async function hasJava(): Promise<boolean> {
     return false;
   }
 }
-
-const firstLine = (error: unknown): string => String(error).split("\n", 1)[0] ?? "";

@@ -57,6 +57,7 @@ func main() {
 	var target struct {
 		Endpoints, Library string
 		Rows               int
+		Expires            bool
 	}
 	check(json.Unmarshal([]byte(os.Args[1]), &target))
 	connect := connectRutile
@@ -69,7 +70,7 @@ func main() {
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		var next run
 		check(json.Unmarshal(lines.Bytes(), &next))
-		check(json.NewEncoder(os.Stdout).Encode(generate(next, loads[next.Load])))
+		check(json.NewEncoder(os.Stdout).Encode(generate(next, loads[next.Load], target.Expires)))
 	}
 }
 
@@ -102,17 +103,15 @@ func loadsOf(db client, rows int) map[string]operation {
 	}
 }
 
-func generate(plan run, operate operation) report {
+func generate(plan run, operate operation, expires bool) report {
 	result := report{Calls: []call{}}
 	var lock sync.Mutex
 	origin := time.Now()
 	nowMs := func() float64 { return 1000 * time.Since(origin).Seconds() }
 	callOnce := func() {
 		one := call{StartMs: nowMs(), Outcome: "ok"}
-		// If a context expired instead, client-go would avoid the store as unreachable.
-		ctx, cancel := context.WithCancel(context.Background())
+		ctx, cancel := withDeadline(time.Duration(plan.DeadlineMs)*time.Millisecond, expires)
 		defer cancel()
-		defer time.AfterFunc(time.Duration(plan.DeadlineMs)*time.Millisecond, cancel).Stop()
 		err := operate(ctx)
 		one.TookMs = nowMs() - one.StartMs
 		lock.Lock()
@@ -148,6 +147,19 @@ func generate(plan run, operate operation) report {
 	}
 	running.Wait()
 	return result
+}
+
+// After a context has expired, client-go avoids the store. After a cancelled one it does not.
+func withDeadline(after time.Duration, expires bool) (context.Context, func()) {
+	if expires {
+		return context.WithTimeout(context.Background(), after)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	timer := time.AfterFunc(after, cancel)
+	return ctx, func() {
+		timer.Stop()
+		cancel()
+	}
 }
 
 func keyOf(row int) []byte { return fmt.Appendf(nil, "k%09d", row) }
