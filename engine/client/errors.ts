@@ -1,4 +1,5 @@
 /** The errors of the client's operations. */
+import { withPartialRefusal } from "../protocol/overload.ts";
 import type { Timestamp } from "../base/timestamp.ts";
 import type { Signal } from "./signal.ts";
 
@@ -46,7 +47,7 @@ export class ClientError extends Error {
   readonly key: Uint8Array | undefined;
 
   constructor(reason: FailureReason, message: string, key?: Uint8Array) {
-    super(message);
+    super(reason === "undetermined" ? withPartialRefusal(message) : message);
     this.name = "ClientError";
     this.reason = reason;
     this.key = key;
@@ -83,6 +84,14 @@ export const causedBy = (signal: object | undefined, error: ClientError): Client
   signal !== undefined && "reason" in signal && signal.reason !== undefined
     ? Object.defineProperty(error, "cause", { value: signal.reason, configurable: true })
     : error;
+
+/** "store N is overloaded" promises no effect. This is for a call that may have had one. */
+export function afterEffects(error: unknown): unknown {
+  if (!(error instanceof ClientError)) return error;
+  error.message = withPartialRefusal(error.message);
+  if (error.stack !== undefined) error.stack = withPartialRefusal(error.stack);
+  return error;
+}
 
 /** Each caller needs an error of its own, which gets that caller's stack. */
 export const copyOf = (error: unknown): unknown =>

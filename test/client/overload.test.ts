@@ -66,6 +66,35 @@ for (const [reason, deadline] of Object.entries(DEADLINES)) {
       assert.match(error!.message, NAMED);
     }));
 
+  test(`a call that may have written is not named as overloaded after "${reason}"`, () =>
+    cluster.run(async (writer, ports) => {
+      const isLast = ({ request }: TikvCall): boolean =>
+        JSON.stringify(request, (_, one) => (typeof one === "bigint" ? 0 : one)).includes('"z"');
+      const routing = cluster.rawClusterOf(refusing(ports, [], isLast));
+      const raw = new RawClient(routing);
+      const keys = ["a", "z"];
+      const pairs = keys.map((key) => [key, "v"] as const);
+      let prewrites = 0;
+      const txn = cluster.clientOf(
+        refusing(ports, [], ({ method }) => method === "KvPrewrite" && ++prewrites > 1),
+      );
+      await writer.transaction(async (t) => {
+        for (let i = 0; i < 300; i++) await t.put(`d${i}`, "v");
+      });
+      const calls: ((options: ReadOptions) => Promise<unknown>)[] = [
+        (options) => raw.batchPut(pairs, options),
+        (options) => whileCrowded(routing, "a", () => raw.batchPut(pairs, options)),
+        (options) => raw.batchDelete(keys, options),
+        (options) => raw.deleteRange("a", "z", options),
+        (options) => txn.deleteRange({ prefix: "d", ...options }),
+      ];
+      for (const call of calls) {
+        const { message } = (await failureOf(call(deadline(ports))))!;
+        assert.match(message, "store 7 has refused a request of this call");
+      }
+      assert.match((await failureOf(raw.batchDelete(["z"], deadline(ports))))!.message, NAMED);
+    }));
+
   test(`a refused commit ends with "${reason}", and sends no rollback or heartbeat`, () =>
     cluster.run(async (_, ports) => {
       for (const mode of [{}, { onePC: false }, { onePC: false, asyncCommit: false }]) {

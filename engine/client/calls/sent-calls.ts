@@ -13,11 +13,13 @@ export class SentCalls {
   isRepeated = false;
   /** Whether any call has ended, except as unsent or refused by an overloaded store. */
   reached = false;
+  /** The requests that the operation has shared with others. */
+  shared: SentCalls[] | undefined;
   #longestExpiredMs = 0;
 
   /** Whether any call may have had an effect. */
   get started(): boolean {
-    return this.count > 0;
+    return this.count > 0 || this.shared?.some(({ started }) => started) === true;
   }
 
   /** Whether no store has executed one of the batches, or ever will. */

@@ -24,7 +24,7 @@ import { Backoff, TIMEOUT_MS } from "../calls/backoff.ts";
 import { type Bytes, type BytesLike, bytesOf, type KeyValue, keyOf, keyValue } from "../bytes.ts";
 import { type Cluster, type ResponseOf, REPEATABLE, type SendOptions } from "../routing/cluster.ts";
 import { refuseIgnored } from "../delete-options.ts";
-import { ClientError } from "../errors.ts";
+import { afterEffects, ClientError } from "../errors.ts";
 import { keyFailure } from "../locks/key-errors.ts";
 import { RAW_PUT_RULES, RAW_RULES, RAW_SCAN_RULES } from "../options.ts";
 import { pageOf, type RangeOptions, scan } from "../routing/paging.ts";
@@ -125,7 +125,8 @@ export class RawClient {
       const at = keyOf(key);
       const bytes = bytesOf(value);
       const ttl = this.#ttlOf(options);
-      await writeKey(this.#shared, this.#backoff(options), at, (context) => ({
+      const backoff = this.#backoff(options);
+      await writeKey(this.#shared, backoff, at, (context) => ({
         method: "RawPut",
         request: RawPutRequest.make({
           context,
@@ -135,7 +136,7 @@ export class RawClient {
           cf: cfOf(options),
           ttl,
         }),
-      })).catch(naming([{ key: at, value: bytes }]));
+      })).catch(failing(backoff, [{ key: at, value: bytes }]));
     });
   }
 
@@ -160,7 +161,7 @@ export class RawClient {
           ttls,
           ...ATOMIC,
         }),
-      })).catch(naming(all));
+      })).catch(failing(backoff, all));
     });
   }
 
@@ -169,10 +170,11 @@ export class RawClient {
     return this.#cluster.trace("delete", key, async () => {
       refuseIgnored("delete", options, RAW_RULES);
       const at = keyOf(key);
-      await writeKey(this.#shared, this.#backoff(options), at, (context) => ({
+      const backoff = this.#backoff(options);
+      await writeKey(this.#shared, backoff, at, (context) => ({
         method: "RawDelete",
         request: RawDeleteRequest.make({ context, ...ATOMIC, key: at, cf: cfOf(options) }),
-      }));
+      })).catch(failing(backoff));
     });
   }
 
@@ -184,7 +186,7 @@ export class RawClient {
       await writeBatches(this.#shared, backoff, all, itself, sizeOfKey, (context, items) => ({
         method: "RawBatchDelete",
         request: RawBatchDeleteRequest.make({ context, ...ATOMIC, keys: items, cf: cfOf(options) }),
-      }));
+      })).catch(failing(backoff));
     });
   }
 
@@ -212,7 +214,7 @@ export class RawClient {
           endKey: subrange.end,
           cf: cfOf(options),
         }),
-      }));
+      })).catch(failing(backoff));
     });
   }
 
@@ -245,7 +247,7 @@ export class RawClient {
             ttl,
           }),
         }))
-        .catch(naming([{ key: at, value: bytes }]));
+        .catch(failing(backoff, [{ key: at, value: bytes }]));
       throwIfRefused(response.error);
       const previous = response.previousNotExist ? undefined : response.previousValue;
       return { swapped: response.succeed, previous };
@@ -330,10 +332,12 @@ const FENCED_ONCE: SendOptions = { ...REPEATABLE, isFenced: true, repeatable: fa
 /** TiKV serializes a write with `compareAndSwap` only if it has this flag. */
 const ATOMIC = { forCas: true } as const;
 
-const naming =
-  (pairs: readonly Pick<KvPair, "key" | "value">[]) =>
+/** Completes the error of a write. */
+const failing =
+  ({ sent }: Backoff, pairs?: readonly Pick<KvPair, "key" | "value">[]) =>
   (error: unknown): never => {
-    throw withLargestPair(error, () => pairs);
+    if (sent.started) afterEffects(error);
+    throw pairs === undefined ? error : withLargestPair(error, () => pairs);
   };
 
 const cfOf = ({ columnFamily }: RawOptions): string => columnFamily ?? "";

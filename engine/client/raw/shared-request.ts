@@ -60,6 +60,8 @@ class SharedRequest {
     this.#backoff.callers = Array.from(this.#writes, ({ backoff }) => backoff);
     for (const write of this.#writes) {
       write.backoff.awaited = work;
+      const { sent } = write.backoff;
+      sent.shared = sent.shared?.concat(this.#backoff.sent) ?? [this.#backoff.sent];
       write.ended.addEventListener("abort", () => {
         this.#writes.delete(write);
         if (this.#writes.size === 0) abandoned.abort();

@@ -6,7 +6,7 @@ import { isAbsent } from "../arguments.ts";
 import { commitInHalves } from "./bulk-writes.ts";
 import { type BytesLike, bytesOf, type KeyValue } from "../bytes.ts";
 import { refuseIgnored } from "../delete-options.ts";
-import { ClientError } from "../errors.ts";
+import { afterEffects, ClientError } from "../errors.ts";
 import { DELETE_RANGE_RULES, type OptionChecker } from "../options.ts";
 import { type Body, mayPass, type RetryOptions } from "./retries.ts";
 import type { ScanOptions } from "../reads/snapshot.ts";
@@ -51,12 +51,22 @@ export async function deleteRange(
   }, options);
   if (last === undefined) return 0;
   const bounded = { ...range, end: Uint8Array.from([...last.key, 0]) };
+  let hasCommitted = false;
+  const inTurn: Transact = async (body, retry) => {
+    try {
+      const result = await transact(body, retry);
+      hasCommitted = true;
+      return result;
+    } catch (error) {
+      throw hasCommitted ? afterEffects(error) : error;
+    }
+  };
   let deleted = 0;
   for (let after: Uint8Array | undefined, limit = BATCH_KEYS; ;) {
     const batch: Batch & { count: number } = await deleteBatch(
       { ...bounded, after, limit },
       options,
-      transact,
+      inTurn,
     );
     deleted += batch.count;
     if (batch.after === undefined) return deleted;
