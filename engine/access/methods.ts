@@ -1,4 +1,5 @@
 /** The class of every gRPC method. A method that is not listed here is refused. */
+import { STORE_METHODS } from "../protocol/store-methods.ts";
 
 export type MethodClass =
   /** Every certificate that TLS accepts. */
@@ -24,25 +25,8 @@ type Classes = Readonly<Partial<Record<MethodClass, string>>>;
 
 const SERVICES: Readonly<Record<string, Classes>> = {
   "grpc.health.v1.Health": { anyone: "Check Watch" },
-  "tikvpb.Tikv": {
-    // Each command of a batch is checked as a call of its own.
-    anyone: "BatchCommands GetHealthFeedback BroadcastTxnStatus",
-    user: "GetStoreSafeTS",
-    read: `
-      KvGet KvScan KvBatchGet KvBufferBatchGet MvccGetByKey Coprocessor
-      RawGet RawBatchGet RawScan RawBatchScan RawGetKeyTTL RawChecksum`,
-    write: `
-      KvPrewrite KvPessimisticLock KvTxnHeartBeat KvCommit KvBatchRollback KvFlush KvDeleteRange
-      RawPut RawBatchPut RawDelete RawBatchDelete RawDeleteRange RawCompareAndSwap RawCoprocessor`,
-    resolve: `
-      KvCheckTxnStatus KvCheckSecondaryLocks KvCleanup KvResolveLock KVPessimisticRollback
-      KvScanLock`,
-    admin: "MvccGetByStartTs GetLockWaitInfo GetLockWaitHistory",
-    change: `
-      KvImport KvGC KvPrepareFlashbackToVersion KvFlashbackToVersion UnsafeDestroyRange
-      SplitRegion`,
-    node: "CheckLeader",
-  },
+  // Each command of a batch is checked as a call of its own. `STORE_METHODS` has their classes.
+  "tikvpb.Tikv": { anyone: "BatchCommands" },
   "import_sstpb.ImportSST": {
     admin: "Write DuplicateDetect",
     change: `
@@ -92,8 +76,9 @@ const SERVICES: Readonly<Record<string, Classes>> = {
 };
 
 /** By path, such as `/tikvpb.Tikv/RawGet`. */
-export const METHOD_CLASSES: ReadonlyMap<string, MethodClass> = new Map(
-  Object.entries(SERVICES).flatMap(([service, classes]) =>
+export const METHOD_CLASSES: ReadonlyMap<string, MethodClass> = new Map([
+  ...[...STORE_METHODS].map(([method, { access }]) => [`/tikvpb.Tikv/${method}`, access] as const),
+  ...Object.entries(SERVICES).flatMap(([service, classes]) =>
     Object.entries(classes).flatMap(([name, methods]) =>
       methods
         .trim()
@@ -101,4 +86,4 @@ export const METHOD_CLASSES: ReadonlyMap<string, MethodClass> = new Map(
         .map((method) => [`/${service}/${method}`, name as MethodClass] as const),
     ),
   ),
-);
+]);

@@ -1,18 +1,8 @@
 /** The methods that a server or a transport may run a second time without asking the caller. */
+import { STORE_METHODS } from "./store-methods.ts";
 
 const READS: ReadonlySet<string> = new Set([
-  "RawGet",
-  "RawBatchGet",
-  "RawScan",
-  "RawBatchScan",
-  "KvGet",
-  "KvBatchGet",
-  "KvBufferBatchGet",
-  "KvScan",
-  "Coprocessor",
-  "KvScanLock",
-  "MvccGetByKey",
-  "MvccGetByStartTs",
+  ...[...STORE_METHODS].flatMap(([method, { isRepeatable }]) => (isRepeatable ? [method] : [])),
   "ScanRegions",
   "BatchScanRegions",
   "GetAllStores",

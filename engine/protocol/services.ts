@@ -22,6 +22,7 @@ import type {
   TikvMethods,
 } from "./gen/tikvpb.ts";
 import type { ImportSstMethods } from "./gen/import_sstpb.ts";
+import { type BatchCommand, METHOD_OF_COMMAND, type TikvUnaryMethods } from "./store-methods.ts";
 
 export {
   CLUSTER_SERVICE as ETCD_CLUSTER_SERVICE,
@@ -41,6 +42,7 @@ export { TIKV_SERVICE } from "./gen/tikvpb.ts";
 export type { HealthMethods, KeyspaceMethods, MetaStorageMethods, PdMethods, TikvMethods };
 export type { EtcdClusterMethods, EtcdKvMethods, EtcdLeaseMethods };
 export type { EtcdMaintenanceMethods, EtcdWatchMethods };
+export { type BatchCommand, METHOD_OF_COMMAND, type TikvUnaryMethods };
 export type { MethodRow, MethodTypes, ServiceTable } from "./service.ts";
 
 /** A method of a service with its request; switch on `method`. */
@@ -53,8 +55,6 @@ export type ReplyOf<Methods extends { readonly [M in keyof Methods]: MethodTypes
   [M in keyof Methods]: { readonly method: M; readonly response: Methods[M]["response"] };
 }[keyof Methods];
 
-/** What a store answers one by one; the stream of batches is taken apart before it gets here. */
-export type TikvUnaryMethods = Omit<TikvMethods, "BatchCommands">;
 export type TikvCall = CallOf<TikvUnaryMethods>;
 export type TikvReply = ReplyOf<TikvUnaryMethods>;
 export type FeedCall = CallOf<ChangeDataMethods>;
@@ -91,47 +91,6 @@ export type EtcdCall = CallOf<EtcdMethods>;
 export type EtcdReply = ReplyOf<EtcdMethods>;
 export type HealthCall = CallOf<HealthMethods>;
 export type HealthReply = ReplyOf<HealthMethods>;
-
-type Command = NonNullable<BatchCommandsRequest_Request["cmd"]>["case"];
-/** The commands of a batch that are calls. `empty` is none: it tests the stream itself. */
-export type BatchCommand = Exclude<Command, "empty">;
-
-/** The unary method that does what a command of a batch does. */
-export const METHOD_OF_COMMAND: { readonly [C in BatchCommand]: keyof TikvUnaryMethods } = {
-  get: "KvGet",
-  scan: "KvScan",
-  prewrite: "KvPrewrite",
-  commit: "KvCommit",
-  cleanup: "KvCleanup",
-  batchGet: "KvBatchGet",
-  batchRollback: "KvBatchRollback",
-  scanLock: "KvScanLock",
-  resolveLock: "KvResolveLock",
-  gc: "KvGC",
-  deleteRange: "KvDeleteRange",
-  rawGet: "RawGet",
-  rawBatchGet: "RawBatchGet",
-  rawPut: "RawPut",
-  rawBatchPut: "RawBatchPut",
-  rawDelete: "RawDelete",
-  rawBatchDelete: "RawBatchDelete",
-  rawScan: "RawScan",
-  rawDeleteRange: "RawDeleteRange",
-  rawBatchScan: "RawBatchScan",
-  coprocessor: "Coprocessor",
-  pessimisticLock: "KvPessimisticLock",
-  pessimisticRollback: "KVPessimisticRollback",
-  checkTxnStatus: "KvCheckTxnStatus",
-  txnHeartBeat: "KvTxnHeartBeat",
-  checkSecondaryLocks: "KvCheckSecondaryLocks",
-  rawCoprocessor: "RawCoprocessor",
-  flashbackToVersion: "KvFlashbackToVersion",
-  prepareFlashbackToVersion: "KvPrepareFlashbackToVersion",
-  flush: "KvFlush",
-  bufferBatchGet: "KvBufferBatchGet",
-  getHealthFeedback: "GetHealthFeedback",
-  broadcastTxnStatus: "BroadcastTxnStatus",
-};
 
 /** The command that a method is within a batch; methods without one are called alone. */
 export const COMMAND_OF_METHOD: ReadonlyMap<string, BatchCommand> = new Map(

@@ -1,4 +1,5 @@
 /** Estimates the sizes of messages without encoding them. */
+import type { Key } from "../base/bytes.ts";
 import type { KvPair, LockInfo } from "./gen/kvrpcpb.ts";
 
 /** The allowance for the tag and length of a field. */
@@ -20,20 +21,32 @@ export function payloadBytes(pairs: readonly Pick<KvPair, "key" | "value">[]): n
   return bytes;
 }
 
-/** Keys, values and the locks reported in their place, plus `itemBytes` for each pair and lock. */
-export function pairsBytes(pairs: readonly KvPair[], itemBytes: number): number {
+/** A key of a request, with its value if it has one. */
+export type Item = Key | Pick<KvPair, "key" | "value">;
+
+export const keyOfItem = (item: Item): Key => (typeof item === "string" ? item : item.key);
+
+export function itemBytes(items: readonly Item[]): number {
+  let bytes = 0;
+  for (const item of items)
+    bytes += typeof item === "string" ? item.length : item.key.length + item.value.length;
+  return bytes;
+}
+
+/** Keys, values and the locks reported in their place, plus `extraBytes` for each pair and lock. */
+export function pairsBytes(pairs: readonly KvPair[], extraBytes: number): number {
   let bytes = 0;
   for (const { key, value, error } of pairs) {
-    bytes += itemBytes + key.length + value.length;
-    if (error?.locked !== undefined) bytes += lockBytes(error.locked, itemBytes);
+    bytes += extraBytes + key.length + value.length;
+    if (error?.locked !== undefined) bytes += lockBytes(error.locked, extraBytes);
   }
   return bytes;
 }
 
-export function lockBytes(lock: LockInfo, itemBytes: number): number {
-  let bytes = itemBytes + lock.key.length + lock.primaryLock.length;
+export function lockBytes(lock: LockInfo, extraBytes: number): number {
+  let bytes = extraBytes + lock.key.length + lock.primaryLock.length;
   for (const { length } of lock.secondaries) bytes += length;
-  for (const holder of lock.sharedLockInfos) bytes += lockBytes(holder, itemBytes);
+  for (const holder of lock.sharedLockInfos) bytes += lockBytes(holder, extraBytes);
   return bytes;
 }
 

@@ -13,6 +13,7 @@ import type { TikvCall, TikvReply } from "../protocol/services.ts";
 import { notLeader, regionErrorReply, serverIsBusy } from "../region/errors.ts";
 import type { HealthFeedback } from "../protocol/gen/kvrpcpb.ts";
 import * as status from "../protocol/status.ts";
+import { STORE_METHODS } from "../protocol/store-methods.ts";
 import type { AdmittedWaiter } from "./admission/entry.ts";
 import type { AdmissionQueue } from "./admission/queue.ts";
 import type { Timers } from "./ports.ts";
@@ -44,21 +45,13 @@ const MESSAGE_BYTES = 256 << 10;
 /** As in TiKV, a stream carries health feedback this often, and whenever it is asked for. */
 const FEEDBACK_MS = 1000;
 
-/** Reads that may run for long. */
-const LONG_READS: ReadonlySet<string> = new Set([
-  "KvScan",
-  "RawScan",
-  "RawBatchScan",
-  "Coprocessor",
-]);
-
 /** One stream with the answers of the current turn. */
 class Batch {
   readonly call: RpcCall;
   readonly ports: BatchPorts<RpcCall>;
   /** Commands not answered yet. */
   open = 0;
-  /** Those that have had to wait, and long reads, by their request ids. */
+  /** Those that have had to wait, and scans, by their request ids. */
   readonly cancellable = new Map<number, CommandWaiter>();
   halfClosed = false;
   draining = false;
@@ -217,7 +210,7 @@ export function batchHandler<Call extends RpcCall>(ports: BatchPorts<Call>): Han
           const waiter = new CommandWaiter(batch, requestId, asked.method, arrivedAt);
           waiter.hidesCancellation = !reportsCancellations;
           queue.admit(asked.method, asked.request, waiter);
-          if ((waiter.ticket === undefined || LONG_READS.has(asked.method)) && !waiter.ended)
+          if ((waiter.ticket === undefined || isScan(asked)) && !waiter.ended)
             batch.cancellable.set(requestId, waiter);
         }
       }
@@ -246,6 +239,8 @@ function batchOf(call: RpcCall, ports: BatchPorts<RpcCall>): Batch {
   call.context = batch;
   return batch;
 }
+
+const isScan = ({ method }: TikvCall): boolean => STORE_METHODS.get(method)?.load?.type === "scan";
 
 /** Returns 0 if the call names no region. */
 const regionOf = ({ request }: TikvCall): number =>

@@ -3,7 +3,7 @@
  * share a log entry, one sync on each replica and one message to each follower, and these cost as
  * much as a hundred small writes. To the store, a held request is one that arrived later.
  */
-import type { TikvCall } from "../protocol/services.ts";
+import { STORE_METHODS } from "../protocol/store-methods.ts";
 import type { StoreState } from "./state.ts";
 
 /** The longest that a write is held. */
@@ -11,19 +11,8 @@ export const MAX_HOLD_MS = 10;
 /** With fewer writes in replication, the next ones do not wait for them. */
 const BUSY_WRITES = 16;
 
-/** Writes that go to the log at once. Pessimistic locks mostly stay in memory. */
-const GROUPED: ReadonlySet<string> = new Set<TikvCall["method"]>([
-  "RawPut",
-  "RawBatchPut",
-  "RawDelete",
-  "RawBatchDelete",
-  "RawDeleteRange",
-  "RawCompareAndSwap",
-  "KvPrewrite",
-  "KvCommit",
-]);
-
-export const isGroupedWrite = (method: string): boolean => GROUPED.has(method);
+export const isGroupedWrite = (method: string): boolean =>
+  STORE_METHODS.get(method)?.isGrouped === true;
 
 /**
  * True while `held` writes should wait: for the sync in progress, which they would wait for anyway,

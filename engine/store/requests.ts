@@ -1,4 +1,5 @@
 /** Routes client requests to subsystems. */
+import { unreachable } from "../base/assert.ts";
 import type { Ticket } from "../base/ids.ts";
 import {
   BroadcastTxnStatusResponse,
@@ -137,7 +138,11 @@ export function onRequest(turn: StoreTurn, ticket: Ticket, given: TikvCall): voi
     case "RawCoprocessor":
       onRawCoprocessor(turn, ticket, call);
       return;
-    default:
+    case "KvGC":
+    case "GetLockWaitHistory":
       refuse(turn, ticket, UNIMPLEMENTED, `${call.method} is not implemented`);
+      return;
+    default:
+      unreachable(call);
   }
 }

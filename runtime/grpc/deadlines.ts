@@ -11,24 +11,18 @@ const GRAIN_MS = 16;
 
 export class Deadlines {
   #calls: ServerCall[] = [];
-  #timeoutsMs: number[] = [];
 
-  /** `timeoutMs` counts from the start of the call. */
-  add(call: ServerCall, timeoutMs: number): void {
-    if (timeoutMs > MAX_TIMER_MS - GRAIN_MS) return;
+  add(call: ServerCall): void {
+    if (call.timeoutMs > MAX_TIMER_MS - GRAIN_MS) return;
     if (this.#calls.push(call) === 1) setTimeout(() => this.#startTimers(), GRAIN_MS);
-    this.#timeoutsMs.push(timeoutMs);
   }
 
   #startTimers(): void {
     const calls = this.#calls;
-    const timeoutsMs = this.#timeoutsMs;
     this.#calls = [];
-    this.#timeoutsMs = [];
     const now = performance.now();
-    for (let i = 0; i < calls.length; i++) {
-      const call = calls[i]!;
-      const leftMs = call.startedAt + timeoutsMs[i]! - now;
+    for (const call of calls) {
+      const leftMs = call.startedAt + call.timeoutMs - now;
       call.expireIn(Math.max(0, Math.ceil(leftMs / GRAIN_MS) * GRAIN_MS));
     }
   }

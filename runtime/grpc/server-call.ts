@@ -46,6 +46,8 @@ export class ServerCall implements StreamListener, rpc.RpcCall {
   readonly headers: Headers;
   /** Milliseconds of `performance.now()` when the call arrived. */
   readonly startedAt: number;
+  /** Its `grpc-timeout`, or `Infinity`. */
+  readonly timeoutMs: number;
   /** The handler's own state for this call. */
   context: unknown = undefined;
   /** The encoded size of the latest request message. */
@@ -61,10 +63,11 @@ export class ServerCall implements StreamListener, rpc.RpcCall {
   #ended = false;
   #deadline: NodeJS.Timeout | undefined;
 
-  constructor(route: Route, stream: ServerStream) {
+  constructor(route: Route, stream: ServerStream, timeoutMs: number) {
     this.method = route.method;
     this.headers = stream.headers;
     this.startedAt = performance.now();
+    this.timeoutMs = timeoutMs;
     this.#route = route;
     this.#stream = stream;
     this.#reader = new MessageReader(route.maxMessageBytes, true);

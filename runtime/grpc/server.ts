@@ -191,8 +191,8 @@ function openCall(
   if (timeoutMs === undefined) {
     return refuse(stream, status.INTERNAL, `malformed grpc-timeout ${timeout}`);
   }
-  const call = new ServerCall(route, stream);
-  deadlines.add(call, timeoutMs);
+  const call = new ServerCall(route, stream, timeoutMs);
+  deadlines.add(call);
   return call;
 }
 

@@ -42,6 +42,10 @@ class UnaryWaiter implements Waiter {
     return this.call.ended;
   }
 
+  get timeoutMs(): number {
+    return this.call.timeoutMs;
+  }
+
   answered(response: unknown, bytes?: number): void {
     if (this.call.method.serverStreaming) {
       this.call.send(response);

@@ -15,7 +15,7 @@ const LOW = { priority: CommandPri.Low };
 
 const anyLoad = fc.record({
   method: fc.constantFrom<CallSpec["method"]>("KvGet", "KvScan", "KvPrewrite", "RawPut"),
-  deadline: fc.constantFrom("signalMs", "timeoutMs"),
+  deadline: fc.constantFrom("signalMs", "timeoutMs", "grpcTimeoutMs"),
   connections: fc.constantFrom(1, 4, 100),
   load: fc.constantFrom(1.3, 2, 5),
 });
@@ -237,9 +237,38 @@ test("scans wait for unfinished large reads only, and gets do not", () => {
     calls.map((call) => call.isServed),
     [false, true],
   );
-  store.unfinishedReads = { small: 2000, large: 0 };
+  store.unfinishedReads = { small: 1000, large: 0 };
   store.run(50);
   assert.is(served(calls), 2);
+});
+
+test("scans of few keys are not counted in a turn, and wait for no large reads", () => {
+  const store = new ModelStore(300);
+  const [reader, writer] = [[store.connect()], store.connect()];
+  const scan: CallSpec = { method: "KvScan", timeoutMs: 500 };
+  store.scannedKeys = 1;
+  store.offer(reader, scan, 0.01, 100);
+  store.burst(writer, { method: "RawPut" }, 20_000);
+  store.unfinishedReads = { small: 0, large: 16 };
+  const calls = store.offer(reader, scan, 0.3, 2000);
+  store.run(500);
+  assert.is(served(calls), calls.length);
+});
+
+test("a turn starts few scans of a connection whose scans have been large", () => {
+  const store = new ModelStore(300);
+  store.scannedKeys = 1000;
+  const calls = store.burst(store.connect(), { method: "KvScan" }, 200);
+  store.run(3000);
+  assert.ok(calls.filter(({ startedMs }) => startedMs === calls[150]!.startedMs).length <= 6);
+});
+
+test("large writes get their share beside a busy connection's small ones", () => {
+  const store = new ModelStore(300);
+  store.burst(store.connect(), { method: "RawPut" }, 20_000);
+  const bulk = store.burst(store.connect(), BULK, 500);
+  store.run(2000);
+  assert.ok(served(bulk) >= 0.8 * store.capacity(BULK), `${served(bulk)} are served`);
 });
 
 test("a small request waits for at most one request of a bulk load", () => {
@@ -274,6 +303,63 @@ test("low priority runs at full speed on an idle store", () => {
   });
   assert.ok(normal! > 0);
   assert.is(low, normal);
+});
+
+for (const job of [BULK, GET]) {
+  test(`a ${job.method} of low priority yields only as far as others use the store`, () => {
+    const shareBeside = (perSecond: number): number => {
+      const store = new ModelStore(100);
+      const capacity = store.capacity(job);
+      const calls = store.burst(store.connect(), { ...job, context: LOW }, 2 * capacity);
+      store.offer([store.connect()], GET, perSecond / store.capacity(GET), 2000);
+      return served(calls) / 2 / capacity;
+    };
+    const [idle, busy] = [shareBeside(10), shareBeside(300)];
+    assert.ok(idle >= 0.85 && busy > 0.05 && busy < 0.4, `it gets ${idle} and ${busy}`);
+  });
+}
+
+test("no call of low priority fails below the capacity, however often others call", () => {
+  for (const deadline of ["timeoutMs", "signalMs", "grpcTimeoutMs", "hiddenMs"]) {
+    const store = new ModelStore(100);
+    const [service, job] = [store.connect(), store.connect()];
+    const calls: ModelCall[] = [];
+    for (let ms = 0; ms < 3000; ms += 4) {
+      store.send(service, GET);
+      calls.push(...store.burst(job, { ...GET, context: LOW, [deadline]: 1000 }, 8));
+      store.run(4);
+    }
+    store.run(1000);
+    assert.is(served(calls), calls.length, deadline);
+  }
+});
+
+test("a burst whose callers repeat their expired calls is served, and is no overload", () => {
+  const store = new ModelStore(30);
+  const queue = store.connect();
+  const put: CallSpec = { method: "RawPut", grpcTimeoutMs: 1000 };
+  let calls = store.burst(queue, put, 4 * store.capacity(put));
+  for (let attempt = 0; attempt < 6; attempt++) {
+    store.run(1200);
+    assert.ok(calls.every(({ busy }) => busy === undefined));
+    const left = calls.length - served(calls);
+    calls = store.offer([queue], put, 20, (50 * left) / store.capacity(put));
+  }
+  assert.is(calls.length, 0);
+});
+
+test("without overload control requests start in order, and none is refused early", () => {
+  const store = new ModelStore(30, { ranks: false, assumedDeadlineMs: 0 });
+  const queue = store.connect();
+  const calls = store.offer([queue], { ...GET, signalMs: 500 }, 3, 2000);
+  const tickets = calls.flatMap(({ ticket }) => ticket ?? []);
+  assert.equal(
+    tickets,
+    tickets.toSorted((a, b) => a - b),
+  );
+  assert.is(store.admission.statistics().refused.overload, 0);
+  const put: CallSpec = { method: "RawPut", fields: { value: new Uint8Array(1 << 20) } };
+  assert.match(store.burst(queue, put, 300).at(-1)!.busy!.reason, "store 7 is overloaded");
 });
 
 test.run();

@@ -1,7 +1,7 @@
 /** Admission for callers that leave unnoticed, as those of client-go do. */
 import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";
-import { type ModelCall, ModelStore } from "./model-store.ts";
+import { type ModelCall, ModelStore, mutations } from "./model-store.ts";
 
 const test = suite("service/hidden-deadlines");
 
@@ -51,6 +51,21 @@ test("no request of a single burst is repeated", () => {
   const calls = store.burst(queues[0]!, { method: "KvGet", hiddenMs: 4000 }, 2000);
   store.run(4000);
   assert.equal([served(calls), repeated(calls)], [calls.length, 0]);
+});
+
+test("with an assumed deadline no request starts later, and finishing work is not dropped", () => {
+  const store = new ModelStore(20, { ranks: true, assumedDeadlineMs: 1000 });
+  const queue = store.connect();
+  const spec = { method: "KvPrewrite", hiddenMs: 1000 } as const;
+  const spike = store.offer([queue], spec, 3, 4000);
+  assert.ok(served(spike) >= 0.8 * 3 * store.capacity(spec));
+  assert.ok(
+    spike.every(({ startedMs = 0, leavesMs, isStale }) => startedMs < leavesMs && !isStale),
+  );
+  const fields = { forUpdateTs: 1n, mutations: mutations(200) };
+  const finishing = store.burst(queue, { ...spec, fields, hiddenMs: 20_000 }, 20);
+  store.run(5000);
+  assert.equal([served(finishing), repeated(finishing)], [20, 0]);
 });
 
 test.run();

@@ -2,15 +2,18 @@
 import { Key } from "../../engine/base/bytes.ts";
 import { Ticket } from "../../engine/base/ids.ts";
 import type { ServerIsBusy } from "../../engine/protocol/gen/errorpb.ts";
-import { Context, type GetResponse, Mutation } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { Context, type GetResponse, KvPair, Mutation } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { TIKV_SERVICE, type TikvCall } from "../../engine/protocol/services.ts";
+import { STORE_METHODS } from "../../engine/protocol/store-methods.ts";
+import { readWork } from "../../engine/protocol/work.ts";
 import { Admission } from "../../engine/service/admission/admission.ts";
 import { AdmissionQueue } from "../../engine/service/admission/queue.ts";
-import { costOf } from "../../engine/service/admission/request-cost.ts";
 import type { Waiter } from "../../engine/service/ports.ts";
+import type { AdmissionConfig } from "../../engine/store/types.ts";
 import { ManualTimers } from "./fakes.ts";
 
 const KEY = Key("k");
+const PAIRS = Array<KvPair>(1000).fill(KvPair.make());
 export const mutations = (count: number): Mutation[] =>
   Array<Mutation>(count).fill(Mutation.make({ key: KEY }));
 
@@ -21,6 +24,8 @@ export interface CallSpec {
   /** The caller leaves after this time, which it states, or after that of its signal. */
   readonly timeoutMs?: number;
   readonly signalMs?: number;
+  /** As with the Rust client, it is stated only in `grpc-timeout`. */
+  readonly grpcTimeoutMs?: number;
   /** As with client-go, the caller leaves unnoticed after this time, and repeats until then. */
   readonly hiddenMs?: number;
 }
@@ -33,6 +38,9 @@ export interface ModelCall {
   ticket?: Ticket;
   request?: unknown;
   busy?: ServerIsBusy | undefined;
+  /** The gRPC status of a call without a response. */
+  status?: number;
+  isStale?: boolean;
   repeats: number;
   isServed: boolean;
 }
@@ -42,20 +50,23 @@ export class ModelStore {
   readonly admission: Admission;
   /** The time between a request's step and its reply, as for a sync or a lock. */
   latencyMs = 0;
+  /** The pairs in the reply to a scan. */
+  scannedKeys = 64;
   unfinishedReads = { small: 0, large: 0 };
   /** Set this to stall the thread. */
   busyUntilMs = 0;
   readonly #workPerMs: number;
-  readonly #inbox: { readonly work: number; readonly waiter: Waiter }[] = [];
-  readonly #replies: { readonly atMs: number; readonly waiter: Waiter }[] = [];
+  readonly #inbox: { readonly work: number; readonly reply: () => void }[] = [];
+  readonly #replies: { readonly atMs: number; readonly reply: () => void }[] = [];
   #isTurnDue = false;
   #tickets = 0;
   #startTs = 0n;
 
-  constructor(workPerMs: number) {
+  constructor(workPerMs: number, config?: AdmissionConfig) {
     this.#workPerMs = workPerMs;
     this.admission = new Admission({
       timers: this.timers,
+      config,
       memoryBytes: 0,
       storeId: () => 7,
       unfinishedReads: () => this.unfinishedReads,
@@ -70,12 +81,13 @@ export class ModelStore {
 
   /** The calls that it can serve in a second. */
   capacity(spec: CallSpec): number {
-    return (1000 * this.#workPerMs) / workOf(spec.method, this.#requestOf(spec));
+    return (1000 * this.#workPerMs) / this.#workOf(spec.method, this.#requestOf(spec));
   }
 
   send(queue: AdmissionQueue, spec: CallSpec): ModelCall {
     const sentMs = this.timers.nowMs();
-    const leavesMs = sentMs + (spec.hiddenMs ?? spec.signalMs ?? spec.timeoutMs ?? Infinity);
+    const { hiddenMs, signalMs, timeoutMs, grpcTimeoutMs } = spec;
+    const leavesMs = sentMs + (hiddenMs ?? signalMs ?? timeoutMs ?? grpcTimeoutMs ?? Infinity);
     const call: ModelCall = { sentMs, leavesMs, repeats: 0, isServed: false };
     this.#attempt(queue, spec, call, this.#requestOf(spec) as { context: Context });
     return call;
@@ -101,17 +113,19 @@ export class ModelStore {
       call,
       ticket: undefined,
       hidesCancellation,
+      timeoutMs: spec.grpcTimeoutMs,
       get ended() {
         return !hidesCancellation && hasGone();
       },
       answered: (response) => {
         const { regionError } = response as GetResponse;
         call.busy = regionError?.serverIsBusy;
+        call.isStale = regionError?.staleCommand !== undefined;
         call.isServed = regionError === undefined && !hasGone();
         if (regionError && hidesCancellation)
           this.timers.set(call.busy ? 1200 : 1 + this.latencyMs, repeat);
       },
-      refused: () => undefined,
+      refused: (code) => void (call.status = code),
     });
   }
 
@@ -135,21 +149,22 @@ export class ModelStore {
     for (let i = 0; i < ms; i++) {
       this.timers.advance(1);
       const nowMs = this.timers.nowMs();
-      while ((this.#replies[0]?.atMs ?? Infinity) <= nowMs)
-        this.#replies.shift()!.waiter.answered({});
+      while ((this.#replies[0]?.atMs ?? Infinity) <= nowMs) this.#replies.shift()!.reply();
       if (!this.#isTurnDue || nowMs < this.busyUntilMs) continue;
       this.#isTurnDue = this.admission.turn();
       const work = this.#inbox.reduce((sum, one) => sum + one.work, 0);
       this.busyUntilMs = nowMs + work / this.#workPerMs;
-      for (const { waiter } of this.#inbox.splice(0))
-        this.#replies.push({ atMs: this.busyUntilMs + this.latencyMs, waiter });
+      for (const { reply } of this.#inbox.splice(0))
+        this.#replies.push({ atMs: this.busyUntilMs + this.latencyMs, reply });
     }
   }
 
   ask(method: string, request: unknown, waiter: Waiter): Ticket {
     const ticket = Ticket(++this.#tickets);
     Object.assign(waiter.call!, { ticket, request, startedMs: this.timers.nowMs() });
-    this.#inbox.push({ work: workOf(method, request), waiter });
+    const response = method === "KvScan" ? { pairs: PAIRS.slice(0, this.scannedKeys) } : {};
+    const reply = (): void => waiter.answered(response);
+    this.#inbox.push({ work: this.#workOf(method, request), reply });
     this.#isTurnDue = true;
     return ticket;
   }
@@ -171,7 +186,9 @@ export class ModelStore {
       ...fields,
     });
   }
-}
 
-const workOf = (method: string, request: unknown): number =>
-  costOf({ method, request } as TikvCall)?.work ?? 0;
+  #workOf(method: string, request: unknown): number {
+    if (method === "KvScan") return readWork(1, this.scannedKeys, 0);
+    return STORE_METHODS.get(method)?.cost(request)?.work ?? 0;
+  }
+}

@@ -2,10 +2,13 @@
  * A store's admission control: starts, queues or refuses the requests of all its connections
  * (docs/design/030-overload.md). Flows share the budget of each turn by weighted fair queueing.
  */
+import { assert } from "../../base/assert.ts";
 import { Heap } from "../../base/heap.ts";
 import type { Error as RegionError } from "../../protocol/gen/errorpb.ts";
+import { TxnHeartBeatResponse } from "../../protocol/gen/kvrpcpb.ts";
 import { overloadReason } from "../../protocol/overload.ts";
 import type { TikvCall } from "../../protocol/services.ts";
+import { DEADLINE_EXCEEDED } from "../../protocol/status.ts";
 import {
   deadlineExceeded,
   regionErrorReply,
@@ -19,11 +22,11 @@ import type { Timers } from "../ports.ts";
 import { BulkPacing } from "./bulk-pacing.ts";
 import { CallerProbes } from "./caller-probes.ts";
 import type { Entry } from "./entry.ts";
-import { type Flow, Waiting } from "./flow.ts";
+import type { Flow } from "./flow.ts";
 import { Overload, RANK_SPREAD_MS } from "./overload.ts";
 import { hasBegun, isRead, LARGE_WORK } from "./request-cost.ts";
 import { MIN_WORK, TurnBudget } from "./turn-budget.ts";
-import { WaitingPrimaries } from "./waiting-primaries.ts";
+import { extendLock, undoes, WaitingWrites } from "./waiting-writes.ts";
 
 /** An idle flow saves up the work of a few turns, which lets it overtake busy ones. */
 const CREDIT_TURNS = 4;
@@ -67,14 +70,12 @@ export interface AdmissionStatistics {
 }
 
 interface Candidate {
-  readonly flow: Flow;
   entry: Entry;
   score: number;
 }
 
 export class Admission {
-  readonly waiting: Waiting = new Waiting();
-  readonly primaries: WaitingPrimaries = new WaitingPrimaries();
+  readonly waiting: WaitingWrites = new WaitingWrites();
   readonly #ports: AdmissionPorts;
   readonly #config: AdmissionConfig;
   readonly #budget: TurnBudget;
@@ -113,32 +114,65 @@ export class Admission {
     };
   }
 
+  /**
+   * Keeps `call` from passing a waiting request for the locks that it concerns. That one is
+   * dropped, extended or started first. Returns the response if `call` need not run.
+   */
+  settleEarlier(call: TikvCall): TxnHeartBeatResponse | undefined {
+    const entries = this.waiting.before(call);
+    if (entries === undefined) return undefined;
+    for (const entry of entries) {
+      if (entry.waiter.ended || !entry.isWaiting) continue;
+      const lockTtl =
+        call.method === "KvTxnHeartBeat"
+          ? extendLock(entry, call.request.adviseLockTtl)
+          : undefined;
+      if (lockTtl !== undefined) return TxnHeartBeatResponse.make({ lockTtl });
+      if (undoes(call, entry)) {
+        entry.flow.take(entry);
+        // A caller that still waits repeats the request, and then knows of its locks.
+        this.#refuse(entry, "cancelled", staleCommand());
+      } else if (entry.owner.hasRoomFor(entry)) {
+        entry.flow.take(entry);
+        this.#start(entry, this.#ports.timers.nowMs());
+        this.#ports.releaseWrites();
+      }
+    }
+    return undefined;
+  }
+
   /** Starts the request now or in a later turn, or refuses it. */
-  admit(flow: Flow, entry: Entry): void {
+  admit(entry: Entry): void {
+    const { flow } = entry;
     const { kind, work } = entry.cost;
     if (hasBegun(kind) && work < LARGE_WORK && entry.owner.hasRoomFor(entry)) {
       // Finishing what it began before the queue formed must not keep a flow out for long.
-      if (flow.used < this.#virtualTime + this.#credit) this.charge(flow, work);
+      if (flow.used < this.#virtualTime + this.#credit) this.#charge(flow, work);
       this.#budget.spendExempt(work);
       return entry.owner.start(entry, entry.request);
     }
-    if (this.waiting.count === 0 && this.#mayStart(flow, entry)) return this.#start(flow, entry, 0);
+    const { assumedDeadlineMs } = this.#config;
+    const statesNone = entry.waiter.hidesCancellation === true && entry.timeoutMs === Infinity;
+    if (assumedDeadlineMs > 0 && !hasBegun(kind) && (entry.hidesDeadline || statesNone))
+      entry.timeoutMs = Math.min(entry.timeoutMs, assumedDeadlineMs);
+    const nowMs = this.#ports.timers.nowMs();
+    if (this.waiting.count === 0 && this.#mayStart(entry, nowMs)) return this.#start(entry, nowMs);
     if (this.exceedsMemory(flow, hasBegun(kind) ? 8 : 4))
       return this.#refuse(entry, "queue_full", this.#overloaded(FULL_BACKOFF_MS));
     const thresholdMs = isRead(kind) ? (entry.context?.busyThresholdMs ?? 0) : 0;
     if (thresholdMs > 0 && this.#waitMsOf(flow) > thresholdMs)
       return this.#refuse(entry, "busy_threshold", overThreshold(this.#waitMsOf(flow)));
-    this.enqueue(flow, entry, "last");
+    this.enqueue(entry, "last");
   }
 
-  enqueue(flow: Flow, entry: Entry, at: "first" | "last"): void {
+  enqueue(entry: Entry, at: "first" | "last"): void {
+    const { flow } = entry;
     if (entry.sequence === 0) entry.queuedAtMs = this.#ports.timers.nowMs();
     entry.sequence = at === "last" ? ++this.#sequence : -1;
     this.#overload.noteQueued(entry);
     entry.rank = this.#config.ranks ? this.#overload.rankOf(entry, entry.queuedAtMs) : 0;
-    if (flow.waiting.count === 0) this.charge(flow, 0);
+    if (flow.waiting.count === 0) this.#charge(flow, 0);
     flow.add(entry, this.#probes.noteQueued(entry) ? "first" : at);
-    this.primaries.add(entry);
     this.#flows.add(flow);
     if (entry.owner.hasRoomFor(entry)) this.wake();
   }
@@ -154,12 +188,18 @@ export class Admission {
   }
 
   /** A request has waited and started, but its caller has gone before the reply. */
-  noteWasted(flow: Flow, entry: Entry): void {
-    if (this.waiting.count > 0) this.#noteMiss(flow, entry, this.#ports.timers.nowMs());
+  noteWasted(entry: Entry): void {
+    if (this.waiting.count > 0) this.#noteMiss(entry, this.#ports.timers.nowMs());
+  }
+
+  /** A read has taken this much work. */
+  noteRead({ flow, cost }: Entry, work: number): void {
+    this.#charge(flow, work - cost.work);
+    if (cost.kind === "scan") flow.scanWork += (Math.min(work, CREDIT_WORK) - flow.scanWork) / 8;
   }
 
   /** Counts work against the flow's share. */
-  charge(flow: Flow, work: number): void {
+  #charge(flow: Flow, work: number): void {
     const from = Math.max(flow.used, this.#virtualTime - this.#credit);
     flow.used = from + Math.min(work, MAX_CHARGE) / flow.weight;
   }
@@ -188,13 +228,18 @@ export class Admission {
     this.#startWaiting(nowMs);
     this.#delayedUpTo = this.#sequence;
     let hasBacklog = false;
+    let waiting = 0;
+    const isReady = (entry: Entry): boolean => {
+      const atMs = this.#bulk.pausedUntilMs(entry, nowMs);
+      if (atMs > nowMs) this.#wakeAt(atMs, nowMs);
+      return atMs <= nowMs && entry.owner.hasRoomFor(entry);
+    };
     for (const flow of this.#flows) {
+      waiting += flow.waiting.count;
       if (flow.waiting.count === 0) this.#flows.delete(flow);
-      else if (flow.pausedUntilMs > nowMs) this.#wakeAt(flow.pausedUntilMs, nowMs);
-      const isReady = (entry: Entry): boolean =>
-        entry.owner.hasRoomFor(entry) && !this.#bulk.isPaused(flow, entry);
       hasBacklog ||= flow.next(isReady) !== undefined;
     }
+    assert(waiting === this.waiting.count, "every waiting request is in a flow that gets turns");
     // Otherwise the following turns would take no time, and move the whole queue into the group.
     if (hasBacklog) this.#ports.releaseWrites();
     return this.#endTurn(hasBacklog);
@@ -205,7 +250,7 @@ export class Admission {
   }
 
   #endTurn(hasBacklog: boolean): boolean {
-    const isPaced = this.#bulk.endTurn();
+    const isPaced = this.#bulk.endTurn(this.#budget.limit);
     return this.#budget.endTurn(hasBacklog) || isPaced;
   }
 
@@ -223,29 +268,27 @@ export class Admission {
   #startWaiting(nowMs: number): void {
     const { isActive } = this.#overload;
     const candidates = new Heap<Candidate>((a, b) => a.score > b.score);
-    const nextOf = (flow: Flow): Entry | undefined =>
-      flow.next((one) => one.waiter.ended || this.#mayStart(flow, one));
-    const scoreOf = (flow: Flow, entry: Entry): number =>
-      (isActive ? entry.rank : 0) - flow.used * RANK_PER_WORK;
+    const mayLeave = (entry: Entry): boolean => entry.waiter.ended || this.#mayStart(entry, nowMs);
+    const scoreOf = (entry: Entry): number =>
+      (isActive ? entry.rank : 0) - entry.flow.used * RANK_PER_WORK;
     for (const flow of this.#flows) {
-      const entry = nextOf(flow);
-      if (entry !== undefined) candidates.set({ flow, entry, score: scoreOf(flow, entry) });
+      const entry = flow.next(mayLeave);
+      if (entry !== undefined) candidates.set({ entry, score: scoreOf(entry) });
     }
     for (let best = candidates.first; best && !this.#budget.isSpent; best = candidates.first) {
-      const { flow, entry } = best;
-      if (entry.waiter.ended || this.#mayStart(flow, entry)) {
-        flow.take(entry);
-        this.primaries.delete(entry);
-        if (!this.#dropIfLate(flow, entry, nowMs) && !this.#probe(entry, nowMs))
-          this.#start(flow, entry, nowMs - entry.queuedAtMs);
+      const { entry } = best;
+      if (mayLeave(entry)) {
+        entry.flow.take(entry);
+        if (!this.#dropIfLate(entry, nowMs) && !this.#probe(entry, nowMs))
+          this.#start(entry, nowMs);
       }
-      const next = nextOf(flow);
+      const next = entry.flow.next(mayLeave);
       if (next === undefined) {
         candidates.delete(best);
         continue;
       }
       best.entry = next;
-      best.score = scoreOf(flow, next);
+      best.score = scoreOf(next);
       candidates.set(best);
     }
   }
@@ -255,30 +298,31 @@ export class Admission {
     for (const flow of this.#flows) {
       flow.retain((entry) => {
         if (ranks) entry.rank = this.#overload.rankOf(entry, nowMs);
-        const isDropped = this.#dropIfLate(flow, entry, nowMs);
-        if (isDropped) this.primaries.delete(entry);
-        return !isDropped;
+        return !this.#dropIfLate(entry, nowMs);
       });
       if (ranks) flow.sort();
     }
   }
 
   /** Returns true if the caller has gone, or would go before it had its reply. */
-  #dropIfLate(flow: Flow, entry: Entry, nowMs: number): boolean {
+  #dropIfLate(entry: Entry, nowMs: number): boolean {
     const overload = this.#overload;
     const { ended } = entry.waiter;
     if (ended || nowMs - entry.queuedAtMs >= entry.timeoutMs) {
       // Neither a stall nor a client that does not read its replies is an overload.
       if (entry.sequence <= this.#delayedUpTo && entry.owner.isReading)
-        this.#noteMiss(flow, entry, nowMs);
-      if (ended) this.#refused.cancelled += 1;
-      else this.#refuse(entry, "deadline", deadlineExceeded());
+        this.#noteMiss(entry, nowMs);
+      this.#refused[ended ? "cancelled" : "deadline"] += 1;
+      if (ended) return true;
+      // The Rust client repeats a call that has timed out, but not one that has a region error.
+      if (entry.timesOutInTransit) entry.waiter.refused(DEADLINE_EXCEEDED, "deadline exceeded");
+      else answerWith(entry, deadlineExceeded());
       return true;
     }
     const { kind } = entry.cost;
     if (hasBegun(kind)) return false;
     // A refused raw write loses its place, so other calls' deadlines must not decide that.
-    const judgesSignal = kind !== "raw_write" || flow.missedIn === overload.ended;
+    const judgesSignal = kind !== "raw_write" || entry.flow.missedIn === overload.ended;
     const backoffMs = overload.backoffMsOf(entry, nowMs, judgesSignal);
     if (backoffMs === undefined) return false;
     overload.noteRefusal(nowMs);
@@ -288,30 +332,30 @@ export class Admission {
 
   /** Returns true if the caller must repeat the request, to show that it still waits. */
   #probe(entry: Entry, nowMs: number): boolean {
-    if (!this.#config.ranks) return false;
+    if (!this.#config.ranks || this.#config.assumedDeadlineMs > 0) return false;
     if (this.#overload.isActive || !this.#probes.selects(entry, nowMs)) return false;
     answerWith(entry, staleCommand());
     return true;
   }
 
-  #noteMiss(flow: Flow, entry: Entry, nowMs: number): void {
+  #noteMiss(entry: Entry, nowMs: number): void {
     this.#overload.noteMiss(entry, nowMs);
-    if (entry.cost.kind === "raw_write") flow.missedIn = this.#overload.ended;
+    if (entry.cost.kind === "raw_write") entry.flow.missedIn = this.#overload.ended;
   }
 
-  #mayStart(flow: Flow, entry: Entry): boolean {
+  #mayStart(entry: Entry, nowMs: number): boolean {
     return (
-      this.#budget.allows(flow, entry) &&
-      this.#bulk.allows(flow, entry) &&
-      entry.owner.hasRoomFor(entry)
+      this.#budget.allows(entry) && this.#bulk.allows(entry, nowMs) && entry.owner.hasRoomFor(entry)
     );
   }
 
-  #start(flow: Flow, entry: Entry, waitedMs: number): void {
-    this.#virtualTime = Math.max(this.#virtualTime, flow.used);
-    this.charge(flow, entry.cost.work);
-    this.#budget.spend(flow, entry, waitedMs);
-    this.#bulk.noteStart(flow, entry);
+  #start(entry: Entry, nowMs: number): void {
+    assert(!entry.isWaiting, "a request leaves its queue before it starts");
+    const waitedMs = entry.sequence === 0 ? 0 : nowMs - entry.queuedAtMs;
+    this.#virtualTime = Math.max(this.#virtualTime, entry.flow.used);
+    this.#charge(entry.flow, entry.cost.work);
+    this.#budget.spend(entry, waitedMs);
+    this.#bulk.noteStart(entry, nowMs);
     this.#overload.noteStart(entry);
     this.#admitted += 1;
     this.#waitedMs += waitedMs;
@@ -346,8 +390,9 @@ function overThreshold(waitMs: number): RegionError {
 }
 
 /** A request's time counts from its arrival. A small part of it is not worth a copy. */
-function withTimeLeft({ request, context, timeoutMs }: Entry, waitedMs: number): unknown {
+function withTimeLeft({ request, context }: Entry, waitedMs: number): unknown {
+  const timeoutMs = context?.maxExecutionDurationMs || Infinity;
   if (waitedMs < timeoutMs / 16) return request;
-  const maxExecutionDurationMs = Math.ceil(timeoutMs - waitedMs);
+  const maxExecutionDurationMs = Math.max(1, Math.ceil(timeoutMs - waitedMs));
   return { ...(request as object), context: { ...context, maxExecutionDurationMs } };
 }

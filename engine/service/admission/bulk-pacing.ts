@@ -10,14 +10,15 @@ import { isRead, LARGE_WORK } from "./request-cost.ts";
 /** For this long after another flow's small request, a flow starts little bulk work in a turn. */
 const SHARED_MS = 200;
 const TURN_WORK = 3000;
-/** For this long after a small write, it also pauses between its turns. A read needs only one. */
-const PAUSING_MS = 20;
+/** For this long after each such request, it may pause. So the store idles for no longer. */
+const QUIET_MS = 8;
 const MAX_PAUSE_MS = 100;
-/** A flow of normal priority pauses only while it has this many turns of work waiting. */
+/** A request is no longer held back once it has waited for this part of its time. */
+const MAX_HELD_SHARE = 1 / 8;
 const BACKLOG_TURNS = 8;
 
 export class BulkPacing {
-  #nowMs = 0;
+  #turnAtMs = 0;
   /** The bulk work of each flow in this turn, and the flows that have filled the last one. */
   readonly #work = new Map<Flow, number>();
   #filled: Flow[] = [];
@@ -26,33 +27,43 @@ export class BulkPacing {
   #smallAtMs = -Infinity;
   #otherSmallAtMs = -Infinity;
   #smallWriteAtMs = -Infinity;
+  #smallWork = 0;
+  /**
+   * Whether small requests have filled the last turn. Fair queueing alone then shares the store.
+   */
+  #isBusy = false;
 
-  allows(flow: Flow, entry: Entry): boolean {
-    if (!isBulk(flow, entry) || this.#aloneForMs(flow) > SHARED_MS) return true;
-    return !this.isPaused(flow, entry) && (this.#work.get(flow) ?? 0) < TURN_WORK * flow.weight;
+  allows(entry: Entry, nowMs: number): boolean {
+    if (!this.#isPaced(entry, nowMs)) return true;
+    const { flow } = entry;
+    return this.#pauseEndMs(flow) <= nowMs && (this.#work.get(flow) ?? 0) < TURN_WORK * flow.weight;
   }
 
-  isPaused(flow: Flow, entry: Entry): boolean {
-    return flow.pausedUntilMs > this.#nowMs && isBulk(flow, entry);
+  /** When the request may start, if that is later than now. */
+  pausedUntilMs(entry: Entry, nowMs: number): number {
+    return this.#isPaced(entry, nowMs) ? this.#pauseEndMs(entry.flow) : nowMs;
   }
 
-  noteStart(flow: Flow, entry: Entry): void {
-    if (isBulk(flow, entry)) {
-      this.#work.set(flow, (this.#work.get(flow) ?? 0) + entry.cost.work);
-      flow.bulkAtMs = this.#nowMs;
+  noteStart(entry: Entry, nowMs: number): void {
+    const { flow, cost } = entry;
+    if (isBulk(entry)) {
+      this.#work.set(flow, (this.#work.get(flow) ?? 0) + cost.work);
+      flow.bulkAtMs = nowMs;
+      return;
     }
+    this.#smallWork += cost.work;
     // A bulk load has small requests too, and two such loads gain nothing from pauses.
-    if (this.#nowMs - flow.bulkAtMs <= MAX_PAUSE_MS) return;
+    if (nowMs - flow.bulkAtMs <= MAX_PAUSE_MS) return;
     if (flow !== this.#smallFlow) this.#otherSmallAtMs = this.#smallAtMs;
-    if (!isRead(entry.cost.kind)) this.#smallWriteAtMs = this.#nowMs;
+    if (!isRead(cost.kind)) this.#smallWriteAtMs = nowMs;
     this.#smallFlow = flow;
-    this.#smallAtMs = this.#nowMs;
+    this.#smallAtMs = nowMs;
   }
 
-  /** A pause is as long as the turn before it, divided by the flow's weight. */
+  /** A pause is at most as long as the turn before it, divided by the flow's weight. */
   beginTurn(nowMs: number): void {
-    const tookMs = nowMs - this.#nowMs;
-    this.#nowMs = nowMs;
+    const tookMs = nowMs - this.#turnAtMs;
+    this.#turnAtMs = nowMs;
     if (this.#filled.length === 0) return;
     for (const flow of this.#filled)
       flow.pausedUntilMs = nowMs + Math.min(MAX_PAUSE_MS, tookMs / flow.weight);
@@ -60,11 +71,13 @@ export class BulkPacing {
   }
 
   /** Returns true if the next turn must follow at once, so that this one can be timed. */
-  endTurn(): boolean {
+  endTurn(limit: number): boolean {
+    this.#isBusy = this.#smallWork >= Math.min(TURN_WORK, limit / 2);
+    this.#smallWork = 0;
     if (this.#work.size === 0) return false;
-    const isBesideWrites = this.#nowMs - this.#smallWriteAtMs <= PAUSING_MS;
+    const isBesideWrites = this.#turnAtMs - this.#smallWriteAtMs <= 20;
     for (const [flow, work] of this.#work) {
-      if (work < TURN_WORK * flow.weight || this.#aloneForMs(flow) > SHARED_MS) continue;
+      if (work < TURN_WORK * flow.weight || !this.#isShared(flow, this.#turnAtMs)) continue;
       if (flow.weight < 1 || (isBesideWrites && flow.waiting.work >= BACKLOG_TURNS * TURN_WORK))
         this.#filled.push(flow);
     }
@@ -72,9 +85,24 @@ export class BulkPacing {
     return this.#filled.length > 0;
   }
 
-  #aloneForMs(flow: Flow): number {
-    return this.#nowMs - (flow === this.#smallFlow ? this.#otherSmallAtMs : this.#smallAtMs);
+  #isPaced(entry: Entry, nowMs: number): boolean {
+    if (!isBulk(entry) || this.#isBusy || !this.#isShared(entry.flow, nowMs)) return false;
+    const isUnknown = entry.hidesDeadline || entry.hasNewSignal;
+    const maxMs = Math.min(MAX_HELD_SHARE * entry.timeoutMs, isUnknown ? SHARED_MS : Infinity);
+    return entry.sequence === 0 || nowMs - entry.queuedAtMs < maxMs;
+  }
+
+  #isShared(flow: Flow, nowMs: number): boolean {
+    return nowMs - this.#othersAtMs(flow) <= SHARED_MS;
+  }
+
+  #pauseEndMs(flow: Flow): number {
+    return Math.min(flow.pausedUntilMs, this.#othersAtMs(flow) + QUIET_MS);
+  }
+
+  #othersAtMs(flow: Flow): number {
+    return flow === this.#smallFlow ? this.#otherSmallAtMs : this.#smallAtMs;
   }
 }
 
-const isBulk = (flow: Flow, { cost }: Entry): boolean => flow.weight < 1 || cost.work >= LARGE_WORK;
+const isBulk = ({ flow, cost }: Entry): boolean => flow.weight < 1 || cost.work >= LARGE_WORK;

@@ -1,11 +1,14 @@
 /** A request from its arrival to its outcome. */
 import type { Ticket } from "../../base/ids.ts";
+import type { Cost } from "../../protocol/cost.ts";
 import type { Context } from "../../protocol/gen/kvrpcpb.ts";
 import type { Waiter } from "../ports.ts";
-import type { Cost } from "./request-cost.ts";
+import type { Flow } from "./flow.ts";
 
 /** client-go states 20 s or more, whatever the deadline of its context is. */
 const FIXED_TIMEOUT_MS = 20_000;
+/** A signal that is older than this is no deadline of a single call. */
+const SHORT_DEADLINE_MS = 10_000;
 
 export interface AdmittedWaiter extends Waiter {
   readonly call: object;
@@ -13,6 +16,8 @@ export interface AdmittedWaiter extends Waiter {
   readonly ended: boolean;
   /** Set if `ended` stays false when the caller goes, as in the batches of client-go. */
   readonly hidesCancellation?: boolean;
+  /** The `grpc-timeout` of a unary call. */
+  readonly timeoutMs?: number | undefined;
   /** The ticket of the latest attempt; undefined before the first. */
   ticket: Ticket | undefined;
   /** `bytes` is the reply's approximate size, if admission has measured it. */
@@ -34,6 +39,7 @@ export interface Owner {
 
 export class Entry implements Waiter {
   readonly owner: Owner;
+  readonly flow: Flow;
   readonly method: string;
   request: unknown;
   readonly context: Context | undefined;
@@ -41,6 +47,9 @@ export class Entry implements Waiter {
   readonly cost: Cost;
   /** Whether its reply can be far larger than the request. */
   readonly needsRoom: boolean;
+  /** How long its caller waits, as that caller or the operator has stated. */
+  timeoutMs: number;
+  isWaiting = false;
   /** Its position among all requests that have had to wait; 0 if it has not. */
   sequence = 0;
   queuedAtMs = 0;
@@ -57,6 +66,7 @@ export class Entry implements Waiter {
 
   constructor(
     owner: Owner,
+    flow: Flow,
     method: string,
     request: unknown,
     waiter: AdmittedWaiter,
@@ -64,10 +74,13 @@ export class Entry implements Waiter {
     needsRoom: boolean,
   ) {
     this.owner = owner;
+    this.flow = flow;
     this.method = method;
     this.request = request;
     this.context = (request as { readonly context?: Context }).context;
     this.waiter = waiter;
+    const statedMs = this.context?.maxExecutionDurationMs || Infinity;
+    this.timeoutMs = Math.min(statedMs, waiter.timeoutMs ?? Infinity);
     // client-go spreads its calls over several connections, so they have no order to keep.
     this.cost = cost.kind === "raw_write" && this.hidesDeadline ? { ...cost, kind: "write" } : cost;
     this.needsRoom = needsRoom;
@@ -77,15 +90,21 @@ export class Entry implements Waiter {
     return this.waiter.call;
   }
 
-  /** How long its caller has said that it waits. */
-  get timeoutMs(): number {
-    return this.context?.maxExecutionDurationMs || Infinity;
-  }
-
   /** Whether its caller may leave unnoticed, and long before the time that it has stated. */
   get hidesDeadline(): boolean {
     const statedMs = this.context?.maxExecutionDurationMs ?? 0;
     return this.waiter.hidesCancellation === true && statedMs >= FIXED_TIMEOUT_MS;
+  }
+
+  /** Whether its `grpc-timeout` ends first. Clients then usually repeat the request. */
+  get timesOutInTransit(): boolean {
+    return this.timeoutMs === this.waiter.timeoutMs && this.timeoutMs < Infinity;
+  }
+
+  /** Whether its caller has a signal that may be a short deadline. */
+  get hasNewSignal(): boolean {
+    const ageMs = this.context?.signalAgeMs ?? 0;
+    return ageMs > 0 && ageMs < SHORT_DEADLINE_MS;
   }
 
   get isRetry(): boolean {

@@ -1,7 +1,8 @@
 /** The waiting requests of one connection at one priority, and the work that it has been given. */
 import { assert } from "../../base/assert.ts";
+import type { Kind } from "../../protocol/cost.ts";
 import type { Entry } from "./entry.ts";
-import { hasBegun, type Kind } from "./request-cost.ts";
+import { hasBegun, LARGE_WORK } from "./request-cost.ts";
 
 /** The objects of a waiting request take about this much memory, beside its keys and values. */
 const ENTRY_BYTES = 1024;
@@ -16,11 +17,11 @@ export class Waiting {
     this.count += sign;
     this.work += sign * cost.work;
     this.bytes += sign * (ENTRY_BYTES + cost.bytes);
-    assert(this.count >= 0, "only a waiting request leaves a queue");
+    assert(this.count > 0 || this.bytes === 0, "an empty queue holds no memory");
   }
 }
 
-/** The entries before `first` have left. */
+/** The entry at `first` waits. The earlier ones have left, and some of the later ones may have. */
 interface List {
   entries: (Entry | undefined)[];
   first: number;
@@ -32,9 +33,9 @@ export class Flow {
   readonly waiting: Waiting = new Waiting();
   /** Its virtual time: the work that it has started, divided by its weight. */
   used = 0;
-  /** The size of its recent replies to small reads. */
-  replyBytes = 0;
-  /** When it last started bulk work, and when it may again. */
+  /** The mean work of its recent scans. */
+  scanWork: number = LARGE_WORK;
+  /** When it last started bulk work, and the latest end of the pause after that. */
   bulkAtMs: number = -Infinity;
   pausedUntilMs: number = -Infinity;
   /** The latest overload in which the caller of one of its raw writes has given up. */
@@ -66,13 +67,11 @@ export class Flow {
     return best;
   }
 
-  /** Removes what `next` has returned. */
   take(entry: Entry): void {
-    const list = this.#lists.get(entry.cost.kind)!;
-    assert(list.entries[list.first] === entry, "only the first request of a kind starts");
-    list.entries[list.first++] = undefined;
-    if (list.first === list.entries.length) this.#lists.delete(entry.cost.kind);
     this.#count(entry, -1);
+    const list = this.#lists.get(entry.cost.kind)!;
+    while (list.entries[list.first]?.isWaiting === false) list.entries[list.first++] = undefined;
+    if (list.first === list.entries.length) this.#lists.delete(entry.cost.kind);
   }
 
   /** Removes the requests that fail `test`. */
@@ -80,7 +79,7 @@ export class Flow {
     for (const [kind, list] of this.#lists) {
       const kept: Entry[] = [];
       for (const entry of list.entries) {
-        if (entry === undefined) continue;
+        if (entry?.isWaiting !== true) continue;
         if (test(entry)) kept.push(entry);
         else this.#count(entry, -1);
       }
@@ -97,6 +96,8 @@ export class Flow {
   }
 
   #count(entry: Entry, sign: 1 | -1): void {
+    assert(entry.isWaiting === sign < 0, "a request enters and leaves its queue in turn");
+    entry.isWaiting = sign > 0;
     this.waiting.add(entry, sign);
     this.#total.add(entry, sign);
   }

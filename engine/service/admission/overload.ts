@@ -13,6 +13,8 @@ const MAX_MISSES = 64;
 const MISSES_PER_START = 1 / 32;
 /** Arrivals and starts are compared over this time. After a stall, the queue shrinks. */
 const GROWTH_MS = 80;
+/** Callers with a `grpc-timeout` may not repeat. Their full queue must then still seem to grow. */
+const STARTED_SHARE = 7 / 8;
 /** A caller that leaves sooner or later than this has not met a deadline. */
 const MIN_DEADLINE_MS = 50;
 const MAX_DEADLINE_MS = 120_000;
@@ -34,7 +36,7 @@ export class Overload {
   deadlineMs = 0;
   #misses = 0;
   #missedAtMs = -Infinity;
-  /** The work that has begun to wait since that time, less the waiting work that has started. */
+  /** The work that has begun to wait, less the waiting work that has started. A loss is kept. */
   #growth = 0;
   #growthSinceMs = 0;
   /** The transactions of which a request has started, recently and before that. */
@@ -43,6 +45,9 @@ export class Overload {
 
   /** The caller of a waiting request has gone. */
   noteMiss(entry: Entry, nowMs: number): void {
+    // The repeats of a burst are no new work.
+    if (entry.timesOutInTransit && entry.waiter.ticket === undefined)
+      this.#growth -= entry.cost.work;
     const waitedMs = nowMs - entry.queuedAtMs;
     // A caller's own timer ends a little before the store's.
     const isTimeout = LONG_DEADLINE * waitedMs >= entry.timeoutMs;
@@ -68,7 +73,8 @@ export class Overload {
 
   noteStart(entry: Entry): void {
     if (this.#misses === 0 && entry.sequence === 0) return;
-    if (entry.sequence > 0) this.#growth -= entry.cost.work;
+    if (entry.sequence > 0)
+      this.#growth -= entry.cost.work * (entry.timesOutInTransit ? STARTED_SHARE : 1);
     // A refused caller that returns had more time than the store assumed.
     const deadlines = signalAgeOf(entry) / this.deadlineMs;
     const hasReturned = entry.hidesDeadline
@@ -90,7 +96,7 @@ export class Overload {
     const isMeasured = nowMs - this.#growthSinceMs >= GROWTH_MS;
     const begins = this.#misses >= OVERLOAD_MISSES && isMeasured && this.#growth > 0;
     if (isMeasured || this.#misses === 0) {
-      this.#growth = 0;
+      this.#growth = this.#misses === 0 ? 0 : Math.min(0, this.#growth);
       this.#growthSinceMs = nowMs;
     }
     const isActive = this.isActive ? this.#misses > 0 : begins;

@@ -3,20 +3,23 @@
  * store has time for them (`admission.ts`) and the connection has room for their replies
  * (`reply-gate.ts`). On a placement member they wait only for room.
  */
-import { CommandPri, type TxnHeartBeatRequest } from "../../protocol/gen/kvrpcpb.ts";
+import { readCost } from "../../protocol/cost.ts";
+import { CommandPri, type Context } from "../../protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../protocol/services.ts";
 import { responseBytes } from "../../protocol/sizes.ts";
 import { RESOURCE_EXHAUSTED } from "../../protocol/status.ts";
+import { STORE_METHODS } from "../../protocol/store-methods.ts";
 import type { Server } from "../ports.ts";
 import type { Admission } from "./admission.ts";
 import { type AdmittedWaiter, Entry, type Owner } from "./entry.ts";
 import { Flow, Waiting } from "./flow.ts";
 import { needsRoom, type ReplyGate } from "./reply-gate.ts";
-import { costOf, isRead, SCAN, workOfReply } from "./request-cost.ts";
+import { isRead, workOfReply } from "./request-cost.ts";
 
 export const MAX_WAITING = 65_536;
 /** Each priority gets this many times the work of the next lower one. */
 const PRIORITY_WEIGHT = 8;
+const PLACEMENT_READ = readCost(Infinity, 0);
 
 export interface AdmittingServer extends Server {
   /** Only a store has it. */
@@ -64,22 +67,22 @@ export class AdmissionQueue implements Owner {
   admit(method: string, request: unknown, waiter: AdmittedWaiter): void {
     const { admission } = this.#server;
     const isGated = this.#gate !== undefined && needsRoom(method, request);
-    const cost = admission ? costOf({ method, request } as TikvCall) : isGated ? SCAN : undefined;
-    if (cost === undefined) {
-      const isHeartbeat = method === "KvTxnHeartBeat";
-      const response = isHeartbeat && admission?.primaries.extend(request as TxnHeartBeatRequest);
-      if (response) waiter.answered(response);
-      else waiter.ticket = this.#server.ask(method, request, waiter);
+    const response = admission?.settleEarlier({ method, request } as TikvCall);
+    if (response !== undefined) return waiter.answered(response);
+    const cost = admission ? STORE_METHODS.get(method)?.cost(request) : undefined;
+    if (cost === undefined && (admission || !isGated)) {
+      waiter.ticket = this.#server.ask(method, request, waiter);
       return;
     }
-    const entry = new Entry(this, method, request, waiter, cost, isGated);
-    const flow = this.#flowOf(entry);
+    const priority = (request as { readonly context?: Context }).context?.priority;
+    const flow = this.#flows[priority ?? CommandPri.Normal] ?? this.#flows[CommandPri.Normal]!;
+    const entry = new Entry(this, flow, method, request, waiter, cost ?? PLACEMENT_READ, isGated);
     if (isGated && flow.waiting.count >= this.#maxWaiting && !(admission && this.isReading)) {
       const cause = "requests of this connection wait for earlier replies to be read";
       return waiter.refused(RESOURCE_EXHAUSTED, `${this.#maxWaiting} ${cause}`);
     }
     entry.followsOwn = flow.waiting.count > 0 || !this.hasRoomFor(entry);
-    if (admission !== undefined) admission.admit(flow, entry);
+    if (admission !== undefined) admission.admit(entry);
     else if (!entry.followsOwn) this.start(entry, request);
     else this.#enqueue(entry, "last");
     if (flow.waiting.count > 0) this.#gate?.recheckLater(this);
@@ -122,12 +125,10 @@ export class AdmissionQueue implements Owner {
 
   answered(entry: Entry, response: unknown): void {
     this.finished(entry);
-    const { kind, work } = entry.cost;
+    const { kind } = entry.cost;
     if (!entry.needsRoom && !isRead(kind)) return entry.waiter.answered(response);
-    const flow = this.#flowOf(entry);
     const bytes = (this.#gate?.sizeOf ?? responseBytes)(response);
-    if (isRead(kind)) this.#server.admission?.charge(flow, workOfReply(response, bytes) - work);
-    if (kind === "read") flow.replyBytes += (bytes - flow.replyBytes) / 8;
+    if (isRead(kind)) this.#server.admission?.noteRead(entry, workOfReply(response, bytes));
     if (!entry.needsRoom || this.#gate!.accepts(entry.method, bytes))
       return entry.waiter.answered(response, bytes);
     entry.followsOwn = true;
@@ -137,17 +138,12 @@ export class AdmissionQueue implements Owner {
 
   finished(entry: Entry): void {
     if (entry.needsRoom) this.#gate!.finished(entry);
-    if (entry.sequence > 0 && entry.waiter.ended)
-      this.#server.admission?.noteWasted(this.#flowOf(entry), entry);
+    if (entry.sequence > 0 && entry.waiter.ended) this.#server.admission?.noteWasted(entry);
   }
 
   #enqueue(entry: Entry, at: "first" | "last"): void {
     const { admission } = this.#server;
-    if (admission !== undefined) return admission.enqueue(this.#flowOf(entry), entry, at);
-    this.#flowOf(entry).add(entry, at);
-  }
-
-  #flowOf({ context }: Entry): Flow {
-    return this.#flows[context?.priority ?? CommandPri.Normal] ?? this.#flows[CommandPri.Normal]!;
+    if (admission !== undefined) return admission.enqueue(entry, at);
+    entry.flow.add(entry, at);
   }
 }

@@ -1,6 +1,8 @@
 /** Whether a connection has room for the reply to a request. */
+import { assert } from "../../base/assert.ts";
 import { isRepeatableRead } from "../../protocol/repeatable.ts";
 import { responseBytes } from "../../protocol/sizes.ts";
+import { STORE_METHODS } from "../../protocol/store-methods.ts";
 import type { Timers } from "../ports.ts";
 import type { Entry } from "./entry.ts";
 
@@ -22,9 +24,7 @@ export interface ReplyChannel {
 }
 
 export const needsRoom = (method: string, request: unknown): boolean =>
-  isRepeatableRead(method) ||
-  method === "RawCompareAndSwap" ||
-  (method === "KvPessimisticLock" && (request as { returnValues: boolean }).returnValues);
+  isRepeatableRead(method) || STORE_METHODS.get(method)?.returnsValues?.(request) === true;
 
 /**
  * Back-pressure for requests whose replies can be far larger than they are. As many run at once as
@@ -118,5 +118,6 @@ export class ReplyGate {
   #count({ cost }: Entry, change: number): void {
     this.running += change;
     if (cost.kind === "first_lock") this.#firstLocks += change;
+    assert(this.#firstLocks >= 0 && this.running >= this.#firstLocks, "only what runs can end");
   }
 }

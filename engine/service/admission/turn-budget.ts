@@ -3,9 +3,10 @@
  * turn, so short turns keep them prompt. Nothing limits the requests in progress: those that wait
  * for a sync, a follower or a lock keep no other request out.
  */
+import { assert } from "../../base/assert.ts";
 import { NO_BACKLOG, type ReadBacklog } from "../../store/reads/state.ts";
 import type { Entry } from "./entry.ts";
-import type { Flow } from "./flow.ts";
+import { isRead, LARGE_WORK } from "./request-cost.ts";
 
 const TURN_MS = 40;
 /**
@@ -25,8 +26,7 @@ const MAX_EXEMPT_SHARE = 0.85;
 /** Unfinished reads share the thread, so further ones would only delay them all. */
 const MAX_LARGE_READS = 16;
 const MAX_LARGE_READS_IN_OVERLOAD = 4;
-const MAX_SMALL_READS = 1024;
-const LARGE_REPLY_BYTES = 32 << 10;
+const MAX_READS = 1024;
 
 export class TurnBudget {
   /** The work that a busy store has recently started in a millisecond. */
@@ -41,7 +41,6 @@ export class TurnBudget {
   /** The part of `#spent` that has not had to ask. */
   #exempt = 0;
   #reads = NO_BACKLOG;
-  #largeReads = 0;
   /** When the store last had unfinished reads. */
   #suspendedAtMs = -Infinity;
   #maxLargeReads = MAX_LARGE_READS;
@@ -58,16 +57,17 @@ export class TurnBudget {
     return this.#spent >= this.#limit;
   }
 
-  allows(flow: Flow, entry: Entry): boolean {
+  /** Most reads finish in their first slice, so only the unfinished ones count. */
+  allows({ cost: { kind }, flow }: Entry): boolean {
     if (this.isSpent) return false;
-    if (entry.cost.kind === "read" && this.#reads.small >= MAX_SMALL_READS) return false;
-    return !isLargeRead(flow, entry) || this.#reads.large + this.#largeReads < this.#maxLargeReads;
+    const { small, large } = this.#reads;
+    if (isRead(kind) && small + large >= MAX_READS) return false;
+    return kind !== "scan" || flow.scanWork < LARGE_WORK || large < this.#maxLargeReads;
   }
 
-  spend(flow: Flow, entry: Entry, waitedMs: number): void {
+  spend(entry: Entry, waitedMs: number): void {
     if (mayLeaveSoon(entry, waitedMs)) this.#shortDeadlineAtMs = this.#turnAtMs;
-    this.#spent += entry.cost.work;
-    if (isLargeRead(flow, entry)) this.#largeReads += 1;
+    this.#spent += entry.cost.kind === "scan" ? entry.flow.scanWork : entry.cost.work;
   }
 
   /** Requests that never wait leave less for new ones, but always some. */
@@ -99,6 +99,7 @@ export class TurnBudget {
     if (factor < 1) limit = Math.min(limit, Math.max(limit / 2, this.#timed)) * factor;
     else if (2 * this.#timed >= limit) limit *= factor;
     this.#limit = Math.min(MAX_WORK, Math.max(least, limit));
+    assert(this.#limit >= MIN_WORK, "every turn can start work");
     this.#spent -= Math.max(0, this.#exempt - MAX_EXEMPT_SHARE * this.#limit);
     this.workPerMs += (this.#timed / tookMs - this.workPerMs) * Math.min(0.5, tookMs / 100);
   }
@@ -109,16 +110,11 @@ export class TurnBudget {
     this.#timed = isTimed ? this.#spent : 0;
     this.#spent = 0;
     this.#exempt = 0;
-    this.#largeReads = 0;
     return isTimed;
   }
 }
 
 function mayLeaveSoon(entry: Entry, waitedMs: number): boolean {
-  if (entry.hidesDeadline) return waitedMs >= LONG_TURN_MS;
-  const ageMs = entry.context?.signalAgeMs ?? 0;
-  return entry.timeoutMs < SHORT_DEADLINE_MS || (ageMs > 0 && ageMs < SHORT_DEADLINE_MS);
+  if (entry.timeoutMs < SHORT_DEADLINE_MS || entry.hasNewSignal) return true;
+  return entry.hidesDeadline && waitedMs >= LONG_TURN_MS;
 }
-
-const isLargeRead = (flow: Flow, { cost: { kind } }: Entry): boolean =>
-  kind === "scan" || (kind === "read" && flow.replyBytes >= LARGE_REPLY_BYTES);

@@ -1,8 +1,9 @@
 /** Records the flow of a step's reads and writes. */
-import type { Key } from "../../base/bytes.ts";
 import type { Ticket } from "../../base/ids.ts";
 import { isBackupScan } from "../../protocol/request-source.ts";
 import type { TikvCall, TikvReply } from "../../protocol/services.ts";
+import { itemBytes, payloadBytes } from "../../protocol/sizes.ts";
+import { STORE_METHODS } from "../../protocol/store-methods.ts";
 import type { StoreEffect, StoreInput } from "../types.ts";
 import type { FlowEvent } from "./state.ts";
 import type { LoadTurn } from "./turn.ts";
@@ -74,67 +75,22 @@ class StepFlow {
 
 function addRequest(flow: StepFlow, ticket: Ticket, call: TikvCall): void {
   const { method, request } = call;
+  const load = STORE_METHODS.get(method)?.load;
+  if (load === undefined) return;
   const region = "context" in request ? (request.context?.regionId ?? 0) : 0;
-  const write = (keys: number, bytes: number): void =>
-    flow.add("write", undefined, region, call, keys, bytes);
-  switch (method) {
-    case "RawGet":
-    case "RawBatchGet":
-    case "RawScan":
-    case "RawBatchScan":
-    case "KvGet":
-    case "KvBatchGet":
-    case "KvScan":
-    case "Coprocessor":
-      return flow.add("read", ticket, region, call, 0, 0);
-    case "RawPut":
-    case "RawCompareAndSwap":
-      return write(1, request.key.length + request.value.length);
-    case "RawDelete":
-      return write(1, request.key.length);
-    case "RawBatchPut":
-      return write(request.pairs.length, pairBytes(request.pairs));
-    case "KvPrewrite":
-    case "KvPessimisticLock":
-    case "KvFlush":
-      return write(request.mutations.length, pairBytes(request.mutations));
-    case "RawBatchDelete":
-    case "KvCommit":
-    case "KvBatchRollback":
-      return write(
-        request.keys.length,
-        request.keys.reduce((sum, key) => sum + key.length, 0),
-      );
-    default:
-      return;
-  }
+  if (load.type !== "write") return flow.add("read", ticket, region, call, 0, 0);
+  const items = load.items(request);
+  flow.add("write", undefined, region, call, items.length, itemBytes(items));
 }
 
 function addReply(flow: StepFlow, ticket: Ticket, { method, response }: TikvReply): void {
+  const type = STORE_METHODS.get(method)?.load?.type;
+  if (type === undefined || type === "write") return;
   const result = (keys: number, bytes: number): void =>
     flow.add("result", ticket, 0, undefined, keys, bytes);
-  switch (method) {
-    case "RawGet":
-    case "KvGet":
-      return result(1, response.value.length);
-    case "RawScan":
-    case "RawBatchScan":
-      return result(response.kvs.length, pairBytes(response.kvs));
-    case "RawBatchGet":
-    case "KvBatchGet":
-    case "KvScan":
-      return result(response.pairs.length, pairBytes(response.pairs));
-    case "Coprocessor": {
-      const scanned = response.execDetailsV2?.scanDetailV2;
-      return result(scanned?.processedVersions ?? 0, scanned?.processedVersionsSize ?? 0);
-    }
-    default:
-      return;
-  }
-}
-
-function pairBytes(pairs: readonly { readonly key: Key; readonly value: Uint8Array }[]): number {
-  let bytes = 0;
-  for (const { key, value } of pairs) bytes += key.length + value.length;
-  return bytes;
+  if ("kvs" in response) return result(response.kvs.length, payloadBytes(response.kvs));
+  if ("pairs" in response) return result(response.pairs.length, payloadBytes(response.pairs));
+  if (method !== "Coprocessor") return result(1, "value" in response ? response.value.length : 0);
+  const scanned = response.execDetailsV2?.scanDetailV2;
+  result(scanned?.processedVersions ?? 0, scanned?.processedVersionsSize ?? 0);
 }

@@ -3,6 +3,8 @@ import type { Key } from "../../base/bytes.ts";
 import { encodeMemcomparable } from "../../base/memcomparable.ts";
 import { Op } from "../../protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../protocol/services.ts";
+import { keyOfItem } from "../../protocol/sizes.ts";
+import { STORE_METHODS } from "../../protocol/store-methods.ts";
 import { readWork, writeWork } from "../../protocol/work.ts";
 import type { Counters, FlowEvent, FlowWindow, Sample, SplitCandidate } from "./state.ts";
 import type { LoadTurn } from "./turn.ts";
@@ -110,57 +112,14 @@ interface Access {
   readonly bytes: number;
 }
 
-const ofKeys = (type: Sample["type"], keys: readonly Key[]): Access => ({ type, keys, bytes: 0 });
-
-const ofPairs = (
-  type: Sample["type"],
-  pairs: readonly { readonly key: Key; readonly value: Uint8Array }[],
-): Access => ({
-  type,
-  keys: pairs.map(({ key }) => key),
-  bytes: pairs.reduce((sum, { value }) => sum + value.length, 0),
-});
-
 function accessOf({ method, request }: TikvCall): Access | undefined {
-  switch (method) {
-    case "RawGet":
-    case "KvGet":
-      return ofKeys("get", [request.key]);
-    case "RawBatchGet":
-    case "KvBatchGet":
-      return ofKeys("get", request.keys);
-    case "RawScan":
-    case "KvScan":
-      return ofKeys("scan", [request.startKey]);
-    case "RawBatchScan":
-      return ofKeys(
-        "scan",
-        request.ranges.map(({ startKey }) => startKey),
-      );
-    case "Coprocessor":
-      return ofKeys(
-        "scan",
-        request.ranges.map(({ start }) => start),
-      );
-    case "RawPut":
-    case "RawCompareAndSwap":
-      return ofPairs("write", [request]);
-    case "RawDelete":
-      return ofKeys("write", [request.key]);
-    case "RawBatchPut":
-      return ofPairs("write", request.pairs);
-    case "KvPrewrite":
-      return ofPairs(request.tryOnePc ? "one_phase_commit" : "write", request.mutations);
-    case "KvPessimisticLock":
-    case "KvFlush":
-      return ofPairs("write", request.mutations);
-    case "RawBatchDelete":
-    case "KvCommit":
-    case "KvBatchRollback":
-      return ofKeys("write", request.keys);
-    default:
-      return undefined;
-  }
+  const load = STORE_METHODS.get(method)?.load;
+  if (load === undefined) return undefined;
+  const items = load.items(request);
+  let bytes = 0;
+  for (const item of items) if (typeof item !== "string") bytes += item.value.length;
+  const type = method === "KvPrewrite" && request.tryOnePc ? "one_phase_commit" : load.type;
+  return { type, keys: items.map(keyOfItem), bytes };
 }
 
 export const isRead = ({ type }: Sample): boolean => type === "get" || type === "scan";

@@ -38,8 +38,8 @@ export const ADDRESS_SETTINGS = {
     kind: "flag",
     field: "admission.ranks",
     meaning: [
-      "whether an [overloaded](../design/030-overload.md#bursts-and-overloads) store ranks requests",
-      "and refuses late ones early. Without it, they wait in order, within the same bounds on memory",
+      "whether an [overloaded](../build/other-languages.md#overload) store ranks requests and refuses",
+      "late ones early. Without it, they wait in order, within the same bounds on memory",
     ],
   },
   "server.assumed-deadline": {
@@ -47,8 +47,8 @@ export const ADDRESS_SETTINGS = {
     bounds: ["0s", "1h"],
     field: "admission.assumedDeadlineMs",
     meaning: [
-      "how long the callers wait that do not tell a store, such as those of client-go. 0 assumes",
-      "nothing",
+      "the deadline of callers that do not state theirs, such as those of client-go. A request that",
+      "has waited this long is refused. 0 assumes none",
     ],
   },
   "pd.endpoints": {

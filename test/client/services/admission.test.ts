@@ -40,6 +40,12 @@ async function burstMs(service: Service, count: number): Promise<number> {
   return clock.nowMs() - startMs;
 }
 
+/** The first burst also shortens the stores' turns, so that the next one has to wait. */
+async function slowDownFor(service: Service, world: World): Promise<void> {
+  slowDown(world.stores, SLOWDOWN);
+  await burstMs(service, 600);
+}
+
 /** A service with its own connection. It runs on the host of a PD member, and does not batch. */
 async function otherService(world: World, priority?: Priority): Promise<Service> {
   const ports = await new Promise<Ports>((resolve) =>
@@ -85,7 +91,7 @@ test("a transaction that holds a lock commits ahead of waiting requests", () =>
   withService(SCANS, async (service, world) => {
     const transaction = await service.clients[0]!.txn.begin({ pessimistic: true });
     await transaction.put("k", "v");
-    slowDown(world.stores, SLOWDOWN);
+    await slowDownFor(service, world);
     const burst = burstMs(service, 400);
     await service.ports.clock.sleep(50, undefined);
     await transaction.commit();
@@ -97,7 +103,7 @@ for (const isBatched of [true, false]) {
   test(`a store drops the waiting ${isBatched ? "commands" : "unary calls"} of aborted callers`, () =>
     withService(SCANS, async (batching, world) => {
       const service = isBatched ? batching : await otherService(world);
-      slowDown(world.stores, SLOWDOWN);
+      await slowDownFor(service, world);
       await Promise.all(Array.from({ length: 200 }, () => service.call(100)));
       await service.ports.clock.sleep(200, undefined);
       const { waiting, refused } = statisticsOf(world);
@@ -109,7 +115,7 @@ for (const isBatched of [true, false]) {
 test("a connection with few calls overtakes the burst of another", () =>
   withService(SCANS, async (service, world) => {
     const other = await otherService(world);
-    slowDown(world.stores, SLOWDOWN);
+    await slowDownFor(service, world);
     const burst = burstMs(service, 400);
     await service.ports.clock.sleep(100, undefined);
     assert.ok((await burstMs(other, 4)) < (await burst) / 5);
@@ -118,7 +124,7 @@ test("a connection with few calls overtakes the burst of another", () =>
 test("low priority runs at full speed alone, and progresses slowly beside other work", () =>
   withService(SCANS, async (service, world) => {
     const low = await otherService(world, "low");
-    slowDown(world.stores, SLOWDOWN);
+    await slowDownFor(service, world);
     const normalMs = await burstMs(service, 300);
     await service.ports.clock.sleep(2000, undefined);
     const [besideMs, fewMs] = await Promise.all([

@@ -1,0 +1,50 @@
+/** A request that does not wait must not pass a waiting one of its own transaction. */
+import * as assert from "uvu/assert";
+import { suite } from "../harness.ts";
+import { type CallSpec, ModelStore } from "./model-store.ts";
+
+const test = suite("service/own-transaction");
+
+const START_TS = 1n << 40n;
+const OWN = { startVersion: START_TS, lockTs: START_TS, keys: ["k"], key: "k", primaryKey: "k" };
+const LOCK: CallSpec = {
+  method: "KvPessimisticLock",
+  fields: { ...OWN, forUpdateTs: START_TS, isFirstLock: true },
+};
+const PREWRITE: CallSpec = { method: "KvPrewrite", fields: OWN };
+
+/** `earlier` waits behind a burst, and `later` comes on another connection. */
+function race(earlier: CallSpec, method: CallSpec["method"], fields: object = {}) {
+  const store = new ModelStore(30);
+  const queue = store.connect();
+  store.burst(queue, { method: "KvGet" }, 1000);
+  const first = store.send(queue, earlier);
+  const later = { method, fields: { ...OWN, forUpdateTs: START_TS, ...fields } };
+  const second = store.send(store.connect(), later);
+  store.run(2000);
+  assert.equal([second.startedMs, store.admission.statistics().waitingBytes], [0, 0]);
+  if (first.ticket === undefined) return first.isStale === true ? "dropped" : "lost";
+  return first.ticket < second.ticket! ? "first" : "in turn";
+}
+
+test("a rollback drops the waiting requests for its locks", () => {
+  assert.is(race(LOCK, "KVPessimisticRollback"), "dropped");
+  assert.is(race(LOCK, "KVPessimisticRollback", { keys: [] }), "dropped");
+  assert.is(race(LOCK, "KvBatchRollback"), "dropped");
+  assert.is(race(PREWRITE, "KvBatchRollback"), "dropped");
+});
+
+test("a rollback leaves the requests for other locks alone", () => {
+  assert.is(race(LOCK, "KVPessimisticRollback", { keys: ["other"] }), "in turn");
+  assert.is(race(LOCK, "KVPessimisticRollback", { startVersion: START_TS + 1n }), "in turn");
+  assert.is(race(LOCK, "KVPessimisticRollback", { forUpdateTs: START_TS - 1n }), "first");
+  assert.is(race(PREWRITE, "KVPessimisticRollback"), "first");
+});
+
+test("a request that would miss a lock starts the waiting one first", () => {
+  for (const method of ["KvCheckTxnStatus", "KvCheckSecondaryLocks", "KvCleanup"] as const)
+    assert.is(race(PREWRITE, method), "first", method);
+  assert.is(race({ ...PREWRITE, context: { isRetryRequest: true } }, "KvTxnHeartBeat"), "first");
+});
+
+test.run();
