@@ -44,7 +44,7 @@ export class ClientSession {
     const http2 = connect(`${tls === undefined ? "http" : "https"}://${address}`, {
       settings: { enablePush: false, initialWindowSize: WINDOW_BYTES, maxFrameSize: FRAME_BYTES },
       maxSessionMemory: 1024,
-      createConnection: (url) => dial?.() ?? this.#connect(url, tls),
+      createConnection: (url) => this.#guard(dial?.() ?? this.#connect(url, tls)),
     });
     this.http2 = http2;
     http2.once("remoteSettings", () => {
@@ -98,6 +98,20 @@ export class ClientSession {
     // The event "close" waits for the socket, which may still be connecting.
     this.#endHandshake(this.explain(cause));
     this.http2.destroy();
+  }
+
+  /**
+   * Node aborts the process if a live session takes a destroyed socket. A write that waited for the
+   * connection can destroy it in the event "connect", just before the session's own listener runs.
+   */
+  #guard(socket: Socket): Socket {
+    if (socket.destroyed) {
+      socket.on("error", () => undefined);
+      throw socket.errored ?? new Error("the connection was closed");
+    }
+    return socket.once("connect", () => {
+      if (socket.destroyed) this.destroy(socket.errored?.message);
+    });
   }
 
   #connect(url: URL, tls: TlsOptions | undefined): Socket {

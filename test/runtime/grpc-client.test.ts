@@ -2,7 +2,7 @@
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import http2 from "node:http2";
 import { syncBuiltinESMExports } from "node:module";
-import type { Socket } from "node:net";
+import { connect, type Socket } from "node:net";
 import * as grpc from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
 import { createGrpcClient } from "../../runtime/grpc/client.ts";
@@ -120,6 +120,26 @@ test("a call to what is no address, or with what is no certificate, ends with a 
   assert.is(messages[0], "192.168.1.300:2379 is not a valid address");
   assert.match(messages[1] ?? "", /PEM/);
   assert.match(messages[2] ?? "", /only run embedded so far: start tikv-server/);
+});
+
+test("a socket that is destroyed before HTTP/2 takes it fails the call as unsent", async () => {
+  const server = await startOtherServer();
+  const dial = (): Socket => connect(Number(server.address.split(":")[1]), "127.0.0.1");
+  const broken = new Error("the write failed");
+  const atOnce = (): Socket => dial().destroy(broken);
+  const atConnect = (): Socket => {
+    const socket = dial();
+    return socket.once("connect", () => socket.destroy(broken));
+  };
+  for (const failing of [atOnce, atConnect]) {
+    const dials = [failing, dial];
+    const client = createGrpcClient("owner", undefined, () => dials.shift()!());
+    const outcome = await client.unary(Unary, "hello");
+    assert.equal(outcome.ok || [outcome.code, outcome.isUnsent], [grpc.status.UNAVAILABLE, true]);
+    assert.ok((await client.unary(Unary, "hello")).ok);
+    client.close();
+  }
+  server.close();
 });
 
 test("a call without an answer ends at its deadline", async () => {
