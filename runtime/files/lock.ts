@@ -25,6 +25,7 @@ import {
   openSync,
   readFileSync,
   readdirSync,
+  type Stats,
   statSync,
   unlinkSync,
 } from "node:fs";
@@ -87,20 +88,24 @@ export async function probeLocks(directory: string): Promise<Probes> {
  */
 async function mayStillWrite(socket: string, claim: Claim): Promise<boolean> {
   if (!isAlive(claim)) return false;
-  const { dev, ino } = statSync(claimNameOf(socket));
-  const descriptors = `/proc/${claim.pid}/fd`;
-  const isClaim = (fd: string): boolean => {
-    const file = statSync(join(descriptors, fd), { throwIfNoEntry: false });
-    return file?.dev === dev && file.ino === ino;
-  };
+  const file = statSync(claimNameOf(socket));
   const deadline = performance.now() + ENDING_THREAD_MS;
-  while (readdirSync(descriptors).some(isClaim) && performance.now() < deadline) {
+  while (hasOpen(claim.pid, file) && performance.now() < deadline) {
     // Another thread of that process has taken the lock, and its claim has the same name.
     if (!existsSync(socket)) return false;
     if (isSuspended(claim.pid)) return true;
     await sleep(10);
   }
   return false;
+}
+
+/** Throws if the process's descriptors cannot be read. */
+function hasOpen(pid: number, { dev, ino }: Stats): boolean {
+  const descriptors = `/proc/${pid}/fd`;
+  return readdirSync(descriptors).some((fd) => {
+    const file = statSync(join(descriptors, fd), { throwIfNoEntry: false });
+    return file?.dev === dev && file.ino === ino;
+  });
 }
 
 const isSuspended = (pid: number): boolean => statOf(pid)?.[0] === "T";
@@ -168,9 +173,11 @@ export function lockDirectory(path: string, probes?: Probes): LockResult {
     }
     // Another process took the socket for stale between bind and listen.
     if (closeSocket !== undefined && !existsSync(join(directory, socket))) return "another process";
-    if (existsSync(join(directory, own))) return describeHolder(claimOf(own)!);
+    const hasSockets = closeSocket !== undefined;
+    const earlier = claimHolder(directory, (name) => name !== own, removeStale, hasSockets);
+    if (earlier !== undefined) return earlier;
     claimFd = openSync(join(directory, own), "wx", 0o644);
-    return claimHolder(directory, (name) => name === own, removeStale);
+    return claimHolder(directory, (name) => name === own, removeStale, hasSockets);
   };
   try {
     const holder = findHolder(pathOf(pinned));
@@ -191,7 +198,7 @@ export function useOf(path: string, probes?: Probes): string | undefined {
   const note = (entry: string): void => void stale.add(entry);
   const holder =
     socketHolder(path, undefined, note, probes) ??
-    claimHolder(path, (name) => stale.has(join(path, name)), note);
+    claimHolder(path, (name) => stale.has(join(path, name)), note, true);
   return holder && inUse(path, holder);
 }
 
@@ -209,8 +216,9 @@ function socketHolder(
     const claimName = claimNameOf(name);
     const claim = name === own ? undefined : claimOf(claimName);
     if (claim === undefined) continue;
-    if (!REFUSAL_PROVES_NO_LISTENER && isAlive(claim)) return describeHolder(claim);
-    if (probes?.get(name) ?? isListening(directory, name)) return describeHolder(claim);
+    const holder = (): string => describeHolder(claim, join(directory, claimName));
+    if (!REFUSAL_PROVES_NO_LISTENER && isAlive(claim)) return holder();
+    if (probes?.get(name) ?? isListening(directory, name)) return holder();
     onStale(join(directory, claimName));
     onStale(join(directory, name));
   }
@@ -219,19 +227,25 @@ function socketHolder(
 
 const claimNameOf = (socket: string): string => socket.slice(0, socket.lastIndexOf("."));
 
-/** The same for claims without a socket. */
+/**
+ * The same for claims without a socket. If the file system `hasSockets`, such a claim's process has
+ * begun to exit, and keeps it open until it has ended. Otherwise it may run release 0.2.0, which
+ * closes its claim.
+ */
 function claimHolder(
   directory: string,
   isSkipped: (name: string) => boolean,
   onStale: (path: string) => void,
+  hasSockets: boolean = false,
 ): string | undefined {
   for (const name of readdirSync(directory)) {
     const claim = isSkipped(name) ? undefined : claimOf(name);
     if (claim === undefined) continue;
     const path = join(directory, name);
-    const holder = describeHolder(claim);
+    const holder = describeHolder(claim, path);
     const locked = wasLocked(claim) ? isLocked(path) : undefined;
-    if (locked ?? (isAlive(claim) || isAliveInContainer(claim))) return holder;
+    if (locked ?? processesOf(claim).some((pid) => !hasSockets || mayHold(pid, path)))
+      return holder;
     // Only release 0.1.0 writes text into its claim.
     if (predatesContainer(claim) && (statSync(path, { throwIfNoEntry: false })?.size ?? 0) > 0) {
       return `${holder} of release 0.1.0 outside this container; if it has ended, remove that file`;
@@ -245,19 +259,34 @@ function claimHolder(
 const wasLocked = ({ boot, start }: Claim): boolean =>
   OPEN_LOCKS !== undefined && boot === "0" && start !== "0";
 
-function describeHolder(claim: Claim): string {
+function describeHolder(claim: Claim, path: string): string {
   const [{ pid }, name] = [claim, nameOf(claim)];
-  const isOwn = wasLocked(claim) ? pid === process.pid : name === ownClaim();
+  const isOwn = wasLocked(claim) ? pid === process.pid : name === ownClaim() && mayHold(pid, path);
   return isOwn ? `this process, ${pid}` : `another process, ${pid} (claim ${name})`;
 }
 
 const ownClaim = (): string =>
   nameOf({ boot: bootId(), pid: process.pid, start: startOf(process.pid) ?? "0" });
 
-/** True if the process runs in a PID namespace below ours, where it has another id. */
-function isAliveInContainer({ boot, pid, start }: Claim): boolean {
-  if (boot !== bootId() || !existsSync("/proc/self")) return false;
-  return readdirSync("/proc").some((name) => {
+/**
+ * Processes in two containers can have the same id and start time, and so the same claim. False if
+ * this one does not have the claim open. Release 0.1.0 closes its claim, which alone is not empty.
+ */
+function mayHold(pid: number, claim: string): boolean {
+  try {
+    const file = statSync(claim);
+    return file.size > 0 || hasOpen(pid, file);
+  } catch {
+    return true;
+  }
+}
+
+/** The live processes that the claim may name, also in a PID namespace below ours. */
+function processesOf(claim: Claim): readonly number[] {
+  const { boot, pid, start } = claim;
+  const own = isAlive(claim) ? [pid] : [];
+  if (boot !== bootId() || !existsSync("/proc/self")) return own;
+  const inContainers = readdirSync("/proc").filter((name) => {
     if (!/^\d+$/.test(name) || startOf(Number(name)) !== start) return false;
     try {
       const status = readFileSync(`/proc/${name}/status`, "latin1");
@@ -266,6 +295,7 @@ function isAliveInContainer({ boot, pid, start }: Claim): boolean {
       return false;
     }
   });
+  return [...own, ...inContainers.map(Number)];
 }
 
 /** True if the process started before our PID namespace did, so that we cannot see it. */

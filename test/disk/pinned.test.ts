@@ -8,7 +8,7 @@ import { Worker } from "node:worker_threads";
 import * as assert from "uvu/assert";
 import { pinDirectory } from "../../runtime/files/directory.ts";
 import { openDisk } from "../../runtime/files/disk.ts";
-import { lockDirectory, probeLocks } from "../../runtime/files/lock.ts";
+import { lockDirectory, probeLocks, useOf } from "../../runtime/files/lock.ts";
 import { DirectoryReader } from "../../runtime/files/reader.ts";
 import { DirectoryWriter } from "../../runtime/files/writer.ts";
 import { afterRun, suite } from "../harness.ts";
@@ -77,6 +77,28 @@ test("a lock holds while its thread lives, and ends with it", async () => {
     locked.lock.release();
     assert.equal(readdirSync(path), []);
   }
+});
+
+test("a claim holds only while a process with its id and start time has it open", () => {
+  needsLinux("/proc");
+  const path = scratch();
+  const first = lockDirectory(path);
+  assert.ok(first.ok);
+  const [claim, socket] = readdirSync(path);
+  // As during an exit.
+  rmSync(join(path, socket!));
+  assert.not(lockDirectory(path).ok);
+  assert.match(useOf(path)!, "in use by this process");
+  first.lock.release();
+  // As after the exit of a process in another container, whose claim has the same name.
+  writeFileSync(join(path, claim!), "");
+  assert.is(useOf(path), undefined);
+  const second = lockDirectory(path);
+  assert.ok(second.ok);
+  second.lock.release();
+  // Release 0.1.0 writes its claim, and closes it.
+  writeFileSync(join(path, claim!), "text");
+  assert.not(lockDirectory(path).ok);
 });
 
 test("only on Linux is a claim stale because its socket refuses while its process id is in use", async () => {
