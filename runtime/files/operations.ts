@@ -5,7 +5,7 @@
  */
 import { randomUUID } from "node:crypto";
 import { constants, fdatasync, fsync, ftruncate, open, rename, unlink, writev } from "node:fs";
-import { readdirSync, unlinkSync, writevSync } from "node:fs";
+import { readdirSync, statSync, unlinkSync, writevSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { unreachable } from "../../engine/base/assert.ts";
 import type { DiskFailure, DiskOperation, FileName } from "../../engine/storage/disk.ts";
@@ -185,12 +185,21 @@ export function finishRemovals(directory: Directory): void {
 
 /** Creates the file, or truncates it. */
 const CREATE_FLAGS = constants.O_RDWR | constants.O_CREAT | constants.O_TRUNC;
-const CREATE_MODE = 0o644;
+
+/** The group of a directory that it may write may also write the files, if the umask allows. */
+function createMode(path: string): number {
+  try {
+    return 0o644 | (statSync(dirname(path)).mode & 0o020);
+  } catch {
+    // The open reports it.
+    return 0o644;
+  }
+}
 
 function create(pool: FilePool, file: FileName, after: After, calls: FileCalls): void {
   pool.drop(file);
   const path = pool.path(file);
-  calls.open(path, CREATE_FLAGS, CREATE_MODE, (error, fd) => {
+  calls.open(path, CREATE_FLAGS, createMode(path), (error, fd) => {
     if (isOutOfDescriptors(error) && pool.closeSome()) return create(pool, file, after, calls);
     if (error) return after(error);
     pool.add(file, fd);
