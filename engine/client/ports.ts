@@ -52,6 +52,8 @@ export interface Ports {
    * first timestamp is then dead, whatever the time to live of its locks.
    */
   readonly isOnlyClient?: boolean;
+  /** Names an embedded database in errors, in place of its PD and its store. */
+  readonly database?: string;
   /** Called for each pause before a retry, during which an operation has no call in progress. */
   readonly backsOff?: (pause: Promise<void>) => void;
 }

@@ -111,7 +111,7 @@ export class Assembler {
   }
 
   #onFailure(connection: Connection, { code, message }: CallFailure): void {
-    this.problem = `store ${connection.store}: ${message}`;
+    this.problem = `${this.#cluster.ports.database ?? `store ${connection.store}`}: ${message}`;
     if (FINAL_CODES.includes(code)) throw new ClientError("refused", this.problem);
     this.storeFailures.set(connection.store, this.problem);
     const { stores, regions, health } = this.#cluster;

@@ -125,7 +125,9 @@ export class GcHolds {
       }
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
-      this.#warnIfUnprotected(error.reason === "timeout" ? "PD did not answer" : error.message);
+      this.#warnIfUnprotected(
+        error.reason === "timeout" ? `${ports.database ?? "PD"} did not answer` : error.message,
+      );
     }
   }
 

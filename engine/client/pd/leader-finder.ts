@@ -128,7 +128,11 @@ export class LeaderFinder {
     if (this.#members.endpoints().length === 0)
       throw new ClientError("misuse", "the list of PD endpoints is empty");
     const failures = new Map<string, string>();
-    const problem = (): string => `cannot find the PD leader (${describeFailures(failures)})`;
+    const { database } = this.#ports;
+    const problem = (): string =>
+      database === undefined
+        ? `cannot find the PD leader (${describeFailures(failures)})`
+        : `${database}: ${[...failures.values()].join("; ")}`;
     for (;;) {
       const leader = await this.#round(
         failures.size === 0 ? first : undefined,

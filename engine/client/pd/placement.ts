@@ -372,7 +372,8 @@ export class Placement {
       if (code === PERMISSION_DENIED) throw new ClientError("refused", problem);
     }
     finder.noteFailure(backoff, leader, answer, problem);
-    return { ok: false, problem: `${method} to PD at ${leader}: ${problem}`, code, type };
+    const server = this.#ports.database ?? `${method} to PD at ${leader}`;
+    return { ok: false, problem: `${server}: ${problem}`, code, type };
   }
 }
 

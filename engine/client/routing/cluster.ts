@@ -102,7 +102,13 @@ export class Cluster {
     this.#lookups = new RegionLookups(ports, this.placement, this.regions);
     const read = emptyRead(space === "raw");
     this.searches = new LeaderSearches((backoff, route) => this.#probe(backoff, route, read));
-    this.#errors = new RouteErrors(this.regions, this.stores, this.health, this.searches);
+    this.#errors = new RouteErrors(
+      this.regions,
+      this.stores,
+      this.health,
+      this.searches,
+      ports.database,
+    );
   }
 
   /** The region that holds `key`. */

@@ -105,6 +105,10 @@ export class RegionCache {
     this.#routes = tree.remove(this.#routes, region.startKey);
   }
 
+  forgetAll(): void {
+    this.#routes = tree.empty();
+  }
+
   #clear({ startKey, endKey }: Region): void {
     const run = tree.edit(this.#routes);
     const before = tree.seekBefore(this.#routes, startKey);

@@ -29,13 +29,16 @@ export class RouteErrors {
   readonly #stores: StoreCache;
   readonly #health: StoreHealth;
   readonly #searches: LeaderSearches;
+  readonly #database: string | undefined;
 
   constructor(
     regions: RegionCache,
     stores: StoreCache,
     health: StoreHealth,
     searches: LeaderSearches,
+    database: string | undefined,
   ) {
+    this.#database = database;
     this.#health = health;
     this.#regions = regions;
     this.#stores = stores;
@@ -63,13 +66,10 @@ export class RouteErrors {
     if (final !== undefined) throw final;
     if (!isAbandoned) this.#leave(route, reason);
     if (reason === "lost" && !options.repeatable) {
-      throw new ClientError(
-        "undetermined",
-        `no reply from store ${route.peer.storeId}: ${message}`,
-      );
+      throw new ClientError("undetermined", `no reply from ${this.#nameOf(route)}: ${message}`);
     }
     if (reason === "lost") backoff.sent.uncertain = true;
-    const because = `store ${route.peer.storeId}: ${message}`;
+    const because = `${this.#nameOf(route)}: ${message}`;
     if (isAbandoned) await backoff.wait("store_rpc", because);
     else await this.#awaitLeader(backoff, route, options, "store_rpc", because);
   }
@@ -81,7 +81,7 @@ export class RouteErrors {
     { reason, message }: CallFailure,
     options: SendOptions,
   ): Promise<void> {
-    const because = `store ${route.peer.storeId}: ${message}`;
+    const because = `${this.#nameOf(route)}: ${message}`;
     const { isAbandoned, sent } = backoff;
     sent.count -= 1;
     (sent.refused ??= new Set()).add(backoff);
@@ -108,6 +108,10 @@ export class RouteErrors {
     await backoff.wait("overload", reason, backoffMs);
     if (write !== undefined) await write.awaitLater(backoff, reason);
     backoff.sent.refused.delete(backoff);
+  }
+
+  #nameOf({ peer }: Route): string {
+    return this.#database ?? `store ${peer.storeId}`;
   }
 
   /** The store may be down or have a new address, so another peer is tried. */
