@@ -127,7 +127,7 @@ export const RELEASE_ONLY: readonly string[] = [
   "cluster/upgrade-others",
   "cluster/zones",
   "systems/uses",
-  // Several processes on an embedded database.
+  // Several processes on an embedded database. `cluster/embedded-starts` runs in CI.
   "cluster/embedded-takeovers",
   "embedded/shared",
   // Pages.

@@ -56,9 +56,8 @@ export async function withDataSet<T>(
   if (dataDir !== undefined)
     return withEmbedded(
       dataDir,
-      async (cluster, isShared) => {
+      async (cluster) => {
         const set = transactional(new TxnClient(cluster), range, {}, true);
-        if (!isShared) return work(set);
         const { runOf } = await import("../../runtime/embedded/backup.ts");
         const run = runOf(() => cluster, { gcTtlMs: GC_TTL_SECONDS * 1000 });
         return work({ ...set, keep: keeperOf(run, cluster) });

@@ -3,6 +3,7 @@
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { misuse, whole } from "../../engine/client/arguments.ts";
+import { TIMEOUT_MS } from "../../engine/client/calls/backoff.ts";
 import { CLEAN_UP_MS, CleanUps } from "../../engine/client/commit/clean-ups.ts";
 import { Cluster } from "../../engine/client/routing/cluster.ts";
 import { ClientError } from "../../engine/client/errors.ts";
@@ -19,12 +20,12 @@ import {
   simulatedPorts,
 } from "../client/override.ts";
 import { observer } from "../client/tracing.ts";
-import { problemOf } from "../problem.ts";
 import type { BackupOptions } from "./backup-options.ts";
 import type { BackupSummary } from "./backup.ts";
-import { withPermissionProblem, withSharingAdvice } from "./directory.ts";
+import { layoutProblem, withSharingAdvice } from "./directory.ts";
 import { type NodesOptions, realClock, startNodes } from "./nodes.ts";
 import { withoutWrites } from "./read-only-calls.ts";
+import type { Participant } from "./shared/ownership.ts";
 import { startSharedNodes } from "./shared/shared-nodes.ts";
 
 /** Whether a database may be written or shared, how much it may keep, and who gets its log. */
@@ -36,6 +37,8 @@ export interface OpenOptions {
   readonly readOnly?: boolean | undefined;
   /** Lets other processes open the directory too, if they also give this option. Not on Windows. */
   readonly shared?: boolean | undefined;
+  /** With `false`, a directory that holds no database is refused. By default it gets a new one. */
+  readonly create?: boolean | undefined;
   /** For the block cache, memtables and log entries: 256 MiB by default, at least 16 MiB. */
   readonly memoryBytes?: number | undefined;
   /** How long old versions stay readable: 10 minutes by default, at least 1 second. */
@@ -78,6 +81,10 @@ const isNumber = (value: unknown): boolean => typeof value === "number";
 const OPEN_RULES: OptionRules = {
   readOnly: rule("a boolean", (value) => typeof value === "boolean", "readonly isReadOnly"),
   shared: { ...rule("a boolean", (value) => typeof value === "boolean"), onlyWarns: true },
+  create: {
+    ...rule("a boolean", (value) => typeof value === "boolean", "createIfMissing"),
+    onlyWarns: true,
+  },
   memoryBytes: rule("a number", isNumber, "memory memoryLimit cacheSize cacheBytes"),
   gcLifeTimeMs: rule("a number", isNumber, "gcLifeTime lifeTimeMs"),
   log: rule("a function", (value) => typeof value === "function", "logger"),
@@ -95,10 +102,16 @@ export interface OpenDatabase {
 /** For a tool: the application decides how long its old versions stay, so it collects none. */
 export const TOOL_OPTIONS: OpenOptions = { gcLifeTimeMs: 10 * 365 * 24 * 3_600_000 };
 
+/** A command that shares the database. `timeoutMs` limits its wait for another process. */
+export interface Tool {
+  readonly participant: Exclude<Participant, "application">;
+  readonly timeoutMs: number;
+}
+
 export async function openDatabase(
   directory: string | URL,
   options: OpenOptions,
-  tool?: { readonly timeoutMs: number },
+  tool?: Tool,
 ): Promise<OpenDatabase> {
   if (directory instanceof URL && directory.protocol === "file:")
     return openDatabase(fileURLToPath(directory), options, tool);
@@ -138,22 +151,25 @@ export async function openDatabase(
       clock.close();
     },
   };
-  const nodes = await (shared ? startSharedNodes(settings, tool) : startNodes(settings));
-  if (typeof nodes === "string") {
-    const problem = readOnly ? nodes : withPermissionProblem(path, nodes);
-    throw new ClientError("refused", withSharingAdvice(problem));
-  }
+  const mayCreate = options.create !== false || inMemory;
+  let opened: OpenDatabase | undefined;
+  const forgetRegions = (): void => opened?.cluster.regions.forgetAll();
+  const { participant, timeoutMs } = tool ?? { participant: "application", timeoutMs: TIMEOUT_MS };
+  const sharing = { participant, timeoutMs, mayCreate, forgetRegions } as const;
+  const sharedNodes = shared ? await startSharedNodes(settings, sharing) : undefined;
+  const absence = shared || mayCreate ? undefined : layoutProblem(path, false);
+  const nodes = sharedNodes ?? absence ?? (await startNodes(settings));
+  if (typeof nodes === "string") throw new ClientError("refused", withSharingAdvice(nodes));
   const { transport, direct, endpoints } = nodes;
-  const ports = { transport, direct, clock, wallMs, random: chance, log: undefined, warn };
-  const stop = (): Promise<void> =>
-    nodes.stop().catch((error: unknown) => {
-      throw new ClientError("refused", `the database in ${path} has stopped: ${problemOf(error)}`);
-    });
+  // A tool need not wait for the locks of a closed database's dead processes.
+  const isOnlyClient = sharedNodes === undefined || (tool !== undefined && sharedNodes.wasClosed);
+  const host = { clock, wallMs, random: chance, log: undefined, warn };
+  const ports = { ...host, transport, direct, isOnlyClient, database: `the database in ${path}` };
+  const stop = (): Promise<void> => nodes.stop();
   const backUp: Backend["backUp"] = async (source, addresses, location, given) =>
     (await import("./backup.ts")).backUp(source, addresses, location, nodes.storedTs, given);
-  const backend = { readOnly, endpoints, keyspace: undefined, ending, backUp, stop };
-  if (shared) return databaseOf({ ...backend, ports, cleanUps: new CleanUps() });
-  return databaseOf({ ...backend, ports: { ...ports, isOnlyClient: true } });
+  const backend = { ports, readOnly, endpoints, keyspace: undefined, ending, backUp, stop };
+  return (opened = databaseOf(shared ? { ...backend, cleanUps: new CleanUps() } : backend));
 }
 
 function openSimulated(name: string | symbol, readOnly: boolean, isShared: boolean): OpenDatabase {

@@ -2,7 +2,6 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { CLAIM_PREFIX } from "../files/lock.ts";
-import { permissionProblem } from "../files/owner.ts";
 import { PLACEHOLDER_FILE } from "../files/placeholder.ts";
 import { problemOf } from "../problem.ts";
 import { isFileBrowserEntry, withSlashes } from "../system.ts";
@@ -26,22 +25,13 @@ export const entriesOf = (directory: string): readonly string[] =>
   );
 
 const SHARING_ADVICE =
-  "To share it, every process must open it with { shared: true }: " +
-  "see rutile/docs/build/embedded.md#several-processes";
+  "If that is a server, use connectTxn. To share an embedded database, every process must open it " +
+  "with { shared: true }: see rutile/docs/build/embedded.md#several-processes";
 
 export const isInUse = (problem: string): boolean => problem.includes(" is in use by ");
 
 export const withSharingAdvice = (problem: string): string =>
   isInUse(problem) ? `${problem}. ${SHARING_ADVICE}` : problem;
-
-/** The engine knows a denied permission only as `io_error`. */
-export function withPermissionProblem(directory: string, problem: string): string {
-  if (!problem.includes("io_error")) return problem;
-  const denied =
-    permissionProblem(join(directory, STORE_DIRECTORY)) ??
-    permissionProblem(join(directory, MEMBER_DIRECTORY));
-  return denied === undefined ? problem : `${problem} (${denied})`;
-}
 
 /**
  * Why `directory` can neither be opened nor, if `mayCreate`, become a database. Changes nothing.
@@ -49,7 +39,7 @@ export function withPermissionProblem(directory: string, problem: string): strin
 export function layoutProblem(directory: string, mayCreate: boolean): string | undefined {
   const absent = mayCreate
     ? undefined
-    : `${directory} holds no embedded database, and a read-only open creates none`;
+    : `${directory} holds no embedded database, and an open with readOnly or create: false creates none`;
   try {
     const names = entriesOf(directory);
     if (names.includes(RESTORE_DIRECTORY) && !names.includes(STORE_DIRECTORY))

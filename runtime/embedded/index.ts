@@ -16,10 +16,10 @@ export type { BackupSummary, Database, LogEntry, OpenOptions, RestoreSummary };
 export type { BackupOptions, RestoreOptions, TransferOptions };
 
 /**
- * Opens the database in `directory`, or creates one if that is missing or empty and it is not
- * `readOnly`. `":memory:"` makes a new database that keeps its files in memory. Rejects with a
- * `ClientError`. Code that runs in a simulation (`rutile/sim`) gets a client of the simulated
- * cluster, and no directory is touched.
+ * Opens the database in `directory`, or creates one if that is missing or empty, unless `readOnly`
+ * or `create` forbids it. `":memory:"` makes a new database that keeps its files in memory. Rejects
+ * with a `ClientError`. Code that runs in a simulation (`rutile/sim`) gets a client of the
+ * simulated cluster, and no directory is touched.
  */
 export async function open(
   directory: string | URL,

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import type { Timestamp } from "../../engine/base/timestamp.ts";
 import type { DirectCalls } from "../../engine/client/ports.ts";
 import * as placement from "../../engine/placement/index.ts";
+import type { GcScope } from "../../engine/protocol/collector.ts";
 import type { PdCall, PdReply } from "../../engine/protocol/services.ts";
 import { NO_ENCRYPTION } from "../../engine/storage/encryption/keys.ts";
 import { pressure } from "../../engine/storage/lsm/pressure.ts";
@@ -40,6 +41,7 @@ import { finishJobs, isLogging } from "./finish-jobs.ts";
 import { withoutGarbage } from "./read-only-calls.ts";
 import { openReadOnlyDisk, ReadOnlyDisk } from "./read-only-disk.ts";
 import { ReadOnlyTime } from "./read-only-time.ts";
+import { limitForReaders } from "./shared/readers-limit.ts";
 import { syncQuarantine } from "./sync-quarantine.ts";
 import { Ticker } from "./ticker.ts";
 import { TimeSlices } from "./time-slices.ts";
@@ -88,7 +90,7 @@ export interface Nodes {
   readonly endpoints: readonly string[];
   /** If read-only: above all commits so far, and below all later ones whatever the clock does. */
   readonly storedTs: Timestamp | undefined;
-  /** Ends all calls, and releases the directory. Then rejects if files were removed or replaced. */
+  /** Ends all calls, and releases the directory. Then warns if files were removed or replaced. */
   stop(): Promise<void>;
 }
 
@@ -111,7 +113,7 @@ export async function startNodes(options: NodesOptions): Promise<Nodes | string>
   removeSocketsAtExit();
   const problem = await nodes.start();
   if (problem === undefined) return nodes;
-  await nodes.stop().catch(() => undefined);
+  await nodes.stop();
   return `cannot open the database in ${options.directory}: ${problem}`;
 }
 
@@ -260,7 +262,10 @@ class LocalNodes implements Nodes {
     await Promise.all([this.#member.stop(), this.#store.stop(), this.#collector?.stop()]);
     await Promise.all(this.#disks.map((disk) => disk.close()));
     const lost = this.#store.files.cause ?? this.#member.files.cause;
-    if (lost !== undefined) throw new Error(lost);
+    if (lost === undefined) return;
+    const { directory, log, warn } = this.#options;
+    log("error", "the database has lost files", { directory, cause: lost });
+    warn(`the database in ${directory} has stopped: ${lost}`);
   }
 
   /** Starts a node, and ticks it without the usual pauses until it is ready. */
@@ -305,9 +310,12 @@ class LocalNodes implements Nodes {
   #startCollector(): undefined {
     const { driver } = this.#member;
     const plan = collectionPlan(this.#options.gcLifeTimeMs);
+    const limit = this.#options.guests ? limitForReaders(driver.state) : undefined;
+    const scopes = (): readonly GcScope[] =>
+      placement.collectorScopes(driver.state, plan, Date.now());
     this.#collector = startCollector({
       leads: () => placement.runsCollector(driver.state),
-      scopes: () => placement.collectorScopes(driver.state, plan, Date.now()),
+      scopes: () => limit?.(scopes()) ?? scopes(),
       transport: this.#newTransport(),
       endpoints: this.endpoints,
       plan,

@@ -1,33 +1,15 @@
-/** Opens an embedded database for a command, beside the application if that shares it. */
-import { probeSocket } from "../files/lock-socket.ts";
+/** Opens an embedded database for a command, beside the processes that share it. */
+import { HAS_UNIX_SOCKETS } from "../system.ts";
 import { openDatabase, type OpenDatabase, TOOL_OPTIONS } from "./database.ts";
-import { findSocket } from "./shared/handshake.ts";
 
-export interface ToolDatabase extends OpenDatabase {
-  readonly isShared: boolean;
-}
-
-/**
- * `readOnly` applies to a closed database. `timeoutMs` limits the wait for a shared one's owner.
- */
-export async function openForTool(
+/** With `readOnly` it never owns the database. `timeoutMs` limits the wait for another process. */
+export function openForTool(
   directory: string,
   readOnly: boolean,
   timeoutMs: number,
-): Promise<ToolDatabase> {
-  if (!(await hasOwner(directory))) {
-    try {
-      return { ...(await openDatabase(directory, { ...TOOL_OPTIONS, readOnly })), isShared: false };
-    } catch (error) {
-      // A takeover may have begun meanwhile.
-      if (!(await hasOwner(directory))) throw error;
-    }
-  }
-  const opened = await openDatabase(directory, { ...TOOL_OPTIONS, shared: true }, { timeoutMs });
-  return { ...opened, isShared: true };
-}
-
-async function hasOwner(directory: string): Promise<boolean> {
-  const socket = findSocket(directory);
-  return socket !== undefined && probeSocket(directory, socket);
+): Promise<OpenDatabase> {
+  if (!HAS_UNIX_SOCKETS) return openDatabase(directory, { ...TOOL_OPTIONS, readOnly });
+  const participant = readOnly ? "reading_tool" : "writing_tool";
+  const options = { ...TOOL_OPTIONS, shared: true, create: !readOnly };
+  return openDatabase(directory, options, { participant, timeoutMs });
 }

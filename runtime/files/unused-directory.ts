@@ -9,6 +9,11 @@ import { pathOf, type PinnedDirectory, pinDirectory } from "./directory.ts";
 import { type Probes, useOf } from "./lock.ts";
 import { DirectoryReader, isDeviceError } from "./reader.ts";
 
+const CHANGED = "was opened for writing, or changed, while it was read";
+
+/** Whether `problem` has the message of `UnusedDirectory.change`. */
+export const isChange = (problem: string): boolean => problem.endsWith(CHANGED);
+
 /** A string says why it cannot be read, such as that it is in use. */
 export function openUnused(path: string, probes?: Probes): UnusedDirectory | string {
   let pinned: PinnedDirectory | undefined;
@@ -49,7 +54,7 @@ export class UnusedDirectory {
   change(): string | undefined {
     if (!this.#hasChanged && !this.#isClosed) this.#hasChanged = this.#differs();
     if (!this.#hasChanged) return undefined;
-    return `the data directory ${this.pinned.path} was opened for writing, or changed, while it was read`;
+    return `the data directory ${this.pinned.path} ${CHANGED}`;
   }
 
   close(): void {

@@ -18,6 +18,7 @@ import { simulate } from "../../simhost/simulation/index.ts";
 import { warningsOf } from "../client/schema-support.ts";
 import { suite } from "../harness.ts";
 import { eventually } from "../runtime/eventually.ts";
+import { IS_WINDOWS } from "../systems/needs.ts";
 import { failureOf, get, put, scratch, text, using } from "./databases.ts";
 
 const test = suite("embedded");
@@ -185,6 +186,21 @@ test("a file or a directory with other content is refused and left as it is", as
   writeFileSync(join(sources, "store", "Cart.ts"), "");
   assert.match(await failureOf(open(sources)), 'it holds "store/Cart.ts"');
   assert.equal(readdirSync(sources), ["store"]);
+});
+
+test("with create: false, a missing or empty directory is refused and left as it is", async () => {
+  for (const shared of IS_WINDOWS ? [false] : [false, true]) {
+    const directory = scratch();
+    const options = { create: false, shared };
+    for (const path of [directory, join(directory, "missing")])
+      assert.match(
+        await failureOf(open(path, options)),
+        `refused: ${path} holds no embedded database`,
+      );
+    assert.equal(readdirSync(directory), []);
+    await using(directory, (database) => put(database, "key", "value"));
+    assert.is(await using(directory, (database) => get(database, "key"), options), "value");
+  }
 });
 
 test("half of a database, or halves of two, are refused", async () => {

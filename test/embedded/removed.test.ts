@@ -1,4 +1,5 @@
 /** The files of an open database are removed or replaced. */
+import { once } from "node:events";
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
@@ -70,7 +71,7 @@ async function harmed(harm: (typeof HARMS)[string]): Promise<Database> {
   return database;
 }
 
-test("an idle database stops after two checks and says why, and so does its close", async () => {
+test("an idle database stops after two checks, and says why", async () => {
   needsLinux("/proc");
   const tries = Object.entries(HARMS).map(async ([cause, harm]) => {
     const database = await harmed(harm);
@@ -78,15 +79,18 @@ test("an idle database stops after two checks and says why, and so does its clos
     for (let i = 0; i < 3; i++) await sleep(550);
     const stopped = new RegExp(`^refused: the database in .* has stopped: .*(${cause})`);
     assert.match(await failureOf(put(database, "key", "later")), stopped);
-    assert.match(await failureOf(database.close()), stopped);
+    await database.close();
   });
   await Promise.all(tries);
 });
 
-test("a close right after a removal does not report success", async () => {
+test("a close right after a removal warns of it", async () => {
   needsLinux("/proc");
-  for (const [cause, harm] of Object.entries(HARMS))
-    assert.match(await failureOf((await harmed(harm)).close()), new RegExp(cause));
+  for (const [cause, harm] of Object.entries(HARMS)) {
+    const database = await harmed(harm);
+    const [[warning]] = await Promise.all([once(process, "warning"), database.close()]);
+    assert.match(String(warning), new RegExp(`has stopped: .*(${cause})`));
+  }
 });
 
 test("a directory that is moved, or whose link is changed, only gets a warning", async () => {

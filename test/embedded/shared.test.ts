@@ -1,6 +1,6 @@
 /** The option `shared`. Opens within one process use the socket as other processes do. */
 import { once } from "node:events";
-import { readdirSync, renameSync, statSync, writeFileSync } from "node:fs";
+import { readdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { type Database, open, restore } from "../../runtime/embedded/index.ts";
@@ -109,6 +109,23 @@ test("a takeover never creates a database in place of one that was moved", () =>
     assert.match(await failureOf(get(guest, "key")), /^refused: .* was moved or replaced/);
   }));
 
+test("a guest stops with its owner when the directory is removed, also if a new database is there", () =>
+  withPair(async (owner, guest, directory) => {
+    rmSync(directory, { recursive: true });
+    await using(directory, (seed) => put(seed, "key", "new"), SHARED);
+    const hasStopped = (): Promise<boolean> =>
+      get(guest, "key").then(
+        () => false,
+        () => true,
+      );
+    await eventually("it stops", hasStopped);
+    for (const one of [owner, guest])
+      assert.match(
+        await failureOf(put(one, "key", "lost")),
+        /^refused: .* has stopped: .* removed/,
+      );
+  }));
+
 test("the socket admits nobody without a file in the directory, or without the token", () =>
   withPair(async (_owner, guest, directory) => {
     const name = findSocket(directory)!;
@@ -142,7 +159,8 @@ test("timeouts name a suspended owner, which keeps the database until it is kill
   needsUnix("signals");
   const directory = scratch();
   const owner = new SharingProcess(directory);
-  const named = new RegExp(`timed out .*process ${owner.child.pid}, which owns the database`);
+  const cause = `the database in ${directory}: process ${owner.child.pid}, which owns the database`;
+  const named = new RegExp(`timed out after [^:]*: ${cause}`);
   const body = async (guest: Database): Promise<void> => {
     await put(guest, "key", "value");
     const snapshot = await guest.client.snapshot();

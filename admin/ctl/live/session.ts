@@ -41,18 +41,18 @@ export function checkEmbedded({ dataDir }: SessionFlags): void {
 }
 
 /**
- * Joins a database that is shared at the moment. Otherwise, unless `readOnly`, it creates a
+ * Opens the database beside any other process that shares it. Unless `readOnly`, it creates a
  * database that does not exist, and upgrades an older one.
  */
 export async function withEmbedded<T>(
   directory: string,
-  work: (cluster: Cluster, isShared: boolean) => Promise<T>,
+  work: (cluster: Cluster) => Promise<T>,
   { timeout, readOnly = false }: SessionFlags,
 ): Promise<T> {
   const { openForTool } = await import("../../../runtime/embedded/tools.ts");
-  const { cluster, database, isShared } = await openForTool(directory, readOnly, Number(timeout));
+  const { cluster, database } = await openForTool(directory, readOnly, Number(timeout));
   try {
-    return await work(cluster, isShared);
+    return await work(cluster);
   } finally {
     await database.close();
   }

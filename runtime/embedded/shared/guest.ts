@@ -8,70 +8,72 @@ import { connectIn } from "../../files/lock-socket.ts";
 import {
   CREATED,
   isSecret,
-  JOIN,
+  joinLine,
   pidOf,
   PROOF_PREFIX,
   readLine,
   type Welcome,
 } from "./handshake.ts";
+import type { Obstacle, RoleEnd } from "./ownership.ts";
+import { isDenial } from "./permissions.ts";
 import type { Role } from "./transport.ts";
 
 export interface Guest extends Role {
-  /** Resolves when the owner has closed the database, or has ended. */
-  readonly ownerLeft: Promise<void>;
   readonly ownersGcLifeTimeMs: number;
 }
 
-export const describeSilence = (directory: string, socket: string): string =>
-  `process ${pidOf(socket)}, which owns the database in ${directory}, does not answer`;
+export const describeSilence = (socket: string): string =>
+  `process ${pidOf(socket)}, which owns the database, does not answer`;
 
-/** Undefined if nobody listens, the owner leaves, or `signal` is aborted. Throws a refusal. */
 export async function joinOwner(
   directory: PinnedDirectory,
   name: string,
+  wantsHandover: boolean,
   signal: AbortSignal,
-): Promise<Guest | undefined> {
+): Promise<Guest | Obstacle> {
   const connect = (line: string): Socket => {
     const socket = connectIn(pathOf(directory), name);
     socket.on("error", () => socket.destroy()).write(`${line}\n`);
     return socket;
   };
-  const control = connect(JOIN);
-  const ownerLeft = new Promise<void>((resolve) => control.once("close", () => resolve()));
+  const control = connect(joinLine(name, wantsHandover));
+  const ended = new Promise<RoleEnd>((resolve) =>
+    control.once("close", () => resolve({ type: "lost" })),
+  );
   const leave = (): void => void control.destroy();
   signal.addEventListener("abort", leave);
+  const owner = `process ${pidOf(name)}, which owns the database in ${directory.path},`;
   try {
     const welcome = await shakeHands(control, directory);
-    if (welcome === undefined) return undefined;
-    if ("refusal" in welcome)
-      throw new Error(`its owner, process ${pidOf(name)}, refuses this one: ${welcome.refusal}`);
+    if (welcome === undefined) return { type: "interrupted" };
+    if ("refusal" in welcome) throw new Error(`${owner} refuses this one: ${welcome.refusal}`);
     control.resume();
     const { GuestTransport } = await import("./guest-transport.ts");
-    const silence = describeSilence(directory.path, name);
-    const transport = new GuestTransport(() => connect(welcome.token), silence);
-    const stop = (): Promise<void> => {
+    const transport = new GuestTransport(() => connect(welcome.token), describeSilence(name));
+    const stop = async (): Promise<void> => {
       transport.close();
       leave();
-      return ownerLeft;
+      await ended;
     };
-    const ownersGcLifeTimeMs = welcome.gcLifeTimeMs;
-    return { transport, direct: undefined, stop, ownerLeft, ownersGcLifeTimeMs };
+    return { transport, direct: undefined, stop, ended, ownersGcLifeTimeMs: welcome.gcLifeTimeMs };
   } catch (error) {
     leave();
-    throw error;
+    if (!isDenial(error)) throw error;
+    const need = "admits only processes that may write that directory and its socket";
+    const detail = `permission denied: ${owner} ${need}. Run all of them as the same user`;
+    return { type: "denied", detail };
   } finally {
     signal.removeEventListener("abort", leave);
   }
 }
 
+/** Undefined if the connection ends first. */
 async function shakeHands(
   control: Socket,
   directory: PinnedDirectory,
 ): Promise<Welcome | undefined> {
   const challenge = await readLine(control);
-  const failure: NodeJS.ErrnoException | null = control.errored;
-  if (failure?.code === "EACCES")
-    throw new Error("permission denied for its socket: run all its processes as the same user");
+  if (control.errored !== null && isDenial(control.errored)) throw control.errored;
   if (challenge === undefined) return undefined;
   if (!isSecret(challenge)) throw new Error("its owner speaks an unknown protocol");
   const proof = join(pathOf(directory), PROOF_PREFIX + challenge);

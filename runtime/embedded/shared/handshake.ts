@@ -11,6 +11,10 @@
  *
  * That connection then stays open, and its end tells the guest that the owner has left. A further
  * connection begins with the welcome's token on a line, and goes on as gRPC.
+ *
+ * The socket of a tool ends with `-tool`. It welcomes only the guests that begin with
+ * `join 1 tool`: other tools, and processes that could not take over. After any other guest's proof
+ * it hands over: it closes without a welcome.
  */
 import { randomBytes } from "node:crypto";
 import { readdirSync } from "node:fs";
@@ -18,6 +22,7 @@ import type { Socket } from "node:net";
 import { CLAIM_PREFIX } from "../../files/lock.ts";
 
 export const JOIN = "join 1";
+export const JOIN_AS_TOOL = "join 1 tool";
 export const CREATED = "created";
 export const SOCKET_PREFIX: string = `${CLAIM_PREFIX}shared-`;
 export const DRAFT_PREFIX: string = `${CLAIM_PREFIX}draft-`;
@@ -26,13 +31,20 @@ export const PROOF_PREFIX: string = `${CLAIM_PREFIX}proof-`;
 export type Welcome =
   { readonly token: string; readonly gcLifeTimeMs: number } | { readonly refusal: string };
 
+const TOOL_SUFFIX = "-tool";
 const MAX_LINE_BYTES = 4096;
 
 export const newSecret = (): string => randomBytes(16).toString("hex");
 export const isSecret = (text: string): boolean => /^[0-9a-f]{32}$/.test(text);
 
-export const newSocketName = (): string =>
-  `${SOCKET_PREFIX}${process.pid}-${randomBytes(4).toString("hex")}`;
+export const newSocketName = (isTool: boolean): string =>
+  `${SOCKET_PREFIX}${process.pid}-${randomBytes(4).toString("hex")}${isTool ? TOOL_SUFFIX : ""}`;
+
+export const isOfTool = (socket: string): boolean => socket.endsWith(TOOL_SUFFIX);
+
+/** An owner of release 0.10.0 knows only the plain line. */
+export const joinLine = (socket: string, wantsHandover: boolean): string =>
+  !wantsHandover && isOfTool(socket) ? JOIN_AS_TOOL : JOIN;
 
 export const pidOf = (socket: string): number =>
   Number.parseInt(socket.slice(SOCKET_PREFIX.length), 10);

@@ -13,6 +13,7 @@ import {
   CREATED,
   DRAFT_PREFIX,
   JOIN,
+  JOIN_AS_TOOL,
   newSecret,
   newSocketName,
   PROOF_PREFIX,
@@ -33,7 +34,8 @@ const closeAtExit = (): void => listening.forEach((listener) => listener.close()
 export class Listener implements Guests {
   readonly #directory: PinnedDirectory;
   readonly #options: NodesOptions;
-  readonly #name = newSocketName();
+  readonly #handOver: (() => void) | undefined;
+  readonly #name: string;
   readonly #token = newSecret();
   readonly #connections = new Set<Socket>();
   readonly #hosts: Promise<Hosts>;
@@ -42,8 +44,10 @@ export class Listener implements Guests {
   #stopListening: (() => void) | undefined;
   #isDraining = false;
 
-  /** The caller holds the lock of `directory`. */
-  constructor(directory: PinnedDirectory, options: NodesOptions) {
+  /** The caller holds the lock of `directory`. Only a tool gives `handOver`. */
+  constructor(directory: PinnedDirectory, options: NodesOptions, handOver?: () => void) {
+    this.#handOver = handOver;
+    this.#name = newSocketName(handOver !== undefined);
     this.#directory = directory;
     this.#options = options;
     this.#hosts = new Promise((resolve) => (this.#resolveHosts = resolve));
@@ -96,14 +100,14 @@ export class Listener implements Guests {
 
   async #admit(socket: Socket): Promise<void> {
     const line = await readInTime(socket);
-    if (line === JOIN) return this.#welcome(socket);
+    if (line === JOIN || line === JOIN_AS_TOOL) return this.#welcome(socket, line === JOIN);
     if (line === this.#token && this.#server !== undefined && !this.#isDraining) {
       this.#server.accept(socket);
       socket.resume();
     } else socket.destroy();
   }
 
-  async #welcome(socket: Socket): Promise<void> {
+  async #welcome(socket: Socket, wantsHandover: boolean): Promise<void> {
     const challenge = newSecret();
     socket.write(`${challenge}\n`);
     const line = await readInTime(socket);
@@ -113,6 +117,7 @@ export class Listener implements Guests {
     this.#remove(PROOF_PREFIX + challenge);
     if (line !== CREATED || !isProven) throw new Error("it may not write the directory");
     socket.resume();
+    if (wantsHandover && this.#handOver !== undefined) return this.#handOver();
     // A process without guests loads neither gRPC nor the codecs.
     const { createServer } = await import("./server.ts");
     const hosts = await this.#hosts;

@@ -2,25 +2,64 @@
  * Becomes the owner of a shared database. The lock of the database's own directory elects the owner
  * among the processes that share it. The locks of its two folders protect the files, as always.
  */
-import { lockDirectory, probeLocks } from "../../files/lock.ts";
-import { isInUse, withPermissionProblem } from "../directory.ts";
+import { describeRefusal } from "../../files/denials.ts";
+import { lockDirectory, type LockResult, probeLocks } from "../../files/lock.ts";
+import { isInUse } from "../directory.ts";
 import { type NodesOptions, startNodes } from "../nodes.ts";
 import { Listener } from "./listener.ts";
+import type { Obstacle, RoleEnd } from "./ownership.ts";
+import { isDenial, namesDenial } from "./permissions.ts";
 import type { Role } from "./transport.ts";
 
-export interface InUse {
-  /** Names the holder of the lock. */
-  readonly detail: string;
-  /** Whether the holder shares the database. */
-  readonly isShared: boolean;
+export interface Candidate {
+  readonly isTool: boolean;
+  /** Collects the sockets of other candidates over the attempts of one election. */
+  readonly seen: Set<string>;
+  /** Why the directory must not be opened, if so. It is asked while the directory is locked. */
+  readonly problem: () => string | undefined;
 }
 
 /**
- * Throws if the database cannot be opened. `seen` collects the sockets of other candidates over the
- * attempts of one election.
+ * A tool also owns a directory in which it can create no socket. No application could share that
+ * one, so there is nobody to hand over to.
  */
-export async function becomeOwner(options: NodesOptions, seen: Set<string>): Promise<Role | InUse> {
+export async function becomeOwner(
+  options: NodesOptions,
+  candidate: Candidate,
+): Promise<Role | Obstacle> {
   const { directory } = options;
+  const { isTool } = candidate;
+  let locked: LockResult;
+  try {
+    locked = await lock(directory, candidate.seen);
+  } catch (error) {
+    if (!isDenial(error)) throw error;
+    if (isTool) return startOwner(options, undefined, () => undefined);
+    return { type: "denied", detail: describeRefusal(error, directory) };
+  }
+  if (!locked.ok) return { type: "in_use", detail: locked.detail, isShared: true };
+  candidate.seen.clear();
+  let handOver: (() => void) | undefined;
+  const wanted = new Promise<RoleEnd>((resolve) => {
+    if (isTool) handOver = () => resolve({ type: "application_joined" });
+  });
+  const listener = new Listener(locked.pinned, options, handOver);
+  const release = (): void => {
+    listener.close();
+    locked.lock.release();
+  };
+  let owner: Role | Obstacle | undefined;
+  try {
+    const cause = candidate.problem();
+    if (cause !== undefined) return { type: "failed", cause };
+    if (!listener.listen() && !isTool) throw new Error("no Unix socket can be created in it");
+    return (owner = await startOwner({ ...options, guests: listener }, wanted, release));
+  } finally {
+    if (owner === undefined || "type" in owner) release();
+  }
+}
+
+async function lock(directory: string, seen: Set<string>): Promise<LockResult> {
   const probes = await probeLocks(directory);
   // A new socket is most likely a candidate's. Probing it would block the thread and the election.
   const assumeHeld = (name: string): true | undefined => {
@@ -28,26 +67,26 @@ export async function becomeOwner(options: NodesOptions, seen: Set<string>): Pro
     seen.add(name);
     return true;
   };
-  const locked = lockDirectory(directory, { get: (name) => probes.get(name) ?? assumeHeld(name) });
-  if (!locked.ok) return { detail: locked.detail, isShared: true };
-  seen.clear();
-  const listener = new Listener(locked.pinned, options);
-  const release = (): void => {
-    listener.close();
-    locked.lock.release();
-  };
-  try {
-    if (!listener.listen()) throw new Error("no Unix socket can be created in it");
-    const nodes = await startNodes({ ...options, guests: listener });
-    if (typeof nodes !== "string") {
-      const { transport, direct } = nodes;
-      return { transport, direct, stop: () => nodes.stop().finally(release) };
-    }
-    if (!isInUse(nodes)) throw new Error(withPermissionProblem(directory, nodes));
-    release();
-    return { detail: nodes, isShared: false };
-  } catch (error) {
-    release();
-    throw error;
-  }
+  return lockDirectory(directory, { get: (name) => probes.get(name) ?? assumeHeld(name) });
+}
+
+async function startOwner(
+  options: NodesOptions,
+  wanted: Promise<RoleEnd> | undefined,
+  release: () => void,
+): Promise<Role | Obstacle> {
+  let end!: (cause: RoleEnd) => void;
+  const ended = new Promise<RoleEnd>((resolve) => (end = resolve));
+  void wanted?.then(end);
+  const nodes = await startNodes({ ...options, failed: (cause) => end({ type: "failed", cause }) });
+  if (typeof nodes === "string") return obstacleOf(nodes);
+  const { transport, direct } = nodes;
+  return { transport, direct, ended, stop: () => nodes.stop().finally(release) };
+}
+
+function obstacleOf(problem: string): Obstacle {
+  if (isInUse(problem)) return { type: "in_use", detail: problem, isShared: false };
+  return namesDenial(problem)
+    ? { type: "denied", detail: problem }
+    : { type: "failed", cause: problem };
 }

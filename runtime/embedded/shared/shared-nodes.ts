@@ -1,13 +1,8 @@
-/**
- * One `open` of a shared database. It joins the owner as a guest, or becomes the owner if there is
- * none, and does so again whenever the owner leaves. An owner stays one until it closes.
- */
+/** One `open` of a shared database: performs the effects of `ownership.ts`. */
 import { randomInt } from "node:crypto";
-import { accessSync, closeSync, constants } from "node:fs";
-import { TIMEOUT_MS } from "../../../engine/client/calls/backoff.ts";
+import { unreachable } from "../../../engine/base/assert.ts";
 import { timedOutAfter } from "../../../engine/client/calls/error-texts.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
-import { leadsTo, type PinnedDirectory, pinDirectory } from "../../files/directory.ts";
 import { makeDirectory } from "../../files/disk.ts";
 import { problemOf } from "../../problem.ts";
 import { HAS_UNIX_SOCKETS } from "../../system.ts";
@@ -16,166 +11,266 @@ import { layoutProblem, withSharingAdvice } from "../directory.ts";
 import { type Nodes, type NodesOptions, realClock } from "../nodes.ts";
 import { clearTimeout, setTimeout } from "../real-timers.ts";
 import { describeSilence, type Guest, joinOwner } from "./guest.ts";
-import { findSocket } from "./handshake.ts";
+import { findSocket, isOfTool } from "./handshake.ts";
 import { becomeOwner } from "./owner.ts";
+import * as ownership from "./ownership.ts";
+import type { Effect, Ending, Input, Participant } from "./ownership.ts";
+import { takeoverDenial } from "./permissions.ts";
+import { PinnedDatabase } from "./pinned-database.ts";
+import { becomeReader } from "./reader.ts";
 import { type Role, SharedTransport } from "./transport.ts";
+import { UnstoredCalls } from "./unstored-calls.ts";
 
 const NO_SOCKETS =
   "the option shared needs a Unix socket in the directory, which Node.js cannot create on Windows. " +
   "Use WSL, or start servers: see rutile/docs/build/embedded.md#moving-to-a-cluster";
-/** Candidates can refuse each other, so each pauses for a random time below a growing limit. */
-const FIRST_PAUSE_MS = 10;
-const MAX_PAUSE_MS = 250;
-/** A killed owner loses its locks one by one, and `ctl` holds them briefly. */
-const UNSHARED_WAIT_MS = 1000;
-/** A tool takes over only if no application has done so in this time. */
-const TOOL_WAIT_MS = 1000;
 
-/** A command beside the application. It adopts the `gcLifeTimeMs` of the owner that it joins. */
-interface Tool {
+export interface Sharing {
+  readonly participant: Participant;
+  /** Limits the wait of `open` for another process. */
   readonly timeoutMs: number;
+  readonly mayCreate: boolean;
+  /** Called when a reader's role ends. Its nodes may have split or merged regions in memory. */
+  readonly forgetRegions: () => void;
 }
 
 /** Rejects with a `ClientError`. */
-export async function startSharedNodes(options: NodesOptions, tool?: Tool): Promise<Nodes> {
+export async function startSharedNodes(
+  options: NodesOptions,
+  sharing: Sharing,
+): Promise<SharedNodes> {
   if (!HAS_UNIX_SOCKETS) throw new ClientError("refused", NO_SOCKETS);
   const { directory } = options;
-  const problem = layoutProblem(directory, true);
-  // An owner may be creating the files.
-  if (problem !== undefined && findSocket(directory) === undefined)
-    throw new ClientError("refused", problem);
-  let nodes: SharedNodes | undefined;
+  const layout = (): string | undefined => layoutProblem(directory, sharing.mayCreate);
+  // An owner may be creating the files, and may have left again before its socket is looked for.
+  const problem = layout() && findSocket(directory) === undefined ? layout() : undefined;
+  if (problem !== undefined) throw new ClientError("refused", problem);
+  let pinned: PinnedDatabase;
   try {
-    makeDirectory(directory);
-    accessSync(directory, constants.W_OK);
-    nodes = new SharedNodes(options, tool !== undefined);
-    await nodes.start(tool?.timeoutMs ?? TIMEOUT_MS);
-    return nodes;
+    if (sharing.mayCreate) makeDirectory(directory);
+    pinned = new PinnedDatabase(directory);
   } catch (error) {
-    await nodes?.stop();
-    if (error instanceof ClientError) throw error;
-    throw new ClientError("refused", `cannot share ${directory}: ${problemOf(error)}`);
+    throw new ClientError("refused", `cannot open ${directory}: ${problemOf(error)}`);
   }
+  const nodes = new SharedNodes(options, sharing, pinned);
+  await nodes.start();
+  return nodes;
 }
 
-class SharedNodes implements Nodes {
-  readonly transport = new SharedTransport();
-  readonly direct = this.transport.direct;
-  readonly endpoints = [NO_ADDRESS];
-  readonly storedTs = undefined;
-  readonly #isTool: boolean;
-  readonly #pinned: PinnedDirectory;
+export class SharedNodes implements Nodes {
+  readonly transport: SharedTransport = new SharedTransport();
+  readonly direct: Nodes["direct"] = this.transport.direct;
+  readonly endpoints: readonly string[] = [NO_ADDRESS];
+  readonly storedTs: undefined = undefined;
+  /** Whether no process had the database open before this one. */
+  wasClosed = false;
+  readonly #options: NodesOptions;
+  readonly #sharing: Sharing;
+  readonly #pinned: PinnedDatabase;
   readonly #clock = realClock();
-  /** Ends an election. */
-  readonly #ending = new AbortController();
-  #options: NodesOptions;
+  readonly #unstored = new UnstoredCalls();
+  readonly #seen = new Set<string>();
+  readonly #warned = new Set<string>();
+  readonly #opened = deferred();
+  readonly #ended = deferred();
+  #state!: ownership.State;
+  /** Shortens the effect in progress. */
+  #aborting = new AbortController();
   #role: Role | undefined;
-  #election: Promise<void> | undefined;
-  #stopping: Promise<void> | undefined;
-  #hasWarned = false;
+  #isReader = false;
+  /** The permission that a takeover lacked when an owner was last found. */
+  #denial: string | undefined;
 
-  constructor(options: NodesOptions, isTool: boolean) {
+  constructor(options: NodesOptions, sharing: Sharing, pinned: PinnedDatabase) {
     this.#options = options;
-    this.#isTool = isTool;
-    this.#pinned = pinDirectory(options.directory);
+    this.#sharing = sharing;
+    this.#pinned = pinned;
   }
 
-  async start(timeoutMs: number): Promise<void> {
-    const timer = setTimeout(() => this.#ending.abort(), timeoutMs);
-    await (this.#election = this.#elect(false)).finally(() => clearTimeout(timer));
-    // An owner that has started slowly needs no further election.
-    if (this.#ending.signal.aborted && this.#role?.direct === undefined)
-      throw new ClientError("timeout", `${timedOutAfter(timeoutMs)}: ${this.transport.problem}`);
+  async start(): Promise<void> {
+    const timer = setTimeout(() => this.#push({ type: "timed_out" }), this.#sharing.timeoutMs);
+    this.#apply(ownership.start(this.#sharing.participant));
+    await this.#opened.promise.finally(() => clearTimeout(timer));
   }
 
   stop(): Promise<void> {
-    return (this.#stopping ??= this.#stop());
+    this.#push({ type: "close" });
+    return this.#ended.promise;
   }
 
-  async #stop(): Promise<void> {
-    this.#ending.abort();
-    this.transport.close();
-    await this.#election?.catch(() => undefined);
-    try {
-      await this.#role?.stop();
-    } finally {
-      closeSync(this.#pinned.fd);
+  #push(input: Input): void {
+    if ("detail" in input) this.transport.problem = input.detail;
+    this.#apply(ownership.step(this.#state, input, this.#clock.nowMs()));
+  }
+
+  #apply({ state, effects }: ownership.Step): void {
+    this.#state = state;
+    for (const effect of effects) this.#perform(effect);
+  }
+
+  #perform(effect: Effect): void {
+    switch (effect.type) {
+      case "look":
+        return this.#await(() => Promise.resolve(this.#look()));
+      case "join":
+        return this.#await((signal) => this.#join(effect.socket, effect.wantsHandover, signal));
+      case "own":
+        return this.#await(() => this.#own());
+      case "read":
+        return this.#await((signal) => this.#read(signal));
+      case "pause":
+        return this.#await(async (signal) => {
+          await this.#clock.sleep(randomInt(effect.limitMs), signal);
+          return { type: "resumed" };
+        });
+      case "serve":
+        return this.#serve(this.#role!);
+      case "release":
+        return this.#await(() => this.#release());
+      case "abort":
+        return this.#aborting.abort();
+      case "stop_calls":
+        if (effect.ending.type === "failed")
+          this.#options.failed(withSharingAdvice(effect.ending.cause));
+        return this.transport.close();
+      case "end":
+        return this.#end(effect.ending);
+      default:
+        return unreachable(effect);
     }
   }
 
-  /** Returns when this process has a role, or is ending. */
-  async #elect(isTakeover: boolean): Promise<void> {
+  #await(work: (signal: AbortSignal) => Promise<Input>): void {
+    this.#aborting = new AbortController();
+    const { signal } = this.#aborting;
+    void (async () => work(signal))()
+      .catch((error: unknown) => this.#failureOf(error))
+      .then((input) => this.#push(input));
+  }
+
+  /** A removal explains whatever else has failed. */
+  #failureOf(error: unknown): Input {
+    const cause = `cannot share ${this.#options.directory}: ${problemOf(error)}`;
+    return { type: "failed", cause: this.#pinned.problem() ?? cause };
+  }
+
+  #look(): Input {
     const { directory } = this.#options;
-    const { signal } = this.#ending;
-    const startMs = this.#clock.nowMs();
-    const hasWaited = (ms: number): boolean => this.#clock.nowMs() - startMs >= ms;
-    const seen = new Set<string>();
-    for (let attempt = 0; !signal.aborted; attempt++) {
-      if (isTakeover) this.#checkDirectory();
-      if (await this.#join()) return;
-      if (!signal.aborted && (!this.#isTool || hasWaited(TOOL_WAIT_MS))) {
-        this.transport.problem = `this process is taking over the database in ${directory}`;
-        const owner = await becomeOwner({ ...this.#options, isTakeover, failed: this.#fail }, seen);
-        if ("transport" in owner) {
-          this.#options.log("info", "this process owns the shared database", { directory });
-          return this.#use(owner);
-        }
-        if (!isTakeover && !owner.isShared && hasWaited(UNSHARED_WAIT_MS))
-          throw new ClientError("refused", withSharingAdvice(owner.detail));
-        this.transport.problem = owner.detail;
-      }
-      const limitMs = Math.min(FIRST_PAUSE_MS * 2 ** attempt, MAX_PAUSE_MS);
-      await this.#clock.sleep(randomInt(limitMs), signal);
+    const cause = this.#pinned.problem();
+    if (cause !== undefined) {
+      // An idle application would learn it only from its next call.
+      if (this.#sharing.participant === "application" && this.#state.hasServed)
+        this.#warnOnce("the database has stopped", { cause }, cause);
+      return { type: "failed", cause };
     }
-  }
-
-  /** A client must never go on in another database, such as a new and empty one. */
-  #checkDirectory(): void {
-    const { path, fd } = this.#pinned;
-    if (!leadsTo(path, fd)) throw new Error("its directory was moved or replaced while in use");
-    if (layoutProblem(path, false) !== undefined)
-      throw new Error(layoutProblem(path, true) ?? "its files were removed while in use");
-  }
-
-  async #join(): Promise<boolean> {
-    const { directory } = this.#options;
     const socket = findSocket(directory);
-    if (socket === undefined) return false;
-    this.transport.problem = describeSilence(directory, socket);
-    const guest = await joinOwner(this.#pinned, socket, this.#ending.signal);
-    if (guest === undefined) return false;
-    this.#compareOptions(guest);
-    this.#use(guest);
-    void guest.ownerLeft.then(() => this.#takeOver(guest));
-    return true;
+    this.#denial = socket === undefined ? undefined : takeoverDenial(directory);
+    return { type: "looked", socket, mayOwn: this.#denial === undefined };
   }
 
-  #takeOver(guest: Guest): void {
-    if (this.#ending.signal.aborted) return;
-    this.#use(undefined);
-    this.#election = guest.stop().then(() => this.#elect(true));
-    this.#election.catch((error: unknown) => this.#fail(problemOf(error)));
+  async #join(socket: string, wantsHandover: boolean, signal: AbortSignal): Promise<Input> {
+    this.transport.problem = describeSilence(socket);
+    const guest = await joinOwner(this.#pinned.directory, socket, wantsHandover, signal);
+    if ("type" in guest) return guest;
+    if (this.#sharing.participant === "application") this.#checkGuest(guest, socket);
+    return this.#acquire(guest, false, signal);
   }
 
-  #use(role: Role | undefined): void {
+  async #own(): Promise<Input> {
+    const { directory, log } = this.#options;
+    const { participant, mayCreate } = this.#sharing;
+    const isTakeover = this.#state.hasServed;
+    this.transport.problem = "this process is taking over";
+    const owner = await becomeOwner(
+      { ...this.#options, isTakeover },
+      {
+        isTool: participant !== "application",
+        seen: this.#seen,
+        problem: () => this.#pinned.problem() ?? layoutProblem(directory, mayCreate),
+      },
+    );
+    if ("type" in owner) return owner;
+    log("info", "this process owns the shared database", { directory });
+    if (!isTakeover) this.wasClosed = true;
+    this.#role = owner;
+    return { type: "acquired" };
+  }
+
+  async #read(signal: AbortSignal): Promise<Input> {
+    this.transport.problem = "this process is opening its files";
+    const reader = await becomeReader(this.#options);
+    if ("type" in reader) return reader;
+    if (!this.#state.hasServed) this.wasClosed = true;
+    const transport = this.#unstored.record(reader.transport);
+    return this.#acquire({ ...reader, transport }, true, signal);
+  }
+
+  async #acquire(role: Role, isReader: boolean, signal: AbortSignal): Promise<Input> {
+    const obstacle = await this.#unstored.repeat(role, !isReader, signal);
+    if (obstacle !== undefined) return role.stop().then(() => obstacle);
     this.#role = role;
+    this.#isReader = isReader;
+    return { type: "acquired" };
+  }
+
+  #serve(role: Role): void {
+    this.#pinned.pinFolders();
     this.transport.use(role);
+    this.#opened.resolve();
+    void role.ended.then((end) => this.#role === role && this.#push(end));
   }
 
-  #compareOptions({ ownersGcLifeTimeMs }: Guest): void {
-    if (this.#isTool) this.#options = { ...this.#options, gcLifeTimeMs: ownersGcLifeTimeMs };
-    const { directory, gcLifeTimeMs, log, warn } = this.#options;
-    if (gcLifeTimeMs === ownersGcLifeTimeMs || this.#hasWarned) return;
-    this.#hasWarned = true;
-    const message = "only the owner's gcLifeTimeMs applies: give all processes the same value";
-    log("warn", message, { own: gcLifeTimeMs, owner: ownersGcLifeTimeMs });
-    warn(`${directory}: ${message} (${gcLifeTimeMs} here, ${ownersGcLifeTimeMs} there)`);
+  async #release(): Promise<Input> {
+    const role = this.#role!;
+    this.#role = undefined;
+    this.transport.problem = "its owner is changing";
+    this.transport.use(undefined);
+    await role.stop();
+    if (this.#isReader) this.#sharing.forgetRegions();
+    return { type: "released" };
   }
 
-  /** Releases the directory, so that the other processes can try it, and learn the cause. */
-  readonly #fail = (cause: string): void => {
-    this.#options.failed(cause);
-    // `close` reports an error of this.
-    this.stop().catch(() => undefined);
-  };
+  #end(ending: Ending): void {
+    this.#pinned.close();
+    this.#ended.resolve();
+    if (ending.type === "failed")
+      this.#opened.reject(new ClientError("refused", withSharingAdvice(ending.cause)));
+    if (ending.type !== "timed_out") return;
+    const cause = `the database in ${this.#options.directory}: ${this.transport.problem}`;
+    const message = `${timedOutAfter(this.#sharing.timeoutMs)}: ${cause}`;
+    this.#opened.reject(new ClientError("timeout", message));
+  }
+
+  /** Both are warnings, because such a guest works for as long as another process is the owner. */
+  #checkGuest({ ownersGcLifeTimeMs: owner }: Guest, socket: string): void {
+    const own = this.#options.gcLifeTimeMs;
+    if (own !== owner && !isOfTool(socket)) {
+      const message = "only the owner's gcLifeTimeMs applies: give all processes the same value";
+      this.#warnOnce(message, { own, owner }, `${own} here, ${owner} there`);
+    }
+    const cause = this.#denial;
+    if (cause === undefined) return;
+    const message = "this process cannot take over, so its calls will fail while no other owns it";
+    this.#warnOnce(message, { cause }, cause);
+  }
+
+  #warnOnce(message: string, fields: Record<string, string | number>, detail: string): void {
+    if (this.#warned.has(message)) return;
+    this.#warned.add(message);
+    const { directory, log, warn } = this.#options;
+    log("warn", message, fields);
+    warn(`${directory}: ${message} (${detail})`);
+  }
+}
+
+interface Deferred {
+  readonly promise: Promise<void>;
+  readonly resolve: () => void;
+  readonly reject: (error: Error) => void;
+}
+
+function deferred(): Deferred {
+  let settle!: Omit<Deferred, "promise">;
+  const promise = new Promise<void>((resolve, reject) => (settle = { resolve, reject }));
+  return { promise, ...settle };
 }

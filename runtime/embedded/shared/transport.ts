@@ -8,13 +8,15 @@ import type { PdCall, PdReply, TikvCall, TikvReply } from "../../../engine/proto
 import { UNAVAILABLE } from "../../../engine/protocol/status.ts";
 import type { ClosablePorts } from "../../client/override.ts";
 import { clearTimeout, performance, setTimeout } from "../real-timers.ts";
+import type { RoleEnd } from "./ownership.ts";
 
 type Transport = ClosablePorts["transport"];
 
-/** This process as the owner, or as the guest of one owner. */
+/** This process as the owner, as the guest of one owner, or as a reader of the files. */
 export interface Role {
   readonly transport: Transport;
   readonly direct: DirectCalls | undefined;
+  readonly ended: Promise<RoleEnd>;
   stop(): Promise<void>;
 }
 
