@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname, join, relative } from "node:path";
 import { promisify } from "node:util";
 import { freePort } from "../../bench/cluster/ports.ts";
 import { type ServerProcess, startProcess, waitFor } from "../../bench/cluster/processes.ts";
@@ -74,14 +74,18 @@ export class Application {
     return withErrors ? ran.stdout + ran.stderr : ran.stdout;
   }
 
-  start(line: string, pd: string = ""): { process: ServerProcess; log: string } {
+  start(
+    line: string,
+    pd: string = "",
+    env: Record<string, string> = {},
+  ): { process: ServerProcess; log: string } {
     // The log is outside the folder that Vite watches.
     const log = `${this.#folder}-${this.#started.length}.log`;
     const command = { name: line, file: process.execPath, args: this.#argsOf(line), log };
     const started = startProcess({
       ...command,
       cwd: this.#folder,
-      env: { ...QUIET, RUTILE_PD: pd },
+      env: { ...QUIET, RUTILE_PD: pd, ...env },
     });
     this.#started.push(started);
     return { process: started, log };
@@ -98,6 +102,15 @@ export class Application {
     this.#server = this.start(`${line} --port ${port}`, pd);
   }
 
+  /** Runs the server that Next.js has built with `output: "standalone"`. */
+  async restartStandalone(): Promise<void> {
+    await this.#server?.process.stop();
+    const port = await freePort();
+    this.#url = `http://127.0.0.1:${port}`;
+    const script = join(".next/standalone", relative(this.#project, this.#folder), "server.js");
+    this.#server = this.start(`node ${script}`, "", { PORT: String(port), HOSTNAME: "127.0.0.1" });
+  }
+
   shows(text: RegExp, path: string = "/"): Promise<void> {
     const probe = async (): Promise<boolean> =>
       text.test(await (await fetch(this.#url + path)).text());
@@ -112,7 +125,8 @@ export class Application {
 
   /** Leaves out `npx` itself, which does not always pass signals on. */
   #argsOf(line: string): string[] {
-    const [, program = "", ...args] = line.split(/ +/);
+    const [runner, program = "", ...args] = line.split(/ +/);
+    if (runner === "node") return [program, ...args];
     return [join(this.#project, "node_modules/.bin", program), ...args];
   }
 }

@@ -15,6 +15,10 @@ export async function register() {
   return "db " + edition + ", " + result;
 }`;
 
+const GREETING = `
+import { client } from "../db";
+export const GET = async () => new Response(await client.get("greeting"));`;
+
 const FILES = {
   "app/register.ts": REGISTER,
   "app/layout.jsx": `
@@ -46,9 +50,24 @@ export async function checkNext(project: string, pd: string = ""): Promise<void>
     assert.doesNotMatch(await app.run("npx next build", pd, true), /Turbopack build encountered/);
     await app.restart("npx next start --hostname 127.0.0.1", pd);
     await shows(2);
+    if (pd === "") await checkStandalone(app);
   } finally {
     await app.end();
   }
+}
+
+/** This server changes its working directory, and must still find what a script writes. */
+async function checkStandalone(app: Application): Promise<void> {
+  app.write(
+    "next.config.mjs",
+    `const config = { output: "standalone" };\nexport { config as default };`,
+  );
+  app.write("app/greeting.js", GREETING);
+  app.write("app/greeting/route.js", `export { GET } from "../greeting";`);
+  await app.run("npx next build");
+  await app.restartStandalone();
+  await app.run("npx rutile ctl put greeting later --data-dir data");
+  await app.shows(/^later$/, "/greeting");
 }
 
 export const checkNextOnCluster = (project: string, cli: string): Promise<void> =>
