@@ -64,7 +64,7 @@ import { keyspaces } from "./keyspaces.ts";
 import { manyRegions, oneHour } from "./scale.ts";
 import { steadyReads } from "./steady-reads.ts";
 import { replicaRepair } from "./replica-repair.ts";
-import { lockContention, mixedModes } from "./lock-contention.ts";
+import { crashedWorkers, lockContention, mixedModes } from "./lock-contention.ts";
 import { lostPlacement, oldCopies, unsafeRecovery } from "./disasters.ts";
 import { PROTOCOL_SCENARIOS } from "./protocol.ts";
 import { permissions } from "./permissions.ts";
@@ -144,6 +144,7 @@ export const SCENARIOS: readonly Scenario[] = [
   sharedLocks,
   lockContention,
   mixedModes,
+  crashedWorkers,
   plugins,
   isolation,
   directCalls,

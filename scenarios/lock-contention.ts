@@ -44,3 +44,12 @@ export const mixedModes: Scenario = {
   settings: "usual",
   extreme: [],
 };
+
+export const crashedWorkers: Scenario = {
+  ...mixedModes,
+  name: "crashed-workers",
+  summary: "calls with default options wait for dead clients' locks, and claim from one queue",
+  workload: { ...NO_WORKLOAD, crashedWorkers: 3, thinkMs: 20 },
+  safetyMs: 2000,
+  livenessMs: 120_000,
+};

@@ -47,3 +47,4 @@ export { TIMED_WATCHES as W41 } from "./feed/timed-watch.ts";
 export { BURSTS as W42 } from "./bursts.ts";
 export { SPIKES as W43 } from "./spikes/workload.ts";
 export { COLD_DATA as W44 } from "./cold-data.ts";
+export { CRASHED_WORKERS as W45 } from "./crashed-workers.ts";

@@ -7,13 +7,14 @@ const bug = (
   file: string,
   find: string,
   replace: string,
+  scenario: string = "mixed-modes",
 ): PlantedBug => ({
   id,
   name,
-  source: "Rutile 0.5.0",
+  source: scenario === "mixed-modes" ? "Rutile 0.5.0" : "Rutile 0.10.0",
   tier: 1,
   edits: [{ file: `engine/${file}.ts`, find, replace }],
-  scenarios: ["mixed-modes"],
+  scenarios: [scenario],
 });
 
 export const LOCK_BUGS: readonly PlantedBug[] = [
@@ -66,5 +67,21 @@ export const LOCK_BUGS: readonly PlantedBug[] = [
     "store/scheduler/deleting",
     "if (write === undefined) return false;",
     "if (write === undefined || deletion > 0) return false;",
+  ),
+  bug(
+    "T57",
+    "a default timeout ends before a dead client's lock expires",
+    "client/calls/backoff",
+    "backoff.extension = extensionOf(options);",
+    "if (defaultMs < 0) backoff.extension = extensionOf(options);",
+    "crashed-workers",
+  ),
+  bug(
+    "T58",
+    "retries that contend for the head of a queue race again",
+    "client/txn/retries",
+    "hasMoved ? locks?.startOfScan(key) : undefined",
+    "hasMoved && attempt < 0 ? locks?.startOfScan(key) : undefined",
+    "crashed-workers",
   ),
 ];

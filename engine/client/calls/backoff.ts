@@ -7,6 +7,7 @@ import { drawPauseMs } from "./backoff-classes.ts";
 import type { Ports, Priority, Signal } from "../ports.ts";
 import { Budget, type PartOf, type Siblings } from "./budget.ts";
 import { SentCalls } from "./sent-calls.ts";
+import { EXTENSION, extensionOf, type Timed } from "./timeout-extension.ts";
 
 export type { BackoffClass };
 
@@ -45,6 +46,28 @@ export class Backoff extends Budget {
     this.sent = whole?.sent ?? new SentCalls();
   }
 
+  /** For a call that may wait for locks. Only its default timeout is extended for them. */
+  static ofCall(
+    ports: Ports,
+    options: Timed,
+    signal: Signal | undefined = options.signal,
+    defaultMs: number = TIMEOUT_MS,
+  ): Backoff {
+    const backoff = new Backoff(ports, options.timeoutMs ?? defaultMs, signal);
+    backoff.extension = extensionOf(options);
+    return backoff;
+  }
+
+  /** Gives a step of the call the time that is left. Throws if there is none. */
+  limit<Options extends Timed>(options: Options): Options {
+    return { ...options, timeoutMs: this.timeoutMs(Infinity), [EXTENSION]: this.extension };
+  }
+
+  /** The call is about to wait for a lock of transaction `holder`, which has `lifeMs` left. */
+  noteLock(holder: bigint, lifeMs: number): void {
+    this.extension?.noteLock(this.ports.clock.nowMs(), holder, lifeMs);
+  }
+
   /**
    * A backoff for one of several concurrent calls. It has the same deadline, but its own pauses,
    * which do not grow with the errors of the others.
@@ -54,6 +77,7 @@ export class Backoff extends Budget {
     const fork = new Backoff(ports, leftMs, signal, { startMs, siblings, sent });
     fork.priority = this.priority;
     fork.callers = this.callers;
+    fork.extension = this.extension;
     fork.join(this);
     return fork;
   }

@@ -4,6 +4,7 @@ import { causedBy, ClientError } from "../errors.ts";
 import type { Ports, Signal } from "../ports.ts";
 import { eitherOf, type Ending, relayOf, whenAborted } from "./signals.ts";
 import { timedOutAfter } from "./error-texts.ts";
+import type { TimeoutExtension } from "./timeout-extension.ts";
 
 /** Timers take no longer delay, and may fire this much too early. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
@@ -29,11 +30,13 @@ export interface PartOf {
 export class Budget {
   readonly ports: Ports;
   readonly startMs: number;
-  readonly deadlineMs: number;
   readonly signal: Signal | undefined;
   readonly siblings: Siblings | undefined;
   /** The work that this operation runs or waits for. A timeout names its last failure. */
   awaited: SharedWork | undefined;
+  /** Set for a default timeout of a call that may wait for locks. */
+  extension: TimeoutExtension | undefined;
+  readonly #deadlineMs: number;
   #last = "";
 
   /** The operation may take `budgetMs` from now, which a caller may have given. */
@@ -42,9 +45,13 @@ export class Budget {
     const nowMs = ports.clock.nowMs();
     this.ports = ports;
     this.startMs = whole?.startMs ?? nowMs;
-    this.deadlineMs = nowMs + budgetMs;
+    this.#deadlineMs = nowMs + budgetMs;
     this.signal = relayOf(ports, signal ?? undefined);
     this.siblings = whole?.siblings;
+  }
+
+  get deadlineMs(): number {
+    return Math.max(this.#deadlineMs, this.extension?.untilMs ?? -Infinity);
   }
 
   get elapsedMs(): number {

@@ -4,7 +4,8 @@
  * those keys. The commit uses the start ts of the locks, and the stores check the other written
  * keys against the for-update ts.
  */
-import type { Key } from "../../base/bytes.ts";
+import { EMPTY_KEY, inRange, type Key, keyAfter } from "../../base/bytes.ts";
+import type { KeyRange } from "../../base/range.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import { isExpiredAt } from "../../mvcc/expiry.ts";
 import { TIMEOUT_MS } from "../calls/backoff.ts";
@@ -20,6 +21,9 @@ import { Ending } from "../calls/signals.ts";
 import type { ReadOptions } from "../reads/snapshot.ts";
 import type { TransactionOptions } from "../writes/transaction-options.ts";
 
+/** So many of the body's last scans are remembered. */
+const MAX_SCANS = 16;
+
 export class RetryLocks {
   readonly startTs: Timestamp;
   /**
@@ -34,6 +38,7 @@ export class RetryLocks {
   readonly #options: TransactionOptions & ReadOptions;
   /** Aborted when the locks are released, or a commit has taken them over. */
   readonly #ended = new Ending();
+  #scanned: readonly KeyRange[] = [];
   #released: Promise<void> = Promise.resolve();
 
   constructor(
@@ -62,15 +67,26 @@ export class RetryLocks {
    */
   async acquire(holdMs: number): Promise<void> {
     const { startTs, heartbeat } = this;
-    const { timeoutMs = TIMEOUT_MS, signal, isolation } = this.#options;
+    const { signal, isolation } = this.#options;
     const primary = this.keys[0] as Key;
     const isPushable = isolation !== "serializable";
     const holder = { startTs, primary, ttlMs: () => heartbeat.ttlMs(), isPushable };
     for (const key of this.keys) {
-      await this.locks.lock(holder, key, timeoutMs ?? TIMEOUT_MS, signal);
+      await this.locks.lock(holder, key, this.#options, signal);
       heartbeat.start(primary, true);
     }
     void this.#expire(holdMs);
+  }
+
+  /** The body has begun to scan `range`. */
+  noteScan({ start, end }: KeyRange): void {
+    this.#scanned = [...this.#scanned.slice(1 - MAX_SCANS), { start, end }];
+  }
+
+  /** The first key of a scanned range that holds `key`. All who scan that range agree on it. */
+  startOfScan(key: Key): Key | undefined {
+    const start = this.#scanned.find((range) => inRange(key, range.start, range.end))?.start;
+    return start === EMPTY_KEY ? keyAfter(start) : start;
   }
 
   /** True if the locks are still held. The commit then releases them. */

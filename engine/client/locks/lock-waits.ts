@@ -66,6 +66,7 @@ async function waitInQueue(
   startTs: Timestamp,
 ): Promise<KeyError | undefined> {
   const { clock } = cluster.ports;
+  backoff.noteLock(lock.lockVersion, ttlMs);
   const [begunMs, waitMs] = [clock.nowMs(), queueTimeMs(backoff, ttlMs)];
   backoff.noteFailure(describeLock(lock));
   // An old TiKV ignores `lock_only_if_exists`, and would take the lock.

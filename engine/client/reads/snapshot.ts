@@ -15,7 +15,7 @@ import {
   ScanRequest,
 } from "../../protocol/gen/kvrpcpb.ts";
 import { listOf, misuse } from "../arguments.ts";
-import { Backoff, TIMEOUT_MS } from "../calls/backoff.ts";
+import { Backoff } from "../calls/backoff.ts";
 import {
   type Bytes,
   type BytesLike,
@@ -168,8 +168,7 @@ export class Snapshot {
   /** The waits of one read: for those who put several calls together. */
   backoff(options: ReadOptions): Backoff {
     this.#cluster.options.check(options, CALL_RULES);
-    const { timeoutMs, signal } = options;
-    return new Backoff(this.#cluster.ports, timeoutMs ?? TIMEOUT_MS, signal);
+    return Backoff.ofCall(this.#cluster.ports, options);
   }
 
   /** As `get`, in the engine's keys. */
@@ -345,6 +344,7 @@ export class Snapshot {
     for (const startTs of passage.committed) this.#committed.add(startTs);
     const { blocker } = passage;
     if (blocker === undefined) return;
+    backoff.noteLock(blocker.lock.lockVersion, blocker.ttlMs);
     const holder = this.#lockHolder?.();
     if (holder === undefined) await backoff.wait("lock_fast", describeLock(blocker.lock));
     else await waitToRead(this.#cluster, backoff, blocker, holder);

@@ -23,10 +23,11 @@ export class CallContexts {
     const { clock, requestSource = "" } = this.#ports;
     const priority = backoff.priority ?? this.#ports.priority;
     const nowMs = clock.nowMs();
+    const extendedMs = backoff.extension?.untilMs ?? -Infinity;
     let leftMs = 0;
     let ageMs = 0;
     for (const caller of backoff.callers ?? [backoff]) {
-      leftMs = Math.max(leftMs, 1, caller.deadlineMs - nowMs);
+      leftMs = Math.max(leftMs, 1, caller.deadlineMs - nowMs, extendedMs - nowMs);
       ageMs = Math.max(ageMs, 1, nowMs - this.#sinceMsOf(caller));
     }
     return Context.make({

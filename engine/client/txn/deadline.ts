@@ -4,6 +4,7 @@ import { ClientError } from "../errors.ts";
 import type { Clock } from "../ports.ts";
 import type { ReadOptions } from "../reads/snapshot.ts";
 import { timedOutAfter } from "../calls/error-texts.ts";
+import { EXTENSION, extensionOf, type TimeoutExtension } from "../calls/timeout-extension.ts";
 
 /** The default times of a beginning and of a commit together. */
 const WRITE_TIMEOUT_MS = 60_000;
@@ -14,11 +15,13 @@ export class Deadline {
   readonly #clock: Clock;
   readonly #startMs: number;
   readonly #timeoutMs: number | undefined;
+  readonly #extension: TimeoutExtension | undefined;
 
-  constructor(clock: Clock, { timeoutMs }: ReadOptions) {
+  constructor(clock: Clock, options: ReadOptions) {
     this.#clock = clock;
     this.#startMs = clock.nowMs();
-    this.#timeoutMs = timeoutMs ?? undefined;
+    this.#timeoutMs = options.timeoutMs ?? undefined;
+    this.#extension = extensionOf(options);
   }
 
   elapsedMs(): number {
@@ -26,18 +29,23 @@ export class Deadline {
   }
 
   leftMs(): number {
-    return (this.#timeoutMs ?? WRITE_TIMEOUT_MS) - this.elapsedMs();
+    const endMs = this.#startMs + (this.#timeoutMs ?? WRITE_TIMEOUT_MS);
+    return Math.max(endMs, this.#extension?.untilMs ?? endMs) - this.#clock.nowMs();
   }
 
   /** The options of the next step. Throws `timeout` if no time is left. */
   limit<Options extends ReadOptions>(options: Options): Options {
     const leftMs = this.leftMs();
     // Any step's own default still ends in time.
-    if (this.#timeoutMs === undefined && leftMs >= WRITE_TIMEOUT_MS - TIMEOUT_MS) return options;
+    if (this.#timeoutMs === undefined && leftMs >= WRITE_TIMEOUT_MS - TIMEOUT_MS) {
+      // A copy would lose inherited options.
+      const isPlain = Object.getPrototypeOf(options) === Object.prototype;
+      return isPlain ? { ...options, [EXTENSION]: this.#extension } : options;
+    }
     if (leftMs <= 0) {
       const why = this.lastFailure === undefined ? "" : `: ${this.lastFailure.message}`;
       throw new ClientError("timeout", timedOutAfter(this.elapsedMs()) + why);
     }
-    return { ...options, timeoutMs: leftMs };
+    return { ...options, timeoutMs: leftMs, [EXTENSION]: this.#extension };
   }
 }

@@ -1,10 +1,11 @@
 /**
  * Runs the body of a transaction until it commits. After a conflict the next attempt does not race
  * again: it waits for its turn in this client, and then locks the contended keys in the stores.
+ * If the contended key moves within a scanned range, it also locks the start of that range.
  */
 import type { Key } from "../../base/bytes.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
-import { misuse } from "../arguments.ts";
+import { isAbsent, misuse } from "../arguments.ts";
 import { Backoff, TIMEOUT_MS } from "../calls/backoff.ts";
 import { keyOf } from "../bytes.ts";
 import type { Cluster } from "../routing/cluster.ts";
@@ -33,7 +34,10 @@ export interface RetryOptions extends TransactionOptions, ReplicaOptions {
   readonly timeoutMs?: number | undefined;
   /** An `AbortSignal`: ends the transaction and the body's database calls as `cancelled`. */
   readonly signal?: Signal | undefined;
-  /** How often the body is run before the call rejects with its last error. Default: 16. */
+  /**
+   * How often the body is run before the call rejects with its last error. Default: 16, and up to
+   * 128 while each conflict is on another key, as at the head of a queue.
+   */
   readonly attempts?: number | undefined;
   /**
    * If the answer to a commit is lost, waits for its outcome, also beyond `timeoutMs`. The call
@@ -48,6 +52,7 @@ export type Body<T> = (transaction: Transaction) => Promise<T>;
 type Finish<T, Result> = (result: T, commitTs: Timestamp | undefined) => Result;
 
 const ATTEMPTS = 16;
+const MAX_ATTEMPTS = 128;
 /** The first pause before another attempt; it doubles. */
 const PAUSE_MS = 2;
 const MAX_PAUSE_MS = 500;
@@ -67,6 +72,8 @@ const ROLLED_BACK = "the commit got no answer in time, and was rolled back";
 interface Contention {
   /** The newest last. */
   keys: readonly Key[];
+  /** The keys of all its conflicts. */
+  readonly conflicted: Set<Key>;
   readonly holdMs: number;
   readonly leaveQueue: () => void;
   lockFailures: number;
@@ -131,6 +138,7 @@ export class Retrier {
     const limited = (): RetryOptions => deadline?.limit(given) ?? given;
     const { clock } = this.#cluster.ports;
     let contention: Contention | undefined;
+    let attempts = given.attempts ?? ATTEMPTS;
     try {
       for (let attempt = 1; ; attempt++) {
         const locks = contention && (await this.#lock(contention, limited));
@@ -148,13 +156,16 @@ export class Retrier {
           const outcome = await outcomeOf(commit, given);
           if (outcome.committed) return finish(result, outcome.commitTs);
           const failure = new ClientError("timeout", ROLLED_BACK);
-          if (attempt >= (given.attempts ?? ATTEMPTS)) throw failure;
+          if (attempt >= attempts) throw failure;
           if (deadline !== undefined) deadline.lastFailure = failure;
         } catch (error) {
           bodyMs ??= clock.nowMs() - begunMs;
           await this.#rollBack(transaction, given, deadline?.leftMs() ?? rollbackMs);
           if (!mayPass(error) || (await mayHaveCommitted(transaction))) throw error;
-          if (attempt >= (given.attempts ?? ATTEMPTS)) throw exhausted(error, attempt);
+          // No lock could have prevented that conflict, and it shows that others make progress.
+          const hasMoved = contention !== undefined && isOnNewKey(contention, error);
+          if (hasMoved && isAbsent(given.attempts)) attempts = Math.min(attempts + 1, MAX_ATTEMPTS);
+          if (attempt >= attempts) throw exhausted(error, attempt);
           if (deadline !== undefined) deadline.lastFailure = error;
           await this.#pause(attempt, given, deadline?.leftMs());
           if (contention !== undefined && locks?.hasExpired === true) contention.lockFailures += 1;
@@ -162,7 +173,11 @@ export class Retrier {
           const key = Transaction.contendedKey(transaction, keyOf(error.key));
           const waitMs = deadline?.leftMs() ?? given.timeoutMs ?? undefined;
           contention ??= await this.#enterQueue(key, bodyMs, given, waitMs);
-          contention.keys = [...new Set([...contention.keys, key])].slice(-MAX_LOCKED_KEYS);
+          contention.conflicted.add(keyOf(error.key));
+          // Those who contend for a moving key take turns at the start of their scan.
+          const start = hasMoved ? locks?.startOfScan(key) : undefined;
+          const keys = [...contention.keys.filter((one) => one !== start), key, start ?? key];
+          contention.keys = [...new Set(keys)].slice(-MAX_LOCKED_KEYS);
         }
       }
     } finally {
@@ -193,7 +208,7 @@ export class Retrier {
       waitMs && Math.max(0, waitMs),
       relayOf(this.#cluster.ports, signal ?? undefined),
     );
-    return { keys: [], holdMs, leaveQueue, lockFailures: 0 };
+    return { keys: [], conflicted: new Set(), holdMs, leaveQueue, lockFailures: 0 };
   }
 
   /** Undefined if the attempt runs without locks, such as on a key that the user may only read. */
@@ -241,6 +256,9 @@ export class Retrier {
     );
   }
 }
+
+const isOnNewKey = ({ conflicted }: Contention, { reason, key }: ClientError): boolean =>
+  reason === "conflict" && key !== undefined && !conflicted.has(keyOf(key));
 
 /** What another attempt may not meet again, as it begins later. */
 const PASSING: ReadonlySet<FailureReason> = new Set(["conflict", "deadlock", "expired"]);

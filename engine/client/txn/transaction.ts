@@ -202,6 +202,7 @@ export class Transaction {
     let writes: Buffer | undefined;
     const ask = async (request: PageRequest): Promise<Page> => {
       this.#check();
+      if (writes === undefined) this.#retryLocks?.noteScan(request);
       writes ??= this.#buffer.copy();
       const backoff = this.#backoff(options);
       snapshot ??= await this.#snapshotNow(backoff);
@@ -258,7 +259,7 @@ export class Transaction {
       return;
     }
     const tryLockAll = async (step: readonly Key[]): Promise<boolean> => {
-      const rest = { ...options, timeoutMs: backoff.timeoutMs(Infinity) };
+      const rest = backoff.limit(options);
       const isLocked = await this.#cluster.trace("lock", undefined, () =>
         locks.tryLockAll(step, rest),
       );
@@ -327,7 +328,7 @@ export class Transaction {
     if (isPessimistic) {
       this.#check();
       backoff ??= this.#backoff(options, TIMEOUT_MS, rules);
-      await this.#lock(key, { ...options, timeoutMs: backoff.timeoutMs(Infinity) });
+      await this.#lock(key, backoff.limit(options));
       await this.#reads?.checkWrite(backoff, key, given.type === "lock");
     }
     this.#check();
@@ -371,8 +372,8 @@ export class Transaction {
 
   #backoff(options: ReadOptions, budgetMs: number = TIMEOUT_MS, rules = CALL_RULES): Backoff {
     this.#cluster.options.check(options, rules);
-    const { timeoutMs, signal } = options;
-    const backoff = new Backoff(this.#cluster.ports, timeoutMs ?? budgetMs, signal ?? this.#signal);
+    const signal = options.signal ?? this.#signal;
+    const backoff = Backoff.ofCall(this.#cluster.ports, options, signal, budgetMs);
     backoff.priority = priorityOf(this.#options);
     return backoff;
   }

@@ -3,7 +3,7 @@
  */
 import type { Timestamp } from "../../base/timestamp.ts";
 import { isAbsent, listOf, misuse } from "../arguments.ts";
-import { Backoff, TIMEOUT_MS } from "../calls/backoff.ts";
+import { Backoff } from "../calls/backoff.ts";
 import { type Bytes, type BytesLike, bytesOf, type KeyValue, keyOf, userPair } from "../bytes.ts";
 import type { Cluster } from "../routing/cluster.ts";
 import { setConnection } from "../connection.ts";
@@ -272,8 +272,7 @@ export class TxnClient {
 
   #backoff(options: ReadOptions): Backoff {
     this.#cluster.options.check(options, CALL_RULES);
-    const { timeoutMs, signal } = options;
-    const backoff = new Backoff(this.#cluster.ports, timeoutMs ?? TIMEOUT_MS, signal);
+    const backoff = Backoff.ofCall(this.#cluster.ports, options);
     backoff.priority = priorityOf(options);
     return backoff;
   }

@@ -12,6 +12,7 @@ import { queueTimeMs } from "../locks/lock-waits.ts";
 import type { Priority, Signal } from "../ports.ts";
 import type { LockResolver } from "../locks/resolver.ts";
 import { eitherOf, Ending, relayOf } from "../calls/signals.ts";
+import type { Timed } from "../calls/timeout-extension.ts";
 import type { Snapshot } from "../reads/snapshot.ts";
 import { clearExpiredLocks } from "../locks/expired-locks.ts";
 import type { LockInfo } from "../../protocol/gen/kvrpcpb.ts";
@@ -95,12 +96,12 @@ export class PessimisticLocks {
   lock(
     holder: Holder,
     key: Key,
-    timeoutMs: number,
+    limit: Timed,
     signal: Signal | undefined,
   ): Promise<LockedValue> {
     const held = this.#held.get(key);
     if (held !== undefined) return Promise.resolve(held);
-    return this.#untilEnd([key], timeoutMs, signal, (backoff) =>
+    return this.#untilEnd([key], limit, signal, (backoff) =>
       this.#ask(backoff, holder, key).catch((error: unknown) => {
         if (backoff.sent.started && !this.#held.has(key)) this.#doubtful.add(key);
         throw error;
@@ -116,13 +117,13 @@ export class PessimisticLocks {
   tryLockAll(
     holder: Holder,
     keys: readonly Key[],
-    timeoutMs: number,
+    limit: Timed,
     signal: Signal | undefined,
   ): Promise<boolean> {
     const missing = keys.filter((key) => !this.#held.has(key));
     if (missing.length === 0) return Promise.resolve(true);
     if (!this.#order.beginStep(missing)) return Promise.resolve(false);
-    return this.#untilEnd(missing, timeoutMs, signal, (backoff) =>
+    return this.#untilEnd(missing, limit, signal, (backoff) =>
       this.#askAll(backoff, holder, missing),
     ).finally(() => this.#order.endStep(missing));
   }
@@ -130,13 +131,13 @@ export class PessimisticLocks {
   /** Runs `work` so that `end` cancels and awaits it. */
   async #untilEnd<T>(
     keys: readonly Key[],
-    timeoutMs: number,
+    limit: Timed,
     signal: Signal | undefined,
     work: (backoff: Backoff) => Promise<T>,
   ): Promise<T> {
     const { ports } = this.#cluster;
     const relay = relayOf(ports, signal ?? undefined);
-    const backoff = new Backoff(ports, timeoutMs, eitherOf(this.#ending, relay));
+    const backoff = Backoff.ofCall(ports, limit, eitherOf(this.#ending, relay));
     backoff.priority = this.#priority;
     backoff.callers = [{ signal: relay, startMs: backoff.startMs, deadlineMs: backoff.deadlineMs }];
     const waiting = work(backoff);
@@ -242,6 +243,7 @@ export class PessimisticLocks {
       const presumedMs = waitMs > 0 ? 0 : this.#resolver.presumedLifeMs(error.locked, now);
       const lifeMs = presumedMs || (await this.#resolver.resolve(backoff, [error.locked], startTs));
       backoff.noteFailure(describeLock(error.locked));
+      if (lifeMs > 0) backoff.noteLock(error.locked.lockVersion, lifeMs);
       const release = (step: AbandonedStep): Promise<void> =>
         this.#releaseStep(backoff, startTs, step);
       const mayQueue = lifeMs > 0 && (await this.#order.prepareWait(key, forUpdateTs, release));

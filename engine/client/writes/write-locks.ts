@@ -1,7 +1,6 @@
 /** Takes the locks of a pessimistic transaction. The first key that it locks is the primary. */
 import type { Key } from "../../base/bytes.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
-import { TIMEOUT_MS } from "../calls/backoff.ts";
 import type { Buffer } from "./buffer.ts";
 import type { Heartbeat } from "./heartbeat.ts";
 import type { Holder } from "./lock-requests.ts";
@@ -49,11 +48,8 @@ export class WriteLocks {
   async tryLockAll(keys: readonly Key[], options: ReadOptions): Promise<boolean> {
     const { locks, buffer, checkOpen } = this.#owner;
     checkOpen();
-    const [timeoutMs, signal] = [
-      options.timeoutMs ?? TIMEOUT_MS,
-      options.signal ?? this.#owner.signal,
-    ];
-    const trying = locks.tryLockAll(this.#holder(this.primary!), keys, timeoutMs, signal);
+    const signal = options.signal ?? this.#owner.signal;
+    const trying = locks.tryLockAll(this.#holder(this.primary!), keys, options, signal);
     if (!(await trying.finally(checkOpen))) return false;
     for (const key of keys) buffer.set(key, { type: "lock" });
     return true;
@@ -79,7 +75,7 @@ export class WriteLocks {
     const { locks, buffer, checkOpen } = this.#owner;
     const holder = this.#holder(primary);
     const signal = options.signal ?? this.#owner.signal;
-    const waiting = locks.lock(holder, key, options.timeoutMs ?? TIMEOUT_MS, signal);
+    const waiting = locks.lock(holder, key, options, signal);
     // Whoever commits or rolls back meanwhile does so without it.
     const { value } = await waiting.finally(checkOpen);
     buffer.set(key, { type: "lock" });
