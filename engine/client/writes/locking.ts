@@ -93,12 +93,7 @@ export class PessimisticLocks {
    * A key is locked once: if its lock were lost and others have written, a second one would hide
    * that from the prewrite, which looks for it.
    */
-  lock(
-    holder: Holder,
-    key: Key,
-    limit: Timed,
-    signal: Signal | undefined,
-  ): Promise<LockedValue> {
+  lock(holder: Holder, key: Key, limit: Timed, signal: Signal | undefined): Promise<LockedValue> {
     const held = this.#held.get(key);
     if (held !== undefined) return Promise.resolve(held);
     return this.#untilEnd([key], limit, signal, (backoff) =>
