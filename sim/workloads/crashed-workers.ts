@@ -23,10 +23,8 @@ const DEFAULT_OPTIONS = checkName("default options");
 
 const LOST = { ok: false, reason: "refused", code: UNAVAILABLE, message: "dead" } as const;
 const EXPLICIT_MS = 1500;
-const CLAIMERS = 12;
-const JOBS = 60;
-/** Claims that take turns need about two, and claims that race more than six. */
-const MAX_RUNS_PER_JOB = 4;
+const CLAIMERS = 8;
+const JOBS = 50;
 
 export const CRASHED_WORKERS: WorkloadDefinition<Counts<"crashedWorkers">> = {
   count: ({ crashedWorkers = 0 }) => crashedWorkers,
@@ -125,30 +123,33 @@ async function dieWithLocks({ context, ports, random }: Round, keys: string[]): 
   return `${JSON.stringify(mode)} ${prewrites ? "in" : "before"} its commit`;
 }
 
-/** The queue of the manual's recipes. */
-async function claimJobs({ context, ports, prefix }: Round): Promise<void> {
+/** The queue of the manual's recipes. Others first overtake one claim many times in a row. */
+async function claimJobs({ context, ports, random, prefix }: Round): Promise<void> {
   const due = `${prefix}due/`;
-  await libraryOf(context.world, ports).txn.transaction(async (t) => {
+  const claimers = Array.from({ length: CLAIMERS }, () => libraryOf(context.world, ports).txn);
+  const [slow, fast] = [claimers[0]!, claimers[1]!];
+  await slow.transaction(async (t) => {
     for (let i = 0; i < JOBS; i++) await t.put(`${due}${1000 + i}`, "");
   });
-  let runs = 0;
   let claimed = 0;
-  const claimAll = async (txn: TxnClient): Promise<void> => {
-    for (let count = 1; count > 0; claimed += count) {
-      count = await txn.transaction(async (t) => {
-        runs += 1;
-        const { value: job } = await t.scan({ prefix: due, limit: 1 }).next();
-        if (job !== undefined) await t.delete(job.key);
-        return job === undefined ? 0 : 1;
-      });
-    }
+  const claim = async (txn: TxnClient, meanwhile?: () => Promise<unknown>): Promise<boolean> => {
+    const hasJob = await txn.transaction(async (t) => {
+      const { value: job } = await t.scan({ prefix: due, limit: 1 }).next();
+      await meanwhile?.();
+      if (job !== undefined) await t.delete(job.key);
+      return job !== undefined;
+    });
+    if (hasJob) claimed += 1;
+    return hasJob;
   };
-  const claimers = Array.from({ length: CLAIMERS }, () => libraryOf(context.world, ports).txn);
-  const failures = await Promise.all(claimers.map((txn) => failureOf(claimAll(txn))));
+  const claimAll = async (txn: TxnClient): Promise<void> => {
+    while (await claim(txn));
+  };
+  const overtaken = between(random, 16, 24);
+  const first = await failureOf(claim(slow, async () => claimed < overtaken && claim(fast)));
+  const others = await Promise.all(claimers.map((txn) => failureOf(claimAll(txn))));
   if (!isFaultFree(context.world)) return;
-  const failure = failures.find((one) => one !== undefined);
+  const failure = first ?? others.find((one) => one !== undefined);
   expect(context, DEFAULT_OPTIONS, failure === undefined, `fails a claim: ${failure?.message}`);
   expect(context, DEFAULT_OPTIONS, claimed === JOBS, `claims ${claimed} of ${JOBS} jobs`);
-  const problem = `runs ${runs} transactions for ${JOBS} jobs`;
-  expect(context, DEFAULT_OPTIONS, runs <= MAX_RUNS_PER_JOB * JOBS, problem);
 }

@@ -78,10 +78,10 @@ export const LOCK_BUGS: readonly PlantedBug[] = [
   ),
   bug(
     "T58",
-    "retries that contend for the head of a queue race again",
+    "conflicts at the moving head of a queue use up the default attempts",
     "client/txn/retries",
-    "hasMoved ? locks?.startOfScan(key) : undefined",
-    "hasMoved && attempt < 0 ? locks?.startOfScan(key) : undefined",
+    "const MAX_ATTEMPTS = 128;",
+    "const MAX_ATTEMPTS = 16;",
     "crashed-workers",
   ),
 ];
