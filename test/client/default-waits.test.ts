@@ -92,4 +92,19 @@ test("conflicts on ever new keys get 128 attempts, but not those on one key or w
     assert.is(await runsOf(() => "fixed"), 16);
   }));
 
+test("after its second conflict in a scanned range, a retry holds the start of that range", () =>
+  cluster.run(async (txn) => {
+    for (let i = 0; i < 3; i++) await txn.put(`queue/${i}`, "");
+    const isHeld: boolean[] = [];
+    await txn.transaction(async (t) => {
+      const { value: head } = await t.scan({ prefix: "queue/", limit: 1 }).next();
+      const rival = await txn.begin(PESSIMISTIC);
+      isHeld.push((await failureOf(rival.lockKeys(["queue/"], { timeoutMs: 100 }))) !== undefined);
+      await rival.rollback();
+      if (isHeld.length < 3) await txn.delete(head!.key);
+      await t.delete(head!.key);
+    });
+    assert.equal(isHeld, [false, false, true]);
+  }));
+
 test.run();
