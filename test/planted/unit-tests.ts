@@ -18,6 +18,7 @@ export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: stri
   ["PF3", ["store/passing-faults", "a start refuses a wrong read"]],
   ["PF4", ["store/unsafe-recovery", "the only survivor is damaged"]],
   ["PF5", ["store/passing-faults", "a start refuses a wrong read"]],
+  ["T58", ["client/default-waits", "conflicts on ever new keys"]],
   ["Y08", ["client/write-fence", "with a leader that returns"]],
   ["Y30", ["client/repeated-writes", "across a failover"]],
   ["Y31", ["client/repeated-writes", "across a merge"]],
