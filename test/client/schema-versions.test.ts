@@ -130,7 +130,9 @@ test("an invalid declaration without migrations is ignored as in 0.9.0, with one
     await ignored(codecs.json(), { version }, /version must/);
   for (const own of [{ owner: "ada" }, { onChange: String }, { hooks: [String] }, { migrated: 1 }])
     await ignored(codecs.json(), { version: 1, ...own }, /a field of a subspace/);
-  await ignored(codecs.json(), { migrations: "./sql" }, /version must/);
+  for (const migrations of ["./sql", false, [], { directory: "sql" }, [{ id: 1, name: "first" }]])
+    await ignored(codecs.json(), { migrations }, /version must/);
+  await ignored(codecs.json(), { version: "1.2.0", migrate: String }, /version must/);
   await ignored(codecs.json(), { version: 2, migrations: ["1.sql", "2.sql"] }, /migrations must/);
   await ignored(codecs.json(), { version: 1, output: {} }, /Standard Schema/);
   await ignored(codecs.text, { version: 1 }, /needs a schema, codecs.json/);
@@ -148,7 +150,7 @@ test("an invalid declaration with migrations is refused", () => {
   for (const version of [undefined, 0, 1.5, "1", 1n, 1e9])
     refused(codecs.json(), { ...valid, version }, /version must/);
   const steps = [{ 0: String }, { 2: String }, { v1: String }, { 1: priced }, { 1: undefined }];
-  for (const migrations of [[], [String], String, new Map([[1, String]]), ...steps])
+  for (const migrations of [[], [String], [{ up: String }], String, new Map([[1, String]]), ...steps])
     refused(codecs.json(), { version: 1, migrations }, /migrations\S* must/);
   for (const value of [priced, codecs.json(priced), codecs.msgpack(priced)])
     refused(value, valid, /needs `output`/);

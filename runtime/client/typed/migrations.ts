@@ -17,19 +17,34 @@ const PLACE =
   "declare migrations as subspace(prefix, { key, value, version: 1, migrations: { 1: (old) => ... } })";
 
 /**
- * Whether the declaration is meant to convert values, even if it is invalid. Text, such as the
- * names of files, is an older program's own field.
+ * Whether the declaration is meant to convert values, even if it is invalid. Plain data, such as
+ * the names of files, is an older program's own field.
  */
 export function hasMigrations(options: SubspaceOptions): boolean {
   const given: unknown = options.migrations;
-  const items: readonly unknown[] = Array.isArray(given) && given.length > 0 ? given : [given];
-  const isText = items.every((item) => typeof item === "string");
-  return (!isAbsent(given) && !isText) || misplacedMigrations(options) !== undefined;
+  const isNumbered = isPlain(given) && Object.keys(given).some(isNumber);
+  const isEmpty = isObject(given) && partsOf(given).length === 0;
+  return (
+    isNumbered ||
+    holdsFunction(given, 2) ||
+    (isEmpty && hasNumericVersion(options)) ||
+    misplacedMigrations(options) !== undefined
+  );
 }
+
+const hasNumericVersion = ({ version }: SubspaceOptions): boolean =>
+  ["number", "bigint", "string"].includes(typeof version) && isNumber(String(version));
+
+const partsOf = (value: object): readonly unknown[] =>
+  value instanceof Map ? [...value.values()] : Object.values(value);
+
+const holdsFunction = (value: unknown, depth: number): boolean =>
+  typeof value === "function" ||
+  (depth > 0 && isObject(value) && partsOf(value).some((part) => holdsFunction(part, depth - 1)));
 
 /** The unknown field that holds what was meant for `migrations`. */
 function misplacedMigrations(options: SubspaceOptions): string | undefined {
-  const hasVersion = !isAbsent(options.version);
+  const hasVersion = hasNumericVersion(options);
   return Object.entries(options).find(([name, field]) => {
     if (FIELDS.includes(name)) return false;
     if (holdsMigrations(field)) return true;
