@@ -7,6 +7,7 @@ import { type BigIntStats, fstatSync, readdirSync, statSync } from "node:fs";
 import { resolve } from "node:path";
 import { compareBytes } from "../../engine/base/bytes.ts";
 import type { DiskOperation, DiskReader, FileName } from "../../engine/storage/disk.ts";
+import { fileNumber } from "../../engine/storage/files.ts";
 import { HAS_STABLE_DEVICE_IDS } from "../system.ts";
 import { type PinnedDirectory, pathOf } from "./directory.ts";
 import type { FilePool } from "./pool.ts";
@@ -61,6 +62,8 @@ export class FileCheck {
   change({ current, all }: NeededFiles, isFinal: boolean): string | undefined {
     const { path, follows } = this.#pinned;
     if (!follows && this.isDisplaced()) return `${path} was removed, moved or replaced`;
+    if (this.isDisplaced() && unlessFailing(() => holdsLog(this.#absolute)) === true)
+      return `${this.#absolute} was replaced`;
     if (isFinal) this.#listedAt = [];
     const missing = unlessFailing(() => this.#missing(current, all));
     if (missing !== undefined) return `${resolve(this.#absolute, missing)} was removed`;
@@ -117,6 +120,9 @@ function isOther(path: string, fd: number): boolean {
   if (found.ino === open.ino && (found.dev === open.dev || !HAS_STABLE_DEVICE_IDS)) return false;
   return !isAlike(found, open) && isAlike(fstatSync(fd, BIG), open);
 }
+
+const holdsLog = (directory: string): boolean =>
+  readdirSync(directory).some((file) => fileNumber("log", file) !== undefined);
 
 const isAlike = (a: BigIntStats, b: BigIntStats): boolean =>
   a.ctimeNs === b.ctimeNs && a.size === b.size && a.nlink === b.nlink;

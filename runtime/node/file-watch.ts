@@ -1,6 +1,7 @@
 /**
  * Stops a node whose files were removed or replaced, since a restart would not find what it goes on
- * to acknowledge. A directory that was moved as a whole has lost nothing, and only gets a warning.
+ * to acknowledge. A directory that was moved as a whole has lost nothing, and only gets a warning
+ * while no other node's files are at its path.
  */
 import type { FileName } from "../../engine/storage/disk.ts";
 import { DICTIONARY } from "../../engine/storage/encryption/dictionary.ts";

@@ -14,10 +14,11 @@ test("both databases keep their own commits, also those in new segments and tabl
   const moved = `${path}-moved`;
   const first = await open(path, { memoryBytes: 16 << 20 });
   renameSync(path, moved);
-  const second = await open(path);
   const padding = crypto.getRandomValues(new Uint8Array(65_536));
   for (let i = 0; i < 20; i++) await put(first, `padding ${i}`, padding);
-  await Promise.all([put(first, "owner", moved), put(second, "owner", path)]);
+  await put(first, "owner", moved);
+  const second = await open(path);
+  await put(second, "owner", path);
   await Promise.all([first.close(), second.close()]);
   for (const directory of [moved, path]) {
     const hasTables = readdirSync(join(directory, "store")).some((f) => f.startsWith("table-"));

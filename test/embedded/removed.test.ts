@@ -52,7 +52,11 @@ const HARMS: Record<string, (path: string, copy: string) => void> = {
   "table-\\d+ was removed": (path) => fs.rmSync(newest(join(path, "store"), "table")),
   "manifest-\\d+ was replaced": (path) => replaceFile(newest(join(path, "store"), "manifest")),
   "store was moved": (path) => fs.renameSync(join(path, "store"), join(path, "old")),
-  "(store|pd) was removed": (path, copy) => {
+  "(store|pd) was replaced": (path, copy) => {
+    fs.renameSync(path, `${path}-old`);
+    fs.renameSync(copy, path);
+  },
+  "(store|pd) was (removed|replaced)": (path, copy) => {
     fs.rmSync(path, TREE);
     fs.cpSync(copy, path, TREE);
   },

@@ -122,7 +122,7 @@ test("a guest stops with its owner when the directory is removed, also if a new 
     for (const one of [owner, guest])
       assert.match(
         await failureOf(put(one, "key", "lost")),
-        /^refused: .* has stopped: .* removed/,
+        /^refused: .* has stopped: .* (removed|replaced)/,
       );
   }));
 
