@@ -150,7 +150,14 @@ test("an invalid declaration with migrations is refused", () => {
   for (const version of [undefined, 0, 1.5, "1", 1n, 1e9])
     refused(codecs.json(), { ...valid, version }, /version must/);
   const steps = [{ 0: String }, { 2: String }, { v1: String }, { 1: priced }, { 1: undefined }];
-  for (const migrations of [[], [String], [{ up: String }], String, new Map([[1, String]]), ...steps])
+  for (const migrations of [
+    [],
+    [String],
+    [{ up: String }],
+    String,
+    new Map([[1, String]]),
+    ...steps,
+  ])
     refused(codecs.json(), { version: 1, migrations }, /migrations\S* must/);
   for (const value of [priced, codecs.json(priced), codecs.msgpack(priced)])
     refused(value, valid, /needs `output`/);

@@ -1,5 +1,5 @@
 /** Commands beside a shared database's applications, in every order of their starts. */
-import { cpSync, readdirSync, rmSync } from "node:fs";
+import { cpSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { withDataSet } from "../../admin/export/data-set.ts";
@@ -12,6 +12,7 @@ import { openDatabase, type OpenDatabase } from "../../runtime/embedded/database
 import type { Database } from "../../runtime/embedded/index.ts";
 import { findSocket, isOfTool } from "../../runtime/embedded/shared/handshake.ts";
 import { openForTool } from "../../runtime/embedded/tools.ts";
+import { lockDirectory } from "../../runtime/files/lock.ts";
 import { suite } from "../harness.ts";
 import { eventually } from "../runtime/eventually.ts";
 import { needsUnix } from "../systems/needs.ts";
@@ -116,26 +117,43 @@ test("an export keeps its snapshot from the GC of an application that starts lat
   });
 });
 
-test("a reading tool stops if the files are replaced, or a process that does not share keeps them", async () => {
+async function stopOf(tool: Database): Promise<string> {
+  const fails = (): Promise<boolean> =>
+    get(tool, "key").then(
+      () => false,
+      () => true,
+    );
+  await eventually("it stops", fails);
+  return failureOf(get(tool, "key"));
+}
+
+test("a reading tool stops if its files are changed by anything but a sharing process", async () => {
   const directory = await closedDatabase();
-  const outcomeOf = async (tool: Database): Promise<string> => {
-    const fails = (): Promise<boolean> =>
-      get(tool, "key").then(
-        () => false,
-        () => true,
-      );
-    await eventually("it stops", fails);
-    return failureOf(get(tool, "key"));
-  };
-  const beside = await withTool(directory, true, (tool) => using(directory, () => outcomeOf(tool)));
-  assert.match(beside, /^refused: .* is in use by this process.*shared: true/);
+  const changed = /^refused: .* was opened for writing, or changed, while it was read/;
   const copy = scratch();
-  cpSync(join(directory, "store"), copy, { recursive: true });
+  cpSync(directory, copy, { recursive: true });
+  const beside = await withTool(directory, true, (tool) => using(directory, () => stopOf(tool)));
+  assert.match(beside, changed);
   await withTool(directory, true, async (tool) => {
-    rmSync(join(directory, "store"), { recursive: true });
-    cpSync(copy, join(directory, "store"), { recursive: true });
-    assert.match(await outcomeOf(tool), /^refused: .* its files were removed or replaced/);
+    const store = join(directory, "store");
+    for (const name of readdirSync(store)) rmSync(join(store, name));
+    cpSync(join(copy, "store"), store, { recursive: true });
+    assert.match(await stopOf(tool), changed);
   });
+  await withTool(copy, true, async (tool) => {
+    rmSync(join(copy, "store"), { recursive: true });
+    renameSync(join(directory, "store"), join(copy, "store"));
+    assert.match(await stopOf(tool), /^refused: .* its files were removed or replaced/);
+  });
+});
+
+test("a tool is refused beside a process that does not share", async () => {
+  const directory = await closedDatabase();
+  const refusals = await using(directory, () =>
+    Promise.all([true, false].map((readOnly) => failureOf(openForTool(directory, readOnly, 500)))),
+  );
+  for (const one of refusals)
+    assert.match(one, /^refused: .* in use by this process.*shared: true/);
 });
 
 /** Leaves a lock on "key". The result commits it through another open, as a resumed guest would. */
@@ -182,16 +200,13 @@ test("a reading tool stops if such a transaction has committed first", async () 
   const commit = await prewrite(directory);
   await withTool(directory, true, async (tool) => {
     assert.is(await get(tool, "key"), "first");
-    // Without `shared`, so that the tool cannot join before the commit.
+    // An owner without a socket, so that the tool cannot join before the commit.
+    const locked = lockDirectory(directory);
+    assert.ok(locked.ok);
     const next = await openDatabase(directory, {});
     assert.is(await commit(next).finally(next.database.close), "committed");
-    const fails = (): Promise<boolean> =>
-      get(tool, "key").then(
-        () => false,
-        () => true,
-      );
-    await eventually("it stops", fails);
-    assert.match(await failureOf(get(tool, "key")), /^refused: .* run the command again/);
+    locked.lock.release();
+    assert.match(await stopOf(tool), /^refused: .* run the command again/);
   });
 });
 

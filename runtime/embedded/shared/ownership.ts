@@ -196,7 +196,7 @@ function onNotOpened(state: State, obstacle: Exclude<Obstacle, Ending>, nowMs: n
   const waits = state.hasServed && state.participant !== "reading_tool";
   if (obstacle.type === "denied") {
     if (waits) return pause({ ...state, opensFromMs: nowMs + DENIED_WAIT_MS });
-    return fail(state, state.joinDenial ?? obstacle.detail);
+    return fail(state, obstacle.detail);
   }
   if (obstacle.isShared)
     return state.joinDenial === undefined ? pause(state) : fail(state, state.joinDenial);
