@@ -39,6 +39,48 @@ export const OVERLOAD_BUGS: readonly PlantedBug[] = [
     "batch.cancellable.delete(id);",
   ),
   bug(
+    "Y80",
+    "admission ignores a call's grpc-timeout",
+    "admission/entry",
+    "Math.min(statedMs, waiter.timeoutMs ?? Infinity)",
+    "statedMs",
+  ),
+  bug(
+    "Y81",
+    "the repeats of a burst's expired calls begin an overload",
+    "admission/overload",
+    "entry.timesOutInTransit && entry.waiter.ticket === undefined",
+    "entry.timesOutInTransit && entry.waiter.ticket !== undefined",
+  ),
+  bug(
+    "Y82",
+    "lock resolution passes the waiting prewrite of its key",
+    "admission/admission",
+    "} else if (entry.owner.hasRoomFor(entry)) {",
+    "} else if (!entry.owner.hasRoomFor(entry)) {",
+  ),
+  bug(
+    "Y83",
+    "low priority pauses beyond the deadlines of its requests",
+    "admission/bulk-pacing",
+    "nowMs - entry.queuedAtMs < maxMs",
+    "maxMs > 0",
+  ),
+  {
+    id: "Y84",
+    name: "a raw batch that has written keys fails as overloaded",
+    source: "Rutile 0.10.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/client/raw/raw-client.ts",
+        find: "if (sent.started) afterEffects(error);",
+        replace: "if (sent.uncertain) afterEffects(error);",
+      },
+    ],
+    scenarios: ["overload"],
+  },
+  bug(
     "Y73",
     "a store ignores that the callers of its probes have gone",
     "admission/caller-probes",

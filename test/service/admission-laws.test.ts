@@ -326,12 +326,23 @@ test("no call of low priority fails below the capacity, however often others cal
     const calls: ModelCall[] = [];
     for (let ms = 0; ms < 3000; ms += 4) {
       store.send(service, GET);
-      calls.push(...store.burst(job, { ...GET, context: LOW, [deadline]: 1000 }, 8));
+      if (ms % 8 === 0)
+        calls.push(...store.burst(job, { ...GET, context: LOW, [deadline]: 1000 }, 16));
       store.run(4);
     }
     store.run(1000);
     assert.is(served(calls), calls.length, deadline);
   }
+});
+
+test("raw writes with a grpc-timeout are refused early in a spike, so that others succeed", () => {
+  const store = new ModelStore(30);
+  store.latencyMs = 100;
+  const put: CallSpec = { method: "RawPut", grpcTimeoutMs: 1000 };
+  const calls = store.offer([store.connect()], put, 2, 6000).filter(({ sentMs }) => sentMs > 3000);
+  store.run(1000);
+  assert.ok(served(calls) >= 0.9 * 3 * store.capacity(put));
+  assert.ok(calls.every(({ isServed, busy }) => isServed || busy !== undefined));
 });
 
 test("a burst whose callers repeat their expired calls is served, and is no overload", () => {

@@ -5,17 +5,16 @@
  */
 import type { Entry } from "./entry.ts";
 import type { Flow } from "./flow.ts";
-import { isRead, LARGE_WORK } from "./request-cost.ts";
+import { LARGE_WORK } from "./request-cost.ts";
 
 /** For this long after another flow's small request, a flow starts little bulk work in a turn. */
 const SHARED_MS = 200;
 const TURN_WORK = 3000;
-/** For this long after each such request, it may pause. So the store idles for no longer. */
+/** Low priority may pause for this long after each such request. The store idles for no longer. */
 const QUIET_MS = 8;
 const MAX_PAUSE_MS = 100;
 /** A request is no longer held back once it has waited for this part of its time. */
 const MAX_HELD_SHARE = 1 / 8;
-const BACKLOG_TURNS = 8;
 
 export class BulkPacing {
   #turnAtMs = 0;
@@ -26,7 +25,6 @@ export class BulkPacing {
   #smallFlow: Flow | undefined;
   #smallAtMs = -Infinity;
   #otherSmallAtMs = -Infinity;
-  #smallWriteAtMs = -Infinity;
   #smallWork = 0;
   /**
    * Whether small requests have filled the last turn. Fair queueing alone then shares the store.
@@ -35,27 +33,27 @@ export class BulkPacing {
 
   allows(entry: Entry, nowMs: number): boolean {
     if (!this.#isPaced(entry, nowMs)) return true;
-    const { flow } = entry;
-    return this.#pauseEndMs(flow) <= nowMs && (this.#work.get(flow) ?? 0) < TURN_WORK * flow.weight;
+    const started = this.#work.get(entry.flow) ?? 0;
+    if (started > 0 && started + entry.work > TURN_WORK) return false;
+    return this.#pauseEndMs(entry.flow) <= nowMs;
   }
 
-  /** When the request may start, if that is later than now. */
+  /** The request may not start before this time. */
   pausedUntilMs(entry: Entry, nowMs: number): number {
     return this.#isPaced(entry, nowMs) ? this.#pauseEndMs(entry.flow) : nowMs;
   }
 
   noteStart(entry: Entry, nowMs: number): void {
-    const { flow, cost } = entry;
+    const { flow } = entry;
     if (isBulk(entry)) {
-      this.#work.set(flow, (this.#work.get(flow) ?? 0) + cost.work);
+      this.#work.set(flow, (this.#work.get(flow) ?? 0) + entry.work);
       flow.bulkAtMs = nowMs;
       return;
     }
-    this.#smallWork += cost.work;
+    this.#smallWork += entry.work;
     // A bulk load has small requests too, and two such loads gain nothing from pauses.
     if (nowMs - flow.bulkAtMs <= MAX_PAUSE_MS) return;
     if (flow !== this.#smallFlow) this.#otherSmallAtMs = this.#smallAtMs;
-    if (!isRead(cost.kind)) this.#smallWriteAtMs = nowMs;
     this.#smallFlow = flow;
     this.#smallAtMs = nowMs;
   }
@@ -75,11 +73,9 @@ export class BulkPacing {
     this.#isBusy = this.#smallWork >= Math.min(TURN_WORK, limit / 2);
     this.#smallWork = 0;
     if (this.#work.size === 0) return false;
-    const isBesideWrites = this.#turnAtMs - this.#smallWriteAtMs <= 20;
     for (const [flow, work] of this.#work) {
-      if (work < TURN_WORK * flow.weight || !this.#isShared(flow, this.#turnAtMs)) continue;
-      if (flow.weight < 1 || (isBesideWrites && flow.waiting.work >= BACKLOG_TURNS * TURN_WORK))
-        this.#filled.push(flow);
+      const isFilled = flow.weight < 1 && work >= TURN_WORK * flow.weight;
+      if (isFilled && this.#isShared(flow, this.#turnAtMs)) this.#filled.push(flow);
     }
     this.#work.clear();
     return this.#filled.length > 0;

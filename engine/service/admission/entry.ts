@@ -90,6 +90,11 @@ export class Entry implements Waiter {
     return this.waiter.call;
   }
 
+  /** The work to expect now. */
+  get work(): number {
+    return this.cost.kind === "scan" ? this.flow.scanWork : this.cost.work;
+  }
+
   /** Whether its caller may leave unnoticed, and long before the time that it has stated. */
   get hidesDeadline(): boolean {
     const statedMs = this.context?.maxExecutionDurationMs ?? 0;

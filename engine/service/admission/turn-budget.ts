@@ -11,7 +11,7 @@ import { isRead, LARGE_WORK } from "./request-cost.ts";
 const TURN_MS = 40;
 /**
  * Turns with less work than this batch poorly. A slow store takes longer ones instead, unless a
- * caller has recently had a short deadline.
+ * caller has recently had a short deadline of unknown length.
  */
 const BATCH_WORK = 8000;
 const LONG_TURN_MS = 250;
@@ -25,7 +25,6 @@ export const MIN_WORK = 800;
 const MAX_EXEMPT_SHARE = 0.85;
 /** Unfinished reads share the thread, so further ones would only delay them all. */
 const MAX_LARGE_READS = 16;
-const MAX_LARGE_READS_IN_OVERLOAD = 4;
 const MAX_READS = 1024;
 
 export class TurnBudget {
@@ -41,9 +40,6 @@ export class TurnBudget {
   /** The part of `#spent` that has not had to ask. */
   #exempt = 0;
   #reads = NO_BACKLOG;
-  /** When the store last had unfinished reads. */
-  #suspendedAtMs = -Infinity;
-  #maxLargeReads = MAX_LARGE_READS;
 
   constructor(minWork: number) {
     this.#minWork = minWork;
@@ -62,12 +58,12 @@ export class TurnBudget {
     if (this.isSpent) return false;
     const { small, large } = this.#reads;
     if (isRead(kind) && small + large >= MAX_READS) return false;
-    return kind !== "scan" || flow.scanWork < LARGE_WORK || large < this.#maxLargeReads;
+    return kind !== "scan" || flow.scanWork < LARGE_WORK || large < MAX_LARGE_READS;
   }
 
   spend(entry: Entry, waitedMs: number): void {
     if (mayLeaveSoon(entry, waitedMs)) this.#shortDeadlineAtMs = this.#turnAtMs;
-    this.#spent += entry.cost.kind === "scan" ? entry.flow.scanWork : entry.cost.work;
+    this.#spent += entry.work;
   }
 
   /** Requests that never wait leave less for new ones, but always some. */
@@ -82,11 +78,8 @@ export class TurnBudget {
     const tookMs = Math.max(0.01, nowMs - this.#turnAtMs);
     this.#turnAtMs = nowMs;
     this.#reads = unfinishedReads;
-    if (unfinishedReads.large > 0) this.#suspendedAtMs = nowMs;
-    const lacksTime = deadlineMs !== undefined && nowMs - this.#suspendedAtMs < deadlineMs;
-    this.#maxLargeReads = lacksTime ? MAX_LARGE_READS_IN_OVERLOAD : MAX_LARGE_READS;
     if (this.#timed === 0) return;
-    const hasTime = deadlineMs === undefined && nowMs - this.#shortDeadlineAtMs > RECENT_MS;
+    const hasTime = deadlineMs !== undefined || nowMs - this.#shortDeadlineAtMs > RECENT_MS;
     const usualMs = hasTime ? Math.min(LONG_TURN_MS, BATCH_WORK / this.workPerMs) : 0;
     const targetMs = Math.min(
       Math.max(TURN_MS, usualMs),
