@@ -85,3 +85,14 @@ export const oldCopies: Scenario = {
   faults: FAULTS.filter(({ type }) => type !== "crash"),
   safetyMs: 25_000,
 };
+
+export const lostTimestamps: Scenario = {
+  ...oldCopies,
+  name: "lost-timestamps",
+  summary: "timestamps jump ahead, and the placement driver is then restored from an earlier copy",
+  cluster: { stores: [1, 3], members: [1, 1, 3], replicas: [1, 3] },
+  workload: { ...NO_WORKLOAD, bank: 2, timestamps: 1, thinkMs: 120, splits: 4 },
+  disaster: "lost-timestamps",
+  faults: FAULTS.filter(({ type }) => type === "transfer_leader"),
+  safetyMs: 14_000,
+};

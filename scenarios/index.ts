@@ -65,7 +65,7 @@ import { manyRegions, oneHour } from "./scale.ts";
 import { steadyReads } from "./steady-reads.ts";
 import { replicaRepair } from "./replica-repair.ts";
 import { crashedWorkers, lockContention, mixedModes } from "./lock-contention.ts";
-import { lostPlacement, oldCopies, unsafeRecovery } from "./disasters.ts";
+import { lostPlacement, lostTimestamps, oldCopies, unsafeRecovery } from "./disasters.ts";
 import { PROTOCOL_SCENARIOS } from "./protocol.ts";
 import { permissions } from "./permissions.ts";
 import { encryption } from "./encryption.ts";
@@ -115,6 +115,7 @@ export const SCENARIOS: readonly Scenario[] = [
   lostQuorums,
   lostPlacement,
   oldCopies,
+  lostTimestamps,
   unsafeRecovery,
   laggingFollowers,
   struckSnapshots,

@@ -36,6 +36,7 @@ import { setLearnerRule } from "./workloads/learner-rule.ts";
 import { awaitRelease, awaitSpaceBound } from "./liveness/leaks.ts";
 import { testRecoveryTime } from "./runs/recovery-time/tests.ts";
 import { AdminWorkload } from "./workloads/admin/workload.ts";
+import { loseTimestamps } from "./runs/disasters/lost-timestamps.ts";
 import { restoreOldCopies } from "./runs/disasters/old-copies.ts";
 import type { Knobs } from "./kernel/knobs.ts";
 import { EVERYBODY, hasLostMachine } from "./cluster/left-out.ts";
@@ -51,6 +52,12 @@ import {
 } from "./checkers/search/window-coverage.ts";
 import { loseMachineAfterRepair, planMachineLoss, replaceMachine } from "./runs/lost-machine.ts";
 import { missedPreconditions } from "./checkers/preconditions.ts";
+
+const PLACEMENT_DISASTERS = {
+  placement: losePlacement,
+  "old-copies": restoreOldCopies,
+  "lost-timestamps": loseTimestamps,
+};
 
 export interface RunResult {
   readonly scenario: string;
@@ -134,7 +141,7 @@ async function runPhases(
     startDisaster(world, (random) =>
       disaster === "stores"
         ? failStores(world, random, built.inserts)
-        : (disaster === "placement" ? losePlacement : restoreOldCopies)(world, random),
+        : PLACEMENT_DISASTERS[disaster](world, random),
     );
   // The recovery from a disaster assumes that the rest of the cluster stays.
   const mayLoseMachine =

@@ -86,7 +86,7 @@ export class Model {
       });
       member.send("Bootstrap", { header: member.header, store, region });
     } else {
-      member.send("PutStore", { header: member.header, store });
+      member.send("PutStore", { header: member.header, store, evidence: undefined });
     }
     member.flush();
     const added = {

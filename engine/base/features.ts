@@ -122,6 +122,8 @@ const FEATURES = {
    * serve.
    */
   table_verification: 10,
+  /** A store's log has the oracle's time before any commit that its last mark does not cover. */
+  logged_oracle_time: 11,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -55,7 +55,9 @@ function estimateAt(
 export function beginIfReady({ draft, now, effects }: Turn, appliedTerm: Term): void {
   const { leadership, catalog, config } = draft;
   if (leadership?.ready !== false || leadership.term !== appliedTerm || !knowsClocks(draft)) return;
-  draft.leadership = makeReady(leadership, catalog, firstNow(draft, now), config.windowMs);
+  const isAssumed = catalog.windowLengthMs === 0 && config.hasFixedWindow === true;
+  const stored = isAssumed ? { ...catalog, windowLengthMs: config.windowMs } : catalog;
+  draft.leadership = makeReady(leadership, stored, firstNow(draft, now), config.windowMs);
   const waitMs = heldMs(draft.leadership.oracle.estimate);
   if (waitMs <= GRACE_MS) return;
   const message = "timestamps wait until the window of the last leader has passed";

@@ -38,6 +38,8 @@ export interface PlacementConfig {
   readonly windowMs: number;
   /** The wall clock may be a test's fake one. Only for data that ends with its process. */
   readonly allowsFakeClock?: boolean;
+  /** Every earlier leader had this `windowMs`, so a window of unknown length is not longer. */
+  readonly hasFixedWindow?: boolean;
   /** How many ids are reserved at a time. */
   readonly idBatch: number;
   /** How long a call waits for the leader to become able to answer. */

@@ -3,7 +3,7 @@
  *
  *   replica     [0, descriptor (metapb.Region bytes), own peer id, merge state?, applied writes?]
  *   tombstone   [1, region, peer, confVer, version, merged into?]
- *   of region 0 [1, 0, peer, confVer, version, promiseMs?]
+ *   of region 0 [1, 0, peer, confVer, version, promiseMs?, issuedMs?]
  */
 import { assert } from "../base/assert.ts";
 import type { RegionId } from "../base/ids.ts";
@@ -48,14 +48,19 @@ export const encodeTombstone = (tombstone: Tombstone, wire: Wire): Uint8Array =>
     tombstone.confVer,
     tombstone.version,
     ...(tombstone.mergedInto === undefined ? [] : [tombstone.mergedInto]),
-    ...(tombstone.promiseMs === undefined ? [] : [tombstone.promiseMs]),
+    ...storeFields(tombstone),
   ]);
+
+function storeFields({ promiseMs, issuedMs }: Tombstone): readonly unknown[] {
+  if (issuedMs !== undefined) return [promiseMs, issuedMs];
+  return promiseMs === undefined ? [] : [promiseMs];
+}
 
 /** Decodes what came out of a checksummed file. */
 export function decodeMeta(bytes: Uint8Array, wire: Wire): ReplicaMeta {
   const decoded = wire.decode(bytes);
   assert(decoded.ok && Array.isArray(decoded.value), "a replica's meta is a tuple");
-  const [kind, first, second, third, fourth, fifth] = decoded.value as readonly unknown[];
+  const [kind, first, second, third, fourth, fifth, sixth] = decoded.value as readonly unknown[];
   if (kind === TOMBSTONE) {
     const last = first === 0 ? { promiseMs: fifth as number } : { mergedInto: fifth as RegionId };
     const tombstone = {
@@ -63,7 +68,8 @@ export function decodeMeta(bytes: Uint8Array, wire: Wire): ReplicaMeta {
       peer: second as number,
       confVer: third as number,
       version: fourth as number,
-      ...(fifth === undefined ? {} : last),
+      ...((fifth ?? undefined) === undefined ? {} : last),
+      ...(sixth === undefined ? {} : { issuedMs: sixth as number }),
     };
     return { type: "tombstone", tombstone };
   }

@@ -63,6 +63,8 @@ export interface Tombstone {
   readonly region: RegionId;
   /** This is set only for region 0 (`store/leases/promises.ts`). */
   readonly promiseMs?: number;
+  /** So is this (`store/pd/directory-marks.ts`). */
+  readonly issuedMs?: number;
   readonly peer: number;
   readonly confVer: number;
   readonly version: number;

@@ -10,6 +10,7 @@ import { reportPeriodMs } from "./leases/tick.ts";
 import { hasBackgroundWork } from "./query.ts";
 import { PRUNE_MS } from "./resolved-ts/rounds.ts";
 import { FULL_SCAN_MS } from "./space/ttl.ts";
+import { isOracleBehind } from "./timestamps/older-oracle.ts";
 import type { StoreState } from "./state.ts";
 
 /** A pause of the process goes unnoticed while it skips ticks. In election timeouts. */
@@ -88,6 +89,7 @@ function hasOtherWork(state: StoreState): boolean {
     registration.expiry === "seen" ||
     state.safePoint === undefined ||
     state.timestamps.oracle.sample === undefined ||
+    isOracleBehind(state) ||
     (state.drain ?? state.recovery) !== undefined ||
     state.flow.fullStores.size > 0
   );

@@ -6,9 +6,8 @@
 import { idKey, readSafeU64 } from "../base/big-endian.ts";
 import { EMPTY_KEY, type Key, keyToBytes } from "../base/bytes.ts";
 import { nextIndex } from "../base/ids.ts";
-import { EVERYWHERE } from "../base/range.ts";
 import type { Now } from "../base/time.ts";
-import { type Timestamp, ZERO_TIMESTAMP, maxTimestamp, physicalOf } from "../base/timestamp.ts";
+import { ZERO_TIMESTAMP, maxTimestamp } from "../base/timestamp.ts";
 import * as idMap from "../base/id-map.ts";
 import * as tree from "../base/tree.ts";
 import { decodeLock, holdersOf } from "../mvcc/record/lock.ts";
@@ -16,16 +15,15 @@ import type { Region } from "../protocol/gen/metapb.ts";
 import { StoreInventory } from "../protocol/gen/recoverypb.ts";
 import { slice } from "../raft/log.ts";
 import { decodeWrite } from "../mvcc/record/write.ts";
-import { keyOfVersion, timestampOfVersion, decodeKey } from "../mvcc/keys.ts";
-import { readEntry } from "../region/command.ts";
+import { keyOfVersion, decodeKey } from "../mvcc/keys.ts";
 import { isInitialized } from "../region/descriptor.ts";
 import type { TableReader } from "../storage/lsm/reading/stack.ts";
 import { stackView } from "../storage/lsm/reading/view.ts";
 import { ReadBudget } from "../storage/read-budget.ts";
 import { stackOf } from "../storage/state.ts";
 import type { ColumnFamily } from "../storage/types.ts";
-import { changedSources } from "./backup/changed-sources.ts";
 import { describeStore } from "./pd/registration.ts";
+import { issuedMs, putsOf, recordMs } from "./timestamps/record-times.ts";
 import type { StoreState } from "./state.ts";
 
 export const REPLICAS_START = "r" as Key;
@@ -33,32 +31,20 @@ export const RECORDS_START = "l" as Key;
 
 const REPLICAS_PER_PAGE = 512;
 const PAGE_WORK = 8 << 20;
-/** Clients use greater values as markers; the oracle does not issue them. */
-const MAX_ISSUED = 1n << 63n;
 
-/**
- * Undefined if the store has never joined a cluster. Corrupt blocks read as empty. Versions up to
- * `baseTs` may be skipped.
- */
+/** Undefined if the store has never joined a cluster. Corrupt blocks read as empty. */
 export function inventoryPage(
   state: StoreState,
   tables: TableReader,
   now: Now,
   position: Key,
-  baseTs?: Timestamp,
 ): StoreInventory | undefined {
   const { identity, safePoint } = state;
   if (identity === undefined) return undefined;
   const from = position.slice(1) as Key;
   const page = position.startsWith(REPLICAS_START)
     ? replicaPage(state, from)
-    : recordPage(
-        state,
-        tables,
-        position.startsWith(RECORDS_START) ? "lock" : "write",
-        from,
-        baseTs,
-      );
+    : recordPage(state, tables, position.startsWith(RECORDS_START) ? "lock" : "write", from);
   const {
     oracle: { sample },
     concurrency,
@@ -112,13 +98,9 @@ function replicaPage({ replicas, wire }: StoreState, from: Key): StoreInventory 
       peer.id,
       ...region.peers.flatMap((other) => [other.id, other.storeId]),
     );
-    for (const { type, data } of slice(raft.log, nextIndex(applied), raft.log.last)) {
-      work += data.length;
-      const read = type === "normal" && data.length > 0 ? readEntry(data, wire) : undefined;
-      const entry = read?.ok === true ? read.value : undefined;
-      for (const operation of entry?.type === "write" ? entry.operations : []) {
-        if (operation.type !== "put") continue;
-        const { cf, key, value } = operation;
+    for (const logged of slice(raft.log, nextIndex(applied), raft.log.last)) {
+      work += logged.data.length;
+      for (const { cf, key, value } of putsOf(logged, wire)) {
         latestMs = Math.max(latestMs, recordMs(cf, key, value));
         lastExpiryMs = Math.max(lastExpiryMs, expiryMs(cf, key, value) ?? 0);
       }
@@ -134,14 +116,9 @@ function recordPage(
   tables: TableReader,
   cf: "lock" | "write",
   from: Key,
-  baseTs: Timestamp | undefined,
 ): StoreInventory {
   const budget = new ReadBudget(PAGE_WORK, cf);
-  const stack =
-    cf === "write" && baseTs !== undefined
-      ? changedSources(stackOf(storage), EVERYWHERE, baseTs, ZERO_TIMESTAMP)
-      : stackOf(storage);
-  const cursor = stackView(stack, tables, budget).cursor(cf, {
+  const cursor = stackView(stackOf(storage), tables, budget).cursor(cf, {
     lower: from,
     upper: EMPTY_KEY,
   });
@@ -162,24 +139,6 @@ function recordPage(
   return StoreInventory.make({ latestMs, lastExpiryMs, next: next as Key });
 }
 
-/**
- * The physical component of a record's newest timestamp; 0 for raw data, which any family may hold.
- */
-function recordMs(cf: ColumnFamily, key: Key, value: Uint8Array): number {
-  if (cf === "lock" && decodeKey(key) !== undefined) {
-    const decoded = decodeLock(value);
-    if (!decoded.ok) return 0;
-    return Math.max(
-      ...holdersOf(decoded.lock)
-        .flatMap((lock) => [lock.startTs, lock.forUpdateTs, lock.minCommitTs])
-        .map(issuedMs),
-    );
-  }
-  if (cf !== "write" || decodeKey(keyOfVersion(key)) === undefined || !decodeWrite(value).ok)
-    return 0;
-  return issuedMs(timestampOfVersion(key) ?? ZERO_TIMESTAMP);
-}
-
 /** When a record's value expires, 0 for never; undefined if it neither puts nor deletes one. */
 function expiryMs(cf: ColumnFamily, key: Key, value: Uint8Array): number | undefined {
   if (cf === "lock" && decodeKey(key) !== undefined) {
@@ -192,5 +151,3 @@ function expiryMs(cf: ColumnFamily, key: Key, value: Uint8Array): number | undef
   const { type, expiresAtMs } = decoded.write;
   return type === "put" || type === "delete" ? expiresAtMs : undefined;
 }
-
-const issuedMs = (ts: Timestamp): number => (ts < MAX_ISSUED ? physicalOf(ts) : 0);

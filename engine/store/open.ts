@@ -60,6 +60,8 @@ import { recoverMark } from "./pd/directory-marks.ts";
 import { initialFlow } from "./flow/state.ts";
 import { initialPd } from "./pd/state.ts";
 import { noTimestamps } from "./timestamps/state.ts";
+import { recoverCommitTimes } from "./timestamps/stored-commits.ts";
+import { storeMemtable } from "./disk/io.ts";
 import { newResolver } from "./resolved-ts/state.ts";
 import { noLocks } from "./locks/state.ts";
 import { emptyScheduler } from "./scheduler/state.ts";
@@ -146,6 +148,8 @@ export function open(tables: TableCache, config: StoreConfig, now: Now): OpenSto
     if (turn.replicas.tombstone(id as RegionId)?.mergedInto === id) clearUnowned(turn, region);
   }
   recoverMark(turn);
+  storeMemtable(turn);
+  recoverCommitTimes(turn);
   recoverPromises(turn);
   recoverQuarantine(turn, begun, known.regions, recovered);
   queueRecovered(turn);

@@ -79,6 +79,7 @@ export function openTurn(
       stoppingSince: pd.stoppingSince,
       startedSeconds: pd.startedSeconds,
       marks: pd.marks,
+      times: pd.times,
       access: pd.access,
     },
     timestamps: {

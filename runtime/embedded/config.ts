@@ -33,6 +33,8 @@ export function memberConfig(inMemory: boolean): PlacementConfig {
     storage: { ...DEFAULT_CONFIG.storage, segmentBytes: 64 << 10 },
     maxReplicas: 1,
     allowsFakeClock: inMemory,
+    // A new database saves its first window at feature level 1, which has no lengths.
+    hasFixedWindow: true,
   };
 }
 

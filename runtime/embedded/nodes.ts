@@ -5,6 +5,7 @@
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { INCONSISTENT } from "../../engine/base/problems.ts";
 import type { Timestamp } from "../../engine/base/timestamp.ts";
 import type { DirectCalls } from "../../engine/client/ports.ts";
 import * as placement from "../../engine/placement/index.ts";
@@ -46,7 +47,6 @@ import { syncQuarantine } from "./sync-quarantine.ts";
 import { Ticker } from "./ticker.ts";
 import { TimeSlices } from "./time-slices.ts";
 import { LocalTransport } from "./transport.ts";
-import { hasReported, lostWindowMs, moveOracle } from "./lost-window.ts";
 
 /** The client takes its clock from here, where fake timers do not reach: see `real-timers.ts`. */
 export const realClock = (): MonotonicClock =>
@@ -99,6 +99,8 @@ const START_TICKS = 20_000;
 /** Enough to remove the placeholder file and to retry a write. */
 const FULL_DISK_TICKS = 2000;
 
+const OLDER_MEMBER = `is an earlier copy than "${STORE_DIRECTORY}". The database keeps all commits, but its time may have moved ahead, and older versions can no longer be read. Copy and restore only the whole directory`;
+
 const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** A string says why the database cannot be opened. Nothing is left open then. */
@@ -147,7 +149,7 @@ async function openNodes(options: NodesOptions, disks: NodeDisk[]): Promise<Loca
     : storeConfig(inMemory ? undefined : directory, memoryBytes, gcLifeTimeMs);
   const openedStore = openStore(disks[1]!, config);
   if (typeof openedStore === "string") return openedStore;
-  return new LocalNodes(options, openedMember, openedStore, await lostWindowMs(openedStore));
+  return new LocalNodes(options, openedMember, openedStore);
 }
 
 /** Undefined in an application's bundle, which has only this module's code. */
@@ -169,26 +171,23 @@ class LocalNodes implements Nodes {
   readonly #store: StoreHost;
   readonly #ticker: Ticker;
   readonly #readOnly: ReadOnlyTime | undefined;
-  readonly #lostMs: number;
   #collector: Collector | undefined;
   #lastWarning = "";
   #failure: string | undefined;
   #reporting: Promise<void> | undefined;
   #stopping: Promise<void> | undefined;
 
-  constructor(
-    options: NodesOptions,
-    openedMember: OpenedMember,
-    openedStore: OpenedStore,
-    lostMs: number,
-  ) {
-    this.#lostMs = lostMs;
+  constructor(options: NodesOptions, openedMember: OpenedMember, openedStore: OpenedStore) {
     this.#options = options;
     this.#disks = [openedMember.disk, openedStore.disk];
     this.#logger = this.#loggerOf(STORE_DIRECTORY);
     const slices = new TimeSlices();
     if (options.readOnly)
-      this.#readOnly = new ReadOnlyTime(() => this.#member.driver.state, this.#isCurrent, lostMs);
+      this.#readOnly = new ReadOnlyTime(
+        () => this.#member.driver.state,
+        this.#isCurrent,
+        openedStore.state.pd.times.commitsEndMs,
+      );
     // Neither has a peer to send to.
     const shared = { failed: this.#fail, send: () => undefined, schedule: slices.schedule };
     this.#member = new MemberHost(openedMember, {
@@ -232,17 +231,13 @@ class LocalNodes implements Nodes {
   async start(): Promise<string | undefined> {
     const member = this.#member.driver;
     const { driver } = this.#store;
-    const moveToMs = this.#options.readOnly ? 0 : this.#lostMs;
-    const isChecked = (): boolean => this.#lostMs === 0 || hasReported(this.#member, this.#store);
     // The catalog is complete only when the member leads, so the check is made again then.
     return (
       this.#problem() ??
       (await this.#run(this.#member, () => placement.isServing(member.state))) ??
       this.#problem() ??
       this.#mismatch() ??
-      (await this.#tickUntil(this.#member, moveOracle(this.#member, moveToMs))) ??
       (await this.#run(this.#store, () => store.leadsAll(driver.state))) ??
-      (await this.#tickUntil(this.#store, isChecked)) ??
       (this.#options.readOnly ? undefined : (this.#startCollector() ?? (await this.#serve())))
     );
   }
@@ -364,6 +359,12 @@ class LocalNodes implements Nodes {
       log: (level, message, fields) => {
         // It rises in memory only.
         if (readOnly && fields?.["feature_level"] !== undefined) return;
+        if (message === INCONSISTENT && half === MEMBER_DIRECTORY) {
+          const text = `${join(directory, half)} ${OLDER_MEMBER}`;
+          log("warn", text, {});
+          warn(text);
+          return;
+        }
         log(level, message, fields);
         if (isRecoveryWarning(message))
           warn(`${join(directory, half, String(fields?.["file"]))}: ${message}`);

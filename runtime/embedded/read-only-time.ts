@@ -16,16 +16,16 @@ const CHECK_MS = 1;
 export class ReadOnlyTime {
   readonly #member: () => PlacementState;
   readonly #isCurrent: () => boolean;
-  readonly #lostMs: number;
+  readonly #commitsEndMs: number;
   #physical = 0;
   #checkedMs = -Infinity;
 
   /**
    * `isCurrent` is false once the directory has changed. The time then stands still. A writable
-   * open would move its oracle past `lostMs` (`lost-window.ts`).
+   * open would move its oracle to `commitsEndMs`, above the store's commits.
    */
-  constructor(member: () => PlacementState, isCurrent: () => boolean, lostMs: number) {
-    this.#lostMs = lostMs;
+  constructor(member: () => PlacementState, isCurrent: () => boolean, commitsEndMs: number) {
+    this.#commitsEndMs = commitsEndMs;
     this.#member = member;
     this.#isCurrent = isCurrent;
   }
@@ -50,14 +50,7 @@ export class ReadOnlyTime {
     const { origin, oracle } = this.#leadership();
     // An oracle whose clock is behind the window makes up an offset, which the next one will lack.
     const offsetMs = origin.sinceMs > origin.windowEnd ? Math.floor(oracle.estimate.offsetMs) : 0;
-    // A member on an older copy raises its safe point beyond the stored window.
-    const safeMs = physicalOf(Timestamp(this.#member().catalog.safePoints.transaction));
-    const physical = Math.max(
-      this.#physical,
-      this.#windowEnd(),
-      safeMs,
-      believed(Date.now() + offsetMs),
-    );
+    const physical = Math.max(this.#physical, this.#windowEnd(), believed(Date.now() + offsetMs));
     const nowMs = performance.now();
     if (physical === this.#physical && nowMs - this.#checkedMs < CHECK_MS) return physical;
     this.#checkedMs = nowMs;
@@ -66,7 +59,9 @@ export class ReadOnlyTime {
   }
 
   #windowEnd(): number {
-    return Math.max(this.#leadership().origin.windowEnd, this.#lostMs + 1);
+    // A member on an older copy raises its safe point beyond the stored window.
+    const safeMs = physicalOf(Timestamp(this.#member().catalog.safePoints.transaction));
+    return Math.max(this.#leadership().origin.windowEnd, this.#commitsEndMs, safeMs);
   }
 
   #leadership(): NonNullable<PlacementState["leadership"]> {

@@ -78,7 +78,7 @@ export interface Scenario {
    */
   readonly scheduling?: "balance" | "administrator" | "checked-administrator" | "data-centres";
   /** What is lost once in each run, and recovered by an operator. */
-  readonly disaster?: "stores" | "placement" | "old-copies";
+  readonly disaster?: "stores" | "placement" | "old-copies" | "lost-timestamps";
   /** Some seeds restore PD from an older copy. The workload must use no GC, etcd or keyspaces. */
   readonly restoresPlacement?: boolean;
   /** All servers encrypt their disks. */

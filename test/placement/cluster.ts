@@ -38,9 +38,11 @@ import type { PeerLevels } from "../../engine/base/features.ts";
 
 export type Answer = Extract<PlacementEffect, { type: "reply" | "refuse" | "admin_done" }>;
 type Method = PlacementCall["method"];
-/** The header is added, and other clients do not know the flag of `SyncMaxTS`. */
-type LeftOut = "header" | "allowFarAhead";
+/** The header is added, and other clients do not know the fields that kvproto lacks. */
+type LeftOut = "header" | "allowFarAhead" | "evidence";
 type RequestOf<M extends Method> = Extract<PlacementCall, { method: M }>["request"];
+/** Only a store's own registration has `evidence`. */
+type Sent<M extends Method> = RequestOf<M> | Omit<RequestOf<M>, "evidence">;
 export type ResponseOf<M extends Method> = Extract<PlacementReply, { method: M }>["response"];
 
 interface Node {
@@ -201,10 +203,10 @@ export class Cluster {
     return acting()!.id;
   }
 
-  send<M extends Method>(id: number, method: M, request: RequestOf<M>): number {
+  send<M extends Method>(id: number, method: M, request: Sent<M>): number {
     this.#ticket += 1;
     const ticket = Ticket(this.#ticket);
-    const call = { method, request } as PlacementCall;
+    const call = { method, request } as unknown as PlacementCall;
     this.node(id).inputs.push({ type: "request", ticket, call });
     return ticket;
   }
@@ -218,16 +220,19 @@ export class Cluster {
   }
 
   /** The answer of member `id`. */
-  ask<M extends Method>(id: number, method: M, request: RequestOf<M>): Answer {
+  ask<M extends Method>(id: number, method: M, request: Sent<M>): Answer {
     const ticket = this.send(id, method, request);
     this.until(() => this.answers.has(ticket));
     return this.answers.get(ticket)!;
   }
 
   /** The leader's reply. Asks the next leader where leadership is lost meanwhile, as clients do. */
-  call<M extends Method>(method: M, request: Omit<RequestOf<M>, LeftOut>): ResponseOf<M> {
+  call<M extends Method>(
+    method: M,
+    request: Omit<RequestOf<M>, LeftOut> & { readonly evidence?: unknown },
+  ): ResponseOf<M> {
     for (let tries = 0; ; tries++) {
-      const whole = { ...request, header: this.header() } as unknown as RequestOf<M>;
+      const whole = { ...request, header: this.header() } as unknown as Sent<M>;
       const answer = this.ask(this.leader(), method, whole);
       if (answer.type === "reply") return answer.reply.response as ResponseOf<M>;
       const moved = answer.type === "refuse" && answer.message.includes("not leader");

@@ -1,7 +1,7 @@
 /** Members and stores whose directories were restored from older copies, or cloned. */
 import { equal, is, match, ok } from "uvu/assert";
 import { describeProblems, INCONSISTENT } from "../../engine/base/problems.ts";
-import { composeTimestamp } from "../../engine/base/timestamp.ts";
+import { composeTimestamp, physicalOf, Timestamp } from "../../engine/base/timestamp.ts";
 import { etcdOf } from "../../engine/placement/etcd/gc-keys.ts";
 import { rebuildCatalog, surveyOf } from "../../engine/placement/recovery/rebuild.ts";
 import {
@@ -124,6 +124,54 @@ test("a store's heartbeat raises ids, timestamps, revisions and the safe point, 
   const revision = newRevision(cluster);
   is(report(cluster, { ...evidence, mark }).mustRegister, false);
   is(newRevision(cluster), revision + 1);
+});
+
+const HOUR_MS = 3_600_000;
+const oracleMs = (cluster: Cluster): number => physicalOf(Timestamp(newTimestamp(cluster)));
+
+/** Registers as a store does after its start, and returns by how much that moves the oracle. */
+function register(cluster: Cluster, evidence: Partial<StoreEvidence>): number {
+  const before = oracleMs(cluster);
+  const request = { store: STORE, evidence: StoreEvidence.make({ maxId: 3, ...evidence }) };
+  const first = cluster.call("PutStore", request);
+  const { header, mustRegister } = first.mustRegister ? cluster.call("PutStore", request) : first;
+  equal([header?.error, mustRegister], [undefined, false]);
+  return oracleMs(cluster) - before;
+}
+
+test("a store registers only once the oracle and the safe point are above its lost timestamps", () => {
+  const cluster = started(1);
+  const issuedMs = oracleMs(cluster) + 48 * HOUR_MS;
+  register(cluster, { issuedMs, commitsEndMs: issuedMs + 1500 });
+  ok(isNoticed(cluster));
+  ok(oracleMs(cluster) >= issuedMs + 1500);
+  ok(leading(cluster).catalog.safePoints.transaction >= composeTimestamp(issuedMs + 1500, 0));
+});
+
+test("commits alone move the oracle above them, and end no transaction", () => {
+  const cluster = started(1);
+  const commitsEndMs = oracleMs(cluster) + 800;
+  register(cluster, { commitsEndMs });
+  is(oracleMs(cluster), commitsEndMs);
+  equal([isNoticed(cluster), leading(cluster).catalog.safePoints.transaction], [false, 0n]);
+});
+
+test("an unconfirmed commit moves the oracle only after a restore, and by at most a day", () => {
+  for (const [isRestored, aheadMs, moves] of [
+    [false, HOUR_MS, false],
+    [true, HOUR_MS, true],
+    [true, 25 * HOUR_MS, false],
+  ] as const) {
+    const cluster = started(1);
+    const restore = copy(cluster, [1]);
+    cluster.run(8000);
+    const { mark } = report(cluster, {});
+    cluster.run(4000);
+    if (isRestored) restore();
+    const movedMs = register(cluster, { mark, unconfirmedEndMs: oracleMs(cluster) + aheadMs });
+    ok(moves ? movedMs > aheadMs - 1000 : movedMs < 1000, `${movedMs} ms`);
+    is(isNoticed(cluster), isRestored);
+  }
 });
 
 test("a restart and a change of leader are not taken for a restore", () => {

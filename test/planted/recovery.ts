@@ -77,4 +77,18 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["lost-placement"],
   },
+  {
+    id: "U06",
+    name: "a store registers without saying which timestamps it has used",
+    source: "Rutile 0.10.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/pd/registration.ts",
+        find: "evidence: evidenceOf(turn),",
+        replace: "evidence: turn.pd.marks.isReceived ? evidenceOf(turn) : undefined,",
+      },
+    ],
+    scenarios: ["lost-timestamps"],
+  },
 ];

@@ -50,7 +50,7 @@ test("the problems of PD and of stores are listed, without their control charact
       (await health(cluster.pd))[1].startsWith("healthy\n"),
     );
     const twin = Store.make({ ...store, id: 999, gitHash: buildTag(LATEST_LEVEL) });
-    await client.unary(PutStore, { header, store: twin }, options);
+    await client.unary(PutStore, { header, store: twin, evidence: undefined }, options);
     const stats = pd.StoreStats.make({ storeId: store!.id });
     const heartbeat = pd.StoreHeartbeatRequest.make({ header, stats, problems: [TEXT] });
     await client.unary(StoreHeartbeat, heartbeat, options);

@@ -191,6 +191,7 @@ const PLACEMENT: Rules<PlacementConfig> = {
   maxReplicas: "own",
   locationLabels: "own",
   allowsFakeClock: "fixed",
+  hasFixedWindow: "fixed",
   windowMs: "time",
   idBatch: "size",
   holdMs: "time",

@@ -230,6 +230,8 @@ export function answerApplied(context: CallContext, call: PlacementCall, outcome
   if (call.method === "UpdateKeyspaceState")
     return keyspace.stateUpdated(catalog, call.request, outcome);
   if (outcome.type === "raised") {
+    if (method === "PutStore")
+      return reply(method, PutStoreResponse.make({ header: header(catalog), mustRegister: true }));
     const fields = { header: header(catalog), mark: markOf(context), mustRegister: true };
     return reply("StoreHeartbeat", StoreHeartbeatResponse.make(fields));
   }

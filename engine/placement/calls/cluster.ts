@@ -51,6 +51,8 @@ import {
   addressResponse,
   checkDirectory,
   floorFor,
+  hasReached,
+  passCommits,
   isValidEvidence,
   markOf,
 } from "../recovery/old-copies.ts";
@@ -148,8 +150,10 @@ export function isBootstrapped(context: CallContext): Answer {
 export const CANNOT_REGISTER = "a store cannot register";
 
 export function putStore(context: CallContext, request: PutStoreRequest): Answer {
-  const { store } = request;
+  const { store, evidence } = request;
   if (store === undefined) return refuse(INVALID_ARGUMENT, "a store is to be put");
+  if (evidence !== undefined && !isValidEvidence(evidence))
+    return refuse(INVALID_ARGUMENT, "an id or a timestamp of the store is out of range");
   if (isRemoved(context.catalog, store.id)) {
     const [subject, cause] = [`store ${store.id}`, removalMessage(store.id)];
     noteProblem(context, { message: CANNOT_REGISTER, subject, cause, graceMs: 0 });
@@ -159,9 +163,20 @@ export function putStore(context: CallContext, request: PutStoreRequest): Answer
   if (mismatch !== undefined)
     return failure(context.catalog, "PutStore", "incompatible_version", mismatch);
   const problem = checkDirectory(context, store);
-  if (problem === undefined) return propose({ type: "put_store", store });
-  noteProblem(context, inconsistency(`store ${store.id}`, problem));
-  return failure(context.catalog, "PutStore", "unknown", problem);
+  if (problem !== undefined) {
+    noteProblem(context, inconsistency(`store ${store.id}`, problem));
+    return failure(context.catalog, "PutStore", "unknown", problem);
+  }
+  // The store serves only after this, so it refuses transactions that began below its commits.
+  const floor = evidence && floorFor(context, store.id, evidence);
+  if (
+    floor !== undefined &&
+    !hasReached(context, floor) &&
+    allows(context.catalog.level, "directory_marks")
+  )
+    return propose({ type: "recovery", command: { type: "raise", floor } });
+  if (evidence !== undefined) passCommits(context, evidence);
+  return propose({ type: "put_store", store });
 }
 
 export function getStore(context: CallContext, request: GetStoreRequest): Answer {
@@ -245,6 +260,7 @@ export function storeHeartbeat(context: CallContext, request: StoreHeartbeatRequ
     ...leadership,
     lastContact: idMap.set(leadership.lastContact, store.id, contact),
   };
+  if (evidence !== undefined) passCommits(context, evidence);
   return reply(
     "StoreHeartbeat",
     StoreHeartbeatResponse.make({

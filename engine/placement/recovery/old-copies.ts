@@ -2,6 +2,7 @@
  * Notices directories that were restored or cloned. PD gives each store a mark with every heartbeat
  * response. The store writes it to its log and returns it. A mark that the catalog's history lacks
  * shows that PD is on an older copy; a store that registers with less than it has returned is.
+ * A store also says which timestamps it has got and committed, and the oracle continues above them.
  */
 import { allows } from "../../base/features.ts";
 import * as idMap from "../../base/id-map.ts";
@@ -12,12 +13,17 @@ import type { StoreHeartbeatResponse, StoreStats } from "../../protocol/gen/pdpb
 import type { CatalogFloor, CatalogMark, StoreEvidence } from "../../protocol/gen/recoverypb.ts";
 import { type CallContext, noteProblem } from "../answer.ts";
 import { storeById } from "../catalog/stores.ts";
+import { withOracle } from "../leadership.ts";
+import { advanceTo } from "../oracle/oracle.ts";
+import { MAX_LEAD_MS } from "../oracle/time-estimate.ts";
 import { amend, type Turn } from "../turn.ts";
 import { revisionAt } from "../catalog/recovery.ts";
 import { ID_MARGIN, TIMESTAMP_MARGIN_MS } from "./rebuild.ts";
 import { isSurvivor, wholeMs } from "../catalog/recovery-state.ts";
 
 const RECORD_EVERY_MS = 5000;
+/** The oracle follows a commit that it may not have issued no further than this. */
+const MAX_UNCONFIRMED_MS = 24 * 3_600_000;
 
 export const markOf = ({ catalog, leadership }: CallContext): CatalogMark | undefined =>
   allows(catalog.level, "directory_marks")
@@ -29,17 +35,20 @@ export const isValidEvidence = ({
   maxId,
   directoryMark,
   txnSafePoint,
+  issuedMs,
+  commitsEndMs,
 }: StoreEvidence): boolean =>
   maxId <= 2 ** 52 + ID_MARGIN &&
-  Math.max(mark?.windowEnd ?? 0, directoryMark) < 2 ** 45 + 2 ** 40 &&
+  Math.max(mark?.windowEnd ?? 0, directoryMark, issuedMs, commitsEndMs) < 2 ** 45 + 2 ** 40 &&
   txnSafePoint < 2n ** 63n + 2n ** 58n;
 
 /** If the store knows of a history that the catalog lacks: the bounds that cover that history. */
 export function floorFor(
   context: CallContext,
   store: number,
-  { mark, maxId, synced, txnSafePoint }: StoreEvidence,
+  evidence: StoreEvidence,
 ): CatalogFloor | undefined {
+  const { mark, maxId, synced, txnSafePoint, issuedMs } = evidence;
   const { catalog, leadership, now } = context;
   const { origin } = leadership;
   const firstId = origin.nextId + origin.skippedIds;
@@ -48,12 +57,19 @@ export function floorFor(
   const hasLostMark = !isOwnMark && windowEnd > origin.windowEnd;
   const hasLostId =
     maxId >= catalog.nextId || (!isOwnMark && maxId >= origin.nextId && maxId < firstId);
-  if (!hasLostMark && !hasLostId) return undefined;
+  const oracleMs = leadership.oracle.allocator.physical;
+  const hasLostTime = issuedMs > oracleMs + MAX_LEAD_MS;
+  if (!hasLostMark && !hasLostId && !hasLostTime) return undefined;
   const cause = `store ${store} knows a later state, so PD runs on an older copy of its data. It continues above the ids, timestamps and safe points in use. Repeat later changes to rules, settings, keyspaces and GC barriers, and restart TiDB`;
   noteProblem(context, inconsistency("PD", cause));
   // A window may be short, so timestamps may have come close to its end.
   const isClockBehind = origin.sinceMs < windowEnd;
-  const lostUntilMs = isClockBehind ? windowEnd + TIMESTAMP_MARGIN_MS : origin.sinceMs;
+  const commitsEndMs = commitsEndOf(evidence, Math.max(origin.sinceMs, windowEnd, issuedMs));
+  const usedMs = Math.max(issuedMs, commitsEndMs);
+  const lostUntilMs = Math.max(
+    isClockBehind ? windowEnd + TIMESTAMP_MARGIN_MS : origin.sinceMs,
+    usedMs > oracleMs + MAX_LEAD_MS ? usedMs + TIMESTAMP_MARGIN_MS : commitsEndMs,
+  );
   return {
     nextId: maxId < firstId ? 0 : maxId + ID_MARGIN,
     windowEnd: lostUntilMs,
@@ -62,6 +78,32 @@ export function floorFor(
     etcdRevision: revisionAt(lostUntilMs),
     nowSeconds: Math.floor(wholeMs(now) / 1000),
   };
+}
+
+/** A lost history explains commits that the store cannot confirm, if they are near enough. */
+const commitsEndOf = (
+  { commitsEndMs, unconfirmedEndMs }: StoreEvidence,
+  knownMs: number,
+): number =>
+  unconfirmedEndMs > knownMs + MAX_UNCONFIRMED_MS
+    ? commitsEndMs
+    : Math.max(commitsEndMs, unconfirmedEndMs);
+
+/** Whether the catalog has the ids, timestamps and safe point of `floor`. */
+export const hasReached = ({ catalog }: CallContext, floor: CatalogFloor): boolean =>
+  catalog.nextId >= floor.nextId &&
+  catalog.windowEnd >= floor.windowEnd &&
+  catalog.safePoints.transaction >= floor.txnSafePoint;
+
+/**
+ * Moves the oracle above a store's commits, also where nothing proves that the catalog is old.
+ * Grants wait until a window beyond them is stored.
+ */
+export function passCommits(context: CallContext, { issuedMs, commitsEndMs }: StoreEvidence): void {
+  const { leadership } = context;
+  const neededMs = Math.max(issuedMs, commitsEndMs);
+  if (neededMs > leadership.oracle.allocator.physical)
+    context.leadership = withOracle(leadership, advanceTo(leadership.oracle, neededMs));
 }
 
 /** The response to a heartbeat from another address than the registered one. */

@@ -1,22 +1,34 @@
 /**
  * The store's part in noticing restored directories (`placement/recovery/old-copies.ts`). PD's mark
  * is stored in the tombstone of region 0, and only together with other records: an idle store
- * writes nothing.
+ * writes nothing. If the oracle is beyond that mark, its time is stored too, so that a start can
+ * tell which commit timestamps came from it.
  */
 import { allows } from "../../base/features.ts";
 import type { Ticket } from "../../base/ids.ts";
 import { ZERO_TIMESTAMP, maxTimestamp } from "../../base/timestamp.ts";
 import type { CatalogMark, StoreEvidence } from "../../protocol/gen/recoverypb.ts";
 import { logRecords } from "../disk/io.ts";
-import { NO_MARKS } from "./state.ts";
+import { type KnownTimes, NO_MARKS } from "./state.ts";
 import { WATERMARK, amendWatermark } from "../disk/tombstone-records.ts";
 import type { PdTurn } from "./turn.ts";
 
+/** More than a window's end can be behind the oracle when the next heartbeat renews the mark. */
+const UNLOGGED_MS = 2000;
+
 export function recoverMark(turn: PdTurn): void {
-  const { confVer: leaderSinceMs = 0, version: windowEnd = 0 } =
-    turn.replicas.tombstone(WATERMARK) ?? {};
+  const {
+    confVer: leaderSinceMs = 0,
+    version: windowEnd = 0,
+    issuedMs = 0,
+  } = turn.replicas.tombstone(WATERMARK) ?? {};
+  noteTimes(turn, { issuedMs });
   if (windowEnd > 0)
     turn.pd.marks = { ...NO_MARKS, last: { leaderSinceMs, windowEnd }, durable: windowEnd };
+}
+
+export function noteTimes({ pd }: PdTurn, change: Partial<KnownTimes>): void {
+  pd.times = { ...pd.times, ...change };
 }
 
 export function onMark(turn: PdTurn, mark: CatalogMark | undefined): void {
@@ -33,13 +45,27 @@ export function logRecordsWithMark(turn: PdTurn): void {
     writing !== undefined ||
     !allows(turn.level, "directory_marks")
   ) {
+    stageOracleTime(turn);
     logRecords(turn);
     return;
   }
   const { leaderSinceMs: confVer, windowEnd: version } = last;
   amendWatermark(turn, { confVer, version });
+  stageOracleTime(turn);
   const ticket = logRecords(turn)!;
   turn.pd.marks = { ...turn.pd.marks, writing: { ticket, windowEnd: version } };
+}
+
+/** The latest time of the oracle that the store's log vouches for. */
+export function loggedOracleMs(turn: PdTurn): number {
+  const stored = turn.replicas.tombstone(WATERMARK);
+  return Math.max(stored?.version ?? 0, stored?.issuedMs ?? 0);
+}
+
+function stageOracleTime(turn: PdTurn): void {
+  const { issuedMs } = turn.pd.times;
+  if (issuedMs > loggedOracleMs(turn) + UNLOGGED_MS && allows(turn.level, "logged_oracle_time"))
+    amendWatermark(turn, { issuedMs });
 }
 
 export function onMarkDurable({ pd }: PdTurn, ticket: Ticket): void {
@@ -61,5 +87,6 @@ export function evidenceOf(turn: PdTurn): StoreEvidence | undefined {
       turn.safePoint ?? ZERO_TIMESTAMP,
     ),
     address: turn.storeConfig.address,
+    ...turn.pd.times,
   };
 }

@@ -46,7 +46,7 @@ import { V1_WITH_TTL, V1_WITHOUT_TTL } from "../../base/keyspace.ts";
 import { APIVersion } from "../../protocol/gen/kvrpcpb.ts";
 import { inconsistency, withoutProblems } from "../../base/problems.ts";
 import { noteProblem } from "../../region/turn.ts";
-import { onMarkDurable } from "./directory-marks.ts";
+import { evidenceOf, onMarkDurable } from "./directory-marks.ts";
 import type { PdTurn } from "./turn.ts";
 
 /**
@@ -98,7 +98,11 @@ function callOf(turn: PdTurn, stage: Registration): PdCall | undefined {
     case "put_store":
       return {
         method: "PutStore",
-        request: PutStoreRequest.make({ header: header(turn), store: describeStore(turn) }),
+        request: PutStoreRequest.make({
+          header: header(turn),
+          store: describeStore(turn),
+          evidence: evidenceOf(turn),
+        }),
       };
     case "identify":
     case "prepare":
@@ -197,7 +201,7 @@ function afterAnswer(
         : discard(turn, stage.region);
     case "put_store":
       if (method !== "PutStore") return undefined;
-      if (isGood(response.header)) return { type: "joined" };
+      if (isGood(response.header)) return response.mustRegister ? stage : { type: "joined" };
       stop(turn, `the placement driver refuses this store: ${response.header?.error?.message}`);
       return undefined;
     case "identify":

@@ -19,6 +19,7 @@ export interface PdState {
   /** Wall clock at the start, in seconds of the Unix epoch. */
   readonly startedSeconds: number;
   readonly marks: Marks;
+  readonly times: KnownTimes;
   readonly access: KnownPolicy;
 }
 
@@ -46,6 +47,16 @@ export const NO_MARKS: Marks = {
   durable: 0,
   writing: undefined,
 };
+
+/** Physical times that the oracle has reached, unless PD runs on an older copy of its data. */
+export interface KnownTimes {
+  /** Of the newest timestamp that the oracle has given to this store. */
+  readonly issuedMs: number;
+  /** Above the commits that the store had at its start (`timestamps/stored-commits.ts`). */
+  readonly commitsEndMs: number;
+  /** Above those of them that are too far beyond `issuedMs` and the last mark; 0 if none is. */
+  readonly unconfirmedEndMs: number;
+}
 
 /** The stage of registration with PD. */
 export type Registration =
@@ -166,6 +177,7 @@ export const initialPd = (now: Now): PdState => ({
   stoppingSince: undefined,
   startedSeconds: Math.floor(now.wallMs / 1000),
   marks: NO_MARKS,
+  times: { issuedMs: 0, commitsEndMs: 0, unconfirmedEndMs: 0 },
   access: { policy: undefined, askedAt: -Infinity, confirmedAt: -Infinity },
 });
 

@@ -28,6 +28,7 @@ import {
   encodeFoundLocks,
   type LockCheck,
 } from "../../concurrency/lock-checks.ts";
+import { isOracleBehind } from "./older-oracle.ts";
 import { verifyLater, isPlausible, protectRead } from "./oracle.ts";
 import type { TimestampsTurn } from "./turn.ts";
 
@@ -76,7 +77,7 @@ function lockCheckOf({ call }: ReadCall): LockCheck | undefined {
  */
 export function runLockChecks(turn: TimestampsTurn, note: Uint8Array): Uint8Array | undefined {
   const checks = decodeLockChecks(note, turn.wire);
-  if (checks === undefined) return undefined;
+  if (checks === undefined || isOracleBehind(turn)) return undefined;
   for (const check of checks) {
     if (check === undefined || isPlausible(turn, check.readTs)) continue;
     verifyLater(turn, check.readTs);

@@ -22,6 +22,7 @@ import { header } from "../pd/header.ts";
 import type { PendingPdCall, Purpose } from "../pd/state.ts";
 import { callPdOnce, isPdCallPending } from "../pd/calls.ts";
 import { newestTimestampOf } from "../../mvcc/timestamps.ts";
+import { compareOracle, isOracleBehind, ORACLE_BEHIND } from "./older-oracle.ts";
 import type { TimestampsTurn } from "./turn.ts";
 import { MAX_READ_BYTES, readsAfter, withRead } from "./recent-reads.ts";
 import type { Oracle, OracleWaiter } from "./state.ts";
@@ -42,7 +43,7 @@ const IMPOSSIBLE_TS = (1n << 63n) as Timestamp;
 /** Samples the oracle every `syncMs`, and at every tick until the first response. */
 export function tickOracle(turn: TimestampsTurn): void {
   const { oracle, waiters } = turn.timestamps;
-  const isNeeded = oracle.sample === undefined || waiters.length > 0;
+  const isNeeded = oracle.sample === undefined || waiters.length > 0 || isOracleBehind(turn);
   if (isNeeded || sinceSampleMs(turn) >= turn.storeConfig.maxTs.syncMs) requestSample(turn);
 }
 
@@ -75,6 +76,7 @@ export function recordTso(
   timestamps.reads = readsAfter(timestamps.reads, ticket);
   const { sample } = timestamps.oracle;
   if (sample !== undefined && sample.ticket > ticket) return;
+  compareOracle(turn, timestamp.physical);
   setOracle(turn, { sample: { ms: timestamp.physical, askedAt, ticket } });
   if (turn.regionConfig.raw.ttlEnabled) checkClock(turn, timestamp.physical, askedAt);
 }
@@ -131,6 +133,7 @@ export function checkTimestamp(
   replica: Replica,
   call: MvccCall,
 ): RegionError | undefined {
+  if (isOracleBehind(turn)) return readIndexNotReady(replica.region.id, ORACLE_BEHIND);
   const ts = newestTimestampOf(call);
   if (isPlausible(turn, ts)) {
     const isNew = ts > turn.timestamps.concurrency.maxTs;

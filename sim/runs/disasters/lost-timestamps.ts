@@ -1,0 +1,123 @@
+/**
+ * The timestamps jump ahead, and the operator then puts back copies of PD's directories from before
+ * the jump. No store may register while the oracle is below its commits, and stores that keep
+ * running must bring the oracle back. Until then PD cannot know that it repeats timestamps, so the
+ * clients are cut off from it. Afterwards all checks of timestamps and transactions apply again.
+ */
+import { EMPTY_KEY } from "../../../engine/base/bytes.ts";
+import { allows } from "../../../engine/base/features.ts";
+import { Ticket } from "../../../engine/base/ids.ts";
+import { physicalOf, Timestamp, ZERO_TIMESTAMP } from "../../../engine/base/timestamp.ts";
+import { timestampOfVersion } from "../../../engine/mvcc/keys.ts";
+import * as pdpb from "../../../engine/protocol/gen/pdpb.ts";
+import { stackView } from "../../../engine/storage/lsm/reading/view.ts";
+import { ReadBudget } from "../../../engine/storage/read-budget.ts";
+import { stackOf } from "../../../engine/storage/state.ts";
+import { isJoined } from "../../../engine/store/query.ts";
+import { between, chance, pick, type Random } from "../../base/random.ts";
+import { narrateNow } from "../../base/trace/trace.ts";
+import { precondition } from "../../checkers/preconditions.ts";
+import { publishedOf } from "../../checkers/published/state.ts";
+import { passed } from "../../checkers/verdict.ts";
+import { leaderOf } from "../../cluster/admin.ts";
+import { givePlacement } from "../../kernel/inbox.ts";
+import { restart } from "../../kernel/machines/process.ts";
+import type { StoreMachine, World } from "../../kernel/world.ts";
+import { cut, mend } from "../../network/network.ts";
+import { bothWays } from "../../network/topology.ts";
+import { leaderCatalog, type Script, waitForCluster, waitMs, wronglyAdmitted } from "./disaster.ts";
+import { copyOf, restoreMembers } from "./old-copies.ts";
+
+const JUMPS_MS = [20_000, 3_600_000, 23 * 3_600_000];
+
+export function* loseTimestamps(world: World, random: Random): Script {
+  const hasLevel = allows(world.knobs.featureLevel, "logged_oracle_time");
+  if (!precondition(world, "lost timestamps", "stores log the oracle's time", hasLevel)) return;
+  yield* waitForCluster(world);
+  yield* waitMs(between(random, 1000, 2000));
+  const copies = world.members.map(copyOf);
+  // A follower may not have seen the jump. Only a later mark then explains its commits.
+  if (world.knobs.replicas > 1) yield* waitMs(5000);
+  yield* jump(world, pick(random, JUMPS_MS));
+  yield* waitMs(pick(random, [0, 0, 500, 2000]));
+  const isInTime = world.phase === "safety";
+  if (!precondition(world, "lost timestamps", "the run lasts until the restore", isInTime)) return;
+
+  const published = publishedOf(world);
+  const lostTs = published.issuedTs;
+  const links = bothWays(
+    world.clients.map(({ node }) => node),
+    world.members.map(({ node }) => node),
+  );
+  cut(world.network, links);
+  restoreMembers(world, copies, random);
+  published.issuedTs = 0n;
+  if (chance(random, 700_000)) yield* restartStores(world, random);
+  while (oracleMs(world) <= physicalOf(Timestamp(lostTs)))
+    yield "the oracle to pass the timestamps that it has lost";
+  if (published.issuedTs < lostTs) published.issuedTs = lostTs;
+  mend(world.network, links);
+  passed(world, "disaster recovery");
+}
+
+/** Ends as soon as a store has a commit from after the jump. */
+function* jump(world: World, byMs: number): Script {
+  while (oracleMs(world) === 0) yield "a leader of PD";
+  const physical = oracleMs(world) + byMs;
+  narrateNow(world, "fault", `the timestamps are moved ahead by ${byMs / 1000} s`);
+  while (world.phase === "safety" && world.stores.every((one) => newestCommitMs(one) < physical)) {
+    const leader = leaderOf(world);
+    const clusterId = leaderCatalog(world)?.clusterId;
+    if (leader !== undefined && clusterId !== undefined && oracleMs(world) < physical) {
+      const header = pdpb.RequestHeader.make({ clusterId });
+      const maxTs = pdpb.Timestamp.make({ physical });
+      const request = pdpb.SyncMaxTSRequest.make({ header, maxTs });
+      const ticket = Ticket(leader.nextTicket++);
+      givePlacement(world, leader, {
+        type: "request",
+        ticket,
+        call: { method: "SyncMaxTS", request },
+      });
+    }
+    yield "a commit after the jump";
+  }
+}
+
+function* restartStores(world: World, random: Random): Script {
+  for (const machine of world.stores)
+    restart(world, machine, pick(random, ["process", "power"]), between(random, 1, 2_000_000));
+  const waiting = new Set(world.stores);
+  while (waiting.size > 0) {
+    yield "all stores to register again";
+    const nowMs = oracleMs(world);
+    for (const machine of waiting) {
+      if (nowMs === 0 || machine.state === undefined || !isJoined(machine.state)) continue;
+      waiting.delete(machine);
+      const behindMs = newestCommitMs(machine) - nowMs;
+      if (behindMs > 0)
+        wronglyAdmitted(
+          world,
+          machine,
+          `has registered with an oracle that is ${behindMs} ms below its commits`,
+        );
+      else passed(world, "disaster recovery");
+    }
+  }
+}
+
+/** 0 without a leader. */
+function oracleMs(world: World): number {
+  const leadership = leaderOf(world)?.state?.leadership;
+  return leadership?.ready === true ? leadership.oracle.allocator.physical : 0;
+}
+
+/** Reads every version, where the store relies on summaries. */
+function newestCommitMs({ state, watched }: StoreMachine): number {
+  if (state === undefined) return 0;
+  const view = stackView(stackOf(state.storage), watched, new ReadBudget(Infinity));
+  const cursor = view.cursor("write", { lower: EMPTY_KEY, upper: EMPTY_KEY });
+  let newestMs = 0;
+  for (cursor.seek(EMPTY_KEY); cursor.valid; cursor.next())
+    newestMs = Math.max(newestMs, physicalOf(timestampOfVersion(cursor.key) ?? ZERO_TIMESTAMP));
+  return newestMs;
+}
