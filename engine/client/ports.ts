@@ -10,6 +10,7 @@ import type { BytesLike } from "./bytes.ts";
 import type { ClientEvent } from "./events.ts";
 import type { Signal } from "./signal.ts";
 import type { PdCall, PdReply, TikvCall, TikvReply } from "../protocol/services.ts";
+import type { DirectPairs, DirectRead } from "../protocol/direct-reads.ts";
 import type { ChangeDataEvent, ChangeDataRequest } from "../protocol/gen/cdcpb.ts";
 
 /**
@@ -119,6 +120,7 @@ export interface DirectCalls {
   timestamp(): Direct<Timestamp>;
   /** A response without an error, and with its commit timestamp. */
   get(key: Key, version: Timestamp): Direct<GetResponse>;
+  read(call: DirectRead): Direct<DirectPairs>;
 }
 
 /** Undefined if the call must be sent as a request. */

@@ -1,15 +1,20 @@
 /**
- * A transactional get between two steps, for a client in the store's process, as TiKV's local
- * reader serves one beside its Raft thread. It answers only if a step would return the same at
- * once. Locks, errors and waits for the disk are left to a step.
+ * Transactional reads between two steps, for a client in the store's process, as TiKV's local reader serves them beside its Raft thread. It answers only if a step would return the same at once. Locks, errors and waits for the disk are left to a step.
  */
-import type { Key } from "../base/bytes.ts";
+import { EMPTY_KEY, type Key, keyAfter } from "../base/bytes.ts";
+import { type KeyRange, within } from "../base/range.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../base/timestamp.ts";
 import * as tree from "../base/tree.ts";
-import { raise } from "../concurrency/concurrency.ts";
+import { conflictWith, raise } from "../concurrency/concurrency.ts";
+import { footprintOf } from "../mvcc/calls.ts";
 import { get } from "../mvcc/command/get.ts";
+import { rangeOfScan } from "../mvcc/command/scan.ts";
 import { encodeKey } from "../mvcc/keys.ts";
+import { snapshotOf } from "../mvcc/read/snapshot.ts";
+import type { DirectPairs, DirectRead } from "../protocol/direct-reads.ts";
 import { GetRequest, type GetResponse } from "../protocol/gen/kvrpcpb.ts";
+import type { BatchGetResponse, ScanResponse } from "../protocol/gen/kvrpcpb.ts";
+import type { Region } from "../protocol/gen/metapb.ts";
 import { canReadLocally } from "../raft/query.ts";
 import { isDetached } from "../region/detached.ts";
 import { Registry } from "../region/registry.ts";
@@ -20,6 +25,9 @@ import { stackOf } from "../storage/state.ts";
 import type { TableCache } from "../storage/table/cache.ts";
 import { NO_WAIT } from "../storage/table/disk-reads.ts";
 import { DEFAULT_STORE } from "./defaults.ts";
+import { mvccSlice } from "./reads/mvcc-slices.ts";
+import { START } from "./reads/slice.ts";
+import { budgetedView, type RegionSnapshot } from "./reads/snapshot.ts";
 import type { StoreState } from "./state.ts";
 
 /**
@@ -36,7 +44,7 @@ export class LocalReader {
   }
 
   /** False if a read at `version` needs a newer timestamp from the oracle first. */
-  covers(version: Timestamp): boolean {
+  covers(version: bigint): boolean {
     return version <= this.#issuedTs;
   }
 
@@ -49,6 +57,16 @@ export class LocalReader {
     version: Timestamp,
   ): GetResponse | undefined {
     return this.covers(version) ? getLocally(state, nowMs, tables, key, version) : undefined;
+  }
+
+  /** A batch get or a scan within one region. The values are views of stored bytes. */
+  read(
+    state: StoreState,
+    nowMs: number,
+    tables: TableCache,
+    call: DirectRead,
+  ): DirectPairs | undefined {
+    return this.covers(call.request.version) ? readLocally(state, nowMs, tables, call) : undefined;
   }
 
   /** The state with which the next step must begin. */
@@ -67,13 +85,10 @@ function getLocally(
   key: Key,
   version: Timestamp,
 ): GetResponse | undefined {
-  const { config, disk, safePoint } = state;
-  if (!disk.opened || disk.failure !== undefined || config.region.raw.ttlEnabled) return undefined;
-  if (safePoint === undefined || version < safePoint) return undefined;
   const encoded = encodeKey(key);
-  if (!servesReads(new Registry(state.replicas).at(encoded), nowMs)) return undefined;
+  if (regionFor(state, nowMs, encoded, version) === undefined) return undefined;
   if (tree.get(state.timestamps.concurrency.locks, encoded) !== undefined) return undefined;
-  const budget = new ReadBudget((config.reads ?? DEFAULT_STORE.reads).sliceWork);
+  const budget = new ReadBudget((state.config.reads ?? DEFAULT_STORE.reads).sliceWork);
   const stack = stackOf(state.storage);
   const request = GetRequest.make({ key, version, needCommitTs: true });
   const read = tables.attempt(NO_WAIT, 0, (view) => get(stackView(stack, view, budget), request));
@@ -82,8 +97,78 @@ function getLocally(
   return response.error === undefined ? response : undefined;
 }
 
-const servesReads = (replica: Replica | undefined, nowMs: number): boolean =>
-  replica !== undefined &&
+/** Runs the first slice of a step's read, with the budget that a step has for all new reads. */
+function readLocally(
+  state: StoreState,
+  nowMs: number,
+  tables: TableCache,
+  call: DirectRead,
+): DirectPairs | undefined {
+  const { config } = state;
+  const { version } = call.request;
+  const range = encodedRangeOf(call);
+  const region = regionFor(state, nowMs, range.start, version);
+  if (region === undefined) return undefined;
+  const bounds = { start: region.startKey, end: region.endKey };
+  if (within(range, bounds).end !== range.end) return undefined;
+  const { concurrency } = state.timestamps;
+  const isLocked =
+    concurrency.locks.size > 0 &&
+    conflictWith(concurrency, snapshotOf(undefined, version), footprintOf(call)) !== undefined;
+  if (isLocked) return undefined;
+  const snapshot: RegionSnapshot = {
+    stack: stackOf(state.storage),
+    // Pessimistic locks conflict with no read.
+    locks: undefined,
+    emptyRanges: state.emptyRanges.ranges,
+    bounds,
+    mode: config.region.raw,
+    // They matter only to raw reads, and to reads at `MAX_TIMESTAMP`.
+    nowSeconds: 0,
+    oracleMs: 0,
+  };
+  const budget = new ReadBudget((config.reads ?? DEFAULT_STORE.reads).stepWork, "lock");
+  const read = tables.attempt(NO_WAIT, 0, (reader) => {
+    const view = budgetedView(snapshot, reader, budget);
+    return mvccSlice(call, { snapshot, view, budget, at: START });
+  });
+  if (read.type !== "value") return undefined;
+  const { fragment, next, emptyRanges = [] } = read.value;
+  // Only a step can record an empty range, which later scans skip.
+  if (fragment === undefined || emptyRanges.length > 0) return undefined;
+  const { pairs, error } = fragment.response as BatchGetResponse | ScanResponse;
+  if (error !== undefined || pairs.some((pair) => pair.error !== undefined)) return undefined;
+  const hasMore = next !== undefined;
+  return hasMore && (call.method !== "KvScan" || pairs.length === 0) ? undefined : { pairs, hasMore };
+}
+
+/** A range that has all keys of the read. */
+function encodedRangeOf({ method, request }: DirectRead): KeyRange {
+  if (method === "KvScan") return rangeOfScan(request);
+  let least = request.keys[0] ?? EMPTY_KEY;
+  let greatest = least;
+  for (const key of request.keys) {
+    if (key < least) least = key;
+    else if (key > greatest) greatest = key;
+  }
+  return { start: encodeKey(least), end: keyAfter(encodeKey(greatest)) };
+}
+
+/** The region of an encoded key, if this store may read it at `version` now. */
+function regionFor(
+  state: StoreState,
+  nowMs: number,
+  key: Key,
+  version: bigint,
+): Region | undefined {
+  const { config, disk, safePoint } = state;
+  if (!disk.opened || disk.failure !== undefined || config.region.raw.ttlEnabled) return undefined;
+  if (safePoint === undefined || version < safePoint) return undefined;
+  const replica = new Registry(state.replicas).at(key);
+  return replica !== undefined && servesReads(replica, nowMs) ? replica.region : undefined;
+}
+
+const servesReads = (replica: Replica, nowMs: number): boolean =>
   (replica.damaged ?? replica.merge) === undefined &&
   !replica.region.isInFlashback &&
   !isDetached(replica) &&

@@ -46,7 +46,7 @@ export function copyOfGet(response: GetResponse): GetResponse {
 }
 
 /** The values share one buffer, as those of a decoded message do. */
-function copyOfPairs(pairs: readonly KvPair[]): KvPair[] {
+export function copyOfPairs(pairs: readonly KvPair[]): KvPair[] {
   const buffer = new ArrayBuffer(pairs.reduce((sum, { value }) => sum + value.length, 0));
   let offset = 0;
   return pairs.map((pair) => {

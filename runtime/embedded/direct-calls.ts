@@ -1,12 +1,13 @@
-/** Timestamps and gets that need no request and no step of a node. */
+/** Timestamps and reads that need no request and no step of a node. */
 import type { Key } from "../../engine/base/bytes.ts";
 import { composeTimestamp, type Timestamp } from "../../engine/base/timestamp.ts";
 import type { Direct, DirectCalls } from "../../engine/client/ports.ts";
 import { grantLocally } from "../../engine/placement/local-timestamp.ts";
+import type { DirectPairs, DirectRead } from "../../engine/protocol/direct-reads.ts";
 import type { GetResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { MemberHost } from "../node/member-host.ts";
 import type { StoreHost } from "../node/store-host.ts";
-import { copyOfGet } from "./copies.ts";
+import { copyOfGet, copyOfPairs } from "./copies.ts";
 import type { ReadOnlyTime } from "./read-only-time.ts";
 import type { TimeSlices } from "./time-slices.ts";
 import type { LocalTransport } from "./transport.ts";
@@ -46,6 +47,16 @@ export class LocalDirectCalls implements DirectCalls {
     return this.#later((laterMs) => this.#get(laterMs, key, version));
   }
 
+  read(call: DirectRead): Direct<DirectPairs> {
+    const nowMs = performance.now();
+    this.#calls.made += 1;
+    if (this.#slices.hasTime(nowMs)) return this.#read(nowMs, call);
+    // One such read can fill a time slice. The store's admission paces those that follow it.
+    return this.#later((laterMs) =>
+      this.#slices.hasTime(laterMs) ? this.#read(laterMs, call) : undefined,
+    );
+  }
+
   #later<T>(call: (nowMs: number) => T | undefined): Direct<T> {
     const turn = this.#slices.wait();
     if (turn === undefined) return undefined;
@@ -60,6 +71,12 @@ export class LocalDirectCalls implements DirectCalls {
     if (!this.#store.reader.covers(version)) this.#grant(nowMs);
     const response = this.#store.get(nowMs, key, version);
     return response && copyOfGet(response);
+  }
+
+  #read(nowMs: number, call: DirectRead): DirectPairs | undefined {
+    if (!this.#store.reader.covers(call.request.version)) this.#grant(nowMs);
+    const found = this.#store.read(nowMs, call);
+    return found && { pairs: copyOfPairs(found.pairs), hasMore: found.hasMore };
   }
 
   #grant(monotonicMs: number): Timestamp | undefined {

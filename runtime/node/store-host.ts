@@ -7,6 +7,7 @@ import type { Key } from "../../engine/base/bytes.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
 import type { Timestamp } from "../../engine/base/timestamp.ts";
 import type { Coprocessor } from "../../engine/coprocessor/job.ts";
+import type { DirectPairs, DirectRead } from "../../engine/protocol/direct-reads.ts";
 import type { GetResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { PdCall, StoreStreamCall, TikvCall } from "../../engine/protocol/services.ts";
 import { Admission } from "../../engine/service/admission/admission.ts";
@@ -186,6 +187,17 @@ export class StoreHost {
     if (this.driver.isStopped) return undefined;
     try {
       return this.reader.get(this.driver.state, nowMs, this.#tables, key, version);
+    } catch (error) {
+      this.#fail(error);
+      return undefined;
+    }
+  }
+
+  /** As `get`, for several keys. */
+  read(nowMs: number, call: DirectRead): DirectPairs | undefined {
+    if (this.driver.isStopped) return undefined;
+    try {
+      return this.reader.read(this.driver.state, nowMs, this.#tables, call);
     } catch (error) {
       this.#fail(error);
       return undefined;

@@ -3,7 +3,7 @@
  * and no transaction later commits one of its keys at or below its timestamp.
  */
 import { EMPTY_KEY, escaped, inRange, type Key, keyAfter } from "../../engine/base/bytes.ts";
-import { isEmptyRange, type KeyRange, within } from "../../engine/base/range.ts";
+import { EVERYWHERE, isEmptyRange, type KeyRange, within } from "../../engine/base/range.ts";
 import { MAX_TIMESTAMP } from "../../engine/base/timestamp.ts";
 import { encodeBound, encodeKey } from "../../engine/mvcc/keys.ts";
 import type * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
@@ -125,7 +125,8 @@ function scanned(
   hasMore: boolean,
 ): KeyRange | readonly Key[] | undefined {
   const region = archiveOf(world).regions.get(context?.regionId ?? 0);
-  const bounds = region?.ranges.get(context?.regionEpoch?.version ?? 0);
+  // A direct scan names no region, and is not cut to one.
+  const bounds = context === undefined ? EVERYWHERE : region?.ranges.get(context.regionEpoch?.version ?? 0);
   if (bounds === undefined) return undefined;
   const asked = reverse
     ? { start: encodeBound(endKey), end: encodeKey(startKey) }

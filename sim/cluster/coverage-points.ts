@@ -85,6 +85,8 @@ export const COVERAGE_POINTS = {
   "garbage collected": "a store removes versions below the safe point",
   "old version removed": "the audit of records finds that GC has removed a version",
   "caught up by snapshot": "a replica that has data starts to restore a snapshot",
+  "direct batch get served": "a store answers a batch get between two steps",
+  "direct scan served": "a store answers a scan between two steps",
   "direct get served": "a store answers a get between two steps",
   "stale read served": "a store serves a stale read before the faults end",
   "follower read served": "a store serves a transaction's replica read before the faults end",

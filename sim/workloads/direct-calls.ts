@@ -5,8 +5,10 @@
 import { composeTimestamp, type Timestamp } from "../../engine/base/timestamp.ts";
 import type { DirectCalls, Ports } from "../../engine/client/ports.ts";
 import { grantLocally } from "../../engine/placement/local-timestamp.ts";
-import { GetRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
-import { LocalReader } from "../../engine/store/index.ts";
+import { GetRequest, ScanResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
+import type { TikvReply } from "../../engine/protocol/services.ts";
+import type { TableCache } from "../../engine/storage/table/cache.ts";
+import { LocalReader, type StoreState } from "../../engine/store/index.ts";
 import { timestampProblem } from "../checkers/published/allocators.ts";
 import { publishedOf } from "../checkers/published/state.ts";
 import { verify } from "../checkers/published/step.ts";
@@ -34,26 +36,42 @@ export function withDirectCalls(world: World, ports: Ports): Ports {
     }
     return undefined;
   };
+  /** The first answer of a store's reader. */
+  const ask = <T>(
+    version: bigint,
+    read: (reader: LocalReader, state: StoreState, nowMs: number, tables: TableCache) => T | undefined,
+  ): { readonly answer: T; readonly by: Parameters<typeof checkRead>[1] } | undefined => {
+    for (const machine of candidates(world.stores)) {
+      const { state, tables, clock } = machine;
+      if (state === undefined) continue;
+      const { monotonicMs } = readClock(clock, world.timeUs);
+      const reader = (machine.reader ??= new LocalReader());
+      const issued = reader.covers(version) ? undefined : timestamp();
+      // Members that have lost their disks are another cluster's oracle.
+      if (issued === publishedOf(world).issuedTs) reader.noteIssued(issued);
+      const answer = read(reader, state, monotonicMs, tables);
+      if (answer === undefined) continue;
+      return { answer, by: { store: machine.name, issuedTs: publishedOf(world).issuedTs } };
+    }
+    return undefined;
+  };
   const direct: DirectCalls = {
     timestamp,
     get(key, version) {
-      for (const machine of candidates(world.stores)) {
-        const { state, tables, clock } = machine;
-        if (state === undefined) continue;
-        const { monotonicMs } = readClock(clock, world.timeUs);
-        const reader = (machine.reader ??= new LocalReader());
-        const issued = reader.covers(version) ? undefined : timestamp();
-        // Members that have lost their disks are another cluster's oracle.
-        if (issued === publishedOf(world).issuedTs) reader.noteIssued(issued);
-        const response = reader.get(state, monotonicMs, tables, key, version);
-        if (response === undefined) continue;
-        reached(world, "direct get served");
-        const [method, request] = ["KvGet", GetRequest.make({ key, version })] as const;
-        const by = { store: machine.name, issuedTs: publishedOf(world).issuedTs };
-        checkRead(world, by, { method, request }, { method, response });
-        return response;
-      }
-      return undefined;
+      const served = ask(version, (reader, ...store) => reader.get(...store, key, version));
+      if (served === undefined) return undefined;
+      reached(world, "direct get served");
+      const [method, request] = ["KvGet", GetRequest.make({ key, version })] as const;
+      checkRead(world, served.by, { method, request }, { method, response: served.answer });
+      return served.answer;
+    },
+    read(call) {
+      const served = ask(call.request.version, (reader, ...store) => reader.read(...store, call));
+      if (served === undefined) return undefined;
+      reached(world, call.method === "KvScan" ? "direct scan served" : "direct batch get served");
+      const reply = { method: call.method, response: ScanResponse.make(served.answer) };
+      checkRead(world, served.by, call, reply as TikvReply);
+      return served.answer;
     },
   };
   return { ...ports, direct };

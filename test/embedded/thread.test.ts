@@ -1,5 +1,6 @@
 /** How a database shares its thread, and that direct calls keep the guarantees of requests. */
 import * as assert from "uvu/assert";
+import type { ReadOptions, Snapshot } from "../../engine/client/reads/snapshot.ts";
 import { withBlockingSyncs } from "../../runtime/files/blocking-syncs.ts";
 import { type FileCalls, ON_POOL } from "../../runtime/files/operations.ts";
 import { suite } from "../harness.ts";
@@ -35,28 +36,55 @@ test("a burst of gets is spread over turns of the event loop", () =>
     assert.equal(new Set(values), new Set(["1"]));
   }));
 
-test("a get is repeatable at whichever point of a commit it is made", () =>
-  using(":memory:", async ({ client }) => {
-    for (let awaits = 0; awaits < 80; awaits++) {
-      const writer = await client.begin();
-      await writer.put("a", String(awaits));
-      await new Promise(setImmediate);
-      const commit = writer.commit();
-      for (let i = 0; i < awaits >> 1; i++) await Promise.resolve();
-      if (awaits % 2 === 1) await new Promise((resolve) => process.nextTick(resolve));
-      const snapshot = await client.snapshot();
-      const first = text(await snapshot.get("a"));
-      assert.is(first === String(awaits), (await commit)! <= snapshot.timestamp);
-      assert.is(text(await snapshot.get("a")), first);
-    }
-  }));
+const READS = {
+  get: (from: Snapshot, options?: ReadOptions) => from.get("a", options),
+  "batch get": async (from: Snapshot, options?: ReadOptions) =>
+    (await from.batchGet(["b", "a"], options))[0]?.value,
+  scan: async (from: Snapshot, options?: ReadOptions) =>
+    (await from.scan({ ...options }).next()).value?.value,
+};
 
-test("a get ends at its signal, and after the close", () =>
-  using(":memory:", async ({ client, close }) => {
-    const snapshot = await client.snapshot();
-    assert.match(await failureOf(snapshot.get("a", { signal: AbortSignal.abort() })), /^cancelled/);
-    await close();
-    assert.is(await failureOf(snapshot.get("a")), "cancelled: the database was closed");
+for (const [name, read] of Object.entries(READS)) {
+  test(`a ${name} is repeatable at whichever point of a commit it is made`, () =>
+    using(":memory:", async ({ client }) => {
+      for (let awaits = 0; awaits < 80; awaits++) {
+        const writer = await client.begin();
+        await writer.put("a", String(awaits));
+        await new Promise(setImmediate);
+        const commit = writer.commit();
+        for (let i = 0; i < awaits >> 1; i++) await Promise.resolve();
+        if (awaits % 2 === 1) await new Promise((resolve) => process.nextTick(resolve));
+        const snapshot = await client.snapshot();
+        const first = text(await read(snapshot));
+        assert.is(first === String(awaits), (await commit)! <= snapshot.timestamp);
+        assert.is(text(await read(snapshot)), first);
+      }
+    }));
+
+  test(`a ${name} ends at its signal, and after the close`, () =>
+    using(":memory:", async ({ client, close }) => {
+      const snapshot = await client.snapshot();
+      await read(snapshot);
+      assert.match(await failureOf(read(snapshot, { signal: AbortSignal.abort() })), /^cancelled/);
+      await close();
+      assert.is(await failureOf(read(snapshot)), "cancelled: the database was closed");
+    }));
+}
+
+test("reads of more than a step's work are complete, also in a burst", () =>
+  using(":memory:", async ({ client }) => {
+    const keys = Array.from({ length: 40 }, (_, i) => `key ${10 + i}`);
+    for (const key of keys) await client.put(key, new Uint8Array(100_000));
+    const scanned = async (reverse: boolean): Promise<unknown[]> => {
+      const found = [];
+      for await (const { key } of client.scan({ reverse })) found.push(text(key));
+      return reverse ? found.reverse() : found;
+    };
+    assert.equal(await scanned(false), keys);
+    assert.equal(await scanned(true), keys);
+    assert.is((await client.batchGet(keys)).length, keys.length);
+    const burst = await Promise.all(Array.from({ length: 8 }, (_, i) => scanned(i % 2 === 0)));
+    for (const found of burst) assert.equal(found, keys);
   }));
 
 test("the application shares no bytes with the database", () =>

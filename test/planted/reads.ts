@@ -112,6 +112,20 @@ export const READ_BUGS: readonly PlantedBug[] = [
     scenarios: ["direct-calls"],
   },
   {
+    id: "direct-scan",
+    name: "a direct scan or batch get passes the in-memory lock of a commit in progress",
+    source: "design note 010",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/local-reader.ts",
+        find: "concurrency.locks.size > 0 &&",
+        replace: "concurrency.locks.size < 0 &&",
+      },
+    ],
+    scenarios: ["direct-calls"],
+  },
+  {
     id: "C40",
     name: "a step after a direct get begins without raising max_ts",
     source: "design note 010",

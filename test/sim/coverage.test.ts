@@ -161,6 +161,8 @@ const SOURCES: Readonly<Record<string, readonly CoveragePoint[]>> = {
 /** What these runs do not meet, and what would. */
 const ELSEWHERE: Readonly<Partial<Record<CoveragePoint, string>>> = {
   "old version removed": "test/sim/swarm-features.test.ts",
+  "direct batch get served": "a batch of direct-calls",
+  "direct scan served": "a batch of direct-calls",
   "direct get served": "test/sim/swarm-features.test.ts",
   "balance operator finished": "test/sim/swarm-features.test.ts",
   "prewrite between versions": "test/sim/swarm-features.test.ts",

@@ -3,6 +3,7 @@
  */
 import type { Key } from "../../base/bytes.ts";
 import { MAX_TIMESTAMP, Timestamp } from "../../base/timestamp.ts";
+import type { DirectRead } from "../../protocol/direct-reads.ts";
 import {
   BatchGetRequest,
   type Context,
@@ -25,7 +26,7 @@ import {
   userPair,
   withExpiry,
 } from "../bytes.ts";
-import { type Cluster, type SendOptions, REPEATABLE } from "../routing/cluster.ts";
+import { type Cluster, type Located, type SendOptions, REPEATABLE } from "../routing/cluster.ts";
 import { setConnection } from "../connection.ts";
 import { ClientError } from "../errors.ts";
 import { describeLock, keyFailure } from "../locks/key-errors.ts";
@@ -81,6 +82,12 @@ export const versionedOf = ({
   expiresAtMs,
 }: GetResponse): Versioned | undefined =>
   notFound ? undefined : withExpiry({ value: value as Bytes, commitTs }, expiresAtMs);
+
+interface PairsResponse {
+  readonly pairs: readonly KvPair[];
+  readonly error?: KeyError | undefined;
+  readonly hasMore?: boolean;
+}
 
 /** The data as of one timestamp. Made by `TxnClient.snapshot`. */
 export class Snapshot {
@@ -219,17 +226,17 @@ export class Snapshot {
         async (own, { located, items }) => {
           const locked: Key[] = [];
           const unread = await readInPages(items, async (page) => {
-            const sent = await this.#cluster.sendTo(own, located, options, (context) => ({
+            const response = await this.#readPairs(own, located, options, (context) => ({
               method: "KvBatchGet",
               request: BatchGetRequest.make({
-                context: this.#seen(context),
+                context,
                 keys: page,
                 needCommitTs,
                 version: this.timestamp,
               }),
             }));
-            if (sent.type === "moved") return undefined;
-            const { pairs, error } = sent.response;
+            if (response === undefined) return undefined;
+            const { pairs, error } = response;
             if (error !== undefined) {
               errors.push(error);
               return undefined;
@@ -263,10 +270,10 @@ export class Snapshot {
     let options = this.#first;
     return pageOf(this.#cluster, backoff, request, async (located, startKey, endKey, limit) => {
       if (this.#mayBeFuture) await this.#checkPast(backoff);
-      const sent = await this.#cluster.sendTo(backoff, located, options, (context) => ({
+      const response = await this.#readPairs(backoff, located, options, (context) => ({
         method: "KvScan",
         request: ScanRequest.make({
-          context: this.#seen(context),
+          context,
           startKey,
           endKey,
           limit,
@@ -276,16 +283,38 @@ export class Snapshot {
           pageBytes: TARGET_BYTES,
         }),
       }));
-      if (sent.type === "moved") return undefined;
-      const { pairs, error } = sent.response;
+      if (response === undefined) return undefined;
+      const { pairs, error, hasMore = false } = response;
       const errors = error === undefined ? errorsOf(pairs) : [error];
       if (errors.length === 0) {
         if (this.#mayBeCollected) await this.#checkKept(backoff);
-        return sent.response;
+        return { pairs, hasMore };
       }
       await this.#clear(backoff, errors);
       options = REPEATABLE;
       return undefined;
+    });
+  }
+
+  /** Tries a direct call before a request. Undefined if the region has changed. */
+  #readPairs(
+    backoff: Backoff,
+    located: Located,
+    options: SendOptions,
+    make: (context: Context | undefined) => DirectRead,
+  ): Promise<PairsResponse | undefined> {
+    const send = (): Promise<PairsResponse | undefined> =>
+      this.#cluster
+        .sendTo(backoff, located, options, (context) => make(this.#seen(context)))
+        .then((sent) => (sent.type === "moved" ? undefined : sent.response));
+    const { direct, priority } = this.#cluster.ports;
+    // Only a request can name the locks that it may pass, or wait for calls of a higher priority.
+    const needsRequest = this.#resolved !== undefined || (backoff.priority ?? priority) === "low";
+    if (direct === undefined || needsRequest) return send();
+    return Promise.resolve(direct.read(make(undefined))).then((found) => {
+      if (found === undefined) return send();
+      backoff.check();
+      return found;
     });
   }
 

@@ -26,6 +26,7 @@ export class SharedTransport implements Transport {
   readonly direct: DirectCalls = {
     timestamp: () => this.#role?.direct?.timestamp(),
     get: (key, version) => this.#role?.direct?.get(key, version),
+    read: (call) => this.#role?.direct?.read(call),
   };
   /** Each call leaves at its timeout. */
   readonly #waiting = new Set<() => void>();

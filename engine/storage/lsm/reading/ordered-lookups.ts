@@ -1,6 +1,6 @@
 /**
  * Point lookups of keys that come in order, such as the long values of a scan. Each source
- * remembers how far it is known to have nothing, and each run keeps a cursor at its last hit. So a
+ * remembers how far it is known to have nothing, and each run keeps a cursor there. So a
  * lookup usually costs one comparison for each source, and one step.
  *
  * The cursors use only cached blocks, and an ordinary lookup takes over where they end. So these
@@ -17,12 +17,13 @@ import { inMemtable, inTable, lookUp, type TableReader } from "./stack.ts";
 
 /** This many steps of a cursor cost about as much as a lookup and a seek. */
 const MAX_STEPS = 6;
+/** So many lookups do not repay the list of sources. */
+const FEW_LOOKUPS = 4;
 /**
- * A seek is wasted if the next keys are far away or in blocks that are not cached. So each lookup
- * earns one credit, and one that a cursor has answered earns more.
+ * The ordinary lookups in a run before its cursor seeks: at first, and at most. A seek is wasted if the scan ends, or if the next keys are far away or in blocks that are not cached.
  */
-const SEEK_CREDITS = 4;
-const HIT_CREDITS = 2;
+const FIRST_DELAY = 8;
+const MAX_DELAY = 32;
 
 interface Source {
   /** The source has nothing between the last key and this one, exclusively. */
@@ -34,12 +35,12 @@ interface Source {
 export class OrderedLookups {
   readonly tables: TableReader;
   readonly reverse: boolean;
-  credits = 0;
   readonly #stack: Stack;
   readonly #cf: ColumnFamily;
-  /** Newest first. A few lookups do without them. */
+  /** Newest first. */
   #sources: readonly Source[] | undefined;
   #lastKey: Key | undefined;
+  #count = 0;
 
   constructor(stack: Stack, tables: TableReader, cf: ColumnFamily, reverse: boolean) {
     this.#stack = stack;
@@ -53,9 +54,7 @@ export class OrderedLookups {
     const last = this.#lastKey;
     assert(last === undefined || this.precedes(last, key), "the keys come in order");
     this.#lastKey = key;
-    this.credits += 1;
-    if (this.#sources === undefined && this.credits < SEEK_CREDITS)
-      return lookUp(this.#stack, this.tables, this.#cf, key);
+    if (++this.#count <= FEW_LOOKUPS) return lookUp(this.#stack, this.tables, this.#cf, key);
     for (const source of (this.#sources ??= this.#allSources())) {
       if (source.nextKey !== undefined && this.precedes(key, source.nextKey)) continue;
       const entry = source.find(key);
@@ -122,6 +121,9 @@ class RunSource implements Source {
   readonly #run: Run;
   /** In a table without range tombstones. It has passed only entries that precede the last key. */
   #cursor: EntryCursor | undefined;
+  /** The next seek follows this many ordinary lookups, of which `#lookupsMade` have been made. */
+  #delay = FIRST_DELAY;
+  #lookupsMade = 0;
 
   constructor(lookups: OrderedLookups, run: Run) {
     this.#lookups = lookups;
@@ -137,7 +139,8 @@ class RunSource implements Source {
       if (!lookups.precedes(at, key)) {
         this.nextKey = at;
         if (at !== key) return undefined;
-        lookups.credits += HIT_CREDITS;
+        this.#delay = 0;
+        this.#lookupsMade = 0;
         return cursor.entry;
       }
       if (lookups.reverse) cursor.previous();
@@ -153,9 +156,9 @@ class RunSource implements Source {
     const table = tableOf(this.#run, key);
     if (table === undefined) return undefined;
     const entry = inTable(table, lookups.tables, key);
-    if (entry === undefined || table.rangeTombstones.length > 0) return entry;
-    if (lookups.credits < SEEK_CREDITS) return entry;
-    lookups.credits -= SEEK_CREDITS;
+    if (table.rangeTombstones.length > 0 || this.#lookupsMade++ < this.#delay) return entry;
+    this.#lookupsMade = 0;
+    this.#delay = Math.min(2 * this.#delay + 1, MAX_DELAY);
     this.#cursor = lookups.tables.cachedCursor?.(table);
     if (lookups.reverse) this.#cursor?.seekBefore(keyAfter(key));
     else this.#cursor?.seek(key);
