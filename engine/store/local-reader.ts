@@ -1,5 +1,7 @@
 /**
- * Transactional reads between two steps, for a client in the store's process, as TiKV's local reader serves them beside its Raft thread. It answers only if a step would return the same at once. Locks, errors and waits for the disk are left to a step.
+ * Transactional reads between two steps, for a client in the store's process, as TiKV's local
+ * reader serves them beside its Raft thread. It answers only if a step would return the same at
+ * once. Locks, errors and waits for the disk are left to a step.
  */
 import { EMPTY_KEY, type Key, keyAfter } from "../base/bytes.ts";
 import { type KeyRange, within } from "../base/range.ts";
@@ -139,7 +141,9 @@ function readLocally(
   const { pairs, error } = fragment.response as BatchGetResponse | ScanResponse;
   if (error !== undefined || pairs.some((pair) => pair.error !== undefined)) return undefined;
   const hasMore = next !== undefined;
-  return hasMore && (call.method !== "KvScan" || pairs.length === 0) ? undefined : { pairs, hasMore };
+  return hasMore && (call.method !== "KvScan" || pairs.length === 0)
+    ? undefined
+    : { pairs, hasMore };
 }
 
 /** A range that has all keys of the read. */

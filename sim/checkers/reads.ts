@@ -126,7 +126,8 @@ function scanned(
 ): KeyRange | readonly Key[] | undefined {
   const region = archiveOf(world).regions.get(context?.regionId ?? 0);
   // A direct scan names no region, and is not cut to one.
-  const bounds = context === undefined ? EVERYWHERE : region?.ranges.get(context.regionEpoch?.version ?? 0);
+  const bounds =
+    context === undefined ? EVERYWHERE : region?.ranges.get(context.regionEpoch?.version ?? 0);
   if (bounds === undefined) return undefined;
   const asked = reverse
     ? { start: encodeBound(endKey), end: encodeKey(startKey) }

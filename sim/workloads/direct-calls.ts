@@ -39,7 +39,12 @@ export function withDirectCalls(world: World, ports: Ports): Ports {
   /** The first answer of a store's reader. */
   const ask = <T>(
     version: bigint,
-    read: (reader: LocalReader, state: StoreState, nowMs: number, tables: TableCache) => T | undefined,
+    read: (
+      reader: LocalReader,
+      state: StoreState,
+      nowMs: number,
+      tables: TableCache,
+    ) => T | undefined,
   ): { readonly answer: T; readonly by: Parameters<typeof checkRead>[1] } | undefined => {
     for (const machine of candidates(world.stores)) {
       const { state, tables, clock } = machine;

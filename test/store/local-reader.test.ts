@@ -3,7 +3,11 @@ import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";
 import type { DirectRead } from "../../engine/protocol/direct-reads.ts";
-import { BatchGetRequest, ScanRequest, SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
+import {
+  BatchGetRequest,
+  ScanRequest,
+  SplitRegionRequest,
+} from "../../engine/protocol/gen/kvrpcpb.ts";
 import { LocalReader } from "../../engine/store/index.ts";
 import { suite } from "../harness.ts";
 import { contextOf, prewriteCall, said } from "./calls.ts";

@@ -20,7 +20,8 @@ const MAX_STEPS = 6;
 /** So many lookups do not repay the list of sources. */
 const FEW_LOOKUPS = 4;
 /**
- * The ordinary lookups in a run before its cursor seeks: at first, and at most. A seek is wasted if the scan ends, or if the next keys are far away or in blocks that are not cached.
+ * The ordinary lookups in a run before its cursor seeks: at first, and at most. A seek is wasted if
+ * the scan ends, or if the next keys are far away or in blocks that are not cached.
  */
 const FIRST_DELAY = 8;
 const MAX_DELAY = 32;
@@ -55,7 +56,8 @@ export class OrderedLookups {
     assert(last === undefined || this.precedes(last, key), "the keys come in order");
     this.#lastKey = key;
     if (++this.#count <= FEW_LOOKUPS) return lookUp(this.#stack, this.tables, this.#cf, key);
-    for (const source of (this.#sources ??= this.#allSources())) {
+    this.#sources ??= this.#allSources();
+    for (const source of this.#sources) {
       if (source.nextKey !== undefined && this.precedes(key, source.nextKey)) continue;
       const entry = source.find(key);
       if (entry !== undefined) return entry === TOMBSTONE ? undefined : entry;
