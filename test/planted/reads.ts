@@ -115,7 +115,7 @@ export const READ_BUGS: readonly PlantedBug[] = [
     id: "direct-scan",
     name: "a direct scan or batch get passes the in-memory lock of a commit in progress",
     source: "design note 010",
-    tier: 1,
+    tier: 3,
     edits: [
       {
         file: "engine/store/local-reader.ts",

@@ -10,6 +10,7 @@ import { editedCode } from "./plant.ts";
 /** By the bug's id: the test's file below `test/`, and a part of its title. */
 export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: string]> = new Map([
   ["R06", ["raft/liveness", "a member of a later term answers an earlier leader"]],
+  ["direct-scan", ["store/local-reader", "it does not pass the in-memory lock"]],
   ["P31", ["placement/joint-moves", "a removal waits while the next quorum"]],
   ["HR1", ["store/load", "it makes no split that is turned off"]],
   ["HR2", ["store/load", "it makes no split that is turned off"]],

@@ -72,6 +72,19 @@ test("it leaves locks, followers and unconfirmed timestamps to a step", () => {
   assert.is(read(scan("a", "b"), follower), undefined);
 });
 
+test("it does not pass the in-memory lock of a commit in progress", () => {
+  const { cluster, leader, context, reader, read } = story();
+  const version = leader.state!.timestamps.concurrency.maxTs + 1000n;
+  reader.noteIssued(Timestamp(version));
+  const isServed = ({ method, request }: DirectRead): boolean =>
+    read({ method, request: { ...request, version } } as DirectRead) !== undefined;
+  for (const node of cluster.nodes) if (node !== leader) cluster.crash(node);
+  cluster.ask(leader, prewriteCall(context, "bb", "new", 20n, { tryOnePc: true }));
+  assert.is(leader.state!.timestamps.concurrency.locks.size, 1);
+  assert.not.ok(isServed(scan("a", "c")) || isServed(batchGet("a", "bb")));
+  assert.ok(isServed(scan("a", "bb")) && isServed(batchGet("a", "c")));
+});
+
 test("it reads within one region", () => {
   const { cluster, leader, context, reader, read } = story();
   reader.noteIssued(Timestamp(VERSION));
