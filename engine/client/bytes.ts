@@ -48,12 +48,15 @@ export class ValueCopies {
 /** Far above what stores accept by default. Encoding a longer key would block the process. */
 export const MAX_KEY_BYTES: number = 4 << 20;
 
+export function checkKeySize(size: number): void {
+  if (size <= MAX_KEY_BYTES) return;
+  const text = `max key size exceeded, size: ${size}, limit of the client: ${MAX_KEY_BYTES}`;
+  throw new ClientError("refused", `${text} (storage.max-key-size is 8 KiB by default)`);
+}
+
 export function keyOf(key: BytesLike): Key {
   const plain = typeof key === "string" ? key : given(key);
-  if (plain.length > MAX_KEY_BYTES) {
-    const text = `max key size exceeded, size: ${plain.length}, limit of the client: ${MAX_KEY_BYTES}`;
-    throw new ClientError("refused", `${text} (storage.max-key-size is 8 KiB by default)`);
-  }
+  checkKeySize(plain.length);
   if (typeof plain !== "string") return keyFromBytes(plain);
   return NOT_ASCII.test(plain) ? keyOf(utf8(plain)) : (plain as Key);
 }

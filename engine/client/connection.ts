@@ -1,6 +1,6 @@
 /**
- * A client shares one connection with all its transactions and snapshots. Subspaces keep their
- * state for each client under it.
+ * A client shares one connection with the transactions and snapshots that an application gets. The
+ * simulator's reports find it here.
  */
 const CONNECTION = Symbol.for("rutile.connection");
 

@@ -24,7 +24,7 @@ export interface TraceMessage {
 
 const channel = tracingChannel<unknown, TraceMessage>("rutile");
 const { start, end, asyncStart, asyncEnd, error: failure } = channel;
-const isTraced = (): boolean =>
+export const isTraced = (): boolean =>
   start.hasSubscribers ||
   end.hasSubscribers ||
   asyncStart.hasSubscribers ||

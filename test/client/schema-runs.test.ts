@@ -80,6 +80,16 @@ test("a default that its own schema rejects is never stored unreadable", async (
   await rejects(versioned.put(client, [], hidden), /a read would fail/);
 });
 
+test("a field that a schema demands and no format stores is noticed", async () => {
+  const schema = type({ "+": "delete", inner: { name: "string" }, at: "Date" });
+  const inner = Object.defineProperty({}, "name", { value: "a" });
+  const client = clientOf({});
+  const versioned = spaceOf(schema, { output: schema, version: 1 });
+  await rejects(versioned.put(client, [], { inner, at: now() }), /a read would fail/);
+  await warningsOf(() => spaceOf(schema).put(client, [], { inner, at: now() }));
+  assert.equal((await spaceOf(schema).get(client, [])).inner, {});
+});
+
 test("a rule across fields is checked with the defaults that it has not seen", async () => {
   const inner = z.object({ low: z.int(), high: z.int().default(0) });
   const schema = z.object({

@@ -15,7 +15,7 @@ import {
   type LockInfo,
   ScanRequest,
 } from "../../protocol/gen/kvrpcpb.ts";
-import { listOf, misuse } from "../arguments.ts";
+import { misuse } from "../arguments.ts";
 import { Backoff } from "../calls/backoff.ts";
 import {
   type Bytes,
@@ -23,7 +23,6 @@ import {
   type KeyValue,
   keyOf,
   type Pair,
-  userPair,
   withExpiry,
 } from "../bytes.ts";
 import { type Cluster, type Located, type SendOptions, REPEATABLE } from "../routing/cluster.ts";
@@ -37,6 +36,7 @@ import type { Signal } from "../ports.ts";
 import { splitBatches, mapBatches, itself, sizeOfKey } from "../routing/batches.ts";
 import { readFromOf, type ReplicaOptions } from "../routing/reading.ts";
 import { readInPages, TARGET_BYTES } from "../routing/reply-size.ts";
+import { resultFor, uniqueKeys } from "./key-batch.ts";
 import type { LockResolver } from "../locks/resolver.ts";
 
 /** The options of one operation. */
@@ -117,7 +117,6 @@ export class Snapshot {
     this.#mayBeFuture = isUnconfirmed;
     this.timestamp = timestamp;
     this.#cluster = cluster;
-    setConnection(this, cluster);
     this.#resolver = resolver;
     this.#isolation = options.isolation ?? "snapshot";
     const readFrom = readFromOf(options);
@@ -138,7 +137,7 @@ export class Snapshot {
   /** The value, or undefined where there is none. */
   get(key: BytesLike, options: ReadOptions = {}): Promise<Bytes | undefined> {
     return this.#cluster.trace("get", key, async () => {
-      return this.getKey(this.backoff(options), keyOf(key));
+      return await this.getKey(this.backoff(options), keyOf(key));
     }) as Promise<Bytes | undefined>;
   }
 
@@ -152,10 +151,7 @@ export class Snapshot {
   /** The pairs that there are of these keys, in no particular order. */
   batchGet(keys: readonly BytesLike[], options: ReadOptions = {}): Promise<readonly KeyValue[]> {
     return this.#cluster.trace("batchGet", undefined, async () => {
-      const found = await this.getKeys(this.backoff(options), [
-        ...new Set(listOf("keys", keys).map(keyOf)),
-      ]);
-      return Array.from(found.values(), userPair);
+      return resultFor(keys, await this.getKeys(this.backoff(options), uniqueKeys(keys)));
     });
   }
 
@@ -169,7 +165,15 @@ export class Snapshot {
   /** The snapshot of another timestamp, read from the leaders. */
   at(timestamp: bigint): Snapshot {
     const at = checkedTimestamp(timestamp);
-    return new Snapshot(this.#cluster, this.#resolver, at, {}, mayBeFuture(this.#cluster, at));
+    const other = new Snapshot(
+      this.#cluster,
+      this.#resolver,
+      at,
+      {},
+      mayBeFuture(this.#cluster, at),
+    );
+    setConnection(other, this.#cluster);
+    return other;
   }
 
   /** The waits of one read: for those who put several calls together. */
@@ -244,10 +248,10 @@ export class Snapshot {
             for (const pair of pairs) {
               if (pair.error === undefined) found.set(pair.key, pair);
               else errors.push(pair.error);
+              // The store does not always name the key beside the error; the lock does.
+              if (pair.error?.locked !== undefined) locked.push(pair.error.locked.key);
               this.#onExpiry?.(pair.key, pair.expiresAtMs);
             }
-            // The store does not always name the key beside the error; the lock does.
-            locked.push(...pairs.flatMap((pair) => pair.error?.locked?.key ?? []));
             return pairs;
           });
           return [...locked, ...unread];
@@ -390,4 +394,4 @@ export const mayBeFuture = ({ placement }: Cluster, at: Timestamp): boolean =>
   at > placement.latest && at !== MAX_TIMESTAMP;
 
 const errorsOf = (pairs: readonly KvPair[]): readonly KeyError[] =>
-  pairs.map(({ error }) => error).filter((error) => error !== undefined);
+  pairs.filter(({ error }) => error !== undefined).map(({ error }) => error!);

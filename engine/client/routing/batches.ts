@@ -99,13 +99,15 @@ export const mapBatches = <T, R>(
   mapConcurrently(backoff, batches, work, concurrencyFor(batches, sizeOf));
 
 /** `batches`, each no larger than a request should be. */
-export const splitBatches = <T>(
+export function splitBatches<T>(
   batches: readonly Batch<T>[],
   sizeOf: (item: T) => number,
-): readonly Batch<T>[] =>
-  batches.flatMap(({ located, items }) =>
-    splitBySize(items, sizeOf).map((some) => ({ located, items: some })),
-  );
+): readonly Batch<T>[] {
+  const smaller: Batch<T>[] = [];
+  for (const { located, items } of batches)
+    for (const some of splitBySize(items, sizeOf)) smaller.push({ located, items: some });
+  return smaller;
+}
 
 /**
  * Does `act` for all `items`, which are divided by region and size. It gives back what has found

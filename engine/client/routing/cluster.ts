@@ -82,6 +82,8 @@ export class Cluster {
   readonly #swaps: SwapPermits;
   readonly #contexts: CallContexts;
   readonly #order = new WriteOrder();
+  /** Decoding a region's borders for each call would cost more than finding the region. */
+  readonly #locatedRoutes = new WeakMap<Route, Located>();
 
   /** With the name of a `keyspace`, requests use API version 2. */
   constructor(ports: Ports, endpoints: Endpoints, space: KeySpace, keyspace?: string) {
@@ -176,13 +178,18 @@ export class Cluster {
       if (located === undefined || !inRange(key, located.start, located.end)) {
         if (!this.keys.isLoaded) await this.keys.load(backoff);
         const place = this.keys.regionKey(key);
+        const known = this.regions.get(place);
         // The keys lie in many unknown regions, so the others are looked up together.
-        if (this.regions.get(place) === undefined && ++misses === FEW_KEYS)
+        if (known === undefined && ++misses === FEW_KEYS)
           await this.#lookups.load(
             backoff,
             items.map((one) => this.keys.regionKey(keyOf(one))),
           );
-        located = await this.locatePlace(backoff, place);
+        // The first key waits as `locate` does, so that a batch does not overtake single calls.
+        located =
+          known === undefined || located === undefined
+            ? await this.locatePlace(backoff, place)
+            : this.#located(known);
       }
       const { id } = located.route.region;
       const group = groups.get(id);
@@ -335,8 +342,13 @@ export class Cluster {
   }
 
   #located(route: Route): Located {
-    const { startKey, endKey } = route.region;
-    return { route, start: this.keys.userKey(startKey), end: this.keys.userKey(endKey) };
+    let located = this.#locatedRoutes.get(route);
+    if (located === undefined) {
+      const { startKey, endKey } = route.region;
+      located = { route, start: this.keys.userKey(startKey), end: this.keys.userKey(endKey) };
+      this.#locatedRoutes.set(route, located);
+    }
+    return located;
   }
 
   async #context(backoff: Backoff, route: Pick<Route, "region" | "peer">): Promise<Context> {

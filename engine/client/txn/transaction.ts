@@ -14,7 +14,6 @@ import {
   ValueCopies,
   type KeyValue,
   keyOf,
-  userPair,
   withExpiry,
 } from "../bytes.ts";
 import type { Cluster } from "../routing/cluster.ts";
@@ -43,6 +42,7 @@ import {
   type Versioned,
   versionedOf,
 } from "../reads/snapshot.ts";
+import { resultFor, uniqueKeys } from "../reads/key-batch.ts";
 import { COMMIT_TIMEOUT_MS, TransactionEnd } from "./transaction-end.ts";
 import type { PutOptions, TransactionOptions } from "../writes/transaction-options.ts";
 import { WriteLocks } from "../writes/write-locks.ts";
@@ -143,7 +143,7 @@ export class Transaction {
       const backoff = this.#backoff(options);
       const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff);
       this.#noteRead(at);
-      return snapshot.getKey(backoff, at);
+      return await snapshot.getKey(backoff, at);
     }) as Promise<Bytes | undefined>;
   }
 
@@ -186,13 +186,12 @@ export class Transaction {
   batchGet(keys: readonly BytesLike[], options: ReadOptions = {}): Promise<readonly KeyValue[]> {
     return this.#cluster.trace("batchGet", undefined, async () => {
       this.#check();
-      const { pairs, rest } = this.#buffer.lookUp(new Set(listOf("keys", keys).map(keyOf)));
+      const { found, rest } = this.#buffer.lookUp(uniqueKeys(keys));
       const backoff = this.#backoff(options);
       const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff);
       for (const key of rest) this.#noteRead(key);
-      const found = await snapshot.getKeys(backoff, rest);
-      for (const pair of found.values()) pairs.push(userPair(pair));
-      return pairs;
+      const read = await snapshot.getKeys(backoff, rest);
+      return resultFor(keys, found.size === 0 ? read : new Map([...found, ...read]));
     });
   }
 

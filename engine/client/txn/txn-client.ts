@@ -2,9 +2,9 @@
  * The transactional API: snapshots of any instant, and transactions.
  */
 import type { Timestamp } from "../../base/timestamp.ts";
-import { isAbsent, listOf, misuse } from "../arguments.ts";
+import { isAbsent, misuse } from "../arguments.ts";
 import { Backoff } from "../calls/backoff.ts";
-import { type Bytes, type BytesLike, bytesOf, type KeyValue, keyOf, userPair } from "../bytes.ts";
+import { type Bytes, type BytesLike, bytesOf, type KeyValue, keyOf } from "../bytes.ts";
 import type { Cluster } from "../routing/cluster.ts";
 import { setConnection } from "../connection.ts";
 import { refuseIgnored } from "../delete-options.ts";
@@ -34,6 +34,7 @@ import {
   type Versioned,
   versionedOf,
 } from "../reads/snapshot.ts";
+import { resultFor, uniqueKeys } from "../reads/key-batch.ts";
 import { Transaction } from "./transaction.ts";
 import type { PutOptions, TransactionOptions } from "../writes/transaction-options.ts";
 
@@ -91,7 +92,11 @@ export class TxnClient {
    * to followers, and do not change the result. Reads fail while `timestamp` is in the future.
    */
   snapshot(timestamp?: bigint, options: ReadOptions & SnapshotOptions = {}): Promise<Snapshot> {
-    return this.#cluster.trace("snapshot", undefined, () => this.#snapshot(timestamp, options));
+    return this.#cluster.trace("snapshot", undefined, async () => {
+      const snapshot = await this.#snapshot(timestamp, options);
+      setConnection(snapshot, this.#cluster);
+      return snapshot;
+    });
   }
 
   /** The newest committed value, or undefined if there is none. */
@@ -100,7 +105,7 @@ export class TxnClient {
     return this.#cluster.trace("get", key, async () => {
       const at = keyOf(key);
       const backoff = this.#readBackoff(options);
-      return (await this.#snapshotNow(backoff, options)).getKey(backoff, at);
+      return await (await this.#snapshotNow(backoff, options)).getKey(backoff, at);
     }) as Promise<Bytes | undefined>;
   }
 
@@ -125,11 +130,10 @@ export class TxnClient {
   ): Promise<readonly KeyValue[]> {
     this.#warnIfNested("batchGet");
     return this.#cluster.trace("batchGet", undefined, async () => {
-      const unique = [...new Set(listOf("keys", keys).map(keyOf))];
+      const unique = uniqueKeys(keys);
       const backoff = this.#readBackoff(options);
       const snapshot = await this.#snapshotNow(backoff, options);
-      const found = await snapshot.getKeys(backoff, unique);
-      return Array.from(found.values(), userPair);
+      return resultFor(keys, await snapshot.getKeys(backoff, unique));
     });
   }
 
@@ -231,7 +235,7 @@ export class TxnClient {
   }
 
   async #timestamp(options: ReadOptions): Promise<Timestamp> {
-    return this.#cluster.placement.timestamp(this.#backoff(options));
+    return await this.#cluster.placement.timestamp(this.#backoff(options));
   }
 
   async #snapshot(

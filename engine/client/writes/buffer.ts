@@ -3,7 +3,7 @@ import { type Key, keyAfter } from "../../base/bytes.ts";
 import { EVERYWHERE, type KeyRange } from "../../base/range.ts";
 import * as tree from "../../base/tree.ts";
 import type { Tree } from "../../base/tree.ts";
-import { type KeyValue, type Pair, userPair } from "../bytes.ts";
+import type { Pair } from "../bytes.ts";
 import { PAGE, type Page, type PageRequest } from "../routing/paging.ts";
 
 export type Write =
@@ -38,16 +38,16 @@ export class Buffer {
   }
 
   /** The buffered pairs, and the `rest` of the keys, which must be read from the snapshot. */
-  lookUp(keys: Iterable<Key>): { readonly pairs: KeyValue[]; readonly rest: readonly Key[] } {
-    const pairs: KeyValue[] = [];
+  lookUp(keys: Iterable<Key>): { readonly found: Map<Key, Pair>; readonly rest: readonly Key[] } {
+    const found = new Map<Key, Pair>();
     const rest: Key[] = [];
     for (const key of keys) {
       const own = this.get(key);
       const value = own && valueOf(own);
-      if (value !== undefined) pairs.push(userPair({ key, value, expiresAtMs: expiryOf(own) }));
+      if (value !== undefined) found.set(key, { key, value, expiresAtMs: expiryOf(own) });
       else if (own === undefined || own.type === "lock") rest.push(key);
     }
-    return { pairs, rest };
+    return { found, rest };
   }
 
   /** Yields the writes in ascending order of keys. */
@@ -73,6 +73,7 @@ export class Buffer {
    * `maxPairs`, or has grown by a page, so that a short scan does not pay for all writes.
    */
   over(page: Page, request: PageRequest, maxPairs: number): Page {
+    if (this.#size === 0) return page;
     const { reverse, keysOnly } = request;
     const limit = Math.min(maxPairs, page.pairs.length + Math.max(PAGE, request.limit));
     const pairs: Pair[] = [];

@@ -54,29 +54,40 @@ export interface Packed {
   readonly types: Types;
   /** If set, a read of the stored form is known to give back an equal value of the same types. */
   readonly isExact: boolean;
+  /** A field is not stored, because it is undefined or not enumerable. */
+  readonly omitsFields: boolean;
+}
+
+interface PackOptions {
+  readonly keepsUndefined?: boolean;
+  /** A `Date` or `Uint8Array` stays as it is if this names its type. */
+  readonly nativeTypes?: readonly string[];
 }
 
 /** An instance of another class becomes its `toJSON()` or its own properties. */
-export function pack(whole: unknown, options?: { readonly keepsUndefined: boolean }): Packed {
-  const packer = new Packer(options?.keepsUndefined === true);
+export function pack(whole: unknown, options?: PackOptions): Packed {
+  const packer = new Packer(options);
   const value = packer.pack(whole);
-  return { value, types: packer.types, isExact: packer.isExact };
+  return { value, types: packer.types, isExact: packer.isExact, omitsFields: packer.omitsFields };
 }
 
+/** Only a finite number gives 0 if it is subtracted from itself. JSON stores -0 as 0. */
 const isKeptAsItIs = (value: unknown): boolean =>
-  typeof value === "string" ||
-  typeof value === "boolean" ||
-  value === null ||
-  (Number.isFinite(value) && !Object.is(value, -0));
+  typeof value === "number"
+    ? value - value === 0 && (value !== 0 || 1 / value > 0)
+    : typeof value === "string" || typeof value === "boolean" || value === null;
 
 class Packer {
   readonly types: (readonly [Path, string])[] = [];
   isExact = true;
+  omitsFields = false;
   readonly #path: Path[number][] = [];
   readonly #keepsUndefined: boolean;
+  readonly #nativeTypes: readonly string[] | undefined;
 
-  constructor(keepsUndefined: boolean) {
-    this.#keepsUndefined = keepsUndefined;
+  constructor(options: PackOptions | undefined) {
+    this.#keepsUndefined = options?.keepsUndefined === true;
+    this.#nativeTypes = options?.nativeTypes;
   }
 
   pack(value: unknown): unknown {
@@ -84,9 +95,11 @@ class Packer {
     if (typeof value === "object" && value !== null) {
       if (Array.isArray(value)) return this.#packArray(value);
       if (isPlainObject(value) && !("toJSON" in value)) return this.#packFields(value, undefined);
-      if (isValidDate(value)) return this.#packAs("Date", value);
-      if (Object.getPrototypeOf(value) === Uint8Array.prototype)
-        return this.#packAs("Uint8Array", value);
+      const isBytes = Object.getPrototypeOf(value) === Uint8Array.prototype;
+      if (isBytes || isValidDate(value)) {
+        const type = isBytes ? "Uint8Array" : "Date";
+        return this.#nativeTypes?.includes(type) === true ? value : this.#packAs(type, value);
+      }
     }
     this.isExact &&= typeof value === "bigint" || (value === undefined && this.#keepsUndefined);
     const type = typeOf(value);
@@ -127,24 +140,32 @@ class Packer {
 
   /** Without a `target`, the object is copied only once a field has changed. */
   #packFields(object: Readonly<Record<string, unknown>>, target: Fields | undefined): object {
-    const names = Object.keys(object);
-    const fields = Object.values(object);
     let copy = target;
-    for (let i = 0; i < names.length; i++) {
-      const field = fields[i];
+    let count = 0;
+    for (const name in object) {
+      count += 1;
+      const field = object[name];
+      if ((copy === undefined && isKeptAsItIs(field)) || !Object.hasOwn(object, name)) continue;
       const isLeftOut =
         typeof field === "function" || (field === undefined && !this.#keepsUndefined);
-      const packed = isLeftOut || isKeptAsItIs(field) ? field : this.#packChild(field, names[i]!);
-      if (copy === undefined && (isLeftOut || packed !== field)) {
-        copy = {};
-        for (let earlier = 0; earlier < i; earlier++)
-          define(copy, names[earlier]!, fields[earlier]);
-      }
-      if (isLeftOut) this.isExact = false;
-      else if (copy !== undefined) define(copy, names[i]!, packed);
+      const packed = isLeftOut ? field : this.#packChild(field, name);
+      if (isLeftOut || packed !== field) copy ??= fieldsBefore(object, name);
+      if (typeof field === "function") this.isExact = false;
+      else if (isLeftOut) this.omitsFields = true;
+      else if (copy !== undefined) define(copy, name, packed);
     }
+    this.omitsFields ||= Object.getOwnPropertyNames(object).length !== count;
     return copy ?? object;
   }
+}
+
+function fieldsBefore(object: Readonly<Fields>, end: string): Fields {
+  const copy: Fields = {};
+  for (const name in object) {
+    if (name === end) break;
+    define(copy, name, object[name]);
+  }
+  return copy;
 }
 
 /** Changes `value`, which must have just been decoded. */

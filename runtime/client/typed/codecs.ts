@@ -38,7 +38,7 @@ export interface Codecs {
 
 /** False for a string with half of a surrogate pair, which UTF-8 cannot hold. */
 export const isText = (value: unknown): value is string =>
-  typeof value === "string" && !/\p{Surrogate}/u.test(value);
+  typeof value === "string" && (value as string & { isWellFormed(): boolean }).isWellFormed();
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -122,7 +122,7 @@ function checkMsgpack(value: unknown): void {
   if (typeof value === "bigint" && (value < -(2n ** 63n) || value >= 2n ** 64n))
     misuse("a bigint", "within 64 bits", value);
   // Half of a surrogate pair survives only in a short string.
-  if (typeof value === "string" && /\p{Surrogate}/u.test(value)) {
+  if (typeof value === "string" && !isText(value)) {
     if (decodeMsgpack(encodeMsgpack(value)) !== value) misuse("a string", "well-formed", value);
   }
   if (typeof value !== "object" || value === null) return;
@@ -132,8 +132,10 @@ function checkMsgpack(value: unknown): void {
     if (tagOf(value) !== "Uint8Array") misuse("bytes", "a Uint8Array", tagOf(value));
   } else {
     refuseOpaque(value);
-    if (!Array.isArray(value)) for (const name of Object.keys(value)) checkMsgpack(name);
-    for (const field of Object.values(value)) checkMsgpack(field);
+    if (Array.isArray(value)) return value.forEach(checkMsgpack);
+    const names = Object.keys(value);
+    for (const name of names) checkMsgpack(name);
+    for (const name of names) checkMsgpack((value as Record<string, unknown>)[name]);
   }
 }
 

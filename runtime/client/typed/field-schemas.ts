@@ -10,6 +10,7 @@ import { traitsOf } from "./schema-traits.ts";
 /** A field of a result, which its own schema can check alone. */
 export interface FieldSchema {
   readonly schema: StandardSchema;
+  readonly path: Path;
   readonly value: unknown;
   /** The given paths that lie within the field, relative to it. */
   readonly paths: Path[];
@@ -22,7 +23,7 @@ export function fieldSchemas(
   paths: readonly Path[],
 ): readonly FieldSchema[] {
   if (paths.length === 0) return [];
-  if (traitsOf(schema).spansFields) return [{ schema, value: output, paths: [...paths] }];
+  if (traitsOf(schema).spansFields) return [{ schema, path: [], value: output, paths: [...paths] }];
   const fields: FieldSchema[] = [];
   for (const path of paths) {
     const field = fieldSchemaAt(schema, output, path);
@@ -50,7 +51,7 @@ function fieldSchemaAt(root: StandardSchema, output: unknown, path: Path): Field
     value = field;
     depth += 1;
   }
-  return { schema, value, paths: [path.slice(depth)] };
+  return { schema, path: path.slice(0, depth), value, paths: [path.slice(depth)] };
 }
 
 /** As `reproduces`, for the result of an input from which it differs only at `changed`. */

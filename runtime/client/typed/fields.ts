@@ -204,25 +204,25 @@ function compare(a: unknown, b: unknown, comparison: Comparison): void {
       path.pop();
     }
   } else if (isPlain(a) && isPlain(b)) {
-    const names = Object.keys(a);
-    if (comparison.hasHidden === false)
-      comparison.hasHidden = Object.getOwnPropertyNames(a).length > names.length;
     const others = Object.keys(b);
-    const fields = Object.values(a);
-    const otherFields = Object.values(b);
-    for (let i = 0; i < names.length; i++) {
-      const name = names[i]!;
-      // Most objects have their fields in the same order, which saves the lookups.
-      const other = name === others[i] ? otherFields[i] : childOf(b, name);
-      if (fields[i] === other) continue;
+    let count = 0;
+    let hasSameNames = true;
+    for (const name in a) {
+      // Unlike `Object.hasOwn`, this costs nothing within the loop.
+      if (!Object.prototype.hasOwnProperty.call(a, name)) continue;
+      hasSameNames &&= name === others[count];
+      count += 1;
+      const field = a[name];
+      if (field === b[name]) continue;
       path.push(name);
-      compare(fields[i], other, comparison);
+      compare(field, childOf(b, name), comparison);
       path.pop();
     }
-    for (let i = 0; i < others.length; i++) {
+    if (comparison.hasHidden === false)
+      comparison.hasHidden = Object.getOwnPropertyNames(a).length > count;
+    for (let i = hasSameNames ? count : 0; i < others.length; i++) {
       const name = others[i]!;
-      if (name !== names[i] && !Object.hasOwn(a, name) && otherFields[i] !== undefined)
-        found.push([...path, name]);
+      if (!Object.hasOwn(a, name) && b[name] !== undefined) found.push([...path, name]);
     }
   } else if (!isSameLeaf(a, b)) found.push(path.slice());
 }

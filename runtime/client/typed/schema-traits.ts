@@ -70,7 +70,7 @@ function readTraits(schema: Node): Traits {
     replacesValues: found.has("replacesValues"),
     changesInput: found.has("changesInput"),
     spansFields: found.has("spansFields"),
-    createsTypes: false,
+    createsTypes: found.has("createsTypes"),
   };
 }
 
@@ -99,22 +99,25 @@ const ZOD_CHECKS = words(
   "less_than greater_than multiple_of number_format bigint_format min_size max_size size_equals " +
     "min_length max_length length_equals string_format",
 );
-const ZOD_COERCIONS = words("string number boolean");
+const coercionOf = (type: string, def: Node): Part["traits"] => {
+  if (def.coerce !== true) return [];
+  return type === "date" || type === "bigint" ? [...REPLACES, "createsTypes"] : REPLACES;
+};
 
 function zod4Part({ _zod: node }: Node): Part | undefined {
   const { def } = node;
   const isInstance = def.type === "custom" && node.bag.Class !== undefined;
   if (!isKnown(def.type) && !isInstance && def.type !== "lazy") return undefined;
-  if (def.coerce === true && !ZOD_COERCIONS.has(def.type)) return undefined;
   const checks = ((def.checks ?? []) as Node[]).map((check) => check["_zod"].def);
   const isPrimitive = PRIMITIVES.has(def.type);
   if (!isPrimitive && checks.some(({ check }) => check === "overwrite")) return undefined;
   const hasCode = checks.some(({ check }) => !ZOD_CHECKS.has(check));
-  const normalizes = def.coerce === true || [def, ...checks].some(({ format }) => format === "url");
+  const normalizes = [def, ...checks].some(({ format }) => format === "url");
   const options: Node[] = def.options ?? [];
   const isDiscriminated = def.discriminator !== undefined && def.unionFallback !== true;
   return {
     traits: [
+      ...coercionOf(def.type, def),
       ...(hasCode || normalizes ? (isPrimitive ? REPLACES : CHECKS_OBJECT) : []),
       ...(isDiscriminated ? [] : overlapOf(options.map((one) => one["_zod"].def.type))),
       ...(def.keyType && traitsOf(def.keyType).replacesValues ? SPANS : []),
@@ -139,12 +142,13 @@ function zod3Part(node: Node): Part | undefined {
     const traits = PRIMITIVES.has(zod3Type(def.schema)) ? [] : CHECKS_OBJECT;
     return { traits, children: [def.schema] };
   }
-  if (!isKnown(type) || (def.coerce === true && !ZOD_COERCIONS.has(type))) return undefined;
+  if (!isKnown(type)) return undefined;
   const checks: Node[] = def.checks ?? [];
   const options: Node[] = def.options ?? [];
-  const replaces = def.coerce === true || checks.some(({ kind }) => ZOD_3_REPLACING.has(kind));
+  const replaces = checks.some(({ kind }) => ZOD_3_REPLACING.has(kind));
   return {
     traits: [
+      ...coercionOf(type, def),
       ...(replaces ? REPLACES : []),
       ...(type === "union" ? overlapOf(options.map(zod3Type)) : []),
       ...(def.keyType && traitsOf(def.keyType).replacesValues ? SPANS : []),

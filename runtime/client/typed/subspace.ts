@@ -4,7 +4,7 @@
  */
 import { type Key as Packed, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
 import { isAbsent, isObject, listOf, misuse } from "../../../engine/client/arguments.ts";
-import { withExpiry } from "../../../engine/client/bytes.ts";
+import { type KeyValue, withExpiry } from "../../../engine/client/bytes.ts";
 import { refuseIgnored } from "../../../engine/client/delete-options.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import { interruptible } from "../../../engine/client/feed/interruptible.ts";
@@ -26,9 +26,11 @@ import type {
   Versioned,
 } from "../../../engine/client/reads/snapshot.ts";
 import { pagesOf } from "../../../engine/client/routing/paging.ts";
+import { batchGetKeys } from "../../../engine/client/txn/batch-get.ts";
 import type { Transaction } from "../../../engine/client/txn/transaction.ts";
 import type { PutOptions } from "../../../engine/client/writes/transaction-options.ts";
 import type { RetryOptions, TxnClient } from "../../../engine/client/txn/txn-client.ts";
+import { isTraced } from "../tracing.ts";
 import type { Side } from "./codec-call.ts";
 import type { Codec } from "./codecs.ts";
 import { tagOf } from "./fields.ts";
@@ -160,10 +162,13 @@ export class Subspace<Key, Value, Input = Value> {
   ): Promise<(Value | undefined)[]> {
     const reader = checked(from, "batchGet");
     const packed = listOf("keys", keys).map((key) => this.#format.packKey(key));
-    const pairs = await reader.batchGet(packed.map(keyToBytes), options);
-    const found = new Map<Packed, Uint8Array>();
-    for (const { key, value } of pairs) found.set(keyFromBytes(key), value);
-    return packed.map((key) => this.#decodeIfAny(key, found.get(key)));
+    // The subscribers of the tracing channel get the usual result.
+    const direct = isTraced() ? undefined : batchGetKeys(reader, packed, options);
+    const found =
+      direct === undefined
+        ? byKey(await reader.batchGet(packed.map(keyToBytes), options))
+        : await direct;
+    return packed.map((key) => this.#decodeIfAny(key, found.get(key)?.value));
   }
 
   /** The entries of a range, in key order or its reverse. */
@@ -172,7 +177,7 @@ export class Subspace<Key, Value, Input = Value> {
     options: SubspaceScanOptions<Key> & SnapshotOptions = {},
   ): AsyncGenerator<Entry<Key, Value>, void, undefined> {
     const reader = checked(from, "scan");
-    const range = this.#rangeOf(options, SCAN_RULES);
+    const { prefix, start, end } = this.#rangeOf(options, SCAN_RULES);
     if ((options as ScanOptions).keysOnly === true)
       misuse("keysOnly", "left out in a subspace", true);
     const last = isAbsent(options.after)
@@ -180,7 +185,7 @@ export class Subspace<Key, Value, Input = Value> {
       : this.#format.packLeading(options.after, "after");
     const after =
       last === undefined ? last : keyToBytes(options.reverse === true ? last : afterTuple(last));
-    const rows = reader.scan({ ...options, ...range, after });
+    const rows = reader.scan({ ...options, prefix, start, end, after });
     const pages = pagesOf(rows);
     if (pages === undefined) {
       for await (const { key, value, expiresAtMs } of rows)
@@ -371,6 +376,9 @@ export class Subspace<Key, Value, Input = Value> {
     }
   }
 }
+
+const byKey = (pairs: readonly KeyValue[]): ReadonlyMap<Packed, KeyValue> =>
+  new Map(pairs.map((pair) => [keyFromBytes(pair.key), pair]));
 
 /** Untyped callers leave out the first argument, or pass a client where a transaction is needed. */
 function checked<Target>(target: Target, method: string): Target {

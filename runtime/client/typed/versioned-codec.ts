@@ -2,7 +2,7 @@
  * JSON and MessagePack in a subspace with a version. The input schema runs once, in `putInput`. A
  * read applies the migrations and `output`, and refuses a value of a later version.
  */
-import { isPackable, pack, type Packed } from "./built-ins.ts";
+import { isPackable, pack } from "./built-ins.ts";
 import { type CodecCall, currentCall, during, type Side } from "./codec-call.ts";
 import type { Codec } from "./codecs.ts";
 import { decodeStored, encodeEnvelope, type Format, isNative, recordedValue } from "./envelope.ts";
@@ -100,15 +100,15 @@ function encodeOutput(
   given: unknown,
 ): Uint8Array {
   const value = validated(output, given);
-  const packed = pack(value, { keepsUndefined: true });
-  if (packed.isExact && needsNoTrial(output, given, value, packed)) {
-    return isNative(format, packed.types)
-      ? format.encodeExact(value, [], header)
-      : format.encodeExact(packed.value, packed.types, header);
+  const packed = pack(value, { keepsUndefined: true, nativeTypes: format.nativeTypes });
+  // An envelope has text also for the native types.
+  const isComplete = packed.types.length === 0 || format.nativeTypes.length === 0;
+  if (packed.isExact && !packed.omitsFields && needsNoTrial(output, given, value)) {
+    const { value: content, types } = isComplete ? packed : pack(value, { keepsUndefined: true });
+    return format.encodeExact(content, types, header);
   }
-  if (!packed.isExact && isPlainData(value) && isSame(given, value))
-    return format.encode(value, header);
-  const body = encodeWithTypes(format, value, packed);
+  if (isPlainData(value) && isSame(given, value)) return format.encode(value, header);
+  const body = encodeWithTypes(format, value);
   const trial = resultOf(output, storedValue(format, new Uint8Array(body)));
   const [changed] = differences(value, trial.value);
   if (trial.issues === undefined && changed === undefined) return withHeader(header, body);
@@ -123,25 +123,17 @@ function encodeOutput(
 }
 
 /** Whether `output` is known to return `value` again, which it has made of `given`. */
-function needsNoTrial(
-  output: StandardSchema,
-  given: unknown,
-  value: unknown,
-  { types }: Packed,
-): boolean {
+function needsNoTrial(output: StandardSchema, given: unknown, value: unknown): boolean {
   const changed = changesOf(given, value);
-  if (changed === undefined) return types.length === 0 && isSame(given, value);
-  if (changed.length === 0 && types.length === 0) return true;
-  if (traitsOf(output).spansFields) return false;
-  // A result that is the caller's own object may have more than is stored.
-  return given === value ? reproduces(output, value) : reproducesChanged(output, value, changed);
+  if (changed === undefined) return false;
+  // The schema has seen only the caller's objects, on whose identity it may depend.
+  if (changed.length === 0 && traitsOf(output).spansFields)
+    return isPlainData(value) || reproduces(output, value);
+  return reproducesChanged(output, value, changed);
 }
 
-function encodeWithTypes(
-  format: Format,
-  value: unknown,
-  { value: packed, types }: Packed,
-): Uint8Array {
+function encodeWithTypes(format: Format, value: unknown): Uint8Array {
+  const { value: packed, types } = pack(value, { keepsUndefined: true });
   if (types.length === 0) return format.encode(packed);
   return isNative(format, types) && isPackable(value)
     ? format.encode(value)

@@ -4,6 +4,7 @@ import type { Timestamp } from "../../../engine/base/timestamp.ts";
 import { misuse } from "../../../engine/client/arguments.ts";
 import type { Backoff } from "../../../engine/client/calls/backoff.ts";
 import type { Pair } from "../../../engine/client/bytes.ts";
+import { setConnection } from "../../../engine/client/connection.ts";
 import type { Cluster } from "../../../engine/client/routing/cluster.ts";
 import type { Page, PageRequest } from "../../../engine/client/routing/paging.ts";
 import { LockResolver } from "../../../engine/client/locks/resolver.ts";
@@ -26,6 +27,7 @@ export class ArchivedSnapshot extends Snapshot {
   /** `cluster` only translates keys and checks options. */
   constructor(archive: VersionArchive, cluster: Cluster, timestamp: Timestamp) {
     super(cluster, new LockResolver(cluster), timestamp, {});
+    setConnection(this, cluster);
     this.#archive = archive;
     this.#cluster = cluster;
   }

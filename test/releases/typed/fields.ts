@@ -148,6 +148,14 @@ export const LEAVES: readonly Shape[] = [
     () => ark("Date").or("string.date.parse"),
   ),
   shape(
+    "coerced bigint",
+    oneOf(1n, "2", -(2n ** 70n)),
+    () => z.coerce.bigint(),
+    () => z3.coerce.bigint(),
+    () => v.pipe(v.unknown(), v.toBigint()),
+    () => ark("bigint"),
+  ),
+  shape(
     "text or date",
     fc.oneof(date, text),
     () => z.string().or(z.date()),

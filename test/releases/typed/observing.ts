@@ -1,6 +1,7 @@
 /** Observations of typed calls, with the texts of their errors and warnings. */
 import { inspect } from "node:util";
 import type { Observation } from "../transcript.ts";
+import { ids } from "./fields.ts";
 
 /** Names the classes, and keeps the order of fields. */
 export const shown = (value: unknown): string =>
@@ -16,6 +17,7 @@ export async function observe(
   run: () => unknown,
 ): Promise<boolean> {
   const result: string[] = [];
+  ids.last = 100 * observed.length;
   const own = Object.getOwnPropertyDescriptor(process, "emitWarning")!;
   process.emitWarning = (warning: unknown) => void result.push(`warns: ${String(warning)}`);
   observed.push({ call, result });

@@ -98,13 +98,27 @@ export const reads: Program = async (build, begin, size) => {
         }
         return [keys, seen.rows];
       });
+      const wanted = draw(fc.array(anyId, { maxLength: 5 })).map(keyOf);
+      const batch = await client.begin();
+      await space.put(batch, keyOf(other), valueOf(3));
+      await space.delete(batch, keyOf(own));
+      const wrapped: any = {
+        batchGet: (all: Uint8Array[]) => batch.batchGet(all.map((key) => key.slice())),
+      };
+      for (const from of [batch, wrapped, await client.snapshot()]) {
+        await observe(observed, `batchGet ${shown(wanted)}`, async () =>
+          (await space.batchGet(from, [...wanted, keyOf(own), keyOf(other)])).map((one) =>
+            one?.join(),
+          ),
+        );
+      }
+      await batch.rollback();
       await space.put(client, keyOf(other), valueOf(1));
       await observe(observed, `commit after a write of ${other}`, async () => {
         await space.put(t, keyOf("pessimistic" in mode ? other : 3 * ROWS), valueOf(2));
         await t.commit();
       });
       await t.rollback();
-      const wanted = draw(fc.array(anyId, { maxLength: 5 })).map(keyOf);
       await observe(observed, `the buffers of ${shown(wanted)}`, async () => {
         const single = await space.get(client, keyOf(4));
         results.push(...(await space.batchGet(client, wanted)), single);

@@ -3,7 +3,7 @@ import { inspect } from "node:util";
 import fc from "fast-check";
 import type { Program } from "../build.ts";
 import { latin1, observe, shown } from "./observing.ts";
-import { anyValue, ids, LIBRARIES, schemaOf } from "./fields.ts";
+import { anyValue, LIBRARIES, schemaOf } from "./fields.ts";
 import { anyRow } from "./schemas.ts";
 
 const SCHEMAS = 400;
@@ -57,7 +57,6 @@ export const values: Program = async (build, begin, size) => {
       });
     };
     let [space, changed]: any[] = [];
-    ids.last = 0;
     // ArkType refuses some of the schemas.
     const isDeclared = await observe(observed, `${library} ${codec} ${mode} ${row.name}`, () => {
       space = declare(row, 1);

@@ -123,10 +123,9 @@ class CheckedCodec {
   }
 
   /** False if only a run of the whole schema could tell. */
-  #isReproduced({ stored, output, transformed, derived }: Read): boolean {
-    if (transformed.length + derived.length === 0) return true;
-    if (traitsOf(this.#schema).spansFields) return false;
-    return reproducesChanged(this.#schema, output, differences(stored, output));
+  #isReproduced({ output, changed }: Read): boolean {
+    if (changed.length > 0 && traitsOf(this.#schema).spansFields) return false;
+    return reproducesChanged(this.#schema, output, changed);
   }
 
   #validate(value: unknown, call: CodecCall | undefined): Write {

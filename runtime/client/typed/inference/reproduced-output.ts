@@ -3,11 +3,11 @@
  * has no instances. It needs no final fields, so it is encoded once, without the search of
  * `stored-output.ts`. The bytes are the same.
  */
-import { pack } from "../built-ins.ts";
-import { decodeStored, encodeEnvelope, type Format, isNative } from "../envelope.ts";
+import { pack, type Packed, unpack } from "../built-ins.ts";
+import { decodeStored, encodeEnvelope, type Format } from "../envelope.ts";
 import { fieldSchemas } from "../field-schemas.ts";
-import { isSame } from "../fields.ts";
-import { reproduces, type StandardSchema } from "../schema.ts";
+import { copyOf, fieldAt, isSame } from "../fields.ts";
+import { resultOf, type StandardSchema } from "../schema.ts";
 import { traitsOf } from "../schema-traits.ts";
 import { hasInstances } from "./declared-types.ts";
 import { readOutput, type Write } from "./stored-output.ts";
@@ -31,21 +31,41 @@ function encode(schema: StandardSchema, format: Format, write: Write): Uint8Arra
   const { input, output, hasInput, changed } = write;
   if (changed === undefined) return undefined;
   const { spansFields, createsTypes } = traitsOf(schema);
-  const { value, types, isExact } = pack(output);
-  const isPlain = isNative(format, types);
-  // Only a trial shows whether the schema or MessagePack restores the types without notes.
-  if (!isPlain && (createsTypes || format.nativeTypes.length > 0)) return undefined;
-  if (!isExact && hasInstances(output)) return undefined;
+  const packed = pack(output, { nativeTypes: format.nativeTypes });
+  const { value, types, isExact } = packed;
+  // Only the search shows whether MessagePack or the schema restores these types without notes.
+  const isUnknown = format.nativeTypes.length > 0 || (createsTypes && (spansFields || !isExact));
+  if ((types.length > 0 && isUnknown) || (!isExact && hasInstances(output))) return undefined;
   const times = possibleClocks(output, hasInput ? { input, changed } : undefined);
-  for (const field of fieldSchemas(schema, output, times))
-    if (timesSetBy(field.schema, field.value, field.paths, [])?.length !== 0) return undefined;
+  for (const field of fieldSchemas(schema, output, times)) {
+    const clocks = timesSetBy(field.schema, field.value, field.paths, [], resultOfCopy);
+    if (clocks?.length !== 0) return undefined;
+  }
   if (!isExact) {
-    const bytes = isPlain ? format.encode(output) : encodeEnvelope(format, value, { types });
+    const bytes =
+      types.length === 0 ? format.encode(output) : encodeEnvelope(format, value, { types });
     const read = readOutput(schema, decodeStored(format, bytes.slice()));
     return isSame(output, read.output) ? bytes : undefined;
   }
-  // So far the schema has seen only the caller's objects, which may have more than is stored.
-  const needsCopy = hasInput && (spansFields ? changed.length === 0 : input === output);
-  if (needsCopy && !reproduces(schema, output)) return undefined;
-  return isPlain ? format.encodeExact(output, []) : format.encodeExact(value, types);
+  const noted = createsTypes && restoresTypes(schema, output, packed) ? [] : types;
+  // So far the schema has seen only the caller's objects, on whose identity it may depend.
+  const isUntried = hasInput && spansFields && changed.length === 0;
+  if ((isUntried || packed.omitsFields) && !gives(schema, unpack(copyOf(value), noted), output))
+    return undefined;
+  return format.encodeExact(value, noted);
+}
+
+const resultOfCopy: typeof resultOf = (schema, value) => resultOf(schema, copyOf(value));
+
+function gives(schema: StandardSchema, stored: unknown, output: unknown): boolean {
+  const { issues, value } = resultOf(schema, stored);
+  return issues === undefined && isSame(output, value);
+}
+
+/** Whether the schema makes each of the types again of its text, as a coercion does. */
+function restoresTypes(schema: StandardSchema, output: unknown, { value, types }: Packed): boolean {
+  const paths = types.map(([path]) => path);
+  return fieldSchemas(schema, output, paths).every((field) =>
+    gives(field.schema, copyOf(fieldAt(value, field.path)), field.value),
+  );
 }

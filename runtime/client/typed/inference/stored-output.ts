@@ -67,6 +67,8 @@ export interface Read extends FinalFields {
   /** Where it differs from `output`, it is an input. */
   readonly stored: unknown;
   readonly output: unknown;
+  /** Where the two differ. */
+  readonly changed: readonly Path[];
   /** False if the read has shown that the schema changes or rejects `output`. */
   readonly mayBeReproduced: boolean;
   /** The result of `revalidate` for `output` and its transformed and derived fields, if known. */
@@ -94,6 +96,7 @@ function readOf(
   return {
     stored: value,
     output,
+    changed,
     times,
     mayBeReproduced: changed.length > 0 || result.isAltered !== true,
     revalidated: changed.length === 0 && times.length === 0 ? result.revalidated : undefined,

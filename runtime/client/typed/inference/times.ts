@@ -1,7 +1,7 @@
 /** Finds the fields of a schema's output that it has taken from the clock. */
 import { fieldAt, findFields, type Path, tagOf, withFields } from "../fields.ts";
 import { revalidate } from "./revalidation.ts";
-import type { StandardSchema } from "../schema.ts";
+import type { resultOf, StandardSchema } from "../schema.ts";
 
 /** Smaller numbers are no Unix times in seconds or milliseconds. */
 const MIN_TIME = 1e9;
@@ -40,10 +40,11 @@ export function timesSetBy(
   output: unknown,
   times: readonly Path[],
   replaced: readonly Path[],
+  validate?: typeof resultOf,
 ): readonly Path[] | undefined {
   if (times.length === 0) return times;
   const shifted = times.map((path) => [path, earlier(fieldAt(output, path))] as const);
-  const result = revalidate(schema, withFields(output, shifted), replaced);
+  const result = revalidate(schema, withFields(output, shifted), replaced, validate);
   if (result.type !== "valid") return undefined;
   const distance = (path: Path): number =>
     Math.abs(timeOf(fieldAt(result.value, path)) - timeOf(fieldAt(output, path)));
