@@ -1,5 +1,5 @@
 /** Commands beside a shared database's applications, in every order of their starts. */
-import { cpSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { cpSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { withDataSet } from "../../admin/export/data-set.ts";
@@ -145,6 +145,24 @@ test("a reading tool stops if its files are changed by anything but a sharing pr
     renameSync(join(directory, "store"), join(copy, "store"));
     assert.match(await stopOf(tool), /^refused: .* its files were removed or replaced/);
   });
+});
+
+test("an export ends when its database stops", async () => {
+  const directory = await closedDatabase();
+  const flags = { dataDir: directory, readOnly: true, timeout: 60_000 };
+  const exporting = withDataSet(flags as never, EVERYWHERE, async (data) =>
+    data.keep(await data.now(), async () => {
+      writeFileSync(join(directory, "store", "other"), "");
+      await eventually("it stops", () =>
+        data.now().then(
+          () => false,
+          () => true,
+        ),
+      );
+      await data.now();
+    }),
+  );
+  assert.match(await failureOf(exporting), /^refused: .* changed, while it was read/);
 });
 
 test("a tool is refused beside a process that does not share", async () => {

@@ -144,7 +144,8 @@ export class GcBarrier {
     const { ports } = this.#cluster;
     const { gcTtlSeconds, timeoutMs, stop } = this.#run;
     const signal = eitherOf(done, stop);
-    while (!signal.aborted) {
+    // The clock of a closed client does not sleep.
+    while (!signal.aborted && ports.closed?.aborted !== true) {
       await ports.clock.sleep(Math.min((gcTtlSeconds * 1000) / 4, MAX_RENEWAL_MS), signal);
       if (isWanted()) await bestEffort(() => this.#set(new Backoff(ports, timeoutMs, signal)));
     }
