@@ -17,8 +17,11 @@ import {
   ScanResponse,
 } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { GetGCSafePointResponse } from "../../engine/protocol/gen/pdpb.ts";
+import { withTikv } from "../../sim/workloads/calls.ts";
+import { failureOf } from "../../sim/workloads/library.ts";
 import { suite } from "../harness.ts";
 import { CLUSTER, ScriptedCluster } from "./scripted.ts";
+import { SimulatedCluster } from "./simulated.ts";
 import { fails } from "./table.ts";
 
 const test = suite("client: old reads");
@@ -148,6 +151,33 @@ test("a record that cannot be read is no conflict: nothing is tried again", asyn
   });
   await fails(told, "refused");
   assert.is(attempts, 1);
+});
+
+test("a read without a snapshot is repeated once if a store refuses its timestamp", async () => {
+  const cluster = new SimulatedCluster("repeated reads", 1);
+  await cluster.run(async (_, ports) => {
+    await cluster.clientOf(ports).put("key", "value");
+    let refusals = 0;
+    const refusing = withTikv(ports, async (...call) => {
+      const answer = await ports.transport.tikv(...call);
+      if (!answer.ok || refusals-- <= 0) return answer;
+      const error = KeyError.make({ abort: "GC life time is shorter than transaction duration" });
+      const reply = { ...answer.reply, response: { ...answer.reply.response, error } };
+      return { ok: true, reply: reply as typeof answer.reply };
+    });
+    const client = cluster.clientOf(refusing);
+    for (const read of [
+      () => client.get("key"),
+      () => client.getWithCommitTs("key"),
+      async () => (await client.batchGet(["key", "other"]))[0],
+      async () => (await client.scan().next()).value,
+    ]) {
+      refusals = 1;
+      assert.ok(await read());
+      refusals = 2;
+      assert.is((await failureOf(read()))?.reason, "expired");
+    }
+  });
 });
 
 test.run();

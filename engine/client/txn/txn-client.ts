@@ -3,6 +3,7 @@
  */
 import type { Timestamp } from "../../base/timestamp.ts";
 import { isAbsent, misuse } from "../arguments.ts";
+import { ClientError } from "../errors.ts";
 import { Backoff } from "../calls/backoff.ts";
 import { type Bytes, type BytesLike, bytesOf, type KeyValue, keyOf } from "../bytes.ts";
 import type { Cluster } from "../routing/cluster.ts";
@@ -105,7 +106,7 @@ export class TxnClient {
     return this.#cluster.trace("get", key, async () => {
       const at = keyOf(key);
       const backoff = this.#readBackoff(options);
-      return await (await this.#snapshotNow(backoff, options)).getKey(backoff, at);
+      return await this.#readNow(backoff, options, (snapshot) => snapshot.getKey(backoff, at));
     }) as Promise<Bytes | undefined>;
   }
 
@@ -118,8 +119,9 @@ export class TxnClient {
     return this.#cluster.trace("get", key, async () => {
       const at = keyOf(key);
       const backoff = this.#readBackoff(options);
-      const snapshot = await this.#snapshotNow(backoff, options);
-      return versionedOf(await snapshot.getVersion(backoff, at, true));
+      return versionedOf(
+        await this.#readNow(backoff, options, (snapshot) => snapshot.getVersion(backoff, at, true)),
+      );
     });
   }
 
@@ -132,8 +134,10 @@ export class TxnClient {
     return this.#cluster.trace("batchGet", undefined, async () => {
       const unique = uniqueKeys(keys);
       const backoff = this.#readBackoff(options);
-      const snapshot = await this.#snapshotNow(backoff, options);
-      return resultFor(keys, await snapshot.getKeys(backoff, unique));
+      const found = await this.#readNow(backoff, options, (snapshot) =>
+        snapshot.getKeys(backoff, unique),
+      );
+      return resultFor(keys, found);
     });
   }
 
@@ -143,8 +147,8 @@ export class TxnClient {
     let snapshot: Snapshot | undefined;
     return scan(this.#cluster, SCAN_RULES, options, async (request) => {
       const backoff = this.#readBackoff(options);
-      snapshot ??= await this.#snapshotNow(backoff, options);
-      return snapshot.page(backoff, request);
+      if (snapshot !== undefined) return snapshot.page(backoff, request);
+      return this.#readNow(backoff, options, (first) => (snapshot = first).page(backoff, request));
     });
   }
 
@@ -250,10 +254,24 @@ export class TxnClient {
     return new Snapshot(this.#cluster, this.#resolver, at, options, isUnconfirmed);
   }
 
-  /** The timestamp and the read share one `timeoutMs`. */
-  async #snapshotNow(backoff: Backoff, options: SnapshotOptions): Promise<Snapshot> {
-    const now = await this.#cluster.placement.timestamp(backoff);
-    return new Snapshot(this.#cluster, this.#resolver, now, options);
+  /**
+   * The timestamp and the read share one `timeoutMs`. A PD on an older copy issues timestamps that
+   * stores refuse, until they have moved it ahead. So an expired read is repeated once.
+   */
+  async #readNow<T>(
+    backoff: Backoff,
+    options: SnapshotOptions,
+    read: (snapshot: Snapshot) => Promise<T>,
+  ): Promise<T> {
+    for (let isRepeated = false; ; isRepeated = true) {
+      const now = await this.#cluster.placement.timestamp(backoff);
+      try {
+        return await read(new Snapshot(this.#cluster, this.#resolver, now, options));
+      } catch (error) {
+        if (isRepeated || !(error instanceof ClientError) || error.reason !== "expired")
+          throw error;
+      }
+    }
   }
 
   #readBackoff(options: ReadOptions & SnapshotOptions): Backoff {
