@@ -1,5 +1,4 @@
 /** The files of an open database are removed or replaced. */
-import { once } from "node:events";
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
@@ -92,8 +91,13 @@ test("a close right after a removal warns of it", async () => {
   needsLinux("/proc");
   for (const [cause, harm] of Object.entries(HARMS)) {
     const database = await harmed(harm);
-    const [[warning]] = await Promise.all([once(process, "warning"), database.close()]);
-    assert.match(String(warning), new RegExp(`has stopped: .*(${cause})`));
+    const warnings: string[] = [];
+    const note = ({ message }: Error): void => void warnings.push(message);
+    process.on("warning", note);
+    await database.close();
+    await sleep(0);
+    process.off("warning", note);
+    assert.match(warnings.join("\n"), new RegExp(`has stopped: .*(${cause})`));
   }
 });
 
