@@ -92,7 +92,7 @@ test("conflicts on ever new keys get 128 attempts, but not those on one key or w
     assert.is(await runsOf(() => "fixed"), 16);
   }));
 
-test("after its second conflict in a scanned range, a retry holds the start of that range", () =>
+test("after its second conflict in a scanned range, a retry leaves the start of that range to others", () =>
   cluster.run(async (txn) => {
     for (let i = 0; i < 3; i++) await txn.put(`queue/${i}`, "");
     const isHeld: boolean[] = [];
@@ -104,7 +104,7 @@ test("after its second conflict in a scanned range, a retry holds the start of t
       if (isHeld.length < 3) await txn.delete(head!.key);
       await t.delete(head!.key);
     });
-    assert.equal(isHeld, [false, false, true]);
+    assert.equal(isHeld, [false, false, false]);
   }));
 
 test.run();

@@ -4,8 +4,7 @@
  * those keys. The commit uses the start ts of the locks, and the stores check the other written
  * keys against the for-update ts.
  */
-import { EMPTY_KEY, inRange, type Key, keyAfter } from "../../base/bytes.ts";
-import type { KeyRange } from "../../base/range.ts";
+import type { Key } from "../../base/bytes.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import { isExpiredAt } from "../../mvcc/expiry.ts";
 import { TIMEOUT_MS } from "../calls/backoff.ts";
@@ -21,9 +20,6 @@ import { Ending } from "../calls/signals.ts";
 import type { ReadOptions } from "../reads/snapshot.ts";
 import type { TransactionOptions } from "../writes/transaction-options.ts";
 
-/** So many of the body's last scans are remembered. */
-const MAX_SCANS = 16;
-
 export class RetryLocks {
   readonly startTs: Timestamp;
   /**
@@ -38,7 +34,6 @@ export class RetryLocks {
   readonly #options: TransactionOptions & ReadOptions;
   /** Aborted when the locks are released, or a commit has taken them over. */
   readonly #ended = new Ending();
-  #scanned: readonly KeyRange[] = [];
   #released: Promise<void> = Promise.resolve();
 
   constructor(
@@ -76,17 +71,6 @@ export class RetryLocks {
       heartbeat.start(primary, true);
     }
     void this.#expire(holdMs);
-  }
-
-  /** The body has begun to scan `range`. */
-  noteScan({ start, end }: KeyRange): void {
-    this.#scanned = [...this.#scanned.slice(1 - MAX_SCANS), { start, end }];
-  }
-
-  /** The first key of a scanned range that holds `key`. All who scan that range agree on it. */
-  startOfScan(key: Key): Key | undefined {
-    const start = this.#scanned.find((range) => inRange(key, range.start, range.end))?.start;
-    return start === EMPTY_KEY ? keyAfter(start) : start;
   }
 
   /** True if the locks are still held. The commit then releases them. */

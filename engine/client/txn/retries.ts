@@ -1,7 +1,6 @@
 /**
  * Runs the body of a transaction until it commits. After a conflict the next attempt does not race
  * again: it waits for its turn in this client, and then locks the contended keys in the stores.
- * If the contended key moves within a scanned range, it also locks the start of that range.
  */
 import type { Key } from "../../base/bytes.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
@@ -174,10 +173,7 @@ export class Retrier {
           const waitMs = deadline?.leftMs() ?? given.timeoutMs ?? undefined;
           contention ??= await this.#enterQueue(key, bodyMs, given, waitMs);
           contention.conflicted.add(keyOf(error.key));
-          // Those who contend for a moving key take turns at the start of their scan.
-          const start = hasMoved ? locks?.startOfScan(key) : undefined;
-          const keys = [...contention.keys.filter((one) => one !== start), key, start ?? key];
-          contention.keys = [...new Set(keys)].slice(-MAX_LOCKED_KEYS);
+          contention.keys = [...new Set([...contention.keys, key])].slice(-MAX_LOCKED_KEYS);
         }
       }
     } finally {

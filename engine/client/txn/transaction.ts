@@ -201,7 +201,6 @@ export class Transaction {
     let writes: Buffer | undefined;
     const ask = async (request: PageRequest): Promise<Page> => {
       this.#check();
-      if (writes === undefined) this.#retryLocks?.noteScan(request);
       writes ??= this.#buffer.copy();
       const backoff = this.#backoff(options);
       snapshot ??= await this.#snapshotNow(backoff);
