@@ -204,6 +204,7 @@ export const DEFAULT_BATCH: readonly Scenario[] = [
   ...PART_SCENARIOS,
   lostServers,
   hotKeys,
+  overload,
   ...SCENARIOS.filter(({ name }) => FEATURES.includes(name)),
   badReads,
   outages,

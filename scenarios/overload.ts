@@ -2,7 +2,10 @@ import type { Scenario } from "../sim/runs/scenario.ts";
 import { NO_WORKLOAD } from "../sim/workloads/spec.ts";
 import { CHANCE, SERVER_CRASHES, SERVER_PARTITIONS } from "./common.ts";
 
-/** A seed either measures one long spike without faults, or has brief spikes amid faults. */
+/**
+ * A seed measures one long spike, compares admission with a store that serves in order of arrival,
+ * or has a brief spike amid faults.
+ */
 export const overload: Scenario = {
   name: "overload",
   summary: "calls arrive faster than the stores can serve them",
@@ -19,6 +22,16 @@ export const overload: Scenario = {
   requestPath: CHANCE,
   variants: [
     { name: "", weight: 1, change: (scenario) => scenario },
+    {
+      name: "compared",
+      weight: 4,
+      change: (scenario) => ({
+        ...scenario,
+        cluster: { stores: [1], members: [1], replicas: [1] },
+        workload: { ...scenario.workload, spikes: "compared", thinkMs: 5000 },
+        safetyMs: 20_000,
+      }),
+    },
     {
       name: "faults",
       weight: 3,

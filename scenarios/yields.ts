@@ -23,6 +23,7 @@ export const YIELDS: Readonly<Record<string, number>> = {
   "client-errors": 8,
   "lost-placement": 8,
   "lost-servers": 8,
+  overload: 8,
   "etcd-watches": 7,
   "hot-keys": 7,
   "missed-merges": 7,

@@ -36,6 +36,7 @@ export const MECHANISM_CHECKS: readonly string[] = [
   ...INTERNAL_CHECKS.filter(
     (check) => !EFFICIENCY_CHECKS.includes(check) && !INTERNAL_GUARANTEES.includes(check),
   ),
+  "admitted requests",
   "candidates",
   "connections",
   "counted I/O",

@@ -31,6 +31,7 @@ import { watchJobRetries } from "./resources/job-retries.ts";
 import { watchOperators } from "./scheduling.ts";
 import { watchLoadSplits } from "./load-splits.ts";
 import { watchFormats } from "./feature-level.ts";
+import { watchAdmission } from "./overload/starts.ts";
 import { watchRequestPath } from "./request-path.ts";
 import { watchConnections } from "./connections.ts";
 import { watchRemovedVoters } from "./removed-voters.ts";
@@ -79,6 +80,7 @@ export const CHECKERS: readonly ((world: World) => void)[] = [
   watchRemovedVoters,
   watchFormats,
   watchRequestPath,
+  watchAdmission,
   watchConnections,
   watchEndedTransactions,
   watchDurableCopies,

@@ -100,6 +100,7 @@ export const COVERAGE_POINTS = {
   "batched command": "a store answers a command of a batch stream",
   "command sent again": "a client sends a command alone after its batch has failed",
   "store overloaded": "an overloaded store refuses a request of a spike",
+  "rollback behind a waiting lock": "a rollback arrives while its lock waits for admission",
   "stream forwarded": "a store passes a batch stream on to another store",
   "etcd call forwarded": "a follower of PD passes an etcd call on to its leader",
   "stream lost its rights": "a store ends a stream whose user has lost a right",

@@ -171,6 +171,7 @@ const ELSEWHERE: Readonly<Partial<Record<CoveragePoint, string>>> = {
   "tables built from an upload": "a batch of table-ingestion",
   "table reused by a snapshot": "test/store/whole-tables.test.ts",
   "store overloaded": "test/sim/overload.test.ts",
+  "rollback behind a waiting lock": "test/sim/overload.test.ts",
   "operations overlap": "test/sim/reach.test.ts",
   "merge rolled back": "a batch of merges",
   "merge by snapshot": "test/store/merge.test.ts",

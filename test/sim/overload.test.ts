@@ -21,4 +21,12 @@ test("a measured spike of writes overloads a store, and passes all its checks", 
   }
 });
 
+test("loads that succeed in order of arrival succeed with admission", async () => {
+  const { violation, checks, marks, skips } = await runSeed(overload, "1", drain, QUICK);
+  assert.is(violation?.text, undefined);
+  assert.ok(marks.has("rollback behind a waiting lock"));
+  assert.ok(checks.has("order of arrival") && checks.has("admitted requests"));
+  assert.not([...skips.keys()].some((skip) => skip.startsWith("order of arrival")));
+});
+
 test.run();

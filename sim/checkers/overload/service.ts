@@ -1,31 +1,46 @@
-/** What a cluster without faults must serve before, during and after a spike (design note 030). */
+/** What a cluster without faults must serve below and above its capacity (design note 030). */
 import type { ClientError } from "../../../engine/client/errors.ts";
 import { placedReplicas } from "../../cluster/replicas.ts";
+import { serverOf } from "../../cluster/service/server.ts";
 import { RAFT_MESSAGE_PRODUCED } from "../../kernel/events.ts";
 import { on } from "../../kernel/run-state.ts";
 import type { World } from "../../kernel/world.ts";
-import { checkName, passed, skipped, violated } from "../verdict.ts";
+import { type CheckName, checkName, passed, skipped, violated } from "../verdict.ts";
 
-const CHECK = checkName("service under load");
+export const SERVICE: CheckName = checkName("service under load");
+export const ARRIVAL_ORDER: CheckName = checkName("order of arrival");
 /** The least successes in a spike, as a share of the capacity. */
 const MIN_SHARE = 0.6;
+/** A call that shares the store with later ones takes longer than in order of arrival. */
+const DEADLINE_RATIO = 2.5;
+/** It may also wait for a turn that has begun. */
+const SLACK_MS = 80;
 
 export interface CallResult {
   readonly kind: string;
   /** Both count from the first call of its phase. */
   readonly startMs: number;
   readonly endMs: number;
-  readonly isLowPriority: boolean;
-  readonly hasLongDeadline: boolean;
+  readonly isLowPriority?: boolean;
+  readonly hasLongDeadline?: boolean;
   readonly error: ClientError | undefined;
 }
 
+const longest = (results: readonly CallResult[]): number =>
+  Math.max(0, ...results.map(({ startMs, endMs }) => endMs - startMs));
+
+/** The deadline of a load below the capacity, given its results in order of arrival. */
+export const deadlineAfter = (inOrder: readonly CallResult[]): number =>
+  Math.ceil(DEADLINE_RATIO * longest(inOrder) + SLACK_MS);
+
 export class ServiceChecker {
   readonly #world: World;
+  readonly #check: CheckName;
   #isDone = false;
 
   /** From now until `finish`, no replica of an existing region may time out on its leader. */
-  constructor(world: World) {
+  constructor(world: World, check: CheckName) {
+    this.#check = check;
     this.#world = world;
     const regions = new Set(placedReplicas(world).keys());
     on(world, RAFT_MESSAGE_PRODUCED, (_, { name }, region, _from, _to, message) => {
@@ -59,6 +74,43 @@ export class ServiceChecker {
     this.#expectSuccess(waiting, "in spite of a long deadline");
   }
 
+  /** `maxRatio` limits the time that the whole load takes. */
+  compare(
+    load: string,
+    inOrder: readonly CallResult[],
+    admitted: readonly CallResult[],
+    maxRatio: number = Infinity,
+  ): void {
+    this.#expectSuccess(inOrder, `in order of arrival in ${load}`);
+    const compared = `in order of arrival none takes more than ${Math.ceil(longest(inOrder))} ms`;
+    this.#expectSuccess(admitted, `in ${load}, although ${compared}`);
+    const tookMs = Math.round(longest(admitted));
+    const isPrompt = tookMs <= deadlineAfter(inOrder);
+    this.#expect(isPrompt, `a call takes ${tookMs} ms in ${load}, although ${compared}`);
+    const [usualMs, ms] = [inOrder, admitted].map((all) => Math.round(all.at(-1)?.endMs ?? 0));
+    const problem = `${load} takes ${ms} ms, and ${usualMs} ms in order of arrival`;
+    this.#expect(maxRatio === Infinity || ms! <= maxRatio * usualMs! + SLACK_MS, problem);
+  }
+
+  /** A call without a deadline would otherwise fail only after the clients were stopped. */
+  checkEnded(load: string, hasEnded: boolean): void {
+    this.#expect(
+      hasEnded,
+      `calls still wait in ${load}, long after they would in order of arrival`,
+    );
+  }
+
+  /** All calls have ended, and their clean-ups have had time. */
+  checkRemains(lockedKeys: readonly string[]): void {
+    this.#expect(lockedKeys.length === 0, `the lock on "${lockedKeys[0]}" has no owner`);
+    for (const store of this.#world.stores) {
+      const { admission } = serverOf(this.#world, store).requests;
+      const { waiting, waitingBytes } = admission!.statistics();
+      const problem = `${store.name} still counts ${waiting} waiting requests of ${waitingBytes} bytes`;
+      this.#expect(waiting === 0 && waitingBytes === 0, problem);
+    }
+  }
+
   finish(): void {
     this.#isDone = true;
   }
@@ -72,8 +124,8 @@ export class ServiceChecker {
 
   #expect(holds: boolean, problem: string): void {
     const world = this.#world;
-    if (world.phase !== "safety") skipped(world, CHECK, "the clients were stopped");
-    else if (holds) passed(world, CHECK);
-    else violated(world, CHECK, problem, { nodes: world.stores.map(({ name }) => name) });
+    if (world.phase !== "safety") skipped(world, this.#check, "the clients were stopped");
+    else if (holds) passed(world, this.#check);
+    else violated(world, this.#check, problem, { nodes: world.stores.map(({ name }) => name) });
   }
 }

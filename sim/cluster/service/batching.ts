@@ -20,8 +20,23 @@ type Stream = CommandStream<CallOptions & { readonly origin: Call }>;
 
 const BATCH = { name: "BatchCommands", method: TIKV_SERVICE.methods.BatchCommands };
 
-/** The clients that tell a store of no cancelled command, like client-go. */
-export const uncancellingClients: PerRun<Set<number>> = perRun(() => new Set());
+/** What a client tells a store of its deadlines. */
+export const PROTOCOLS = [
+  // It states timeouts in its requests, and reports cancelled commands.
+  "rutile",
+  // It states a long, fixed timeout, and reports no cancelled command.
+  "client-go",
+  // It sends each call alone, and states its timeout in the header `grpc-timeout`.
+  "client-rust",
+  // It states and reports nothing, like `rutile/client` up to 0.9.0.
+  "silent",
+] as const;
+export type Protocol = (typeof PROTOCOLS)[number];
+
+export const clientProtocols: PerRun<Map<number, Protocol>> = perRun(() => new Map());
+
+export const protocolOf = (world: World, node: number): Protocol =>
+  clientProtocols(world).get(node) ?? "rutile";
 
 export class Batching {
   readonly #world: World;
@@ -47,7 +62,8 @@ export class Batching {
     const link = from * world.servers.length + to.node;
     if (mayBatch && !this.#streams.has(link)) this.#streams.set(link, this.#draw(from, to));
     const stream = this.#streams.get(link);
-    if (stream === undefined) return sendRequest(world, origin);
+    if (stream === undefined || protocolOf(world, from) === "client-rust")
+      return sendRequest(world, origin);
     const options = { timeoutMs: timeoutUs / 1000, signal: new Ending(), origin };
     this.#signals.set(origin, options.signal);
     stream.call(origin.request as TikvCall, options, (answer) => {
@@ -80,7 +96,7 @@ export class Batching {
         const stream = openCall(world, from, first, header, events as StreamEvents<unknown>);
         return {
           send(message) {
-            if (!uncancellingClients(world).has(from)) stream.send(message);
+            if (protocolOf(world, from) === "rutile") stream.send(message);
             else stream.send({ ...message, cancelledIds: [], reportsCancellations: false });
           },
           halfClose: () => stream.halfClose(),

@@ -17,6 +17,8 @@ export interface CallHeader {
   readonly caller: number;
   /** The name of the server that the call is to be forwarded to. */
   readonly forwardTo?: string | undefined;
+  /** The value of `grpc-timeout`. */
+  readonly timeoutMs?: number | undefined;
 }
 
 /** Carries the server's output to the client. */
@@ -111,6 +113,7 @@ export const unaryHandler = (cancelled: (call: SimulatedCall) => void): Handler<
     call.connection.queue.admit(call.header.name, request, {
       call,
       ticket: undefined,
+      timeoutMs: call.header.timeoutMs,
       get ended() {
         return call.ended;
       },

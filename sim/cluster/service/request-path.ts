@@ -24,7 +24,7 @@ import { emit, on } from "../../kernel/run-state.ts";
 import { sendAnswer } from "../../kernel/transport.ts";
 import type { Call, Outcome, StoreMachine, World } from "../../kernel/world.ts";
 import { chance } from "../../base/random.ts";
-import { Batching } from "./batching.ts";
+import { Batching, protocolOf } from "./batching.ts";
 import type { SimulatedCall } from "./call.ts";
 import { STORE_READY } from "./events.ts";
 import { drawRefusal } from "./refusals.ts";
@@ -51,8 +51,8 @@ export function drawRequestPath(world: World, share: number): void {
 class SimulatedPath implements RequestPath {
   readonly #world: World;
   readonly #batching: Batching;
-  /** Any other call is a copy that a fault has made. */
-  readonly #sent = new WeakSet<Call>();
+  /** The `grpc-timeout` of each call. Any other call is a copy that a fault has made. */
+  readonly #sent = new WeakMap<Call, number | undefined>();
   readonly #served = new WeakMap<Call | ServedStream, SimulatedCall>();
 
   constructor(world: World) {
@@ -61,7 +61,8 @@ class SimulatedPath implements RequestPath {
   }
 
   send(call: Call, timeoutUs: number): void {
-    this.#sent.add(call);
+    const hasHeader = protocolOf(this.#world, call.from) === "client-rust";
+    this.#sent.set(call, hasHeader ? timeoutUs / 1000 : undefined);
     this.#batching.send(call, timeoutUs);
   }
 
@@ -86,7 +87,7 @@ class SimulatedPath implements RequestPath {
     let response: unknown;
     const rpc = serverOf(world, to).accept(
       from,
-      { name, method, caller: from },
+      { name, method, caller: from, timeoutMs: this.#sent.get(call) },
       {
         message: (message) => (response = message),
         ended: (status) => {

@@ -6,7 +6,7 @@ import { isLeader, leaderOf } from "../../../engine/placement/index.ts";
 import { methodOfPath } from "../../../engine/placement/methods.ts";
 import { ETCD_KV_SERVICE, ETCD_LEASE_SERVICE } from "../../../engine/protocol/services.ts";
 import { INTERNAL, RESOURCE_EXHAUSTED } from "../../../engine/protocol/status.ts";
-import { AdmissionQueue, MAX_WAITING } from "../../../engine/service/admission/queue.ts";
+import { MAX_WAITING } from "../../../engine/service/admission/queue.ts";
 import { batchHandler } from "../../../engine/service/batch-commands.ts";
 import { CallChecks } from "../../../engine/service/call-checks.ts";
 import { forwarding, type ForwardingPorts } from "../../../engine/service/forwarding.ts";
@@ -34,6 +34,7 @@ import {
   unaryHandler,
 } from "./call.ts";
 import { dial } from "./dial.ts";
+import { ObservedQueue } from "./observed-queue.ts";
 import { Requests } from "./requests.ts";
 import { timersOf } from "./timers.ts";
 import { usersOf } from "./users.ts";
@@ -138,7 +139,9 @@ export class GrpcServer {
     const outbox = { room: isNarrow ? 1 : ROOM_BYTES, unsentBytes: 0 };
     const channel = { outbox, resume: (): void => queue.resume() };
     const maxWaiting = isNarrow ? pick(random, [1, MAX_WAITING]) : MAX_WAITING;
-    const queue = new AdmissionQueue(
+    const queue = new ObservedQueue(
+      world,
+      this.#machine,
       this.requests,
       new ReplyGate(channel, this.timers),
       maxWaiting,

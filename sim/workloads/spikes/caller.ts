@@ -1,42 +1,47 @@
-/** One connection of a spike, and the calls that it makes. Its transactions never conflict. */
-import { keyFromBytes } from "../../../engine/base/bytes.ts";
+/** One client of a spike at one priority. It makes calls, and checks their effects. */
+import { Key, keyFromBytes } from "../../../engine/base/bytes.ts";
 import { Ending } from "../../../engine/client/calls/signals.ts";
 import type { ClientError } from "../../../engine/client/errors.ts";
 import type { Ports, Priority } from "../../../engine/client/ports.ts";
 import { RawClient } from "../../../engine/client/raw/raw-client.ts";
-import type { ReadOptions } from "../../../engine/client/reads/snapshot.ts";
+import type { Cluster } from "../../../engine/client/routing/cluster.ts";
 import { overloadOf } from "../../../engine/client/routing/route-errors.ts";
-import type { Transaction } from "../../../engine/client/txn/transaction.ts";
 import { below, type Random } from "../../base/random.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { RawWriteChecker, REFUSED_CALLS } from "../../checkers/overload/raw-writes.ts";
 import { skipped } from "../../checkers/verdict.ts";
 import { reached } from "../../cluster/coverage-points.ts";
-import { uncancellingClients } from "../../cluster/service/batching.ts";
+import { clientProtocols, type Protocol, protocolOf } from "../../cluster/service/batching.ts";
 import { reliableClients } from "../../cluster/service/server.ts";
-import { expect, outcomeOf, rawClusterOf, splitAt, withTikv } from "../calls.ts";
+import {
+  backoffOf,
+  expect,
+  outcomeOf,
+  rawClusterOf,
+  sendToEach,
+  splitAt,
+  withTikv,
+} from "../calls.ts";
 import type { ClientContext } from "../definition.ts";
 import { failureOf, type Library, libraryOf, TIMEOUT } from "../library.ts";
-import { valueBytes } from "../value.ts";
-
-export type Kind =
-  | "get"
-  | "scan"
-  | "raw put"
-  | "blind transaction"
-  | "reading transaction"
-  | "pessimistic transaction";
+import { CALLS, type Kind, PREFIX, RAW, SECOND } from "./kinds.ts";
+import { withProtocol } from "./protocols.ts";
 
 export interface Deadline {
-  readonly by: "option" | "signal";
+  /** With `none`, the call has the library's default timeout. */
+  readonly by: "option" | "signal" | "none";
   readonly ms: number;
 }
 
-/** A transaction writes one key under each prefix, and a region may begin at the second. */
-const FIRST = "~spike/a/";
-const SECOND = "~spike/b/";
-const READ = "~spike/read/";
+/** The callers of one client share its connections to the stores. */
+export type Connection = Readonly<Record<Priority, Caller>>;
+
+export const callersOf = (connections: readonly Connection[]): Caller[] =>
+  connections.flatMap((one) => Object.values(one));
+
 const RAW_KEYS = 4;
+/** The manual promises that a call with this text in its error has had no effect. */
+const NO_EFFECT = /store \d+ is overloaded/;
 
 export class Caller {
   readonly priority: Priority;
@@ -45,33 +50,43 @@ export class Caller {
   readonly #context: ClientContext;
   readonly #ports: Ports;
   readonly #library: Library;
+  readonly #rawCluster: Cluster;
   readonly #raw: RawClient;
   readonly #rawWrites: RawWriteChecker;
   /** The keys of the transactions that have failed without `undetermined`. */
   readonly #unwritten: string[] = [];
+  /** The keys of the raw calls that have failed as overloaded. */
+  readonly #rawUnwritten: string[] = [];
   #calls = 0;
 
-  constructor(context: ClientContext, ports: Ports, priority: Priority) {
+  constructor(context: ClientContext, given: Ports, priority: Priority) {
     const { world, node, name } = context;
+    const ports = withProtocol(context, given);
     this.priority = priority;
     this.#context = context;
     this.#rawWrites = new RawWriteChecker(world, name);
-    this.#ports = withTikv({ ...ports, priority }, async (address, call, options) => {
+    const observed = withTikv(ports, async (address, call, options) => {
       const answering = ports.transport.tikv(address, call, options);
-      const isBatched = world.phase === "safety" && reliableClients(world).has(node);
-      this.#rawWrites.observe(call, isBatched, answering);
+      // TiKV's clients keep no order among concurrent calls.
+      const isOrdered =
+        world.phase === "safety" &&
+        reliableClients(world).has(node) &&
+        !protocolOf(world, node).startsWith("client-");
+      this.#rawWrites.observe(call, isOrdered, answering);
       if (overloadOf(await answering) !== undefined) {
         this.refusals += 1;
         reached(world, "store overloaded");
       }
       return answering;
     });
+    this.#ports = { ...observed, priority };
     this.#library = libraryOf(world, this.#ports);
-    this.#raw = new RawClient(rawClusterOf(world, this.#ports));
+    this.#rawCluster = rawClusterOf(world, this.#ports);
+    this.#raw = new RawClient(this.#rawCluster);
   }
 
-  hideDeadlines(): void {
-    uncancellingClients(this.#context.world).add(this.#context.node);
+  use(protocol: Protocol): void {
+    clientProtocols(this.#context.world).set(this.#context.node, protocol);
   }
 
   async split(): Promise<void> {
@@ -81,53 +96,73 @@ export class Caller {
   /** Returns its error. */
   async call(kind: Kind, { by, ms }: Deadline, random: Random): Promise<ClientError | undefined> {
     const { world, name } = this.#context;
-    const id = `${name}/${this.#calls++}`;
+    const number = ++this.#calls;
     const signal = new Ending();
     const done = new Ending();
     if (by === "signal")
       void this.#ports.clock.sleep(ms, done).then(() => done.aborted || signal.abort());
-    const options = by === "signal" ? { signal } : { timeoutMs: ms };
-    const failure = await failureOf(this.#start(kind, id, options, random));
+    const isTwoPhase = below(random, 4) === 0;
+    const isUrgent = this.priority === "normal" && below(random, 16) === 0;
+    const written: string[] = [];
+    const rawWritten: string[] = [];
+    const calling = CALLS[kind]({
+      ...this.#library,
+      raw: this.#raw,
+      rawCluster: this.#rawCluster,
+      id: `${name}/${this.priority}/${number}`,
+      number,
+      rawKey: `${RAW}${name}/${this.priority}/key${below(random, RAW_KEYS)}`,
+      options: { option: { timeoutMs: ms }, signal: { signal }, none: {} }[by],
+      mode: {
+        asyncCommit: !isTwoPhase,
+        onePC: !isTwoPhase,
+        priority: isUrgent ? "high" : undefined,
+      },
+      written,
+      rawWritten,
+    });
+    const failure = await failureOf(calling);
     done.abort();
     const outcome = outcomeOf(failure);
     countOutcome(world, name, `spike: ${kind}`, outcome);
-    if (outcome === "refused" && kind.endsWith("transaction"))
-      this.#unwritten.push(FIRST + id, SECOND + id);
+    if (outcome === "refused") this.#unwritten.push(...written);
+    if (NO_EFFECT.test(failure?.message ?? "")) this.#rawUnwritten.push(...rawWritten);
     return failure;
+  }
+
+  /** Returns the locked keys of all callers. */
+  async lockedKeys(): Promise<Key[]> {
+    const { cluster, txn } = this.#library;
+    const maxVersion = await txn.timestamp(TIMEOUT);
+    const range = { start: Key(PREFIX), end: Key(`${PREFIX}~`) };
+    const pages = sendToEach(cluster, backoffOf(cluster), range, "KvScanLock", (subrange) => ({
+      ...subrange,
+      maxVersion,
+    }));
+    const keys: Key[] = [];
+    for await (const { locks } of pages) keys.push(...locks.map(({ key }) => key));
+    return keys;
   }
 
   /** Checks the effects of the calls so far. All of them must have ended. */
   async checkEffects(): Promise<void> {
     this.#rawWrites.check();
-    const keys = this.#unwritten.splice(0);
-    if (keys.length === 0) return;
-    const reading = this.#library.txn.batchGet(keys, TIMEOUT);
-    if ((await failureOf(reading)) !== undefined)
-      return skipped(this.#context.world, REFUSED_CALLS, "the keys cannot be read");
-    const visible = (await reading).map(({ key }) => keyFromBytes(key));
-    const problem = `reads ${visible.join(", ")} of a transaction that has failed`;
-    expect(this.#context, REFUSED_CALLS, visible.length === 0, problem);
+    const { txn } = this.#library;
+    await this.#expectAbsent(txn, this.#unwritten, "a transaction that has failed");
+    await this.#expectAbsent(this.#raw, this.#rawUnwritten, "a call that has failed as overloaded");
   }
 
-  #start(kind: Kind, id: string, options: ReadOptions, random: Random): Promise<unknown> {
-    const { txn } = this.#library;
-    if (kind === "get") return txn.get(READ + id, options);
-    if (kind === "scan") return txn.scan({ prefix: READ, ...options }).next();
-    if (kind === "raw put") {
-      const key = `q/spike/${this.#context.name}/${below(random, RAW_KEYS)}`;
-      return this.#raw.put(key, valueBytes(this.#calls, 0), options);
-    }
-    const body = async (t: Transaction): Promise<void> => {
-      if (kind === "reading transaction") await t.get(FIRST + id, options);
-      for (const prefix of [FIRST, SECOND]) await t.put(prefix + id, id, options);
-    };
-    const isTwoPhase = below(random, 4) === 0;
-    return txn.transaction(body, {
-      ...options,
-      pessimistic: kind === "pessimistic transaction",
-      asyncCommit: !isTwoPhase,
-      onePC: !isTwoPhase,
-      priority: this.priority === "normal" && below(random, 16) === 0 ? "high" : undefined,
-    });
+  async #expectAbsent(
+    client: Library["txn"] | RawClient,
+    keys: string[],
+    writer: string,
+  ): Promise<void> {
+    if (keys.length === 0) return;
+    const reading = client.batchGet(keys.splice(0), TIMEOUT);
+    if ((await failureOf(reading)) !== undefined)
+      return skipped(this.#context.world, REFUSED_CALLS, "the keys cannot be read");
+    const visible = (await reading).slice(0, 4).map(({ key }) => keyFromBytes(key));
+    const problem = `reads ${visible.join(", ")} of ${writer}`;
+    expect(this.#context, REFUSED_CALLS, visible.length === 0, problem);
   }
 }

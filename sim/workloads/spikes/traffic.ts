@@ -4,7 +4,8 @@ import { below, pick, type Random, shuffled } from "../../base/random.ts";
 import type { CallResult } from "../../checkers/overload/service.ts";
 import { clientState } from "../../cluster/client-state.ts";
 import type { World } from "../../kernel/world.ts";
-import type { Caller, Deadline, Kind } from "./caller.ts";
+import type { Caller, Deadline } from "./caller.ts";
+import type { Kind } from "./kinds.ts";
 
 const LONG_DEADLINE_MS = 16_000;
 /** One of so many calls has that deadline. */

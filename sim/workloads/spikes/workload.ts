@@ -1,12 +1,12 @@
 /**
  * Spikes: calls arrive faster than the stores can serve them. The stores' processors are slowed
- * meanwhile, so that few calls are enough. The first client starts the calls of all three.
+ * meanwhile, so that few calls are enough. The first client starts the calls of all.
  */
 import type { Clock, Priority } from "../../../engine/client/ports.ts";
 import { below, pick, type Random } from "../../base/random.ts";
-import { ServiceChecker } from "../../checkers/overload/service.ts";
+import { SERVICE, ServiceChecker } from "../../checkers/overload/service.ts";
 import { clientState } from "../../cluster/client-state.ts";
-import { faultLog } from "../../cluster/fault-log.ts";
+import { type Protocol, PROTOCOLS } from "../../cluster/service/batching.ts";
 import { reliableClients } from "../../cluster/service/server.ts";
 import type { Client, World } from "../../kernel/world.ts";
 import { asyncClient } from "../async-client.ts";
@@ -16,30 +16,45 @@ import {
   sharedState,
   type WorkloadDefinition,
 } from "../definition.ts";
-import { Caller, type Kind } from "./caller.ts";
-import { withHiddenDeadlines } from "./hidden-deadlines.ts";
+import { Caller, callersOf, type Connection } from "./caller.ts";
+import { Comparison, CONNECTIONS } from "./comparison.ts";
+import { type Kind, RAW_WRITES, READS, TRANSACTIONS } from "./kinds.ts";
+import { lowerBudget, setSlowdown } from "./slowdown.ts";
 import { Traffic } from "./traffic.ts";
 import { precondition } from "../../checkers/preconditions.ts";
 
 export interface SpikeParams {
-  /** A `measured` spike is judged by its successes too, so its run must have no other faults. */
-  readonly spikes?: "brief" | "measured";
+  /** Only a `brief` spike may meet other faults. The others are judged by their successes too. */
+  readonly spikes?: "brief" | "measured" | "compared";
 }
 
 const PRIORITIES: readonly Priority[] = ["normal", "normal", "low"];
-const TRANSACTIONS: readonly Kind[] = [
+const USUAL_TRANSACTIONS: readonly Kind[] = [
   "blind transaction",
   "reading transaction",
   "pessimistic transaction",
 ];
-const ALL_KINDS: readonly Kind[] = ["get", "scan", "raw put", "raw put", ...TRANSACTIONS];
-const READS: readonly Kind[] = ["get", "scan"];
-const MIXES: readonly (readonly Kind[])[] = [
-  ALL_KINDS,
-  ALL_KINDS,
-  TRANSACTIONS,
-  READS,
-  ["raw put", "blind transaction"],
+const USUAL_KINDS: readonly Kind[] = ["get", "scan", "raw put", "raw put", ...USUAL_TRANSACTIONS];
+/** A store may refuse one of its requests, and start the other. */
+const TWO_REQUESTS = "raw batch put of two requests";
+const BRIEF_KINDS: readonly Kind[] = [
+  ...[READS, RAW_WRITES, TRANSACTIONS, USUAL_KINDS, USUAL_KINDS].flat(),
+  ...Array<Kind>(4).fill(TWO_REQUESTS),
+];
+/** What a measured spike consists of, and which callers admission must then protect. */
+const MIXES: readonly (readonly [kinds: readonly Kind[], protocols: readonly Protocol[]])[] = [
+  [USUAL_KINDS, ["rutile"]],
+  [USUAL_KINDS, ["rutile", "client-rust"]],
+  [USUAL_TRANSACTIONS, ["rutile"]],
+  [
+    ["get", "scan"],
+    ["rutile", "client-go"],
+  ],
+  [["raw put", "blind transaction"], ["rutile"]],
+  [
+    ["raw put", TWO_REQUESTS],
+    ["rutile", "client-rust"],
+  ],
 ];
 
 const SLOWDOWN = 300;
@@ -57,10 +72,11 @@ const SPIKE_LOAD = 3;
 const NORMAL_MS = 600;
 const NORMAL_LOAD = 0.25;
 /** Dense runs give up a silent call after 200 ms, so the deadline is shorter. */
-const BRIEF = { scans: 100, perSecond: 120, forMs: 600, deadlineMs: 180 } as const;
+const BRIEF = { gets: 100, perSecond: 120, forMs: 600, deadlineMs: 180 } as const;
 
 export const SPIKES: WorkloadDefinition<SpikeParams> = {
-  count: ({ spikes }) => (spikes === undefined ? 0 : PRIORITIES.length),
+  count: ({ spikes }) =>
+    spikes === undefined ? 0 : spikes === "compared" ? CONNECTIONS : PRIORITIES.length,
   client: spikeClient,
   features: {
     spikes: {
@@ -71,28 +87,30 @@ export const SPIKES: WorkloadDefinition<SpikeParams> = {
   },
 };
 
-const callersOf = sharedState((): Caller[] => []);
+const connectionsOf = sharedState((): Connection[] => []);
 
 function spikeClient(context: ClientContext<SpikeParams>): Client {
   const { world, node, name, index, workload } = context;
-  const isMeasured = workload.spikes === "measured";
+  const isMeasured = workload.spikes !== "brief";
   clientState(world).isTransactional = true;
   if (isMeasured) clientState(world).silenceMs = Infinity;
   if (isMeasured || index !== 1) reliableClients(world).add(node);
   return asyncClient(world, node, name, async (ports, operate) => {
-    const callers = callersOf(context);
-    callers.push(new Caller(context, withHiddenDeadlines(context, ports), PRIORITIES[index]!));
+    const connections = connectionsOf(context);
+    const at = (priority: Priority): Caller => new Caller(context, ports, priority);
+    connections.push({ low: at("low"), normal: at("normal"), high: at("high") });
     if (index > 0) return;
     await operate(THINK_US, async (random, number) => {
       // One spike costs as much as the rest of a short run.
       if (number > 0) return;
-      if (below(random, 2) === 0) await callers[0]!.split();
-      await ports.clock.sleep(
-        isMeasured ? SETTLE_MS : below(random, context.safetyMs / 8),
-        undefined,
-      );
-      await (isMeasured ? measuredSpike : briefSpike)(world, ports.clock, callers, random);
-      await Promise.all(callers.map((caller) => caller.checkEffects()));
+      if (below(random, 2) === 0) await connections[0]!.normal.split();
+      if (!isMeasured) await ports.clock.sleep(below(random, context.safetyMs / 8), undefined);
+      else if (world.stores.length > 1) await ports.clock.sleep(SETTLE_MS, undefined);
+      const callers = PRIORITIES.map((priority, i) => connections[i]![priority]);
+      if (workload.spikes === "compared")
+        await new Comparison(world, ports.clock, connections, random).run();
+      else await (isMeasured ? measuredSpike : briefSpike)(world, ports.clock, callers, random);
+      await Promise.all(callersOf(connections).map((caller) => caller.checkEffects()));
     });
   });
 }
@@ -103,16 +121,16 @@ async function briefSpike(
   callers: readonly Caller[],
   random: Random,
 ): Promise<void> {
-  const traffic = new Traffic(world, clock, callers, ALL_KINDS, random);
+  const traffic = new Traffic(world, clock, callers, BRIEF_KINDS, random);
   await traffic.connect();
-  if (below(random, 4) === 0) callers[1]!.hideDeadlines();
+  for (const caller of callers) if (below(random, 3) === 0) caller.use(pick(random, PROTOCOLS));
   const { clientsActive } = clientState(world);
   if (!precondition(world, "spike", "its clients connect in time", clientsActive)) return;
-  const { scans, perSecond, forMs, deadlineMs } = BRIEF;
+  const { gets, perSecond, forMs, deadlineMs } = BRIEF;
   setSlowdown(world, SLOWDOWN / Math.max(1, world.timing.cpuFactor));
-  // A turn starts few scans, so they are the cheapest way to make callers miss their deadlines.
-  const burst = traffic.burst("scan", scans, deadlineMs);
-  await clock.sleep(deadlineMs, undefined);
+  await lowerBudget(callers[0]!, deadlineMs, random);
+  // Gets are the cheapest way to make callers miss their deadlines.
+  const burst = traffic.burst("raw get", gets, deadlineMs);
   const results = await traffic.offer(perSecond, forMs, deadlineMs);
   await clock.sleep(deadlineMs, undefined);
   setSlowdown(world, 1);
@@ -125,18 +143,19 @@ async function measuredSpike(
   callers: readonly Caller[],
   random: Random,
 ): Promise<void> {
-  const kinds = pick(random, MIXES);
+  const [kinds, protocols] = pick(random, MIXES);
   const all = new Traffic(world, clock, callers, kinds, random);
   // Earlier work counts against a connection for as much longer as the processors are slower.
   const normal = callers.filter(({ priority }) => priority === "normal");
   const traffic = new Traffic(world, clock, normal, kinds, random);
   await all.connect();
-  if (kinds === READS && below(random, 2) === 0) for (const one of callers) one.hideDeadlines();
-  // A store's first budget suits a real processor. A few long turns lower it.
+  const protocol = pick(random, protocols);
+  for (const caller of callers) caller.use(protocol);
+  // Long turns lower the budget of each store that these calls use.
   setSlowdown(world, 2 * SLOWDOWN);
   await traffic.saturate(24, 72);
   setSlowdown(world, SLOWDOWN);
-  const checker = new ServiceChecker(world);
+  const checker = new ServiceChecker(world, SERVICE);
   const closed = await traffic.saturate(24, 96);
   checker.checkNormal("in a closed loop", closed, traffic.refusals);
   const capacity = (1000 * closed.length) / closed.at(-1)!.endMs;
@@ -155,13 +174,4 @@ async function measuredSpike(
   await Promise.all(recovery);
   checker.finish();
   setSlowdown(world, 1);
-}
-
-/** This is the fault `slow_cpu`, so the end of the faults also ends it. */
-function setSlowdown(world: World, times: number): void {
-  const { phase, stores, timeUs } = world;
-  if (phase !== "safety") return;
-  if (times > 1)
-    faultLog(world).push({ event: { type: "slow_cpu" }, fromUs: timeUs, toUs: Infinity });
-  for (const store of stores) store.cpuSlowdown = times;
 }

@@ -1,0 +1,49 @@
+/** A connection's admission queue, which tells the checkers what it gets and what it starts. */
+import type { Ticket } from "../../../engine/base/ids.ts";
+import type { TikvCall } from "../../../engine/protocol/services.ts";
+import type { AdmittedWaiter } from "../../../engine/service/admission/entry.ts";
+import { AdmissionQueue } from "../../../engine/service/admission/queue.ts";
+import type { ReplyGate } from "../../../engine/service/admission/reply-gate.ts";
+import { emit, type PerRun, perRun } from "../../kernel/run-state.ts";
+import type { Machine, World } from "../../kernel/world.ts";
+import { REQUEST_ADMITTED, REQUEST_ARRIVED } from "./events.ts";
+import type { Requests } from "./requests.ts";
+
+/**
+ * While it is on, stores serve all requests in order of arrival. Admission is compared with that.
+ */
+export const admissionBypass: PerRun<{ isOn: boolean }> = perRun(() => ({ isOn: false }));
+
+export class ObservedQueue extends AdmissionQueue {
+  readonly #world: World;
+  readonly #machine: Machine;
+  readonly #requests: Requests;
+
+  constructor(world: World, machine: Machine, requests: Requests, gate: ReplyGate, max: number) {
+    super(requests, gate, max);
+    this.#world = world;
+    this.#machine = machine;
+    this.#requests = requests;
+  }
+
+  override admit(method: string, request: unknown, waiter: AdmittedWaiter): void {
+    const [world, machine] = [this.#world, this.#machine];
+    if (machine.kind !== "store") return super.admit(method, request, waiter);
+    if (admissionBypass(world).isOn) {
+      waiter.ticket = this.#requests.ask(method, request, waiter);
+      return;
+    }
+    const arrival = { machine, call: { method, request } as TikvCall, waiter };
+    let ticket: Ticket | undefined;
+    // Admission may pass a copy of the request on, so only the ticket shows which one has started.
+    Object.defineProperty(waiter, "ticket", {
+      get: () => ticket,
+      set(given: Ticket) {
+        ticket = given;
+        emit(world, REQUEST_ADMITTED, arrival);
+      },
+    });
+    emit(world, REQUEST_ARRIVED, arrival);
+    super.admit(method, request, waiter);
+  }
+}
