@@ -16,6 +16,24 @@ const bug = (
   scenarios: ["overload"],
 });
 
+const regression = (
+  id: string,
+  name: string,
+  file: string,
+  ...edits: (readonly [find: string, replace: string])[]
+): PlantedBug => ({
+  id,
+  name,
+  source: "Rutile 0.10.0",
+  tier: 1,
+  edits: edits.map(([find, replace]) => ({
+    file: `engine/service/admission/${file}.ts`,
+    find,
+    replace,
+  })),
+  scenarios: ["overload"],
+});
+
 export const OVERLOAD_BUGS: readonly PlantedBug[] = [
   bug(
     "Y70",
@@ -86,5 +104,28 @@ export const OVERLOAD_BUGS: readonly PlantedBug[] = [
     "admission/caller-probes",
     "if (haveGone) return this.#waitedMs;",
     "if (haveGone) return undefined;",
+  ),
+  regression(
+    "Y74",
+    "a turn starts only 16 scans, even if they finish at once",
+    "turn-budget",
+    ["flow.scanWork < LARGE_WORK ||", "flow.scanWork < -LARGE_WORK ||"],
+    [
+      "if (mayLeaveSoon(entry, waitedMs))",
+      `if (entry.cost.kind === "scan")
+        this.#reads = { ...this.#reads, large: this.#reads.large + 1 };
+      if (mayLeaveSoon(entry, waitedMs))`,
+    ],
+  ),
+  regression("Y75", "a pessimistic rollback overtakes its waiting lock", "admission", [
+    "this.waiting.before(call)",
+    'call.method === "KVPessimisticRollback" ? undefined : this.waiting.before(call)',
+  ]),
+  regression(
+    "Y76",
+    "low priority pauses for 200 ms after any small request",
+    "bulk-pacing",
+    ["this.#othersAtMs(flow) + QUIET_MS", "this.#othersAtMs(flow) + Math.max(QUIET_MS, 200)"],
+    ["started + entry.work > TURN_WORK", "started >= TURN_WORK * entry.flow.weight"],
   ),
 ];

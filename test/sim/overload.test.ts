@@ -9,7 +9,7 @@ const test = suite("sim: overload");
 
 test("a measured spike of writes overloads a store, and passes all its checks", async () => {
   const scenario = { ...overload, variants: undefined };
-  const { violation, checks, marks, skips } = await runSeed(scenario, "10", drain, QUICK);
+  const { violation, checks, marks, skips } = await runSeed(scenario, "2", drain, QUICK);
   assert.is(violation?.text, undefined);
   assert.ok(marks.has("store overloaded"));
   for (const name of ["refused calls", "write order", "service under load"]) {
