@@ -154,15 +154,15 @@ test("a batch at the wrong offset, or written over another, is never replayed", 
 test("an unknown format version is refused, and named in the error", () => {
   const { image } = store();
   for (const [file, kind, known] of [
-    [segment(2), "log", "2 to 11"],
+    [segment(2), "log", "2 to 12"],
     [MANIFEST, "manifest", 1],
   ] as const) {
     const bytes = image.get(file)!.slice();
-    bytes[7] = 12;
+    bytes[7] = 13;
     const { reason, offset, detail } = refusal(withFile(image, file, bytes));
     assert.is(reason, "unreadable");
     assert.is(offset, 7);
-    assert.is(detail, `version 12 of the ${kind} format is unknown; this program knows ${known}`);
+    assert.is(detail, `version 13 of the ${kind} format is unknown; this program knows ${known}`);
   }
 });
 

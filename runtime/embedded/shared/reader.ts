@@ -1,6 +1,6 @@
 /**
- * Reads a shared database that has no owner, as a read-only `open` does, until one arrives. Any other
- * change of the files ends the command, because it may have put back an older copy.
+ * Reads a shared database that has no owner, as a read-only `open` does, until one arrives. Any
+ * other change of the files ends the command, because it may have put back an older copy.
  */
 import { readdirSync, statSync } from "node:fs";
 import { probeLocks, useOf } from "../../files/lock.ts";
