@@ -40,6 +40,8 @@ export interface PlacementConfig {
   readonly allowsFakeClock?: boolean;
   /** Every earlier leader had this `windowMs`, so a window of unknown length is not longer. */
   readonly hasFixedWindow?: boolean;
+  /** The only store and all clients stop with this member, and use only its timestamps. */
+  readonly isEmbedded?: boolean;
   /** How many ids are reserved at a time. */
   readonly idBatch: number;
   /** How long a call waits for the leader to become able to answer. */

@@ -35,6 +35,7 @@ export function memberConfig(inMemory: boolean): PlacementConfig {
     allowsFakeClock: inMemory,
     // A new database saves its first window at feature level 1, which has no lengths.
     hasFixedWindow: true,
+    isEmbedded: true,
   };
 }
 

@@ -39,6 +39,7 @@ import { LocalDirectCalls } from "./direct-calls.ts";
 import { layoutProblem, MEMBER_DIRECTORY, STORE_DIRECTORY } from "./directory.ts";
 import { diskProblem } from "./disk-problem.ts";
 import { finishJobs, isLogging } from "./finish-jobs.ts";
+import { mismatch, OLDER_MEMBER } from "./mismatch.ts";
 import { withoutGarbage } from "./read-only-calls.ts";
 import { openReadOnlyDisk, ReadOnlyDisk } from "./read-only-disk.ts";
 import { ReadOnlyTime } from "./read-only-time.ts";
@@ -98,8 +99,6 @@ export interface Nodes {
 const START_TICKS = 20_000;
 /** Enough to remove the placeholder file and to retry a write. */
 const FULL_DISK_TICKS = 2000;
-
-const OLDER_MEMBER = `is an earlier copy than "${STORE_DIRECTORY}". The database keeps all commits, but its time may have moved ahead, and older versions can no longer be read. Copy and restore only the whole directory`;
 
 const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
@@ -182,11 +181,12 @@ class LocalNodes implements Nodes {
     this.#disks = [openedMember.disk, openedStore.disk];
     this.#logger = this.#loggerOf(STORE_DIRECTORY);
     const slices = new TimeSlices();
+    const { commitsEndMs, unconfirmedEndMs } = openedStore.state.pd.times;
     if (options.readOnly)
       this.#readOnly = new ReadOnlyTime(
         () => this.#member.driver.state,
         this.#isCurrent,
-        openedStore.state.pd.times.commitsEndMs,
+        Math.max(commitsEndMs, unconfirmedEndMs),
       );
     // Neither has a peer to send to.
     const shared = { failed: this.#fail, send: () => undefined, schedule: slices.schedule };
@@ -236,7 +236,7 @@ class LocalNodes implements Nodes {
       this.#problem() ??
       (await this.#run(this.#member, () => placement.isServing(member.state))) ??
       this.#problem() ??
-      this.#mismatch() ??
+      mismatch(member.state, driver.state) ??
       (await this.#run(this.#store, () => store.leadsAll(driver.state))) ??
       (this.#options.readOnly ? undefined : (this.#startCollector() ?? (await this.#serve())))
     );
@@ -291,15 +291,6 @@ class LocalNodes implements Nodes {
       placement.hasOtherNodes(this.#member.driver.state) || store.hasOtherPeers(state);
     if (!hasGrown) return diskProblem(this.#store, this.#options.directory);
     return "it has become part of a cluster with other nodes, which may hold newer data. Start it with pd-server and tikv-server, and use connectTxn";
-  }
-
-  #mismatch(): string | undefined {
-    const { clusterId, bootstrapped } = placement.catalogOf(this.#member.driver.state);
-    const identity = store.identity(this.#store.driver.state);
-    if (identity === undefined)
-      return bootstrapped ? `its directory "${STORE_DIRECTORY}" has lost its files` : undefined;
-    if (identity.cluster === clusterId) return undefined;
-    return `its directories "${MEMBER_DIRECTORY}" and "${STORE_DIRECTORY}" are not of the same database`;
   }
 
   #startCollector(): undefined {
@@ -359,7 +350,7 @@ class LocalNodes implements Nodes {
       log: (level, message, fields) => {
         // It rises in memory only.
         if (readOnly && fields?.["feature_level"] !== undefined) return;
-        if (message === INCONSISTENT && half === MEMBER_DIRECTORY) {
+        if (message === INCONSISTENT && half === MEMBER_DIRECTORY && fields?.["subject"] === "PD") {
           const text = `${join(directory, half)} ${OLDER_MEMBER}`;
           log("warn", text, {});
           warn(text);

@@ -3,7 +3,7 @@ import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";
-import { get, put, scratch, text, using } from "./databases.ts";
+import { failureOf, get, put, scratch, text, using } from "./databases.ts";
 
 const test = suite("embedded/put back");
 
@@ -43,9 +43,32 @@ for (const jumpMs of [0, 48 * 3_600_000]) {
         assert.is(text(read), "last");
       }
       assert.match(JSON.stringify(lines), "is an earlier copy");
+      const ts = await using(directory, ({ client }) => client.timestamp());
+      const aheadMs = Number(ts >> 18n) - Date.now() - jumpMs;
+      assert.ok(aheadMs < 5000, `values expire ${aheadMs} ms early`);
     },
   );
 }
+
+withDirectory('an earlier "store" is refused in the terms of the database', async (directory) => {
+  await using(directory, (database) => put(database, "k", "copied"));
+  const putBack = copy(join(directory, "store"));
+  const putBackAll = copy(directory);
+  for (let i = 1; i <= 3; i++) {
+    setClock(i * 10_000);
+    await using(directory, (database) => put(database, "k", "later"));
+  }
+  putBack();
+  const lines: unknown[] = [];
+  const log = (...line: unknown[]): void => void lines.push(line);
+  for (const readOnly of [true, false]) {
+    const failure = await failureOf(using(directory, () => Promise.resolve(), { readOnly, log }));
+    assert.match(failure, /^refused: .*"store" is an earlier copy than "pd".*the whole directory/);
+    assert.not.match(failure + JSON.stringify(lines), /keeps all commits|placement driver|ctl /);
+  }
+  putBackAll();
+  assert.is(await using(directory, (database) => get(database, "k")), "copied");
+});
 
 withDirectory(
   "a copy of a new database opens at once with the clock set back by a minute",

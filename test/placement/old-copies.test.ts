@@ -34,8 +34,8 @@ const test = suite("placement/old-copies");
 const STORE: Store = { ...storeOf(1), gitHash: buildTag(LATEST_LEVEL), startTimestamp: 100 };
 const REGION = regionOf({ id: 2, peers: [voter(3, 1)] });
 
-function started(size: number): Cluster {
-  const cluster = new Cluster(size, 1);
+function started(size: number, config = {}): Cluster {
+  const cluster = new Cluster(size, 1, config);
   cluster.call("AllocID", { count: 3 });
   cluster.call("Bootstrap", { store: STORE, region: REGION });
   cluster.until(() => leading(cluster).catalog.level === LATEST_LEVEL);
@@ -156,11 +156,11 @@ test("commits alone move the oracle above them, and end no transaction", () => {
   equal([isNoticed(cluster), leading(cluster).catalog.safePoints.transaction], [false, 0n]);
 });
 
-test("an unconfirmed commit moves the oracle only after a restore, and by at most a day", () => {
+test("an unconfirmed commit moves the oracle only after a restore, and stops no other cluster", () => {
   for (const [isRestored, aheadMs, moves] of [
     [false, HOUR_MS, false],
     [true, HOUR_MS, true],
-    [true, 25 * HOUR_MS, false],
+    [false, 25 * HOUR_MS, false],
   ] as const) {
     const cluster = started(1);
     const restore = copy(cluster, [1]);
@@ -172,6 +172,55 @@ test("an unconfirmed commit moves the oracle only after a restore, and by at mos
     ok(moves ? movedMs > aheadMs - 1000 : movedMs < 1000, `${movedMs} ms`);
     is(isNoticed(cluster), isRestored);
   }
+});
+
+test("an embedded database's oracle moves just above any commit, without other proof", () => {
+  for (const aheadMs of [800, HOUR_MS, 48 * HOUR_MS]) {
+    const cluster = started(1, { isEmbedded: true });
+    const unconfirmedEndMs = oracleMs(cluster) + aheadMs;
+    register(cluster, { unconfirmedEndMs });
+    const beyondMs = oracleMs(cluster) - unconfirmedEndMs;
+    ok(beyondMs >= 0 && beyondMs < 1000, `${beyondMs} ms`);
+    is(isNoticed(cluster), aheadMs > 1000);
+  }
+});
+
+/** A restored PD, and the evidence of a store with an unconfirmed commit two days ahead. */
+function restoredFarBehind() {
+  const cluster = started(1);
+  const restore = copy(cluster, [1]);
+  cluster.run(8000);
+  const { mark } = report(cluster, {});
+  cluster.run(4000);
+  restore();
+  return { cluster, evidence: { mark, unconfirmedEndMs: oracleMs(cluster) + 48 * HOUR_MS } };
+}
+
+test("a restored PD and its next leader make a store wait whose commits are too far ahead", () => {
+  const { cluster, evidence } = restoredFarBehind();
+  const request = { store: STORE, evidence: StoreEvidence.make({ maxId: 3, ...evidence }) };
+  for (let leader = 0; leader < 2; leader++) {
+    cluster.call("PutStore", request);
+    const { header, mustRegister } = cluster.call("PutStore", request);
+    match(header?.error?.message ?? "accepted", /older copy.*rutile ctl recover-pd/);
+    ok(mustRegister);
+    ok(oracleMs(cluster) < evidence.unconfirmedEndMs - 47 * HOUR_MS);
+    cluster.crash(1);
+    cluster.start(1);
+  }
+  // Another store has logged the jump.
+  register(cluster, { issuedMs: evidence.unconfirmedEndMs - 1000 });
+  register(cluster, evidence);
+  ok(oracleMs(cluster) >= evidence.unconfirmedEndMs);
+});
+
+test("a made-up commit stops no store that ran during a restore, or has written since", () => {
+  const { cluster, evidence } = restoredFarBehind();
+  ok(register(cluster, { ...evidence, synced: true }) < 1000);
+  ok(register(cluster, { mark: evidence.mark }) < 1000);
+  cluster.run(2000);
+  oracleMs(cluster);
+  ok(register(cluster, { ...evidence, mark: report(cluster, {}).mark }) < 1000);
 });
 
 test("a restart and a change of leader are not taken for a restore", () => {

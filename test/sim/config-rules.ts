@@ -192,6 +192,7 @@ const PLACEMENT: Rules<PlacementConfig> = {
   locationLabels: "own",
   allowsFakeClock: "fixed",
   hasFixedWindow: "fixed",
+  isEmbedded: "fixed",
   windowMs: "time",
   idBatch: "size",
   holdMs: "time",

@@ -3,6 +3,7 @@ import * as assert from "uvu/assert";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import { describeProblems } from "../../engine/base/problems.ts";
 import { composeTimestamp } from "../../engine/base/timestamp.ts";
+import { ErrorType } from "../../engine/protocol/gen/pdpb.ts";
 import type { StoreEvidence } from "../../engine/protocol/gen/recoverypb.ts";
 import type { PdCall, PdReply } from "../../engine/protocol/services.ts";
 import { DEFAULT_STORE } from "../../engine/store/defaults.ts";
@@ -20,6 +21,7 @@ const WAITS = /^region: read index not ready, reason the store waits until PD's 
 
 class Placement extends ScriptedPlacement {
   level = LATEST_LEVEL;
+  refusal: string | undefined;
   registered: StoreEvidence | undefined;
   reported: StoreEvidence | undefined;
 
@@ -28,6 +30,11 @@ class Placement extends ScriptedPlacement {
     if (call.method === "StoreHeartbeat") this.reported = call.request.evidence;
     if (call.method !== "PutStore" || reply.method !== "PutStore") return reply;
     this.registered = call.request.evidence;
+    if (this.refusal !== undefined) {
+      const error = { type: ErrorType.UNKNOWN, message: this.refusal };
+      const header = { ...reply.response.header!, error };
+      return { method: "PutStore", response: { ...reply.response, header, mustRegister: true } };
+    }
     return { method: "PutStore", response: { ...reply.response, featureLevel: this.level } };
   }
 }
@@ -145,6 +152,19 @@ test("a commit that a client has dated ahead stops no store, and is not reported
   assert.is(store.placement.registered!.unconfirmedEndMs, HOUR_MS + 1);
   assert.not.match(store.read("k"), /^region/);
   assert.is(store.warnings!.filter((line) => line === COMMITS_AHEAD).length, 1);
+});
+
+test("a store that PD tells to wait serves nothing, names the cause, and registers later", () => {
+  const store = new Store();
+  store.commit("k", 1000);
+  store.placement.refusal = "run recover-pd";
+  store.restart(1001);
+  store.run(6000);
+  assert.match(store.read("k"), /^region/);
+  assert.match(describeProblems(store.node.state!.problems, store.now).join(), "run recover-pd");
+  store.placement.refusal = undefined;
+  store.run(2000);
+  assert.not.match(store.read("k"), /^region/);
 });
 
 test("below level 11 the oracle's time is not logged, so a commit after a jump is unconfirmed", () => {

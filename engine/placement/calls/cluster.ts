@@ -5,8 +5,10 @@ import * as tree from "../../base/tree.ts";
 import { Cluster, StoreState } from "../../protocol/gen/metapb.ts";
 import type { Region, Store } from "../../protocol/gen/metapb.ts";
 import {
+  ErrorType,
   GetMembersResponse,
   Member as MemberInfo,
+  PutStoreResponse,
   ReportMinResolvedTsResponse,
   ServiceMode,
   StoreHeartbeatResponse,
@@ -49,6 +51,7 @@ import { allows } from "../../base/features.ts";
 import { inconsistency } from "../../base/problems.ts";
 import {
   addressResponse,
+  checkCommits,
   checkDirectory,
   floorFor,
   hasReached,
@@ -175,6 +178,14 @@ export function putStore(context: CallContext, request: PutStoreRequest): Answer
     allows(context.catalog.level, "directory_marks")
   )
     return propose({ type: "recovery", command: { type: "raise", floor } });
+  const cause = floor && checkCommits(floor, evidence);
+  if (cause !== undefined) {
+    const subject = `store ${store.id}`;
+    noteProblem(context, { message: CANNOT_REGISTER, subject, cause, graceMs: 0 });
+    const error = { type: ErrorType.UNKNOWN, message: cause };
+    const fields = { header: { ...header(context.catalog), error }, mustRegister: true };
+    return reply("PutStore", PutStoreResponse.make(fields));
+  }
   if (evidence !== undefined) passCommits(context, evidence);
   return propose({ type: "put_store", store });
 }

@@ -7,7 +7,7 @@
 import { allows } from "../../base/features.ts";
 import * as idMap from "../../base/id-map.ts";
 import { inconsistency } from "../../base/problems.ts";
-import { composeTimestamp } from "../../base/timestamp.ts";
+import { composeTimestamp, physicalOf, Timestamp } from "../../base/timestamp.ts";
 import type { Store } from "../../protocol/gen/metapb.ts";
 import type { StoreHeartbeatResponse, StoreStats } from "../../protocol/gen/pdpb.ts";
 import type { CatalogFloor, CatalogMark, StoreEvidence } from "../../protocol/gen/recoverypb.ts";
@@ -17,12 +17,12 @@ import { withOracle } from "../leadership.ts";
 import { advanceTo } from "../oracle/oracle.ts";
 import { MAX_LEAD_MS } from "../oracle/time-estimate.ts";
 import { amend, type Turn } from "../turn.ts";
-import { revisionAt } from "../catalog/recovery.ts";
+import { RECOVERY_BARRIER, revisionAt } from "../catalog/recovery.ts";
 import { ID_MARGIN, TIMESTAMP_MARGIN_MS } from "./rebuild.ts";
 import { isSurvivor, wholeMs } from "../catalog/recovery-state.ts";
 
 const RECORD_EVERY_MS = 5000;
-/** The oracle follows a commit that it may not have issued no further than this. */
+/** A cluster's oracle follows a commit that it may not have issued no further than this. */
 const MAX_UNCONFIRMED_MS = 24 * 3_600_000;
 
 export const markOf = ({ catalog, leadership }: CallContext): CatalogMark | undefined =>
@@ -48,8 +48,8 @@ export function floorFor(
   store: number,
   evidence: StoreEvidence,
 ): CatalogFloor | undefined {
-  const { mark, maxId, synced, txnSafePoint, issuedMs } = evidence;
-  const { catalog, leadership, now } = context;
+  const { mark, maxId, synced, txnSafePoint, issuedMs, unconfirmedEndMs } = evidence;
+  const { catalog, config, leadership, now } = context;
   const { origin } = leadership;
   const firstId = origin.nextId + origin.skippedIds;
   const windowEnd = mark?.windowEnd ?? 0;
@@ -59,16 +59,22 @@ export function floorFor(
     maxId >= catalog.nextId || (!isOwnMark && maxId >= origin.nextId && maxId < firstId);
   const oracleMs = leadership.oracle.allocator.physical;
   const hasLostTime = issuedMs > oracleMs + MAX_LEAD_MS;
-  if (!hasLostMark && !hasLostId && !hasLostTime) return undefined;
+  const hasLostCommit =
+    unconfirmedEndMs > oracleMs + MAX_LEAD_MS &&
+    (config.isEmbedded === true || predatesRestore(context, evidence));
+  if (!hasLostMark && !hasLostId && !hasLostTime && !hasLostCommit) return undefined;
   const cause = `store ${store} knows a later state, so PD runs on an older copy of its data. It continues above the ids, timestamps and safe points in use. Repeat later changes to rules, settings, keyspaces and GC barriers, and restart TiDB`;
   noteProblem(context, inconsistency("PD", cause));
   // A window may be short, so timestamps may have come close to its end.
   const isClockBehind = origin.sinceMs < windowEnd;
-  const commitsEndMs = commitsEndOf(evidence, Math.max(origin.sinceMs, windowEnd, issuedMs));
+  const limitMs = Math.max(oracleMs, windowEnd, issuedMs) + MAX_UNCONFIRMED_MS;
+  const commitsEndMs = commitsEndOf(context, evidence, limitMs);
+  // An embedded database's transactions have ended with it, and its only store has all commits.
+  const marginMs = config.isEmbedded === true ? 1 : TIMESTAMP_MARGIN_MS;
   const usedMs = Math.max(issuedMs, commitsEndMs);
   const lostUntilMs = Math.max(
-    isClockBehind ? windowEnd + TIMESTAMP_MARGIN_MS : origin.sinceMs,
-    usedMs > oracleMs + MAX_LEAD_MS ? usedMs + TIMESTAMP_MARGIN_MS : commitsEndMs,
+    isClockBehind ? windowEnd + marginMs : origin.sinceMs,
+    usedMs > oracleMs + MAX_LEAD_MS ? usedMs + marginMs : commitsEndMs,
   );
   return {
     nextId: maxId < firstId ? 0 : maxId + ID_MARGIN,
@@ -80,14 +86,39 @@ export function floorFor(
   };
 }
 
-/** A lost history explains commits that the store cannot confirm, if they are near enough. */
+/** Unconfirmed commits count up to `limitMs`. In an embedded database all do. */
 const commitsEndOf = (
+  { config }: CallContext,
   { commitsEndMs, unconfirmedEndMs }: StoreEvidence,
-  knownMs: number,
+  limitMs: number,
 ): number =>
-  unconfirmedEndMs > knownMs + MAX_UNCONFIRMED_MS
+  unconfirmedEndMs > limitMs && config.isEmbedded !== true
     ? commitsEndMs
     : Math.max(commitsEndMs, unconfirmedEndMs);
+
+/**
+ * Whether a starting store has written nothing since the catalog was found to be old. Its mark
+ * proves that to one leader only, but the barrier also shows it to the next ones.
+ */
+function predatesRestore({ catalog }: CallContext, { mark, synced }: StoreEvidence): boolean {
+  const barrier = catalog.safePoints.barriers.find(
+    ({ id, global }) => global && id === RECOVERY_BARRIER,
+  );
+  if (synced || barrier === undefined) return false;
+  return (mark?.windowEnd ?? 0) <= physicalOf(Timestamp(barrier.timestamp));
+}
+
+/**
+ * Why a starting store must wait although the catalog has reached `floor`, if so. One that has
+ * kept running has seen the lost oracle, so commits that are far beyond that were made up.
+ */
+export function checkCommits(
+  floor: CatalogFloor,
+  { synced, unconfirmedEndMs }: StoreEvidence,
+): string | undefined {
+  if (synced || unconfirmedEndMs <= floor.windowEnd) return undefined;
+  return "PD runs on an older copy of its data, and the store has commits more than a day ahead of its timestamps, which reads would miss. Start PD on its current directories, or rebuild it with rutile ctl recover-pd; the store waits";
+}
 
 /** Whether the catalog has the ids, timestamps and safe point of `floor`. */
 export const hasReached = ({ catalog }: CallContext, floor: CatalogFloor): boolean =>
@@ -99,9 +130,9 @@ export const hasReached = ({ catalog }: CallContext, floor: CatalogFloor): boole
  * Moves the oracle above a store's commits, also where nothing proves that the catalog is old.
  * Grants wait until a window beyond them is stored.
  */
-export function passCommits(context: CallContext, { issuedMs, commitsEndMs }: StoreEvidence): void {
+export function passCommits(context: CallContext, evidence: StoreEvidence): void {
   const { leadership } = context;
-  const neededMs = Math.max(issuedMs, commitsEndMs);
+  const neededMs = Math.max(evidence.issuedMs, commitsEndOf(context, evidence, 0));
   if (neededMs > leadership.oracle.allocator.physical)
     context.leadership = withOracle(leadership, advanceTo(leadership.oracle, neededMs));
 }

@@ -202,6 +202,8 @@ function afterAnswer(
     case "put_store":
       if (method !== "PutStore") return undefined;
       if (isGood(response.header)) return response.mustRegister ? stage : { type: "joined" };
+      // Another store, or the operator, may still bring PD's timestamps above this one's commits.
+      if (response.mustRegister) return undefined;
       stop(turn, `the placement driver refuses this store: ${response.header?.error?.message}`);
       return undefined;
     case "identify":
