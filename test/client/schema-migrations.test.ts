@@ -168,6 +168,22 @@ test("an undecided field does not exempt its name elsewhere from the output sche
   deepStrictEqual(await space.get(client, [2]), { name: "a", owner: {}, label: { tag: 1 } });
 });
 
+test("at another key, an undecided field is kept if its copy has an undefined member", async () => {
+  const [named, tagged] = [z.object({ name: text }), z.object({ tag: z.object({ a: text }) })];
+  const old = tagged.extend({ name: text });
+  const space = spaceOf([
+    z.union([tagged.transform(({ tag }) => ({ name: tag.a })), named]),
+    named,
+  ]);
+  const [client, item] = [clientOf({}), { name: "ring", tag: { a: "gold" } }];
+  await spaceOf([old, old]).putInput(client, [1], item);
+  await warningsOf(async () => {
+    deepStrictEqual(await space.get(client, [1]), item);
+    await space.putOutput(client, [2], { ...item, tag: { a: "gold", b: undefined } });
+    deepStrictEqual(await space.get(client, [2]), item);
+  });
+});
+
 test("at another key, an undecided field is kept only with the content that was read", async () => {
   const [old, named] = [v1.extend({ name: text }), z.object({ name: text })];
   const space = spaceOf([z.union([v1.transform(({ tag }) => ({ name: tag })), named]), named]);

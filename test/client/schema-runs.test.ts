@@ -1,5 +1,5 @@
 /** How often a read or write runs its schema. `test/releases/typed/` compares the results. */
-import { rejects } from "node:assert/strict";
+import { deepStrictEqual, rejects } from "node:assert/strict";
 import { type } from "arktype";
 import * as v from "valibot";
 import * as assert from "uvu/assert";
@@ -97,6 +97,93 @@ test("a rule across fields is checked with the defaults that it has not seen", a
   });
   const space = spaceOf(schema, { output: schema, version: 1 });
   await rejects(space.put(clientOf({}), [], {}), /a read would fail/);
+});
+
+const inCents = (result: any) =>
+  result.issues?.length > 0 ? result : { ...result, value: { price: result.value.price * 100 } };
+const standardOf = ({ "~standard": standard }: any) => ({
+  ...standard,
+  validate: (value: unknown) => inCents(standard.validate(value)),
+});
+const derived = (schema: any) =>
+  Object.create(schema, { "~standard": { value: standardOf(schema) } });
+const withRun = (schema: any) =>
+  v.pipe({ ...schema, "~run": (...all: unknown[]) => inCents(schema["~run"](...all)) });
+
+test("the transform of a wrapper is applied once, also to a default", async () => {
+  const valibot = v.object({ price: v.optional(v.number(), 1) });
+  const zod = () => z.object({ price: z.number().default(1) });
+  const wrappers = [
+    { ...valibot, "~standard": standardOf(valibot) },
+    withRun(valibot),
+    withRun(v.pipe(valibot, v.readonly())),
+    derived(zod()),
+    Object.assign(zod(), { "~standard": standardOf(zod()) }),
+    derived(z3.object({ price: z3.number().default(1) })),
+    derived(type({ price: "number = 1" })),
+  ];
+  for (const schema of wrappers) {
+    for (const input of [{ price: 1 }, {}]) {
+      const client = clientOf({});
+      await spaceOf(schema).putInput(client, [], input);
+      deepStrictEqual(await spaceOf(schema).get(client, []), { price: 100 });
+      const versioned = spaceOf(schema, { output: schema, version: 1 });
+      await rejects(versioned.put(client, [], input), /a read would change price/);
+    }
+  }
+});
+
+test("a schema with the `validate` of another one applies its transform once", async () => {
+  const base = v.object({ price: v.number() });
+  const cents = v.pipe(
+    base,
+    v.transform(({ price }) => ({ price: price * 100 })),
+  );
+  const [client, space] = [clientOf({}), spaceOf({ ...base, "~standard": cents["~standard"] })];
+  await space.putInput(client, [], { price: 1 });
+  deepStrictEqual(await space.get(client, []), { price: 100 });
+});
+
+test("a row stays readable if its schema depends on something that is not stored", async () => {
+  const [plan, symbol] = [{ seats: 9 }, Symbol("symbol")];
+  const Plan: any = Object.defineProperty(() => {}, Symbol.hasInstance, {
+    value: (value: unknown) => value === plan,
+  });
+  const list = Object.assign([1], { total: 1 });
+  const cases: [any, unknown][] = [
+    [type({ a: type.enumerated(plan, { seats: 1 }) }), { a: plan }],
+    [z.object({ a: z.literal(plan as any) }), { a: plan }],
+    [z3.object({ a: z3.literal(plan as any) }), { a: plan }],
+    [v.object({ a: v.picklist([plan as any]) }), { a: plan }],
+    [z.object({ a: z.instanceof(Plan) }), { a: plan }],
+    [v.object({ a: v.instance(Plan) }), { a: plan }],
+    [z.object({ constructor: z.string().optional() }), Object.create(null)],
+    [z.object({ valueOf: z.int().optional(), a: z.int().default(1) }), Object.create(null)],
+    [type({ [symbol]: "number" }), { [symbol]: 1 }],
+    [type({ [symbol]: "number", a: "number = 1" }), { [symbol]: 1 }],
+    [type("number[]").and({ total: "number" }), list],
+    [type({ a: { total: "number" } }), { a: list }],
+    [type({ a: { total: "number" } }), { a: Object.assign(new Date(0), { total: 1 }) }],
+  ];
+  for (const [schema, input] of cases) {
+    for (const codec of [codecs.json, codecs.msgpack]) {
+      const [client, space] = [clientOf({}), spaceOf(codec(schema))];
+      await warningsOf(() => space.putInput(client, [], input));
+      const expected = JSON.stringify(schema["~standard"].validate(input).value);
+      assert.is(JSON.stringify(await space.get(client, [])), expected);
+    }
+  }
+  const dated = type({ a: type.enumerated(plan, { seats: 1 }), at: "Date" });
+  const versioned = spaceOf(dated, { output: dated, version: 1 });
+  await rejects(versioned.put(clientOf({}), [], { a: plan, at: now() }), /a read would fail/);
+});
+
+test("MessagePack refuses a Map in a property of an array, unless it has a schema", async () => {
+  const list = Object.assign([1], { map: new Map() });
+  await rejects(spaceOf(codecs.msgpack()).put(clientOf({}), [], list), /arrays and plain objects/);
+  const [client, space] = [clientOf({}), spaceOf(codecs.msgpack(z.unknown()))];
+  await space.put(client, [], list);
+  deepStrictEqual(await space.get(client, []), [1]);
 });
 
 test.run();

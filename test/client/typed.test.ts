@@ -128,6 +128,20 @@ test("a wrong key, value or argument is misuse", () =>
     }
   }));
 
+test("a wrapper can end the scan whose iterator it has returned", () =>
+  cluster.run(async (client) => {
+    const space = subspace("ended", { key: ["integer"], value: none });
+    for (const id of [1, 2]) await space.put(client, [id], undefined);
+    let rows: ReturnType<typeof client.scan> | undefined;
+    const wrapper = { scan: (options: object) => (rows = client.scan(options)) };
+    const keys: unknown[] = [];
+    for await (const { key } of space.scan(untyped(wrapper))) {
+      keys.push(key);
+      await rows!.return();
+    }
+    assert.equal(keys, [[1]]);
+  }));
+
 test("a scan takes leading elements as bounds, and pages in both directions", () =>
   cluster.run(async (client) => {
     const space = subspace("scan", { key: ["string", "integer"], value: codecs.text });

@@ -75,20 +75,13 @@ export function scan(
   return Object.defineProperty(pages.rows, PAGES, { value: pages });
 }
 
-/**
- * The pages of a scan, for a caller that would convert each of its rows anyway. Undefined unless
- * `rows` is the unused result of `scan`, and no wrapper has replaced it or its methods.
- */
-export function pagesOf(rows: object): Pages | undefined {
-  const pages = Object.getOwnPropertyDescriptor(rows, PAGES)?.value as Pages | undefined;
-  const isOwn = pages?.rows === rows && !pages.hasBegun && Reflect.ownKeys(rows).length === 1;
-  return isOwn ? pages : undefined;
-}
+/** The pages of an unused result of `scan`, which nobody else may hold. */
+export const pagesOf = (rows: object): Pages => Reflect.get(rows, PAGES) as Pages;
 
 /** One scan. It checks its options when the first page is asked for. */
 export class Pages {
   readonly rows: AsyncGenerator<KeyValue, void, undefined> = this.#rows();
-  hasBegun = false;
+  #hasBegun = false;
   readonly #cluster: Cluster;
   readonly #rules: OptionRules;
   readonly #options: RangeOptions;
@@ -117,7 +110,7 @@ export class Pages {
 
   /** The next page, which may be empty, or undefined at the end. */
   next(): Promise<readonly Pair[]> | undefined {
-    if (!this.hasBegun) this.#begin();
+    if (!this.#hasBegun) this.#begin();
     if (this.#left <= 0) return undefined;
     if (this.#rest !== undefined && !isEmptyRange(this.#rest)) return this.#read(this.#rest);
     this.#observe?.(this.#range);
@@ -140,7 +133,7 @@ export class Pages {
   }
 
   #begin(): void {
-    this.hasBegun = true;
+    this.#hasBegun = true;
     const options = this.#options;
     this.#cluster.options.check(options, this.#rules);
     const { limit = Number.POSITIVE_INFINITY, pageSize = PAGE } = options;

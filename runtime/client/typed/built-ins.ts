@@ -54,7 +54,7 @@ export interface Packed {
   readonly types: Types;
   /** If set, a read of the stored form is known to give back an equal value of the same types. */
   readonly isExact: boolean;
-  /** A field is not stored, because it is undefined or not enumerable. */
+  /** A field is not stored, because it is undefined, not enumerable, or a property of a date. */
   readonly omitsFields: boolean;
 }
 
@@ -98,6 +98,7 @@ class Packer {
       const isBytes = Object.getPrototypeOf(value) === Uint8Array.prototype;
       if (isBytes || isValidDate(value)) {
         const type = isBytes ? "Uint8Array" : "Date";
+        this.omitsFields ||= !isBytes && Object.keys(value).length > 0;
         return this.#nativeTypes?.includes(type) === true ? value : this.#packAs(type, value);
       }
     }
@@ -126,7 +127,10 @@ class Packer {
   }
 
   #packArray(items: readonly unknown[]): readonly unknown[] {
-    const isOrdinary = Object.getPrototypeOf(items) === Array.prototype && !("toJSON" in items);
+    const isOrdinary =
+      Object.getPrototypeOf(items) === Array.prototype &&
+      !("toJSON" in items) &&
+      Object.values(items).length === items.length;
     this.isExact &&= isOrdinary;
     let copy = isOrdinary ? undefined : [...items];
     for (let i = 0; i < items.length; i++) {

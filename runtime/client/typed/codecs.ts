@@ -132,7 +132,7 @@ function checkMsgpack(value: unknown): void {
     if (tagOf(value) !== "Uint8Array") misuse("bytes", "a Uint8Array", tagOf(value));
   } else {
     refuseOpaque(value);
-    if (Array.isArray(value)) return value.forEach(checkMsgpack);
+    if (Array.isArray(value)) return Object.values(value).forEach(checkMsgpack);
     const names = Object.keys(value);
     for (const name of names) checkMsgpack(name);
     for (const name of names) checkMsgpack((value as Record<string, unknown>)[name]);

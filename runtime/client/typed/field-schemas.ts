@@ -54,10 +54,22 @@ function fieldSchemaAt(root: StandardSchema, output: unknown, path: Path): Field
   return { schema, path: path.slice(0, depth), value, paths: [path.slice(depth)] };
 }
 
-/** As `reproduces`, for the result of an input from which it differs only at `changed`. */
-export const reproducesChanged = (
+/** As `reproduces`, for the result of `input`, from which it differs only at `changed`. */
+export function reproducesChanged(
   schema: StandardSchema,
+  input: unknown,
   output: unknown,
   changed: readonly Path[],
-): boolean =>
-  fieldSchemas(schema, output, changed).every((field) => reproduces(field.schema, field.value));
+): boolean {
+  const fields = fieldSchemas(schema, output, changed);
+  if (!fields.every((field) => explainsChanges(field, input))) return reproduces(schema, output);
+  return fields.every((field) => reproduces(field.schema, field.value));
+}
+
+/** False if a value was replaced that the field's schema keeps: an enclosing one has done that. */
+function explainsChanges({ schema, path, value, paths }: FieldSchema, input: unknown): boolean {
+  const given = fieldAt(input, path);
+  const isAddedOrRemoved = (at: Path): boolean =>
+    (fieldAt(given, at) ?? null) === null || fieldAt(value, at) === undefined;
+  return paths.every(isAddedOrRemoved) || traitsOf(schema).replacesValues;
+}

@@ -164,7 +164,8 @@ interface Comparison {
   /** The comparison stops soon after it has found this many. */
   readonly limit: number;
   /**
-   * Whether an object of the first value has a field that is not enumerable. Undefined: not asked.
+   * Whether an object of the first value has a field that is not enumerable, or a prototype other
+   * than `Object.prototype`. Undefined: not asked.
    */
   hasHidden: boolean | undefined;
 }
@@ -177,8 +178,8 @@ export function differences(a: unknown, b: unknown, prefix: Path = []): Path[] {
 }
 
 /**
- * What a schema has changed. Undefined if the input has fields that are not enumerable: a schema
- * reads them, but they are neither compared nor stored.
+ * What a schema has changed. Undefined if the input has fields that are not enumerable, or inherits
+ * other fields than a stored object: a schema reads them, but they are neither compared nor stored.
  */
 export function changesOf(input: unknown, output: unknown): Path[] | undefined {
   const comparison: Comparison = { found: [], path: [], limit: Infinity, hasHidden: false };
@@ -218,8 +219,11 @@ function compare(a: unknown, b: unknown, comparison: Comparison): void {
       compare(field, childOf(b, name), comparison);
       path.pop();
     }
-    if (comparison.hasHidden === false)
-      comparison.hasHidden = Object.getOwnPropertyNames(a).length > count;
+    if (comparison.hasHidden === false) {
+      comparison.hasHidden =
+        Object.getOwnPropertyNames(a).length > count ||
+        Object.getPrototypeOf(a) !== Object.prototype;
+    }
     for (let i = hasSameNames ? count : 0; i < others.length; i++) {
       const name = others[i]!;
       if (!Object.hasOwn(a, name) && b[name] !== undefined) found.push([...path, name]);

@@ -1,16 +1,25 @@
 /**
  * What a schema may do beyond checking types, removing unknown fields and adding defaults. A read
  * or write leaves out the precautions against what its schema cannot do. The traits come from the
- * structure of Zod, Valibot and ArkType. A schema with any unknown part has all of them.
+ * structure of Zod, Valibot and ArkType. A schema with any unknown or wrapped part has all of them.
  */
 import type { StandardSchema } from "./schema.ts";
+import {
+  isOriginalArkType,
+  isOriginalValibot,
+  isOriginalZod3,
+  isOriginalZod4,
+} from "./schema-origin.ts";
 
 export interface Traits {
   /** It may replace a valid field, as `trim` does. */
   readonly replacesValues: boolean;
   /** It may change its argument in place. */
   readonly changesInput: boolean;
-  /** The result for one field may depend on other fields, or on the identity of an object. */
+  /**
+   * The result for one field may depend on other fields, or on what is not stored, such as the
+   * identity of an object or a symbol key.
+   */
   readonly spansFields: boolean;
   /** It may create a `Date` or another type that JSON lacks from a stored field. */
   readonly createsTypes: boolean;
@@ -95,6 +104,14 @@ const isKnown = (type: unknown): boolean =>
 const overlapOf = (types: readonly unknown[]): Part["traits"] =>
   types.filter((type) => !PRIMITIVES.has(type) && type !== "date").length > 1 ? SPANS : [];
 
+/** A read makes new objects, which equal no constant of a schema. */
+const constantsOf = (values: readonly unknown[]): Part["traits"] =>
+  values.some((value) => Object(value) === value) ? SPANS : [];
+
+/** Any other class may define `Symbol.hasInstance`. */
+const STORED_CLASSES = new Set<unknown>([Array, Date, Uint8Array]);
+const classOf = (type: unknown): Part["traits"] => (STORED_CLASSES.has(type) ? [] : SPANS);
+
 const ZOD_CHECKS = words(
   "less_than greater_than multiple_of number_format bigint_format min_size max_size size_equals " +
     "min_length max_length length_equals string_format",
@@ -104,7 +121,9 @@ const coercionOf = (type: string, def: Node): Part["traits"] => {
   return type === "date" || type === "bigint" ? [...REPLACES, "createsTypes"] : REPLACES;
 };
 
-function zod4Part({ _zod: node }: Node): Part | undefined {
+function zod4Part(schema: Node): Part | undefined {
+  if (!isOriginalZod4(schema)) return undefined;
+  const node: Node = schema["_zod"];
   const { def } = node;
   const isInstance = def.type === "custom" && node.bag.Class !== undefined;
   if (!isKnown(def.type) && !isInstance && def.type !== "lazy") return undefined;
@@ -118,6 +137,9 @@ function zod4Part({ _zod: node }: Node): Part | undefined {
   return {
     traits: [
       ...coercionOf(def.type, def),
+      ...constantsOf(Object.values(def.values ?? def.entries ?? {})),
+      ...(isInstance ? classOf(node.bag.Class) : []),
+      ...(Object.getOwnPropertySymbols(def.shape ?? {}).length > 0 ? SPANS : []),
       ...(hasCode || normalizes ? (isPrimitive ? REPLACES : CHECKS_OBJECT) : []),
       ...(isDiscriminated ? [] : overlapOf(options.map((one) => one["_zod"].def.type))),
       ...(def.keyType && traitsOf(def.keyType).replacesValues ? SPANS : []),
@@ -136,6 +158,7 @@ const zod3Type = (node: Node): string => node["_def"].typeName.slice("Zod".lengt
 const ZOD_3_REPLACING = words("trim toLowerCase toUpperCase");
 
 function zod3Part(node: Node): Part | undefined {
+  if (!isOriginalZod3(node)) return undefined;
   const def: Node = node["_def"];
   const type = zod3Type(node);
   if (type === "effects" && def.effect.type === "refinement") {
@@ -149,6 +172,7 @@ function zod3Part(node: Node): Part | undefined {
   return {
     traits: [
       ...coercionOf(type, def),
+      ...constantsOf([def.value, ...Object.values(def.values ?? {})]),
       ...(replaces ? REPLACES : []),
       ...(type === "union" ? overlapOf(options.map(zod3Type)) : []),
       ...(def.keyType && traitsOf(def.keyType).replacesValues ? SPANS : []),
@@ -171,6 +195,7 @@ const VALIBOT_REPLACING = words("trim trim_start trim_end to_lower_case to_upper
 
 function valibotPart(node: Node): Part | undefined {
   if (node.kind !== "schema" || node.async !== false || "fallback" in node) return undefined;
+  if (![node, ...(node.pipe ?? [])].every(isOriginalValibot)) return undefined;
   if (node.pipe !== undefined) return valibotPipe(node.type, node.pipe);
   if (!isKnown(node.type)) return undefined;
   const options: Node[] = node.type === "union" || node.type === "variant" ? node.options : [];
@@ -178,6 +203,8 @@ function valibotPart(node: Node): Part | undefined {
   return {
     traits: [
       ...(node.type === "union" ? overlapOf(options.map(({ type }) => type)) : []),
+      ...(PRIMITIVES.has(node.type) ? constantsOf(node.options ?? [node.literal]) : []),
+      ...(node.type === "instance" ? classOf(node.class) : []),
       ...(key && traitsOf(key).replacesValues ? SPANS : []),
     ],
     children: [
@@ -204,17 +231,24 @@ function valibotPipe(type: string, [first, ...actions]: readonly Node[]): Part |
 }
 
 const ARKTYPE_CHECKS = words(
-  "domain proto unit required optional index sequence pattern divisor min max minLength maxLength " +
-    "exactLength before after predicate",
+  "domain index sequence pattern divisor min max minLength maxLength exactLength before after " +
+    "predicate",
 );
 
 /** The `references` of a node are all nodes within it. */
 function arkTypePart(node: Node): Part | undefined {
+  if (!isOriginalArkType(node)) return undefined;
   const { kind, inner, references: children } = node;
+  if (kind === "unit") return { traits: constantsOf([inner.unit]), children };
+  if (kind === "proto") return { traits: classOf(inner.proto), children };
+  if (kind === "required" || kind === "optional")
+    return { traits: typeof inner.key === "symbol" ? SPANS : [], children };
   if (kind === "alias") return { traits: [], children: [node.resolution] };
   if (kind === "intersection") {
     const isPrimitive = PRIMITIVES.has(inner.domain?.domain);
-    return { traits: inner.predicate && !isPrimitive ? CHECKS_OBJECT : [], children };
+    if (inner.predicate && !isPrimitive) return { traits: CHECKS_OBJECT, children };
+    // The properties of an array, a date or bytes are not stored.
+    return { traits: inner.proto && inner.structure?.inner.required ? SPANS : [], children };
   }
   if (kind === "structure") {
     // An application may configure ArkType not to copy a value before it changes it.

@@ -25,8 +25,7 @@ import type {
   SnapshotOptions,
   Versioned,
 } from "../../../engine/client/reads/snapshot.ts";
-import { pagesOf } from "../../../engine/client/routing/paging.ts";
-import { batchGetKeys } from "../../../engine/client/txn/batch-get.ts";
+import { batchGetKeys, scanPages } from "../../../engine/client/txn/direct-reads.ts";
 import type { Transaction } from "../../../engine/client/txn/transaction.ts";
 import type { PutOptions } from "../../../engine/client/writes/transaction-options.ts";
 import type { RetryOptions, TxnClient } from "../../../engine/client/txn/txn-client.ts";
@@ -185,10 +184,10 @@ export class Subspace<Key, Value, Input = Value> {
       : this.#format.packLeading(options.after, "after");
     const after =
       last === undefined ? last : keyToBytes(options.reverse === true ? last : afterTuple(last));
-    const rows = reader.scan({ ...options, prefix, start, end, after });
-    const pages = pagesOf(rows);
+    const range = { ...options, prefix, start, end, after };
+    const pages = scanPages(reader, range);
     if (pages === undefined) {
-      for await (const { key, value, expiresAtMs } of rows)
+      for await (const { key, value, expiresAtMs } of reader.scan(range))
         yield this.#entryOf(keyFromBytes(key), value, expiresAtMs);
       return;
     }

@@ -9,14 +9,7 @@ import { decodeStored, encodeEnvelope, type Format, isNative, recordedValue } fr
 import { reproducesChanged } from "./field-schemas.ts";
 import { changesOf, differences, isPlainData, isSame, pathText } from "./fields.ts";
 import { migrate, type Migrations, versionText } from "./migrations.ts";
-import {
-  errorOf,
-  reproduces,
-  resultKeepingInput,
-  resultOf,
-  type StandardSchema,
-  validated,
-} from "./schema.ts";
+import { errorOf, resultKeepingInput, resultOf, type StandardSchema, validated } from "./schema.ts";
 import { traitsOf } from "./schema-traits.ts";
 import { bodyOf, headerOf, versionOf, withHeader } from "./version-header.ts";
 
@@ -124,12 +117,9 @@ function encodeOutput(
 
 /** Whether `output` is known to return `value` again, which it has made of `given`. */
 function needsNoTrial(output: StandardSchema, given: unknown, value: unknown): boolean {
+  if (traitsOf(output).spansFields) return false;
   const changed = changesOf(given, value);
-  if (changed === undefined) return false;
-  // The schema has seen only the caller's objects, on whose identity it may depend.
-  if (changed.length === 0 && traitsOf(output).spansFields)
-    return isPlainData(value) || reproduces(output, value);
-  return reproducesChanged(output, value, changed);
+  return changed !== undefined && reproducesChanged(output, given, value, changed);
 }
 
 function encodeWithTypes(format: Format, value: unknown): Uint8Array {
@@ -161,7 +151,7 @@ function read(
     throw new Error(`${message}. It has ${versionText(version)}: ${remedy}`, { cause: issues });
   }
   // For a value of the current version, its write has checked this.
-  if (isOlder && !reproducesChanged(output, value, differences(converted, value)))
+  if (isOlder && !reproducesChanged(output, converted, value, differences(converted, value)))
     throw new Error(`\`output\` changes or rejects its own result: ${MOVE_TRANSFORMS}`);
   return value;
 }

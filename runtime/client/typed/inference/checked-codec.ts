@@ -123,9 +123,9 @@ class CheckedCodec {
   }
 
   /** False if only a run of the whole schema could tell. */
-  #isReproduced({ output, changed }: Read): boolean {
+  #isReproduced({ stored, output, changed }: Read): boolean {
     if (changed.length > 0 && traitsOf(this.#schema).spansFields) return false;
-    return reproducesChanged(this.#schema, output, changed);
+    return reproducesChanged(this.#schema, stored, output, changed);
   }
 
   #validate(value: unknown, call: CodecCall | undefined): Write {

@@ -48,11 +48,11 @@ function encode(schema: StandardSchema, format: Format, write: Write): Uint8Arra
     return isSame(output, read.output) ? bytes : undefined;
   }
   const noted = createsTypes && restoresTypes(schema, output, packed) ? [] : types;
-  // So far the schema has seen only the caller's objects, on whose identity it may depend.
-  const isUntried = hasInput && spansFields && changed.length === 0;
-  if ((isUntried || packed.omitsFields) && !gives(schema, unpack(copyOf(value), noted), output))
-    return undefined;
-  return format.encodeExact(value, noted);
+  const bytes = format.encodeExact(value, noted);
+  if (!spansFields && !packed.omitsFields) return bytes;
+  // The schema may depend on something that is not stored, and that a copy would keep.
+  const stored = unpack(decodeStored(format, bytes.slice()).value, noted);
+  return gives(schema, stored, output) ? bytes : undefined;
 }
 
 const resultOfCopy: typeof resultOf = (schema, value) => resultOf(schema, copyOf(value));

@@ -59,7 +59,7 @@ export function writeOf(schema: StandardSchema, input: unknown): Write {
   const isReproduced =
     changed === undefined
       ? isSame(input, output) || reproduces(schema, output)
-      : reproducesChanged(schema, output, changed);
+      : reproducesChanged(schema, input, output, changed);
   return { input, output, hasInput: true, changed, isReproduced, kept: [] };
 }
 

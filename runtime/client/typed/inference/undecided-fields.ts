@@ -56,10 +56,12 @@ export class UndecidedFields {
 }
 
 /** One for the path at this key, and one for the path with this content. */
-const digestsOf = (key: Uint8Array, value: unknown, path: Path): readonly string[] =>
-  [key, JSON.stringify(pack(fieldAt(value, path)))].map((part, i) =>
+function digestsOf(key: Uint8Array, whole: unknown, path: Path): readonly string[] {
+  const { value, types } = pack(fieldAt(whole, path));
+  return [key, JSON.stringify({ value, types })].map((part, i) =>
     createHash("sha256")
       .update(`${i}${shapeOf(path)}`)
       .update(part)
       .digest("binary"),
   );
+}
