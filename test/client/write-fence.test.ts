@@ -9,6 +9,7 @@ import { RawClient } from "../../engine/client/raw/raw-client.ts";
 import { WriteFence } from "../../engine/protocol/gen/errorpb.ts";
 import * as fences from "../../engine/store/scheduler/fences.ts";
 import { splitAt, withTikv } from "../../sim/workloads/calls.ts";
+import { failureOf } from "../../sim/workloads/library.ts";
 import { transfer } from "../../sim/workloads/operators.ts";
 import { suite } from "../harness.ts";
 import { SimulatedCluster } from "./simulated.ts";
@@ -119,6 +120,24 @@ test("only a client's first write to a leader costs a second request", () =>
       await other.raw.put("cost", "y");
     }
     assert.is(link.writes, 6);
+  }));
+
+test("a write that knows the fence does not pass a first write that is sent twice", () =>
+  simulated.run(async (_, ports) => {
+    const delaysMs = [0, 500];
+    const slow = withTikv(ports, async (address, call, options) => {
+      const delayMs = call.method === "RawPut" ? delaysMs.shift() : undefined;
+      const answer = await ports.transport.tikv(address, call, options);
+      if (delayMs) await ports.clock.sleep(delayMs, undefined);
+      return answer;
+    });
+    const raw = new RawClient(simulated.rawClusterOf(slow));
+    await raw.get("first");
+    const [other, first] = [raw.put("first-other", "1"), raw.put("first", "1")];
+    await other;
+    const expired = failureOf(raw.put("first", "expired", { timeoutMs: 50 }));
+    await Promise.all([first, raw.put("first", "2")]);
+    assert.equal([text(await raw.get("first")), (await expired)?.reason], ["2", "timeout"]);
   }));
 
 test("a full table of writers is emptied, and what it has refused stays refused", () => {

@@ -74,8 +74,8 @@ export const OVERLOAD_BUGS: readonly PlantedBug[] = [
     "Y82",
     "lock resolution passes the waiting prewrite of its key",
     "admission/admission",
-    "} else if (entry.owner.hasRoomFor(entry)) {",
-    "} else if (!entry.owner.hasRoomFor(entry)) {",
+    "TxnHeartBeatResponse.make({ lockTtl });",
+    "TxnHeartBeatResponse.make({ lockTtl }); if (!undoes(call, entry)) continue;",
   ),
   bug(
     "Y83",

@@ -226,20 +226,45 @@ test("full queues stop and then refuse their own connection, but no other", () =
   assert.is(store.send(small!, GET).busy, undefined);
 });
 
+test("large gets keep no scans out, and other scans do not keep out a flow's only one", () => {
+  const store = new ModelStore(300);
+  const [busy, other] = [store.connect(), store.connect()];
+  store.latencyMs = 1000;
+  store.scannedKeys = 1000;
+  store.unfinishedReads = { small: 0, large: 128 };
+  store.admission.turn();
+  for (let round = 0; round < 2; round++) {
+    const calls = [busy, other].map((queue) => store.burst(queue, { method: "KvScan" }, 17));
+    store.run(500);
+    const started = calls.map((some) => some.filter(({ ticket }) => ticket !== undefined).length);
+    assert.ok(started[1]! >= 1 && started[0]! + started[1]! >= 16, started.join());
+    assert.ok(started[0]! + started[1]! <= 17, started.join());
+    store.run(4000);
+    assert.is(served(calls.flat()), 34);
+  }
+  store.burst(busy, { method: "KvScan" }, 16);
+  store.run(200);
+  const only = store.send(other, { method: "KvScan" });
+  assert.is(only.startedMs, only.sentMs);
+});
+
 test("scans wait for unfinished large reads only, and gets do not", () => {
   const store = new ModelStore(30);
   const queue = store.connect();
+  store.latencyMs = 10_000;
+  store.burst(queue, { method: "KvScan" }, 16);
+  store.run(2000);
   store.unfinishedReads = { small: 0, large: 16 };
   store.admission.turn();
   const calls = [store.send(queue, { method: "KvScan" }), store.send(queue, GET)];
   store.run(50);
   assert.equal(
-    calls.map((call) => call.isServed),
+    calls.map((call) => call.ticket !== undefined),
     [false, true],
   );
   store.unfinishedReads = { small: 1000, large: 0 };
   store.run(50);
-  assert.is(served(calls), 2);
+  assert.ok(calls[0]!.ticket !== undefined);
 });
 
 test("scans of few keys are not counted in a turn, and wait for no large reads", () => {
@@ -357,6 +382,54 @@ test("a burst whose callers repeat their expired calls is served, and is no over
     calls = store.offer([queue], put, 20, (50 * left) / store.capacity(put));
   }
   assert.is(calls.length, 0);
+  // Now each call is repeated after a short pause.
+  store.offer([queue], put, 0.5, 1000);
+  calls = store.burst(queue, put, 4 * store.capacity(put));
+  for (let ms = 0; ms < 7000; ms += 10) {
+    store.run(10);
+    assert.ok(calls.every(({ busy }) => busy === undefined));
+    const isDue = (call: ModelCall) => !call.isServed && store.timers.nowMs() >= call.leavesMs + 50;
+    calls = calls.map((call) => (isDue(call) ? store.send(queue, put) : call));
+  }
+  assert.is(served(calls), calls.length);
+});
+
+test("a stall fails no call of a steady loader that repeats its expired calls", () => {
+  const put: CallSpec = { method: "RawPut", grpcTimeoutMs: 2000 };
+  for (const [latencyS, stallMs] of [
+    [1, 2200],
+    [1, 1300],
+    [0.7, 5000],
+    [1.7, 500],
+  ] as const) {
+    const store = new ModelStore(30);
+    const queue = store.connect();
+    let lanes = store.burst(queue, put, latencyS * store.capacity(put));
+    let repeats = 0;
+    for (let ms = 0; ms < 16_000; ms += 10) {
+      if (ms === 3900) store.burst(queue, { method: "RawPut", timeoutMs: 2000 }, 20);
+      if (ms === 4000) store.busyUntilMs = ms + stallMs;
+      store.run(10);
+      lanes = lanes.map((call) => {
+        if (call.busy) assert.unreachable(`refused at ${ms} ms, with a stall of ${stallMs} ms`);
+        if (!call.isServed && store.timers.nowMs() < call.leavesMs) return call;
+        if (!call.isServed) repeats += 1;
+        return store.send(queue, put);
+      });
+    }
+    assert.ok(repeats > 4, `a stall of ${stallMs} ms expires ${repeats} calls`);
+  }
+});
+
+test("callers that have stopped giving up begin no overload", () => {
+  const store = new ModelStore(30);
+  const queue = store.connect();
+  const put: CallSpec = { method: "RawPut", grpcTimeoutMs: 2000 };
+  const calls = store.offer([queue], put, 2, 1000);
+  store.burst(queue, { ...put, signalMs: 500, context: { signalAgeMs: 1300 } }, 64);
+  calls.push(...store.offer([queue], put, 1, 5000));
+  store.run(2000);
+  assert.is(served(calls), calls.length);
 });
 
 test("without overload control requests start in order, and none is refused early", () => {

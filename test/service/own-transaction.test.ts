@@ -1,5 +1,7 @@
 /** A request that does not wait must not pass a waiting one of its own transaction. */
 import * as assert from "uvu/assert";
+import { AdmissionQueue } from "../../engine/service/admission/queue.ts";
+import { ReplyGate } from "../../engine/service/admission/reply-gate.ts";
 import { suite } from "../harness.ts";
 import { type CallSpec, ModelStore } from "./model-store.ts";
 
@@ -45,6 +47,18 @@ test("a request that would miss a lock starts the waiting one first", () => {
   for (const method of ["KvCheckTxnStatus", "KvCheckSecondaryLocks", "KvCleanup"] as const)
     assert.is(race(PREWRITE, method), "first", method);
   assert.is(race({ ...PREWRITE, context: { isRetryRequest: true } }, "KvTxnHeartBeat"), "first");
+});
+
+test("no request passes a lock request that waits for room for its reply", () => {
+  for (const method of ["KvCheckTxnStatus", "KvTxnHeartBeat"] as const) {
+    const store = new ModelStore(30);
+    const channel = { outbox: { room: 0, unsentBytes: 1 << 20 }, resume: () => undefined };
+    const queue = new AdmissionQueue(store, new ReplyGate(channel, store.timers));
+    const lock = store.send(queue, { ...LOCK, fields: { ...LOCK.fields, returnValues: true } });
+    assert.is(lock.ticket, undefined);
+    const later = store.send(store.connect(), { method, fields: OWN });
+    assert.ok(lock.ticket! < later.ticket!, method);
+  }
 });
 
 test.run();

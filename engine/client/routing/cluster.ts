@@ -279,7 +279,7 @@ export class Cluster {
       };
       const answer = await this.#inTurn(backoff, route, call, () =>
         options.isFenced === true
-          ? this.fencing.send(call, send, options.write, remake)
+          ? this.fencing.send(backoff, call, send, options.write, remake)
           : send(call),
       );
       if (answer === undefined) return { type: "moved" };

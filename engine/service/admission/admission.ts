@@ -69,11 +69,6 @@ export interface AdmissionStatistics {
   readonly refused: Readonly<Record<RefusalReason, number>>;
 }
 
-interface Candidate {
-  entry: Entry;
-  score: number;
-}
-
 export class Admission {
   readonly waiting: WaitingWrites = new WaitingWrites();
   readonly #ports: AdmissionPorts;
@@ -116,24 +111,20 @@ export class Admission {
 
   /**
    * Keeps `call` from passing a waiting request for the locks that it concerns. That one is
-   * dropped, extended or started first. Returns the response if `call` need not run.
+   * dropped, extended or started, even without reply room. A result answers `call`.
    */
   settleEarlier(call: TikvCall): TxnHeartBeatResponse | undefined {
     const entries = this.waiting.before(call);
     if (entries === undefined) return undefined;
     for (const entry of entries) {
       if (entry.waiter.ended || !entry.isWaiting) continue;
-      const lockTtl =
-        call.method === "KvTxnHeartBeat"
-          ? extendLock(entry, call.request.adviseLockTtl)
-          : undefined;
+      const lockTtl = extendLock(call, entry);
       if (lockTtl !== undefined) return TxnHeartBeatResponse.make({ lockTtl });
+      entry.flow.take(entry);
       if (undoes(call, entry)) {
-        entry.flow.take(entry);
         // A caller that still waits repeats the request, and then knows of its locks.
         this.#refuse(entry, "cancelled", staleCommand());
-      } else if (entry.owner.hasRoomFor(entry)) {
-        entry.flow.take(entry);
+      } else {
         this.#start(entry, this.#ports.timers.nowMs());
         this.#ports.releaseWrites();
       }
@@ -187,9 +178,11 @@ export class Admission {
     return this.waiting.bytes >= limit && 2 * flow.waiting.bytes * this.#flows.size >= limit;
   }
 
-  /** A request has waited and started, but its caller has gone before the reply. */
-  noteWasted(entry: Entry): void {
-    if (this.waiting.count > 0) this.#noteMiss(entry, this.#ports.timers.nowMs());
+  /** A request no longer runs. It is a miss if it had waited, and its caller has gone. */
+  noteFinished(entry: Entry): void {
+    this.#budget.countScan(entry, -1);
+    if (entry.sequence > 0 && entry.waiter.ended && this.waiting.count > 0)
+      this.#noteMiss(entry, this.#ports.timers.nowMs());
   }
 
   /** A read has taken this much work. */
@@ -266,11 +259,10 @@ export class Admission {
   }
 
   #startWaiting(nowMs: number): void {
-    const { isActive } = this.#overload;
-    const candidates = new Heap<Candidate>((a, b) => a.score > b.score);
+    const candidates = new Heap<{ entry: Entry; score: number }>((a, b) => a.score > b.score);
     const mayLeave = (entry: Entry): boolean => entry.waiter.ended || this.#mayStart(entry, nowMs);
     const scoreOf = (entry: Entry): number =>
-      (isActive ? entry.rank : 0) - entry.flow.used * RANK_PER_WORK;
+      (this.#overload.isActive ? entry.rank : 0) - entry.flow.used * RANK_PER_WORK;
     for (const flow of this.#flows) {
       const entry = flow.next(mayLeave);
       if (entry !== undefined) candidates.set({ entry, score: scoreOf(entry) });
@@ -283,13 +275,8 @@ export class Admission {
           this.#start(entry, nowMs);
       }
       const next = entry.flow.next(mayLeave);
-      if (next === undefined) {
-        candidates.delete(best);
-        continue;
-      }
-      best.entry = next;
-      best.score = scoreOf(next);
-      candidates.set(best);
+      if (next === undefined) candidates.delete(best);
+      else candidates.set(Object.assign(best, { entry: next, score: scoreOf(next) }));
     }
   }
 

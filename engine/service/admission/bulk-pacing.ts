@@ -26,9 +26,7 @@ export class BulkPacing {
   #smallAtMs = -Infinity;
   #otherSmallAtMs = -Infinity;
   #smallWork = 0;
-  /**
-   * Whether small requests have filled the last turn. Fair queueing alone then shares the store.
-   */
+  /** Whether small requests have filled the last turn. Then fair queueing is enough. */
   #isBusy = false;
 
   allows(entry: Entry, nowMs: number): boolean {

@@ -49,9 +49,7 @@ export class CallerProbes {
     return at >= 0;
   }
 
-  /**
-   * Call this in each turn. If half the callers of a round have gone, returns their waiting time.
-   */
+  /** Call this in each turn. If half the callers of a round have gone, returns their wait. */
   conclude(nowMs: number): number | undefined {
     if (this.#sent === 0) return undefined;
     const isDue =

@@ -8,7 +8,7 @@ import type { Flow } from "./flow.ts";
 /** client-go states 20 s or more, whatever the deadline of its context is. */
 const FIXED_TIMEOUT_MS = 20_000;
 /** A signal that is older than this is no deadline of a single call. */
-const SHORT_DEADLINE_MS = 10_000;
+export const SHORT_DEADLINE_MS = 10_000;
 
 export interface AdmittedWaiter extends Waiter {
   readonly call: object;

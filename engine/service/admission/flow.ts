@@ -33,8 +33,9 @@ export class Flow {
   readonly waiting: Waiting = new Waiting();
   /** Its virtual time: the work that it has started, divided by its weight. */
   used = 0;
-  /** The mean work of its recent scans. */
+  /** The mean work of its recent scans, and the number of its running ones. */
   scanWork: number = LARGE_WORK;
+  scans = 0;
   /** When it last started bulk work, and the latest end of the pause after that. */
   bulkAtMs: number = -Infinity;
   pausedUntilMs: number = -Infinity;

@@ -15,6 +15,8 @@ const MISSES_PER_START = 1 / 32;
 const GROWTH_MS = 80;
 /** Callers with a `grpc-timeout` may not repeat. Their full queue must then still seem to grow. */
 const STARTED_SHARE = 7 / 8;
+/** A turn this late is a stall. The calls that were sent meanwhile arrive within this time too. */
+const STALL_MS = 300;
 /** A caller that leaves sooner or later than this has not met a deadline. */
 const MIN_DEADLINE_MS = 50;
 const MAX_DEADLINE_MS = 120_000;
@@ -36,6 +38,9 @@ export class Overload {
   deadlineMs = 0;
   #misses = 0;
   #missedAtMs = -Infinity;
+  #turnAtMs = 0;
+  #stalledAtMs = -Infinity;
+  #ignoresStallsUntilMs = -Infinity;
   /** The work that has begun to wait, less the waiting work that has started. A loss is kept. */
   #growth = 0;
   #growthSinceMs = 0;
@@ -48,6 +53,9 @@ export class Overload {
     // The repeats of a burst are no new work.
     if (entry.timesOutInTransit && entry.waiter.ticket === undefined)
       this.#growth -= entry.cost.work;
+    // Callers with a `grpc-timeout` survive a stall by repeating, but fail if they are refused.
+    const stalledAtMs = nowMs - this.#turnAtMs > STALL_MS ? nowMs : this.#stalledAtMs;
+    if (nowMs < this.#ignoresStallsUntilMs && entry.queuedAtMs < stalledAtMs + STALL_MS) return;
     const waitedMs = nowMs - entry.queuedAtMs;
     // A caller's own timer ends a little before the store's.
     const isTimeout = LONG_DEADLINE * waitedMs >= entry.timeoutMs;
@@ -59,11 +67,11 @@ export class Overload {
     this.noteRefusal(nowMs);
   }
 
-  /** A sample of the callers has gone after waiting so long. It stands for many misses. */
+  /** A sample of the callers has gone after waiting so long. It stands for continued misses. */
   noteSampledMisses(waitedMs: number, nowMs: number): void {
     this.deadlineMs = Math.max(this.deadlineMs, waitedMs);
     this.#misses = MAX_MISSES;
-    this.#missedAtMs = nowMs;
+    this.#missedAtMs = nowMs + waitedMs;
   }
 
   noteRefusal(nowMs: number): void {
@@ -89,12 +97,15 @@ export class Overload {
 
   /** Begins or ends the overload. Returns true if it has done either. */
   update(nowMs: number): boolean {
+    if (nowMs - this.#turnAtMs > STALL_MS) this.#stalledAtMs = nowMs;
+    this.#turnAtMs = nowMs;
     if (nowMs - this.#missedAtMs > Math.max(1000, 2 * this.deadlineMs)) {
       this.#misses = 0;
       this.deadlineMs = 0;
     }
     const isMeasured = nowMs - this.#growthSinceMs >= GROWTH_MS;
-    const begins = this.#misses >= OVERLOAD_MISSES && isMeasured && this.#growth > 0;
+    const keepsMissing = this.#misses >= OVERLOAD_MISSES && this.#missedAtMs >= this.#growthSinceMs;
+    const begins = keepsMissing && isMeasured && this.#growth > 0;
     if (isMeasured || this.#misses === 0) {
       this.#growth = this.#misses === 0 ? 0 : Math.min(0, this.#growth);
       this.#growthSinceMs = nowMs;
@@ -109,6 +120,7 @@ export class Overload {
   /** Call this when a request begins to wait. */
   noteQueued(entry: Entry): void {
     this.#growth += entry.cost.work;
+    if (entry.timesOutInTransit) this.#ignoresStallsUntilMs = entry.queuedAtMs + MAX_DEADLINE_MS;
     const startTs = transactionOf(entry);
     entry.hash = undefined;
     if (startTs === undefined) return;

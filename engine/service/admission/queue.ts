@@ -138,7 +138,7 @@ export class AdmissionQueue implements Owner {
 
   finished(entry: Entry): void {
     if (entry.needsRoom) this.#gate!.finished(entry);
-    if (entry.sequence > 0 && entry.waiter.ended) this.#server.admission?.noteWasted(entry);
+    this.#server.admission?.noteFinished(entry);
   }
 
   #enqueue(entry: Entry, at: "first" | "last"): void {

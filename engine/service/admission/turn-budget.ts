@@ -5,7 +5,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { NO_BACKLOG, type ReadBacklog } from "../../store/reads/state.ts";
-import type { Entry } from "./entry.ts";
+import { type Entry, SHORT_DEADLINE_MS } from "./entry.ts";
 import { isRead, LARGE_WORK } from "./request-cost.ts";
 
 const TURN_MS = 40;
@@ -15,7 +15,6 @@ const TURN_MS = 40;
  */
 const BATCH_WORK = 8000;
 const LONG_TURN_MS = 250;
-const SHORT_DEADLINE_MS = 10_000;
 const RECENT_MS = 2000;
 /** In an overload, this many turns must fit into the callers' deadline. */
 const TURNS_PER_DEADLINE = 25;
@@ -30,8 +29,8 @@ const MAX_READS = 1024;
 export class TurnBudget {
   /** The work that a busy store has recently started in a millisecond. */
   workPerMs: number = MAX_WORK / TURN_MS;
+  limit: number = MAX_WORK / 4;
   readonly #minWork: number;
-  #limit = MAX_WORK / 4;
   #turnAtMs = 0;
   #shortDeadlineAtMs = -Infinity;
   /** The work of the turn that is being filled, and of the last one if that is being timed. */
@@ -40,35 +39,40 @@ export class TurnBudget {
   /** The part of `#spent` that has not had to ask. */
   #exempt = 0;
   #reads = NO_BACKLOG;
+  #scans = 0;
 
   constructor(minWork: number) {
     this.#minWork = minWork;
   }
 
-  get limit(): number {
-    return this.#limit;
-  }
-
   get isSpent(): boolean {
-    return this.#spent >= this.#limit;
+    return this.#spent >= this.limit;
   }
 
-  /** Most reads finish in their first slice, so only the unfinished ones count. */
+  /** Only unfinished reads count. Large gets do not wait, so they must not keep scans out. */
   allows({ cost: { kind }, flow }: Entry): boolean {
     if (this.isSpent) return false;
     const { small, large } = this.#reads;
     if (isRead(kind) && small + large >= MAX_READS) return false;
-    return kind !== "scan" || flow.scanWork < LARGE_WORK || large < MAX_LARGE_READS;
+    if (kind !== "scan" || flow.scanWork < LARGE_WORK || flow.scans === 0) return true;
+    return Math.min(large, this.#scans) < MAX_LARGE_READS;
+  }
+
+  countScan({ cost, flow }: Entry, change: 1 | -1): void {
+    if (cost.kind !== "scan") return;
+    flow.scans += change;
+    this.#scans += change;
   }
 
   spend(entry: Entry, waitedMs: number): void {
     if (mayLeaveSoon(entry, waitedMs)) this.#shortDeadlineAtMs = this.#turnAtMs;
     this.#spent += entry.work;
+    this.countScan(entry, 1);
   }
 
   /** Requests that never wait leave less for new ones, but always some. */
   spendExempt(work: number): void {
-    const counted = Math.max(0, Math.min(work, MAX_EXEMPT_SHARE * this.#limit - this.#exempt));
+    const counted = Math.max(0, Math.min(work, MAX_EXEMPT_SHARE * this.limit - this.#exempt));
     this.#exempt += counted;
     this.#spent += counted;
   }
@@ -88,12 +92,12 @@ export class TurnBudget {
     const least = deadlineMs === undefined ? this.#minWork : MIN_WORK;
     // One turn changes the limit by little, because a stall may have lengthened it.
     const factor = Math.max(0.5, 1 + (1 - tookMs / targetMs) / 8);
-    let limit = this.#limit;
+    let limit = this.limit;
     if (factor < 1) limit = Math.min(limit, Math.max(limit / 2, this.#timed)) * factor;
     else if (2 * this.#timed >= limit) limit *= factor;
-    this.#limit = Math.min(MAX_WORK, Math.max(least, limit));
-    assert(this.#limit >= MIN_WORK, "every turn can start work");
-    this.#spent -= Math.max(0, this.#exempt - MAX_EXEMPT_SHARE * this.#limit);
+    this.limit = Math.min(MAX_WORK, Math.max(least, limit));
+    assert(this.limit >= MIN_WORK, "every turn can start work");
+    this.#spent -= Math.max(0, this.#exempt - MAX_EXEMPT_SHARE * this.limit);
     this.workPerMs += (this.#timed / tookMs - this.workPerMs) * Math.min(0.5, tookMs / 100);
   }
 

@@ -47,14 +47,14 @@ export function undoes({ method, request }: TikvCall, entry: Entry): boolean {
 }
 
 /**
- * Raises the time to live of a lock that is yet to be written, and returns it. The lock of a
- * pessimistic transaction, or of a repeated request, may exist already.
+ * A heartbeat raises the time to live of a lock that is yet to be written, which this returns. The
+ * lock of a pessimistic transaction, or of a repeated request, may exist already.
  */
-export function extendLock(entry: Entry, ttlMs: number): number | undefined {
-  if (entry.method !== "KvPrewrite" || entry.cost.kind !== "write" || entry.isRetry)
-    return undefined;
+export function extendLock(call: TikvCall, entry: Entry): number | undefined {
+  if (call.method !== "KvTxnHeartBeat" || entry.method !== "KvPrewrite") return undefined;
+  if (entry.cost.kind !== "write" || entry.isRetry) return undefined;
   const request = entry.request as PrewriteRequest;
-  const lockTtl = Math.max(request.lockTtl, ttlMs);
+  const lockTtl = Math.max(request.lockTtl, call.request.adviseLockTtl);
   entry.request = { ...request, lockTtl };
   return lockTtl;
 }
