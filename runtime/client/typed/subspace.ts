@@ -25,7 +25,7 @@ import type {
   SnapshotOptions,
   Versioned,
 } from "../../../engine/client/reads/snapshot.ts";
-import { batchGetKeys, scanPages } from "../../../engine/client/txn/direct-reads.ts";
+import { batchGetKeys, scanPages } from "./unconverted-reads.ts";
 import type { Transaction } from "../../../engine/client/txn/transaction.ts";
 import type { PutOptions } from "../../../engine/client/writes/transaction-options.ts";
 import type { RetryOptions, TxnClient } from "../../../engine/client/txn/txn-client.ts";

@@ -2,18 +2,18 @@
  * `batchGet` and `scan` for a caller that uses the engine's keys, and would only convert them to
  * bytes and back.
  */
-import type { Key } from "../../base/bytes.ts";
-import { KeyBatch } from "../reads/key-batch.ts";
-import type { Pair } from "../bytes.ts";
+import type { Key } from "../../../engine/base/bytes.ts";
+import { KeyBatch } from "../../../engine/client/reads/key-batch.ts";
+import type { Pair } from "../../../engine/client/bytes.ts";
 import {
   type ReadOptions,
   type ScanOptions,
   Snapshot,
   type SnapshotOptions,
-} from "../reads/snapshot.ts";
-import { type Pages, pagesOf } from "../routing/paging.ts";
-import { Transaction } from "./transaction.ts";
-import { TxnClient } from "./txn-client.ts";
+} from "../../../engine/client/reads/snapshot.ts";
+import { type Pages, pagesOf } from "../../../engine/client/routing/paging.ts";
+import { Transaction } from "../../../engine/client/txn/transaction.ts";
+import { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 
 const methodsOf = (name: string): readonly unknown[] =>
   [Snapshot, Transaction, TxnClient].map(({ prototype }) => Reflect.get(prototype, name));
