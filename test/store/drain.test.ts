@@ -37,6 +37,8 @@ for (const stores of [1, 3]) {
   test(`in-memory locks survive when all of ${stores} stores stop together`, () => {
     const cluster = withLock(stores);
     drain(cluster, cluster.nodes);
+    // A store starts to serve only once the oracle has passed its locks.
+    cluster.placement.oracleMs! += 1;
     for (const node of cluster.nodes) cluster.start(node);
     cluster.run(5000);
     assert.is(rivalLock(cluster), `locked by ${LATE}`);

@@ -140,6 +140,8 @@ test("locks that a leader with a higher entry limit has accepted can be committe
   const key = "k".repeat(2000);
   assert.is(said(cluster.call(node, prewriteCall(store.context(), key, "v", LATE))), "done");
   node.config = { ...node.config, region: { ...node.config.region, maxEntryBytes: 1000 } };
+  // A store starts to serve only once the oracle has passed its locks.
+  cluster.placement.oracleMs! += 1;
   cluster.start(node);
   cluster.run(5000);
   const other = prewriteCall(store.context(), `${key}2`, "v", LATE);
