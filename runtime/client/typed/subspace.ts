@@ -76,7 +76,7 @@ export function subspace<Value, Input>(
   },
 ): Subspace<unknown, Value, Input> {
   if (!isRecord(types)) misuse("the types of a subspace", "{ key, value }", types);
-  refuseMigrationsIn("the third argument of subspace", arguments[2]);
+  if (arguments.length > 2) refuseMigrationsIn("the third argument of subspace", arguments[2]);
   const values = new SubspaceValues(types.value, types);
   const elements = typeof prefix === "string" ? [prefix] : listOf("prefix", prefix);
   if (elements.length === 0)
