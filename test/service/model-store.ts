@@ -192,3 +192,6 @@ export class ModelStore {
     return STORE_METHODS.get(method)?.cost(request)?.work ?? 0;
   }
 }
+
+export const served = (calls: readonly ModelCall[]): number =>
+  calls.filter((call) => call.isServed).length;

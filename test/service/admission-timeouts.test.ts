@@ -1,0 +1,80 @@
+/** Admission of callers that state a `grpc-timeout` and repeat their expired calls. */
+import * as assert from "uvu/assert";
+import { suite } from "../harness.ts";
+import { type CallSpec, type ModelCall, ModelStore, served } from "./model-store.ts";
+
+const test = suite("service/admission-timeouts");
+
+test("raw writes with a grpc-timeout are refused early in a spike, so that others succeed", () => {
+  const store = new ModelStore(30);
+  store.latencyMs = 100;
+  const put: CallSpec = { method: "RawPut", grpcTimeoutMs: 1000 };
+  const calls = store.offer([store.connect()], put, 2, 6000).filter(({ sentMs }) => sentMs > 3000);
+  store.run(1000);
+  assert.ok(served(calls) >= 0.9 * 3 * store.capacity(put));
+  assert.ok(calls.every(({ isServed, busy }) => isServed || busy !== undefined));
+});
+
+test("a burst whose callers repeat their expired calls is served, and is no overload", () => {
+  const store = new ModelStore(30);
+  const queue = store.connect();
+  const put: CallSpec = { method: "RawPut", grpcTimeoutMs: 1000 };
+  let calls = store.burst(queue, put, 4 * store.capacity(put));
+  for (let attempt = 0; attempt < 6; attempt++) {
+    store.run(1200);
+    assert.ok(calls.every(({ busy }) => busy === undefined));
+    const left = calls.length - served(calls);
+    calls = store.offer([queue], put, 20, (50 * left) / store.capacity(put));
+  }
+  assert.is(calls.length, 0);
+  // Now each call is repeated after a short pause.
+  store.offer([queue], put, 0.5, 1000);
+  calls = store.burst(queue, put, 4 * store.capacity(put));
+  for (let ms = 0; ms < 7000; ms += 10) {
+    store.run(10);
+    assert.ok(calls.every(({ busy }) => busy === undefined));
+    const isDue = (call: ModelCall) => !call.isServed && store.timers.nowMs() >= call.leavesMs + 50;
+    calls = calls.map((call) => (isDue(call) ? store.send(queue, put) : call));
+  }
+  assert.is(served(calls), calls.length);
+});
+
+test("a stall fails no call of a steady loader that repeats its expired calls", () => {
+  const put: CallSpec = { method: "RawPut", grpcTimeoutMs: 2000 };
+  for (const [latencyS, stallMs] of [
+    [1, 2200],
+    [1, 1300],
+    [0.7, 5000],
+    [1.7, 500],
+  ] as const) {
+    const store = new ModelStore(30);
+    const queue = store.connect();
+    let lanes = store.burst(queue, put, latencyS * store.capacity(put));
+    let repeats = 0;
+    for (let ms = 0; ms < 16_000; ms += 10) {
+      if (ms === 3900) store.burst(queue, { method: "RawPut", timeoutMs: 2000 }, 20);
+      if (ms === 4000) store.busyUntilMs = ms + stallMs;
+      store.run(10);
+      lanes = lanes.map((call) => {
+        if (call.busy) assert.unreachable(`refused at ${ms} ms, with a stall of ${stallMs} ms`);
+        if (!call.isServed && store.timers.nowMs() < call.leavesMs) return call;
+        if (!call.isServed) repeats += 1;
+        return store.send(queue, put);
+      });
+    }
+    assert.ok(repeats > 4, `a stall of ${stallMs} ms expires ${repeats} calls`);
+  }
+});
+
+test("callers that have stopped giving up begin no overload", () => {
+  const store = new ModelStore(30);
+  const queue = store.connect();
+  const put: CallSpec = { method: "RawPut", grpcTimeoutMs: 2000 };
+  const calls = store.offer([queue], put, 2, 1000);
+  store.burst(queue, { ...put, signalMs: 500, context: { signalAgeMs: 1300 } }, 64);
+  calls.push(...store.offer([queue], put, 1, 5000));
+  store.run(2000);
+  assert.is(served(calls), calls.length);
+});
+
+test.run();
