@@ -31,6 +31,7 @@ import { mvccSlice } from "./reads/mvcc-slices.ts";
 import { START } from "./reads/slice.ts";
 import { budgetedView, type RegionSnapshot } from "./reads/snapshot.ts";
 import type { StoreState } from "./state.ts";
+import { isOracleBehind } from "./timestamps/older-oracle.ts";
 
 /**
  * Keeps later commits above the local reads. A read must be at or below a timestamp that the oracle
@@ -165,6 +166,7 @@ function regionFor(
   key: Key,
   version: bigint,
 ): Region | undefined {
+  if (isOracleBehind(state)) return undefined;
   const { config, disk, safePoint } = state;
   if (!disk.opened || disk.failure !== undefined || config.region.raw.ttlEnabled) return undefined;
   if (safePoint === undefined || version < safePoint) return undefined;
