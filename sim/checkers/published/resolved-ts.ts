@@ -114,7 +114,8 @@ function missedUpdate(
 
 function objectionTo(step: StoreStep, { region, ts, index, version }: SafeTimestamp): Problem {
   const { world, machine, before, after } = step;
-  if (ts > publishedOf(world).issuedTs) return "PD has not issued it";
+  const { issuedTs, lostTs = 0n } = publishedOf(world);
+  if (ts > issuedTs && ts > lostTs) return "PD has not issued it";
   if (ts > after.timestamps.concurrency.maxTs) return "max_ts is lower";
   const replica = replicaIn(after, region);
   if (replica === undefined || epochOf(replica.region).version !== version)

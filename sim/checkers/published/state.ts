@@ -21,6 +21,8 @@ export interface Published {
   readonly processes: Map<Machine, ProcessRecord>;
   /** The greatest timestamp that PD has issued, and all ids. */
   issuedTs: bigint;
+  /** The greatest timestamp that PD had issued before an older copy of it was put back. */
+  lostTs?: bigint;
   /** Identifies the bootstrapped cluster that has issued `issuedTs`. */
   clusterId?: bigint | undefined;
   readonly issuedIds: Set<number>;

@@ -52,6 +52,7 @@ export function* loseTimestamps(world: World, random: Random): Script {
   cut(world.network, links);
   restoreMembers(world, copies, random);
   published.issuedTs = 0n;
+  published.lostTs = lostTs;
   if (chance(random, 700_000)) yield* restartStores(world, random);
   while (oracleMs(world) <= physicalOf(Timestamp(lostTs)))
     yield "the oracle to pass the timestamps that it has lost";
