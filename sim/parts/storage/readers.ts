@@ -154,7 +154,7 @@ export function compareFeedScans({ model, state, tables }: Node, region: Region)
     for (let i = 0; i < MAX_STEPS && subscription.scanFrom !== undefined; i++) {
       const scanned = scanSlice(turn as never, subscription, subscription.scanFrom);
       if (!scanned.ok)
-        return model.fail("protocol", `a feed's scan injectsErrors: ${show(scanned.error)}`);
+        return model.fail("protocol", `a feed's scan fails: ${show(scanned.error)}`);
       ({ subscription } = scanned);
     }
     return itemsOf(subscription.queue)
