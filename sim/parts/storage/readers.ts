@@ -153,8 +153,7 @@ export function compareFeedScans({ model, state, tables }: Node, region: Region)
     let subscription = { ...initial, scanFrom: range.start } as unknown as Subscription;
     for (let i = 0; i < MAX_STEPS && subscription.scanFrom !== undefined; i++) {
       const scanned = scanSlice(turn as never, subscription, subscription.scanFrom);
-      if (!scanned.ok)
-        return model.fail("protocol", `a feed's scan fails: ${show(scanned.error)}`);
+      if (!scanned.ok) return model.fail("protocol", `a feed's scan fails: ${show(scanned.error)}`);
       ({ subscription } = scanned);
     }
     return itemsOf(subscription.queue)
