@@ -19,7 +19,7 @@ export function newClaim(caller: Caller): Claim {
   return caller.history.claims.at(-1)!;
 }
 
-const has = ({ keys, ranges }: Claim, key: string): boolean =>
+export const has = ({ keys, ranges }: Claim, key: string): boolean =>
   keys.has(key) || ranges.some((range) => range(key));
 
 const mayHaveLostLock = (claim: Claim): boolean =>

@@ -13,6 +13,7 @@ import {
   optionsOf,
   type OptionsOf,
 } from "./arguments.ts";
+import { DEFAULT_ATTEMPTS, mayRun } from "./attempts.ts";
 import {
   anyOf,
   type Caller,
@@ -52,7 +53,6 @@ export interface Open extends View {
 type PutOptions = Drawn<OptionsOf<Transaction["put"]>>;
 export type RetryOptions = Drawn<OptionsOf<TxnClient["transaction"]>>;
 
-const DEFAULT_ATTEMPTS = 16;
 const MAX_PAUSE_MS = 500;
 /** Only a commit ends a `transaction` whose body has returned with one of these. */
 const OF_COMMIT: readonly unknown[] = ["conflict", "undetermined", "exists"];
@@ -377,7 +377,7 @@ export async function transaction(
     caller.expect(!hasGivenUp, what, `gives up after ${runs} runs: ${String(error)}`);
     throw error;
   } finally {
-    caller.expect(runs <= (drawn.attempts ?? DEFAULT_ATTEMPTS), what, `runs ${runs} times`);
+    caller.expect(mayRun(runs, drawn.attempts, claim, caller.history), what, `runs ${runs} times`);
   }
 }
 

@@ -22,6 +22,7 @@ import { refuseToStart } from "../../sim/kernel/machines/process.ts";
 import { emit } from "../../sim/kernel/run-state.ts";
 import type { World } from "../../sim/kernel/world.ts";
 import { mayFollowClose } from "../../sim/parts/client/injection.ts";
+import { mayRun } from "../../sim/specification/attempts.ts";
 import { History } from "../../sim/specification/history.ts";
 import { judge } from "../../sim/specification/judge.ts";
 import { SimulatedCluster } from "../client/simulated.ts";
@@ -346,6 +347,22 @@ test("only an erased PD may give an old timestamp, to a new client that never us
   assert.match(judged(1n, 2n, true, true), "of cluster 2 in cluster 1");
   for (const text of [judged(undefined, 2n, true), judged(1n, 1n, true), judged(1n, 2n, false)])
     assert.match(text, "after another call had");
+});
+
+test("only conflicts on further keys allow more than 16 runs, and only by default", () => {
+  const mostRuns = (keys: number, attempts?: number, isScan = false) => {
+    const written = new Set(Array.from({ length: keys }, (_, i) => `key${i}`));
+    const history = new History();
+    history.claims.push({ keys: new Set([...written, "other"]) } as never);
+    const claim = isScan
+      ? { keys: new Set(), ranges: [(key: string) => key.startsWith("key")] }
+      : { keys: written, ranges: [] };
+    let runs = 0;
+    while (mayRun(runs + 1, attempts, claim as never, history)) runs++;
+    return runs;
+  };
+  assert.equal([mostRuns(0), mostRuns(1), mostRuns(3), mostRuns(200)], [16, 16, 18, 128]);
+  assert.equal([mostRuns(3, 16), mostRuns(3, 2), mostRuns(3, undefined, true)], [16, 2, 18]);
 });
 
 test.run();
