@@ -27,6 +27,8 @@ export class MonotonicClock implements Clock {
     const { setTimeout, clearTimeout } = this.#timers;
     return new Promise((resolve) => {
       const wake = (): void => {
+        // Node then keeps its list of such timers, which the next commit's heartbeats need again.
+        timer.unref?.();
         clearTimeout(timer);
         signal?.removeEventListener("abort", wake);
         this.#sleepers.delete(wake);

@@ -39,6 +39,22 @@ test("a burst whose callers repeat their expired calls is served, and is no over
   assert.is(served(calls), calls.length);
 });
 
+test("a burst that takes part of a timeout to arrive is no overload either", () => {
+  const put: CallSpec = { method: "RawPut", grpcTimeoutMs: 1000 };
+  for (const forMs of [100, 400, 700]) {
+    const store = new ModelStore(30);
+    const queue = store.connect();
+    let calls = store.offer([queue], put, 4000 / forMs, forMs);
+    for (let ms = 0; ms < 11_000 && served(calls) < calls.length; ms += 10) {
+      store.run(10);
+      if (calls.some(({ busy }) => busy)) assert.unreachable(`a burst of ${forMs} ms is refused`);
+      const isDue = (call: ModelCall) => !call.isServed && store.timers.nowMs() >= call.leavesMs;
+      calls = calls.map((call) => (isDue(call) ? store.send(queue, put) : call));
+    }
+    assert.is(served(calls), calls.length);
+  }
+});
+
 test("a stall fails no call of a steady loader that repeats its expired calls", () => {
   const put: CallSpec = { method: "RawPut", grpcTimeoutMs: 2000 };
   for (const [latencyS, stallMs] of [

@@ -207,7 +207,7 @@ export class Admission {
     if (this.waiting.count === 0) this.#probes.reset();
     const goneAfterMs = this.#probes.conclude(nowMs);
     if (goneAfterMs !== undefined) overload.noteSampledMisses(goneAfterMs, nowMs);
-    const hasChanged = this.#config.ranks && overload.update(nowMs);
+    const hasChanged = this.#config.ranks && overload.update(nowMs, this.waiting.count > 0);
     const deadlineMs = overload.isActive ? overload.deadlineMs : undefined;
     this.#budget.beginTurn(nowMs, this.#ports.unfinishedReads(), deadlineMs);
     this.#bulk.beginTurn(nowMs);

@@ -40,7 +40,7 @@ export class Overload {
   #missedAtMs = -Infinity;
   #turnAtMs = 0;
   #stalledAtMs = -Infinity;
-  #ignoresStallsUntilMs = -Infinity;
+  #expectsRepeatsUntilMs = -Infinity;
   /** The work that has begun to wait, less the waiting work that has started. A loss is kept. */
   #growth = 0;
   #growthSinceMs = 0;
@@ -55,7 +55,7 @@ export class Overload {
       this.#growth -= entry.cost.work;
     // Callers with a `grpc-timeout` survive a stall by repeating, but fail if they are refused.
     const stalledAtMs = nowMs - this.#turnAtMs > STALL_MS ? nowMs : this.#stalledAtMs;
-    if (nowMs < this.#ignoresStallsUntilMs && entry.queuedAtMs < stalledAtMs + STALL_MS) return;
+    if (nowMs < this.#expectsRepeatsUntilMs && entry.queuedAtMs < stalledAtMs + STALL_MS) return;
     const waitedMs = nowMs - entry.queuedAtMs;
     // A caller's own timer ends a little before the store's.
     const isTimeout = LONG_DEADLINE * waitedMs >= entry.timeoutMs;
@@ -96,7 +96,7 @@ export class Overload {
   }
 
   /** Begins or ends the overload. Returns true if it has done either. */
-  update(nowMs: number): boolean {
+  update(nowMs: number, hasQueue: boolean): boolean {
     if (nowMs - this.#turnAtMs > STALL_MS) this.#stalledAtMs = nowMs;
     this.#turnAtMs = nowMs;
     if (nowMs - this.#missedAtMs > Math.max(1000, 2 * this.deadlineMs)) {
@@ -107,7 +107,9 @@ export class Overload {
     const keepsMissing = this.#misses >= OVERLOAD_MISSES && this.#missedAtMs >= this.#growthSinceMs;
     const begins = keepsMissing && isMeasured && this.#growth > 0;
     if (isMeasured || this.#misses === 0) {
-      this.#growth = this.#misses === 0 ? 0 : Math.min(0, this.#growth);
+      // The repeats of a burst come after its queue has shrunk, and must not seem to be growth.
+      const keepsLoss = this.#misses > 0 || (hasQueue && nowMs < this.#expectsRepeatsUntilMs);
+      this.#growth = keepsLoss ? Math.min(0, this.#growth) : 0;
       this.#growthSinceMs = nowMs;
     }
     const isActive = this.isActive ? this.#misses > 0 : begins;
@@ -120,7 +122,7 @@ export class Overload {
   /** Call this when a request begins to wait. */
   noteQueued(entry: Entry): void {
     this.#growth += entry.cost.work;
-    if (entry.timesOutInTransit) this.#ignoresStallsUntilMs = entry.queuedAtMs + MAX_DEADLINE_MS;
+    if (entry.timesOutInTransit) this.#expectsRepeatsUntilMs = entry.queuedAtMs + MAX_DEADLINE_MS;
     const startTs = transactionOf(entry);
     entry.hash = undefined;
     if (startTs === undefined) return;
