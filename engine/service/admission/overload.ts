@@ -5,7 +5,7 @@
  */
 import { MAX_TIMESTAMP } from "../../base/timestamp.ts";
 import type { Entry } from "./entry.ts";
-import { LARGE_WORK, startTsOf } from "./request-cost.ts";
+import { startTsOf } from "./request-cost.ts";
 
 /** An overload begins at this many misses. A started request cancels a fraction of one. */
 const OVERLOAD_MISSES = 4;
@@ -24,8 +24,6 @@ const MAX_DEADLINE_MS = 120_000;
 const LONG_DEADLINE = 1.25;
 /** The hash of a transaction lowers the rank of its requests as up to this much waiting does. */
 export const RANK_SPREAD_MS = 2000;
-/** Without an overload, a prewrite overtakes the new transactions of this long before it. */
-const PREWRITE_LEAD_MS = 2000;
 /** After `ServerIsBusy`, client-go pauses for at least this long, whatever the store asks for. */
 const CLIENT_GO_PAUSE_MS = 1000;
 const MAX_TRANSACTIONS = 16_384;
@@ -135,17 +133,10 @@ export class Overload {
    * refuses. Otherwise newer requests go first.
    */
   rankOf(entry: Entry, nowMs: number): number {
-    if (!this.isActive) {
-      if (entry.hidesDeadline && entry.isRetry) return entry.timeoutMs - entry.queuedAtMs;
-      const { kind, work } = entry.cost;
-      const endsTransaction = entry.continues && kind === "write" && work < LARGE_WORK;
-      return (
-        (endsTransaction ? Math.min(PREWRITE_LEAD_MS, entry.timeoutMs / 8) : 0) - entry.queuedAtMs
-      );
-    }
+    const isRepeated = entry.hidesDeadline && entry.isRetry;
+    if (!this.isActive) return (isRepeated ? entry.timeoutMs : 0) - entry.queuedAtMs;
     const overdueMs = Math.min(LONG_DEADLINE * this.deadlineMs, entry.timeoutMs / 2);
-    if (nowMs - entry.queuedAtMs > overdueMs || (entry.hidesDeadline && entry.isRetry))
-      return nowMs + RANK_SPREAD_MS;
+    if (nowMs - entry.queuedAtMs > overdueMs || isRepeated) return nowMs + RANK_SPREAD_MS;
     entry.hash ??= hashOf(entry);
     return entry.queuedAtMs + RANK_SPREAD_MS * (entry.continues ? 1 : -entry.hash);
   }
