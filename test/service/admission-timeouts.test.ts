@@ -15,6 +15,22 @@ test("raw writes with a grpc-timeout are refused early in a spike, so that other
   assert.ok(calls.every(({ isServed, busy }) => isServed || busy !== undefined));
 });
 
+test("a slow store keeps its long turns, and still protects callers with a grpc-timeout", () => {
+  const store = new ModelStore(30);
+  store.overheadMs = 320;
+  const put: CallSpec = { method: "RawPut", grpcTimeoutMs: 4000 };
+  const calls = store.offer([store.connect()], put, 0.2, 20_000);
+  assert.ok(calls.some(({ busy }) => busy !== undefined));
+  const servedOfBurst = (spec: CallSpec) => {
+    const other = new ModelStore(10);
+    other.overheadMs = 30;
+    const burst = other.burst(other.connect(), spec, 4 * other.capacity(spec));
+    other.run(1900);
+    return served(burst);
+  };
+  assert.is(servedOfBurst({ ...put, grpcTimeoutMs: 2000 }), servedOfBurst({ method: "RawPut" }));
+});
+
 test("a burst whose callers repeat their expired calls is served, and is no overload", () => {
   const store = new ModelStore(30);
   const queue = store.connect();

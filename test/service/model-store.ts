@@ -50,6 +50,8 @@ export class ModelStore {
   readonly admission: Admission;
   /** The time between a request's step and its reply, as for a sync or a lock. */
   latencyMs = 0;
+  /** What each step costs, whatever its work is. */
+  overheadMs = 0;
   /** The pairs in the reply to a scan. */
   scannedKeys = 64;
   unfinishedReads = { small: 0, large: 0 };
@@ -153,7 +155,7 @@ export class ModelStore {
       if (!this.#isTurnDue || nowMs < this.busyUntilMs) continue;
       this.#isTurnDue = this.admission.turn();
       const work = this.#inbox.reduce((sum, one) => sum + one.work, 0);
-      this.busyUntilMs = nowMs + work / this.#workPerMs;
+      this.busyUntilMs = nowMs + this.overheadMs + work / this.#workPerMs;
       for (const { reply } of this.#inbox.splice(0))
         this.#replies.push({ atMs: this.busyUntilMs + this.latencyMs, reply });
     }

@@ -208,8 +208,7 @@ export class Admission {
     const goneAfterMs = this.#probes.conclude(nowMs);
     if (goneAfterMs !== undefined) overload.noteSampledMisses(goneAfterMs, nowMs);
     const hasChanged = this.#config.ranks && overload.update(nowMs, this.waiting.count > 0);
-    const deadlineMs = overload.isActive ? overload.deadlineMs : undefined;
-    this.#budget.beginTurn(nowMs, this.#ports.unfinishedReads(), deadlineMs);
+    this.#budget.beginTurn(nowMs, this.#ports.unfinishedReads(), overload);
     this.#bulk.beginTurn(nowMs);
     if (this.#flows.size === 0) return this.#endTurn(false);
     const { count } = this.waiting;

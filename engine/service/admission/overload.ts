@@ -15,7 +15,7 @@ const MISSES_PER_START = 1 / 32;
 const GROWTH_MS = 80;
 /** Callers with a `grpc-timeout` may not repeat. Their full queue must then still seem to grow. */
 const STARTED_SHARE = 7 / 8;
-/** A turn this late is a stall. The calls that were sent meanwhile arrive within this time too. */
+/** A turn this much later than usual is a stall. Calls sent meanwhile arrive in this time too. */
 const STALL_MS = 300;
 /** A caller that leaves sooner or later than this has not met a deadline. */
 const MIN_DEADLINE_MS = 50;
@@ -34,9 +34,11 @@ export class Overload {
   ended = 0;
   /** How long the callers that have given up had waited: an estimate of a high quantile. */
   deadlineMs = 0;
+  isTimeoutPerRequest = false;
   #misses = 0;
   #missedAtMs = -Infinity;
   #turnAtMs = 0;
+  #stallMs = STALL_MS;
   #stalledAtMs = -Infinity;
   #expectsRepeatsUntilMs = -Infinity;
   /** The work that has begun to wait, less the waiting work that has started. A loss is kept. */
@@ -52,7 +54,7 @@ export class Overload {
     if (entry.timesOutInTransit && entry.waiter.ticket === undefined)
       this.#growth -= entry.cost.work;
     // Callers with a `grpc-timeout` survive a stall by repeating, but fail if they are refused.
-    const stalledAtMs = nowMs - this.#turnAtMs > STALL_MS ? nowMs : this.#stalledAtMs;
+    const stalledAtMs = nowMs - this.#turnAtMs > this.#stallMs ? nowMs : this.#stalledAtMs;
     if (nowMs < this.#expectsRepeatsUntilMs && entry.queuedAtMs < stalledAtMs + STALL_MS) return;
     const waitedMs = nowMs - entry.queuedAtMs;
     // A caller's own timer ends a little before the store's.
@@ -62,12 +64,14 @@ export class Overload {
     if (this.deadlineMs === 0) this.deadlineMs = ageMs;
     const errorMs = Math.min(ageMs, 2 * this.deadlineMs) - this.deadlineMs;
     this.deadlineMs += errorMs / (errorMs > 0 ? 4 : 16);
+    this.isTimeoutPerRequest = entry.timesOutInTransit;
     this.noteRefusal(nowMs);
   }
 
   /** A sample of the callers has gone after waiting so long. It stands for continued misses. */
   noteSampledMisses(waitedMs: number, nowMs: number): void {
     this.deadlineMs = Math.max(this.deadlineMs, waitedMs);
+    this.isTimeoutPerRequest = false;
     this.#misses = MAX_MISSES;
     this.#missedAtMs = nowMs + waitedMs;
   }
@@ -95,7 +99,9 @@ export class Overload {
 
   /** Begins or ends the overload. Returns true if it has done either. */
   update(nowMs: number, hasQueue: boolean): boolean {
-    if (nowMs - this.#turnAtMs > STALL_MS) this.#stalledAtMs = nowMs;
+    const tookMs = Math.min(nowMs - this.#turnAtMs, this.#stallMs);
+    if (tookMs === this.#stallMs) this.#stalledAtMs = nowMs;
+    this.#stallMs += (STALL_MS + 2 * tookMs - this.#stallMs) / 8;
     this.#turnAtMs = nowMs;
     if (nowMs - this.#missedAtMs > Math.max(1000, 2 * this.deadlineMs)) {
       this.#misses = 0;

@@ -6,6 +6,7 @@
 import { assert } from "../../base/assert.ts";
 import { NO_BACKLOG, type ReadBacklog } from "../../store/reads/state.ts";
 import { type Entry, SHORT_DEADLINE_MS } from "./entry.ts";
+import type { Overload } from "./overload.ts";
 import { isRead, LARGE_WORK } from "./request-cost.ts";
 
 const TURN_MS = 40;
@@ -16,8 +17,9 @@ const TURN_MS = 40;
 const BATCH_WORK = 8000;
 const LONG_TURN_MS = 250;
 const RECENT_MS = 2000;
-/** In an overload, this many turns must fit into the callers' deadline. */
+/** So many turns must fit into a deadline. A `grpc-timeout` covers no whole transaction. */
 const TURNS_PER_DEADLINE = 25;
+const TURNS_PER_REQUEST = 7;
 const MAX_WORK = 48_000;
 /** The limit is at least this, however long other work makes the turns. */
 export const MIN_WORK = 800;
@@ -77,19 +79,18 @@ export class TurnBudget {
     this.#spent += counted;
   }
 
-  /** Adjusts the limit to the last turn's length. `deadlineMs` is given in an overload. */
-  beginTurn(nowMs: number, unfinishedReads: ReadBacklog, deadlineMs: number | undefined): void {
+  /** Adjusts the limit to the last turn's length. */
+  beginTurn(nowMs: number, unfinishedReads: ReadBacklog, overload: Overload): void {
     const tookMs = Math.max(0.01, nowMs - this.#turnAtMs);
     this.#turnAtMs = nowMs;
     this.#reads = unfinishedReads;
     if (this.#timed === 0) return;
-    const hasTime = deadlineMs !== undefined || nowMs - this.#shortDeadlineAtMs > RECENT_MS;
+    const hasTime = overload.isActive || nowMs - this.#shortDeadlineAtMs > RECENT_MS;
     const usualMs = hasTime ? Math.min(LONG_TURN_MS, BATCH_WORK / this.workPerMs) : 0;
-    const targetMs = Math.min(
-      Math.max(TURN_MS, usualMs),
-      (deadlineMs ?? Infinity) / TURNS_PER_DEADLINE,
-    );
-    const least = deadlineMs === undefined ? this.#minWork : MIN_WORK;
+    const turns = overload.isTimeoutPerRequest ? TURNS_PER_REQUEST : TURNS_PER_DEADLINE;
+    const maxMs = overload.isActive ? overload.deadlineMs / turns : Infinity;
+    const targetMs = Math.min(Math.max(TURN_MS, usualMs), maxMs);
+    const least = overload.isActive ? MIN_WORK : this.#minWork;
     // One turn changes the limit by little, because a stall may have lengthened it.
     const factor = Math.max(0.5, 1 + (1 - tookMs / targetMs) / 8);
     let limit = this.limit;
@@ -112,6 +113,7 @@ export class TurnBudget {
 }
 
 function mayLeaveSoon(entry: Entry, waitedMs: number): boolean {
-  if (entry.timeoutMs < SHORT_DEADLINE_MS || entry.hasNewSignal) return true;
+  const shortMs = entry.timesOutInTransit ? TURNS_PER_REQUEST * LONG_TURN_MS : SHORT_DEADLINE_MS;
+  if (entry.timeoutMs < shortMs || entry.hasNewSignal) return true;
   return entry.hidesDeadline && waitedMs >= LONG_TURN_MS;
 }
