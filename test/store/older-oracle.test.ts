@@ -2,7 +2,7 @@
 import * as assert from "uvu/assert";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import { describeProblems } from "../../engine/base/problems.ts";
-import { composeTimestamp } from "../../engine/base/timestamp.ts";
+import { composeTimestamp, physicalOf } from "../../engine/base/timestamp.ts";
 import { ErrorType } from "../../engine/protocol/gen/pdpb.ts";
 import type { StoreEvidence } from "../../engine/protocol/gen/recoverypb.ts";
 import type { PdCall, PdReply } from "../../engine/protocol/services.ts";
@@ -44,8 +44,8 @@ class Store extends Cluster {
   readonly node: Node = this.nodes[0]!;
   warnings: string[] | undefined = [];
 
-  constructor(action: MaxTsConfig["action"] = "error", level = LATEST_LEVEL) {
-    super(1, { maxTs: { ...DEFAULT_STORE.maxTs, action, syncMs: 500 } });
+  constructor(action: MaxTsConfig["action"] = "error", level = LATEST_LEVEL, resolveMs = 0) {
+    super(1, { resolveMs, maxTs: { ...DEFAULT_STORE.maxTs, action, syncMs: 500 } });
     this.placement.level = level;
     this.run(3000);
   }
@@ -141,6 +141,15 @@ test("a running store stops serving when the oracle goes back, and tells PD at o
   assert.match(store.read("k"), WAITS);
   store.setOracle(HOUR_MS + 1);
   assert.not.match(store.read("k"), WAITS);
+});
+
+test("the timestamp of resolved rounds does not go back with the oracle", () => {
+  const store = new Store("error", LATEST_LEVEL, 200);
+  const roundMs = (oracleMs: number): number => {
+    store.setOracle(oracleMs);
+    return physicalOf(store.node.state!.resolver.ts);
+  };
+  assert.equal([HOUR_MS, 2000, HOUR_MS + 1].map(roundMs), [HOUR_MS, HOUR_MS, HOUR_MS + 1]);
 });
 
 test("a commit that a client has dated ahead stops no store, and is not reported as certain", () => {

@@ -78,6 +78,8 @@ export function onResolvedTimestamp(turn: ResolverTurn, response: TsoResponse | 
   const drawn = response?.timestamp;
   if (drawn === undefined) return;
   const ts = composeTimestamp(drawn.physical, drawn.logical);
+  // PD runs on an older copy of its data. The shared timestamp must not go back with it.
+  if (ts < turn.resolver.ts) return;
   raiseMaxTs(turn, ts);
   setResolver(turn, { ts });
   advanceSharedTs(turn);

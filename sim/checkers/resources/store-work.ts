@@ -3,6 +3,7 @@ import * as idMap from "../../../engine/base/id-map.ts";
 import type { Ticket } from "../../../engine/base/ids.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import { isOracleBehind } from "../../../engine/store/timestamps/older-oracle.ts";
+import { isFaultFree } from "../client/ended-transactions.ts";
 import { type StoreStep, type Problem, verify, replicaIn } from "../published/step.ts";
 import type { PendingPdCall } from "../../../engine/store/pd/state.ts";
 
@@ -17,7 +18,7 @@ export function checkPdCall(step: StoreStep, ticket: Ticket): void {
 }
 
 function isNeedless(
-  { before, after, nowMs, inputs }: StoreStep,
+  { world, before, after, nowMs, inputs }: StoreStep,
   { purpose }: PendingPdCall,
 ): boolean {
   const { resolver } = before;
@@ -34,8 +35,8 @@ function isNeedless(
       // A throttled request or a batch of an ingestion has its timestamp checked at a tick.
       if (inputs[0]?.type !== "tick" || before.flow.queue.length > 0) return false;
       if (before.imports.jobs.length > 0) return false;
-      // It serves no transaction until a timestamp shows that PD has caught up.
-      if (isOracleBehind(before)) return false;
+      // After a restart or a restore, it waits for a timestamp that shows that PD has caught up.
+      if (isOracleBehind(before) && !isFaultFree(world)) return false;
       if (waiters.length > 0 || after.timestamps.waiters.length > 0) return false;
       return nowMs - (oracle.sample?.askedAt ?? -Infinity) < after.config.maxTs.syncMs;
     case "max_timestamp": {
