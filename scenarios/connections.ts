@@ -27,6 +27,7 @@ export const connections: Scenario = {
       }),
     },
   ],
+  features: ["planned stops"],
   knobs: { tickMs: 50, heartbeatMs: 150, electionMs: 500, storeHeartbeatMs: 500 },
   network: "calm",
   safetyMs: 5000,

@@ -94,5 +94,19 @@ export const lostTimestamps: Scenario = {
   workload: { ...NO_WORKLOAD, bank: 2, timestamps: 1, thinkMs: 120, splits: 4 },
   disaster: "lost-timestamps",
   faults: FAULTS.filter(({ type }) => type === "transfer_leader"),
+  features: ["planned stops"],
   safetyMs: 14_000,
+  variants: [
+    { name: "", weight: 1, change: (scenario) => scenario },
+    {
+      name: "replicated",
+      weight: 3,
+      change: (scenario) => ({
+        ...scenario,
+        cluster: { stores: [3], members: [1, 1, 3], replicas: [3] },
+        workload: { ...scenario.workload, thinkMs: 250, splits: 2 },
+        settings: "usual",
+      }),
+    },
+  ],
 };

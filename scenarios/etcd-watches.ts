@@ -29,6 +29,7 @@ export const etcdWatches: Scenario = {
     { type: "clock_step", chance: 500_000, every: [500, 4000], lasts: [1, 1] },
     { type: "lagging_leader", chance: 500_000, every: [1000, 5000], lasts: [2000, 5000] },
   ],
+  features: ["planned stops"],
   network: "any",
   safetyMs: 25_000,
   livenessMs: 60_000,

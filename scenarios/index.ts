@@ -1,5 +1,6 @@
 /** All scenarios, in the order in which they are listed and run. */
 import type { Scenario } from "../sim/runs/scenario.ts";
+import { COMMON_FEATURES } from "../sim/runs/swarm-features.ts";
 import { approvedChanges } from "./approved-changes.ts";
 import { backups, br, logBackups, restoreInPlace } from "./backups.ts";
 import { bank } from "./bank.ts";
@@ -70,7 +71,7 @@ import { PROTOCOL_SCENARIOS } from "./protocol.ts";
 import { permissions } from "./permissions.ts";
 import { encryption } from "./encryption.ts";
 import { refusedJobs, requestPath, revokedStreams } from "./request-path.ts";
-import { overload } from "./overload.ts";
+import { arrivalOrder, overload } from "./overload.ts";
 import { outages } from "./outages.ts";
 import { PART_SCENARIOS } from "./parts.ts";
 import { transitions } from "./transitions.ts";
@@ -92,6 +93,7 @@ export const SCENARIOS: readonly Scenario[] = [
   revokedStreams,
   refusedJobs,
   overload,
+  arrivalOrder,
   slowDisks,
   oneSlowDisk,
   fullDisks,
@@ -153,7 +155,7 @@ export const SCENARIOS: readonly Scenario[] = [
   withForeignFaults(serializable),
   specification,
   outages,
-  applications,
+  { ...applications, features: COMMON_FEATURES },
   hotKeys,
   sharedKeys,
   lastingLocks,
@@ -205,8 +207,14 @@ export const DEFAULT_BATCH: readonly Scenario[] = [
   lostServers,
   hotKeys,
   overload,
+  arrivalOrder,
   ...SCENARIOS.filter(({ name }) => FEATURES.includes(name)),
   badReads,
+  latentDamage,
+  loadSplits,
+  crashedWorkers,
+  lostTimestamps,
+  directCalls,
   outages,
   connections,
   specification,

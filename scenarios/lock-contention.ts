@@ -1,5 +1,5 @@
 import type { Scenario } from "../sim/runs/scenario.ts";
-import { CHANCE } from "./common.ts";
+import { CHANCE, SERVER_CRASHES } from "./common.ts";
 import { NO_WORKLOAD } from "../sim/workloads/spec.ts";
 
 /** No fault stops the clients, so locks and waiters exist at every transfer, split and merge. */
@@ -52,4 +52,22 @@ export const crashedWorkers: Scenario = {
   workload: { ...NO_WORKLOAD, crashedWorkers: 3, thinkMs: 20 },
   safetyMs: 2000,
   livenessMs: 120_000,
+  variants: [
+    { name: "", weight: 2, change: (scenario) => scenario },
+    // A call may then fail, but the waits must end and leave no lock.
+    {
+      name: "faults",
+      weight: 1,
+      change: (scenario) => ({
+        ...scenario,
+        workload: { ...scenario.workload, splits: 2 },
+        faults: [
+          { ...SERVER_CRASHES, chance: CHANCE, every: [1000, 3000], steady: true },
+          { type: "transfer_leader", chance: CHANCE, every: [300, 2000], lasts: [1, 1] },
+        ],
+        features: ["planned stops"],
+        safetyMs: 5000,
+      }),
+    },
+  ],
 };

@@ -13,6 +13,7 @@ export const BOUNDED = {
   knobs: { productionTimers: true },
   buggify: false,
   hasSmallLimits: false,
+  features: undefined,
 } as const;
 
 const CALLERS = ["own keys", "own keys", "own keys", "splits"] as const;

@@ -1,6 +1,14 @@
 import type { Scenario } from "../sim/runs/scenario.ts";
+import { COMMON_FEATURES } from "../sim/runs/swarm-features.ts";
 import { NO_WORKLOAD } from "../sim/workloads/spec.ts";
 import { CHANCE, SERVER_CRASHES, SERVER_PARTITIONS } from "./common.ts";
+
+const compared = (scenario: Scenario): Scenario => ({
+  ...scenario,
+  cluster: { stores: [1], members: [1], replicas: [1] },
+  workload: { ...scenario.workload, spikes: "compared", thinkMs: 5000 },
+  safetyMs: 20_000,
+});
 
 /**
  * A seed measures one long spike, compares admission with a store that serves in order of arrival,
@@ -21,17 +29,8 @@ export const overload: Scenario = {
   knobs: { productionTimers: true, memtableBytes: 1 << 24, freezeLogBytes: 1 << 24 },
   requestPath: CHANCE,
   variants: [
-    { name: "", weight: 1, change: (scenario) => scenario },
-    {
-      name: "compared",
-      weight: 4,
-      change: (scenario) => ({
-        ...scenario,
-        cluster: { stores: [1], members: [1], replicas: [1] },
-        workload: { ...scenario.workload, spikes: "compared", thinkMs: 5000 },
-        safetyMs: 20_000,
-      }),
-    },
+    { name: "", weight: 3, change: (scenario) => scenario },
+    { name: "compared", weight: 2, change: compared },
     {
       name: "faults",
       weight: 3,
@@ -43,9 +42,20 @@ export const overload: Scenario = {
           { ...SERVER_PARTITIONS, every: [1000, 3000], lasts: [200, 1500] },
           { type: "transfer_leader", chance: 700_000, every: [300, 2000], lasts: [1, 1] },
         ],
+        features: COMMON_FEATURES.filter((feature) => feature !== "spikes"),
         safetyMs: 5000,
         knobs: {},
       }),
     },
   ],
+};
+
+/**
+ * A scenario of its own, so that even a short batch has it, whatever the seeds of `overload` draw.
+ */
+export const arrivalOrder: Scenario = {
+  ...compared(overload),
+  name: "arrival-order",
+  summary: "loads that a store serves in order of arrival must succeed with admission too",
+  variants: undefined,
 };

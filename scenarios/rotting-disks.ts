@@ -52,6 +52,7 @@ export const badReads: Scenario = {
     STORE_PARTITIONS,
   ],
   knobs: { memtableBytes: 2048, tickMs: 50, heartbeatMs: 150, electionMs: 500 },
+  verification: 400_000,
   safetyMs: 5000,
 };
 
@@ -104,6 +105,7 @@ export const latentDamage: Scenario = {
     resolveMs: 3000,
   },
   verification: CHANCE,
+  features: ["planned stops"],
   safetyMs: 3500,
   livenessMs: 120_000,
   supports: { stores: [3, 3] },

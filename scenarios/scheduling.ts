@@ -1,6 +1,7 @@
-import type { Scenario } from "../sim/runs/scenario.ts";
+import type { Scenario, Variant } from "../sim/runs/scenario.ts";
 import { bank } from "./bank.ts";
 import { SERVER_CRASHES, SERVER_PARTITIONS, WORKLOAD } from "./common.ts";
+import { withForeignFaults } from "./swarm.ts";
 import { NO_WORKLOAD } from "../sim/workloads/spec.ts";
 import { withEarlyLoadSplits } from "../sim/runs/swarm-features.ts";
 import { MAX_STORES } from "../sim/runs/supported-options.ts";
@@ -26,6 +27,27 @@ export const balancing: Scenario = {
   scheduling: "administrator",
 };
 
+/** Small thresholds let a short run split, under the faults and features of other scenarios. */
+const earlySplits = (name: string, workload: Scenario["workload"]): Variant => ({
+  name,
+  weight: 6,
+  change: (scenario) =>
+    withForeignFaults(
+      withEarlyLoadSplits({
+        ...scenario,
+        cluster: { stores: [3, 4, 5], members: [1], replicas: [3], hosts: [0, 0, 3] },
+        workload: { ...workload, thinkMs: 80 },
+        faults: [
+          { ...SERVER_CRASHES, every: [4000, 7000] },
+          { ...SERVER_PARTITIONS, every: [4000, 7000] },
+          { type: "merge_region", chance: 400_000, every: [1000, 3000], lasts: [1, 1] },
+        ],
+        safetyMs: 7000,
+        length: "short",
+      }),
+    ),
+});
+
 export const loadSplits: Scenario = {
   ...bank,
   name: "load-splits",
@@ -48,6 +70,8 @@ export const loadSplits: Scenario = {
         timing: { cpuFactor: 40, readUs: 100, pageCachePercent: 100 },
       }),
     },
+    earlySplits("raw keys", { ...WORKLOAD, inserts: 3, registers: 2, timestamps: 0, splits: 0 }),
+    earlySplits("transactions", { ...NO_WORKLOAD, recorded: 3 }),
     // These two must cause no split.
     {
       name: "light load",

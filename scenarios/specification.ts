@@ -79,6 +79,7 @@ export const specification: Scenario = {
   buggify: true,
   requestPath: 500_000,
   hasSmallLimits: true,
+  features: ["planned stops"],
   bursts: { maxEvents: 20_000 },
   variants: [
     { name: "", weight: 15, change: (scenario) => scenario },

@@ -31,6 +31,8 @@ export const swarmKeyspaces: Scenario = {
     "change feed",
     "permissions",
     "encryption",
+    "verification",
+    "planned stops",
   ],
   variants: undefined,
   safetyMs: 20_000,

@@ -3,7 +3,7 @@ import type { RetriedOperation } from "../sim/faults/retries.ts";
 import { ANY_CLUSTER, WORKLOAD } from "./common.ts";
 import type { Fault } from "../sim/faults/fault-event.ts";
 import { MOMENTS } from "../sim/faults/moments.ts";
-import { SWARM_FEATURES } from "../sim/runs/swarm-features.ts";
+import { COMMON_FEATURES, SWARM_FEATURES } from "../sim/runs/swarm-features.ts";
 import { divided } from "../sim/runs/run-length.ts";
 import { lostPlacement, unsafeRecovery } from "./disasters.ts";
 import { DEVICE_FAULTS } from "../sim/disk/read-fault.ts";
@@ -129,12 +129,13 @@ const FOREIGN: readonly Fault["type"][] = [
 ];
 
 /**
- * For the scenario of one feature: about every second seed has a fault that it does not list, and
- * every second has small limits.
+ * For the scenario of one feature: about every second seed has a fault that it does not list,
+ * every second has small limits, and most have some of the common features.
  */
 export const withForeignFaults = (scenario: Scenario): Scenario => ({
   ...scenario,
   hasSmallLimits: true,
+  features: [...COMMON_FEATURES, ...(scenario.workload.recorded ? ["direct calls"] : [])],
   faults: [
     ...scenario.faults,
     ...EVERYTHING.filter(({ type }) => FOREIGN.includes(type)).map((fault) => ({
@@ -170,6 +171,7 @@ const withDisasterOf = (
     faults: scenario.faults.filter(
       ({ type }) => ![...UNFIT_FOR_DISASTERS, ...unfit].includes(type),
     ),
+    features: ["planned stops"],
     lengths: [[1, "medium"]],
     restoresPlacement: false,
     testsRecoveryTime: false,
@@ -203,6 +205,8 @@ export const swarm: Scenario = {
   buggify: true,
   requestPath: 200_000,
   verification: 150_000,
+  // A restore of PD is not safe beside a spike's transactions.
+  features: COMMON_FEATURES.filter((feature) => feature !== "spikes"),
   testsRecoveryTime: true,
   bursts: { maxEvents: 22_000 },
   lengths: [

@@ -6,9 +6,25 @@ export const TIMED_ONLY: readonly string[] = ["cost"];
 
 /**
  * A bug counts only for the scenario of its kept schedule, so the yield understates a scenario that
- * is younger than most schedules. Design note 043 has the measurements for this one.
+ * is younger than most schedules. Design note 043 has the measurements for `rare-states`. In the
+ * short runs of `swarm`, new mechanisms meet all faults.
  */
-const LEAST_YIELDS: Readonly<Record<string, number>> = { "rare-states": 100 };
+const LEAST_YIELDS: Readonly<Record<string, number>> = { "rare-states": 112, swarm: 26 };
+
+/**
+ * The scenarios of the newest mechanisms have had no time to catch anything, and their code is the
+ * least proven. Each has at least this yield, which gives it several runs in the first minutes.
+ */
+export const NEW_SCENARIOS: Readonly<Record<string, number>> = {
+  "arrival-order": 26,
+  overload: 26,
+  "lost-timestamps": 12,
+  "load-splits": 24,
+  "latent-damage": 10,
+  "crashed-workers": 10,
+  "direct-calls": 10,
+  connections: 10,
+};
 
 export const yieldOf = (name: string): number =>
-  Math.max(YIELDS[name] ?? 0, LEAST_YIELDS[name] ?? 0);
+  Math.max(YIELDS[name] ?? 0, LEAST_YIELDS[name] ?? 0, NEW_SCENARIOS[name] ?? 0);

@@ -9,7 +9,12 @@ import type { Settings } from "../../engine/placement/policy/settings.ts";
 import type { Member } from "../../engine/placement/types.ts";
 import type { SharedConfig } from "../../engine/raft/config.ts";
 import type { StorageConfig } from "../../engine/storage/types.ts";
-import { DEFAULT_STORE, splitLimit, type StoreSettings } from "../../engine/store/defaults.ts";
+import {
+  DEFAULT_ADMISSION,
+  DEFAULT_STORE,
+  splitLimit,
+  type StoreSettings,
+} from "../../engine/store/defaults.ts";
 import type { StoreConfig } from "../../engine/store/types.ts";
 import { withOverrides } from "./small-limits.ts";
 import type { Knobs } from "../kernel/knobs.ts";
@@ -72,6 +77,10 @@ function storeSettings(knobs: Knobs): StoreSettings {
     },
     space: { ...space, checkMs: knobs.spaceCheckMs, logBytes: 1 << 15 },
     verifyMs: knobs.verifyMs ?? DEFAULT_STORE.verifyMs,
+    admission: {
+      ranks: knobs.overloadControl ?? DEFAULT_ADMISSION.ranks,
+      assumedDeadlineMs: knobs.assumedDeadlineMs ?? DEFAULT_ADMISSION.assumedDeadlineMs,
+    },
     split: splitConfig(knobs),
     load: knobs.balances ? { ...load, splitQps: 60 } : load,
     maxTs,

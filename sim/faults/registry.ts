@@ -18,6 +18,7 @@ export { ORACLE_OUTAGE } from "./oracle-outages.ts";
 export { OUTAGE } from "./outages.ts";
 export { OVERLOAD } from "./overload.ts";
 export { CLOG, PARTITION } from "./partitions.ts";
+export { PLANNED_STOP } from "./planned-stops.ts";
 export { BLACKOUT, CRASH, CRASH_LOOP, PAUSE } from "./processes.ts";
 export { SLOW_CPU } from "./processors.ts";
 export { RACK } from "./racks.ts";

@@ -12,6 +12,11 @@ import type { Machine, Outcome, World } from "./world.ts";
 /** By the server that is named, where a new connection leads instead. */
 export const wrongAddresses: PerRun<Map<Machine, Machine | "nowhere">> = perRun(() => new Map());
 
+/** The servers in a planned stop. An entry is void once its process has ended. */
+export const stoppingServers: PerRun<
+  Map<Machine, { readonly incarnation: number; isListening: boolean }>
+> = perRun(() => new Map());
+
 export interface WrongConnection {
   readonly caller: string;
   readonly named: Machine;
@@ -73,8 +78,14 @@ export class Connections {
 /** The server that a new connection to `named` reaches. Undefined if a fault lets it fail. */
 export function resolveName(world: World, named: Machine): Machine | undefined {
   const to = wrongAddresses(world).get(named);
-  if (to === undefined) return named;
+  if (to === undefined) return refusesConnections(world, named) ? undefined : named;
   return to !== "nowhere" && isAlive(to) ? to : undefined;
+}
+
+function refusesConnections(world: World, machine: Machine): boolean {
+  if (!isAlive(machine)) return world.knobs.reportsUnsent === true && machine.starts > 0;
+  const stopping = stoppingServers(world).get(machine);
+  return stopping?.incarnation === machine.incarnation && !stopping.isListening;
 }
 
 function isRejection(outcome: Outcome): boolean {

@@ -17,6 +17,8 @@ export const memberAt = (world: World, endpoint: string): Machine | undefined =>
     config.members.some((one) => one.id === id && one.clientUrls.includes(`http://${endpoint}`)),
   );
 
+const NO_ANSWER = { ok: false, reason: "lost", code: UNAVAILABLE, message: "no answer" } as const;
+
 export function answerOf<Reply>(outcome: Outcome): Answer<Reply> {
   switch (outcome.type) {
     case "reply":
@@ -24,6 +26,6 @@ export function answerOf<Reply>(outcome: Outcome): Answer<Reply> {
     case "refused":
       return { ok: false, reason: "refused", code: outcome.code, message: outcome.message };
     default:
-      return { ok: false, reason: "lost", code: UNAVAILABLE, message: "no answer" };
+      return outcome.isUnsent ? { ...NO_ANSWER, isUnsent: true } : NO_ANSWER;
   }
 }

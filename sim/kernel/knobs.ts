@@ -128,6 +128,13 @@ export interface Knobs extends ListedKnobs, FieldOverrides {
   readonly mergeIntervalMs: number;
   /** The period in which stores verify their tables, if it is shorter than in production. */
   readonly verifyMs?: number;
+  /**
+   * Whether a server that is down refuses connections, and a stream reports its unread commands.
+   */
+  readonly reportsUnsent?: boolean;
+  /** The settings `server.enable-overload-control` and `server.assumed-deadline`. */
+  readonly overloadControl?: boolean;
+  readonly assumedDeadlineMs?: number;
   readonly ttlEnabled: boolean;
   readonly schedulers: boolean;
   /** Whether restarts change the method of an encrypted disk. */

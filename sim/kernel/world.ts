@@ -226,8 +226,8 @@ export interface Guest {
 export type Outcome =
   | { readonly type: "reply"; readonly reply: TikvReply | PlacementReply }
   | { readonly type: "refused"; readonly code: number; readonly message: string }
-  /** No answer: the connection broke or time ran out. The call may have been carried out. */
-  | { readonly type: "lost" };
+  /** The connection broke or time ran out. A call that was sent may have been carried out. */
+  | { readonly type: "lost"; readonly isUnsent?: true };
 
 /** An RPC in flight. It goes to one server and is answered once. */
 export interface Call {

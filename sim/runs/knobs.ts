@@ -88,6 +88,30 @@ function drawVerification(
   return verifyMs === 0 ? {} : { verifyMs };
 }
 
+/** Only a spike reaches them. One that is judged by its successes has production's settings. */
+function drawAdmission(
+  decisions: Decisions,
+  { workload }: Scenario,
+): Pick<Knobs, "overloadControl" | "assumedDeadlineMs"> {
+  if (workload.spikes !== "brief") return {};
+  const draw = <T extends Choice>(name: keyof Knobs, values: readonly T[]): T =>
+    settle(decisions, name, pick(seededDraws(decisions, `knob/${name}`), values), values[0]!);
+  return {
+    overloadControl: draw("overloadControl", [true, true, true, false]),
+    assumedDeadlineMs: draw("assumedDeadlineMs", [0, 0, 0, 0, 100, 300]),
+  };
+}
+
+function drawUnsent(
+  decisions: Decisions,
+  { knobs, hasSmallLimits }: Scenario,
+): Pick<Knobs, "reportsUnsent"> {
+  if (knobs?.reportsUnsent === true) return { reportsUnsent: true };
+  if (hasSmallLimits !== true) return {};
+  const drawn = chance(seededDraws(decisions, "knob/reportsUnsent"), 500_000);
+  return { reportsUnsent: settle<boolean>(decisions, "reportsUnsent", drawn, false) };
+}
+
 /**
  * For a user's program. Its own deadlines may rest on the short timers, and regions that it splits
  * stay split, as they do for an hour in production.
@@ -153,6 +177,8 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     byReference: given.byReference ?? byReference,
     ...drawLevels(decisions, scenario),
     ...(given.productionTimers !== true && drawVerification(decisions, scenario)),
+    ...drawAdmission(decisions, scenario),
+    ...drawUnsent(decisions, scenario),
     founders: pick(seededDraws(decisions, "knob/founders"), scenario.cluster.founders ?? [0]),
     productionTimers: given.productionTimers === true,
     leaseMs: Math.floor(listed.electionMs * 0.8),

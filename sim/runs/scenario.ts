@@ -40,7 +40,7 @@ export interface Scenario {
   /** Whether seeds draw the limits and periods of `small-limits.ts`. */
   readonly hasSmallLimits?: boolean;
   /** Features that each seed switches on or off independently. */
-  readonly features?: readonly string[];
+  readonly features?: readonly string[] | undefined;
   /** The chances of the features that add clients or faults are divided by it. */
   readonly featureRarity?: number;
   /**

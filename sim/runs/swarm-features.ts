@@ -12,6 +12,8 @@ import { type Workload, WORKLOADS } from "../workloads/spec.ts";
 import type { Fault } from "../faults/fault-event.ts";
 import { historyOf } from "../checkers/history.ts";
 import { LOAD_SPLITS } from "../checkers/load-splits.ts";
+import { TABLE_VERIFICATION } from "../checkers/verification.ts";
+import { faultLog } from "../cluster/fault-log.ts";
 import { DEFAULT_LOAD } from "../../engine/store/defaults.ts";
 import { assert } from "../../engine/base/assert.ts";
 import { type Evidence, hasReached, type WorkloadFeature } from "../workloads/definition.ts";
@@ -42,6 +44,8 @@ export const withEarlyLoadSplits = (scenario: Scenario): Scenario => ({
   ...scenario,
   knobs: {
     ...scenario.knobs,
+    // PD compares whole percents of utilization, which shorter steps would not reach.
+    turnUs: 300,
     "store.load.saturation": 0.002,
     "store.load.lightWork": 1,
     "store.load.samplesPerPart": 4,
@@ -101,6 +105,38 @@ const OF_THE_CLUSTER: Readonly<Record<string, Definition>> = {
     enable: withEarlyLoadSplits,
     happened: LOAD_SPLITS,
   },
+  // Clients read from the block cache, so verification is often the first to meet the damage.
+  verification: {
+    chance: 400_000,
+    enable: (scenario) =>
+      withFault(
+        { ...scenario, verification: CERTAIN, knobs: { memtableBytes: 4000, ...scenario.knobs } },
+        {
+          type: "damage",
+          kinds: ["rot", "bad_sector"],
+          chance: CERTAIN,
+          steady: true,
+          every: [400, 1600],
+          lasts: [1, 1],
+        },
+      ),
+    happened: TABLE_VERIFICATION,
+  },
+  "planned stops": {
+    chance: 400_000,
+    enable: (scenario) =>
+      withFault(
+        { ...scenario, requestPath: CERTAIN, knobs: { ...scenario.knobs, reportsUnsent: true } },
+        {
+          type: "planned_stop",
+          chance: CERTAIN,
+          steady: true,
+          every: [1000, 4000],
+          lasts: [50, 800],
+        },
+      ),
+    happened: (world) => faultLog(world).some(({ event }) => event.type === "planned_stop"),
+  },
   // Less likely, because merges, balancing and ingestion wait for the end of the upgrade.
   "mixed versions": {
     chance: 300_000,
@@ -129,6 +165,12 @@ const DEFINITIONS: ReadonlyMap<string, Definition> = new Map([
 ]);
 
 export const SWARM_FEATURES: readonly string[] = [...DEFINITIONS.keys()];
+
+/**
+ * The mechanisms that the usual workloads and faults do not reach. Many scenarios draw them, and
+ * short runs as often as long ones.
+ */
+export const COMMON_FEATURES: readonly string[] = ["spikes", "verification", "planned stops"];
 
 function ofWorkload(feature: WorkloadFeature<Partial<Workload>>): Definition {
   const { enable = {}, disable, knobs, needsRequestPath, happened } = feature;
@@ -166,7 +208,8 @@ export function drawFeatures(
   return features.filter((feature) => {
     const definition = definitionOf(feature);
     const isDefault = definition.disable !== undefined;
-    const share = definition.chance / (isDefault ? 1 : featureRarity);
+    const share =
+      definition.chance / (isDefault || COMMON_FEATURES.includes(feature) ? 1 : featureRarity);
     const drawn = chance(seededDraws(decisions, `knob/feature/${feature}`), share);
     return settle(decisions, `feature/${feature}`, drawn, isDefault);
   });

@@ -34,6 +34,7 @@ import { batchingTimestamps } from "./timestamp-batching.ts";
 import { noteRead } from "../checkers/merges.ts";
 import { simulatedFeed } from "./feed/stream.ts";
 import { memberAt, answerOf } from "../kernel/endpoints.ts";
+import { reached } from "../cluster/coverage-points.ts";
 import { clientState } from "../cluster/client-state.ts";
 import { publishedOf } from "../checkers/published/state.ts";
 import { CONNECT_FAILED, CONNECT_FAILS_MS, Connections } from "../kernel/connections.ts";
@@ -128,6 +129,7 @@ export function asyncClient(
     }
     const { to, onOutcome } = connections.destinationOf(named) ?? {};
     if (to === undefined) {
+      reached(world, named.status === "down" ? "connect to a dead server" : "connect refused");
       await sleep(CONNECT_FAILS_MS, signal);
       return isAborted(signal) ? { ...CANCELLED, isUnsent: true } : CONNECT_FAILED;
     }

@@ -31,7 +31,7 @@ const regression = (
     find,
     replace,
   })),
-  scenarios: ["overload"],
+  scenarios: ["arrival-order", "overload"],
 });
 
 export const OVERLOAD_BUGS: readonly PlantedBug[] = [

@@ -159,7 +159,7 @@ const STORE: Rules<StoreConfig> = {
   plugins: "own",
   feed: { resolveMs: "time", quotaBytes: "size", stallMs: "time" },
   permissions: { enforces: "own", pollMs: "own", maxAgeMs: "own" },
-  admission: { ranks: "fixed", assumedDeadlineMs: "fixed" },
+  admission: { ranks: "switch", assumedDeadlineMs: "switch" },
   maxTs: { action: "fixed", syncMs: "time", driftMs: "time" },
   region: {
     raft: RAFT,

@@ -1,6 +1,6 @@
 import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
-import { overload } from "../../scenarios/overload.ts";
+import { arrivalOrder, overload } from "../../scenarios/overload.ts";
 import { runSeed } from "../../sim/run.ts";
 import { suite } from "../harness.ts";
 import { QUICK } from "./running.ts";
@@ -22,7 +22,7 @@ test("a measured spike of writes overloads a store, and passes all its checks", 
 });
 
 test("loads that succeed in order of arrival succeed with admission", async () => {
-  const { violation, checks, marks, skips } = await runSeed(overload, "1", drain, QUICK);
+  const { violation, checks, marks, skips } = await runSeed(arrivalOrder, "1", drain, QUICK);
   assert.is(violation?.text, undefined);
   assert.ok(marks.has("rollback behind a waiting lock"));
   assert.ok(checks.has("order of arrival") && checks.has("admitted requests"));

@@ -155,6 +155,7 @@ const CONSTANT: Readonly<Record<string, RegExp>> = {
     /(\.schedulers|-peer-limit|replica-schedule-limit|\.verifyMs)$/,
   "users cannot set it, and a seed draws it once":
     /\.(manyTombstones|fewEntries|smallMergeBytes|saturation|lightWork|samplesPerPart|minGain)$/,
+  "only a spike reaches it, and a seed with one draws it once": /^store\.admission\./,
   "its unit, a MiB, is larger than any region": /max-merge-region-size$/,
 };
 

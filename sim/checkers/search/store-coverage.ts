@@ -5,6 +5,7 @@ import type { StoreState } from "../../../engine/store/index.ts";
 import type { StoreEffect } from "../../../engine/store/types.ts";
 import type { Job } from "../../../engine/storage/lsm/types.ts";
 import type { LogEffect } from "../../../engine/base/log.ts";
+import { SPLIT_TO_SPREAD } from "../../../engine/store/load/split.ts";
 import { runningOf } from "../../../engine/store/scheduler/state.ts";
 import { waiters } from "../../../engine/concurrency/wait-queues.ts";
 import type { StoreTransition } from "../../kernel/events.ts";
@@ -114,6 +115,8 @@ export function coverStart(world: World, effects: readonly { readonly type: stri
 const SENTENCES: ReadonlyMap<string, CoveragePoint> = new Map([
   ["region is too large: it will be split", "region too large"],
   ["replica created by a message", "replica created"],
+  [SPLIT_TO_SPREAD, "region split by load"],
+  ["a replica with a damaged table is repaired", "replica repaired"],
   ["replica destroyed", "replica destroyed"],
   [
     "corruption detected: the replica is quarantined until its data can be read again or another replica replaces it",
@@ -126,12 +129,10 @@ const SENTENCES: ReadonlyMap<string, CoveragePoint> = new Map([
 ]);
 
 export function coverLine(world: World, { message, fields }: LogEffect): void {
-  if (
-    message === "operator finished" &&
-    fields["status"] === "success" &&
-    String(fields["operator"]).startsWith("balance-")
-  ) {
-    reached(world, "balance operator finished");
+  if (message === "operator finished" && fields["status"] === "success") {
+    const operator = String(fields["operator"]);
+    if (operator.startsWith("balance-")) reached(world, "balance operator finished");
+    else if (operator.startsWith("replace-rule-")) reached(world, "voter replaced");
   }
   const name = SENTENCES.get(message);
   if (name !== undefined) reached(world, name);

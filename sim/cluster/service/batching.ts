@@ -71,6 +71,10 @@ export class Batching {
       if (answer.ok) outcome = { type: "reply", reply: answer.reply };
       else if (answer.reason === "refused")
         outcome = { type: "refused", code: answer.code, message: answer.message };
+      else if (answer.isUnsent === true && world.knobs.reportsUnsent === true) {
+        reached(world, "command unsent");
+        outcome = { type: "lost", isUnsent: true };
+      }
       schedule(world.queue, world.timeUs, { type: "answer", call: origin, outcome });
     });
   }

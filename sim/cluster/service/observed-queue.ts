@@ -6,6 +6,7 @@ import { AdmissionQueue } from "../../../engine/service/admission/queue.ts";
 import type { ReplyGate } from "../../../engine/service/admission/reply-gate.ts";
 import { emit, type PerRun, perRun } from "../../kernel/run-state.ts";
 import type { Machine, World } from "../../kernel/world.ts";
+import { reached } from "../coverage-points.ts";
 import { REQUEST_ADMITTED, REQUEST_ARRIVED } from "./events.ts";
 import type { Requests } from "./requests.ts";
 
@@ -45,5 +46,6 @@ export class ObservedQueue extends AdmissionQueue {
     });
     emit(world, REQUEST_ARRIVED, arrival);
     super.admit(method, request, waiter);
+    if (ticket === undefined && !waiter.ended) reached(world, "request queued");
   }
 }

@@ -58,6 +58,8 @@ type DrawnConnection = Connection & { readonly random: Random | undefined };
 /** The nodes that always batch, and whose streams are never narrow, forwarded or reset. */
 export const reliableClients: PerRun<Set<number>> = perRun(() => new Set());
 
+const isOpen = (call: SimulatedCall): boolean => !call.ended;
+
 const servers = perRun(() => new Map<Machine, GrpcServer>());
 
 /** Returns the server of the machine's running process. */
@@ -95,6 +97,7 @@ export class GrpcServer {
   readonly #connections = new Map<number, DrawnConnection>();
   readonly #checks: CallChecks<SimulatedCall>;
   readonly #handler: CallHandler;
+  #streams: readonly SimulatedCall[] = [];
 
   constructor(world: World, machine: Machine) {
     this.#world = world;
@@ -122,7 +125,15 @@ export class GrpcServer {
     const checked = usersOf(this.#world).has(header.caller)
       ? this.#checks.before(handler)
       : handler;
-    return new SimulatedCall(header, this.#connection(from), this.timers.nowMs(), checked, output);
+    const connection = this.#connection(from);
+    const call = new SimulatedCall(header, connection, this.timers.nowMs(), checked, output);
+    if (header.method.clientStreaming) this.#streams = [...this.#streams.filter(isOpen), call];
+    return call;
+  }
+
+  /** The streams refuse further commands, and end when they have answered the others. */
+  drain(): void {
+    for (const call of this.#streams) call.drain();
   }
 
   /** When the faults end, clients connect again. */

@@ -20,6 +20,7 @@ import { drawsOf } from "../../base/decisions/decisions.ts";
 import { schedule } from "../event-queue.ts";
 import { below } from "../../base/random.ts";
 import { narrateNow } from "../../base/trace/trace.ts";
+import { stoppingServers } from "../connections.ts";
 import { buggify } from "../buggify.ts";
 import { piecesInTransit, queuePiece } from "../slow-links.ts";
 import { sendMessage, sizeOf } from "../transport.ts";
@@ -129,8 +130,11 @@ function portsOf(world: World, machine: StoreMachine): StepPorts {
 function stopCleanly(world: World, machine: StoreMachine, before: engine.StoreState): void {
   const pd = machine.state?.pd;
   if (pd === undefined) return;
-  if (machine.state?.drain?.isDone === true) stopped(world, machine, "clean stop");
-  else if (pd.heartbeatAt > before.pd.heartbeatAt && buggify(world, machine, "clean_stop")) {
+  if (machine.state?.drain?.isDone === true) {
+    // The fault `planned_stop` first lets it answer its calls.
+    if (stoppingServers(world).get(machine)?.incarnation !== machine.incarnation)
+      stopped(world, machine, "clean stop");
+  } else if (pd.heartbeatAt > before.pd.heartbeatAt && buggify(world, machine, "clean_stop")) {
     giveStore(world, machine, { type: "drain" });
   }
 }

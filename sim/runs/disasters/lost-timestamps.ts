@@ -10,18 +10,25 @@ import { Ticket } from "../../../engine/base/ids.ts";
 import { physicalOf, Timestamp, ZERO_TIMESTAMP } from "../../../engine/base/timestamp.ts";
 import { timestampOfVersion } from "../../../engine/mvcc/keys.ts";
 import * as pdpb from "../../../engine/protocol/gen/pdpb.ts";
+import { isLeader } from "../../../engine/raft/query.ts";
 import { stackView } from "../../../engine/storage/lsm/reading/view.ts";
 import { ReadBudget } from "../../../engine/storage/read-budget.ts";
 import { stackOf } from "../../../engine/storage/state.ts";
 import { isJoined } from "../../../engine/store/query.ts";
+import { isOracleBehind } from "../../../engine/store/timestamps/older-oracle.ts";
+import { seededDraws, settle } from "../../base/decisions/decisions.ts";
 import { between, chance, pick, type Random } from "../../base/random.ts";
 import { narrateNow } from "../../base/trace/trace.ts";
 import { precondition } from "../../checkers/preconditions.ts";
 import { publishedOf } from "../../checkers/published/state.ts";
 import { passed } from "../../checkers/verdict.ts";
 import { leaderOf } from "../../cluster/admin.ts";
+import { reached } from "../../cluster/coverage-points.ts";
+import { replicasOf } from "../../cluster/replicas.ts";
+import { STORE_STEPPED, WARNING_LOGGED } from "../../kernel/events.ts";
 import { givePlacement } from "../../kernel/inbox.ts";
 import { restart } from "../../kernel/machines/process.ts";
+import { on } from "../../kernel/run-state.ts";
 import type { StoreMachine, World } from "../../kernel/world.ts";
 import { cut, mend } from "../../network/network.ts";
 import { bothWays } from "../../network/topology.ts";
@@ -29,6 +36,15 @@ import { leaderCatalog, type Script, waitForCluster, waitMs, wronglyAdmitted } f
 import { copyOf, restoreMembers } from "./old-copies.ts";
 
 const JUMPS_MS = [20_000, 3_600_000, 23 * 3_600_000];
+/** PD does not follow a store's unconfirmed commits so far, and waits for another store. */
+const LONG_JUMP_MS = 30 * 3_600_000;
+/** The stores have synced the commit by then. */
+const SYNC_MS = 150;
+const LATE_START_US = 3_000_000;
+
+/** Only a store that keeps running gets a timestamp before PD has caught up. */
+const RESTORES = ["any", "after a long jump", "under running stores"] as const;
+type Restore = (typeof RESTORES)[number];
 
 export function* loseTimestamps(world: World, random: Random): Script {
   const hasLevel = allows(world.knobs.featureLevel, "logged_oracle_time");
@@ -38,8 +54,14 @@ export function* loseTimestamps(world: World, random: Random): Script {
   const copies = world.members.map(copyOf);
   // A follower may not have seen the jump. Only a later mark then explains its commits.
   if (world.knobs.replicas > 1) yield* waitMs(5000);
-  yield* jump(world, pick(random, JUMPS_MS));
-  yield* waitMs(pick(random, [0, 0, 500, 2000]));
+  const drawn = pick(seededDraws(world.decisions, "knob/restore"), RESTORES);
+  const kind = settle<Restore>(world.decisions, "restore", drawn, "any");
+  const isLong = kind === "after a long jump";
+  const unaware = isLong ? yield* jumpFar(world) : undefined;
+  if (!isLong) {
+    yield* jump(world, pick(random, JUMPS_MS));
+    yield* waitMs(pick(random, [0, 0, 500, 2000]));
+  }
   const isInTime = world.phase === "safety";
   if (!precondition(world, "lost timestamps", "the run lasts until the restore", isInTime)) return;
 
@@ -50,15 +72,33 @@ export function* loseTimestamps(world: World, random: Random): Script {
     world.members.map(({ node }) => node),
   );
   cut(world.network, links);
+  watchWaits(world);
   restoreMembers(world, copies, random);
   published.issuedTs = 0n;
   published.lostTs = lostTs;
-  if (chance(random, 700_000)) yield* restartStores(world, random);
+  if (isLong || (kind === "any" && chance(random, 700_000)))
+    yield* restartStores(world, random, unaware);
   while (oracleMs(world) <= physicalOf(Timestamp(lostTs)))
     yield "the oracle to pass the timestamps that it has lost";
   if (published.issuedTs < lostTs) published.issuedTs = lostTs;
   mend(world.network, links);
   passed(world, "disaster recovery");
+}
+
+/** Returns the store that PD could not reach meanwhile, if another one can lead in its place. */
+function* jumpFar(world: World): Generator<string, StoreMachine | undefined> {
+  const unaware = world.stores.findLast(
+    (store) => world.knobs.replicas > 1 && !replicasOf(store).every(({ raft }) => isLeader(raft)),
+  );
+  const links = bothWays(
+    unaware === undefined ? [] : [unaware.node],
+    world.members.map(({ node }) => node),
+  );
+  cut(world.network, links);
+  yield* jump(world, LONG_JUMP_MS);
+  yield* waitMs(SYNC_MS);
+  if (world.phase === "safety") mend(world.network, links);
+  return unaware;
 }
 
 /** Ends as soon as a store has a commit from after the jump. */
@@ -72,7 +112,11 @@ function* jump(world: World, byMs: number): Script {
     if (leader !== undefined && clusterId !== undefined && oracleMs(world) < physical) {
       const header = pdpb.RequestHeader.make({ clusterId });
       const maxTs = pdpb.Timestamp.make({ physical });
-      const request = pdpb.SyncMaxTSRequest.make({ header, maxTs });
+      const request = pdpb.SyncMaxTSRequest.make({
+        header,
+        maxTs,
+        allowFarAhead: byMs === LONG_JUMP_MS,
+      });
       const ticket = Ticket(leader.nextTicket++);
       givePlacement(world, leader, {
         type: "request",
@@ -84,9 +128,22 @@ function* jump(world: World, byMs: number): Script {
   }
 }
 
-function* restartStores(world: World, random: Random): Script {
-  for (const machine of world.stores)
-    restart(world, machine, pick(random, ["process", "power"]), between(random, 1, 2_000_000));
+function watchWaits(world: World): void {
+  on(world, STORE_STEPPED, (_, { before, after }) => {
+    if (isOracleBehind(after) && !isOracleBehind(before)) reached(world, "oracle behind a store");
+  });
+  on(world, WARNING_LOGGED, (_, _machine, _effect, text) => {
+    if (text.includes("more than a day ahead")) reached(world, "registration postponed");
+  });
+}
+
+/** With `first`, the other stores start some seconds later. */
+function* restartStores(world: World, random: Random, first: StoreMachine | undefined): Script {
+  for (const machine of world.stores) {
+    const isLate = first !== undefined && machine !== first;
+    const kind = pick(random, ["process", "power"] as const);
+    restart(world, machine, kind, between(random, 1, 2_000_000) + (isLate ? LATE_START_US : 0));
+  }
   const waiting = new Set(world.stores);
   while (waiting.size > 0) {
     yield "all stores to register again";

@@ -5,7 +5,8 @@
  */
 import { Ending } from "../../../engine/client/calls/signals.ts";
 import type { Clock, Priority } from "../../../engine/client/ports.ts";
-import { below, between, pick, type Random, shuffled } from "../../base/random.ts";
+import { seededDraws, settle } from "../../base/decisions/decisions.ts";
+import { below, between, chance, pick, type Random, shuffled } from "../../base/random.ts";
 import { GRACE_US } from "../../checkers/client/ended-transactions.ts";
 import {
   ARRIVAL_ORDER,
@@ -74,6 +75,19 @@ const readsBesideWriter: Trial = (random) => ({
     },
   ],
 });
+
+/** The writer is not paced and the reads are cheap, so a limit on scans per turn would show. */
+const scansBesideWriter: Trial = (random) => {
+  const { slowdown, loads } = readsBesideWriter(random);
+  const kind = pick(random, ["scan", "raw scan", "reverse scan"] as const);
+  return {
+    slowdown,
+    loads: [
+      { ...loads[0]!, priority: "normal" },
+      { ...loads[1]!, kinds: [kind] },
+    ],
+  };
+};
 
 /** The other client leaves nearly all of the store to the job. */
 const jobOnIdleStore: Trial = (random) => {
@@ -179,13 +193,7 @@ const besideBacklog: Trial = (random) => {
 };
 
 /** No trial is faster than the one before, whose small budget would delay it. */
-const TRIALS = [
-  readsBesideWriter,
-  jobOnIdleStore,
-  jobBesideService,
-  burstWithLeavers,
-  besideBacklog,
-];
+const LATER_TRIALS = [jobOnIdleStore, jobBesideService, burstWithLeavers, besideBacklog];
 
 const isIn = (kinds: readonly Kind[], kind: Kind): boolean => kinds.includes(kind);
 
@@ -222,7 +230,10 @@ export class Comparison {
       await Promise.all(
         callersOf(this.#connections).map((one) => one.call(kind, none, this.#random)),
       );
-    for (const trial of TRIALS) {
+    const { decisions } = this.#world;
+    const drawn = chance(seededDraws(decisions, "knob/scansBesideWriter"), 700_000);
+    const hasScans = settle<boolean>(decisions, "scansBesideWriter", drawn, false);
+    for (const trial of [hasScans ? scansBesideWriter : readsBesideWriter, ...LATER_TRIALS]) {
       const { slowdown, loads } = trial(this.#random);
       await this.#slowDown(slowdown);
       await this.#compare(this.#assign(loads));

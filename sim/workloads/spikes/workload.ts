@@ -124,6 +124,9 @@ async function briefSpike(
   const traffic = new Traffic(world, clock, callers, BRIEF_KINDS, random);
   await traffic.connect();
   for (const caller of callers) if (below(random, 3) === 0) caller.use(pick(random, PROTOCOLS));
+  // The setting concerns only callers that hide their deadlines.
+  if ((world.knobs.assumedDeadlineMs ?? 0) > 0)
+    callers[0]!.use(pick(random, ["client-go", "silent"] as const));
   const { clientsActive } = clientState(world);
   if (!precondition(world, "spike", "its clients connect in time", clientsActive)) return;
   const { gets, perSecond, forMs, deadlineMs } = BRIEF;
