@@ -102,8 +102,9 @@ export class OrderedWrite {
       if (replaced > own && this.#isReplaceable) omitted.add(key);
       else if (succeeded > own && !omitted.has(key)) overtaken.add(key);
     }
-    if (overtaken.size > 0) throw new OvertakenError(new Set([...overtaken, ...omitted]), cause);
+    // The other writes of a shared request go on, also those whose keys were replaced.
     if (omitted.size > 0) this.#fenced!.omitted = omitted;
+    if (overtaken.size > 0) throw new OvertakenError(overtaken, cause);
   }
 
   end(): void {
