@@ -173,6 +173,15 @@ test("a removal waits while the next quorum would need a pending voter", () => {
   );
 });
 
+test("a leader is not demoted for a remaining voter to which it cannot hand over", () => {
+  const info = reportOf({ id: 1, peers: [voter(10, 1), voter(11, 2), voter(12, 3)] });
+  const context = contextOf([{}, {}, { health: "disconnected" }], 1);
+  const steps = [{ type: "change_roles", voters: [3], learners: [1, 2] }] as const;
+  startOperator(context, info, { description: "shrink", kind: "replica", priority: "high", steps });
+  const order = dispatch(context, info, () => 100);
+  assert.equal(stepOf(info, order), { type: "joint", voters: [1] });
+});
+
 test("a leader that leaves waits for the new voter's snapshot only in a scheduler's move", () => {
   const peers = [voter(10, 1), voter(11, 2), voter(12, 3), learner(13, 4)];
   const info = { ...reportOf({ id: 1, peers }), pendingPeers: [learner(13, 4)] };

@@ -200,6 +200,7 @@ function obstacle(
   const handsOverLater = (): boolean =>
     kind === "replica" &&
     step.type === "change_roles" &&
+    step.voters.some((store) => !arrangementOf(info).voters.includes(store)) &&
     transferAway(context, info, step) === undefined;
   const checkQuorum = (voters: readonly number[]): Obstacle => {
     if (!voters.includes(info.leader?.storeId ?? 0) && !handsOverLater()) return "move_leader";
