@@ -1,14 +1,17 @@
 /** The parts: components of the engine that are simulated alone. */
 import { EXAMPLES } from "../sim/parts/functions/examples.ts";
 import { functionsPart } from "../sim/parts/functions/functions.ts";
+import { admissionPart } from "../sim/parts/admission/admission.ts";
 import { clientErrors } from "../sim/parts/client/operations.ts";
 import { gcRounds } from "../sim/parts/gc/rounds.ts";
 import type { Part } from "../sim/parts/part.ts";
 import { raftGroups } from "../sim/parts/raft/groups.ts";
+import { rawWriteBursts } from "../sim/parts/raw-writes/bursts.ts";
 import { schedulerPart } from "../sim/parts/scheduler/scheduler.ts";
 import { servicePart } from "../sim/parts/service/service.ts";
 import { rareStates, STATE_CHECKERS } from "../sim/parts/states/states.ts";
 import { storageLife } from "../sim/parts/storage/life.ts";
+import { loadTrials } from "../sim/parts/store-load/trials.ts";
 import { transactionStories } from "../sim/parts/transactions/stories.ts";
 import type { Scenario } from "../sim/runs/scenario.ts";
 import { SCHEDULER_EVENTS } from "./scheduler.ts";
@@ -115,6 +118,29 @@ export const PART_SCENARIOS: readonly Scenario[] = [
       freezesEagerly: false,
     },
     checkers: STATE_CHECKERS,
+    supports: { debugger: false },
+  },
+  {
+    ...partScenario(
+      "admission",
+      "bursts, stalls and spikes before a model of a store's thread",
+      admissionPart,
+    ),
+    supports: { debugger: false },
+  },
+  partScenario(
+    "raw-writes",
+    "bursts of raw writes that a model of a region refuses, loses or does not get",
+    rawWriteBursts,
+  ),
+  {
+    ...partScenario(
+      "store-load",
+      "a store's reports and splits under loads of several shapes",
+      loadTrials,
+    ),
+    cluster: { stores: [1], members: [0], replicas: [1] },
+    knobs: { ...raftGroupsScenario.knobs },
     supports: { debugger: false },
   },
 ];

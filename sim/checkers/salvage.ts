@@ -1,22 +1,28 @@
 /**
  * The export of a damaged store returns only current values, and names every key that it leaves
- * out. At the end of a run, one byte of each table in turn is unreadable for such an export.
+ * out. At the end of a run, one byte of each table in turn is unreadable for such an export. So are
+ * some bytes of the log: the export is then complete, or refused because the batch was not flushed.
  */
 import { equalBytes, inRange, type Key } from "../../engine/base/bytes.ts";
 import { EVERYWHERE, type KeyRange } from "../../engine/base/range.ts";
+import type { Now } from "../../engine/base/time.ts";
+import { fileNumber, segmentFile } from "../../engine/storage/files.ts";
+import { intactBatches } from "../../engine/storage/log/intact-batches.ts";
 import { TableCache } from "../../engine/storage/table/cache.ts";
 import { tableFile } from "../../engine/storage/table/file.ts";
 import { salvage, type SalvageSource } from "../../engine/store/recovery/salvage.ts";
-import { salvageSource } from "../../engine/store/salvage-source.ts";
+import { openForSalvage, salvageSource } from "../../engine/store/salvage-source.ts";
 import { seededDraws } from "../base/decisions/decisions.ts";
-import { below } from "../base/random.ts";
+import { below, pick, type Random } from "../base/random.ts";
 import { readClock } from "../clock/clock.ts";
 import { readerOf } from "../disk/reader.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { tablesOf } from "./named-tables.ts";
+import { type Problem, verify } from "./published/step.ts";
 import { atEnd, checkName, passed, violated } from "./verdict.ts";
 
 const CHECK = checkName("damaged exports");
+const LOG_TRIALS = 12;
 
 interface Export {
   readonly values: ReadonlyMap<Key, Uint8Array>;
@@ -49,6 +55,34 @@ function checkExports(world: World, machine: StoreMachine): void {
     }
     passed(world, CHECK);
   }
+  for (let i = 0; i < LOG_TRIALS; i++)
+    verify({ world, machine }, CHECK, logProblem(machine, intact, now, random));
+}
+
+function logProblem(machine: StoreMachine, intact: Export, now: Now, random: Random): Problem {
+  const { storage, config, wire, identity } = machine.state!;
+  const disk = machine.disk.observer();
+  const numbers = disk.list().flatMap((file) => fileNumber("log", file) ?? []);
+  const segment = segmentFile(pick(random, numbers));
+  const at = below(random, pick(random, [40, disk.size(segment)!]));
+  const damaged = readerOf(disk, (file, offset, length) => {
+    const read = disk.read(file, offset, length);
+    if (!read.ok || file !== segment) return read;
+    return { ok: true, bytes: read.bytes.map((byte, i) => (offset + i === at ? ~byte : byte)) };
+  });
+  const tables = new TableCache(damaged, 0);
+  const opened = openForSalvage(tables, config, now);
+  if (opened.ok) {
+    // It warns of a torn end.
+    if (opened.effects.some((one) => one.type === "log" && one.level === "warn")) return undefined;
+    const found = exportOf(salvageSource(opened.state, tables, now), now.wallMs);
+    const problem = differenceOf(intact, found);
+    return problem && `has an export that ${problem}, without byte ${at} of ${segment}`;
+  }
+  const [all, kept] = [disk, damaged].map((one) => intactBatches(one, numbers, identity!, wire));
+  const lost = all?.batches.findLast((one) => kept?.batches.every(({ crc }) => crc !== one.crc));
+  if ((lost?.sequence ?? 0) > storage.tree.batch - 3) return undefined;
+  return `cannot be exported without byte ${at} of ${segment}, which no unflushed batch has`;
 }
 
 function exportOf(source: SalvageSource, nowMs: number): Export {

@@ -47,7 +47,10 @@ function harmfulRepair(world: World, { machine, after }: StoreTransition): strin
   for (const id of idMap.values(worklists.unsettled)) {
     const replica = idMap.get(byId, id)!;
     if (replica.damaged?.isVoluntary !== true || isDetached(replica)) continue;
-    const { role, heardMs, config } = replica.raft;
+    const { role, heardMs, config, term } = replica.raft;
+    const { repairs } = after.verifier;
+    if (repairs?.stage !== "receiving" || repairs.region !== id || repairs.term !== term)
+      return `keeps region ${id} out of service after the end of its repair, or of its term`;
     if (role !== "follower" || monotonicMs - heardMs > config.electionMs)
       return `keeps region ${id} out of service for a repair, although it follows no live leader`;
   }

@@ -4,6 +4,7 @@
 import type { World, Machine, StoreMachine } from "../kernel/world.ts";
 import { isOver, runUntil } from "../kernel/loop.ts";
 import { passed, violated } from "../checkers/verdict.ts";
+import { type Holder, holdersOf } from "../cluster/holders.ts";
 import { inventoryOf } from "../checkers/resources/inventory.ts";
 import { excessSpace, LOOSE } from "../checkers/space.ts";
 import { leftOutOf } from "../cluster/left-out.ts";
@@ -22,21 +23,29 @@ const SPACE_CHECK_MS = 200;
 /** Periodic work never stops, so it waits only for the items that exist now. */
 export async function awaitRelease(world: World): Promise<void> {
   const deadlineUs = world.timeUs + RELEASE_S * 1e6;
-  const held = healed(world, world.servers).map((machine) => ({
-    machine,
-    items: [...inventoryOf(world, machine)],
-  }));
+  const servers = healed(world, world.servers);
+  const holders: readonly Holder[] = [
+    ...servers.map((machine) => ({
+      name: machine.name,
+      machine,
+      items: () => inventoryOf(world, machine),
+    })),
+    ...holdersOf(world).filter(({ machine }) =>
+      machine ? servers.includes(machine) : servers.length > 0,
+    ),
+  ];
+  const held = holders.map((holder) => ({ holder, items: [...holder.items()] }));
   while (!isOver(world)) {
     const leak = held.find(({ items }) => items.length > 0);
-    if (leak === undefined) return passed(world, "leaks", held.length);
+    if (leak === undefined) return passed(world, "leaks", servers.length);
     if (world.timeUs >= deadlineUs) {
-      const { name } = leak.machine;
+      const { name, machine } = leak.holder;
       const text = `after ${RELEASE_S} idle seconds ${name} still has ${leak.items.slice(0, 5).join(", ")}`;
-      return violated(world, "leaks", text, { nodes: [name] });
+      return violated(world, "leaks", text, { nodes: machine ? [name] : [] });
     }
     await runUntil(world, world.timeUs + POLL_US);
     for (const server of held.filter(({ items }) => items.length > 0)) {
-      const present = new Set(inventoryOf(world, server.machine));
+      const present = new Set(server.holder.items());
       server.items = server.items.filter((item) => present.has(item));
     }
   }

@@ -17,6 +17,7 @@ import { endpointsOf } from "../kernel/endpoints.ts";
 import type { World } from "../kernel/world.ts";
 import type { ClientContext } from "./definition.ts";
 import { failureOf, type Mode, PATIENCE } from "./library.ts";
+import { audited } from "../cluster/holders.ts";
 
 type Method = TikvCall["method"];
 type CallOf<M extends Method> = Extract<TikvCall, { readonly method: M }>;
@@ -39,7 +40,7 @@ export const backoffOf = ({ ports }: Cluster): Backoff =>
   new Backoff(ports, PATIENCE.timeoutMs, undefined);
 
 export const rawClusterOf = (world: World, ports: Ports, keyspace?: string): Cluster =>
-  new Cluster(ports, endpointsOf(world), "raw", keyspace);
+  audited(world, new Cluster(ports, endpointsOf(world), "raw", keyspace));
 
 /** To the region of `key`. It is repeated after a lost answer. */
 export const send = <M extends Method>(

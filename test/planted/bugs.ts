@@ -39,6 +39,7 @@ import { FEED_BUGS } from "./feed.ts";
 import { RELEASED_BUGS } from "./released.ts";
 import { CONNECTION_BUGS } from "./connections.ts";
 import { PASSING_FAULT_BUGS } from "./passing-faults.ts";
+import { GUARANTEE_BUGS } from "./guarantees.ts";
 
 export const BUGS: readonly PlantedBug[] = [
   ...RAFT_BUGS,
@@ -266,6 +267,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
   ...STORAGE_BUGS,
   ...CONNECTION_BUGS,
   ...PASSING_FAULT_BUGS,
+  ...GUARANTEE_BUGS,
   ...TRANSACTION_BUGS,
   ...LOCK_BUGS,
   ...SERIALIZABLE_BUGS,

@@ -12,6 +12,7 @@ export const UNIT_TESTS: ReadonlyMap<string, readonly [file: string, title: stri
   ["R06", ["raft/liveness", "a member of a later term answers an earlier leader"]],
   ["direct-scan", ["store/local-reader", "it does not pass the in-memory lock"]],
   ["P31", ["placement/joint-moves", "a removal waits while the next quorum"]],
+  ["GU15", ["placement/joint-moves", "a leader is not demoted for a remaining voter"]],
   ["HR1", ["store/load", "it makes no split that is turned off"]],
   ["HR2", ["store/load", "it makes no split that is turned off"]],
   ["PF1", ["store/passing-faults", "serve again once their tables are readable"]],

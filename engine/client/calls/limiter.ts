@@ -31,6 +31,10 @@ export class Limiter<Id = number> {
     this.#limit = limit;
   }
 
+  get isIdle(): boolean {
+    return this.#usages.size === 0;
+  }
+
   taken(id: Id): number {
     return this.#usages.get(id)?.taken ?? 0;
   }

@@ -113,6 +113,13 @@ export class Cluster {
     );
   }
 
+  /** What raw writes hold now, for the simulator's audit of leaks. */
+  *held(): Generator<string, void> {
+    if (!this.fencing.isIdle) yield "a permit or a turn of a raw write";
+    if (!this.#swaps.isIdle) yield "a permit of a compare-and-swap";
+    if (this.#order.families.size > 0) yield "the keys of a raw write";
+  }
+
   /** The region that holds `key`. */
   async locate(backoff: Backoff, key: Key): Promise<Located> {
     if (!this.keys.isLoaded) await this.keys.load(backoff);

@@ -37,6 +37,10 @@ export class SwapPermits {
     this.#clock = clock;
   }
 
+  get isIdle(): boolean {
+    return [this.#regions, this.#stores, this.#further, this.#queued].every((one) => one.isIdle);
+  }
+
   /** Calls `send` in its turn. Returns undefined instead if it has waited and `hasMoved`. */
   async run<T>(
     backoff: Backoff,

@@ -147,6 +147,12 @@ export class Fencing {
     return waiting?.then(() => void (write.admittedTo = region));
   }
 
+  /** Whether no write holds a permit or a turn. */
+  get isIdle(): boolean {
+    const limiters = [this.#permits, this.#rangePermits, this.#turns];
+    return this.#unfenced.size === 0 && limiters.every((one) => one.isIdle);
+  }
+
   /** The writes that hold a permit of the region. */
   inProgress(region: number): number {
     return this.#permits.taken(region);

@@ -3,6 +3,7 @@
  * takes the tables in the order of their numbers, and spreads them over the period by their sizes.
  * The manifest records each finished table, so a restart repeats at most one.
  */
+import { assert } from "../../base/assert.ts";
 import { allows } from "../../base/features.ts";
 import type { Now } from "../../base/time.ts";
 import { admitsBulk, chargeBulk } from "../../region/bulk-limit.ts";
@@ -100,13 +101,21 @@ function endTable(turn: VerifierTurn, { number }: TableMeta): void {
 }
 
 function advanceTo(turn: VerifierTurn, next: number): void {
+  const { tree } = turn.storage;
+  // A table with a lower number may have been finished meanwhile. It waits for the next pass.
+  const current = turn.verifier.position?.meta.number ?? -1;
+  assert(
+    remainingTables(tree).every(({ number }) => number >= next || number <= current),
+    "a pass leaves out no table",
+  );
   // The clock may have been set back.
-  const beganAtMs = Math.min(turn.storage.tree.verifying.beganAtMs, wallMsOf(turn));
+  const beganAtMs = Math.min(tree.verifying.beganAtMs, wallMsOf(turn));
   stepDisk(turn, { type: "verified", change: { next, beganAtMs } });
   wait(turn, delayMs(turn.storage.tree, turn.storeConfig.verifyMs, turn.now));
 }
 
 function wait(turn: VerifierTurn, ms: number): void {
+  assert(ms <= (turn.storeConfig.verifyMs || Infinity) + 1, "no pause is longer than the period");
   turn.verifier = { ...turn.verifier, position: undefined, dueAt: turn.now.monotonicMs + ms };
 }
 

@@ -207,11 +207,13 @@ export function tryLocalReads({ copy, now, tables, step, judge }: Trial, get: Ge
   const reader = new store.LocalReader();
   reader.noteIssued(version);
   replicas.put({ ...replica, damaged: { file: "", offset: 0, detail: "", sinceMs: 0 } });
+  const times = { ...copy.pd.times, commitsEndMs: 2 ** 45 };
   const states = {
     "as it is": copy,
     "while it starts": { ...copy, disk: { ...copy.disk, ...UNREADY[0] } },
     "with a failed disk": { ...copy, disk: { ...copy.disk, ...UNREADY[1] } },
     "of a damaged replica": { ...copy, replicas: replicas.done() },
+    "while PD is behind": { ...copy, pd: { ...copy.pd, times } },
     "without a safe point": { ...copy, safePoint: undefined },
     "below the safe point": { ...copy, safePoint: (version + 1n) as Timestamp },
   };
@@ -220,6 +222,7 @@ export function tryLocalReads({ copy, now, tables, step, judge }: Trial, get: Ge
     judge(`a local read ${when}`, () => {
       const local = reader.get(state, now.monotonicMs, tables, key, version);
       if (local === undefined) return undefined;
+      if (state.pd.times === times && state.timestamps.oracle.sample) return "miss its own commits";
       const { effects } = step(reader.beforeStep(state), [request]);
       const answer = effects.find((one) => "ticket" in one && one.ticket === FAR);
       if (answer?.type !== "reply") return answer && "answer what a step refuses";

@@ -1,9 +1,11 @@
 /** A connection's admission queue, which tells the checkers what it gets and what it starts. */
 import type { Ticket } from "../../../engine/base/ids.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
-import type { AdmittedWaiter } from "../../../engine/service/admission/entry.ts";
+import type { AdmittedWaiter, Entry } from "../../../engine/service/admission/entry.ts";
+import type { Flow } from "../../../engine/service/admission/flow.ts";
 import { AdmissionQueue } from "../../../engine/service/admission/queue.ts";
 import type { ReplyGate } from "../../../engine/service/admission/reply-gate.ts";
+import { holdersOf } from "../holders.ts";
 import { emit, type PerRun, perRun } from "../../kernel/run-state.ts";
 import type { Machine, World } from "../../kernel/world.ts";
 import { reached } from "../coverage-points.ts";
@@ -19,12 +21,29 @@ export class ObservedQueue extends AdmissionQueue {
   readonly #world: World;
   readonly #machine: Machine;
   readonly #requests: Requests;
+  readonly #flows = new Set<Flow>();
 
   constructor(world: World, machine: Machine, requests: Requests, gate: ReplyGate, max: number) {
     super(requests, gate, max);
     this.#world = world;
     this.#machine = machine;
     this.#requests = requests;
+    const { name, incarnation } = machine;
+    const items = (): Iterable<string> =>
+      machine.incarnation === incarnation ? this.#held(gate) : [];
+    holdersOf(world).push({ name, machine, items });
+  }
+
+  *#held(gate: ReplyGate): Generator<string, void> {
+    if (this.size > 0) yield "a request in a connection's queue";
+    if (gate.running > 0) yield "room for a reply";
+    for (const flow of this.#flows) if (flow.scans !== 0) yield "a flow with a running scan";
+    if (this.#requests.admission?.statistics().waitingBytes) yield "the memory of a queue";
+  }
+
+  override start(entry: Entry, request: unknown): void {
+    this.#flows.add(entry.flow);
+    super.start(entry, request);
   }
 
   override admit(method: string, request: unknown, waiter: AdmittedWaiter): void {

@@ -19,7 +19,7 @@ const SECOND_US = 1_000_000;
 const ATTEMPT_WITHIN_US = 300 * SECOND_US;
 
 /** Returns the ports of a client that runs in the world's time. */
-function portsIn(world: World): Ports {
+export function portsIn(world: World): Ports {
   let ports!: Ports;
   asyncClient(world, world.servers.length, "collector", async (given) => {
     ports = given;

@@ -198,8 +198,10 @@ export class Knowledge {
     );
   }
 
-  isHot({ region }: RegionInfo): boolean {
-    return (tree.get(this.leadership.scheduling.hot.regions, idKey(region.id))?.degree ?? 0) >= 3;
+  /** Whether it is hot, or would be after so many further reports. */
+  isHot({ region }: RegionInfo, reports = 0): boolean {
+    const flow = tree.get(this.leadership.scheduling.hot.regions, idKey(region.id));
+    return (flow?.degree ?? 0) + reports >= 3;
   }
 
   /** Whether all its peers are healthy, on stores that are up. */

@@ -11,7 +11,7 @@ import { readClock } from "../../clock/clock.ts";
 import { SimulatedDisk } from "../../disk/disk.ts";
 import type { PlacementMachine, World } from "../../kernel/world.ts";
 import { checkPlans } from "./safety.ts";
-import { tryVariants } from "./variants.ts";
+import { complete, tryVariants } from "./variants.ts";
 
 type Of<Union, Method> = Extract<Union, { method: Method }>;
 export type Sample = pd.AdminOrder | { method: pd.PlacementCall["method"]; request: object };
@@ -73,6 +73,20 @@ export class Member {
     for (const one of samples) state = tryVariants(this, this.#random, state, this.#inputOf(one));
   }
 
+  /** Takes calls without affecting this member, which must have no writes under way. */
+  copy(): { state: pd.PlacementState; call: Member["call"] } {
+    const copy = {
+      state: this.state,
+      call: (method: pd.PlacementCall["method"], request: object): never => {
+        const input = this.#inputOf({ method, request }, Ticket(2 ** 40));
+        const { state, effects } = complete(this.now, copy.state, [input]);
+        copy.state = state;
+        return effects.find((one) => one.type === "reply")?.reply.response as never;
+      },
+    };
+    return copy;
+  }
+
   /** Completes all writes. */
   sync(): void {
     for (let track; (track = this.#disk.tracks.waiting[0]) !== undefined;) {
@@ -88,8 +102,7 @@ export class Member {
     checkPlans(this, before);
   }
 
-  #inputOf(one: Sample): pd.PlacementInput & { ticket: Ticket } {
-    const ticket = Ticket(++this.#ticket);
+  #inputOf(one: Sample, ticket = Ticket(++this.#ticket)): pd.PlacementInput & { ticket: Ticket } {
     if ("type" in one) return { type: "admin", ticket, order: one };
     const header = RequestHeader.make({ clusterId: this.state.catalog.clusterId ?? 0n });
     const call = { ...one, request: { ...one.request, header } } as pd.PlacementCall;

@@ -123,12 +123,21 @@ function repairProblem(
       known.score(info, { voters: voters.filter((id) => !lags(info, id)), learners: [] }) / PLACED,
     );
   if (healthy(goal) < healthy(arrangementOf(info))) return "which leaves fewer healthy voters";
+  const present = arrangementOf(info);
+  const rules = known.rulesOf(info);
+  const wanted = rules.reduce((sum, { role, count }) => sum + (role === "learner" ? 0 : count), 0);
+  const [had, gets] = [present.voters.length, goal.voters.length];
+  if (gets < Math.min(had, wanted)) return "which leaves too few voters";
+  if (gets > Math.max(had, wanted) && had > 1)
+    return "which adds a voter beside the one it replaces";
+  const keepsPeers = rules.length === 1 && !known.settings["enable-remove-extra-replica"];
+  if (keepsPeers && steps.some(({ type }) => type === "remove"))
+    return "which removes an extra replica";
   const [step] = steps;
   if (step?.type !== "add_learner") return undefined;
   // Under one rule, the first new voter is compared with all other stores.
-  const present = arrangementOf(info);
   const others = [...present.voters, ...present.learners.filter((id) => goal.voters.includes(id))];
-  const isSingle = known.rulesOf(info).length === 1;
+  const isSingle = rules.length === 1;
   const scoreWith = (store: number): number =>
     known.score(info, isSingle ? { voters: [...others, store], learners: [] } : goal);
   const score = scoreWith(step.store);
@@ -226,7 +235,11 @@ function orderProblem(
   const next = orders.transferLeader?.peer?.storeId;
   if (!voters.includes(next ?? leader!.storeId) && old.length > 1)
     return "orders a leader that is not a voter";
-  const staying = stayingVoters(voters, runningOperator(known.leadership, region.id));
+  const operator = runningOperator(known.leadership, region.id);
+  const isMove = operator && new Set(goalOf(info, operator.plan).voters).size === old.length;
+  if (isMove && old.length > 2 && voters.length > old.length)
+    return "orders an extra voter during a move";
+  const staying = stayingVoters(voters, operator);
   for (const { storeId: id } of peers) {
     const [isNew, isPromoted] = [
       region.peers.every(({ storeId }) => storeId !== id),

@@ -1,8 +1,9 @@
 /** PD's scheduler, with hundreds of regions on models of stores (design note 019). */
 import { loadOf } from "../../../engine/placement/catalog/registry.ts";
 import { isServing, type PlacementConfig } from "../../../engine/placement/index.ts";
-import { seededDraws } from "../../base/decisions/decisions.ts";
+import { seededDraws, seededLater } from "../../base/decisions/decisions.ts";
 import { below, pick, pickWeighted, type Random, sample } from "../../base/random.ts";
+import { LOAD_SPLITS } from "../../checkers/load-splits.ts";
 import { verify } from "../../checkers/published/step.ts";
 import { placementProblem } from "../../checkers/resources/placement-accounting.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
@@ -11,6 +12,7 @@ import { runUntil } from "../../kernel/loop.ts";
 import type { World } from "../../kernel/world.ts";
 import { type PartRun, partSetting, type Step } from "../part.ts";
 import { Member, type Sample } from "./member.ts";
+import { evidenceProblem, offerProblem } from "./reports.ts";
 import { checkOf, restProblem } from "./rest.ts";
 import { keyAt, KEYS, ROUND_MS, Stores } from "./stores.ts";
 
@@ -59,6 +61,7 @@ export function schedulerPart(world: World, events: SchedulerEvents): PartRun {
   const member = new Member(world, config(first));
   const stores = new Stores(member);
   const count = partSetting(world, "regions", 100, [10, 30, 250]);
+  const reports = seededLater(world.decisions, "rare reports");
   const round = (): void => {
     // A tick runs one scheduler, and PD expects five in a round.
     for (const _ of [1, 2]) member.step({ type: "tick" });
@@ -69,6 +72,10 @@ export function schedulerPart(world: World, events: SchedulerEvents): PartRun {
     }
     if (isServing(member.state)) stores.round();
     member.sync();
+    if (isServing(member.state) && reports() < 0.03) {
+      verify(member, LOAD_SPLITS, offerProblem(member, reports));
+      verify(member, "disaster recovery", evidenceProblem(member, reports));
+    }
     later(world, ROUND_MS * 1000, "round", round);
   };
   round();

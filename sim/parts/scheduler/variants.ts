@@ -26,7 +26,7 @@ function otherValues(field: unknown, key: string | number): readonly unknown[] {
   return typeof field === "string" ? TEXTS : [];
 }
 
-function complete(now: Now, from: pd.PlacementState, inputs: pd.PlacementInput[]): pd.Step {
+export function complete(now: Now, from: pd.PlacementState, inputs: pd.PlacementInput[]): pd.Step {
   const step = pd.step(from, now, inputs);
   const written = step.effects.flatMap((one) =>
     one.type === "write" ? ({ type: "written", ticket: one.ticket } as const) : [],

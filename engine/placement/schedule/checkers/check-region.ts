@@ -1,4 +1,5 @@
 /** Runs the checkers on one region, for its heartbeat or for the patrol. */
+import { assert } from "../../../base/assert.ts";
 import { PeerRole } from "../../../protocol/gen/metapb.ts";
 import { isJoint } from "../../catalog/peer.ts";
 import type { RegionInfo } from "../../catalog/registry.ts";
@@ -11,6 +12,7 @@ import { surplusOf } from "../cluster/nodes.ts";
 import { poolOf } from "../cluster/store-pool.ts";
 import { type ClusterView, rulesAt, viewOf } from "../cluster/view.ts";
 import { addOperator, hasRoom, runningOperator, startOperator } from "../operators/controller.ts";
+import { arrangementOf, type OperatorPlan } from "../operators/operator.ts";
 import { takeTokens } from "../operators/store-limit.ts";
 
 /**
@@ -33,9 +35,33 @@ export function checkRegion(context: CheckerContext, info: RegionInfo): boolean 
   const fit = fitWithoutBlockedVoters(context, info);
   const plan = (isIdle ? checkRules : removeBlockedLearner)(context, info, fit);
   if (plan === undefined && isIdle) noteUnrepaired(context, info, fit);
+  if (plan !== undefined) assertRepair(info, plan);
   if (plan === undefined || !takeTokens(context, info, plan.steps)) return false;
   startOperator(context, info, plan);
   return true;
+}
+
+/** These hold for any peers that a leader reports. The simulator also judges a plan's goal. */
+function assertRepair(info: RegionInfo, { steps }: OperatorPlan): void {
+  const stores = new Set(info.region.peers.map(({ storeId }) => storeId));
+  let voters = new Set(arrangementOf(info).voters);
+  const hadVoter = voters.size > 0;
+  for (const step of steps) {
+    if (step.type === "change_roles") {
+      assert(
+        step.voters.every((store) => stores.has(store)),
+        "only a peer becomes a voter",
+      );
+      voters = new Set(step.voters);
+    } else {
+      assert("store" in step, "a repair neither splits nor merges");
+      if (step.type === "add_learner") stores.add(step.store);
+      assert(stores.has(step.store), "each step of a repair concerns a peer");
+      if (step.type === "promote") voters.add(step.store);
+      assert(step.type !== "transfer_leader" || voters.has(step.store), "only a voter leads");
+    }
+    assert(voters.size > 0 || !hadVoter, "a repair leaves a voter");
+  }
 }
 
 /**

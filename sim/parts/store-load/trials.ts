@@ -1,0 +1,120 @@
+/**
+ * The part `store-load`: each step feeds a load and offers of PD to the load measurement of a copy
+ * of one store. It must report the load, and split exactly where that pays (design note 022).
+ */
+import { EMPTY_KEY, Key } from "../../../engine/base/bytes.ts";
+import { LATEST_LEVEL } from "../../../engine/base/features.ts";
+import { Ticket } from "../../../engine/base/ids.ts";
+import * as idMap from "../../../engine/base/id-map.ts";
+import { encodeMemcomparable } from "../../../engine/base/memcomparable.ts";
+import { KvPair, Mutation, Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { TIKV_SERVICE, type TikvCall, type TikvReply } from "../../../engine/protocol/services.ts";
+import { isDecodable } from "../../../engine/region/borders.ts";
+import { DEFAULT_LOAD } from "../../../engine/store/defaults.ts";
+import { recordFlow } from "../../../engine/store/load/events.ts";
+import { sumFlow, takeLoadStats } from "../../../engine/store/load/flow.ts";
+import { onLoadSplits } from "../../../engine/store/load/split.ts";
+import { noLoad } from "../../../engine/store/load/state.ts";
+import type { StoreTurn } from "../../../engine/store/turn.ts";
+import { openTurn } from "../../../engine/store/working-copy.ts";
+import { between, pick, type Random } from "../../base/random.ts";
+import { LOAD_SPLITS } from "../../checkers/load-splits.ts";
+import { verify } from "../../checkers/published/step.ts";
+import { storeCall } from "../../workloads/protocol/store-round.ts";
+import type { Part, Step } from "../part.ts";
+import { startStores } from "../raft/groups.ts";
+
+const PAIRS = Array<KvPair>(3).fill(KvPair.make());
+
+const spread = (random: Random): string => `${between(random, 100, 999)}/suffix`;
+/**
+ * The key of request `i`. Only the first two loads can be spread. Odd requests of a queue delete.
+ */
+const SHAPES: Readonly<Record<string, (random: Random, i: number) => string>> = {
+  spread,
+  one_prefix: (random) => `a-long-prefix/${spread(random)}`,
+  hot_key: (random) => (random() < 0.85 ? "500" : spread(random)),
+  ascending: (_, i) => `${1e7 + i}`,
+  queue: (_, i) => `${2e7 + i - (i % 2) * 3001}`,
+};
+
+export const loadTrials: Part = (world) => {
+  const { machine } = startStores(world, LATEST_LEVEL, [EMPTY_KEY]).nodes[0]!;
+  const step = (random: Random): Step => {
+    const [shape, keyOf] = pick(random, Object.entries(SHAPES));
+    const reads = shape === "queue" ? [] : (["KvGet", "KvScan", "RawScan"] as const);
+    const method = pick(random, ["RawPut", "KvPrewrite", "RawPut", ...reads] as const);
+    const obstacle = pick(random, ["", "", "", "idle", "off", "small gain"]);
+    const splitQps = obstacle === "off" ? 0 : pick(random, [100, 3000]);
+    const [parts, gain] = [between(random, 2, 4), obstacle === "small gain" ? 1.2 : 3];
+    const text = `${method} of ${shape} ${obstacle}, ${parts} parts, ${splitQps} reads`;
+    const expect = (holds: boolean, problem: string): void =>
+      verify({ world, machine }, LOAD_SPLITS, holds ? undefined : `${problem} (${text})`);
+    const config = { ...machine.config, load: { ...DEFAULT_LOAD, splitQps } };
+    const now = { monotonicMs: 0, wallMs: 1e12 };
+    const turn = openTurn(
+      { ...machine.state!, load: noLoad(), config },
+      now,
+      machine.watched,
+      false,
+    );
+    const regionId = turn.replicas.all()[0]!.region.id;
+    const keys: Key[] = [];
+    const nextCall = (): TikvCall => {
+      const key = Key(keyOf(random, keys.length));
+      const deletes = keys.push(key) % 2 === 0 && shape === "queue";
+      const mutations = [Mutation.make({ op: deletes ? Op.Del : Op.Put, key })];
+      const own = deletes && method === "RawPut" ? "RawDelete" : method;
+      return storeCall(own, { key, startKey: key, mutations } as never, { regionId });
+    };
+    let borders: readonly Key[] | undefined;
+    for (let second = 1; second <= 15 && borders === undefined; second++) {
+      for (let tick = 0; tick < 10; tick++)
+        serve(turn, Array.from({ length: 32 }, nextCall), keys.length, random() < 0.5);
+      now.monotonicMs += 1000;
+      const stats = takeLoadStats(turn, now.monotonicMs * (obstacle === "idle" ? 0.5 : 0.9));
+      const counts = [
+        stats.queryStats!.get + stats.queryStats!.put,
+        stats.keysRead! + stats.keysWritten!,
+      ];
+      expect(counts.join() === `320,${method.endsWith("Scan") ? 960 : 320}`, "misreports its load");
+      onLoadSplits(turn, [{ regionId, parts, gain }]);
+      for (const { purpose } of idMap.values(turn.pd.calls.byTicket))
+        if (purpose.type === "split") borders = purpose.keys;
+      expect(borders === undefined || second >= 10, `splits after only ${second} s`);
+    }
+    const isRaw = method.startsWith("Raw");
+    const needsRawBorder = isRaw && shape === "one_prefix";
+    const isReadMuch = /Get|Scan/.test(method) && splitQps === 100 && !needsRawBorder;
+    const canSpread = shape === "spread" || shape === "one_prefix";
+    const pays = canSpread && (obstacle === "" || isReadMuch);
+    expect(pays === !!borders || (isReadMuch && !canSpread), pays ? "does not split" : "splits");
+    const kinds = turn.load.window.hotspots.map(({ kind }) => kind).join();
+    const hotspot = canSpread || obstacle === "idle" ? "" : shape;
+    expect(!!borders || shape === "queue" || kinds === hotspot, `reports the hotspots "${kinds}"`);
+    if (borders === undefined || isReadMuch) return [shape, text];
+    expect(needsRawBorder || borders.every(isDecodable), "makes a needless raw border");
+    const counts = Array<number>(borders.length + 1).fill(0);
+    for (const key of isRaw ? keys : keys.map(encodeMemcomparable))
+      counts[borders.filter((border) => border <= key).length]! += 1;
+    expect(Math.max(...counts) < (1.3 * keys.length) / parts, `makes parts of ${counts.join()}`);
+    return [shape, `${text}: ${counts.join()}`];
+  };
+  return { steps: 12, meanGapUs: 1000, step };
+};
+
+/** The replies come in the step of their requests, or in the next one. */
+function serve(turn: StoreTurn, calls: readonly TikvCall[], first: number, waits: boolean): void {
+  const inputs = calls.map(
+    (call, i) => ({ type: "request", ticket: Ticket(first + i), call }) as const,
+  );
+  if (waits) recordFlow(turn, inputs);
+  for (const { ticket, call } of inputs) {
+    const { method } = call;
+    const response = TIKV_SERVICE.methods[method].response.make({ kvs: PAIRS, pairs: PAIRS });
+    turn.effects.push({ type: "reply", ticket, reply: { method, response } as TikvReply });
+  }
+  recordFlow(turn, waits ? [] : inputs);
+  turn.effects.length = 0;
+  sumFlow(turn);
+}

@@ -1,0 +1,125 @@
+/** Bugs in what a mechanism leaves behind, and in its effect on progress and on other clients. */
+import type { PlantedBug } from "./bug.ts";
+
+const bug = (
+  id: string,
+  name: string,
+  note: string,
+  scenario: string,
+  [file, find, replace]: readonly [string, string, string],
+): PlantedBug => ({
+  id,
+  name,
+  source: `design note ${note}`,
+  tier: 1,
+  edits: [{ file: `engine/${file}.ts`, find, replace }],
+  scenarios: [scenario],
+});
+
+export const GUARANTEE_BUGS: readonly PlantedBug[] = [
+  bug("GU1", "admission gives all priorities the same share", "030", "admission", [
+    "service/admission/queue",
+    "const PRIORITY_WEIGHT = 8;",
+    "const PRIORITY_WEIGHT = 1;",
+  ]),
+  bug("GU2", "a flow counts its finished scans as running", "030", "request-path", [
+    "service/admission/turn-budget",
+    "flow.scans += change;",
+    "flow.scans += Math.max(change, 0);",
+  ]),
+  bug("GU3", "a raw write keeps its region's permit", "030", "connections", [
+    "client/routing/write-fence",
+    "      if (write.admittedTo !== undefined) this.#permits.release(write.admittedTo);\n    }",
+    "    }",
+  ]),
+  bug(
+    "GU4",
+    "a refused batch of deletions is repeated with its replaced keys",
+    "030",
+    "raw-writes",
+    [
+      "client/routing/write-order",
+      "request.keys.filter((key) => !omitted.has(key))",
+      "request.keys",
+    ],
+  ),
+  bug(
+    "GU5",
+    "a shared put fails because a swap has passed another key's put",
+    "030",
+    "raw-writes",
+    [
+      "client/routing/write-order",
+      "new OvertakenError(overtaken, cause)",
+      "new OvertakenError(new Set([...overtaken, ...omitted]), cause)",
+    ],
+  ),
+  bug("GU6", "a split by load separates the head of a queue from its tail", "022", "store-load", [
+    "store/load/histogram",
+    "isKept.fill(false, i, tail);",
+    "isKept.fill(true, i, tail);",
+  ]),
+  bug("GU7", "PD offers splits to a store that is not saturated", "022", "scheduler", [
+    "placement/schedule/schedulers/load-splits",
+    "!stats.isSaturated || ",
+    "",
+  ]),
+  bug("GU8", "a new voter joins before the one that it replaces leaves", "022", "scheduler", [
+    "placement/schedule/checkers/rule-checker",
+    "return { goal: withoutVotes(goal, fit, [old]), old };",
+    "return { goal, old };",
+  ]),
+  bug("GU9", "a repair names a new voter that it has not added", "022", "scheduler", [
+    "placement/schedule/operators/operator",
+    'if (peerOn(info, store) === undefined) steps.push({ type: "add_learner", store });',
+    'if (peerOn(info, store) === undefined && info.downPeers.length === 0) steps.push({ type: "add_learner", store });',
+  ]),
+  bug("GU10", "PD's oracle follows an unconfirmed commit by more than a day", "028", "scheduler", [
+    "placement/recovery/old-copies",
+    "const MAX_UNCONFIRMED_MS = 24 * 3_600_000;",
+    "const MAX_UNCONFIRMED_MS = Infinity;",
+  ]),
+  bug(
+    "GU11",
+    "a local read is served while PD is behind the store's commits",
+    "028",
+    "damaged-exports",
+    [
+      "store/local-reader",
+      "if (isOracleBehind(state)) return undefined;",
+      "if (isOracleBehind(state) && state.safePoint === undefined) return undefined;",
+    ],
+  ),
+  bug(
+    "GU12",
+    "an export gives up at a log batch that is damaged and flushed",
+    "004",
+    "damaged-exports",
+    [
+      "storage/log/intact-batches",
+      'if (frame.type !== "frame") continue;',
+      'if (frame.type !== "frame") return undefined;',
+    ],
+  ),
+  bug("GU13", "a pass of verification leaves out every other table", "008", "latent-damage", [
+    "store/verification/pass",
+    "verifying.end : number + 1);",
+    "verifying.end : number + 2);",
+  ]),
+  bug("GU14", "a store forgets that a replica waits for its repair", "008", "latent-damage", [
+    "store/verification/repair",
+    'stage: "receiving", term, dueAt',
+    'stage: "done", term, dueAt',
+  ]),
+  bug(
+    "GU15",
+    "a repair demotes the leader for a sole voter that no longer reaches PD",
+    "022",
+    "scheduler",
+    [
+      "placement/schedule/operators/progress",
+      "step.voters.some((store) => !arrangementOf(info).voters.includes(store)) &&",
+      "",
+    ],
+  ),
+];
