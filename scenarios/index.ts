@@ -211,6 +211,7 @@ export const DEFAULT_BATCH: readonly Scenario[] = [
   ...SCENARIOS.filter(({ name }) => FEATURES.includes(name)),
   badReads,
   latentDamage,
+  damagedExports,
   loadSplits,
   crashedWorkers,
   lostTimestamps,
