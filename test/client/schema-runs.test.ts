@@ -186,4 +186,12 @@ test("MessagePack refuses a Map in a property of an array, unless it has a schem
   deepStrictEqual(await space.get(client, []), [1]);
 });
 
+test("a put leaves Zod's registry as it is", async () => {
+  const name = z.string().check(z.meta({ id: "Name" }));
+  const before = z.toJSONSchema(z.globalRegistry);
+  await spaceOf(z.object({ name })).put(clientOf({}), [], { name: "a" });
+  deepStrictEqual(z.toJSONSchema(z.globalRegistry), before);
+  z.globalRegistry.remove(name);
+});
+
 test.run();

@@ -16,7 +16,9 @@ const isDefinedIn = (outer: unknown, inner: unknown): boolean =>
 export function isOriginalZod4(node: SchemaNode): boolean {
   if (!Object.hasOwn(node, "_zod")) return false;
   const { constr: Schema, def } = node["_zod"];
-  return String(validateOf(node)) === String(validateOf(new Schema(def)));
+  // A check may register its schema, as `z.meta` does.
+  const copy = new Schema(Object.create(def, { checks: { value: [], enumerable: true } }));
+  return String(validateOf(node)) === String(validateOf(copy));
 }
 
 /** Each class of Zod 3 directly extends the class that defines `validate`. */
