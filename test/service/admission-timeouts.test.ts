@@ -98,6 +98,35 @@ test("a stall fails no call of a steady loader that repeats its expired calls", 
   }
 });
 
+test("a steady loader that loses a few calls to its timeout is not refused", () => {
+  const put: CallSpec = { method: "RawPut", grpcTimeoutMs: 2000 };
+  const store = new ModelStore(30);
+  const queue = store.connect();
+  store.latencyMs = 10;
+  let lanes = store.offer([queue], put, 6, 300);
+  let repeats = 0;
+  for (let ms = 0; ms < 10_000; ms += 5) {
+    store.run(5);
+    lanes = lanes.map((call) => {
+      if (call.busy) assert.unreachable(`refused at ${ms} ms`);
+      if (!call.isServed && store.timers.nowMs() < call.leavesMs) return call;
+      if (!call.isServed) repeats += 1;
+      return store.send(queue, put);
+    });
+  }
+  assert.ok(repeats > 4, `${repeats} calls expire`);
+});
+
+test("a caller with a grpc-timeout does not hide a spike that follows a backlog", () => {
+  const store = new ModelStore(30);
+  const queue = store.connect();
+  store.offer([store.connect()], { method: "RawPut", timeoutMs: 60_000 }, 60, 200);
+  store.send(store.connect(), { method: "RawPut", grpcTimeoutMs: 2000 });
+  store.run(7000);
+  const spike = store.offer([queue], { method: "KvPrewrite", signalMs: 1000 }, 1, 4000);
+  assert.ok(spike.some(({ busy }) => busy !== undefined));
+});
+
 test("callers that have stopped giving up begin no overload", () => {
   const store = new ModelStore(30);
   const queue = store.connect();

@@ -182,7 +182,7 @@ export class Admission {
   noteFinished(entry: Entry): void {
     this.#budget.countScan(entry, -1);
     if (entry.sequence > 0 && entry.waiter.ended && this.waiting.count > 0)
-      this.#noteMiss(entry, this.#ports.timers.nowMs());
+      this.#overload.noteMiss(entry, this.#ports.timers.nowMs());
   }
 
   /** A read has taken this much work. */
@@ -297,7 +297,7 @@ export class Admission {
     if (ended || nowMs - entry.queuedAtMs >= entry.timeoutMs) {
       // Neither a stall nor a client that does not read its replies is an overload.
       if (entry.sequence <= this.#delayedUpTo && entry.owner.isReading)
-        this.#noteMiss(entry, nowMs);
+        overload.noteMiss(entry, nowMs);
       this.#refused[ended ? "cancelled" : "deadline"] += 1;
       if (ended) return true;
       // The Rust client repeats a call that has timed out, but not one that has a region error.
@@ -305,11 +305,7 @@ export class Admission {
       else answerWith(entry, deadlineExceeded());
       return true;
     }
-    const { kind } = entry.cost;
-    if (hasBegun(kind)) return false;
-    // A refused raw write loses its place, so other calls' deadlines must not decide that.
-    const judgesSignal = kind !== "raw_write" || entry.flow.missedIn === overload.ended;
-    const backoffMs = overload.backoffMsOf(entry, nowMs, judgesSignal);
+    const backoffMs = overload.backoffMsOf(entry, nowMs);
     if (backoffMs === undefined) return false;
     overload.noteRefusal(nowMs);
     this.#refuse(entry, "overload", this.#overloaded(backoffMs));
@@ -322,11 +318,6 @@ export class Admission {
     if (this.#overload.isActive || !this.#probes.selects(entry, nowMs)) return false;
     answerWith(entry, staleCommand());
     return true;
-  }
-
-  #noteMiss(entry: Entry, nowMs: number): void {
-    this.#overload.noteMiss(entry, nowMs);
-    if (entry.cost.kind === "raw_write") entry.flow.missedIn = this.#overload.ended;
   }
 
   #mayStart(entry: Entry, nowMs: number): boolean {

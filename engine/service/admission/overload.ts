@@ -5,12 +5,13 @@
  */
 import { MAX_TIMESTAMP } from "../../base/timestamp.ts";
 import type { Entry } from "./entry.ts";
-import { startTsOf } from "./request-cost.ts";
+import { hasBegun, startTsOf } from "./request-cost.ts";
 
 /** An overload begins at this many misses. A started request cancels a fraction of one. */
 const OVERLOAD_MISSES = 4;
 const MAX_MISSES = 64;
 const MISSES_PER_START = 1 / 32;
+const MISSES_PER_REPEATING_START = 1 / 2;
 /** Arrivals and starts are compared over this time. After a stall, the queue shrinks. */
 const GROWTH_MS = 80;
 /** Callers with a `grpc-timeout` may not repeat. Their full queue must then still seem to grow. */
@@ -30,11 +31,12 @@ const MAX_TRANSACTIONS = 16_384;
 
 export class Overload {
   isActive = false;
-  /** The number of overloads that have ended. */
-  ended = 0;
   /** How long the callers that have given up had waited: an estimate of a high quantile. */
   deadlineMs = 0;
   isTimeoutPerRequest = false;
+  /** The number of overloads that have ended. */
+  #ended = 0;
+  /** Negative while callers with a `grpc-timeout` succeed: repeating serves them better. */
   #misses = 0;
   #missedAtMs = -Infinity;
   #turnAtMs = 0;
@@ -50,9 +52,9 @@ export class Overload {
 
   /** The caller of a waiting request has gone. */
   noteMiss(entry: Entry, nowMs: number): void {
+    if (entry.cost.kind === "raw_write") entry.flow.missedIn = this.#ended;
     // The repeats of a burst are no new work.
-    if (entry.timesOutInTransit && entry.waiter.ticket === undefined)
-      this.#growth -= entry.cost.work;
+    if (entry.timesOutInTransit && entry.waiter.ticket === undefined) this.#grow(entry, -1);
     // Callers with a `grpc-timeout` survive a stall by repeating, but fail if they are refused.
     const stalledAtMs = nowMs - this.#turnAtMs > this.#stallMs ? nowMs : this.#stalledAtMs;
     if (nowMs < this.#expectsRepeatsUntilMs && entry.queuedAtMs < stalledAtMs + STALL_MS) return;
@@ -65,6 +67,7 @@ export class Overload {
     const errorMs = Math.min(ageMs, 2 * this.deadlineMs) - this.deadlineMs;
     this.deadlineMs += errorMs / (errorMs > 0 ? 4 : 16);
     this.isTimeoutPerRequest = entry.timesOutInTransit;
+    if (!entry.timesOutInTransit) this.#misses = Math.max(0, this.#misses);
     this.noteRefusal(nowMs);
   }
 
@@ -82,15 +85,16 @@ export class Overload {
   }
 
   noteStart(entry: Entry): void {
-    if (this.#misses === 0 && entry.sequence === 0) return;
-    if (entry.sequence > 0)
-      this.#growth -= entry.cost.work * (entry.timesOutInTransit ? STARTED_SHARE : 1);
+    if (this.#misses <= 0 && entry.sequence === 0) return;
+    if (entry.sequence > 0) this.#grow(entry, entry.timesOutInTransit ? -STARTED_SHARE : -1);
     // A refused caller that returns had more time than the store assumed.
     const deadlines = signalAgeOf(entry) / this.deadlineMs;
     const hasReturned = entry.hidesDeadline
       ? entry.isRetry && this.isActive
       : deadlines >= LONG_DEADLINE && deadlines < 2 * LONG_DEADLINE;
-    this.#misses = Math.max(0, this.#misses - (hasReturned ? 1.5 : MISSES_PER_START));
+    if (entry.timesOutInTransit && !this.isActive)
+      this.#misses = Math.max(-MAX_MISSES, this.#misses - MISSES_PER_REPEATING_START);
+    else this.#misses = Math.max(0, this.#misses - (hasReturned ? 1.5 : MISSES_PER_START));
     const startTs = transactionOf(entry);
     if (startTs === undefined || this.#started.add(startTs).size < MAX_TRANSACTIONS) return;
     this.#startedEarlier = this.#started;
@@ -104,14 +108,13 @@ export class Overload {
     this.#stallMs += (STALL_MS + 2 * tookMs - this.#stallMs) / 8;
     this.#turnAtMs = nowMs;
     if (nowMs - this.#missedAtMs > Math.max(1000, 2 * this.deadlineMs)) {
-      this.#misses = 0;
+      this.#misses = Math.min(0, this.#misses);
       this.deadlineMs = 0;
     }
     const isMeasured = nowMs - this.#growthSinceMs >= GROWTH_MS;
     const keepsMissing = this.#misses >= OVERLOAD_MISSES && this.#missedAtMs >= this.#growthSinceMs;
     const begins = keepsMissing && isMeasured && this.#growth > 0;
-    if (isMeasured || this.#misses === 0) {
-      // The repeats of a burst come after its queue has shrunk, and must not seem to be growth.
+    if (isMeasured || this.#misses <= 0) {
       const keepsLoss = this.#misses > 0 || (hasQueue && nowMs < this.#expectsRepeatsUntilMs);
       this.#growth = keepsLoss ? Math.min(0, this.#growth) : 0;
       this.#growthSinceMs = nowMs;
@@ -119,16 +122,20 @@ export class Overload {
     const isActive = this.isActive ? this.#misses > 0 : begins;
     if (isActive === this.isActive) return false;
     this.isActive = isActive;
-    if (!isActive) this.ended += 1;
+    if (!isActive) this.#ended += 1;
     return true;
+  }
+
+  /** A burst's queue shrinks before its calls expire and are repeated, so that counts too. */
+  #grow(entry: Entry, share: number): void {
+    if (this.#misses > 0 || entry.timesOutInTransit) this.#growth += share * entry.cost.work;
   }
 
   /** Call this when a request begins to wait. */
   noteQueued(entry: Entry): void {
-    this.#growth += entry.cost.work;
+    this.#grow(entry, 1);
     if (entry.timesOutInTransit) this.#expectsRepeatsUntilMs = entry.queuedAtMs + MAX_DEADLINE_MS;
     const startTs = transactionOf(entry);
-    entry.hash = undefined;
     if (startTs === undefined) return;
     entry.continues = this.#started.has(startTs) || this.#startedEarlier.has(startTs);
   }
@@ -151,8 +158,8 @@ export class Overload {
    * Defined if the request should be refused now, while its caller can still learn that it has had
    * no effect. After this pause, the caller has gone or is known to have a long deadline.
    */
-  backoffMsOf(entry: Entry, nowMs: number, judgesSignal: boolean): number | undefined {
-    if (!this.isActive) return undefined;
+  backoffMsOf(entry: Entry, nowMs: number): number | undefined {
+    if (!this.isActive || hasBegun(entry.cost.kind)) return undefined;
     const longMs = LONG_DEADLINE * this.deadlineMs;
     const waitedMs = nowMs - entry.queuedAtMs;
     if (entry.hidesDeadline) {
@@ -160,11 +167,11 @@ export class Overload {
       const limitMs = Math.max(this.deadlineMs - CLIENT_GO_PAUSE_MS, CLIENT_GO_PAUSE_MS / 4);
       return entry.isRetry || waitedMs < limitMs ? undefined : Math.ceil(longMs);
     }
+    // A refused raw write loses its place, so other calls' deadlines must not decide that.
+    const judgesSignal = entry.cost.kind !== "raw_write" || entry.flow.missedIn === this.#ended;
     const ageMs = judgesSignal ? signalAgeOf(entry) : 0;
-    const leftMs = Math.min(
-      entry.timeoutMs,
-      ageMs > 0 && ageMs < longMs ? longMs - ageMs : Infinity,
-    );
+    const signalLeftMs = ageMs > 0 && ageMs < longMs ? longMs - ageMs : Infinity;
+    const leftMs = Math.min(entry.timeoutMs, signalLeftMs);
     // A commit that its caller abandons is undetermined, and deciding it costs several requests.
     const isLate =
       entry.cost.kind === "write" && leftMs < entry.timeoutMs && leftMs - waitedMs < longMs / 2;
