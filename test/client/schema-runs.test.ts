@@ -188,10 +188,11 @@ test("MessagePack refuses a Map in a property of an array, unless it has a schem
 
 test("a put leaves Zod's registry as it is", async () => {
   const name = z.string().check(z.meta({ id: "Name" }));
+  const user = z.object({ name }).meta({ id: "User" });
   const before = z.toJSONSchema(z.globalRegistry);
-  await spaceOf(z.object({ name })).put(clientOf({}), [], { name: "a" });
+  await spaceOf(user).put(clientOf({}), [], { name: "a" });
   deepStrictEqual(z.toJSONSchema(z.globalRegistry), before);
-  z.globalRegistry.remove(name);
+  z.globalRegistry.remove(name).remove(user);
 });
 
 test.run();
