@@ -7,6 +7,7 @@ import { Ending } from "../../engine/client/calls/signals.ts";
 import type { KeyTranslation, Ports } from "../../engine/client/ports.ts";
 import { RawClient } from "../../engine/client/raw/raw-client.ts";
 import type { ReadOptions } from "../../engine/client/reads/snapshot.ts";
+import { StoreRefusals } from "../../engine/client/routing/store-refusals.ts";
 import { OrderedWrite, WriteOrder } from "../../engine/client/routing/write-order.ts";
 import { overloadReason } from "../../engine/protocol/overload.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
@@ -120,6 +121,50 @@ for (const [reason, deadline] of Object.entries(DEADLINES)) {
       assert.is(sent.filter((method) => method === "KvBatchRollback").length, 1);
     }));
 }
+
+test("a commit prewrites at a refusing store first, and elsewhere only if that succeeds", () =>
+  cluster.run(async (reader, ports) => {
+    const sent: string[] = [];
+    let isOverloaded = true;
+    const keysSent: string[] = [];
+    const txn = cluster.clientOf(
+      refusing(ports, sent, ({ method, request }) => {
+        if (method === "KvPrewrite") keysSent.push(request.mutations[0]!.key);
+        return isOverloaded;
+      }),
+    );
+    // The cluster has one store, so the second region stands for another.
+    const original = Object.getOwnPropertyDescriptors(StoreRefusals.prototype);
+    StoreRefusals.prototype.atBusiest = (all) => all.slice(-1);
+    const commit = async () => {
+      const transaction = await txn.begin();
+      for (const key of ["e", "y"]) await transaction.put(key, "v");
+      const error = await failureOf(transaction.commit({ timeoutMs: 1000 }));
+      await transaction.settled();
+      return error?.reason;
+    };
+    try {
+      assert.equal(
+        [await commit(), ...sent, ...keysSent.splice(0)],
+        ["timeout", "KvPrewrite", "y"],
+      );
+      isOverloaded = false;
+      assert.equal([await commit(), ...keysSent], [undefined, "y", "e"]);
+      assert.is((await reader.batchGet(["e", "y"])).length, 2);
+    } finally {
+      Object.defineProperties(StoreRefusals.prototype, original);
+    }
+  }));
+
+test("the busiest stores are those with most of the recent refusals", () =>
+  cluster.run(async (_, { clock }) => {
+    const refusals = new StoreRefusals(clock);
+    const busiest = (...stores: number[]) => refusals.atBusiest(stores, (store) => store);
+    for (const store of [1, 1, 1, 2, 2, 3]) refusals.note(store);
+    assert.equal([busiest(1, 2, 3, 4), busiest(3, 4), busiest(4, 5)], [[1, 2], [3], [4, 5]]);
+    await clock.sleep(3000, undefined);
+    assert.equal(busiest(1, 4), [1, 4]);
+  }));
 
 test("a commit is undetermined if the refusal follows a lost attempt", () =>
   cluster.run(async (_, ports) => {

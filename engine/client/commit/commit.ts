@@ -30,6 +30,7 @@ import { ClientError } from "../errors.ts";
 import type { CommitMode } from "../events.ts";
 import { describeLock, keyFailure, lockConflict, prewriteFailure } from "../locks/key-errors.ts";
 import {
+  type Batch,
   splitBatches,
   forEachBatch,
   mapBatches,
@@ -48,6 +49,10 @@ import { lacksLevelForExpiry } from "../calls/error-texts.ts";
 
 /** Pauses of a partly locked transaction for the locks of others. */
 const MAX_WAITS = 2;
+/** A larger transaction sends its prewrites in key order, also in an overload. */
+const MAX_ORDERED_REGIONS = 16;
+
+type WriteBatch = Batch<readonly [Key, Write]>;
 
 export interface Committed {
   readonly commitTs: Timestamp;
@@ -77,6 +82,8 @@ export class Committer {
   /** It may give up at a lock, and a delayed prewrite must not commit it then: two phases. */
   readonly #isPartlyLocked: boolean;
   readonly #batches: { readonly backoff: Backoff; readonly items: CommitPlan["writes"] }[] = [];
+  /** The writes of which no prewrite has been sent, while those at overloaded stores go first. */
+  #unsent: CommitPlan["writes"] = [];
   #waits = 0;
 
   constructor(cluster: Cluster, resolver: LockResolver, plan: CommitPlan) {
@@ -127,6 +134,7 @@ export class Committer {
         forUpdateTs === 0n && own.sent.lacksBatch && own.sent.refused?.has(own) === true,
     );
     const unlocked = new Set(refused.flatMap(({ items }) => items.map(([key]) => key)));
+    for (const [key] of this.#unsent) unlocked.add(key);
     const all = writes.map(([key]) => key).filter((key) => !unlocked.has(key));
     await sendAll(this.#cluster, backoff, all, (context, keys) => ({
       method: "KvBatchRollback",
@@ -160,18 +168,19 @@ export class Committer {
           onePhase = false;
         }
         // One phase needs all keys in one request.
-        const batches = onePhase ? groups : splitBatches(groups, sizeOf);
+        const batches = onePhase ? groups : splitBatches(this.#sentNow(groups), sizeOf);
         const how = { onePhase, asyncCommit: kind.asyncCommit, floor };
         const done = await mapBatches(backoff, batches, sizeOf, (own, { located, items }) =>
           this.#prewriteBatch(own, located, items, how, state),
         );
-        if (!done.includes(false)) break;
-        rest = batches.filter((_, i) => done[i] !== true).flatMap(({ items }) => items);
+        if (!done.includes(false) && this.#unsent.length === 0) break;
+        const moved = batches.filter((_, i) => done[i] !== true).flatMap(({ items }) => items);
+        rest = [...moved, ...this.#unsent];
       }
       return state;
     } catch (cause) {
       const error = withLargestPair(cause, () => this.#plan.writes.map((w) => mutationOf(...w)));
-      if (!calculated) throw error;
+      if (!calculated || this.#unsent.length > 0) throw error;
       // A lost prewrite may have been all that a calculated commit needs.
       const committedAt = await this.#verdict.of(backoff, error);
       // Where locks may be left of it they are committed too; that repeats nothing where none are.
@@ -179,6 +188,24 @@ export class Committer {
         ? { ...state, minCommitTs: committedAt, fellBack: false }
         : { ...state, onePhaseTs: committedAt };
     }
+  }
+
+  /**
+   * The first prewrites go only to the stores that are most likely to refuse them. The others would
+   * otherwise write locks and rollbacks in vain, which the overloaded stores must also replicate.
+   */
+  #sentNow(groups: readonly WriteBatch[]): readonly WriteBatch[] {
+    const mayDefer =
+      this.#batches.length === 0 &&
+      this.#plan.forUpdateTs === 0n &&
+      groups.length <= MAX_ORDERED_REGIONS;
+    const { refusals } = this.#cluster.health;
+    const first = mayDefer
+      ? refusals.atBusiest(groups, ({ located }) => located.route.peer.storeId)
+      : groups;
+    this.#unsent =
+      first === groups ? [] : groups.flatMap((one) => (first.includes(one) ? [] : one.items));
+    return first;
   }
 
   /** Whether the batch is done; not where its region has changed. */

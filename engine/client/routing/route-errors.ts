@@ -102,6 +102,7 @@ export class RouteErrors {
     write: OrderedWrite | undefined,
   ): Promise<void> {
     this.#health.noteReply(route.peer.storeId);
+    this.#health.refusals.note(route.peer.storeId);
     backoff.sent.count -= 1;
     (backoff.sent.refused ??= new Set()).add(backoff);
     await backoff.wait("overload", reason, backoffMs);

@@ -9,6 +9,7 @@ import type { Backoff } from "../calls/backoff.ts";
 import type { Ports } from "../ports.ts";
 import { PROBE_MS, type ProbeReply, type Probes } from "./probes.ts";
 import type { RegionCache, Route } from "./regions.ts";
+import { StoreRefusals } from "./store-refusals.ts";
 import type { StoreCache } from "./stores.ts";
 
 /** Longest wait for a replica that is asked instead of the leader. */
@@ -54,6 +55,7 @@ interface Routing {
 }
 
 export class StoreHealth {
+  readonly refusals: StoreRefusals;
   readonly #routing: Routing;
   readonly #probes: Probes;
   readonly #records = new Map<number, Health>();
@@ -64,6 +66,7 @@ export class StoreHealth {
   constructor(routing: Routing, probes: Probes) {
     this.#routing = routing;
     this.#probes = probes;
+    this.refusals = new StoreRefusals(routing.ports.clock);
     this.#routeProbes = new Background(routing.ports, FAILOVER_MS);
     this.#readProbes = new Background(routing.ports, FAILOVER_MS);
   }
