@@ -53,7 +53,7 @@ export const crashedWorkers: Scenario = {
   safetyMs: 2000,
   livenessMs: 120_000,
   variants: [
-    { name: "", weight: 2, change: (scenario) => scenario },
+    { name: "", weight: 4, change: (scenario) => scenario },
     // A call may then fail, but the waits must end and leave no lock.
     {
       name: "faults",

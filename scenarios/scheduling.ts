@@ -30,7 +30,7 @@ export const balancing: Scenario = {
 /** Small thresholds let a short run split, under the faults and features of other scenarios. */
 const earlySplits = (name: string, workload: Scenario["workload"]): Variant => ({
   name,
-  weight: 6,
+  weight: 14,
   change: (scenario) =>
     withForeignFaults(
       withEarlyLoadSplits({

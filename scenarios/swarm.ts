@@ -128,6 +128,12 @@ const FOREIGN: readonly Fault["type"][] = [
   "full_disk",
 ];
 
+/** A spike has transactions, whose audit would take the raw clients' keys for damaged records. */
+const featuresBeside = ({ registers, inserts, recorded }: Scenario["workload"]): string[] => [
+  ...COMMON_FEATURES.filter((feature) => feature !== "spikes" || !(registers || inserts)),
+  ...(recorded ? ["direct calls"] : []),
+];
+
 /**
  * For the scenario of one feature: about every second seed has a fault that it does not list,
  * every second has small limits, and most have some of the common features.
@@ -135,7 +141,7 @@ const FOREIGN: readonly Fault["type"][] = [
 export const withForeignFaults = (scenario: Scenario): Scenario => ({
   ...scenario,
   hasSmallLimits: true,
-  features: [...COMMON_FEATURES, ...(scenario.workload.recorded ? ["direct calls"] : [])],
+  features: featuresBeside(scenario.workload),
   faults: [
     ...scenario.faults,
     ...EVERYTHING.filter(({ type }) => FOREIGN.includes(type)).map((fault) => ({
@@ -205,8 +211,7 @@ export const swarm: Scenario = {
   buggify: true,
   requestPath: 200_000,
   verification: 150_000,
-  // A restore of PD is not safe beside a spike's transactions.
-  features: COMMON_FEATURES.filter((feature) => feature !== "spikes"),
+  features: featuresBeside(WORKLOAD),
   testsRecoveryTime: true,
   bursts: { maxEvents: 22_000 },
   lengths: [

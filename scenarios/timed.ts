@@ -9,7 +9,7 @@ export const TIMED_ONLY: readonly string[] = ["cost"];
  * is younger than most schedules. Design note 043 has the measurements for `rare-states`. In the
  * short runs of `swarm`, new mechanisms meet all faults.
  */
-const LEAST_YIELDS: Readonly<Record<string, number>> = { "rare-states": 112, swarm: 26 };
+const LEAST_YIELDS: Readonly<Record<string, number>> = { "rare-states": 115, swarm: 26 };
 
 /**
  * The scenarios of the newest mechanisms have had no time to catch anything, and their code is the
@@ -18,9 +18,9 @@ const LEAST_YIELDS: Readonly<Record<string, number>> = { "rare-states": 112, swa
 export const NEW_SCENARIOS: Readonly<Record<string, number>> = {
   "arrival-order": 26,
   overload: 26,
-  "lost-timestamps": 12,
+  "lost-timestamps": 20,
   "load-splits": 24,
-  "latent-damage": 10,
+  "latent-damage": 18,
   "crashed-workers": 10,
   "direct-calls": 10,
   connections: 10,

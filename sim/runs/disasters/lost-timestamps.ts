@@ -17,14 +17,16 @@ import { stackOf } from "../../../engine/storage/state.ts";
 import { isJoined } from "../../../engine/store/query.ts";
 import { isOracleBehind } from "../../../engine/store/timestamps/older-oracle.ts";
 import { seededDraws, settle } from "../../base/decisions/decisions.ts";
-import { between, chance, pick, type Random } from "../../base/random.ts";
+import { between, chance, pick, pickWeighted, type Random } from "../../base/random.ts";
 import { narrateNow } from "../../base/trace/trace.ts";
 import { precondition } from "../../checkers/preconditions.ts";
 import { publishedOf } from "../../checkers/published/state.ts";
 import { passed } from "../../checkers/verdict.ts";
 import { leaderOf } from "../../cluster/admin.ts";
 import { reached } from "../../cluster/coverage-points.ts";
+import { FAULTS_ENDED } from "../../cluster/phases.ts";
 import { replicasOf } from "../../cluster/replicas.ts";
+import { schedule } from "../../kernel/event-queue.ts";
 import { STORE_STEPPED, WARNING_LOGGED } from "../../kernel/events.ts";
 import { givePlacement } from "../../kernel/inbox.ts";
 import { restart } from "../../kernel/machines/process.ts";
@@ -43,8 +45,12 @@ const SYNC_MS = 150;
 const LATE_START_US = 3_000_000;
 
 /** Only a store that keeps running gets a timestamp before PD has caught up. */
-const RESTORES = ["any", "after a long jump", "under running stores"] as const;
-type Restore = (typeof RESTORES)[number];
+const RESTORES = [
+  [1, "any"],
+  [2, "after a long jump"],
+  [2, "under running stores"],
+] as const;
+type Restore = (typeof RESTORES)[number][1];
 
 export function* loseTimestamps(world: World, random: Random): Script {
   const hasLevel = allows(world.knobs.featureLevel, "logged_oracle_time");
@@ -54,7 +60,7 @@ export function* loseTimestamps(world: World, random: Random): Script {
   const copies = world.members.map(copyOf);
   // A follower may not have seen the jump. Only a later mark then explains its commits.
   if (world.knobs.replicas > 1) yield* waitMs(5000);
-  const drawn = pick(seededDraws(world.decisions, "knob/restore"), RESTORES);
+  const drawn = pickWeighted<Restore>(seededDraws(world.decisions, "knob/restore"), RESTORES);
   const kind = settle<Restore>(world.decisions, "restore", drawn, "any");
   const isLong = kind === "after a long jump";
   const unaware = isLong ? yield* jumpFar(world) : undefined;
@@ -67,11 +73,7 @@ export function* loseTimestamps(world: World, random: Random): Script {
 
   const published = publishedOf(world);
   const lostTs = published.issuedTs;
-  const links = bothWays(
-    world.clients.map(({ node }) => node),
-    world.members.map(({ node }) => node),
-  );
-  cut(world.network, links);
+  const reconnect = cutClientsOff(world);
   watchWaits(world);
   restoreMembers(world, copies, random);
   published.issuedTs = 0n;
@@ -81,8 +83,29 @@ export function* loseTimestamps(world: World, random: Random): Script {
   while (oracleMs(world) <= physicalOf(Timestamp(lostTs)))
     yield "the oracle to pass the timestamps that it has lost";
   if (published.issuedTs < lostTs) published.issuedTs = lostTs;
-  mend(world.network, links);
+  reconnect();
   passed(world, "disaster recovery");
+}
+
+/**
+ * Returns what mends their links to PD. The end of the faults heals all links, so they are cut
+ * again.
+ */
+function cutClientsOff(world: World): () => void {
+  const links = bothWays(
+    world.clients.map(({ node }) => node),
+    world.members.map(({ node }) => node),
+  );
+  let isCut = true;
+  const run = (): void => cut(world.network, links);
+  run();
+  on(world, FAULTS_ENDED, () => {
+    if (isCut) schedule(world.queue, world.timeUs, { type: "action", name: "operator", run });
+  });
+  return () => {
+    isCut = false;
+    mend(world.network, links);
+  };
 }
 
 /** Returns the store that PD could not reach meanwhile, if another one can lead in its place. */
