@@ -51,7 +51,7 @@ async function measure(cli: string, { limit, mib, value, directory }: Options): 
 backup.allowed-storage = ${JSON.stringify([scratch.path])}
 coprocessor.region-split-size = "${Math.ceil(mib / CONCURRENCY)}MiB"\n`,
   });
-  const peak = (): string => (peakMemory(cluster.stores[0]!.pid()) / 2 ** 20).toFixed(0);
+  const peak = (): string => (peakMemory(cluster.stores[0]!.pid()!) / 2 ** 20).toFixed(0);
   const args = [join(scratch.path, "backup"), `--concurrency=${CONCURRENCY}`];
   try {
     await loadRows(cluster, { mib, value, order: "random", text: false });

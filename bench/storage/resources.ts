@@ -3,7 +3,7 @@ import { lstatSync, readFileSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 
 /** The most memory a process has held, in bytes, mapped files included. */
-export const peakMemory = (pid: number | "self" = "self"): number =>
+export const peakMemory = (pid: number): number =>
   1024 * numberIn(`/proc/${pid}/status`, /VmHWM:\s+(\d+)/);
 
 /** The memory that a process holds now, in bytes. */

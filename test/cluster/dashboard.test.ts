@@ -5,7 +5,7 @@ import { chromium } from "playwright-core";
 import type { Page } from "playwright-core";
 import * as assert from "uvu/assert";
 import { chromiumPath } from "../web/browser.ts";
-import { Model } from "../../bench/scale/model.ts";
+import { Model } from "../placement/model.ts";
 import type { Members } from "../../engine/placement/admin/dashboard-types.ts";
 import { connectionOf } from "../../admin/cli/connection.ts";
 import { pdRequest } from "../../admin/cli/pd-http.ts";

@@ -1,5 +1,5 @@
 /** Runs the rule checker on one region, in a cluster whose stores have a given state. */
-import { Member } from "../../bench/scale/member.ts";
+import { Member } from "./member.ts";
 import { fail, unreachable } from "../../engine/base/assert.ts";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import * as idMap from "../../engine/base/id-map.ts";

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import { Model } from "../../bench/scale/model.ts";
+import { Model } from "./model.ts";
 import { Key } from "../../engine/base/bytes.ts";
 import * as tree from "../../engine/base/tree.ts";
 import type { RangeIndex } from "../../engine/placement/policy/range-index.ts";

@@ -1,5 +1,5 @@
 import * as assert from "uvu/assert";
-import type { Model } from "../../bench/scale/model.ts";
+import type { Model } from "./model.ts";
 import { isHot } from "../../engine/placement/schedule/hot-cache.ts";
 import { loadSplits } from "../../engine/placement/schedule/schedulers/load-splits.ts";
 import { PeerStat, StoreStats } from "../../engine/protocol/gen/pdpb.ts";

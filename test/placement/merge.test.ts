@@ -1,5 +1,5 @@
 import * as assert from "uvu/assert";
-import { Member } from "../../bench/scale/member.ts";
+import { Member } from "./member.ts";
 import type { Key } from "../../engine/base/bytes.ts";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";

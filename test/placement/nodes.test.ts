@@ -1,5 +1,5 @@
 import * as assert from "uvu/assert";
-import { Model } from "../../bench/scale/model.ts";
+import { Model } from "./model.ts";
 import { nodeLabels } from "../../engine/base/node-labels.ts";
 import { DEFAULT_RULE } from "../../engine/placement/policy/rules.ts";
 import { PeerRole } from "../../engine/protocol/gen/metapb.ts";

@@ -1,7 +1,7 @@
 /** What `--wait` is told: whether the rules are satisfied, and why a region is not repaired. */
 import fc from "fast-check";
 import { is, match } from "uvu/assert";
-import { Model } from "../../bench/scale/model.ts";
+import { Model } from "./model.ts";
 import { isReplicated } from "../../engine/placement/admin/region-queries.ts";
 import { repairObstacle } from "../../engine/placement/admin/repairs.ts";
 import { all } from "../../engine/placement/catalog/registry.ts";

@@ -1,5 +1,5 @@
 import * as assert from "uvu/assert";
-import { borderAt, Model } from "../../bench/scale/model.ts";
+import { borderAt, Model } from "./model.ts";
 import { Key } from "../../engine/base/bytes.ts";
 import * as idMap from "../../engine/base/id-map.ts";
 import { createWire } from "../../engine/base/wire.ts";

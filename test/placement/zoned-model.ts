@@ -1,5 +1,5 @@
 /** A model of stores for the tests of scheduling. */
-import { Model } from "../../bench/scale/model.ts";
+import { Model } from "./model.ts";
 
 /** Stores in zones 0, 1, 2, 0, ... All regions are on the first three, and led by the first. */
 export function modelOf(stores: number, regions: number, size = 1): Model {

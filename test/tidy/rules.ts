@@ -61,7 +61,7 @@ const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   simhost: ["engine", "sim", "scenarios", "runtime"],
   web: ["engine", "sim", "scenarios"],
   cli: ["runtime", "admin", "simhost"],
-  bench: ["engine", "sim", "scenarios", "runtime", "simhost"],
+  bench: ["engine", "sim", "scenarios", "runtime"],
   test: ["engine", "sim", "scenarios", "runtime", "admin", "simhost", "web", "bench"],
 };
 

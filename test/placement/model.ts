@@ -54,11 +54,10 @@ export class Model {
   /** Store n is at index n - 1. */
   readonly stores: ModelStore[] = [];
   readonly regions: ModelRegion[] = [];
-  readonly counts: Record<"added" | "removed" | "transfers" | "heartbeats", number> = {
+  readonly counts: Record<"added" | "removed" | "transfers", number> = {
     added: 0,
     removed: 0,
     transfers: 0,
-    heartbeats: 0,
   };
   /** The deferred actions, by tick. */
   readonly #later = new Map<number, (() => void)[]>();
@@ -222,7 +221,6 @@ export class Model {
       model.leader = live[region.id % live.length]!;
       model.term += 1;
     }
-    this.counts.heartbeats += 1;
     const request = RegionHeartbeatRequest.make({
       header: this.member.header,
       region,

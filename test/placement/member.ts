@@ -29,8 +29,6 @@ export class Member {
   state: PlacementState;
   nowMs = 0;
   readonly header: RequestHeader;
-  /** Runs each step, so that it can be timed. */
-  around: <T>(take: () => T, isTick: boolean) => T = (take) => take();
   onLog: ((line: LogEffect) => void) | undefined;
   #inputs: PlacementInput[] = [];
   #ticket = 0;
@@ -89,16 +87,16 @@ export class Member {
 
   tick(): void {
     this.nowMs += TICK_MS;
-    this.#step([{ type: "tick" }], true);
+    this.#step([{ type: "tick" }]);
   }
 
   /** Steps until no input is left. */
   flush(batch: number = INPUTS_PER_STEP): void {
-    while (this.#inputs.length > 0) this.#step(this.#inputs.splice(0, batch), false);
+    while (this.#inputs.length > 0) this.#step(this.#inputs.splice(0, batch));
   }
 
-  #step(inputs: readonly PlacementInput[], isTick: boolean): void {
-    const { state, effects } = this.around(() => step(this.state, this.now, inputs), isTick);
+  #step(inputs: readonly PlacementInput[]): void {
+    const { state, effects } = step(this.state, this.now, inputs);
     this.state = state;
     this.#perform(effects);
   }
