@@ -154,8 +154,11 @@ async function generatorOf(client: string, command: Command): Promise<Generator>
     if (typeof python !== "string") command.error(`error: --clients python: ${python.missing}`);
     return { name: "Python", program: [python, fileURLToPath(PYTHON_GENERATOR)], isRaw: true };
   }
-  const binary = await buildGo("bench/overload/go");
-  const program = [binary ?? command.error("error: Go was not found: use --clients node")];
+  const binary = await buildGo("bench/cluster/loadgen");
+  const program = [
+    binary ?? command.error("error: Go was not found: use --clients node"),
+    "spikes",
+  ];
   return client === "go"
     ? { name: "Go", program }
     : { name: "Go, WithTimeout", program, expires: true };

@@ -1,7 +1,7 @@
 /**
- * The JSON between the benchmark and a load generator, which `go/` and `python/` also
- * implement. The generator gets a `Target` as its argument, and answers each line with a `Run` by a
- * `Report`.
+ * The JSON between the benchmark and a load generator, which `../cluster/loadgen/spikes.go` and
+ * `python/` also implement. The generator gets a `Target` as its argument, and answers each line
+ * with a `Run` by a `Report`.
  */
 
 export const SPIKE_LOADS = ["transfers", "scans", "gets", "writes"] as const;

@@ -2,10 +2,13 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
 )
 
 // etcd holds one official client for each connection, all to the same member.
@@ -14,10 +17,12 @@ type etcd struct {
 }
 
 // OpenEtcd connects to the given member only: the leader's own endpoint is etcd's best case.
-func OpenEtcd(endpoints []string, connections int) (Store, error) {
+func OpenEtcd(endpoints []string, connections int) (*etcd, error) {
 	store := &etcd{}
+	// The client would log each call that an overload fails.
+	config := clientv3.Config{Endpoints: endpoints, DialTimeout: 10 * time.Second, Logger: zap.NewNop()}
 	for range connections {
-		client, err := clientv3.New(clientv3.Config{Endpoints: endpoints, DialTimeout: 10 * time.Second})
+		client, err := clientv3.New(config)
 		if err != nil {
 			return nil, err
 		}
@@ -47,6 +52,49 @@ func (store *etcd) Get(ctx context.Context, connection int, key []byte) error {
 		return fmt.Errorf("key %s is missing", key)
 	}
 	return err
+}
+
+func (store *etcd) get(ctx context.Context, key []byte) error { return store.Get(ctx, 0, key) }
+
+func (store *etcd) scan(ctx context.Context, start, end []byte) (int, error) {
+	answer, err := store.clients[0].Get(ctx, string(start), clientv3.WithRange(string(end)))
+	if err != nil {
+		return 0, err
+	}
+	return len(answer.Kvs), nil
+}
+
+func (store *etcd) write(ctx context.Context, reads bool, keys ...[]byte) error {
+	var gets, puts []clientv3.Op
+	for _, key := range keys {
+		gets = append(gets, clientv3.OpGet(string(key)))
+		puts = append(puts, clientv3.OpPut(string(key), string(rowValue)))
+	}
+	var unchanged []clientv3.Cmp
+	if reads {
+		answer, err := store.clients[0].Txn(ctx).Then(gets...).Commit()
+		if err != nil {
+			return err
+		}
+		for _, response := range answer.Responses {
+			pair := response.GetResponseRange().Kvs[0]
+			revision := clientv3.ModRevision(string(pair.Key))
+			unchanged = append(unchanged, clientv3.Compare(revision, "=", pair.ModRevision))
+		}
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	switch answer, err := store.clients[0].Txn(ctx).If(unchanged...).Then(puts...).Commit(); {
+	case errors.Is(err, rpctypes.ErrTooManyRequests):
+		return err
+	case err != nil:
+		return errors.Join(errUndetermined, err)
+	case !answer.Succeeded:
+		return errConflict
+	default:
+		return nil
+	}
 }
 
 // BatchSize: every call is a message of its own.

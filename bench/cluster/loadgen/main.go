@@ -1,8 +1,11 @@
-// loadgen drives one key-value cluster with one shape of load and prints one line of JSON.
+// loadgen drives one key-value cluster, Rutile or etcd. It is the same program for both, so that what is
+// compared is the servers. It calls etcd through its official client.
 //
-// It is the same program for both systems of `npm run bench -- cluster`, so that what is compared is
-// the servers: etcd through its official client, Rutile through grpc-go with TiKV's messages, either
-// one call a command or batches on a stream as TiKV's Go client forms them.
+// With flags, it runs one closed loop of raw puts or gets for `bench cluster`, and prints one line of
+// JSON. It calls Rutile through grpc-go with TiKV's messages, either one call a command or batches on a
+// stream as TiKV's Go client forms them.
+//
+// `loadgen spikes TARGET` runs the transactions of `bench overload`, and calls Rutile through client-go.
 package main
 
 import (
@@ -16,7 +19,15 @@ import (
 )
 
 func main() {
-	if err := run(); err != nil {
+	if len(os.Args) == 3 && os.Args[1] == "spikes" {
+		check(Spikes(os.Args[2]))
+	} else {
+		check(run())
+	}
+}
+
+func check(err error) {
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "loadgen:", err)
 		os.Exit(1)
 	}

@@ -1,5 +1,3 @@
-// The load generator of the benchmark overload, with client-go and etcd's client.
-// ../protocol.ts describes its input and output.
 package main
 
 import (
@@ -11,12 +9,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"strings"
 	"sync"
-	"syscall"
 	"time"
 )
 
-type run struct {
+type plan struct {
 	Load       string
 	DeadlineMs int
 	Periods    []struct {
@@ -31,13 +29,14 @@ type call struct {
 	Outcome string  `json:"outcome"`
 }
 
-type report struct {
+type spikeReport struct {
 	Calls      []call    `json:"calls"`
 	LastError  string    `json:"lastError"`
 	CPUSeconds []float64 `json:"cpuSeconds"`
 }
 
-type client interface {
+// Transactional is the system under the loads of Spikes.
+type Transactional interface {
 	get(ctx context.Context, key []byte) error
 	// scan returns the number of rows, of which the range has scanRows.
 	scan(ctx context.Context, start, end []byte) (int, error)
@@ -48,35 +47,44 @@ type client interface {
 const scanRows = 200
 
 var (
-	value           = bytes.Repeat([]byte{7}, 100)
+	rowValue        = bytes.Repeat([]byte{7}, 100)
 	errUndetermined = errors.New("undetermined")
 	errConflict     = errors.New("conflict")
 )
 
-func main() {
+// Spikes answers each run on the standard input with a report. ../../overload/protocol.ts describes
+// both, and the target.
+func Spikes(targetJSON string) error {
 	var target struct {
 		Endpoints, Library string
 		Rows               int
 		Expires            bool
 	}
-	check(json.Unmarshal([]byte(os.Args[1]), &target))
-	connect := connectRutile
-	if target.Library == "" {
-		connect = connectEtcd
+	err := json.Unmarshal([]byte(targetJSON), &target)
+	if err != nil {
+		return err
 	}
-	db, err := connect(target.Endpoints)
-	check(err)
+	var db Transactional
+	if endpoints := strings.Split(target.Endpoints, ","); target.Library == "" {
+		db, err = OpenEtcd(endpoints, 1)
+	} else {
+		db, err = openClientGo(endpoints)
+	}
+	if err != nil {
+		return err
+	}
 	loads := loadsOf(db, target.Rows)
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
-		var next run
+		var next plan
 		check(json.Unmarshal(lines.Bytes(), &next))
 		check(json.NewEncoder(os.Stdout).Encode(generate(next, loads[next.Load], target.Expires)))
 	}
+	return nil
 }
 
 type operation func(context.Context) error
 
-func loadsOf(db client, rows int) map[string]operation {
+func loadsOf(db Transactional, rows int) map[string]operation {
 	write := func(ctx context.Context, reads bool, keys ...[]byte) error {
 		for ctx.Err() == nil {
 			if err := db.write(ctx, reads, keys...); !errors.Is(err, errConflict) {
@@ -88,23 +96,23 @@ func loadsOf(db client, rows int) map[string]operation {
 	return map[string]operation{
 		"transfers": func(ctx context.Context) error {
 			from := rand.N(rows)
-			return write(ctx, true, keyOf(from), keyOf((from+1+rand.N(rows-1))%rows))
+			return write(ctx, true, rowKey(from), rowKey((from+1+rand.N(rows-1))%rows))
 		},
 		"scans": func(ctx context.Context) error {
 			first := rand.N(rows - scanRows)
-			found, err := db.scan(ctx, keyOf(first), keyOf(first+scanRows))
+			found, err := db.scan(ctx, rowKey(first), rowKey(first+scanRows))
 			if err == nil && found != scanRows {
 				check(fmt.Errorf("a scan has returned %d of %d rows", found, scanRows))
 			}
 			return err
 		},
-		"gets":   func(ctx context.Context) error { return db.get(ctx, keyOf(rand.N(rows))) },
-		"writes": func(ctx context.Context) error { return write(ctx, false, keyOf(rand.N(rows))) },
+		"gets":   func(ctx context.Context) error { return db.get(ctx, rowKey(rand.N(rows))) },
+		"writes": func(ctx context.Context) error { return write(ctx, false, rowKey(rand.N(rows))) },
 	}
 }
 
-func generate(plan run, operate operation, expires bool) report {
-	result := report{Calls: []call{}}
+func generate(plan plan, operate operation, expires bool) spikeReport {
+	result := spikeReport{Calls: []call{}}
 	var lock sync.Mutex
 	origin := time.Now()
 	nowMs := func() float64 { return 1000 * time.Since(origin).Seconds() }
@@ -129,7 +137,7 @@ func generate(plan run, operate operation, expires bool) report {
 	fromMs := 0.0
 	for _, period := range plan.Periods {
 		untilMs := fromMs + 1000*period.Seconds
-		before := cpuSeconds()
+		before := ownSeconds()
 		for range period.Callers {
 			running.Go(func() {
 				for nowMs() < untilMs {
@@ -142,7 +150,7 @@ func generate(plan run, operate operation, expires bool) report {
 				running.Go(callOnce)
 			}
 		}
-		result.CPUSeconds = append(result.CPUSeconds, cpuSeconds()-before)
+		result.CPUSeconds = append(result.CPUSeconds, ownSeconds()-before)
 		fromMs = untilMs
 	}
 	running.Wait()
@@ -162,17 +170,4 @@ func withDeadline(after time.Duration, expires bool) (context.Context, func()) {
 	}
 }
 
-func keyOf(row int) []byte { return fmt.Appendf(nil, "k%09d", row) }
-
-func cpuSeconds() float64 {
-	var usage syscall.Rusage
-	check(syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
-	return float64(usage.Utime.Nano()+usage.Stime.Nano()) / 1e9
-}
-
-func check(err error) {
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-}
+func rowKey(row int) []byte { return fmt.Appendf(nil, "k%09d", row) }

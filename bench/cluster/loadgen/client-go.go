@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"strings"
 
 	"github.com/pingcap/kvproto/pkg/kvrpcpb"
 	"github.com/pingcap/log"
@@ -17,16 +16,17 @@ import (
 
 const maxBackoffMs = 20000
 
-type rutile struct{ *txnkv.Client }
+// clientGo runs transactions through TiKV's Go client.
+type clientGo struct{ *txnkv.Client }
 
-func connectRutile(endpoints string) (client, error) {
+func openClientGo(endpoints []string) (Transactional, error) {
 	// client-go logs to standard output, which carries the reports.
 	log.ReplaceGlobals(zap.NewNop(), &log.ZapProperties{Level: zap.NewAtomicLevel()})
-	db, err := txnkv.NewClient(strings.Split(endpoints, ","))
-	return rutile{db}, err
+	db, err := txnkv.NewClient(endpoints)
+	return clientGo{db}, err
 }
 
-func (db rutile) get(ctx context.Context, key []byte) error {
+func (db clientGo) get(ctx context.Context, key []byte) error {
 	ts, err := db.GetTimestamp(ctx)
 	if err == nil {
 		_, err = db.GetSnapshot(ts).Get(ctx, key)
@@ -35,7 +35,7 @@ func (db rutile) get(ctx context.Context, key []byte) error {
 }
 
 // An iterator takes no context, so this sends the requests itself, as TiDB does.
-func (db rutile) scan(ctx context.Context, start, end []byte) (int, error) {
+func (db clientGo) scan(ctx context.Context, start, end []byte) (int, error) {
 	ts, err := db.GetTimestamp(ctx)
 	if err != nil {
 		return 0, err
@@ -70,7 +70,7 @@ func (db rutile) scan(ctx context.Context, start, end []byte) (int, error) {
 	}
 }
 
-func (db rutile) write(ctx context.Context, reads bool, keys ...[]byte) error {
+func (db clientGo) write(ctx context.Context, reads bool, keys ...[]byte) error {
 	ts, err := db.GetTimestamp(ctx)
 	if err != nil {
 		return err
@@ -88,7 +88,7 @@ func (db rutile) write(ctx context.Context, reads bool, keys ...[]byte) error {
 		}
 	}
 	for _, key := range keys {
-		check(txn.Set(key, value))
+		check(txn.Set(key, rowValue))
 	}
 	var rolledBack *tikverr.ErrRetryable
 	switch err := txn.Commit(ctx); {
