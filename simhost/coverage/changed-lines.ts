@@ -22,7 +22,9 @@ export function changesSince(root: string, commit: string): Changes {
     return { ok: false, problem: "--since needs Git, and a clone of Rutile's repository" };
   const hash = git("rev-parse", "--verify", "--end-of-options", `${commit}^{commit}`)?.trim();
   if (hash === undefined) return { ok: false, problem: `--since: there is no commit ${commit}` };
-  const diff = git(...DIFF.split(" "), hash, "--", "*.ts");
+  // Lines that only a branch's later commits have changed are not new here.
+  const base = git("merge-base", hash, "HEAD")?.trim() ?? hash;
+  const diff = git(...DIFF.split(" "), base, "--", "*.ts");
   const untracked = git("ls-files", "--others", "--exclude-standard");
   if (diff === undefined || untracked === undefined)
     return { ok: false, problem: `--since: Git cannot compare the files with ${commit}` };

@@ -145,11 +145,15 @@ test("the lines since a commit are those added or edited, also in new and moved 
     git("init", "-q");
     git("add", ".");
     git("commit", "-qm", "first", "--no-gpg-sign");
+    git("checkout", "-qb", "ahead");
+    writeFileSync(join(root, "engine/a.ts"), lines.with(17, "theirs;\n").join(""));
+    git("commit", "-qam", "second", "--no-gpg-sign");
+    git("checkout", "-q", "-");
     git("mv", "engine/b.ts", "engine/moved.ts");
     const edited = lines.toSpliced(14, 1).toSpliced(9, 0, "one;\n", "two;\n").with(2, "edit;\n");
     writeFileSync(join(root, "engine/a.ts"), edited.join(""));
     writeFileSync(join(root, "engine/new.ts"), "new;\n");
-    const changes = changesSince(root, "HEAD");
+    const changes = changesSince(root, "ahead");
     assert.ok(changes.ok);
     const changed = (file: string) =>
       lines.map((_, i) => i + 1).filter((line) => changes.hasChanged(`engine/${file}.ts`, line));
