@@ -265,6 +265,8 @@ test("a report begins with the writes of the record that its error names", async
     await firstPart("booking 3 is lost"),
     "The writes of booking 3, which the error names:\n  T6: put bookings/3 = 3",
   );
+  assert.match(await firstPart("Booking 3 is lost"), "The writes of booking 3,");
+  assert.match(await firstPart("the total omits b7"), "The writes of b7,");
   assert.match(await firstPart("the total is wrong"), /T4: .*\n  … 4 more writers\n  T9: /);
   assert.not.match(await firstPart("3 of 8 bookings are lost"), "which the error names");
 });

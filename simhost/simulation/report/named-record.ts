@@ -26,9 +26,13 @@ export function namedRecord(
   );
   const keys = new Map(writers.flatMap(writtenBy).map((key) => [key, wordsOf(keyText(key))]));
   const words = wordsOf(problem);
-  for (const [i, id] of words.entries()) {
+  const endings = new Set(Array.from(keys.values(), (own) => own.at(-1)));
+  // In "the total omits b7", both words may end a key. One with a digit is more likely an id.
+  const hasDigit = ([, word]: readonly [number, string]): number => Number(/\d/.test(word));
+  const candidates = [...words.entries()].filter(([, word]) => endings.has(word));
+  for (const [i, id] of candidates.sort((a, b) => hasDigit(b) - hasDigit(a))) {
     // An error also has amounts and counts, so a number needs its noun, as in "order 17".
-    const noun = /^[\d_-]+$/.test(id) ? (words[i - 1] ?? "") : undefined;
+    const noun = /^[\d_-]+$/.test(id) ? (words[i - 1] ?? "").toLowerCase() : undefined;
     const hasId = (own: readonly string[]): boolean =>
       own.includes(id) && (noun === undefined || own.some((one) => isNoun(one, noun)));
     // The name of a collection ends no key.
@@ -61,4 +65,4 @@ function writeText(step: Step): string | undefined {
 
 /** Keys often have the plural. */
 const isNoun = (word: string, noun: string): boolean =>
-  /^\p{L}/u.test(noun) && [noun, `${noun}s`, `${noun}es`].includes(word);
+  /^\p{L}/u.test(noun) && [noun, `${noun}s`, `${noun}es`].includes(word.toLowerCase());
