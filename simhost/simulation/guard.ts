@@ -22,6 +22,7 @@ import { type Steps, Turns } from "./outside.ts";
 import type { SimulatedProcess } from "../../sim/frontends/simulation/process.ts";
 import type { Simulation, Watch } from "../../sim/frontends/simulation/simulation.ts";
 import { lifeOf } from "../../sim/frontends/simulation/supervisor.ts";
+import { watchListeners } from "./process-listeners.ts";
 import { keepRealProcess, trapRealProcess } from "./real-process.ts";
 import { errorText, messageOf } from "./report/text.ts";
 import { trapUncaughtErrors } from "./uncaught.ts";
@@ -67,6 +68,7 @@ export class Guard implements Watch {
   readonly #ambient: Ambient;
   readonly #turns = new Turns((call) => this.#catch(whyNot(call)));
   readonly #restoreProcess = keepRealProcess(this.#turns);
+  readonly #removeListeners = watchListeners(this.#turns);
   #caught: Error | undefined;
   #note: Simulation["note"] | undefined;
   readonly #processes: SimulatedProcess[] = [];
@@ -86,6 +88,7 @@ export class Guard implements Watch {
   end(): void {
     this.#turns.end();
     disposeModules(this.simulation);
+    this.#removeListeners();
     this.#restoreProcess();
     guards.delete(this);
     if (guards.size === 0) for (const one of undo.splice(0).reverse()) one();

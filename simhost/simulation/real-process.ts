@@ -2,6 +2,7 @@
  * Keeps simulated code from ending or changing the test's own process. An exit would otherwise
  * skip the checks that follow it, and the test runner could report a pass.
  */
+import { AsyncLocalStorage } from "node:async_hooks";
 import { constants } from "node:os";
 import { lifeOf } from "../../sim/frontends/simulation/supervisor.ts";
 import { type Inside, inside } from "./context.ts";
@@ -20,6 +21,9 @@ const changes = new WeakMap<object, Map<string, () => void>>();
 /** Without a listener, these do not end a process. */
 const HARMLESS_SIGNALS = ["SIGCHLD", "SIGCONT", "SIGPIPE", "SIGURG", "SIGUSR1", "SIGWINCH"];
 const SIGNALS: Partial<Record<string, number>> = constants.signals;
+export const isEndingSignal = (name: unknown): name is NodeJS.Signals =>
+  typeof name === "string" && Object.hasOwn(SIGNALS, name) && !HARMLESS_SIGNALS.includes(name);
+
 const IRREVERSIBLE = [
   "setuid",
   "setgid",
@@ -30,32 +34,38 @@ const IRREVERSIBLE = [
   "execve",
 ];
 
+export function exitSimulated(here: Inside, given: unknown): void {
+  const loaded = loadedProcessOf(here);
+  const changed = takeExitCode(here);
+  const status = Number(given ?? loaded?.exitCode ?? changed ?? 0);
+  // A listener may exit too.
+  const listeners = loaded?.listeners("exit") ?? [];
+  loaded?.removeAllListeners("exit");
+  for (const listener of listeners) listener(status);
+  end(here, `process.exit(${status})`, status);
+}
+
+/** Returns false if the signal is meant for another real process. */
+function signalSimulated(here: Inside, [pid, given = "SIGTERM"]: unknown[]): boolean {
+  const signal = Object.keys(SIGNALS).find((name) =>
+    [name, SIGNALS[name]].includes(given as never),
+  );
+  if (![process.pid, -process.pid, 0].includes(Number(pid)) || signal === undefined) return false;
+  const loaded = loadedProcessOf(here);
+  if (signal !== "SIGKILL" && loaded !== undefined && loaded.listenerCount(signal) > 0)
+    void Promise.resolve().then(() => loaded.emit(signal as NodeJS.Signals, signal as never));
+  else if (isEndingSignal(signal))
+    end(here, `process.kill() with ${signal}`, 128 + SIGNALS[signal]!);
+  return true;
+}
+
 const HANDLERS: Readonly<Record<string, Handler>> = {
-  exit(here, [given]) {
-    const loaded = loadedProcessOf(here);
-    const status = Number(given ?? loaded?.exitCode ?? changedExitCode(here) ?? 0);
-    // A listener may exit too.
-    const listeners = loaded?.listeners("exit") ?? [];
-    loaded?.removeAllListeners("exit");
-    for (const listener of listeners) listener(status);
-    end(here, `process.exit(${status})`, status);
-  },
+  exit: (here, [given]) => exitSimulated(here, given),
   reallyExit: (here, [status = 0]) => end(here, "process.reallyExit()", Number(status)),
   abort: (here) => end(here, "process.abort()", 134),
-  kill(here, args, real) {
-    const [pid, given = "SIGTERM"] = args;
-    const signal = Object.keys(SIGNALS).find((name) =>
-      [name, SIGNALS[name]].includes(given as never),
-    );
-    if (![process.pid, -process.pid, 0].includes(Number(pid)) || signal === undefined)
-      return real(...args);
-    const loaded = loadedProcessOf(here);
-    if (signal !== "SIGKILL" && loaded !== undefined && loaded.listenerCount(signal) > 0)
-      void Promise.resolve().then(() => loaded.emit(signal as NodeJS.Signals, signal as never));
-    else if (!HARMLESS_SIGNALS.includes(signal))
-      end(here, `process.kill() with ${signal}`, 128 + SIGNALS[signal]!);
-    return true;
-  },
+  kill: (here, args, real) => signalSimulated(here, args) || real(...args),
+  // Node's own `kill` calls this one. A module may have kept that before the traps were installed.
+  _kill: (here, args, real) => (signalSimulated(here, args) ? 0 : real(...args)),
   chdir(here, args, real) {
     const before = process.cwd();
     real(...args);
@@ -85,16 +95,34 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
 export function trapRealProcess(): void {
   for (const [name, handler] of Object.entries(HANDLERS)) {
     const original: unknown = Reflect.get(process, name);
-    if (typeof original !== "function") continue;
+    // The mock of a test runner's setup file must still get its calls.
+    if (typeof original !== "function" || Reflect.get(original, "mock") !== undefined) continue;
     const real = (...args: unknown[]): unknown => Reflect.apply(original, process, args);
     const apply = (_: unknown, __: unknown, args: unknown[]): unknown => {
       const here = inside.getStore();
-      return here === undefined ? real(...args) : handler(here, args, real);
+      if (here !== undefined) return handler(here, args, real);
+      if (name === "exit" && inExitListener.getStore() === true && !Number(args[0]))
+        throw new ProcessEnded("the simulation has ended");
+      return real(...args);
     };
     Reflect.set(process, name, new Proxy(original, { apply }));
   }
 }
 
+const inExitListener = new AsyncLocalStorage<true>();
+
+/** Simulated code's listener for the real exit may clean up or report a failure, but hide none. */
+export function runExitListener(listener: () => void): void {
+  const { exitCode } = process;
+  try {
+    inExitListener.run(true, listener);
+  } catch (error) {
+    if (!(error instanceof ProcessEnded)) throw error;
+  }
+  if (exitCode && !process.exitCode) process.exitCode = exitCode;
+}
+
+/** By running simulation, the real exit code at its start. */
 const exitCodes = new WeakMap<object, typeof process.exitCode>();
 
 /** Call this when a simulation begins. It returns what restores the real process at its end. */
@@ -102,14 +130,20 @@ export function keepRealProcess(simulation: object): () => void {
   const { exitCode } = process;
   exitCodes.set(simulation, exitCode);
   return () => {
+    exitCodes.delete(simulation);
     for (const undo of changes.get(simulation)?.values() ?? []) undo();
     // Node allows no trap for it. Another test may have failed meanwhile, so it is never lowered.
     if (exitCode && !process.exitCode) process.exitCode = exitCode;
   };
 }
 
-const changedExitCode = ({ simulation }: Inside): typeof process.exitCode =>
-  process.exitCode === exitCodes.get(simulation) ? undefined : process.exitCode;
+/** The exit code that simulated code has set. Later exits and runs must not inherit it. */
+function takeExitCode({ simulation }: Inside): typeof process.exitCode {
+  const { exitCode } = process;
+  if (!exitCodes.has(simulation) || exitCode === exitCodes.get(simulation)) return undefined;
+  process.exitCode = exitCodes.get(simulation);
+  return exitCode;
+}
 
 function noteChange({ simulation }: Inside, name: string, undo: () => void): void {
   const own = changes.get(simulation) ?? new Map<string, () => void>();
@@ -117,7 +151,17 @@ function noteChange({ simulation }: Inside, name: string, undo: () => void): voi
   if (!own.has(name)) own.set(name, undo);
 }
 
-function end(here: Inside, call: string, status: number): never {
+/**
+ * A loop that catches every error could exit for ever without yielding. After so many attempts the
+ * call returns, and the code stops at its next wait.
+ */
+const MAX_UNWINDS = 100;
+const unwinds = new WeakMap<object, number>();
+
+function end(here: Inside, call: string, status: number): void {
+  const count = unwinds.get(here.process) ?? 0;
+  if (count === MAX_UNWINDS) return;
+  unwinds.set(here.process, count + 1);
   const { name } = here.process;
   const life = lifeOf(here.process);
   if (life === undefined) {

@@ -117,6 +117,45 @@ test("the real process is as before after a run", async () => {
   assert.equal([value, after], [realpathSync(tmpdir()), before]);
 });
 
+test("the exit code of one process is not that of later ones, or of the test", async () => {
+  const failing = async () => ((process.exitCode = 2), process.exit());
+  const program = async (sim: Simulation) => [
+    await sim.process(failing).catch(String),
+    await sim.process(async () => process.exit()),
+  ];
+  const values = [(await simulate(program, SMALL)).value, (await simulate(program, SMALL)).value];
+  const { exitCode } = process;
+  process.exitCode = undefined;
+  const expected = ["Error: process 2 has ended with process.exit(2)", undefined];
+  assert.equal([values, exitCode], [[expected, expected], undefined]);
+});
+
+test("a loop that catches its own exit stops", async () => {
+  let turns = 0;
+  const worker = async ({ sleep }: Pick<Simulation, "sleep">) => {
+    while (++turns < 10_000) {
+      try {
+        if (turns > 1) process.exit(0);
+        await sleep(1);
+      } catch {
+        // A worker logs the error and goes on.
+      }
+    }
+  };
+  await simulate((sim) => sim.process(worker), SMALL);
+  assert.ok(turns < 1000);
+});
+
+test("a test can emit a signal to the listeners of its run, which end with it", async () => {
+  const before = process.listenerCount("SIGTERM");
+  let calls = 0;
+  await simulate(async (sim) => {
+    await sim.process(async () => void process.on("SIGTERM", () => (calls += 1)));
+    process.emit("SIGTERM");
+  }, SMALL);
+  assert.equal([calls, process.listenerCount("SIGTERM")], [1, before]);
+});
+
 test("a callback for uncaught errors hides none from the run", async () => {
   const { message } = await failureOf(
     async ({ sleep }) => {
