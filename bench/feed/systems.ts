@@ -1,15 +1,13 @@
-/** The systems whose watches `delay.ts` compares. Each release runs with its own client library. */
-import { pathToFileURL } from "node:url";
+/** The systems whose watches `delay.ts` compares. */
 import { Key, prefixEnd } from "../../engine/base/bytes.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
 import * as etcd from "../../engine/protocol/gen/etcdserverpb.ts";
-import type * as Client from "../../runtime/client/index.ts";
-import type * as Embedded from "../../runtime/embedded/index.ts";
+import { connectTxn, type TxnClient } from "../../runtime/client/index.ts";
+import { open } from "../../runtime/embedded/index.ts";
 import { createGrpcClient } from "../../runtime/grpc/client.ts";
 import { etcdVersion, startEtcd } from "../cluster/etcd.ts";
 import { startCluster } from "../cluster/rutile.ts";
 import { spreadRegions } from "../cluster/spread.ts";
-import { CURRENT_CLI, releasedCli } from "../released.ts";
 
 export interface WatchedSystem {
   put(key: string, value: string): Promise<unknown>;
@@ -20,7 +18,6 @@ export interface WatchedSystem {
 
 type Entry = readonly [name: string, start: (directory: string) => Promise<WatchedSystem>];
 
-const PEER_RELEASE = "0.8.0";
 const PREFIX = Key("k");
 const REGIONS = 8;
 
@@ -28,31 +25,19 @@ const REGIONS = 8;
 export const keyOf = (i: number): Key => Key(`${PREFIX}${i % REGIONS}`);
 
 export async function systemsOf(etcdBinary: string): Promise<readonly Entry[]> {
-  const [released, version] = [releasedCli(PEER_RELEASE), await etcdVersion(etcdBinary)];
-  const systems = entriesOf("this build", CURRENT_CLI);
-  if (released === undefined) console.log(`${PEER_RELEASE} is left out: the history lacks it`);
-  else systems.push(...entriesOf(PEER_RELEASE, released));
+  const version = await etcdVersion(etcdBinary);
+  const systems: Entry[] = [
+    ["1 region", (directory) => rutileCluster(directory, 1)],
+    [`${REGIONS} regions`, (directory) => rutileCluster(directory, REGIONS)],
+    ["embedded", embedded],
+  ];
   if (version === undefined) console.log("etcd is left out: name its binary with --etcd");
   else systems.push([`etcd ${version}`, (directory) => etcdCluster(etcdBinary, directory)]);
   return systems;
 }
 
-const entriesOf = (build: string, cli: string): Entry[] => [
-  [`${build}, 1 region`, (directory) => rutileCluster(cli, directory, 1)],
-  [`${build}, ${REGIONS} regions`, (directory) => rutileCluster(cli, directory, REGIONS)],
-  [`${build}, embedded`, (directory) => embedded(cli, directory)],
-];
-
-const libraryOf = (cli: string, name: string): Promise<unknown> =>
-  import(new URL(`${name}/index.js`, pathToFileURL(cli)).href);
-
-async function rutileCluster(
-  cli: string,
-  directory: string,
-  regions: number,
-): Promise<WatchedSystem> {
-  const { connectTxn } = (await libraryOf(cli, "client")) as typeof Client;
-  const cluster = await startCluster({ directory, pds: 1, stores: 3, firstCli: cli });
+async function rutileCluster(directory: string, regions: number): Promise<WatchedSystem> {
+  const cluster = await startCluster({ directory, pds: 1, stores: 3 });
   const borders = Array.from({ length: regions - 1 }, (_, i) => encodeKey(keyOf(i + 1)));
   await spreadRegions(cluster, borders);
   const [writer, reader] = [connectTxn(cluster.endpoints), connectTxn(cluster.endpoints)];
@@ -63,15 +48,14 @@ async function rutileCluster(
   });
 }
 
-async function embedded(cli: string, directory: string): Promise<WatchedSystem> {
-  const { open } = (await libraryOf(cli, "embedded")) as typeof Embedded;
+async function embedded(directory: string): Promise<WatchedSystem> {
   const { client, close } = await open(directory);
   return systemOf(client, client, close);
 }
 
 const systemOf = (
-  writer: Client.TxnClient,
-  reader: Client.TxnClient,
+  writer: TxnClient,
+  reader: TxnClient,
   stop: () => Promise<void>,
 ): WatchedSystem => ({
   put: (key, value) => writer.put(key, value),
