@@ -24,7 +24,9 @@ test("the handlers of a service do not hide the failure of its test", async () =
     const events = ["exit", "beforeExit", "uncaughtException", "unhandledRejection", "SIGTERM"];
     const stop = (event) => { console.log("got " + event); process.exitCode = 0; process.exit(0); };
     void run(async (sim) => {
-      await sim.process(async () => { for (const one of events) process.on(one, () => stop(one)); });
+      await sim.process(async () => {
+        for (const one of events) process.on(one, () => stop(one));
+      });
       throw new Error("a room is missing");
     });`);
   assert.match(output, "a room is missing");
@@ -50,7 +52,8 @@ test("a module that has kept exit and kill ends only its simulated process", asy
 test("a real signal ends the test although simulated code listens for it", async () => {
   const { status, output } = await runScript(`
     let listens;
-    void new Promise((resolve) => (listens = resolve)).then(() => process.kill(process.pid, "SIGINT"));
+    void new Promise((resolve) => (listens = resolve))
+      .then(() => process.kill(process.pid, "SIGINT"));
     await run(async (sim) => {
       await sim.process(async () => void process.on("SIGINT", () => process.exit(0)));
       listens();
@@ -62,7 +65,8 @@ test("a real signal ends the test although simulated code listens for it", async
 
 test("a mock of exit from before the import gets its calls", async () => {
   const { output } = await runScript(
-    `await run(async () => process.exit(4)); console.log(process.exit.mock.calls[0].arguments.join());`,
+    `await run(async () => process.exit(4));
+    console.log(process.exit.mock.calls[0].arguments.join());`,
     `import { mock } from "node:test"; mock.method(process, "exit", () => undefined);`,
   );
   assert.match(output, /^4$/m);
