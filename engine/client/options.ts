@@ -176,6 +176,11 @@ export const DELETE_RANGE_RULES: OptionRules = { ...RETRY_RULES, ...RANGE_RULES 
 export const RAW_CLIENT_RULES: OptionRules = { ...RAW_PUT_RULES, ...SCAN_RULES };
 export const TXN_CLIENT_RULES: OptionRules = { ...RETRY_RULES, ...SCAN_RULES };
 
+interface Protection {
+  readonly isolation?: string | undefined;
+  readonly pessimistic?: boolean | undefined;
+}
+
 const MAX_WARNINGS = 100;
 
 export class OptionChecker {
@@ -224,6 +229,19 @@ export class OptionChecker {
     }
   }
 
+  /**
+   * As `check`, for a call in a transaction that was begun with `begun`. Programs share one object
+   * of options among their calls, so it warns only if the transaction gives less than it asks for.
+   */
+  checkInTransaction(options: unknown, rules: OptionRules, begun: Protection): void {
+    this.check(options, rules);
+    const { isolation, pessimistic } = options as Protection;
+    if (isolation === "serializable" && begun.isolation !== isolation)
+      this.warnOnce(ignoredInCall("isolation"));
+    if (pessimistic === true && begun.pessimistic !== true)
+      this.warnOnce(ignoredInCall("pessimistic"));
+  }
+
   /** Reports a mistake of the caller that does not stop the call. */
   warnOnce(message: string): void {
     if (this.#warned.has(message) || this.#warned.size === MAX_WARNINGS) return;
@@ -231,6 +249,9 @@ export class OptionChecker {
     this.#warn?.(`rutile/client ${message}`);
   }
 }
+
+const ignoredInCall = (name: string): string =>
+  `ignores the option ${name} of a call in a transaction: pass it to transaction() or begin()`;
 
 function ignoredOption(name: string, known: OptionRules): string {
   const text = `ignores the unknown option ${JSON.stringify(name)}`;

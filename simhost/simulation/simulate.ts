@@ -31,7 +31,7 @@ import { Review } from "./report/review.ts";
 import { correctStacks } from "./modules/source-lines.ts";
 import { isSkip } from "./skips.ts";
 import type { Snapshot } from "../../engine/client/reads/snapshot.ts";
-import { refuseNullOptions, warnUnknownOptions } from "./unknown-options.ts";
+import { refuseNullOptions, warnOnce, warnUnknownOptions } from "./unknown-options.ts";
 import { displayName } from "../../sim/base/labels.ts";
 import type { CoprocessorPlugin } from "../../engine/plugin/types.ts";
 import { validatePlugin } from "../../runtime/plugins/validate.ts";
@@ -91,6 +91,10 @@ export async function simulate<T>(
     throw error;
   }
 }
+
+const LACKS_AWAIT =
+  "the simulated function returned as soon as it had started a process. That stops the process, " +
+  "so its errors cannot fail the run: await it, or await Promise.all() of several";
 
 /** The options that users do not have. */
 export interface Internals {
@@ -157,6 +161,7 @@ export async function simulateOnce<T>(
     problems.push(`a bug in Rutile: ${displayName(check)} is violated: ${text}${kindNote(check)}`);
   }
   if (end.type === "returned" && problems.length === 0) {
+    if (run.lacksAwait) warnOnce(LACKS_AWAIT, "RUTILE_UNAWAITED_PROCESS");
     if (coverage !== undefined) addRun(coverage, run.reached);
     else if (needsReport && options.schedule === undefined) noteRun(options.faults, run.reached);
     return { value: end.value, trace, events, virtualMs, story: storyOf(run.lines) };

@@ -9,7 +9,13 @@ export function refuseNullOptions(caller: string, options: object | null): void 
     throw new TypeError(`the options of ${caller} must be an object or undefined, not null`);
 }
 
-/** Warns once per process and option: a property test makes the same call hundreds of times. */
+/** Warns once per process and text: a property test makes the same call hundreds of times. */
+export function warnOnce(text: string, code: string): void {
+  if (warned.has(text)) return;
+  warned.add(text);
+  process.emitWarning(text, { code });
+}
+
 export function warnUnknownOptions(
   caller: string,
   options: object,
@@ -17,10 +23,6 @@ export function warnUnknownOptions(
 ): void {
   for (const name of Object.keys(options).filter((key) => !known.includes(key))) {
     const text = `${caller} ignores the unknown option ${JSON.stringify(name)}`;
-    if (warned.has(text)) continue;
-    warned.add(text);
-    process.emitWarning(`${text}; its options are ${known.join(", ")}`, {
-      code: "RUTILE_UNKNOWN_OPTION",
-    });
+    warnOnce(`${text}; its options are ${known.join(", ")}`, "RUTILE_UNKNOWN_OPTION");
   }
 }

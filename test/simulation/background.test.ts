@@ -3,7 +3,8 @@ import timers from "node:timers";
 import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { type Snapshot } from "rutile/client";
-import { simulate, type Simulation } from "rutile/sim";
+import { simulate, type SimulatedProcess, type Simulation } from "rutile/sim";
+import { warningsOf } from "../client/schema-support.ts";
 import { suite } from "../harness.ts";
 import { failureOf, SMALL } from "./programs.ts";
 
@@ -196,6 +197,20 @@ test("a snapshot of an earlier simulation is named, even if the program swallows
 test("the sleep of an earlier simulation is named", async () => {
   const { value: sleep } = await simulate(async (earlier) => earlier.sleep, SMALL);
   assert.match((await failureOf(() => sleep(1), SMALL)).message, "of an earlier simulation");
+});
+
+test("a function that returns as soon as it has started a process gets a warning", async () => {
+  const worker = ({ sleep }: SimulatedProcess): Promise<void> => sleep(1000).then(fail);
+  const warningsWith = (body: (simulation: Simulation) => Promise<unknown>): Promise<string[]> =>
+    warningsOf(() => simulate(body, SMALL));
+  const leaving = ({ process, sleep }: Simulation): Promise<void> => {
+    void process(worker);
+    return sleep(10);
+  };
+  assert.equal(await warningsWith(leaving), []);
+  assert.equal(await warningsWith(({ process }) => process(() => Promise.resolve())), []);
+  const warnings = await warningsWith(({ process }) => Promise.resolve([process(worker)]));
+  assert.match(String(warnings), "returned as soon as it had started a process");
 });
 
 test.run();

@@ -15,6 +15,10 @@ import type { WriteLocks } from "../writes/write-locks.ts";
 
 export const COMMIT_TIMEOUT_MS = 40_000;
 
+export const HAS_ENDED: string =
+  "the transaction has already ended: await each of its calls. client.transaction() commits by " +
+  "itself, and rolls back if its function throws";
+
 export interface TransactionDependencies extends Committing {
   readonly writeLocks: WriteLocks | undefined;
   readonly retryLocks: RetryLocks | undefined;

@@ -43,7 +43,7 @@ import {
   versionedOf,
 } from "../reads/snapshot.ts";
 import { resultFor, uniqueKeys } from "../reads/key-batch.ts";
-import { COMMIT_TIMEOUT_MS, TransactionEnd } from "./transaction-end.ts";
+import { COMMIT_TIMEOUT_MS, HAS_ENDED, TransactionEnd } from "./transaction-end.ts";
 import type { PutOptions, TransactionOptions } from "../writes/transaction-options.ts";
 import { WriteLocks } from "../writes/write-locks.ts";
 import { withWholeTime } from "../calls/error-texts.ts";
@@ -309,8 +309,7 @@ export class Transaction {
   }
 
   #check(): void {
-    if (this.#end !== undefined)
-      throw new ClientError("misuse", "the transaction has already ended");
+    if (this.#end !== undefined) throw new ClientError("misuse", HAS_ENDED);
   }
 
   #noteRead(key: Key): void {
@@ -321,7 +320,7 @@ export class Transaction {
   /** All steps of one call share its `backoff`. */
   async #write(key: Key, given: Write, options: PutOptions, backoff?: Backoff): Promise<void> {
     const rules = "value" in given ? PUT_RULES : CALL_RULES;
-    this.#cluster.options.check(options, rules);
+    this.#cluster.options.checkInTransaction(options, rules, this.#options);
     const isPessimistic = this.#options.pessimistic === true;
     if (isPessimistic) {
       this.#check();
@@ -369,7 +368,7 @@ export class Transaction {
   }
 
   #backoff(options: ReadOptions, budgetMs: number = TIMEOUT_MS, rules = CALL_RULES): Backoff {
-    this.#cluster.options.check(options, rules);
+    this.#cluster.options.checkInTransaction(options, rules, this.#options);
     const signal = options.signal ?? this.#signal;
     const backoff = Backoff.ofCall(this.#cluster.ports, options, signal, budgetMs);
     backoff.priority = priorityOf(this.#options);

@@ -3,10 +3,9 @@
  * transaction, snapshot or client with each call, so it works with every kind of connection.
  */
 import { type Key as Packed, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
-import { isAbsent, isObject, listOf, misuse } from "../../../engine/client/arguments.ts";
+import { isAbsent, listOf, misuse } from "../../../engine/client/arguments.ts";
 import { type KeyValue, withExpiry } from "../../../engine/client/bytes.ts";
 import { refuseIgnored } from "../../../engine/client/delete-options.ts";
-import { ClientError } from "../../../engine/client/errors.ts";
 import { interruptible } from "../../../engine/client/feed/interruptible.ts";
 import type { WatchEvent } from "../../../engine/client/feed/watch.ts";
 import {
@@ -35,6 +34,7 @@ import type { Codec } from "./codecs.ts";
 import { tagOf } from "./fields.ts";
 import { refuseMigrationsIn } from "./migrations.ts";
 import type { StandardSchema } from "./schema.ts";
+import { checked, warnOfIgnoredFields, warnOfUndefinedBounds } from "./subspace-mistakes.ts";
 import { SUBSPACE_FORMAT } from "./subspace-range.ts";
 import type {
   Entry,
@@ -78,6 +78,7 @@ export function subspace<Value, Input>(
   if (!isRecord(types)) misuse("the types of a subspace", "{ key, value }", types);
   if (arguments.length > 2) refuseMigrationsIn("the third argument of subspace", arguments[2]);
   const values = new SubspaceValues(types.value, types);
+  warnOfIgnoredFields(types);
   const elements = typeof prefix === "string" ? [prefix] : listOf("prefix", prefix);
   if (elements.length === 0)
     misuse("prefix", "a string or an array with at least one element", prefix);
@@ -91,6 +92,7 @@ const OPTIONS = new OptionChecker(TXN_CLIENT_RULES, undefined);
 export class Subspace<Key, Value, Input = Value> {
   readonly #format: TupleFormat;
   readonly #values: SubspaceValues<Value, Input>;
+  #hasWarnedOfBounds = false;
 
   constructor(format: TupleFormat, values: SubspaceValues<Value, Input>) {
     Object.defineProperty(this, SUBSPACE_FORMAT, { value: format });
@@ -281,6 +283,7 @@ export class Subspace<Key, Value, Input = Value> {
     refuseIgnored("clear", options, DELETE_RANGE_RULES);
     const range = { ...options, ...this.#rangeOf(options, DELETE_RANGE_RULES) };
     checked(to, "delete");
+    if (!this.#hasWarnedOfBounds) this.#hasWarnedOfBounds = warnOfUndefinedBounds(options);
     if ("deleteRange" in to) return await to.deleteRange(range);
     const keys: Uint8Array[] = [];
     for await (const { key } of to.scan({ ...range, keysOnly: true })) keys.push(key);
@@ -378,13 +381,3 @@ export class Subspace<Key, Value, Input = Value> {
 
 const byKey = (pairs: readonly KeyValue[]): ReadonlyMap<Packed, KeyValue> =>
   new Map(pairs.map((pair) => [keyFromBytes(pair.key), pair]));
-
-/** Untyped callers leave out the first argument, or pass a client where a transaction is needed. */
-function checked<Target>(target: Target, method: string): Target {
-  if (isObject(target) && typeof target[method] === "function") return target;
-  if (isObject(target) && typeof target["transaction"] === "function") {
-    const remedy = "call it inside client.transaction(async (t) => ...), and pass t";
-    throw new ClientError("misuse", `${method}() needs a transaction, not a client: ${remedy}`);
-  }
-  return misuse("the first argument", `a transaction or client that has ${method}()`, target);
-}

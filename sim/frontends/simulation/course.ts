@@ -162,6 +162,11 @@ export class Course {
     for (const healed of this.#healing.splice(0)) healed();
   }
 
+  /** See `Supervisor.hasJustStarted`. */
+  get hasJustStarted(): boolean {
+    return this.#supervisor.hasJustStarted;
+  }
+
   /** Whether the code waits for something that no simulated event can provide. */
   isIdle(): boolean {
     if (callFaults(this.world).waits.isWaiting) return false;

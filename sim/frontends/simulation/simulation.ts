@@ -58,6 +58,8 @@ export interface SimulationRun<T> {
    */
   readonly lines: readonly Line[];
   readonly reached: Reached;
+  /** The code has started a process and ended at once, so that process has had no time to run. */
+  readonly lacksAwait: boolean;
   /** When the code has ended. */
   readonly endUs: number;
   /** The timeline (`timeline/codec.ts`) of a failure, if one was requested. */
@@ -105,6 +107,7 @@ export async function runSimulation<T>(
   const scenario = scenarioOf(options);
   const { seed, schedule, processes, ttl } = options;
   let isOver = false;
+  let lacksAwait = false;
   const steps = (): number => (isOver ? 0 : world.queue.nextSequence + world.clients.length);
   const drain = (): Promise<void> => watch.drain(steps);
   const how = { ...DEFAULT_OPTIONS, guests: processes + 1, schedule, decisionLog, timeline };
@@ -139,6 +142,7 @@ export async function runSimulation<T>(
       return await body(simulation);
     } finally {
       isOver = true;
+      lacksAwait = course.hasJustStarted;
     }
   };
   const end = await follow(course, program, options.limitMs * 1000, watch);
@@ -159,6 +163,7 @@ export async function runSimulation<T>(
     virtualMs: world.timeUs / 1000,
     lines: failed ? trace.lines.slice(0, length) : trace.lines,
     reached: reachedIn(world),
+    lacksAwait,
     endUs,
     picture: found?.at
       ? draw(found.problem, found.at)

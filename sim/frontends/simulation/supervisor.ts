@@ -54,6 +54,7 @@ export class Supervisor {
   readonly #most: number;
   readonly #observer: Observer | undefined;
   #started = 0;
+  #lastStartUs: number | undefined;
   readonly first: SimulatedProcess;
 
   constructor(world: World, most: number, observer: Observer | undefined) {
@@ -71,6 +72,7 @@ export class Supervisor {
       throw new Error(`the option \`processes: ${this.#most}\` allows no further process`);
     }
     this.#started += 1;
+    this.#lastStartUs = world.timeUs;
     const place = this.#started;
     const seat = { name: `process ${place + 1}`, place };
     const kill = (): void => {
@@ -80,6 +82,12 @@ export class Supervisor {
       crash(KILLED_US);
     };
     return Object.assign(this.#supervise(seat, body, restart), { kill });
+  }
+
+  /** Whether the last process has started at this instant, and still runs. */
+  get hasJustStarted(): boolean {
+    const { timeUs, clients } = this.#world;
+    return this.#lastStartUs === timeUs && clients[this.#started]?.guest?.crash !== undefined;
   }
 
   async #supervise<T>(seat: Seat, body: Body<T>, restarts: boolean): Promise<T | undefined> {

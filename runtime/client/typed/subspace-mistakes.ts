@@ -1,0 +1,63 @@
+/**
+ * Errors and warnings for common mistakes in the arguments of a subspace. Calls that an earlier
+ * release has accepted only get a warning.
+ */
+import { nearestName } from "../../../engine/base/spelling.ts";
+import { isAbsent, isObject, misuse } from "../../../engine/client/arguments.ts";
+import { ClientError } from "../../../engine/client/errors.ts";
+
+/** Untyped callers leave out the first argument, or pass a client where a transaction is needed. */
+export function checked<Target>(target: Target, method: string): Target {
+  if (isObject(target) && typeof target[method] === "function") return target;
+  const problem = isObject(target) ? problemOfTarget(target, method) : undefined;
+  if (problem !== undefined) throw new ClientError("misuse", `${method}() needs ${problem}`);
+  return misuse("the first argument", `a transaction or client that has ${method}()`, target);
+}
+
+function problemOfTarget(
+  target: Readonly<Record<string, unknown>>,
+  method: string,
+): string | undefined {
+  if (typeof target["transaction"] === "function")
+    return "a transaction, not a client: call it inside client.transaction(async (t) => ...), and pass t";
+  if (isObject(target["client"])) return "the `client` of what open() returns";
+  if (method === "watch" && typeof target["get"] === "function")
+    return "a client, not a transaction or snapshot";
+  return undefined;
+}
+
+const warn = (message: string): void => process.emitWarning(message, "RutileWarning");
+
+/** A program may make a subspace for each request. */
+const warnedFields = new Set<string>();
+
+/** Other unknown fields may be a program's own. */
+export function warnOfIgnoredFields(declaration: object): void {
+  for (const [name, value] of Object.entries(declaration)) {
+    const remedy =
+      name === "key" || name === "value" || isAbsent(value) ? undefined : remedyFor(name);
+    if (remedy === undefined || warnedFields.has(remedy)) continue;
+    warnedFields.add(remedy);
+    warn(`subspace ignores the field ${JSON.stringify(name)}: ${remedy}`);
+  }
+}
+
+function remedyFor(field: string): string | undefined {
+  if (/^(?:expir|ttl)/i.test(field)) return "pass expireInMs to each put or insert";
+  if (/^(?:schema|validat)/i.test(field) && !/version/i.test(field))
+    return "pass the schema as `value`";
+  const meant = nearestName(field, ["output", "version"]);
+  return meant === undefined || meant === field ? undefined : `use \`${meant}\``;
+}
+
+/** Returns whether it has warned. The variable of such a bound may be missing by mistake. */
+export function warnOfUndefinedBounds(options: object): boolean {
+  const bounds = Object.entries(options).filter(([name]) => /^(?:prefix|start|end)$/.test(name));
+  if (bounds.length === 0 || !bounds.every(([, bound]) => isAbsent(bound))) return false;
+  const [name, bound] = bounds[0]!;
+  warn(
+    `clear() deletes the whole subspace, because ${name} is ${String(bound)}. ` +
+      "If that is intended, leave the option out",
+  );
+  return true;
+}

@@ -1,0 +1,73 @@
+/** Mistakes that earlier releases accept get a warning, and others an error with the remedy. */
+import * as assert from "uvu/assert";
+import { codecs, subspace } from "rutile/client";
+import { open } from "rutile/embedded";
+import { suite } from "../harness.ts";
+import { warningsOf } from "./schema-support.ts";
+
+const test = suite("client/silent-mistakes");
+const notes = subspace("notes", { key: ["integer"], value: codecs.text });
+
+type Database = Awaited<ReturnType<typeof open>>;
+
+async function warningsWith(body: (database: Database) => Promise<unknown>): Promise<string[]> {
+  const database = await open(":memory:");
+  return warningsOf(() => body(database)).finally(() => database.close());
+}
+
+test("a call that asks for more protection than its transaction has gets a warning", async () => {
+  const strict = { isolation: "serializable", pessimistic: true } as const;
+  const weak = await warningsWith(({ client }) =>
+    client.transaction(async (t) => {
+      await notes.scan(t, { isolation: "serializable" }).next();
+      await notes.put(t, [1], "a", { pessimistic: true });
+    }),
+  );
+  assert.is(weak.length, 2);
+  assert.match(weak[0]!, "ignores the option isolation of a call in a transaction");
+  assert.match(weak[1]!, "ignores the option pessimistic of a call in a transaction");
+  const shared = await warningsWith(async ({ client }) => {
+    await client.transaction((t) => notes.put(t, [1], "a", strict), strict);
+    await notes.put(client, [2], "b", strict);
+    await notes.get(client, [2], strict);
+    await notes.delete(client, [2], strict);
+    assert.is(await notes.clear(client, strict), 1);
+  });
+  assert.equal(shared, []);
+});
+
+test("clear warns once if all its bounds are undefined", async () => {
+  const warnings = await warningsWith(async ({ client }) => {
+    for (const id of [1, 2, 3]) await notes.put(client, [id], "a");
+    assert.is(await notes.clear(client, { start: [3], end: undefined }), 1);
+    assert.is(await notes.clear(client, { end: undefined }), 2);
+    await notes.clear(client, { prefix: undefined });
+    await notes.clear(client);
+  });
+  assert.is(warnings.length, 1);
+  assert.match(warnings[0]!, "deletes the whole subspace, because end is undefined");
+});
+
+test("a declaration warns of fields that were meant for the subspace", async () => {
+  const declare = (fields: object): Promise<string[]> =>
+    warningsOf(() =>
+      Promise.resolve(subspace("a", { key: ["string"], value: codecs.text, ...fields })),
+    );
+  assert.equal(await declare({ name: "a", description: "b", schemaVersion: 2, ttl: null }), []);
+  assert.match(String(await declare({ schema: {} })), "pass the schema as `value`");
+  assert.match(String(await declare({ expireInMs: 5 })), "pass expireInMs to each put");
+  assert.match(String(await declare({ verison: 2 })), "use `version`");
+  assert.equal(await declare({ verison: 2 }), []);
+});
+
+test("errors name the remedy for a wrong first argument and an ended transaction", () =>
+  warningsWith(async (database) => {
+    const { client } = database;
+    const errorOf = (call: Promise<unknown>): Promise<string> => call.then(() => "", String);
+    assert.match(await errorOf(notes.get(database as never, [1])), "the `client` of what open()");
+    const watching = client.transaction((t) => notes.watch(t as never).next());
+    assert.match(await errorOf(watching), "watch() needs a client");
+    assert.match(await errorOf(client.transaction((t) => t.rollback())), "if its function throws");
+  }).then(() => undefined));
+
+test.run();
