@@ -6,6 +6,8 @@ import { nearestName } from "../../../engine/base/spelling.ts";
 import { isAbsent, isObject, misuse } from "../../../engine/client/arguments.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 
+const USE_T = "call it inside client.transaction(async (t) => ...), and pass t";
+
 /** Untyped callers leave out the first argument, or pass a client where a transaction is needed. */
 export function checked<Target>(target: Target, method: string): Target {
   if (isObject(target) && typeof target[method] === "function") return target;
@@ -18,8 +20,7 @@ function problemOfTarget(
   target: Readonly<Record<string, unknown>>,
   method: string,
 ): string | undefined {
-  if (typeof target["transaction"] === "function")
-    return "a transaction, not a client: call it inside client.transaction(async (t) => ...), and pass t";
+  if (typeof target["transaction"] === "function") return `a transaction, not a client: ${USE_T}`;
   if (isObject(target["client"])) return "the `client` of what open() returns";
   if (method === "watch" && typeof target["get"] === "function")
     return "a client, not a transaction or snapshot";
