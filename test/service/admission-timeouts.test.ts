@@ -12,7 +12,7 @@ test("raw writes with a grpc-timeout are refused early in a spike, so that other
   const calls = store.offer([store.connect()], put, 2, 6000).filter(({ sentMs }) => sentMs > 3000);
   store.run(1000);
   assert.ok(served(calls) >= 0.9 * 3 * store.capacity(put));
-  assert.ok(calls.every(({ isServed, busy }) => isServed || busy !== undefined));
+  assert.ok(calls.every(({ isServed, busy, isStale }) => isServed || (busy && isStale)));
 });
 
 test("a slow store keeps its long turns, and still protects callers with a grpc-timeout", () => {
@@ -115,6 +115,38 @@ test("a steady loader that loses a few calls to its timeout is not refused", () 
     });
   }
   assert.ok(repeats > 4, `${repeats} calls expire`);
+});
+
+test("a loader whose queue exceeds its timeout needs no more repeats than the Rust client makes", () => {
+  const spec: CallSpec = { method: "KvPrewrite", grpcTimeoutMs: 2000 };
+  const store = new ModelStore(10);
+  const queue = store.connect();
+  store.latencyMs = 100;
+  let lanes = store.offer([queue], spec, 10, 220).map((call) => ({ call, repeats: 0, dueMs: 0 }));
+  let refusals = 0;
+  for (let ms = 0; ms < 25_000; ms += 10) {
+    store.run(10);
+    lanes = lanes.map((lane) => {
+      const { call, repeats } = lane;
+      if (call.isServed) return { call: store.send(queue, spec), repeats: 0, dueMs: 0 };
+      if (!call.busy && store.timers.nowMs() < call.leavesMs) return lane;
+      if ((call.busy && !call.isStale) || repeats === 10)
+        assert.unreachable(`a call fails at ${ms} ms, after ${repeats} repeats`);
+      lane.dueMs ||= ms + Math.min(500, 2 << repeats);
+      if (ms < lane.dueMs) return lane;
+      if (call.busy) refusals += 1;
+      return { call: store.send(queue, spec), repeats: repeats + 1, dueMs: 0 };
+    });
+  }
+  assert.ok(refusals > 100, `${refusals} refusals`);
+});
+
+test("a unary call that also states its timeout is refused as a batched one is", () => {
+  const store = new ModelStore(30);
+  const swap: CallSpec = { method: "RawCompareAndSwap", timeoutMs: 1000, grpcTimeoutMs: 1000 };
+  const calls = store.offer([store.connect()], swap, 2, 5000).filter(({ sentMs }) => sentMs > 3000);
+  store.run(1000);
+  assert.ok(calls.every(({ isServed, busy, isStale }) => isServed || (busy && !isStale)));
 });
 
 test("a caller with a grpc-timeout does not hide a spike that follows a backlog", () => {

@@ -300,7 +300,7 @@ export class Admission {
         overload.noteMiss(entry, nowMs);
       this.#refused[ended ? "cancelled" : "deadline"] += 1;
       if (ended) return true;
-      // The Rust client repeats a call that has timed out, but not one that has a region error.
+      // The Rust client repeats a call after a timeout or `StaleCommand`, but not `ServerIsBusy`.
       if (entry.timesOutInTransit) entry.waiter.refused(DEADLINE_EXCEEDED, "deadline exceeded");
       else answerWith(entry, deadlineExceeded());
       return true;
@@ -308,7 +308,8 @@ export class Admission {
     const backoffMs = overload.backoffMsOf(entry, nowMs);
     if (backoffMs === undefined) return false;
     overload.noteRefusal(nowMs);
-    this.#refuse(entry, "overload", this.#overloaded(backoffMs));
+    const stale = entry.timesOutInTransit ? staleCommand().staleCommand : undefined;
+    this.#refuse(entry, "overload", { ...this.#overloaded(backoffMs), staleCommand: stale });
     return true;
   }
 

@@ -101,9 +101,9 @@ export class Entry implements Waiter {
     return this.waiter.hidesCancellation === true && statedMs >= FIXED_TIMEOUT_MS;
   }
 
-  /** Whether its `grpc-timeout` ends first. Clients then usually repeat the request. */
+  /** Whether it states only a `grpc-timeout`. Such clients repeat a request that has expired. */
   get timesOutInTransit(): boolean {
-    return this.timeoutMs === this.waiter.timeoutMs && this.timeoutMs < Infinity;
+    return (this.waiter.timeoutMs ?? Infinity) < Infinity && !this.context?.maxExecutionDurationMs;
   }
 
   /** Whether its caller has a signal that may be a short deadline. */

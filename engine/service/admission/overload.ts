@@ -33,7 +33,6 @@ export class Overload {
   isActive = false;
   /** How long the callers that have given up had waited: an estimate of a high quantile. */
   deadlineMs = 0;
-  isTimeoutPerRequest = false;
   /** The number of overloads that have ended. */
   #ended = 0;
   /** Negative while callers with a `grpc-timeout` succeed: repeating serves them better. */
@@ -55,7 +54,7 @@ export class Overload {
     if (entry.cost.kind === "raw_write") entry.flow.missedIn = this.#ended;
     // The repeats of a burst are no new work.
     if (entry.timesOutInTransit && entry.waiter.ticket === undefined) this.#grow(entry, -1);
-    // Callers with a `grpc-timeout` survive a stall by repeating, but fail if they are refused.
+    // Callers with a `grpc-timeout` survive a stall by repeating, so it is no overload.
     const stalledAtMs = nowMs - this.#turnAtMs > this.#stallMs ? nowMs : this.#stalledAtMs;
     if (nowMs < this.#expectsRepeatsUntilMs && entry.queuedAtMs < stalledAtMs + STALL_MS) return;
     const waitedMs = nowMs - entry.queuedAtMs;
@@ -66,7 +65,6 @@ export class Overload {
     if (this.deadlineMs === 0) this.deadlineMs = ageMs;
     const errorMs = Math.min(ageMs, 2 * this.deadlineMs) - this.deadlineMs;
     this.deadlineMs += errorMs / (errorMs > 0 ? 4 : 16);
-    this.isTimeoutPerRequest = entry.timesOutInTransit;
     if (!entry.timesOutInTransit) this.#misses = Math.max(0, this.#misses);
     this.noteRefusal(nowMs);
   }
@@ -74,7 +72,6 @@ export class Overload {
   /** A sample of the callers has gone after waiting so long. It stands for continued misses. */
   noteSampledMisses(waitedMs: number, nowMs: number): void {
     this.deadlineMs = Math.max(this.deadlineMs, waitedMs);
-    this.isTimeoutPerRequest = false;
     this.#misses = MAX_MISSES;
     this.#missedAtMs = nowMs + waitedMs;
   }
@@ -175,7 +172,9 @@ export class Overload {
     // A commit that its caller abandons is undetermined, and deciding it costs several requests.
     const isLate =
       entry.cost.kind === "write" && leftMs < entry.timeoutMs && leftMs - waitedMs < longMs / 2;
-    const maxWaitMs = isLate ? 0 : Math.max(leftMs / 4, longMs / 10);
+    // The Rust client makes only eleven attempts, so each must last.
+    const share = entry.timesOutInTransit ? 3 / 4 : 1 / 4;
+    const maxWaitMs = isLate ? 0 : Math.max(share * leftMs, longMs / 10);
     if (leftMs > longMs || waitedMs < maxWaitMs) return undefined;
     return Math.max(1, Math.ceil(leftMs - waitedMs));
   }

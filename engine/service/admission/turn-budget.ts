@@ -17,7 +17,7 @@ const TURN_MS = 40;
 const BATCH_WORK = 8000;
 const LONG_TURN_MS = 250;
 const RECENT_MS = 2000;
-/** So many turns must fit into a deadline. A `grpc-timeout` covers no whole transaction. */
+/** So many turns must fit into a deadline in an overload, and long ones into a `grpc-timeout`. */
 const TURNS_PER_DEADLINE = 25;
 const TURNS_PER_REQUEST = 7;
 const MAX_WORK = 48_000;
@@ -87,8 +87,7 @@ export class TurnBudget {
     if (this.#timed === 0) return;
     const hasTime = overload.isActive || nowMs - this.#shortDeadlineAtMs > RECENT_MS;
     const usualMs = hasTime ? Math.min(LONG_TURN_MS, BATCH_WORK / this.workPerMs) : 0;
-    const turns = overload.isTimeoutPerRequest ? TURNS_PER_REQUEST : TURNS_PER_DEADLINE;
-    const maxMs = overload.isActive ? overload.deadlineMs / turns : Infinity;
+    const maxMs = overload.isActive ? overload.deadlineMs / TURNS_PER_DEADLINE : Infinity;
     const targetMs = Math.min(Math.max(TURN_MS, usualMs), maxMs);
     const least = overload.isActive ? MIN_WORK : this.#minWork;
     // One turn changes the limit by little, because a stall may have lengthened it.

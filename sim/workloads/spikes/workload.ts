@@ -41,20 +41,20 @@ const BRIEF_KINDS: readonly Kind[] = [
   ...[READS, RAW_WRITES, TRANSACTIONS, USUAL_KINDS, USUAL_KINDS].flat(),
   ...Array<Kind>(4).fill(TWO_REQUESTS),
 ];
-/** What a measured spike consists of, and which callers admission must then protect. */
+/**
+ * What a measured spike consists of, and which callers admission must then protect. A slowed store
+ * cannot answer a write in the last quarter of a `grpc-timeout`, so the part `admission` has those.
+ */
 const MIXES: readonly (readonly [kinds: readonly Kind[], protocols: readonly Protocol[]])[] = [
   [USUAL_KINDS, ["rutile"]],
-  [USUAL_KINDS, ["rutile", "client-rust"]],
+  [USUAL_KINDS, ["rutile"]],
   [USUAL_TRANSACTIONS, ["rutile"]],
   [
     ["get", "scan"],
-    ["rutile", "client-go"],
+    ["rutile", "client-go", "client-rust"],
   ],
   [["raw put", "blind transaction"], ["rutile"]],
-  [
-    ["raw put", TWO_REQUESTS],
-    ["rutile", "client-rust"],
-  ],
+  [["raw put", TWO_REQUESTS], ["rutile"]],
 ];
 
 const SLOWDOWN = 300;
