@@ -200,6 +200,7 @@ class LocalNodes implements Nodes {
       ...shared,
       logger: this.#logger,
       sibling: openedMember.disk,
+      isShared: options.guests !== undefined,
       askPlacement: (call) => this.#askPlacement(call),
       worker: openedStore.disk.pinned && jobWorker(),
       // The application's loaders and preloaded modules are not for this thread.

@@ -62,8 +62,6 @@ export class FileCheck {
   change({ current, all }: NeededFiles, isFinal: boolean): string | undefined {
     const { path, follows } = this.#pinned;
     if (!follows && this.isDisplaced()) return `${path} was removed, moved or replaced`;
-    if (this.isDisplaced() && unlessFailing(() => holdsLog(this.#absolute)) === true)
-      return `${this.#absolute} was replaced`;
     if (isFinal) this.#listedAt = [];
     const missing = unlessFailing(() => this.#missing(current, all));
     if (missing !== undefined) return `${resolve(this.#absolute, missing)} was removed`;
@@ -76,6 +74,11 @@ export class FileCheck {
   /** Whether the path at which the directory was opened leads elsewhere, or nowhere. */
   isDisplaced(): boolean {
     return unlessFailing(() => isOther(this.#absolute, this.#pinned.fd)) === true;
+  }
+
+  /** Whether that path leads to the files of another node. */
+  isSuperseded(): boolean {
+    return this.isDisplaced() && unlessFailing(() => holdsLog(this.#absolute)) === true;
   }
 
   /** A missing file, or "." if none is left. */

@@ -1,7 +1,7 @@
 /**
  * Stops a node whose files were removed or replaced, since a restart would not find what it goes on
- * to acknowledge. A directory that was moved as a whole has lost nothing, and only gets a warning
- * while no other node's files are at its path.
+ * to acknowledge. A directory that was moved as a whole has lost nothing, and only gets a warning.
+ * A shared database also stops if another one is at its path, which new processes would open.
  */
 import type { FileName } from "../../engine/storage/disk.ts";
 import { DICTIONARY } from "../../engine/storage/encryption/dictionary.ts";
@@ -26,6 +26,7 @@ export interface FileWatchOptions {
   readonly others: () => readonly FileName[];
   /** The other directory of an embedded database. One is useless without the other. */
   readonly sibling: NodeDisk | undefined;
+  readonly isShared?: boolean | undefined;
   readonly logger: Logger;
   /** Called at most once. */
   readonly lost: (cause: string) => void;
@@ -75,11 +76,12 @@ export class FileWatch {
   }
 
   #change(isFinal: boolean): string | undefined {
-    const { disk, sibling } = this.#options;
+    const { disk, sibling, isShared } = this.#options;
     const change = disk.check?.change(this.#needed(), isFinal);
     if (change !== undefined || sibling === undefined) return change;
     const isApart = disk.check?.isDisplaced() === true && sibling.check?.isDisplaced() === false;
-    return isApart ? `${disk.directory} was moved or replaced` : undefined;
+    const isSuperseded = isShared === true && disk.check?.isSuperseded() === true;
+    return isApart || isSuperseded ? `${disk.directory} was moved or replaced` : undefined;
   }
 
   /** Leaves out the files that a write in flight creates or removes. */

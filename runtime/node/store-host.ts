@@ -64,6 +64,8 @@ export interface StoreHostOptions
   readonly streamed?: (effect: EffectOf<"stream">) => void;
   /** The member's disk, in an embedded database. No other store can then replace a lost table. */
   readonly sibling?: NodeDisk;
+  /** Whether other processes find the embedded database by its path. */
+  readonly isShared?: boolean;
 }
 
 /** A string says why the directory cannot be used. */
@@ -137,6 +139,7 @@ export class StoreHost {
       storage: () => this.driver.state.storage,
       others: () => (options.sibling === undefined ? [] : tableFiles(this.driver.state)),
       sibling: options.sibling,
+      isShared: options.isShared,
       logger,
       lost: (cause) => this.#end(cause),
     });

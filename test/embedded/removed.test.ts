@@ -51,11 +51,7 @@ const HARMS: Record<string, (path: string, copy: string) => void> = {
   "table-\\d+ was removed": (path) => fs.rmSync(newest(join(path, "store"), "table")),
   "manifest-\\d+ was replaced": (path) => replaceFile(newest(join(path, "store"), "manifest")),
   "store was moved": (path) => fs.renameSync(join(path, "store"), join(path, "old")),
-  "(store|pd) was replaced": (path, copy) => {
-    fs.renameSync(path, `${path}-old`);
-    fs.renameSync(copy, path);
-  },
-  "(store|pd) was (removed|replaced)": (path, copy) => {
+  "(store|pd) was removed": (path, copy) => {
     fs.rmSync(path, TREE);
     fs.cpSync(copy, path, TREE);
   },
@@ -121,6 +117,17 @@ test("a directory that is moved, or whose link is changed, only gets a warning",
   );
   for (const path of [`${moved}-moved`, target])
     assert.is(await using(path, (database) => get(database, "key")), "kept");
+});
+
+test("a shared database stops if another one is put at its path", async () => {
+  needsLinux("/proc");
+  const [path, other] = [await filled(), await filled()];
+  const database = await open(path, { shared: true });
+  fs.renameSync(path, `${path}-old`);
+  fs.renameSync(other, path);
+  for (let i = 0; i < 3; i++) await sleep(550);
+  assert.match(await failureOf(put(database, "key", "later")), /has stopped: .* or replaced/);
+  await database.close();
 });
 
 test("unstable inode numbers, failing calls and another working directory stop nothing", async () => {
