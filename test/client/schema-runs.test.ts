@@ -186,6 +186,16 @@ test("MessagePack refuses a Map in a property of an array, unless it has a schem
   deepStrictEqual(await space.get(client, []), [1]);
 });
 
+test("a put does not call a lazy schema that its value does not reach", async () => {
+  let child: z.ZodType = z.never();
+  const space = spaceOf(z.object({ children: z.array(z.lazy(() => child)) }));
+  const client = clientOf({});
+  await space.put(client, [], { children: [] });
+  child = z.string();
+  await space.put(client, [], { children: ["a"] });
+  deepStrictEqual(await space.get(client, []), { children: ["a"] });
+});
+
 test("a put leaves Zod's registry as it is", async () => {
   const name = z.string().check(z.meta({ id: "Name" }));
   const user = z.object({ name }).meta({ id: "User" });

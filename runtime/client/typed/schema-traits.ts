@@ -126,7 +126,8 @@ function zod4Part(schema: Node): Part | undefined {
   const node: Node = schema["_zod"];
   const { def } = node;
   const isInstance = def.type === "custom" && node.bag.Class !== undefined;
-  if (!isKnown(def.type) && !isInstance && def.type !== "lazy") return undefined;
+  // That includes `lazy`: Zod keeps the first result of its function, which may not be ready yet.
+  if (!isKnown(def.type) && !isInstance) return undefined;
   const checks = ((def.checks ?? []) as Node[]).map((check) => check["_zod"].def);
   const isPrimitive = PRIMITIVES.has(def.type);
   if (!isPrimitive && checks.some(({ check }) => check === "overwrite")) return undefined;
@@ -149,7 +150,6 @@ function zod4Part(schema: Node): Part | undefined {
       ...(def.items ?? []),
       ...options,
       ...["innerType", "catchall", "element", "rest", "keyType", "valueType"].map((at) => def[at]),
-      def.type === "lazy" && node.innerType,
     ],
   };
 }
