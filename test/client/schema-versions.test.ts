@@ -133,7 +133,9 @@ test("an invalid declaration without migrations is ignored as in 0.9.0, with one
   for (const migrations of ["./sql", false, [], { directory: "sql" }, [{ id: 1, name: "first" }]])
     await ignored(codecs.json(), { migrations }, /version must/);
   await ignored(codecs.json(), { version: "1.2.0", migrate: String }, /version must/);
-  await ignored(codecs.json(), { version: 2, migrations: ["1.sql", "2.sql"] }, /migrations must/);
+  for (const migrations of [[], ["1.sql", "2.sql"], { 1: "1.sql" }])
+    await ignored(codecs.json(), { version: 2, migrations }, /migrations\S* must/);
+  await ignored(text, { version: 1, migrations: {} }, /needs `output`/);
   await ignored(codecs.json(), { version: 1, output: {} }, /Standard Schema/);
   await ignored(codecs.text, { version: 1 }, /needs a schema, codecs.json/);
   for (const value of [text, codecs.msgpack(text)])
@@ -150,14 +152,7 @@ test("an invalid declaration with migrations is refused", () => {
   for (const version of [undefined, 0, 1.5, "1", 1n, 1e9])
     refused(codecs.json(), { ...valid, version }, /version must/);
   const steps = [{ 0: String }, { 2: String }, { v1: String }, { 1: priced }, { 1: undefined }];
-  for (const migrations of [
-    [],
-    [String],
-    [{ up: String }],
-    String,
-    new Map([[1, String]]),
-    ...steps,
-  ])
+  for (const migrations of [[String], [{ up: String }], String, new Map([[1, String]]), ...steps])
     refused(codecs.json(), { version: 1, migrations }, /migrations\S* must/);
   for (const value of [priced, codecs.json(priced), codecs.msgpack(priced)])
     refused(value, valid, /needs `output`/);

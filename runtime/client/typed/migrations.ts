@@ -22,14 +22,10 @@ const PLACE =
  */
 export function hasMigrations(options: SubspaceOptions): boolean {
   const given: unknown = options.migrations;
-  const isNumbered = isPlain(given) && Object.keys(given).some(isNumber);
-  const isEmpty = isObject(given) && partsOf(given).length === 0;
-  return (
-    isNumbered ||
-    holdsFunction(given, 2) ||
-    (isEmpty && hasNumericVersion(options)) ||
-    misplacedMigrations(options) !== undefined
-  );
+  const hasStep =
+    isPlain(given) &&
+    Object.entries(given).some(([name, step]) => isNumber(name) && typeof step !== "string");
+  return hasStep || holdsFunction(given, 2) || misplacedMigrations(options) !== undefined;
 }
 
 const hasNumericVersion = ({ version }: SubspaceOptions): boolean =>
