@@ -21,6 +21,11 @@ export const CANARIES: readonly (readonly [check: string, id: string])[] = [
   ["convergence", "R07"],
 ];
 
+/** Nobody reads a longer schedule. */
+export const MOST_LINES = 500;
+
+export const linesIn = (text: Uint8Array): number => text.filter((byte) => byte === 0x0a).length;
+
 export const fileOf = (root: string, { id }: PlantedBug): string =>
   join(root, "scenarios/regressions", `${id}.schedule`);
 
@@ -53,15 +58,35 @@ export const wholeRunOf = ({ scenario, seed, check }: Failure): ScheduleFile => 
   schedule: wholeRun(true),
 });
 
-/** Keeps a schedule that has failed with the bug, unless it also fails without. */
+/**
+ * Keeps a schedule that has failed with the bug, unless it is too long or also fails without the
+ * bug.
+ */
 export async function keep(root: string, bug: PlantedBug, file: ScheduleFile): Promise<boolean> {
   if (file.check === "") return false;
+  const text = scheduleText(file, `Bug ${bug.id}: ${bug.name}`);
+  const problem = await problemOf(file, linesIn(text));
+  if (problem === undefined) writeFileSync(fileOf(root, bug), text);
+  else console.error(`${bug.id}: ${file.scenario} ${file.seed} ${problem}`);
+  return problem === undefined;
+}
+
+async function problemOf(file: ScheduleFile, lines: number): Promise<string | undefined> {
+  if (lines > MOST_LINES) return `has ${lines} lines, more than ${MOST_LINES}; raise --runs`;
   const falseAlarm = await play(file);
-  if (falseAlarm === undefined)
-    writeFileSync(fileOf(root, bug), scheduleText(file, `Bug ${bug.id}: ${bug.name}`));
-  else
-    console.error(
-      `${bug.id}: ${file.scenario} ${file.seed} fails without the bug: ${falseAlarm.text}`,
-    );
-  return falseAlarm === undefined;
+  return falseAlarm && `fails without the bug: ${falseAlarm.text}`;
+}
+
+/** Shrinks a failing whole run and keeps the result. If that is refused, keeps the whole run. */
+export async function keepShrunk(
+  root: string,
+  bug: PlantedBug,
+  withBug: Player,
+  whole: ScheduleFile,
+  shrinkRuns: number,
+): Promise<boolean> {
+  if (await keep(root, bug, (await withBug(whole, shrinkRuns)).file)) return true;
+  const isKept = await keep(root, bug, (await withBug(whole)).file);
+  if (isKept) console.error(`${bug.id}: kept the whole run of ${whole.scenario} ${whole.seed}`);
+  return isKept;
 }

@@ -11,7 +11,7 @@ import { inTurns } from "./child.ts";
 import { enginesOf } from "./engines.ts";
 import type { Failure } from "./hunt.ts";
 import { startHunter, startsOf } from "./hunting.ts";
-import { keep, replayKept, wholeRunOf } from "./kept.ts";
+import { keepShrunk, replayKept, wholeRunOf } from "./kept.ts";
 import { type Options, run } from "./options.ts";
 import { writePage } from "./pages.ts";
 import { planting } from "./plant.ts";
@@ -41,18 +41,18 @@ function huntFor(bug: PlantedBug, options: Options): Promise<Row> {
     });
     const all = await inTurns(hunts, jobs);
     const caught = all.find((hunted) => hunted.caught !== undefined)?.caught;
-    if (options.keep && caught !== undefined) await keepShrunk(bug, caught, options);
+    if (options.keep && caught !== undefined) await keepCaught(bug, caught, options);
     return rowOf(all, seeds);
   });
 }
 
-async function keepShrunk(bug: PlantedBug, caught: Failure, { runs }: Options): Promise<void> {
+async function keepCaught(bug: PlantedBug, caught: Failure, { runs }: Options): Promise<void> {
   const engines = await enginesOf(root, [bug]);
-  const { file } = await engines.withBug(bug, (play) =>
-    play(wholeRunOf(caught), runs ?? SHRINK_RUNS),
+  const isKept = await engines.withBug(bug, (play) =>
+    keepShrunk(root, bug, play, wholeRunOf(caught), runs ?? SHRINK_RUNS),
   );
   engines.end();
-  console.error(`${bug.id}: ${(await keep(root, bug, file)) ? "kept" : "not kept"}`);
+  console.error(`${bug.id}: ${isKept ? "kept" : "not kept"}`);
 }
 
 async function hunt(bugs: readonly PlantedBug[], options: Options): Promise<number> {

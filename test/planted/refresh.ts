@@ -7,7 +7,7 @@ import { PART_SCENARIOS } from "../../scenarios/parts.ts";
 import type { ScheduleFile } from "../../sim/runs/schedule-file.ts";
 import { BUDGETS, type PlantedBug } from "./bug.ts";
 import type { Player } from "./engines.ts";
-import { CANARIES, keep, keptOf, wholeRunOf } from "./kept.ts";
+import { CANARIES, keep, keepShrunk, keptOf, wholeRunOf } from "./kept.ts";
 import type { Options } from "./options.ts";
 import { planting } from "./plant.ts";
 import { variationsOf } from "./variations.ts";
@@ -47,8 +47,7 @@ export async function refresh(
       if (file.check === "" || (check !== "" && file.check !== check)) continue;
       // A replay does not check types, and an outdated edit can cause any other failure.
       if (file.check !== old?.check) await planting(root, bug, () => Promise.resolve());
-      const shrunk = (await withBug(file, runs)).file;
-      if ((await keep(root, bug, shrunk)) || (await keep(root, bug, file))) return true;
+      if (await keepShrunk(root, bug, withBug, file, runs)) return true;
     }
     return false;
   };
