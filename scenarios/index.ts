@@ -210,6 +210,7 @@ export const DEFAULT_BATCH: readonly Scenario[] = [
   arrivalOrder,
   ...SCENARIOS.filter(({ name }) => FEATURES.includes(name)),
   badReads,
+  failingDevices,
   latentDamage,
   damagedExports,
   loadSplits,

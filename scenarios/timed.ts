@@ -7,9 +7,14 @@ export const TIMED_ONLY: readonly string[] = ["cost"];
 /**
  * A bug counts only for the scenario of its kept schedule, so the yield understates a scenario that
  * is younger than most schedules. Design note 043 has the measurements for `rare-states`. In the
- * short runs of `swarm`, new mechanisms meet all faults.
+ * short runs of `swarm`, new mechanisms meet all faults. Only `scheduler` has the rules and losses
+ * that most branches of the repairs need, and each of its seeds has few of them.
  */
-const LEAST_YIELDS: Readonly<Record<string, number>> = { "rare-states": 115, swarm: 26 };
+const LEAST_YIELDS: Readonly<Record<string, number>> = {
+  "rare-states": 115,
+  scheduler: 50,
+  swarm: 26,
+};
 
 /**
  * The scenarios of the newest mechanisms have had no time to catch anything, and their code is the
@@ -21,9 +26,14 @@ export const NEW_SCENARIOS: Readonly<Record<string, number>> = {
   "lost-timestamps": 20,
   "load-splits": 24,
   "latent-damage": 18,
+  admission: 18,
+  "store-load": 16,
+  "direct-calls": 16,
+  "damaged-exports": 12,
   "crashed-workers": 10,
-  "direct-calls": 10,
+  "raw-writes": 10,
   connections: 10,
+  "failing-devices": 8,
 };
 
 export const yieldOf = (name: string): number =>

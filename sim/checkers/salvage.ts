@@ -22,7 +22,7 @@ import { type Problem, verify } from "./published/step.ts";
 import { atEnd, checkName, passed, violated } from "./verdict.ts";
 
 const CHECK = checkName("damaged exports");
-const LOG_TRIALS = 12;
+const LOG_TRIALS = 40;
 
 interface Export {
   readonly values: ReadonlyMap<Key, Uint8Array>;
@@ -65,13 +65,16 @@ function logProblem(machine: StoreMachine, intact: Export, now: Now, random: Ran
   const numbers = disk.list().flatMap((file) => fileNumber("log", file) ?? []);
   const segment = segmentFile(pick(random, numbers));
   const at = below(random, pick(random, [40, disk.size(segment)!]));
+  const alsoLost = ["manifest", segmentFile(numbers.at(-1)!)][below(random, 8)] ?? "none";
   const damaged = readerOf(disk, (file, offset, length) => {
+    if (file.startsWith(alsoLost)) return { ok: false, reason: "io_error" };
     const read = disk.read(file, offset, length);
     if (!read.ok || file !== segment) return read;
     return { ok: true, bytes: read.bytes.map((byte, i) => (offset + i === at ? ~byte : byte)) };
   });
   const tables = new TableCache(damaged, 0);
   const opened = openForSalvage(tables, config, now);
+  if (alsoLost !== "none") return opened.ok ? `is exported without ${alsoLost}` : undefined;
   if (opened.ok) {
     // It warns of a torn end.
     if (opened.effects.some((one) => one.type === "log" && one.level === "warn")) return undefined;

@@ -9,12 +9,15 @@ import { tableFile } from "../../engine/storage/table/file.ts";
 import type { TableDamage } from "../../engine/storage/table/types.ts";
 import { verifyTable } from "../../engine/storage/table/verify.ts";
 import { latentDamage } from "../../engine/store/disk/latent-damage.ts";
+import { seededLater } from "../base/decisions/decisions.ts";
 import { readClock } from "../clock/clock.ts";
 import { STORE_STEPPED, type StoreTransition } from "../kernel/events.ts";
 import { on } from "../kernel/run-state.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { expectedFailures } from "./failures.ts";
-import { type CheckName, checkName, passed, violated } from "./verdict.ts";
+import { verify } from "./published/step.ts";
+import { passProblem } from "./variants/damage.ts";
+import { atEnd, type CheckName, checkName, passed, violated } from "./verdict.ts";
 
 export const TABLE_VERIFICATION: CheckName = checkName("table verification");
 
@@ -30,6 +33,12 @@ export function watchVerification(world: World): void {
       violated(world, TABLE_VERIFICATION, `${machine.name} ${problem}`, { nodes: [machine.name] });
     else if (before.storage.tree.verifying !== after.storage.tree.verifying)
       passed(world, TABLE_VERIFICATION);
+  });
+  const random = seededLater(world.decisions, "verification");
+  atEnd(world, () => {
+    for (const machine of world.stores.filter(({ disk }) => disk.harmed.size === 0))
+      if (machine.state?.disk.opened && !machine.state.disk.failure)
+        verify({ world, machine }, TABLE_VERIFICATION, passProblem(machine, random));
   });
 }
 

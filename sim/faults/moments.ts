@@ -6,10 +6,10 @@ import { REPLICA_CHANGED } from "../kernel/events.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
 import { inForce } from "../../engine/raft/configuration.ts";
 
-/** The triggers. */
+/** The triggers that any run can reach. Only latent damage leads to `repairs`. */
 export const MOMENTS = ["elections", "changes", "snapshots", "merges", "sealed_merges"] as const;
 
-export type Moment = (typeof MOMENTS)[number];
+export type Moment = (typeof MOMENTS)[number] | "repairs";
 
 /** Emitted during the step that made the transition. */
 export const MOMENT_REACHED: EventType<[machine: Machine, moment: Moment]> = eventType();
@@ -18,7 +18,8 @@ export function emitMoments(world: World): void {
   on(world, PEER_CHANGED, (_world, _group, { machine }, before, raft) =>
     emitRaftMoments(world, machine, before, raft),
   );
-  on(world, REPLICA_CHANGED, (_, machine, before, { merge }) => {
+  on(world, REPLICA_CHANGED, (_, machine, before, { merge, damaged }) => {
+    if (damaged?.isVoluntary && !before?.damaged) emit(world, MOMENT_REACHED, machine, "repairs");
     if (before?.merge?.phase === merge?.phase) return;
     emit(world, MOMENT_REACHED, machine, "merges");
     if (merge?.phase === "sealed") emit(world, MOMENT_REACHED, machine, "sealed_merges");

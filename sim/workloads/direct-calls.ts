@@ -13,6 +13,7 @@ import { timestampProblem } from "../checkers/published/allocators.ts";
 import { publishedOf } from "../checkers/published/state.ts";
 import { verify } from "../checkers/published/step.ts";
 import { checkRead } from "../checkers/reads.ts";
+import { DEFAULT_STORE } from "../../engine/store/defaults.ts";
 import { readClock } from "../clock/clock.ts";
 import { reached } from "../cluster/coverage-points.ts";
 import type { World } from "../kernel/world.ts";
@@ -71,7 +72,13 @@ export function withDirectCalls(world: World, ports: Ports): Ports {
       return served.answer;
     },
     read(call) {
-      const served = ask(call.request.version, (reader, ...store) => reader.read(...store, call));
+      const served = ask(call.request.version, (reader, state, ...rest) => {
+        // With almost no budget, a batch get must still be complete or be left to a step.
+        const config = { ...state.config, reads: { ...DEFAULT_STORE.reads, stepWork: 1 } };
+        const whole = reader.read(state, ...rest, call);
+        if (whole === undefined || call.method === "KvScan") return whole;
+        return reader.read({ ...state, config }, ...rest, call) ?? whole;
+      });
       if (served === undefined) return undefined;
       reached(world, call.method === "KvScan" ? "direct scan served" : "direct batch get served");
       const reply = { method: call.method, response: ScanResponse.make(served.answer) };

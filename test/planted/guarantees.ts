@@ -122,4 +122,53 @@ export const GUARANTEE_BUGS: readonly PlantedBug[] = [
       "",
     ],
   ),
+  bug(
+    "GU16",
+    "a commit forgets its deferred prewrites when a region changes",
+    "030",
+    "transaction-stories",
+    [
+      "client/commit/commit",
+      "rest = [...moved, ...this.#unsent];",
+      "rest = moved.length > 0 ? moved : this.#unsent;",
+    ],
+  ),
+  bug(
+    "GU17",
+    "a read within a scanned range replaces that range in the read set",
+    "010",
+    "transaction-stories",
+    ["client/commit/read-set", "!covers(range, this.#latest)", "!covers(this.#latest, range)"],
+  ),
+  bug("GU18", "a starting store skips the newer commits of a memtable", "028", "raft-groups", [
+    "store/timestamps/stored-commits",
+    "suffix >= newest) continue;",
+    "suffix <= newest) continue;",
+  ]),
+  bug("GU19", "the local reader returns the first part of a batch get", "007", "direct-calls", [
+    "store/local-reader",
+    'return hasMore && (call.method !== "KvScan" || pairs.length === 0)',
+    "return hasMore && pairs.length === 0",
+  ]),
+  bug(
+    "GU20",
+    "a follower waits for its repair although its leader is silent",
+    "008",
+    "latent-damage",
+    [
+      "store/verification/repair",
+      "if (hasLiveLeader(raft, now) && raft.term === repairs.term && now < endsAt) return;",
+      "if (raft.term === repairs.term && now < endsAt) return;",
+    ],
+  ),
+  bug("GU21", "a raw write keeps its turn until it is answered", "008", "raw-writes", [
+    "client/routing/write-fence",
+    "      return start();\n",
+    "      return await start();\n",
+  ]),
+  bug("GU22", "a region with a surplus voter keeps the one that is down", "022", "scheduler", [
+    "placement/schedule/checkers/full-stores",
+    "Number(isDown(info, a)) - Number(isDown(info, b))",
+    "Number(isDown(info, b)) - Number(isDown(info, a))",
+  ]),
 ];

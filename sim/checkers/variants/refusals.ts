@@ -13,6 +13,7 @@ import { termAt } from "../../../engine/raft/log.ts";
 import { epochOf } from "../../../engine/region/descriptor.ts";
 import { isDetached } from "../../../engine/region/detached.ts";
 import { Registry } from "../../../engine/region/registry.ts";
+import { NO_GENERATION } from "../../../engine/storage/lsm/memtable/memtable.ts";
 import type { TableCache } from "../../../engine/storage/table/cache.ts";
 import * as store from "../../../engine/store/index.ts";
 import { type Problem, replicaIn } from "../published/step.ts";
@@ -21,12 +22,18 @@ type State = store.StoreState;
 type Received = Extract<store.StoreInput, { type: "received" }>;
 
 /** A copy of a store, before one of its steps. */
-interface Trial {
+export interface Trial {
   readonly copy: State;
   readonly now: Now;
   readonly tables: TableCache;
   readonly step: (state: State, inputs: readonly store.StoreInput[]) => store.StoreStep;
   readonly judge: (what: string, run: () => Problem) => void;
+}
+
+/** Otherwise the first edit would take the memtable's index from the real store. */
+export function copyOf(state: State): State {
+  const memtable = { ...state.storage.memtable, generation: NO_GENERATION };
+  return { ...state, storage: { ...state.storage, memtable } };
 }
 
 export const UNREADY = [

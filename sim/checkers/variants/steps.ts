@@ -10,7 +10,6 @@ import { coprocessorOf } from "../../../engine/coprocessor/job.ts";
 import type { GetRequest } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import * as placement from "../../../engine/placement/index.ts";
 import { epochOf } from "../../../engine/region/descriptor.ts";
-import { NO_GENERATION } from "../../../engine/storage/lsm/memtable/memtable.ts";
 import * as store from "../../../engine/store/index.ts";
 import { seededLater } from "../../base/decisions/decisions.ts";
 import { pick, shuffled } from "../../base/random.ts";
@@ -22,6 +21,7 @@ import type { Machine, World } from "../../kernel/world.ts";
 import { type Problem, replicaIn } from "../published/step.ts";
 import { accountingProblem } from "../resources/accounting.ts";
 import { type CheckName, checkName, passed, violated } from "../verdict.ts";
+import { tryStart } from "./commit-times.ts";
 import { kindOfPeer, tryRaftInputs } from "./raft.ts";
 import * as refusals from "./refusals.ts";
 import { variantsOf } from "./values.ts";
@@ -168,9 +168,7 @@ export function watchStepVariants(world: World): void {
     if (input.type === "request" && input.call.method === "KvGet") lastGet = input.call.request;
     if (input.type === "read_done" || !isDue(kind)) return;
     const now = readClock(machine.clock, world.timeUs);
-    // The first edit would take the memtable's index from the real store.
-    const memtable = { ...before.storage.memtable, generation: NO_GENERATION };
-    const copy = { ...before, storage: { ...before.storage, memtable } };
+    const copy = refusals.copyOf(before);
     const step = (state: store.StoreState, some: readonly store.StoreInput[]): store.StoreStep => {
       const result = store.step(state, now, machine.watched, some, PORTS);
       const problem = accountingProblem(result.state);
@@ -194,6 +192,7 @@ export function watchStepVariants(world: World): void {
       attempt(machine, what, () => run(...steps, [{ type: "tick" }]));
     }
     const trial = { copy, step, now, tables: machine.watched, judge: judge.bind(null, machine) };
+    if (kind === "tick") tryStart(trial, random);
     if (lastGet !== undefined) refusals.tryLocalReads(trial, lastGet);
     const replica = replicaIn(copy, regionOf(input));
     if (replica === undefined) return;

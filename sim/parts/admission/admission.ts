@@ -4,17 +4,20 @@ import { AdmissionQueue } from "../../../engine/service/admission/queue.ts";
 import { pick } from "../../base/random.ts";
 import { checkName, passed, violated } from "../../checkers/verdict.ts";
 import type { Part } from "../part.ts";
+import { CASES } from "./cases.ts";
 import { ModelStore, type Spec } from "./model.ts";
 import { served, type Setting, STORIES } from "./stories.ts";
 
 const CHECK = checkName("laws of admission");
+const DRAWN = 8;
 const STATED = { deadline: "timeout" } as const;
 
 export const admissionPart: Part = (world) => ({
-  steps: 8,
+  steps: DRAWN + Object.keys(CASES).length,
   meanGapUs: 1000,
-  step(random) {
-    const name = pick(random, [...Object.keys(STORIES), "spike", "spike", "own transaction"]);
+  step(random, number) {
+    const drawn = pick(random, [...Object.keys(STORIES), "spike", "spike", "own transaction"]);
+    const name = Object.keys(CASES)[number - DRAWN] ?? drawn;
     const method = pick(random, ["KvGet", "KvScan", "KvPrewrite", "RawPut"] as const);
     const deadline = pick(random, ["signal", "timeout", "grpc-timeout", "hidden"] as const);
     const assumedDeadlineMs = pick(random, [0, 0, 0, 1000]);
@@ -31,7 +34,8 @@ export const admissionPart: Part = (world) => ({
     // A refused caller with a signal does not return here, as a real one would.
     const longMs = assumedDeadlineMs > 0 ? 0 : deadline === "signal" ? 10_000 : Infinity;
     const lasting = (ms: number): Spec => ({ ...spec, ms, ...(ms > longMs && STATED) });
-    STORIES[name]!({ random, store, queues, other: other!, spec, lasting, expect, mustServe });
+    const story = CASES[name] ?? STORIES[name]!;
+    story({ random, store, queues, other: other!, spec, lasting, expect, mustServe });
     store.run(40_000);
     for (const [calls, when] of needed)
       expect(served(calls) === calls.length, `calls fail ${when}`);
@@ -43,6 +47,8 @@ export const admissionPart: Part = (world) => ({
     );
     const lastPuts = new Map<AdmissionQueue, number>();
     for (const { queue, sentMs, ms = Infinity, start, error, ...call } of store.calls) {
+      const mayProbe = call.deadline === "hidden" && store.config.ranks && assumedDeadlineMs === 0;
+      if (call.probe) expect(mayProbe && call.probe === "due", "a caller is probed needlessly");
       if (start === undefined || call.deadline === "hidden") continue;
       const leftMs = (start.request as { context: Context }).context.maxExecutionDurationMs;
       const isTimely = start.atMs < sentMs + ms && start.atMs + leftMs <= sentMs + (17 / 16) * ms;

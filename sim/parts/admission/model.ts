@@ -1,4 +1,5 @@
 /** A store's admission before a model of its thread, in steps of a millisecond. */
+import { assert } from "../../../engine/base/assert.ts";
 import { Ticket } from "../../../engine/base/ids.ts";
 import * as kv from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
@@ -6,7 +7,7 @@ import { STORE_METHODS } from "../../../engine/protocol/store-methods.ts";
 import { readWork } from "../../../engine/protocol/work.ts";
 import { Admission } from "../../../engine/service/admission/admission.ts";
 import type { AdmissionQueue } from "../../../engine/service/admission/queue.ts";
-import type { Waiter } from "../../../engine/service/ports.ts";
+import type { Timers, Waiter } from "../../../engine/service/ports.ts";
 import type { AdmissionConfig } from "../../../engine/store/types.ts";
 import { storeCall } from "../../workloads/protocol/store-round.ts";
 
@@ -27,6 +28,8 @@ export interface Call extends Spec {
   start?: { readonly ticket: number; readonly atMs: number; readonly request: unknown };
   error?: kv.GetResponse["regionError"];
   isServed?: boolean;
+  /** It had to show that its caller still waits. Only a first attempt outside an overload may. */
+  probe?: "due" | "needless";
 }
 
 export class ModelStore {
@@ -34,6 +37,12 @@ export class ModelStore {
   readonly config: AdmissionConfig;
   readonly calls: Call[] = [];
   readonly timers: Set<{ readonly atMs: number; readonly run: () => void }> = new Set();
+  readonly clock: Timers = {
+    nowMs: () => this.nowMs,
+    set: (ms, run) => this.#later(ms, run),
+    clear: (timer: never) => void this.timers.delete(timer),
+  };
+  starts = 0;
   nowMs = 0;
   busyUntilMs = 0;
   latencyMs = 0;
@@ -41,13 +50,12 @@ export class ModelStore {
   reads = { small: 0, large: 0 };
   readonly #inbox: { readonly work: number; readonly reply: () => void }[] = [];
   #isTurnDue = false;
-  #tickets = 0;
+  #refusedAtMs = -1;
 
   constructor(config: AdmissionConfig) {
     this.config = config;
-    const clear = (timer: never): unknown => this.timers.delete(timer);
     this.admission = new Admission({
-      timers: { nowMs: () => this.nowMs, set: (ms, run) => this.#later(ms, run), clear },
+      timers: this.clock,
       config,
       memoryBytes: 0,
       storeId: () => 1,
@@ -85,6 +93,11 @@ export class ModelStore {
         answered: (response) => {
           const { regionError: error } = response as kv.GetResponse;
           Object.assign(call, error ? { error } : { isServed: !hasLeft() });
+          assert(hides || !hasLeft() || !!call.start, "a request whose caller has gone is dropped");
+          const isDue = this.nowMs >= call.sentMs + 250 && this.nowMs > this.#refusedAtMs;
+          if (error?.serverIsBusy) this.#refusedAtMs = this.nowMs;
+          else if (error?.staleCommand && deadline)
+            call.probe = isDue && !isRetryRequest ? "due" : "needless";
           const pauseMs = error?.serverIsBusy ? 1200 : 1;
           if (error && hides) this.#later(pauseMs, () => hasLeft() || attempt(true));
         },
@@ -124,7 +137,7 @@ export class ModelStore {
   }
 
   ask(method: string, request: unknown, waiter: Waiter): Ticket {
-    (waiter.call as Call).start = { ticket: ++this.#tickets, atMs: this.nowMs, request };
+    (waiter.call as Call).start = { ticket: ++this.starts, atMs: this.nowMs, request };
     const pairs = Array<kv.KvPair>(method === "KvScan" ? this.scannedKeys : 1).fill(
       kv.KvPair.make(),
     );
@@ -133,7 +146,7 @@ export class ModelStore {
       reply: () => waiter.answered({ pairs }),
     });
     this.#isTurnDue = true;
-    return Ticket(this.#tickets);
+    return Ticket(this.starts);
   }
 
   #later(ms: number, run: () => void): object {

@@ -19,11 +19,12 @@ export interface Setting {
   readonly mustServe: (calls: readonly Call[], when: string) => void;
 }
 
-const GET: Spec = { method: "KvGet" };
+export const GET: Spec = { method: "KvGet" };
 const LARGE_PUT: Spec = { method: "RawPut", fields: { value: new Uint8Array(1 << 20) } };
 const LATER = ["KvBatchRollback", "KVPessimisticRollback", "KvTxnHeartBeat", "KvCleanup"] as const;
 
 export const served = (calls: readonly Call[]): number => calls.filter((c) => c.isServed).length;
+export const started = (calls: readonly Call[]): number => calls.filter((c) => c.start).length;
 const longestWait = (calls: readonly Call[]): number =>
   calls.reduce((ms, { sentMs, start }) => Math.max(ms, (start?.atMs ?? Infinity) - sentMs), 0);
 
@@ -98,8 +99,7 @@ export const STORIES: Readonly<Record<string, (setting: Setting) => void>> = {
       store.admission.turn();
       const calls = store.burst(queue, { method }, of);
       store.run(2500);
-      const started = calls.filter(({ start }) => start).length;
-      expect(started === count, `${started} of ${of} ${method} start, and not ${count}`);
+      expect(started(calls) === count, `${started(calls)} ${method} start, and not ${count}`);
     };
     store.scannedKeys = pick(random, [1, 400]);
     store.latencyMs = 8000;
@@ -123,18 +123,25 @@ export const STORIES: Readonly<Record<string, (setting: Setting) => void>> = {
   },
   "own transaction"({ random, store, queues, other, expect }) {
     store.burst(queues[0]!, GET, 1000);
-    const [key, forUpdateTs] = [pick(random, ["k", "k", "other"]), pick(random, [0n, 5n, 6n])];
-    const context = { isRetryRequest: random() < 0.3 };
-    const own = { startVersion: 1n << 40n, isFirstLock: true, primaryLock: "k", adviseLockTtl: 9 };
-    const fields = { ...own, forUpdateTs, context, mutations: [{ ...Mutation.make(), key }] };
-    const locking = forUpdateTs === 0n ? "KvPrewrite" : "KvPessimisticLock";
-    const first = store.send(queues[0]!, { method: locking, fields });
-    const method = pick(random, LATER);
-    store.send(other, { method, fields: { ...own, forUpdateTs: 5n, keys: ["k"], key: "k" } });
-    const found = first.error ? "drops" : first.start ? "starts" : "leaves";
-    const drops = method === LATER[0] || (method === LATER[1] && forUpdateTs === 5n);
-    const isExtended = method === LATER[2] && forUpdateTs === 0n && !context.isRetryRequest;
-    const wanted = key !== "k" || isExtended ? "leaves" : drops ? "drops" : "starts";
-    expect(found === wanted, `a ${method} ${found} a waiting ${locking} of "${key}"`);
+    for (let startTs = 1n << 40n; store.calls.length < 1300; startTs++) {
+      const key = pick(random, ["k", "k", "k", "other"]);
+      const locking = pick(random, ["KvPrewrite", "KvFlush", "KvPessimisticLock"] as const);
+      const forUpdateTs = pick(random, [0n, 0n, 5n, 6n]);
+      const context = { isRetryRequest: random() < 0.3 };
+      const own = { startTs, startVersion: startTs, primaryLock: "k", adviseLockTtl: 9 };
+      const mutations = Array.from({ length: 64 }, () => ({ ...Mutation.make(), key }));
+      const fields = { ...own, forUpdateTs, context, mutations };
+      const ms = pick(random, [0, Infinity, Infinity, Infinity]);
+      const first = store.send(queues[0]!, { method: locking, fields, ms });
+      const method = pick(random, LATER);
+      store.send(other, { method, fields: { ...own, forUpdateTs: 5n, keys: ["k"], key: "k" } });
+      const found = first.error ? "drops" : first.start ? "starts" : "leaves";
+      const isReleased = locking === "KvPessimisticLock" && forUpdateTs <= 5n;
+      const drops = method === LATER[0] || (method === LATER[1] && isReleased);
+      const isNew = locking === "KvPrewrite" && forUpdateTs === 0n && !context.isRetryRequest;
+      const stays = key !== "k" || ms === 0 || (method === LATER[2] && isNew);
+      const wanted = stays ? "leaves" : drops ? "drops" : "starts";
+      expect(found === wanted, `a ${method} ${found} a waiting ${locking} of "${key}"`);
+    }
   },
 };

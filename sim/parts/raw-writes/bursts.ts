@@ -18,6 +18,7 @@ import { DELETED, type Fate, KEYS, RawModel } from "./model.ts";
 
 const CHECK = checkName("raw writes");
 const KINDS = ["put", "delete", "put", "batchPut", "batchDelete", "deleteRange", "swap"] as const;
+const FAULTS = ["refused", "refused", "refused", "unsent", "lost"] as const;
 /** Beyond 256 writes in progress, they share requests. */
 const COUNTS = [1, 2, 4, 8, 8, 20, 20, 300];
 
@@ -31,13 +32,13 @@ interface Write {
 
 export const rawWriteBursts: Part = (world) => {
   const { clock, random: jitter } = portsIn(world);
-  const step = async (random: Random): Promise<Step> => {
+  const step = async (random: Random, number: number): Promise<Step> => {
     const model = new RawModel(clock);
     const ports = { transport: model, clock, random: jitter, log: undefined };
     const cluster = new Cluster(ports, ["pd:1"], "raw");
     const raw = new RawClient(cluster);
-    const fault = pick<Fate>(random, ["refused", "refused", "refused", "unsent", "lost"]);
-    const count = pick(random, COUNTS);
+    const fault = number < 60 ? pick<Fate>(random, FAULTS) : "served";
+    const count = fault === "served" ? 21 : pick(random, COUNTS);
     const writes: Write[] = [];
     let mostAtOnce = 0;
     const start = async (kind: Write["kind"]): Promise<void> => {
@@ -52,6 +53,7 @@ export const rawWriteBursts: Part = (world) => {
       write.isAborted = count < 100 && below(random, 12) === 0;
       if (write.isAborted) void clock.sleep(10, undefined).then(() => signal.abort());
       const seen = pick(random, [model.writes.get(key)!.at(-1) || undefined, "other"]);
+      const startMs = clock.nowMs();
       const call = {
         put: () => raw.put(key, value, options),
         delete: () => raw.delete(key, options),
@@ -62,6 +64,9 @@ export const rawWriteBursts: Part = (world) => {
       }[kind]();
       write.outcome =
         (await failureOf(call)) ?? ((await call)?.swapped === false ? "mismatch" : "done");
+      // It may wait for the first writes to the region, but not for a round trip of each other one.
+      if (fault === "served" && clock.nowMs() > startMs + 4)
+        violated(world, CHECK, `without faults, a ${kind} takes over four round trips`, {});
     };
     /** Swaps that overlap and fail until the first write has taken effect, as for a lock. */
     const spin = async (): Promise<void> => {
@@ -101,7 +106,7 @@ export const rawWriteBursts: Part = (world) => {
     else violated(world, CHECK, `with ${fault} requests, ${problem}`, {});
     return [fault, JSON.stringify([...model.writes.values()].map((all) => all.slice(-8)))];
   };
-  return { steps: 60, meanGapUs: 1000, step };
+  return { steps: 66, meanGapUs: 1000, step };
 };
 
 /** A call fails only by its signal, behind a later swap, or as a swap whose answer is lost. */

@@ -7,6 +7,7 @@ import { pick, type Random, sample } from "../../base/random.ts";
 import type { Problem } from "../../checkers/published/step.ts";
 import { Knowledge } from "./knowledge.ts";
 import type { Member } from "./member.ts";
+import type { Stores } from "./stores.ts";
 
 const HOUR_MS = 3_600_000;
 const FLAWS = ["", "", "", "is not saturated", "does not lead", "has busy peers"] as const;
@@ -65,10 +66,19 @@ export function evidenceProblem(member: Member, random: Random): Problem {
   const [hours, synced] = [pick(random, [0, 2, 48]), random() < 0.3];
   const unconfirmedEndMs = hours && catalog.windowEnd + hours * HOUR_MS;
   const evidence = StoreEvidence.make({ ...proof, unconfirmedEndMs, synced });
+  if (copy.call("PutStore", { store, evidence: { ...evidence, maxId: 2 ** 53 - 1 } }))
+    return "accepts an id that is out of range";
   const answer = [1, 2, 3].map(() => copy.call("PutStore", { store, evidence })).at(-1);
   const nowMs = copy.call("Tso", { count: 1 })?.timestamp?.physical ?? NaN;
   const { nextId, safePoints } = copy.state.catalog;
+  // Only the barrier now tells that PD was old, and only of a store that is starting.
+  const nextEndMs = (nowMs || 0) + HOUR_MS;
+  const next = StoreEvidence.make({ synced: random() < 0.4, unconfirmedEndMs: nextEndMs });
+  for (const _ of [1, 2]) copy.call("PutStore", { store, evidence: next });
+  const nextMs = copy.call("Tso", { count: 1 })?.timestamp?.physical ?? NaN;
+  const mustMove = !next.synced && safePoints.barriers.length > 0;
   const wrong = Object.entries({
+    "next time": nowMs > 0 && (mustMove ? nextMs < nextEndMs : nextMs >= nextEndMs),
     registration: answer?.mustRegister !== (!!proof && hours > 24 && !synced),
     oracle: !!proof && hours === 2 ? nowMs < unconfirmedEndMs : nowMs > laterMs + HOUR_MS / 2,
     time: nowMs < Math.max(evidence.issuedMs, evidence.mark?.windowEnd ?? 0),
@@ -76,4 +86,18 @@ export function evidenceProblem(member: Member, random: Random): Problem {
     "safe point": safePoints.transaction > catalog.safePoints.transaction !== (!!proof && !synced),
   }).find(([, isWrong]) => isWrong);
   return wrong && `has the wrong ${wrong[0]} after ${JSON.stringify({ ...proof, hours, synced })}`;
+}
+
+/** Of four voters, one is pending and another in its zone is down. The latter must leave. */
+export function surplusProblem(member: Member, stores: Stores): Problem {
+  const { meta, term } = [...stores.regions.values()][0]!;
+  const other = stores.all.find(({ id }) => meta.peers.every(({ storeId }) => storeId !== id));
+  if (other === undefined) return undefined;
+  const peer = { ...meta.peers[0]!, id: 2e9, storeId: other.id };
+  const region = { ...meta, peers: [...meta.peers, peer] };
+  const at = meta.peers.findIndex(({ storeId }) => stores.all[storeId - 1]!.zone === other.zone);
+  const unwell = { pendingPeers: [meta.peers[at]!], downPeers: [{ peer, downSeconds: 9 }] };
+  const fields = { region, term, leader: meta.peers.at(at - 1), ...unwell };
+  const orders = member.copy().call("RegionHeartbeat", pdpb.RegionHeartbeatRequest.make(fields));
+  return orders.changePeer?.peer?.id === peer.id ? undefined : "keeps a surplus voter that is down";
 }

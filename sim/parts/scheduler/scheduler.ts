@@ -12,7 +12,7 @@ import { runUntil } from "../../kernel/loop.ts";
 import type { World } from "../../kernel/world.ts";
 import { type PartRun, partSetting, type Step } from "../part.ts";
 import { Member, type Sample } from "./member.ts";
-import { evidenceProblem, offerProblem } from "./reports.ts";
+import { evidenceProblem, offerProblem, surplusProblem } from "./reports.ts";
 import { checkOf, restProblem } from "./rest.ts";
 import { keyAt, KEYS, ROUND_MS, Stores } from "./stores.ts";
 
@@ -69,6 +69,7 @@ export function schedulerPart(world: World, events: SchedulerEvents): PartRun {
     if (isServing(member.state) && stores.all.length === 0) {
       create(stores, count, first);
       member.trySamples(samples);
+      verify(member, "convergence", surplusProblem(member, stores));
     }
     if (isServing(member.state)) stores.round();
     member.sync();

@@ -5,10 +5,13 @@ import { isEncodedKey, isEncodedKeyAt } from "../../../engine/base/memcomparable
 import { decodeLock, encodeLock } from "../../../engine/mvcc/record/lock.ts";
 import { decodeWrite, encodeWrite, isPlainPut } from "../../../engine/mvcc/record/write.ts";
 import type { DiskReader } from "../../../engine/storage/disk.ts";
+import { fileNumber } from "../../../engine/storage/files.ts";
+import { intactBatches } from "../../../engine/storage/log/intact-batches.ts";
 import { encodeFrame, encodeHeader, seedOf } from "../../../engine/storage/frame.ts";
 import type { Job } from "../../../engine/storage/lsm/types.ts";
 import { open } from "../../../engine/storage/open.ts";
 import { TableCache } from "../../../engine/storage/table/cache.ts";
+import { IO_ERROR } from "../../../engine/storage/table/failing-files.ts";
 import { tableFile } from "../../../engine/storage/table/file.ts";
 import type { Entry, TableMeta } from "../../../engine/storage/table/types.ts";
 import { verifyTable } from "../../../engine/storage/table/verify.ts";
@@ -90,7 +93,8 @@ export function damageTable({ model, disk }: Host, table: TableMeta): void {
 }
 
 /** Recovery refuses a changed byte, field or frame that a later frame shows to be no torn write. */
-export function damageFrames({ model, disk, state }: Host): void {
+export function damageFrames(host: Host): void {
+  const { model, disk, state } = host;
   const files = framedFiles(disk);
   if (state.tree.manifest === undefined || files.length === 0) return;
   const { file, bytes, header, frames } = model.oneOf(...files.slice(-2), model.oneOf(...files));
@@ -100,17 +104,43 @@ export function damageFrames({ model, disk, state }: Host): void {
   if (header.kind === "log" && file !== files[0]!.file) fields.push({ chain: ~header.chain >>> 0 });
   const [frame, part] = [frames[at]!, model.oneOf("byte", "field", "frame")];
   const other = model.oneOf([], [frame, frame], [{ ...frame, payload: bytes }]);
-  let wrong = encodeHeader({ ...header, ...(part === "field" && model.oneOf(...fields)) });
+  const field = part === "field" ? model.oneOf(...fields) : {};
+  let wrong = encodeHeader({ ...header, ...field });
   for (const { sequence, payload } of part === "frame" ? frames.toSpliced(at, 1, ...other) : frames)
     wrong = concatBytes([wrong, encodeFrame(seedOf(wrong), sequence, wrong.length, payload)]);
   if (part === "byte") wrong = damaged(model, bytes, frame.end);
   const isRefused = !open(withFile(disk, file, wrong), state.config, state.wire).ok;
   model.check("refused damage", isRefused, () => `recovery accepts ${file} with a changed ${part}`);
+  const isInvalid = part === "frame" ? other.length > 0 : fields.indexOf(field) >= 2;
+  if (header.kind === "log" && (isInvalid || part === "byte"))
+    findBatches(host, withFile(disk, file, wrong), isInvalid);
   if (part !== "frame") return;
   const failing: DiskReader["read"] = (one, ...rest) =>
     one === file ? { ok: false, reason: "io_error" } : disk.read(one, ...rest);
   const { ok } = open(readerOf(disk, failing), state.config, state.wire);
   model.check("refused damage", !ok, () => `recovery accepts that ${file} is unreadable`);
+}
+
+/** An export finds the intact batches of a log, unless its end is unknown or it is not one log. */
+function findBatches({ model, disk, state }: Host, changed: DiskReader, isInvalid: boolean): void {
+  const numbers = disk.list().flatMap((file) => fileNumber("log", file) ?? []);
+  const logs = framedFiles(disk).filter(({ header }) => header.kind === "log");
+  if (logs.length <= numbers.at(-1)! - numbers[0]!) return;
+  const { file, bytes, header, frames } = logs.at(-1)!;
+  const all = logs.flatMap((log) => log.frames).length;
+  const expect = (what: string, reader: DiskReader, least?: number): void => {
+    const log = intactBatches(reader, numbers, header.identity, state.wire);
+    // The export warns of a torn end, and exits with status 1.
+    const holds = least ? (log?.batches.length ?? 0) >= least : !log || (log.isTorn && !!what);
+    model.check("refused damage", holds, () => `an export misreads a damaged log ${what}`);
+  };
+  expect("", changed, isInvalid ? undefined : all - 1);
+  expect("that ends with zeros", withFile(disk, file, new Uint8Array(bytes.length)));
+  const failing: DiskReader["read"] = (one, at, length) =>
+    one === file && at + length >= frames.at(-1)!.end ? IO_ERROR : disk.read(one, at, length);
+  expect("whose end is unreadable", readerOf(disk, failing));
+  const cut = withFile(disk, logs[0]!.file, bytes.slice(0, 9));
+  if (logs.length > 1) expect("with a truncated segment", cut, all - logs[0]!.frames.length);
 }
 
 /** If a read fails or has a changed byte, a job fails or writes the same. A purge may keep more. */

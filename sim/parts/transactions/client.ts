@@ -11,6 +11,8 @@ import {
   LockInfo,
 } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
+import { overloadReason } from "../../../engine/protocol/overload.ts";
+import { epochNotMatch, regionErrorReply, serverIsBusy } from "../../../engine/region/errors.ts";
 import { below } from "../../base/random.ts";
 import { narrate } from "../../base/trace/trace.ts";
 import { exemptHeartbeats, noteDropped } from "../../checkers/heartbeats.ts";
@@ -47,6 +49,10 @@ export class FaultyClient {
         const response = GetResponse.make({ error: KeyError.make({ locked: this.#locked }) });
         this.#locked = undefined;
         return { ok: true, reply: { method, response } };
+      }
+      if (story.emphasis === "overload" && method === "KvPrewrite" && story.oneIn(3)) {
+        const error = story.oneOf([serverIsBusy(overloadReason(1), 5), epochNotMatch([])]);
+        return { ok: true, reply: regionErrorReply(method, error) };
       }
       const fault = this.#hasFaults && story.oneIn(rarity) && story.oneOf(FAULTS);
       const delayMs = below(random, story.oneOf([10, 4 * ttlMs]));

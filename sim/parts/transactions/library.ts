@@ -40,9 +40,11 @@ const textOf = (value: Uint8Array | undefined): string | undefined => value && k
 
 export async function runLibraries(story: Story, collects: boolean): Promise<void> {
   const [runs, late]: [Run[], Promise<unknown>[]] = [[], []];
+  if (story.emphasis === "overload") await story.spreadLeaders();
   const lockTtlMs = story.oneOf([300, 300, 1000]);
   const kinds = Array.from({ length: 3 }, (): RetryOptions => {
-    const isolation = story.oneOf(["snapshot", "snapshot", "serializable"]);
+    const usual = story.emphasis === "serializable" ? "serializable" : "snapshot";
+    const isolation = story.oneOf([usual, usual, "serializable"] as const);
     const commit = {
       pessimistic: story.oneIn(2),
       asyncCommit: story.oneIn(2),
@@ -156,9 +158,12 @@ async function runBody(
       if (!writes.has(key) && !replaced.has(key)) seen.add(key);
     }
   };
-  for (const key of shuffled(story.random, story.someOf(story.keys, 3))) {
+  // With a single write, most conflicts are left to the validation of the reads.
+  const readsMost = story.emphasis === "serializable";
+  const commonest = readsMost ? ["scan"] : ["none", "none"];
+  for (const key of shuffled(story.random, story.someOf(story.keys, readsMost ? 1 : 3))) {
     const [bytes, some] = [keyToBytes(key), story.someOf(story.keys)];
-    const read = story.oneOf(["none", "none", "get", "batch", "scan"]);
+    const read = story.oneOf([...commonest, "get", "batch", "scan"]);
     const value = read === "get" ? await transaction.get(bytes) : undefined;
     if (read === "get") note([key], value ? [{ key: bytes, value }] : []);
     if (read === "batch") note(some, await transaction.batchGet(some.map(keyToBytes)));
@@ -170,6 +175,7 @@ async function runBody(
       const how = { prefix, reverse: story.oneIn(2), pageSize: story.oneOf([1, 2, 100]) };
       for await (const pair of transaction.scan(how)) pairs.push(pair);
       note(story.keys, pairs);
+      if (readsMost) await transaction.get(bytes);
     }
     const write = story.oneOf(["put", "put", "put", "delete", "insert", "lock"]);
     if (pessimistic === true && write !== "lock" && story.oneIn(2))

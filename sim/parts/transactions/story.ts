@@ -3,6 +3,7 @@ import { type Key, keyFromBytes } from "../../../engine/base/bytes.ts";
 import { orderedInt, rowKey } from "../../../engine/coprocessor/codec/table-keys.ts";
 import { encodeKey } from "../../../engine/mvcc/keys.ts";
 import { Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { settle } from "../../base/decisions/decisions.ts";
 import { between, pickWeighted, type Random } from "../../base/random.ts";
 import { narrate } from "../../base/trace/trace.ts";
 import { show } from "../../checkers/protocol/match.ts";
@@ -32,6 +33,7 @@ export class Story extends TxnRound {
   override readonly prefix: Key = rowKey(this.table, "");
   /** Its keys and values are rows, which the coprocessor can read. */
   readonly hasRows: boolean = this.oneIn(2);
+  emphasis: string = ["", "serializable", "overload"][this.table % 3]!;
   faults = 0;
   /** The splits that it has begun. */
   readonly splits: Promise<unknown>[] = [];
@@ -41,6 +43,7 @@ export class Story extends TxnRound {
   constructor(connection: Connection, random: Random, number: number, cluster: SteppedCluster) {
     super(connection, random, number);
     this.cluster = cluster;
+    if (!settle(this.world.decisions, "emphasis", true, false)) this.emphasis = "";
     super.drawKeys();
     if (this.hasRows) this.keys = this.keys.map((_, i) => rowKey(this.table, orderedInt(i)));
   }
@@ -128,6 +131,16 @@ export class Story extends TxnRound {
       "fault",
       kind === "fault" ? String(text) : `${kind}: ${where}`,
     );
+  }
+
+  /** Divides the keys between two regions, and tries to give them different leaders. */
+  async spreadLeaders(): Promise<void> {
+    const [{ cluster }, key] = [this, this.keys[this.keys.length >> 1]!];
+    await this.split(key);
+    const leader = cluster.leaderOf(regionAt(cluster.stores.pd, encodeKey(key))?.id);
+    const other = cluster.stores.nodes.find((node) => node !== leader);
+    if (other !== undefined) cluster.operate(encodeKey(key), transferTo(other.machine.id));
+    await this.sleep(300);
   }
 
   endFaults(): void {
