@@ -9,6 +9,7 @@ import type { Arrangement } from "../../engine/placement/schedule/operators/oper
 import { isUnconfirmed } from "../../engine/store/pd/registration.ts";
 import { lacksCopyByFault } from "../checkers/durability/quorums.ts";
 import { withheld } from "../cluster/fault-limits.ts";
+import { goneServers } from "../cluster/left-out.ts";
 import { type Placed, placedReplicas } from "../cluster/replicas.ts";
 import type { Machine, World } from "../kernel/world.ts";
 import { arrangementsOf, latestOf } from "./configurations.ts";
@@ -28,6 +29,16 @@ export function mayLose(world: World, fault: string, ...machines: readonly Machi
   const reason = reasonToKeep(world, new Set(machines));
   if (reason !== undefined) withheld(world, fault, reason);
   return reason === undefined;
+}
+
+/** Whether the servers that are lost already leave the region a quorum on its way to `target`. */
+export function mayRearrange(world: World, region: number, target: Arrangement): boolean {
+  const gone = goneServers(world);
+  const onTheWay = onTheWayTo(target, placedReplicas(world).get(region) ?? []);
+  // A store that has lost its disk has lost its id too.
+  const stays = (id: number): boolean =>
+    world.stores.some((one) => one.id === id && !gone.has(one));
+  return isSafe(onTheWay, wantedReplicas(world), stays);
 }
 
 function reasonToKeep(world: World, without: ReadonlySet<Machine>): string | undefined {

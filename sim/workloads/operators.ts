@@ -2,6 +2,7 @@
 import { withheld } from "../cluster/fault-limits.ts";
 import type { World } from "../kernel/world.ts";
 import { isMostlyWell } from "../liveness/damage-budget.ts";
+import { mayRearrange } from "../liveness/loss-budget.ts";
 import { storeCalled } from "../cluster/targets.ts";
 import { leaderOf, order } from "../cluster/admin.ts";
 
@@ -42,6 +43,10 @@ export function rearrange(world: World, { region, voters, learners }: Rearrangem
   // Otherwise only copies with undetected damage might remain.
   if (!isMostlyWell(world, wanted)) {
     withheld(world, "rearrange_region", "faults have struck half of the target's stores");
+    return false;
+  }
+  if (!mayRearrange(world, region, wanted)) {
+    withheld(world, "rearrange_region", "PD could make a lost store the second voter");
     return false;
   }
   order(world, leader, { type: "rearrange_region", region, ...wanted });

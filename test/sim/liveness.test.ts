@@ -19,7 +19,7 @@ import { calmPutUs, PROBE_PUTS, slowness } from "../../sim/liveness/pace.ts";
 import { drawLatecomer } from "../../sim/liveness/latecomer.ts";
 import { heal } from "../../sim/liveness/phase.ts";
 import { giveStore } from "../../sim/kernel/inbox.ts";
-import { crash, startLater } from "../../sim/kernel/machines/process.ts";
+import { crash, loseDisk, startLater } from "../../sim/kernel/machines/process.ts";
 import type { Machine, StoreMachine, World } from "../../sim/kernel/world.ts";
 import { isCut } from "../../sim/network/network.ts";
 import { runUntil } from "../../sim/kernel/loop.ts";
@@ -117,6 +117,16 @@ test("who is on its way out of a region is not left out, as it may be made a vot
   for (const name of ["store 2", "store 3"]) {
     assert.not(keepsQuorums(world, new Set([called(world, name)])), name);
   }
+});
+
+test("beside a lost store, a region is not ordered to have a single voter", async () => {
+  const world = await running();
+  const [region = 0] = [...placedReplicas(world).keys()];
+  const isOrdered = (...voters: string[]): boolean =>
+    rearrange(world, { type: "rearrange_region", region, voters, learners: [] });
+  loseDisk(world, called(world, "store 3") as StoreMachine);
+  assert.not(isOrdered("store 1"));
+  assert.ok(isOrdered("store 1", "store 2"));
 });
 
 /** A calm world in which store 3 is down, and was last seen with a replica that is `changed`. */
