@@ -305,7 +305,8 @@ export class DiskReads implements DiskReader {
       if (this.#waiter?.held.has(extent) === true) return extent;
       found ??= extent;
     }
-    return found;
+    // Another waiter's bytes may be older than the damage that verification looks for.
+    return this.#kind === VERIFICATION ? undefined : found;
   }
 
   #hasRoom(limit: number): boolean {

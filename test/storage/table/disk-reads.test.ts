@@ -1,6 +1,6 @@
 import * as assert from "uvu/assert";
 import type { DiskReader, ReadEffect } from "../../../engine/storage/disk.ts";
-import { ABANDONED_MS, DiskReads } from "../../../engine/storage/table/disk-reads.ts";
+import { ABANDONED_MS, DiskReads, VERIFICATION } from "../../../engine/storage/table/disk-reads.ts";
 import { ReadLatency } from "../../../engine/storage/table/read-latency.ts";
 import { MAX_HELD_BYTES } from "../../../engine/storage/table/read-memory.ts";
 import { SimulatedDisk } from "../../../sim/disk/disk.ts";
@@ -40,6 +40,18 @@ function completeAll(reads: DiskReads): void {
     reads.complete({ type: "read_done", ticket, result, waitedUs: 1000 });
   }
 }
+
+test("verification reads from the disk what another waiter already holds", () => {
+  const reads = slowReads();
+  const read = () => reads.read("table", 0, 100);
+  assert.not(succeeds(reads, "gc", 0, read));
+  completeAll(reads);
+  assert.ok(succeeds(reads, "read", 0, read));
+  assert.not(succeeds(reads, VERIFICATION, 0, read));
+  completeAll(reads);
+  assert.ok(succeeds(reads, VERIFICATION, 0, read));
+  assert.is(reads.asyncReads, 2);
+});
 
 test("readers beyond the memory limit wait for their turn, and all end", () => {
   const reads = slowReads();
