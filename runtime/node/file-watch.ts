@@ -1,7 +1,7 @@
 /**
  * Stops a node whose files were removed or replaced, since a restart would not find what it goes on
  * to acknowledge. A directory that was moved as a whole has lost nothing, and only gets a warning.
- * A shared database also stops if another one is at its path, which new processes would open.
+ * A server or a shared database also stops if other data is at its path, where a restart looks.
  */
 import type { FileName } from "../../engine/storage/disk.ts";
 import { DICTIONARY } from "../../engine/storage/encryption/dictionary.ts";
@@ -78,9 +78,10 @@ export class FileWatch {
   #change(isFinal: boolean): string | undefined {
     const { disk, sibling, isShared } = this.#options;
     const change = disk.check?.change(this.#needed(), isFinal);
-    if (change !== undefined || sibling === undefined) return change;
-    const isApart = disk.check?.isDisplaced() === true && sibling.check?.isDisplaced() === false;
-    const isSuperseded = isShared === true && disk.check?.isSuperseded() === true;
+    if (change !== undefined) return change;
+    const isApart = disk.check?.isDisplaced() === true && sibling?.check?.isDisplaced() === false;
+    const isFoundByPath = sibling === undefined || isShared === true;
+    const isSuperseded = isFoundByPath && disk.check?.isSuperseded() === true;
     return isApart || isSuperseded ? `${disk.directory} was moved or replaced` : undefined;
   }
 

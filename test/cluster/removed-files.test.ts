@@ -1,5 +1,5 @@
 /** Nodes whose files are removed while they run. */
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
@@ -20,6 +20,25 @@ test("a store without its directory and a member without its log exit, and say w
     await waitFor("both exit", 30_000, () => Promise.resolve(!pd.running && !store.running));
     assert.match(store.output, /the store stops.*store1.* was removed while in use/);
     assert.match(pd.output, /member stops.*log-\d+ was removed while in use/);
+  } finally {
+    await cluster.stop();
+    rmSync(directory, { recursive: true });
+  }
+});
+
+test("a store exits if the directory of another takes the place of its own", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "rutile-replaced-"));
+  const cluster = await startCluster({ directory, pds: 1, stores: 1 });
+  try {
+    const store = cluster.stores[0]!;
+    const path = join(directory, store.name);
+    const other = `${path}-other`;
+    mkdirSync(other);
+    for (const file of readdirSync(path)) writeFileSync(join(other, file), "");
+    renameSync(path, `${path}-old`);
+    renameSync(other, path);
+    await waitFor("it exits", 30_000, () => Promise.resolve(!store.running));
+    assert.match(store.output, /the store stops.*store1.* replaced while in use/);
   } finally {
     await cluster.stop();
     rmSync(directory, { recursive: true });
