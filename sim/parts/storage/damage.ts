@@ -95,7 +95,7 @@ export function damageTable({ model, disk }: Host, table: TableMeta): void {
 /** Recovery refuses a changed byte, field or frame that a later frame shows to be no torn write. */
 export function damageFrames(host: Host): void {
   const { model, disk, state } = host;
-  const files = framedFiles(disk);
+  const files = framedFiles(disk).filter(({ file }) => !isBeforeGap(disk, file));
   if (state.tree.manifest === undefined || files.length === 0) return;
   const { file, bytes, header, frames } = model.oneOf(...files.slice(-2), model.oneOf(...files));
   const [at, { identity }] = [below(model.random, frames.length - 1), header];
@@ -119,6 +119,13 @@ export function damageFrames(host: Host): void {
     one === file ? { ok: false, reason: "io_error" } : disk.read(one, ...rest);
   const { ok } = open(readerOf(disk, failing), state.config, state.wire);
   model.check("refused damage", !ok, () => `recovery accepts that ${file} is unreadable`);
+}
+
+/** Recovery ignores such a segment: it is obsolete, and only its removal was lost. */
+function isBeforeGap(disk: DiskReader, file: string): boolean {
+  const number = fileNumber("log", file) ?? Infinity;
+  const later = disk.list().filter((one) => (fileNumber("log", one) ?? 0) > number);
+  return later.some((one) => fileNumber("log", one)! > number + later.length);
 }
 
 /** An export finds the intact batches of a log, unless its end is unknown or it is not one log. */
