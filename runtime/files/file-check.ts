@@ -113,8 +113,7 @@ export class FileCheck {
 
 /**
  * Whether `path` does not lead to the open file. Network and overlay file systems may give one file
- * several inode numbers, so its time of change or its size must differ too, while no write changes
- * them.
+ * several inode numbers, so its times or its size must differ too, while no write changes them.
  */
 function isOther(path: string, fd: number): boolean {
   const open = fstatSync(fd, BIG);
@@ -128,7 +127,10 @@ const holdsLog = (directory: string): boolean =>
   readdirSync(directory).some((file) => fileNumber("log", file) !== undefined);
 
 const isAlike = (a: BigIntStats, b: BigIntStats): boolean =>
-  a.ctimeNs === b.ctimeNs && a.size === b.size && a.nlink === b.nlink;
+  a.ctimeNs === b.ctimeNs &&
+  a.birthtimeNs === b.birthtimeNs &&
+  a.size === b.size &&
+  a.nlink === b.nlink;
 
 /** NFS reports a file that another machine has removed as `ESTALE`. */
 function unlessGone<T>(call: () => T): T | undefined {

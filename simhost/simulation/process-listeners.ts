@@ -15,7 +15,13 @@ interface Added {
   readonly listener: Listener;
 }
 
-const EVENTS = ["exit", "beforeExit", "uncaughtException", "unhandledRejection"];
+const EVENTS = [
+  "exit",
+  "beforeExit",
+  "uncaughtException",
+  "uncaughtExceptionMonitor",
+  "unhandledRejection",
+];
 const emitter: EventEmitter = process;
 
 const running = new Set<object>();

@@ -36,8 +36,7 @@ const IRREVERSIBLE = [
 
 export function exitSimulated(here: Inside, given: unknown): void {
   const loaded = loadedProcessOf(here);
-  const changed = takeExitCode(here);
-  const status = Number(given ?? loaded?.exitCode ?? changed ?? 0);
+  const status = Number(given ?? loaded?.exitCode ?? takeExitCode(here) ?? 0);
   // A listener may exit too.
   const listeners = loaded?.listeners("exit") ?? [];
   loaded?.removeAllListeners("exit");
@@ -137,7 +136,7 @@ export function keepRealProcess(simulation: object): () => void {
   };
 }
 
-/** The exit code that simulated code has set. Later exits and runs must not inherit it. */
+/** Moves a changed exit code to a simulated process. Later exits and runs must not inherit it. */
 function takeExitCode({ simulation }: Inside): typeof process.exitCode {
   const { exitCode } = process;
   if (!exitCodes.has(simulation) || exitCode === exitCodes.get(simulation)) return undefined;

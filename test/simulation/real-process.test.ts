@@ -130,6 +130,22 @@ test("the exit code of one process is not that of later ones, or of the test", a
   assert.equal([values, exitCode], [[expected, expected], undefined]);
 });
 
+test("an exit with a status keeps the exit code that a failed check has set", async () => {
+  await simulate(async (sim) => {
+    process.exitCode = 1;
+    await sim.process(async () => process.exit(0));
+  }, SMALL);
+  const { exitCode } = process;
+  process.exitCode = undefined;
+  assert.is(exitCode, 1);
+});
+
+test("a monitor of uncaught errors ends with its run", async () => {
+  const before = process.listenerCount("uncaughtExceptionMonitor");
+  await simulate(async () => void process.on("uncaughtExceptionMonitor", () => undefined), SMALL);
+  assert.is(process.listenerCount("uncaughtExceptionMonitor"), before);
+});
+
 test("a loop that catches its own exit stops", async () => {
   let turns = 0;
   const worker = async ({ sleep }: Pick<Simulation, "sleep">) => {
