@@ -14,6 +14,7 @@ import { checkedOutput } from "./inference/checked-codec.ts";
 import { UndecidedFields } from "./inference/undecided-fields.ts";
 import { hasMigrations, type Migrations, migrationsOf } from "./migrations.ts";
 import { isBytesCodec, isSchema, type StandardSchema } from "./schema.ts";
+import { warnOfIgnoredFields } from "./subspace-mistakes.ts";
 import type { SubspaceOptions } from "./subspace-types.ts";
 import { needsOutput } from "./versioned-codec.ts";
 
@@ -47,6 +48,7 @@ export class SubspaceValues<Value, Input> {
       isSchema(given) && !isBytesCodec(given) ? codecs.json(given) : (given as Codec<Value, Input>);
     if (typeof codec?.encode !== "function" || typeof codec.decode !== "function")
       misuse("value", "a codec such as codecs.text or codecs.json(), or a schema", codec);
+    warnOfIgnoredFields(options);
     const { output } = options;
     this.#codec = codec;
     this.#output = output;

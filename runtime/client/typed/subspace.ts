@@ -34,7 +34,7 @@ import type { Codec } from "./codecs.ts";
 import { tagOf } from "./fields.ts";
 import { refuseMigrationsIn } from "./migrations.ts";
 import type { StandardSchema } from "./schema.ts";
-import { checked, warnOfIgnoredFields, warnOfUndefinedBounds } from "./subspace-mistakes.ts";
+import { checked, warnOfUndefinedBounds } from "./subspace-mistakes.ts";
 import { SUBSPACE_FORMAT } from "./subspace-range.ts";
 import type {
   Entry,
@@ -78,7 +78,6 @@ export function subspace<Value, Input>(
   if (!isRecord(types)) misuse("the types of a subspace", "{ key, value }", types);
   if (arguments.length > 2) refuseMigrationsIn("the third argument of subspace", arguments[2]);
   const values = new SubspaceValues(types.value, types);
-  warnOfIgnoredFields(types);
   const elements = typeof prefix === "string" ? [prefix] : listOf("prefix", prefix);
   if (elements.length === 0)
     misuse("prefix", "a string or an array with at least one element", prefix);
