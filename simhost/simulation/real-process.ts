@@ -137,7 +137,7 @@ export function keepRealProcess(simulation: object): () => void {
 }
 
 /** Moves a changed exit code to a simulated process. Later exits and runs must not inherit it. */
-function takeExitCode({ simulation }: Inside): typeof process.exitCode {
+export function takeExitCode({ simulation }: Inside): typeof process.exitCode {
   const { exitCode } = process;
   if (!exitCodes.has(simulation) || exitCode === exitCodes.get(simulation)) return undefined;
   process.exitCode = exitCodes.get(simulation);

@@ -7,7 +7,7 @@ import timers from "node:timers";
 import { runInThisContext } from "node:vm";
 import { inside } from "./context.ts";
 import { removeListeners } from "./process-listeners.ts";
-import { exitSimulated, isEndingSignal, ProcessEnded } from "./real-process.ts";
+import { exitSimulated, isEndingSignal, ProcessEnded, takeExitCode } from "./real-process.ts";
 
 type Emit = (event: string | symbol, ...args: unknown[]) => boolean;
 
@@ -31,6 +31,7 @@ export function trapUncaughtErrors(): void {
     if (event === "exit" && here !== undefined && realProcess._exiting && !isFatal) {
       // A module has kept Node's own `exit` from before the traps were installed.
       realProcess._exiting = false;
+      takeExitCode(here);
       exitSimulated(here, args[0]);
       return true;
     }
