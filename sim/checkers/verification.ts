@@ -78,12 +78,14 @@ function missedDamage(
     );
   let left = (previous && unreported.get(machine)) ?? [];
   if (current !== previous) {
-    const missed = left.find(
-      (one) => !isReported(one) && tableNumbered(after.storage.tree.version, one.table),
-    );
+    const { disk } = machine;
+    // A later fault that writes to a bad sector makes it readable.
+    const isStillThere = (damage: TableDamage): boolean =>
+      tableNumbered(after.storage.tree.version, damage.table) !== undefined &&
+      verifyTable(disk.observer(), previous!).some((one) => rangesMeet(one, damage));
+    const missed = left.find((one) => !isReported(one) && isStillThere(one));
     if (missed !== undefined)
       return `verifies ${missed.file}, and misses the damage at ${missed.offset}`;
-    const { disk } = machine;
     left =
       current && disk.harmed.has(tableFile(current.number))
         ? verifyTable(disk.observer(), current)
