@@ -196,6 +196,54 @@ test("a put does not call a lazy schema that its value does not reach", async ()
   deepStrictEqual(await space.get(client, []), { children: ["a"] });
 });
 
+test("a put does not call a getter that its value does not reach", async () => {
+  for (const library of [z, z3, v] as any[]) {
+    let [calls, child] = [0, library.never()];
+    const block = library.object({
+      get data() {
+        calls += 1;
+        return child;
+      },
+    });
+    const space = spaceOf(library.object({ blocks: library.array(block) }));
+    const client = clientOf({});
+    calls = 0;
+    await space.put(client, [], { blocks: [] });
+    assert.is(calls, 0);
+    child = library.string();
+    await space.put(client, [], { blocks: [{ data: "a" }] });
+    deepStrictEqual(await space.get(client, []), { blocks: [{ data: "a" }] });
+  }
+});
+
+test("a schema that makes its own parts is built only as deep as its values", async () => {
+  let levels = 0;
+  const tree = (): z.ZodType => {
+    levels += 1;
+    return z.object({
+      get children() {
+        return z.array(tree());
+      },
+    });
+  };
+  const [space, client] = [spaceOf(tree()), clientOf({})];
+  const value = { children: [{ children: [] }] };
+  await space.put(client, [], value);
+  deepStrictEqual(await space.get(client, []), value);
+  assert.ok(levels < 10, `${levels} levels`);
+});
+
+test("a declaration's own getters are not called", () => {
+  const relations = {
+    get orders(): never {
+      throw new Error("not yet defined");
+    },
+  };
+  const declaration = { key: [], value: codecs.json(), relations } as const;
+  Object.defineProperties(declaration, Object.getOwnPropertyDescriptors(relations));
+  assert.not.throws(() => subspace("users", declaration));
+});
+
 test("a put leaves Zod's registry as it is", async () => {
   const name = z.string().check(z.meta({ id: "Name" }));
   const user = z.object({ name }).meta({ id: "User" });

@@ -23,6 +23,12 @@ export function isPlain(value: unknown): value is Fields {
   return Object.prototype.toString.call(value) === "[object Object]";
 }
 
+/** Leaves out getters, which may name something that is not yet defined. */
+export const entriesWithoutGetters = (value: object): readonly (readonly [string, unknown])[] =>
+  Object.entries(Object.getOwnPropertyDescriptors(value))
+    .filter(([, property]) => property.enumerable === true && property.get === undefined)
+    .map(([name, property]) => [name, property.value]);
+
 /** False also for an instance of a subclass, and for a date with a `toJSON` of its own. */
 export const isValidDate = (value: object): boolean =>
   Object.getPrototypeOf(value) === Date.prototype &&

@@ -2,7 +2,7 @@
 import { nearestName } from "../../../engine/base/spelling.ts";
 import { isAbsent, isObject, misuse } from "../../../engine/client/arguments.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
-import { isPlain, tagOf } from "./fields.ts";
+import { entriesWithoutGetters, isPlain, tagOf } from "./fields.ts";
 import type { SubspaceOptions } from "./subspace-types.ts";
 import { MAX_VERSION } from "./version-header.ts";
 
@@ -41,7 +41,7 @@ const holdsFunction = (value: unknown, depth: number): boolean =>
 /** The unknown field that holds what was meant for `migrations`. */
 function misplacedMigrations(options: SubspaceOptions): string | undefined {
   const hasVersion = hasNumericVersion(options);
-  return Object.entries(options).find(([name, field]) => {
+  return entriesWithoutGetters(options).find(([name, field]) => {
     if (FIELDS.includes(name)) return false;
     if (holdsMigrations(field)) return true;
     const isSimilar = /^migrat/i.test(name) || nearestName(name, FIELDS) === "migrations";
@@ -63,7 +63,7 @@ const holdsMigrations = (value: unknown): boolean =>
 
 const isNumberedFunctions = (value: unknown): boolean =>
   isPlain(value) &&
-  Object.entries(value).some(([name, step]) => isNumber(name) && typeof step === "function");
+  Object.keys(value).some((name) => isNumber(name) && typeof value[name] === "function");
 
 const isNumber = (name: string): boolean => /^\d+$/.test(name);
 

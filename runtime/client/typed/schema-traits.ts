@@ -45,7 +45,7 @@ const ALL: Traits = {
   createsTypes: true,
 };
 
-/** A recursive schema may make new nodes without end. */
+/** A function such as that of `z.late.object` may make new nodes without end. */
 const MAX_NODES = 10_000;
 
 const known = new WeakMap<StandardSchema, Traits>();
@@ -121,8 +121,20 @@ const coercionOf = (type: string, def: Node): Part["traits"] => {
   return type === "date" || type === "bigint" ? [...REPLACES, "createsTypes"] : REPLACES;
 };
 
+/** The target of a getter may be assigned later, or be a new schema at each call. */
+const hasGetter = (fields: object): boolean =>
+  Reflect.ownKeys(fields).some((name) => "get" in Object.getOwnPropertyDescriptor(fields, name)!);
+
+/** Zod 4 calls the getters of a shape at its first read, and keeps their results. */
+function mayCallGetter(def: Node): boolean {
+  const shape: Node = Object.getOwnPropertyDescriptor(def, "shape");
+  if (shape === undefined) return false;
+  const fields: Node = shape.get === undefined ? shape.value : shape.get.raw;
+  return fields === undefined || hasGetter(fields);
+}
+
 function zod4Part(schema: Node): Part | undefined {
-  if (!isOriginalZod4(schema)) return undefined;
+  if (mayCallGetter(schema["_zod"].def) || !isOriginalZod4(schema)) return undefined;
   const node: Node = schema["_zod"];
   const { def } = node;
   const isInstance = def.type === "custom" && node.bag.Class !== undefined;
@@ -165,7 +177,8 @@ function zod3Part(node: Node): Part | undefined {
     const traits = PRIMITIVES.has(zod3Type(def.schema)) ? [] : CHECKS_OBJECT;
     return { traits, children: [def.schema] };
   }
-  if (!isKnown(type)) return undefined;
+  const shape: object = def.shape?.() ?? {};
+  if (!isKnown(type) || hasGetter(shape)) return undefined;
   const checks: Node[] = def.checks ?? [];
   const options: Node[] = def.options ?? [];
   const replaces = checks.some(({ kind }) => ZOD_3_REPLACING.has(kind));
@@ -178,7 +191,7 @@ function zod3Part(node: Node): Part | undefined {
       ...(def.keyType && traitsOf(def.keyType).replacesValues ? SPANS : []),
     ],
     children: [
-      ...Object.values(def.shape?.() ?? {}),
+      ...Object.values(shape),
       ...(def.items ?? []),
       ...options,
       ...["innerType", "catchall", "type", "rest", "keyType", "valueType"].map((at) => def[at]),
@@ -197,7 +210,7 @@ function valibotPart(node: Node): Part | undefined {
   if (node.kind !== "schema" || node.async !== false || "fallback" in node) return undefined;
   if (![node, ...(node.pipe ?? [])].every(isOriginalValibot)) return undefined;
   if (node.pipe !== undefined) return valibotPipe(node.type, node.pipe);
-  if (!isKnown(node.type)) return undefined;
+  if (!isKnown(node.type) || hasGetter(node.entries ?? {})) return undefined;
   const options: Node[] = node.type === "union" || node.type === "variant" ? node.options : [];
   const key: Node = node.type === "variant" ? undefined : node.key;
   return {

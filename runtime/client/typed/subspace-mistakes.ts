@@ -5,6 +5,7 @@
 import { nearestName } from "../../../engine/base/spelling.ts";
 import { isAbsent, isObject, misuse } from "../../../engine/client/arguments.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
+import { entriesWithoutGetters } from "./fields.ts";
 
 const USE_T = "call it inside client.transaction(async (t) => ...), and pass t";
 
@@ -34,7 +35,7 @@ const warnedFields = new Set<string>();
 
 /** Other unknown fields may be a program's own. */
 export function warnOfIgnoredFields(declaration: object): void {
-  for (const [name, value] of Object.entries(declaration)) {
+  for (const [name, value] of entriesWithoutGetters(declaration)) {
     const remedy =
       name === "key" || name === "value" || isAbsent(value) ? undefined : remedyFor(name);
     if (remedy === undefined || warnedFields.has(remedy)) continue;
