@@ -50,9 +50,10 @@ function signalSimulated(here: Inside, [pid, given = "SIGTERM"]: unknown[]): boo
     [name, SIGNALS[name]].includes(given as never),
   );
   if (![process.pid, -process.pid, 0].includes(Number(pid)) || signal === undefined) return false;
-  const loaded = loadedProcessOf(here);
-  if (signal !== "SIGKILL" && loaded !== undefined && loaded.listenerCount(signal) > 0)
-    void Promise.resolve().then(() => loaded.emit(signal as NodeJS.Signals, signal as never));
+  // The real process's listeners run in the simulated one, so their exit ends only that.
+  const target = [loadedProcessOf(here), process].find((one) => one?.listenerCount(signal));
+  if (signal !== "SIGKILL" && target !== undefined)
+    void Promise.resolve().then(() => target.emit(signal as NodeJS.Signals, signal as never));
   else if (isEndingSignal(signal))
     end(here, `process.kill() with ${signal}`, 128 + SIGNALS[signal]!);
   return true;

@@ -49,6 +49,25 @@ test("a module that has kept exit and kill ends only its simulated process", asy
   assert.equal([status, output], [0, expected]);
 });
 
+test("a listener from before the run handles a signal, and ends only the sender", async () => {
+  const { status, output } = await runScript(
+    `const send = (signal) => async ({ txn }) => {
+      process.kill(process.pid, signal);
+      await txn.put("k", "v");
+      return "went on";
+    };
+    const { value } = await run(async (sim) => [
+      await sim.process(send("SIGHUP")),
+      await sim.process(send("SIGTERM")).catch(String),
+    ]);
+    console.log(value.join());`,
+    `process.on("SIGHUP", () => console.log("reloads"));
+    process.on("SIGTERM", () => process.exit(7));`,
+  );
+  const expected = "reloads\nwent on,Error: process 3 has ended with process.exit(7)";
+  assert.equal([status, output], [0, expected]);
+});
+
 test("a real signal ends the test although simulated code listens for it", async () => {
   const { status, output } = await runScript(`
     let listens;
