@@ -27,6 +27,7 @@ import { type NodesOptions, realClock, startNodes } from "./nodes.ts";
 import { withoutWrites } from "./read-only-calls.ts";
 import type { Participant } from "./shared/ownership.ts";
 import { startSharedNodes } from "./shared/shared-nodes.ts";
+import { removeStaleLocks } from "./shared/stale-locks.ts";
 
 /** Whether a database may be written or shared, how much it may keep, and who gets its log. */
 export interface OpenOptions {
@@ -160,6 +161,7 @@ export async function openDatabase(
   const absence = shared || mayCreate ? undefined : layoutProblem(path, false);
   const nodes = sharedNodes ?? absence ?? (await startNodes(settings));
   if (typeof nodes === "string") throw new ClientError("refused", withSharingAdvice(nodes));
+  if (!shared && !readOnly && !inMemory) await removeStaleLocks(path);
   const { transport, direct, endpoints } = nodes;
   // A tool need not wait for the locks of a closed database's dead processes.
   const isOnlyClient = sharedNodes === undefined || (tool !== undefined && sharedNodes.wasClosed);

@@ -1,11 +1,12 @@
 /** A program that ends without `close`. */
-import { execFileSync } from "node:child_process";
-import { cpSync, mkdtempSync, rmSync } from "node:fs";
+import { execFileSync, spawnSync } from "node:child_process";
+import { cpSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { open } from "../../runtime/embedded/index.ts";
 import { suite } from "../harness.ts";
+import { needsUnix } from "../systems/needs.ts";
 
 const test = suite("embedded: exit without close");
 
@@ -28,6 +29,24 @@ test("the directory can be copied, and both it and the copy open", async () => {
     }
   } finally {
     rmSync(root, { recursive: true });
+  }
+});
+
+const KILLED_OWNER = `
+const { open } = await import("${EMBEDDED.href}");
+await open(process.argv[1], { shared: true });
+process.kill(process.pid, "SIGKILL");`;
+
+test("an open without shared removes the locks of a killed owner", async () => {
+  needsUnix("Unix sockets");
+  const data = mkdtempSync(join(tmpdir(), "rutile-exit-"));
+  try {
+    spawnSync(process.execPath, ["--input-type=module", "-e", KILLED_OWNER, data]);
+    assert.ok(readdirSync(data).some((name) => name.startsWith("lock.")));
+    await (await open(data)).close();
+    assert.equal(readdirSync(data).sort(), ["pd", "store"]);
+  } finally {
+    rmSync(data, { recursive: true });
   }
 });
 

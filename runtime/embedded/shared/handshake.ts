@@ -28,6 +28,9 @@ export const SOCKET_PREFIX: string = `${CLAIM_PREFIX}shared-`;
 export const DRAFT_PREFIX: string = `${CLAIM_PREFIX}draft-`;
 export const PROOF_PREFIX: string = `${CLAIM_PREFIX}proof-`;
 
+export const isListenerEntry = (name: string): boolean =>
+  [SOCKET_PREFIX, DRAFT_PREFIX, PROOF_PREFIX].some((prefix) => name.startsWith(prefix));
+
 export type Welcome =
   { readonly token: string; readonly gcLifeTimeMs: number } | { readonly refusal: string };
 

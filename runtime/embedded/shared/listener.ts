@@ -12,6 +12,7 @@ import { clearTimeout, setTimeout } from "../real-timers.ts";
 import {
   CREATED,
   DRAFT_PREFIX,
+  isListenerEntry,
   JOIN,
   JOIN_AS_TOOL,
   newSecret,
@@ -56,9 +57,7 @@ export class Listener implements Guests {
   /** False if the file system has no sockets. Guests wait until `serve` is called. */
   listen(): boolean {
     const path = pathOf(this.#directory);
-    for (const name of readdirSync(path))
-      if ([SOCKET_PREFIX, DRAFT_PREFIX, PROOF_PREFIX].some((prefix) => name.startsWith(prefix)))
-        this.#remove(name);
+    for (const name of readdirSync(path).filter(isListenerEntry)) this.#remove(name);
     const draft = this.#name.replace(SOCKET_PREFIX, DRAFT_PREFIX);
     this.#stopListening = listenIn(path, draft, this.#name, (socket) => this.#accept(socket));
     if (listening.size === 0) process.on("exit", closeAtExit);
