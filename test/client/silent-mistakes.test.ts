@@ -1,4 +1,5 @@
 /** Mistakes that earlier releases accept get a warning, and others an error with the remedy. */
+import { execFileSync } from "node:child_process";
 import * as assert from "uvu/assert";
 import { codecs, subspace } from "rutile/client";
 import { open } from "rutile/embedded";
@@ -48,16 +49,22 @@ test("clear warns once if all its bounds are undefined", async () => {
   assert.match(warnings[0]!, "deletes the whole subspace, because end is undefined");
 });
 
-test("a declaration warns of fields that were meant for the subspace", async () => {
-  const declare = (fields: object): Promise<string[]> =>
-    warningsOf(() =>
-      Promise.resolve(subspace("a", { key: ["string"], value: codecs.text, ...fields })),
-    );
-  assert.equal(await declare({ name: "a", description: "b", schemaVersion: 2, ttl: null }), []);
-  assert.match(String(await declare({ schema: {} })), "pass the schema as `value`");
-  assert.match(String(await declare({ expireInMs: 5 })), "pass expireInMs to each put");
-  assert.match(String(await declare({ verison: 2 })), "use `version`");
-  assert.equal(await declare({ verison: 2 }), []);
+/** Each warning comes once in a process, and another test file may have caused it already. */
+const DECLARE = `
+const { codecs, subspace } = await import(${JSON.stringify(import.meta.resolve("rutile/client"))});
+process.emitWarning = (text) => console.log(text);
+for (const fields of JSON.parse(process.argv[1]))
+  subspace("a", { key: ["string"], value: codecs.text, ...fields });`;
+
+test("a declaration warns once of fields that were meant for the subspace", () => {
+  const own = { name: "a", description: "b", schemaVersion: 2, ttl: null };
+  const fields = [own, { schema: {} }, { expireInMs: 5 }, { verison: 2 }, { verison: 2 }];
+  const args = ["--input-type=module", "-e", DECLARE, JSON.stringify(fields)];
+  assert.equal(execFileSync(process.execPath, args, { encoding: "utf8" }).trim().split("\n"), [
+    'subspace ignores the field "schema": pass the schema as `value`',
+    'subspace ignores the field "expireInMs": pass expireInMs to each put or insert',
+    'subspace ignores the field "verison": use `version`',
+  ]);
 });
 
 test("errors name the remedy for a wrong first argument and an ended transaction", () =>
