@@ -1,5 +1,5 @@
 /** The table and the plot of successes against offered load. */
-import { printTable } from "../measure.ts";
+import { median, printTable } from "../measure.ts";
 import { type Line, linePlot } from "../plot.ts";
 import type { Spikes } from "./spikes.ts";
 
@@ -53,10 +53,13 @@ export const plotOf = (series: readonly Series[]): string =>
     })),
   );
 
+/** The windows of a repeated factor give one point, their median. */
 const lineOf = ({ system, capacity, windows }: Series): Line => ({
   name: system,
-  points: windows.map(({ offered, successes }) => [
-    Number((offered / capacity).toFixed(1)),
-    (100 * successes) / capacity,
-  ]),
+  points: [...new Set(windows.map(({ factor }) => factor))].map((factor) => {
+    const equal = windows.filter((window) => window.factor === factor);
+    const shareOf = (rate: "offered" | "successes"): number =>
+      median(equal.map((window) => window[rate])) / capacity;
+    return [Number(shareOf("offered").toFixed(1)), 100 * shareOf("successes")];
+  }),
 });
