@@ -138,7 +138,8 @@ export const LOAD_SETTINGS = {
     field: "load.splitQps",
     meaning: [
       "reads a second at which a region is [split by",
-      "load](../operate/scheduling.md#hot-regions); 0: never, and no splits of saturated stores",
+      "load](../operate/scheduling.md#hot-regions); 0: no splits by their number,",
+      "nor of saturated stores",
     ],
   },
   "split.byte-threshold": {
