@@ -38,7 +38,7 @@ const MIB = 2 ** 20;
 const YOUNG_SPACES = 3;
 const [MIN_SEMI_SPACE_MIB, MAX_SEMI_SPACE_MIB] = [4, 64];
 /**
- * What a store's process takes beside its limit: 150 MiB for Node, compiled code and threads. The
+ * What a store's process takes beside its limit: 170 MiB for Node, compiled code and threads. The
  * rest is for a supervisor, or for the process that reads a slow disk.
  */
 export const OVERHEAD_BYTES: number = 192 * MIB;
