@@ -96,8 +96,18 @@ function startMember(
   });
 }
 
-/** Each member says over its JSON gateway who it is and who leads. */
+/** Waits for the end of an election, which an overload can start. */
 async function leaderOf(members: readonly Member[]): Promise<string> {
+  let leader: string | undefined;
+  await waitFor("etcd has a leader", 60_000, async () => {
+    leader = await currentLeader(members);
+    return leader !== undefined;
+  });
+  return leader!;
+}
+
+/** Each member says over its JSON gateway who it is and who leads. */
+async function currentLeader(members: readonly Member[]): Promise<string | undefined> {
   for (const { client } of members) {
     const response = await fetch(`http://${client}/v3/maintenance/status`, {
       method: "POST",
@@ -106,5 +116,5 @@ async function leaderOf(members: readonly Member[]): Promise<string> {
     const status = (await response.json()) as { header: { member_id: string }; leader: string };
     if (status.leader === status.header.member_id) return client;
   }
-  throw new Error("no etcd member is the leader");
+  return undefined;
 }
