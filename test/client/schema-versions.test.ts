@@ -133,7 +133,8 @@ test("an invalid declaration without migrations is ignored as in 0.9.0, with one
   for (const migrations of ["./sql", false, [], { directory: "sql" }, [{ id: 1, name: "first" }]])
     await ignored(codecs.json(), { migrations }, /version must/);
   await ignored(codecs.json(), { version: "1.2.0", migrate: String }, /version must/);
-  for (const migrations of [[], ["1.sql", "2.sql"], { 1: "1.sql" }])
+  const records = ["1.sql", { file: "1.sql" }, ["a"], true, new Date(0)].map((one) => ({ 1: one }));
+  for (const migrations of [[], ["1.sql", "2.sql"], ...records])
     await ignored(codecs.json(), { version: 2, migrations }, /migrations\S* must/);
   await ignored(text, { version: 1, migrations: {} }, /needs `output`/);
   await ignored(codecs.json(), { version: 1, output: {} }, /Standard Schema/);

@@ -3,6 +3,7 @@ import { nearestName } from "../../../engine/base/spelling.ts";
 import { isAbsent, isObject, misuse } from "../../../engine/client/arguments.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import { entriesWithoutGetters, isPlain, tagOf } from "./fields.ts";
+import { isSchema } from "./schema.ts";
 import type { SubspaceOptions } from "./subspace-types.ts";
 import { MAX_VERSION } from "./version-header.ts";
 
@@ -24,7 +25,9 @@ export function hasMigrations(options: SubspaceOptions): boolean {
   const given: unknown = options.migrations;
   const hasStep =
     isPlain(given) &&
-    Object.entries(given).some(([name, step]) => isNumber(name) && typeof step !== "string");
+    Object.entries(given).some(
+      ([name, step]) => isNumber(name) && (isAbsent(step) || isSchema(step)),
+    );
   return hasStep || holdsFunction(given, 2) || misplacedMigrations(options) !== undefined;
 }
 
