@@ -44,6 +44,12 @@ export function exitSimulated(here: Inside, given: unknown): void {
   end(here, `process.exit(${status})`, status);
 }
 
+/**
+ * By running simulation, the last process that has sent a signal to the real process's listeners.
+ * One of them may wake code outside the run, as that of `events.once` does.
+ */
+const senders = new Map<object, Inside>();
+
 /** Returns false if the signal is meant for another real process. */
 function signalSimulated(here: Inside, [pid, given = "SIGTERM"]: unknown[]): boolean {
   const signal = Object.keys(SIGNALS).find((name) =>
@@ -52,9 +58,10 @@ function signalSimulated(here: Inside, [pid, given = "SIGTERM"]: unknown[]): boo
   if (![process.pid, -process.pid, 0].includes(Number(pid)) || signal === undefined) return false;
   // The real process's listeners run in the simulated one, so their exit ends only that.
   const target = [loadedProcessOf(here), process].find((one) => one?.listenerCount(signal));
-  if (signal !== "SIGKILL" && target !== undefined)
+  if (signal !== "SIGKILL" && target !== undefined) {
+    if (target === process && exitCodes.has(here.simulation)) senders.set(here.simulation, here);
     void Promise.resolve().then(() => target.emit(signal as NodeJS.Signals, signal as never));
-  else if (isEndingSignal(signal))
+  } else if (isEndingSignal(signal))
     end(here, `process.kill() with ${signal}`, 128 + SIGNALS[signal]!);
   return true;
 }
@@ -101,9 +108,11 @@ export function trapRealProcess(): void {
     const apply = (_: unknown, __: unknown, args: unknown[]): unknown => {
       const here = inside.getStore();
       if (here !== undefined) return handler(here, args, real);
-      if (name === "exit" && inExitListener.getStore() === true && !Number(args[0]))
-        throw new ProcessEnded("the simulation has ended");
-      return real(...args);
+      if (name !== "exit" || Number(args[0])) return real(...args);
+      // Status 0 would hide the failure of a test.
+      if (inExitListener.getStore() === true) throw new ProcessEnded("the simulation has ended");
+      const [sender] = senders.values();
+      return sender === undefined ? real(...args) : inside.run(sender, handler, sender, args, real);
     };
     Reflect.set(process, name, new Proxy(original, { apply }));
   }
@@ -131,6 +140,7 @@ export function keepRealProcess(simulation: object): () => void {
   exitCodes.set(simulation, exitCode);
   return () => {
     exitCodes.delete(simulation);
+    senders.delete(simulation);
     for (const undo of changes.get(simulation)?.values() ?? []) undo();
     // Node allows no trap for it. Another test may have failed meanwhile, so it is never lowered.
     if (exitCode && !process.exitCode) process.exitCode = exitCode;

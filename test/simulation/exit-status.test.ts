@@ -68,6 +68,24 @@ test("a listener from before the run handles a signal, and ends only the sender"
   assert.equal([status, output], [0, expected]);
 });
 
+test("code outside the run that waits for a signal ends only the sender", async () => {
+  const { status, output } = await runScript(
+    `const { value } = await run((sim) =>
+      sim.process(async ({ sleep }) => {
+        process.kill(process.pid, "SIGTERM");
+        await sleep(1000);
+        return "went on";
+      }),
+    );
+    console.log("the sender returned " + value);
+    process.exit(0);
+    console.log("survived");`,
+    `import { once } from "node:events";
+    void once(process, "SIGTERM").then(() => process.exit(0));`,
+  );
+  assert.equal([status, output], [0, "the sender returned undefined"]);
+});
+
 test("a real signal ends the test although simulated code listens for it", async () => {
   const { status, output } = await runScript(`
     let listens;
