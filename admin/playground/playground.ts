@@ -2,7 +2,7 @@
  * The playground: a placement driver and some stores on this machine, each a process of its own
  * with its data and log below one directory, which is kept between runs.
  */
-import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { join, resolve as resolvePath } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { startNode } from "./node-process.ts";
@@ -10,6 +10,8 @@ import type { NodeProcess } from "./node-process.ts";
 import { TIDB_SUPERVISOR, tidbArguments, type TidbPlan } from "./tidb.ts";
 import { DEFAULT_KEYSPACE } from "../../engine/base/keyspace.ts";
 import { machineBytes } from "../../runtime/config/memory.ts";
+import { STORE_DIRECTORY } from "../../runtime/embedded/directory.ts";
+import { useOf } from "../../runtime/files/lock.ts";
 import { isApiV2Directory } from "../../runtime/files/raw-ttl.ts";
 import { fetchText } from "../../runtime/http/client.ts";
 import type { Certificates } from "../../runtime/network/tls.ts";
@@ -77,7 +79,7 @@ export class Playground {
   onLoss: ((node: NodeProcess) => void) | undefined;
 
   /**
-   * Throws a `PlaygroundFailure` where the directory holds the data of more stores than are to be
+   * Throws a `PlaygroundFailure` where the directory holds the data of stores that are not to be
    * started: their regions would wait for them. Else what the system says of the directory.
    */
   constructor(plan: PlaygroundPlan) {
@@ -90,6 +92,12 @@ export class Playground {
     this.scheme = plan.secure === true || wasSecure ? "https" : "http";
     mkdirSync(directory, { recursive: true });
     const found = readdirSync(directory).filter((name) => /^store-\d+$/.test(name));
+    // New stores would join an embedded database, which `open` then refuses for good.
+    if (this.kept && found.length === 0 && isStoppedStore(join(directory, STORE_DIRECTORY))) {
+      throw new PlaygroundFailure(
+        `${directory} holds an embedded database or another cluster: use another directory, or start pd-server and tikv-server on its folders "pd" and "store"`,
+      );
+    }
     if (found.length <= stores) return;
     throw new PlaygroundFailure(
       `${directory} has the data of ${found.length} stores (${found.sort().join(", ")}): pass --stores ${found.length}, or use another directory`,
@@ -253,6 +261,11 @@ export class Playground {
     }
   }
 }
+
+const isStoppedStore = (path: string): boolean =>
+  statSync(path, { throwIfNoEntry: false })?.isDirectory() === true &&
+  readdirSync(path).some((name) => name.startsWith("log-")) &&
+  useOf(path) === undefined;
 
 export interface RegionReplicas {
   readonly region: number;

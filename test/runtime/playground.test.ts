@@ -5,8 +5,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
+import { open } from "rutile/embedded";
 import { portsFrom } from "../../admin/playground/playground.ts";
 import { freePortRange } from "../../bench/cluster/ports.ts";
+import { lockDirectory } from "../../runtime/files/lock.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("runtime/playground");
@@ -54,6 +56,24 @@ test("a directory that cannot be used, or has more stores than are started, is r
     assert.match(unusable[1], /^error: cannot use .*file: file already exists\n$/);
     assert.is(fewer[0], 2);
     assert.match(fewer[1], /^error: .* has the data of 2 stores \(store-1, store-2\): .*\n$/);
+  }));
+
+test("an embedded database is refused and still opens, unless its store runs", () =>
+  withDirectory(async (directory) => {
+    const args = [`--data-dir=${directory}`, `--port-base=${await freePortRange(20)}`];
+    const first = await open(directory);
+    await first.client.put("k", "v");
+    await first.close();
+    const [status, said] = await run(args);
+    assert.is(status, 2, said);
+    assert.match(said, /^error: .* holds an embedded database .*: use another directory, /);
+    const again = await open(directory);
+    assert.is(new TextDecoder().decode(await again.client.get("k")), "v");
+    await again.close();
+    const locked = lockDirectory(join(directory, "store"));
+    assert.ok(locked.ok);
+    const [, started] = await run(args, 0).finally(() => locked.lock.release());
+    assert.match(started, "(existing data)");
   }));
 
 test("Ctrl-C ends it cleanly whatever it is doing", () =>
