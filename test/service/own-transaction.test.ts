@@ -49,6 +49,23 @@ test("a request that would miss a lock starts the waiting one first", () => {
   assert.is(race({ ...PREWRITE, context: { isRetryRequest: true } }, "KvTxnHeartBeat"), "first");
 });
 
+test("lock resolution starts no request whose timeout has passed", () => {
+  const outcomes = [99, 100].map((stalledMs) => {
+    const store = new ModelStore(30);
+    const queue = store.connect();
+    store.burst(queue, { method: "KvGet" }, 1000);
+    // Its caller has not been seen to leave.
+    const prewrite = store.send(queue, { ...PREWRITE, timeoutMs: 100, signalMs: 1000 });
+    store.timers.advance(stalledMs);
+    store.send(store.connect(), { method: "KvCheckTxnStatus", fields: OWN });
+    return [prewrite.startedMs, store.admission.statistics().refused.deadline];
+  });
+  assert.equal(outcomes, [
+    [99, 0],
+    [undefined, 1],
+  ]);
+});
+
 test("no request passes a lock request that waits for room for its reply", () => {
   for (const method of ["KvCheckTxnStatus", "KvTxnHeartBeat"] as const) {
     const store = new ModelStore(30);

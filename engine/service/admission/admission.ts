@@ -116,6 +116,7 @@ export class Admission {
   settleEarlier(call: TikvCall): TxnHeartBeatResponse | undefined {
     const entries = this.waiting.before(call);
     if (entries === undefined) return undefined;
+    const nowMs = this.#ports.timers.nowMs();
     for (const entry of entries) {
       if (entry.waiter.ended || !entry.isWaiting) continue;
       const lockTtl = extendLock(call, entry);
@@ -124,8 +125,8 @@ export class Admission {
       if (undoes(call, entry)) {
         // A caller that still waits repeats the request, and then knows of its locks.
         this.#refuse(entry, "cancelled", staleCommand());
-      } else {
-        this.#start(entry, this.#ports.timers.nowMs());
+      } else if (!this.#dropIfExpired(entry, nowMs)) {
+        this.#start(entry, nowMs);
         this.#ports.releaseWrites();
       }
     }
@@ -290,21 +291,25 @@ export class Admission {
     }
   }
 
+  /** Returns true if the caller has gone, or its timeout has passed. */
+  #dropIfExpired(entry: Entry, nowMs: number): boolean {
+    const { ended } = entry.waiter;
+    if (!ended && nowMs - entry.queuedAtMs < entry.timeoutMs) return false;
+    // Neither a stall nor a client that does not read its replies is an overload.
+    if (entry.sequence <= this.#delayedUpTo && entry.owner.isReading)
+      this.#overload.noteMiss(entry, nowMs);
+    this.#refused[ended ? "cancelled" : "deadline"] += 1;
+    if (ended) return true;
+    // The Rust client repeats a call after a timeout or `StaleCommand`, but not `ServerIsBusy`.
+    if (entry.timesOutInTransit) entry.waiter.refused(DEADLINE_EXCEEDED, "deadline exceeded");
+    else answerWith(entry, deadlineExceeded());
+    return true;
+  }
+
   /** Returns true if the caller has gone, or would go before it had its reply. */
   #dropIfLate(entry: Entry, nowMs: number): boolean {
+    if (this.#dropIfExpired(entry, nowMs)) return true;
     const overload = this.#overload;
-    const { ended } = entry.waiter;
-    if (ended || nowMs - entry.queuedAtMs >= entry.timeoutMs) {
-      // Neither a stall nor a client that does not read its replies is an overload.
-      if (entry.sequence <= this.#delayedUpTo && entry.owner.isReading)
-        overload.noteMiss(entry, nowMs);
-      this.#refused[ended ? "cancelled" : "deadline"] += 1;
-      if (ended) return true;
-      // The Rust client repeats a call after a timeout or `StaleCommand`, but not `ServerIsBusy`.
-      if (entry.timesOutInTransit) entry.waiter.refused(DEADLINE_EXCEEDED, "deadline exceeded");
-      else answerWith(entry, deadlineExceeded());
-      return true;
-    }
     const backoffMs = overload.backoffMsOf(entry, nowMs);
     if (backoffMs === undefined) return false;
     overload.noteRefusal(nowMs);
