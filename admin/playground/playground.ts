@@ -79,7 +79,7 @@ export class Playground {
   onLoss: ((node: NodeProcess) => void) | undefined;
 
   /**
-   * Throws a `PlaygroundFailure` where the directory holds the data of stores that are not to be
+   * Throws a `PlaygroundFailure` where the directory holds the data of more stores than are to be
    * started: their regions would wait for them. Else what the system says of the directory.
    */
   constructor(plan: PlaygroundPlan) {
@@ -92,12 +92,6 @@ export class Playground {
     this.scheme = plan.secure === true || wasSecure ? "https" : "http";
     mkdirSync(directory, { recursive: true });
     const found = readdirSync(directory).filter((name) => /^store-\d+$/.test(name));
-    // New stores would join an embedded database, which `open` then refuses for good.
-    if (this.kept && found.length === 0 && isStoppedStore(join(directory, STORE_DIRECTORY))) {
-      throw new PlaygroundFailure(
-        `${directory} holds an embedded database or another cluster: use another directory, or start pd-server and tikv-server on its folders "pd" and "store"`,
-      );
-    }
     if (found.length <= stores) return;
     throw new PlaygroundFailure(
       `${directory} has the data of ${found.length} stores (${found.sort().join(", ")}): pass --stores ${found.length}, or use another directory`,
@@ -141,6 +135,7 @@ export class Playground {
     await this.#until("the placement driver elects a leader", async () =>
       this.#listening() && (await this.#get("/health")) !== undefined ? true : undefined,
     );
+    await this.#refuseEmbeddedDatabase();
     for (const [i, address] of this.storeAddresses.entries()) {
       const name = `store-${i + 1}`;
       this.#start(name, [
@@ -194,6 +189,20 @@ export class Playground {
     const clean = await Promise.all(stores.map((node) => node.stop()));
     clean.push((await pd?.stop()) ?? true);
     return isTidbClean && clean.every(Boolean);
+  }
+
+  /** New stores would wait for its only store, and `open` would then refuse it for good. */
+  async #refuseEmbeddedDatabase(): Promise<void> {
+    const { directory } = this.plan;
+    const store = join(directory, STORE_DIRECTORY);
+    if (!hasLog(store) || hasLog(join(directory, "store-1")) || useOf(store) !== undefined) return;
+    const page = await this.#until("the placement driver lists its stores", () =>
+      this.#get("/pd/api/v1/stores"),
+    );
+    if ((page as { readonly stores: readonly unknown[] }).stores.length !== 1) return;
+    throw new PlaygroundFailure(
+      `${directory} holds an embedded database or a cluster of one store: use another directory, or start pd-server and tikv-server on its folders "pd" and "store"`,
+    );
   }
 
   /** Writes the node's configuration file, and returns the flag for it. */
@@ -262,10 +271,9 @@ export class Playground {
   }
 }
 
-const isStoppedStore = (path: string): boolean =>
+const hasLog = (path: string): boolean =>
   statSync(path, { throwIfNoEntry: false })?.isDirectory() === true &&
-  readdirSync(path).some((name) => name.startsWith("log-")) &&
-  useOf(path) === undefined;
+  readdirSync(path).some((name) => name.startsWith("log-"));
 
 export interface RegionReplicas {
   readonly region: number;

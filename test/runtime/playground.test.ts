@@ -1,5 +1,6 @@
 /** `rutile playground` as a shell sees it: ordinary mistakes, and Ctrl-C at any time. */
 import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,7 +9,8 @@ import * as assert from "uvu/assert";
 import { open } from "rutile/embedded";
 import { portsFrom } from "../../admin/playground/playground.ts";
 import { freePortRange } from "../../bench/cluster/ports.ts";
-import { lockDirectory } from "../../runtime/files/lock.ts";
+import { waitFor } from "../../bench/cluster/processes.ts";
+import { useOf } from "../../runtime/files/lock.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("runtime/playground");
@@ -60,20 +62,44 @@ test("a directory that cannot be used, or has more stores than are started, is r
 
 test("an embedded database is refused and still opens, unless its store runs", () =>
   withDirectory(async (directory) => {
-    const args = [`--data-dir=${directory}`, `--port-base=${await freePortRange(20)}`];
+    const port = await freePortRange(20);
+    const args = [`--data-dir=${directory}`, `--port-base=${port}`];
     const first = await open(directory);
     await first.client.put("k", "v");
     await first.close();
-    const [status, said] = await run(args);
-    assert.is(status, 2, said);
-    assert.match(said, /^error: .* holds an embedded database .*: use another directory, /);
+    // A start that failed early leaves this behind.
+    mkdirSync(join(directory, "store-1"));
+    const [status, said] = await run(args, 60_000);
+    assert.is(status, 1, said);
+    assert.match(said, /holds an embedded database .*: use another directory, /);
     const again = await open(directory);
     assert.is(new TextDecoder().decode(await again.client.get("k")), "v");
     await again.close();
-    const locked = lockDirectory(join(directory, "store"));
-    assert.ok(locked.ok);
-    const [, started] = await run(args, 0).finally(() => locked.lock.release());
-    assert.match(started, "(existing data)");
+    const store = spawn(
+      process.execPath,
+      [
+        CLI,
+        "tikv-server",
+        `--data-dir=${join(directory, "store")}`,
+        `--pd=127.0.0.1:${port}`,
+        `--addr=127.0.0.1:${port + 10}`,
+        `--status-addr=127.0.0.1:${port + 11}`,
+      ],
+      { stdio: "ignore" },
+    );
+    const closed = once(store, "close");
+    try {
+      await waitFor(
+        "the store's lock",
+        60_000,
+        async () => useOf(join(directory, "store")) !== undefined,
+      );
+      const [served, output] = await run([...args, "--stores=1", "--once"], 60_000);
+      assert.is(served, 0, output);
+    } finally {
+      store.kill("SIGKILL");
+      await closed;
+    }
   }));
 
 test("Ctrl-C ends it cleanly whatever it is doing", () =>
