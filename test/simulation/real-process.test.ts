@@ -10,6 +10,19 @@ import { project } from "./project.ts";
 
 const test = suite("simulation/real-process");
 
+/** Other test files share this process, and their listeners would handle the test's signal. */
+function testWithSignal(title: string, body: () => Promise<void>): void {
+  test(title, async () => {
+    const others = process.listeners("SIGTERM");
+    process.removeAllListeners("SIGTERM");
+    try {
+      await body();
+    } finally {
+      for (const listener of others) process.on("SIGTERM", listener);
+    }
+  });
+}
+
 const script = (text: string): URL =>
   project({
     "main.mjs": `import { connectTxn } from "rutile/client";
@@ -38,7 +51,7 @@ const ENDS: readonly (readonly [call: string, end: () => unknown])[] = [
   ["process.kill() with SIGKILL", () => process.kill(process.pid, 9)],
 ];
 
-test("any other end rejects, or restarts the process", async () => {
+testWithSignal("any other end rejects, or restarts the process", async () => {
   const { value } = await simulate(async (sim) => {
     const errors = [];
     for (const [, end] of ENDS) errors.push(await sim.process(async () => end()).catch(String));
@@ -50,15 +63,18 @@ test("any other end rejects, or restarts the process", async () => {
   assert.equal(value, [errors, 3]);
 });
 
-test("an end of the first process fails the run, even if the code catches it", async () => {
-  for (const [call, end] of [["process.exit(0)", () => process.exit(0)] as const, ENDS[3]!]) {
-    const { message } = await failureOf(async () => {
-      await Promise.resolve().then(end).catch(String);
-    }, SMALL);
-    assert.match(message, /^the call at .*real-process\.test\..s:\d+/);
-    assert.match(message, `ends process 1 with ${call}, so the checks after it would never run`);
-  }
-});
+testWithSignal(
+  "an end of the first process fails the run, even if the code catches it",
+  async () => {
+    for (const [call, end] of [["process.exit(0)", () => process.exit(0)] as const, ENDS[3]!]) {
+      const { message } = await failureOf(async () => {
+        await Promise.resolve().then(end).catch(String);
+      }, SMALL);
+      assert.match(message, /^the call at .*real-process\.test\..s:\d+/);
+      assert.match(message, `ends process 1 with ${call}, so the checks after it would never run`);
+    }
+  },
+);
 
 test("a script may exit after it has been loaded", async () => {
   const run = (status: number) => async (sim: Simulation) => {
@@ -162,15 +178,18 @@ test("a loop that catches its own exit stops", async () => {
   assert.ok(turns < 1000);
 });
 
-test("a test can emit a signal to the listeners of its run, which end with it", async () => {
-  const before = process.listenerCount("SIGTERM");
-  let calls = 0;
-  await simulate(async (sim) => {
-    await sim.process(async () => void process.on("SIGTERM", () => (calls += 1)));
-    process.emit("SIGTERM");
-  }, SMALL);
-  assert.equal([calls, process.listenerCount("SIGTERM")], [1, before]);
-});
+testWithSignal(
+  "a test can emit a signal to the listeners of its run, which end with it",
+  async () => {
+    const before = process.listenerCount("SIGTERM");
+    let calls = 0;
+    await simulate(async (sim) => {
+      await sim.process(async () => void process.on("SIGTERM", () => (calls += 1)));
+      process.emit("SIGTERM");
+    }, SMALL);
+    assert.equal([calls, process.listenerCount("SIGTERM")], [1, before]);
+  },
+);
 
 test("a callback for uncaught errors hides none from the run", async () => {
   const { message } = await failureOf(
