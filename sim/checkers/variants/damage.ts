@@ -5,9 +5,11 @@ import { Context } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { TIKV_SERVICE } from "../../../engine/protocol/services.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import { startSending } from "../../../engine/region/snapshot/send.ts";
+import { releaseWaiter } from "../../../engine/region/try-read.ts";
 import { NO_VERIFICATION } from "../../../engine/storage/lsm/manifest/verification.ts";
 import { allTables, totalBytes } from "../../../engine/storage/lsm/version.ts";
 import { TableCache } from "../../../engine/storage/table/cache.ts";
+import { VERIFICATION } from "../../../engine/storage/table/disk-reads.ts";
 import { tableFile } from "../../../engine/storage/table/file.ts";
 import { latentDamage } from "../../../engine/store/disk/latent-damage.ts";
 import type { StoreTurn } from "../../../engine/store/turn.ts";
@@ -53,6 +55,8 @@ export function passProblem(machine: StoreMachine, random: Random): Problem {
   const state = { ...rest, storage: { ...storage, tree }, config: settings, bulk: limit };
   const turn = openTurn(state, now, new TableCache({ ...reader, isDenied }, 0), false);
   turn.verifier = initialVerifier(tree, settings, now);
+  // The store's own pass may be waiting for a read, which would never end in this copy.
+  releaseWaiter(turn, VERIFICATION, 0);
   const isPaused = PAUSES.includes(when) || !allows(turn.level, "table_verification");
   for (let ticks = isPaused ? 30 : 9000; now.wallMs < 2 * PERIOD_MS && ticks > 0; ticks--) {
     tickVerification(turn);
