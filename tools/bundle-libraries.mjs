@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
+import { writeChanged } from "./write-changed.mjs";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
 const licenseOf = (name) =>
@@ -16,8 +17,8 @@ const onlyLibraries = {
   },
 };
 
-const include = (module, libraries) =>
-  build({
+async function include(module, libraries) {
+  const { outputFiles } = await build({
     absWorkingDir: root,
     entryPoints: [`${module}.ts`],
     outfile: `dist/${module}.js`,
@@ -27,7 +28,10 @@ const include = (module, libraries) =>
     target: "es2023",
     plugins: [onlyLibraries],
     logLevel: "warning",
+    write: false,
   });
+  for (const { path, contents } of outputFiles) writeChanged(path, contents);
+}
 
 // For users, fast-check is an optional peer dependency of any version.
 await include("sim/specification/fast-check", ["fast-check", "pure-rand"]);

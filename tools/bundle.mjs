@@ -2,12 +2,14 @@
 // threads and processes. Each module is in one chunk, so a class is the same for every entry point.
 // Node needs three times as long to load the modules one by one. They stay in a clone, for the
 // tests and for the simulator's tools, which name and replace single modules.
-import { chmodSync, copyFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { basename, dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { buildName } from "../dist/simhost/campaign/build.js";
 import { markCheckers } from "./mark-checkers.mjs";
+import { updateBundle } from "./update-bundle.mjs";
+import { writeChanged } from "./write-changed.mjs";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
 const dist = join(root, "dist");
@@ -198,11 +200,11 @@ const entries = [
   ...Object.entries(EXPORTS),
   ...[...REPLACED, ...STARTED].map((module) => [basename(module), module]),
 ];
-rmSync(FOLDER, { recursive: true, force: true });
-await build({
+const { outputFiles } = await build({
   absWorkingDir: root,
   entryPoints: entries.map(([out, module]) => ({ in: sourceOf(module), out })),
   outdir: FOLDER,
+  write: false,
   bundle: true,
   splitting: true,
   packages: "external",
@@ -214,20 +216,23 @@ await build({
   // Such as a function of a codec that rutile/embedded does not load.
   logOverride: { "import-is-undefined": "error" },
 });
-markCheckers(FOLDER);
+const files = new Map(outputFiles.map(({ path, text }) => [basename(path), text]));
+markCheckers(files);
 for (const name of Object.keys(INCLUDED)) {
   const folder = join(root, "node_modules", name);
   const license = readdirSync(folder).find((file) => file.startsWith("LICENSE"));
-  copyFileSync(join(folder, license), join(FOLDER, `LICENSE-${basename(name)}`));
+  files.set(`LICENSE-${basename(name)}`, readFileSync(join(folder, license)));
 }
-writeFileSync(join(FOLDER, "build-name"), buildName());
+files.set("build-name", buildName());
+updateBundle(FOLDER, files);
 for (const module of REPLACED) {
   const file = join(dist, `${module}.js`);
   const bundled = slashed(relative(dirname(file), join(FOLDER, basename(file))));
-  writeFileSync(file, `#!/usr/bin/env node\nexport * from "./${bundled}";\n`);
+  writeChanged(file, `#!/usr/bin/env node\nexport * from "./${bundled}";\n`);
 }
 // In a clone, npx sets this mode only at its first call, so a new dist would lack it.
-chmodSync(join(root, manifest.bin.rutile), 0o755);
+const command = join(root, manifest.bin.rutile);
+if ((statSync(command).mode & 0o100) === 0) chmodSync(command, 0o755);
 
 // Below dist, the package's name means the compiled modules. This file is not shipped.
 const exports = Object.fromEntries(
@@ -236,11 +241,11 @@ const exports = Object.fromEntries(
     .map(([path, target]) => [path, `./${EXPORTS[basename(target.default, ".js")]}.js`]),
 );
 const { name, type } = manifest;
-writeFileSync(join(dist, "package.json"), JSON.stringify({ name, type, exports }));
+writeChanged(join(dist, "package.json"), JSON.stringify({ name, type, exports }));
 
 // npm packs only the declarations that an export reaches.
 const declarations = reachable(
   Object.values(manifest.exports).flatMap(({ types }) => (types ? join(root, types) : [])),
 );
 const kept = [...declarations].map((file) => `!/${slashed(relative(dist, file))}\n`);
-writeFileSync(join(dist, ".npmignore"), `*.d.ts\n${kept.sort().join("")}`);
+writeChanged(join(dist, ".npmignore"), `*.d.ts\n${kept.sort().join("")}`);

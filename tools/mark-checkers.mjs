@@ -1,6 +1,4 @@
 // Tells the bundled `sim/kernel/simulator-error.ts` which lines of the bundle are checkers.
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 
 const PLACEHOLDER = "the lines of checkers in the bundle";
 
@@ -17,12 +15,12 @@ function* rangesIn(name, text) {
   }
 }
 
-/** It moves no line. */
-export function markCheckers(folder) {
-  const files = readdirSync(folder).map((name) => [name, readFileSync(join(folder, name), "utf8")]);
+/** Changes `texts`, which maps each file's name to its text. It moves no line. */
+export function markCheckers(texts) {
+  const files = [...texts];
   const ranges = files.flatMap(([name, text]) => [...rangesIn(name, text)]);
   const [name, text] = files.find((file) => file[1].includes(PLACEHOLDER)) ?? [];
   if (name === undefined || ranges.length === 0)
     throw new Error("the bundle lacks the paths of checkers, or the place for their lines");
-  writeFileSync(join(folder, name), text.replace(PLACEHOLDER, ranges.join(" ")));
+  texts.set(name, text.replace(PLACEHOLDER, ranges.join(" ")));
 }

@@ -1,9 +1,11 @@
 // Writes TypeScript's lib.es5.d.ts without the wall clock and without Math.random, as index.d.ts
 // beside this file. Packages that compile against it cannot name either: `Date.now()` and
 // `Math.random()` are type errors there, also through `globalThis` and bracket access.
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { writeChanged } from "../write-changed.mjs";
 
 const require = createRequire(import.meta.url);
 const platform = `@typescript/typescript-${process.platform}-${process.arch}`;
@@ -19,6 +21,4 @@ const cut = (pattern) => {
 cut(/interface DateConstructor \{[\s\S]*?\n\}\n/);
 cut(/declare var Date: DateConstructor;\n/);
 cut(/\n *\/\*\*[^*]*\*\/\n *random\(\): number;/);
-// A linter may be reading the file.
-const target = new URL("index.d.ts", import.meta.url);
-if (!existsSync(target) || readFileSync(target, "utf8") !== text) writeFileSync(target, text);
+writeChanged(fileURLToPath(new URL("index.d.ts", import.meta.url)), text);

@@ -1,7 +1,8 @@
 /** Turns a folder of `.proto` files into a folder of TypeScript modules. */
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { writeChanged } from "../write-changed.mjs";
 import { emitCodecs, emitMessages } from "./emit.mjs";
 import { loadFiles } from "./model.mjs";
 import { storedMessages } from "./stored.mjs";
@@ -22,10 +23,7 @@ export function generate(folder) {
   );
   mkdirSync(folder, { recursive: true });
   for (const name of readdirSync(folder)) if (!modules.has(name)) rmSync(join(folder, name));
-  for (const [name, text] of modules) {
-    const path = join(folder, name);
-    if (!existsSync(path) || readFileSync(path, "utf8") !== text) writeFileSync(path, text);
-  }
+  for (const [name, text] of modules) writeChanged(join(folder, name), text);
 }
 
 /** Indents by braces. Prettier would take ten seconds of every build. */

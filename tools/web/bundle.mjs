@@ -1,6 +1,7 @@
 // Bundles the pages of web: the compiled scripts and the style of each into one text that the
 // page can hold inline.
 import { fileURLToPath } from "node:url";
+import { writeChanged } from "../write-changed.mjs";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
 let esbuild;
@@ -22,7 +23,7 @@ const PAGES = [
   ["web/live/style.css", "live.css"],
 ];
 for (const [entry, out] of PAGES) {
-  await esbuild.build({
+  const { outputFiles } = await esbuild.build({
     entryPoints: [root + entry],
     outfile: `${root}dist/web/${out}`,
     bundle: true,
@@ -32,5 +33,7 @@ for (const [entry, out] of PAGES) {
     platform: "browser",
     legalComments: "inline",
     logLevel: "warning",
+    write: false,
   });
+  for (const { path, contents } of outputFiles) writeChanged(path, contents);
 }
