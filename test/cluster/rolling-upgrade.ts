@@ -61,9 +61,10 @@ async function upgradeFrom(release: Release): Promise<void> {
             /^0 .*yes: store \d+, member pd1/s,
           );
           await ctl.says(`store remove ${s1.address}`, /^4 .*add a store first/);
+          const status = level === LATEST_LEVEL ? 0 : 1;
           await ctl.says(
             "feature-level --wait 1ms",
-            new RegExp(`^1 .*feature level ${level};`, "s"),
+            new RegExp(`^${status} .*feature level ${level}\\b`, "s"),
           );
         }
         for (const some of [[s1], [pd1, s2], [pd2, s3]]) await restart(CURRENT_CLI, ...some);
@@ -77,6 +78,15 @@ async function upgradeFrom(release: Release): Promise<void> {
         for (const node of [pd1, pd3]) await restart(CURRENT_CLI, node);
         assert.is(await pd1.level(), level, "an old store holds the level back");
         await restart(CURRENT_CLI, s1);
+        if (level === LATEST_LEVEL) {
+          for (const some of [
+            [pd1, s1],
+            [pd2, s2],
+            [pd3, s3],
+          ])
+            await restart(released, ...some);
+          return;
+        }
         await eventually("all nodes know the level", () =>
           nodes.all.every(({ output }) => RISEN.test(output)),
         );
@@ -97,7 +107,11 @@ async function upgradeFrom(release: Release): Promise<void> {
 }
 
 export function testUpgrades(test: Suite, releases: readonly Release[]): void {
-  for (const release of releases)
-    test(`nodes of ${release} upgrade and roll back until the level rises; then it is refused`, () =>
-      upgradeFrom(release));
+  for (const release of releases) {
+    const limit =
+      RELEASES[release].level === LATEST_LEVEL
+        ? "at any time, as they have this build's level"
+        : "until the level rises; then it is refused";
+    test(`nodes of ${release} upgrade and roll back ${limit}`, () => upgradeFrom(release));
+  }
 }

@@ -72,6 +72,8 @@ const withFixture = (
 
 const releasesWith = (kind: Kind): readonly Release[] =>
   (Object.keys(RELEASES) as Release[]).filter((release) => KINDS[release].includes(kind));
+const releasesFromLevel = (level: number): Release[] =>
+  (Object.keys(RELEASES) as Release[]).filter((release) => RELEASES[release].level >= level);
 
 for (const kind of ["txn", "encrypted"] as const)
   for (const release of releasesWith(kind)) {
@@ -107,9 +109,10 @@ for (const release of releasesWith("ttl")) {
     withFixture(release, "ttl", async (member, store, facts) => {
       const { client, close } = connectRaw([member.address]);
       try {
-        await eventually("the store knows the level", () =>
-          store.output.includes("the feature level has risen"),
-        );
+        if (RELEASES[release].level < LATEST_LEVEL)
+          await eventually("the store knows the level", () =>
+            store.output.includes("the feature level has risen"),
+          );
         await client.put("new", "1");
         await store.kill();
         await store.launch();
@@ -142,16 +145,7 @@ for (const release of releasesWith("keyspaces")) {
     }));
 }
 
-for (const release of [
-  "0.3.0",
-  "0.4.0",
-  "0.5.0",
-  "0.6.0",
-  "0.7.0",
-  "0.8.0",
-  "0.9.0",
-  "0.10.0",
-] as const) {
+for (const release of releasesFromLevel(3)) {
   for (const name of ["closed", "killed"]) {
     test(`${release}: an embedded database that was ${name} opens, takes a write and opens again`, () =>
       withNodes(async ({ directory }) => {
@@ -211,7 +205,7 @@ for (const release of [
     }));
 }
 
-for (const release of ["0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0", "0.10.0"] as const) {
+for (const release of releasesFromLevel(4)) {
   test(`${release}: an export file is imported with its expiry times`, () =>
     withNodes(async ({ directory }) => {
       await runCli("ctl", "import", fixtureOf(release, "export.jsonl"), "--data-dir", directory);

@@ -19,6 +19,7 @@ export const KINDS: Readonly<Record<Release, readonly Kind[]>> = {
   "0.8.0": ["txn", "ttl", "keyspaces", "encrypted"],
   "0.9.0": ["txn", "ttl", "keyspaces", "encrypted"],
   "0.10.0": ["txn", "ttl", "keyspaces", "encrypted"],
+  "0.11.0": ["txn", "ttl", "keyspaces", "encrypted"],
 };
 
 /**
