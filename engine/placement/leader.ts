@@ -14,6 +14,7 @@ import { applied, leaseReadIndex } from "../raft/query.ts";
 import { NOBODY } from "../raft/roles.ts";
 import type { RaftEffect, Role } from "../raft/types.ts";
 import { answer, answerApplied, checkCluster } from "./calls/calls.ts";
+import { lacksRoute } from "./calls/routes.ts";
 import { memberOf } from "./catalog/peers.ts";
 import { clusterIdFrom } from "./catalog/catalog.ts";
 import { encodeCommand } from "./catalog/command-codec.ts";
@@ -229,8 +230,8 @@ function conclude(turn: Turn, purpose: Purpose, outcome: Outcome): void {
 
 /**
  * Answers every call that can be answered now, in order; calls of one method never overtake each
- * other. A call sees all that was committed when it arrived, as followers may have sent that to
- * watches.
+ * other, except for a lookup that waits for its route. A call sees all that was committed when it
+ * arrived, as followers may have sent that to watches.
  */
 export function serve(turn: Turn): void {
   const { draft, now } = turn;
@@ -241,8 +242,14 @@ export function serve(turn: Turn): void {
   if (catalog.clusterId === undefined || readIndex === undefined) return;
   let blocked: Set<string> | undefined;
   const held: Held[] = [];
+  const lookups: Held[] = [];
   for (const waiting of itemsOf(leadership.held)) {
     const { ticket, call } = waiting;
+    if (awaitsRoute(turn, waiting)) {
+      lookups.push(waiting);
+      held.push(waiting.readIndex === undefined ? { ...waiting, readIndex } : waiting);
+      continue;
+    }
     const isBehind =
       !FROM_MEMORY.has(call.method) && applied(raft) < (waiting.readIndex ?? readIndex);
     const given =
@@ -255,6 +262,17 @@ export function serve(turn: Turn): void {
     held.push(waiting.readIndex === undefined ? { ...waiting, readIndex } : waiting);
   }
   keepHeld(turn, queueOf(held));
+  // A heartbeat behind a lookup may have brought its route.
+  if (lookups.some((waiting) => !awaitsRoute(turn, waiting))) serve(turn);
+}
+
+/** A lookup waits for half the time after which `expireHeld` would refuse it. */
+function awaitsRoute({ draft, now }: Turn, { call, sinceMs }: Held): boolean {
+  const { leadership, catalog, config } = draft;
+  if (leadership === undefined || now.monotonicMs - sinceMs >= config.holdMs / 2) return false;
+  return (
+    lacksRoute(leadership, call) && catalog.bootstrapped && checkCluster(catalog, call) === undefined
+  );
 }
 
 /** Refuses calls that have waited too long for this leader to become able to answer. */

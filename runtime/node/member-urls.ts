@@ -1,4 +1,5 @@
 /** Puts the members' current URLs into the engine's replies, which have only recorded ones. */
+import { withoutLeader } from "../../engine/placement/calls/cluster.ts";
 import type { PlacementReply } from "../../engine/placement/index.ts";
 import type { MemberDirectory } from "../peers/member-directory.ts";
 
@@ -19,10 +20,13 @@ export function withCurrentUrls(reply: PlacementReply, directory: MemberDirector
     peerUrls: directory.peerUrls(info),
     clientUrls: directory.clientUrls(info.name),
   });
-  return {
+  // The Java client cannot start if a listed member has no client URL.
+  const hasUrl = (info: Info | undefined): boolean => (info?.clientUrls.length ?? 0) > 0;
+  const response = {
     ...rest,
-    members: members.map(complete),
-    leader: leader === undefined ? undefined : complete(leader),
-    etcdLeader: etcdLeader === undefined ? undefined : complete(etcdLeader),
+    members: members.map(complete).filter(hasUrl),
+    leader: leader && complete(leader),
+    etcdLeader: etcdLeader && complete(etcdLeader),
   };
+  return hasUrl(response.leader) ? response : withoutLeader(response);
 }

@@ -50,6 +50,7 @@ export const MECHANISM_CHECKS: readonly string[] = [
   "own-term commits",
   "removed peers",
   "request path",
+  "routes",
   "schedule limits",
   "variants of requests",
   "variants of steps",

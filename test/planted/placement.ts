@@ -202,6 +202,48 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
     scenarios: ["calm"],
   },
   {
+    id: "P40",
+    name: "a new PD leader gives routes without a leader",
+    source: "Rutile 0.11.0; client-rust #479",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/placement/calls/region.ts",
+        find: "leader: likelyLeader(leadership, info),",
+        replace: "leader: info.leader && likelyLeader(leadership, info),",
+      },
+    ],
+    scenarios: ["moving-oracle"],
+  },
+  {
+    id: "P41",
+    name: "a member lists the members without a leader during an election",
+    source: "Rutile 0.11.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/placement/calls/cluster.ts",
+        find: 'reply("GetMembers", withoutLeader(response))',
+        replace: 'reply("GetMembers", response)',
+      },
+    ],
+    scenarios: ["moving-oracle"],
+  },
+  {
+    id: "P42",
+    name: "a lookup does not wait for the new region of a split",
+    source: "Rutile 0.11.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/placement/calls/routes.ts",
+        find: "if (info === undefined) return true;",
+        replace: "if (info === undefined) return false;",
+      },
+    ],
+    scenarios: ["swarm"],
+  },
+  {
     id: "H01",
     name: "a learner is promoted before the voter on its node is demoted",
     source: "the guarantees of nodes with several stores",

@@ -3,6 +3,7 @@ import { EMPTY_KEY } from "../../../engine/base/bytes.ts";
 import { callPd } from "../../../engine/client/backup/pd-calls.ts";
 import { rulesInForce } from "../../../engine/placement/admin/redundancy/rules.ts";
 import type { KnownRegion } from "../../../engine/placement/admin/redundancy/types.ts";
+import { SURVEY_PAGE_REGIONS } from "../../../engine/placement/calls/region.ts";
 import {
   type Bundle,
   bundleEdits,
@@ -28,8 +29,6 @@ import { CommandError, EXIT } from "../../cli/failure.ts";
 import type { Session } from "../live/session.ts";
 import { read } from "./api.ts";
 
-const PAGE_REGIONS = 1024;
-
 /** With tombstones. Empty until the first store has joined. */
 export async function allStores({ cluster, backoff }: Session): Promise<readonly Store[]> {
   const { bootstrapped } = await callPd(cluster, backoff(), "IsBootstrapped", (header) =>
@@ -49,7 +48,7 @@ export async function allRegions({ cluster, backoff }: Session): Promise<readonl
   const found: KnownRegion[] = [];
   let startKey = EMPTY_KEY;
   do {
-    const request = { startKey, limit: PAGE_REGIONS };
+    const request = { startKey, limit: SURVEY_PAGE_REGIONS };
     const { regionMetas, leaders } = await callPd(cluster, backoff(), "ScanRegions", (header) =>
       ScanRegionsRequest.make({ header, ...request }),
     );

@@ -83,16 +83,23 @@ export function getMembers(
       clientUrls: member.clientUrls,
       binaryVersion: config.version,
     });
-  const leading = leader === undefined ? undefined : info(leader);
-  return reply(
-    "GetMembers",
-    GetMembersResponse.make({
-      header: header(catalog),
-      members: presentMembers(config.members, catalog.peers).map(info),
-      leader: leading,
-      etcdLeader: leading,
-    }),
-  );
+  const members = presentMembers(config.members, catalog.peers).map(info);
+  const response = GetMembersResponse.make({ header: header(catalog), members });
+  if (leader === undefined) return reply("GetMembers", withoutLeader(response));
+  const leading = info(leader);
+  return reply("GetMembers", { ...response, leader: leading, etcdLeader: leading });
+}
+
+/**
+ * The answer of a member that cannot direct a client to the leader. The Python client panics if the
+ * field `leader` is absent, so it holds an empty member. The error makes the Rust client ask the next
+ * member. The list stays, because Rutile's clients find other members by it.
+ */
+export function withoutLeader(response: GetMembersResponse): GetMembersResponse {
+  const error = { type: ErrorType.UNKNOWN, message: "no leader is elected" };
+  const clusterId = response.header?.clusterId ?? 0n;
+  const leader = MemberInfo.make();
+  return { ...response, header: { clusterId, error }, leader, etcdLeader: undefined };
 }
 
 export function getClusterInfo(catalog: Catalog): Answer {

@@ -18,6 +18,13 @@ import { failure, header, refuse, reply } from "../answer.ts";
 import type { Answer, CallContext } from "../answer.ts";
 import { beforeKey, byId, byKey, scan } from "../catalog/registry.ts";
 import type { RegionInfo } from "../catalog/registry.ts";
+import { likelyLeader } from "./routes.ts";
+
+/**
+ * `rutile ctl` of every release scans in pages of this size, and learns from `leaders` which regions
+ * have not reported. TiKV's clients read `regions`.
+ */
+export const SURVEY_PAGE_REGIONS = 1024;
 
 /** The region that holds the key. Not found: an answer without a region, as clients expect. */
 export const getRegion = (context: CallContext, request: GetRegionRequest): Answer =>
@@ -35,14 +42,14 @@ function found(
   method: "GetRegion" | "GetPrevRegion" | "GetRegionByID",
   info: RegionInfo | undefined,
 ): Answer {
-  const fields = info === undefined ? {} : fieldsOf(info);
+  const fields = info === undefined ? {} : fieldsOf(context, info);
   return reply(method, GetRegionResponse.make({ header: header(context.catalog), ...fields }));
 }
 
 /** What every answer says of a region. */
-const fieldsOf = (info: RegionInfo): Partial<RegionResponse> => ({
+const fieldsOf = ({ leadership }: CallContext, info: RegionInfo): Partial<RegionResponse> => ({
   region: info.region,
-  leader: info.leader,
+  leader: likelyLeader(leadership, info),
   downPeers: info.downPeers,
   pendingPeers: info.pendingPeers,
 });
@@ -52,12 +59,14 @@ export function scanRegions(context: CallContext, request: ScanRegionsRequest): 
   if (isReversed(startKey, endKey))
     return refuse(INVALID_ARGUMENT, "the range starts after its end");
   const infos = scan(context.leadership.registry, startKey, endKey, Math.max(limit, 0));
+  const regions = infos.map((info) => Region.make(fieldsOf(context, info)));
+  const isSurvey = limit === SURVEY_PAGE_REGIONS && endKey === EMPTY_KEY;
   return reply("ScanRegions", {
     header: header(context.catalog),
     regionMetas: infos.map((info) => info.region),
-    // The older form has no word for "unknown": a peer of zeros stands in its place.
-    leaders: infos.map((info) => info.leader ?? Peer.make()),
-    regions: infos.map((info) => Region.make(fieldsOf(info))),
+    // A peer of zeros stands for an unknown leader.
+    leaders: (isSurvey ? infos : regions).map(({ leader }) => leader ?? Peer.make()),
+    regions,
   });
 }
 
@@ -82,7 +91,7 @@ export function batchScanRegions(context: CallContext, request: BatchScanRegions
     // Neighbouring ranges may meet in one region, which is answered once.
     for (const info of inRange) if (infos.at(-1) !== info) infos.push(info);
   }
-  const regions = infos.map((info) => Region.make(fieldsOf(info)));
+  const regions = infos.map((info) => Region.make(fieldsOf(context, info)));
   return reply("BatchScanRegions", { header: header(context.catalog), regions });
 }
 
@@ -124,7 +133,7 @@ export function queryRegion(context: CallContext, request: QueryRegionRequest): 
   const note = (info: RegionInfo | undefined): number => {
     if (info === undefined) return 0;
     const { id } = info.region;
-    if (!regionsById.has(id)) regionsById.set(id, RegionResponse.make(fieldsOf(info)));
+    if (!regionsById.has(id)) regionsById.set(id, RegionResponse.make(fieldsOf(context, info)));
     return id;
   };
   const keyIdMap = request.keys.map((key) => note(byKey(registry, key)));
