@@ -271,7 +271,9 @@ function awaitsRoute({ draft, now }: Turn, { call, sinceMs }: Held): boolean {
   const { leadership, catalog, config } = draft;
   if (leadership === undefined || now.monotonicMs - sinceMs >= config.holdMs / 2) return false;
   return (
-    lacksRoute(leadership, call) && catalog.bootstrapped && checkCluster(catalog, call) === undefined
+    lacksRoute(leadership, call) &&
+    catalog.bootstrapped &&
+    checkCluster(catalog, call) === undefined
   );
 }
 

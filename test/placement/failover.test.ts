@@ -330,7 +330,7 @@ test("a new leader knows every region that was split before, without having hear
   cluster.crash(old);
   const found = cluster.call("GetRegion", { regionKey: key("x"), needBuckets: false });
   assert.is(found.region?.id, 4);
-  assert.is(found.leader, undefined);
+  assert.equal(found.leader, voter(5, 1));
 });
 
 test("who lags too far behind is brought up by a snapshot, and survives a crash after it", () => {

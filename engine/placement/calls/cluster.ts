@@ -92,8 +92,8 @@ export function getMembers(
 
 /**
  * The answer of a member that cannot direct a client to the leader. The Python client panics if the
- * field `leader` is absent, so it holds an empty member. The error makes the Rust client ask the next
- * member. The list stays, because Rutile's clients find other members by it.
+ * field `leader` is absent, so it holds an empty member. The error makes the Rust client ask the
+ * next member. The list stays, because Rutile's clients find other members by it.
  */
 export function withoutLeader(response: GetMembersResponse): GetMembersResponse {
   const error = { type: ErrorType.UNKNOWN, message: "no leader is elected" };

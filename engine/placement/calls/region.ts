@@ -21,8 +21,8 @@ import type { RegionInfo } from "../catalog/registry.ts";
 import { likelyLeader } from "./routes.ts";
 
 /**
- * `rutile ctl` of every release scans in pages of this size, and learns from `leaders` which regions
- * have not reported. TiKV's clients read `regions`.
+ * `rutile ctl` of every release scans in pages of this size, and learns from `leaders` which
+ * regions have not reported. TiKV's clients read `regions`.
  */
 export const SURVEY_PAGE_REGIONS = 1024;
 
