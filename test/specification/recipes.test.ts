@@ -13,11 +13,14 @@ type Recipe = Record<string, any>;
 
 /**
  * The top-level declarations of the program that opens `./recipe-NAME`, less those that await. Its
- * `for await` loop is `loop(from)`.
+ * `for await` loop is `loop(from)`. `replacement` changes its text first.
  */
-function load(name: string): (client: TxnClient) => Recipe {
+function load(
+  name: string,
+  replacement: [string, string] = ["", ""],
+): (client: TxnClient) => Recipe {
   const block = blocksOf("docs/build/recipes.md", "ts").find((one) => one.includes(`-${name}"`));
-  const { code } = transformSync(block!, { loader: "ts" });
+  const { code } = transformSync(block!.replace(...replacement), { loader: "ts" });
   const names: string[] = [];
   const kept = parse(code, { ecmaVersion: "latest", sourceType: "module" }).body.flatMap((node) => {
     const text = code.slice(node.start, node.end);
@@ -34,7 +37,8 @@ function load(name: string): (client: TxnClient) => Recipe {
   const body = `${kept.join("\n")}\nreturn { ${names.join()} };`;
   // oxlint-disable-next-line typescript/no-implied-eval
   const make = new Function("client", "subspace", "codecs", "ClientError", "console", body);
-  return (client) => make(client, subspace, codecs, ClientError, { log: () => undefined });
+  return (client) =>
+    make(client, subspace, codecs, ClientError, { log: () => undefined, error: () => undefined });
 }
 
 async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
@@ -71,12 +75,14 @@ const WORKLOADS: Record<string, Workload> = {
     },
   },
   queue: {
-    async call({ queue, claim, client }, n) {
-      await queue.put(client, [n, "job"], `task ${n}`);
+    async call({ enqueue, claim, client }, n) {
+      await enqueue(client, `task ${n}`, 0);
       return (await claim(1000, 2)).map(({ task }: Recipe) => task);
     },
-    async check(_, __, results) {
+    async check({ queue }, client, results) {
       const claimed = results.flat();
+      const tasks = (await all<any>(queue.scan(client))).map(({ value }) => value);
+      assert.ok(tasks.length >= results.length && claimed.every((task) => tasks.includes(task)));
       assert.ok(claimed.length > 0);
       assert.is(new Set(claimed).size, claimed.length);
     },
@@ -200,6 +206,47 @@ test("an interrupted backfill resumes beside writers, keeps expiries, and builds
     { seed: 1, faults: [], ambient: "simulate" },
   );
 });
+
+test("a worker finishes equal jobs, and gives up a failing one after its tries", () =>
+  simulate(
+    async ({ txn: client, sleep }) => {
+      const { enqueue, work, queue, tries, failed, LEASE_MS, MAX_TRIES } = load("queue", [
+        "30_000",
+        "2000",
+      ])(client);
+      for (const task of ["mail", "mail", "broken"]) await enqueue(client, task, 0);
+      const runs: string[] = [];
+      const stop = new AbortController();
+      const worker = work(async (task: string) => {
+        runs.push(task);
+        if (task === "broken") throw new Error(task);
+      }, stop.signal);
+      await sleep(MAX_TRIES * (LEASE_MS + 2000));
+      stop.abort();
+      await worker;
+      assert.equal(runs.sort(), [...Array(MAX_TRIES).fill("broken"), "mail", "mail"]);
+      const left = [queue, tries, failed].map(async (space) =>
+        (await all<any>(space.scan(client))).map(({ value }) => value),
+      );
+      assert.equal(await Promise.all(left), [[], [], ["broken"]]);
+    },
+    { seed: 1, faults: [], settings: "usual", ambient: "simulate" },
+  ).then(() => undefined));
+
+test("a session is renewed only when its expiry is near", () =>
+  simulate(
+    async ({ txn: client }) => {
+      const { sessions, resume, IDLE_MS } = load("sessions")(client);
+      for (const expireInMs of [IDLE_MS, IDLE_MS / 3]) {
+        await sessions.put(client, ["a"], { user: "Ada" }, { expireInMs });
+        const before = await sessions.getWithCommitTs(client, ["a"]);
+        assert.is(await resume("a"), "Ada");
+        const after = await sessions.getWithCommitTs(client, ["a"]);
+        assert.is(after.expiresAtMs > before.expiresAtMs, expireInMs < IDLE_MS);
+      }
+    },
+    { seed: 1, faults: [], ambient: "simulate" },
+  ).then(() => undefined));
 
 /** With default options, contention alone must not fail a call. */
 function byFault(error: unknown): void {
