@@ -37,16 +37,19 @@ test("a call that asks for more protection than its transaction has gets a warni
   assert.equal(shared, []);
 });
 
-test("clear warns once if all its bounds are undefined", async () => {
+test("clear warns once of each bound that is present and undefined", async () => {
   const warnings = await warningsWith(async ({ client }) => {
     for (const id of [1, 2, 3]) await notes.put(client, [id], "a");
     assert.is(await notes.clear(client, { start: [3], end: undefined }), 1);
     assert.is(await notes.clear(client, { end: undefined }), 2);
+    await client.transaction((t) => notes.clear(t, { prefix: undefined, start: null as never }));
     await notes.clear(client, { prefix: undefined });
     await notes.clear(client);
   });
-  assert.is(warnings.length, 1);
-  assert.match(warnings[0]!, "deletes the whole subspace, because end is undefined");
+  assert.is(warnings.length, 3);
+  assert.match(warnings[0]!, "all keys within its other bounds, because end is undefined");
+  assert.match(warnings[1]!, "the whole subspace, because prefix is undefined");
+  assert.match(warnings[2]!, "the whole subspace, because start is null");
 });
 
 /** Each warning comes once in a process, and another test file may have caused it already. */

@@ -6,6 +6,7 @@ import { nearestName } from "../../../engine/base/spelling.ts";
 import { isAbsent, isObject, misuse } from "../../../engine/client/arguments.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import { entriesWithoutGetters } from "./fields.ts";
+import type { SubspaceRange } from "./subspace-types.ts";
 
 const USE_T = "call it inside client.transaction(async (t) => ...), and pass t";
 
@@ -52,14 +53,22 @@ function remedyFor(field: string): string | undefined {
   return meant === undefined || meant === field ? undefined : `use \`${meant}\``;
 }
 
-/** Returns whether it has warned. The variable of such a bound may be missing by mistake. */
-export function warnOfUndefinedBounds(options: object): boolean {
-  const bounds = Object.entries(options).filter(([name]) => /^(?:prefix|start|end)$/.test(name));
-  if (bounds.length === 0 || !bounds.every(([, bound]) => isAbsent(bound))) return false;
-  const [name, bound] = bounds[0]!;
-  warn(
-    `clear() deletes the whole subspace, because ${name} is ${String(bound)}. ` +
-      "If that is intended, leave the option out",
-  );
-  return true;
+const BOUNDS = ["prefix", "start", "end"] as const;
+
+/**
+ * The variable of such a bound may be missing by mistake. `warned` has the names of the bounds that
+ * have had their warning, and gets the new ones.
+ */
+export function warnOfUndefinedBounds(options: SubspaceRange<any>, warned: Set<string>): void {
+  const isWhole = BOUNDS.every((name) => isAbsent(options[name]));
+  for (const name of BOUNDS) {
+    const bound: unknown = options[name];
+    if (!(name in options) || !isAbsent(bound) || warned.has(name)) continue;
+    warned.add(name);
+    const range = isWhole ? "the whole subspace" : "all keys within its other bounds";
+    warn(
+      `clear() deletes ${range}, because ${name} is ${String(bound)}. ` +
+        "If that is intended, leave the option out",
+    );
+  }
 }

@@ -91,7 +91,7 @@ const OPTIONS = new OptionChecker(TXN_CLIENT_RULES, undefined);
 export class Subspace<Key, Value, Input = Value> {
   readonly #format: TupleFormat;
   readonly #values: SubspaceValues<Value, Input>;
-  #hasWarnedOfBounds = false;
+  readonly #warnedBounds = new Set<string>();
 
   constructor(format: TupleFormat, values: SubspaceValues<Value, Input>) {
     Object.defineProperty(this, SUBSPACE_FORMAT, { value: format });
@@ -282,7 +282,7 @@ export class Subspace<Key, Value, Input = Value> {
     refuseIgnored("clear", options, DELETE_RANGE_RULES);
     const range = { ...options, ...this.#rangeOf(options, DELETE_RANGE_RULES) };
     checked(to, "delete");
-    if (!this.#hasWarnedOfBounds) this.#hasWarnedOfBounds = warnOfUndefinedBounds(options);
+    warnOfUndefinedBounds(options, this.#warnedBounds);
     if ("deleteRange" in to) return await to.deleteRange(range);
     const keys: Uint8Array[] = [];
     for await (const { key } of to.scan({ ...range, keysOnly: true })) keys.push(key);
