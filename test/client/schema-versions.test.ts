@@ -175,7 +175,7 @@ test("an invalid declaration with migrations is refused", () => {
   for (const codec of CODECS) throws(() => (codec as any)(priced, valid), misuse(/second arg/));
 });
 
-test("with migrations, an application's codec that stores no version neither reads nor writes", async () => {
+test("with migrations, an application's codec that stores no version does not write", async () => {
   const own = {
     encode: (value: unknown) => Buffer.from(JSON.stringify(value)),
     decode: (bytes: Uint8Array) => JSON.parse(Buffer.from(bytes).toString()),
@@ -187,12 +187,37 @@ test("with migrations, an application's codec that stores no version neither rea
     const client = clientOf({});
     await spaceOf(value).put(client, [1], { price: 3 });
     const space = spaceOf(value, { version: 1, migrations: toCents });
-    await rejects(space.get(client, [1]), misuse(message));
+    if (value !== own) await rejects(space.get(client, [1]), misuse(message));
     for (const put of ["put", "putInput", "putOutput"] as const)
       await rejects(space[put](client, [1], { price: 500 }), misuse(message));
     const corrected = spaceOf(priced, { output: priced, version: 1, migrations: toCents });
     deepStrictEqual(await corrected.get(client, [1]), { price: 300 });
   }
+});
+
+test("with migrations, an application's codec reads its other rows, and stores empty values", async () => {
+  const json = codecs.json();
+  const own = {
+    encode: (value: unknown) => (value === null ? new Uint8Array(0) : json.encode(value)),
+    decode(bytes: Uint8Array) {
+      const [, price] = codecs.text.decode(bytes).split("=");
+      if (bytes.length === 0) return null;
+      return price === undefined ? json.decode(bytes) : { price: Number(price) };
+    },
+  };
+  const client = clientOf({});
+  const space = spaceOf(own, { version: 1, migrations: toCents });
+  const warnings = await warningsOf(async () => {
+    for (const row of ["cents=300", '{"price":3}']) {
+      await spaceOf(codecs.text).put(client, [1], row);
+      await space.put(client, [1], await space.get(client, [1]));
+      deepStrictEqual(await space.get(client, [1]), { price: 300 });
+    }
+    await space.put(client, [1], null);
+    assert.is(await space.get(client, [1]), null);
+  });
+  assert.is(warnings.length, 1);
+  assert.match(warnings[0]!, "applies no migration");
 });
 
 test("a gap in the migrations fails only the reads that need the missing one", async () => {

@@ -1,4 +1,5 @@
 /** The results of releases that later builds have corrected. Any other difference is a failure. */
+import { isDeepStrictEqual } from "node:util";
 import type { Release } from "../../bench/released.ts";
 import { type Difference, isRecord, type Observation, REFUSED } from "./transcript.ts";
 
@@ -11,6 +12,13 @@ export interface Correction {
 
 const statusOf = ({ result }: Observation): unknown => isRecord(result) && result["status"];
 const isPromised = ({ result, promised }: Observation): boolean => result === promised;
+
+/** Whether a typed call differs only by its warning of a dropped field. */
+function onlyWarnsOfField({ older, newer }: Difference): boolean {
+  if (!Array.isArray(newer.result)) return false;
+  const others = newer.result.filter((line) => !/^warns: .* has dropped the stored/.test(line));
+  return isDeepStrictEqual(older.result, others);
+}
 
 const REDUNDANCY_CHANGES: readonly RegExp[] = [
   /^ctl config set (replication\.)?(max-replicas [1-5]|isolation-level zone)$/,
@@ -74,6 +82,12 @@ const CORRECTIONS: readonly Correction[] = [
       REDUNDANCY_CHANGES.some((pattern) => pattern.test(newer.call)) &&
       statusOf(older) === 4 &&
       statusOf(newer) === 0,
+  },
+  {
+    releases: ["0.10.0", "0.11.0"],
+    text: "a write erased a field that the read before it had dropped, without a warning",
+    matches: (difference) =>
+      /^(put|update)/.test(difference.newer.call) && onlyWarnsOfField(difference),
   },
 ];
 

@@ -32,6 +32,10 @@ test("a correction needs its release, its direction and the promised result", ()
     is(isCorrected("0.7.0", call, "right", REFUSED), false);
   }
   is(isCorrected("0.7.0", "pass on an instance of a", "wrong", "right"), false);
+  const warning = 'warns: a read of key "a" has dropped the stored field "b"';
+  is(isCorrected("0.11.0", "put", ["bytes"], [warning, "bytes"]), true);
+  is(isCorrected("0.11.0", "put", ["bytes"], [warning, "other bytes"]), false);
+  is(isCorrected("0.11.0", "get", ["value"], [warning, "value"]), false);
   const line = "ctl config set max-replicas 1";
   is(isCorrected("0.6.0", line, { status: 4 }, { status: 0 }), true);
   is(isCorrected("0.6.0", line, { status: 0 }, { status: 4 }), false);

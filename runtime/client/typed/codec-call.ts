@@ -25,6 +25,8 @@ export interface CodecCall {
   storedVersion?: number | undefined;
   /** It sets this if it has ignored `migrations`, because its schema has no `output`. */
   lacksOutput?: boolean;
+  /** It sets this if a read has inferred a conversion, of which it warns itself. */
+  isInferred?: boolean;
 }
 
 /** The subspace and the codec may come from two copies of this module. */

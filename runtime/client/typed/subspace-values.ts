@@ -24,6 +24,8 @@ const NEEDS_OUTPUT =
   "a subspace with a version and a schema needs `output`, the schema of its stored values. If " +
   "`value` transforms nothing, pass the same schema as both";
 const IGNORED = "ignores `version` and `migrations`";
+const NOT_MIGRATED =
+  "applies no migration to values that its codec reads without codecs.json or codecs.msgpack";
 const WITHOUT_FORMAT: readonly object[] = [codecs.text, codecs.bytes, codecs.none];
 
 export class SubspaceValues<Value, Input> {
@@ -77,14 +79,12 @@ export class SubspaceValues<Value, Input> {
       const needsCheck = side === "output" && !isAbsent(this.#output);
       if (this.#migrations !== undefined) {
         const call = this.#callOf(key, side);
-        const bytes = this.#run(call, () => this.#codec.encode(value as Input));
+        const bytes = this.#encode(call, value);
         // A codec that stores the version has also applied `output`.
         if (call.storedVersion !== undefined || !needsCheck) return bytes;
       }
       const given = needsCheck ? checkedOutput(this.#output, key, value) : value;
-      return this.#run(this.#callOf(key, side, needsCheck), () =>
-        this.#codec.encode(given as Input),
-      );
+      return this.#encode(this.#callOf(key, side, needsCheck), given);
     } catch (error) {
       throw keyMisuse(key, "cannot be given this value", error);
     }
@@ -93,10 +93,22 @@ export class SubspaceValues<Value, Input> {
   decode(key: Uint8Array | Key, bytes: Uint8Array): Value {
     const call = this.#callOf(key);
     try {
-      return this.#run(call, () => this.#codec.decode(bytes));
+      const value = this.#run(call, () => this.#codec.decode(bytes));
+      // An application's codec may have rows of another format, and a read stores nothing.
+      if (bypassesFormat(call))
+        this.#warnOnce(call, this.#hasMigrations ? NOT_MIGRATED : `${IGNORED}: ${NEEDS_FORMAT}`);
+      return value;
     } catch (error) {
       throw keyMisuse(call.key, "has a value that the codec cannot decode", error);
     }
+  }
+
+  #encode(call: CodecCall, value: unknown): Uint8Array {
+    const bytes = this.#run(call, () => this.#codec.encode(value as Input));
+    if (!bypassesFormat(call)) return bytes;
+    // No format reads an empty value, so no migration can ever convert it a second time.
+    if (!this.#hasMigrations || bytes.length > 0) this.#onInvalid(call, NEEDS_FORMAT);
+    return bytes;
   }
 
   #run<Result>(call: CodecCall, body: () => Result): Result {
@@ -109,7 +121,6 @@ export class SubspaceValues<Value, Input> {
     }
     const { migrations, storedVersion } = call;
     if (migrations === undefined) this.#hasReadVersion ||= (storedVersion ?? 0) > 0;
-    else if (storedVersion === undefined) this.#onInvalid(call, NEEDS_FORMAT);
     else if (storedVersion === 0 && migrations.version > 1 && migrations.steps === undefined)
       this.#warnOnce(
         call,
@@ -138,6 +149,10 @@ export class SubspaceValues<Value, Input> {
   }
 }
 
+/** Whether the subspace has a version that the codec has neither stored nor read. */
+const bypassesFormat = ({ migrations, storedVersion }: CodecCall): boolean =>
+  migrations !== undefined && storedVersion === undefined;
+
 /** Few reads need the bytes of their key, so these are made on demand. */
 class Call implements CodecCall {
   readonly #key: Uint8Array | Key;
@@ -149,6 +164,7 @@ class Call implements CodecCall {
   readonly isChecked: boolean;
   storedVersion: number | undefined = undefined;
   lacksOutput = false;
+  isInferred = false;
 
   constructor(
     key: Uint8Array | Key,

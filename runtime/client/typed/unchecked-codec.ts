@@ -1,6 +1,5 @@
 /** A JSON or MessagePack codec without a schema. Its subspace may still have an `output` schema. */
 import { currentCall } from "./codec-call.ts";
-import type { Codec } from "./codecs.ts";
 import { checkOutputTypes } from "./inference/declared-types.ts";
 import { decodeStored, type Format, recordedValue } from "./envelope.ts";
 import {
@@ -10,9 +9,13 @@ import {
   withRecord,
 } from "./inference/recorded-output.ts";
 import type { StandardSchema } from "./schema.ts";
+import type { UnversionedCodec } from "./versioned-codec.ts";
 
 /** `codec` is the object that the application holds. */
-export function uncheckedCodec<Value, Input>(format: Format, codec: object): Codec<Value, Input> {
+export function uncheckedCodec<Value, Input>(
+  format: Format,
+  codec: object,
+): UnversionedCodec<Value, Input> {
   const warned = new Set<string>();
   function warnOnce(topic: string, message: string): void {
     if (!warned.has(topic)) process.emitWarning(message, "RutileWarning");
@@ -39,8 +42,7 @@ export function uncheckedCodec<Value, Input>(format: Format, codec: object): Cod
         return bytes;
       }
     },
-    decode(bytes) {
-      const stored = decodeStored(format, bytes);
+    decode(bytes, stored) {
       const output = stored.notes?.output && outputSchema();
       if (output === undefined) return stored.value as Value;
       try {

@@ -5,11 +5,26 @@
 import { isPackable, pack } from "./built-ins.ts";
 import { type CodecCall, currentCall, during, type Side } from "./codec-call.ts";
 import type { Codec } from "./codecs.ts";
-import { decodeStored, encodeEnvelope, type Format, isNative, recordedValue } from "./envelope.ts";
+import { noteRead, warnIfErased } from "./dropped-fields.ts";
+import {
+  decodeStored,
+  encodeEnvelope,
+  type Format,
+  isNative,
+  recordedValue,
+  type Stored,
+} from "./envelope.ts";
 import { reproducesChanged } from "./field-schemas.ts";
 import { changesOf, differences, isPlainData, isSame, pathText } from "./fields.ts";
 import { migrate, type Migrations, versionText } from "./migrations.ts";
-import { errorOf, resultKeepingInput, resultOf, type StandardSchema, validated } from "./schema.ts";
+import {
+  errorOf,
+  type Issue,
+  resultKeepingInput,
+  resultOf,
+  type StandardSchema,
+  validated,
+} from "./schema.ts";
 import { traitsOf } from "./schema-traits.ts";
 import { bodyOf, headerOf, versionOf, withHeader } from "./version-header.ts";
 
@@ -20,50 +35,78 @@ const codecsWithSchema = new WeakSet<object>();
 /** Whether the codec is known to have a schema, and so needs `output` for a version. */
 export const needsOutput = (codec: object): boolean => codecsWithSchema.has(codec);
 
+/** A codec whose caller has decoded the format already. `decode` may change `stored`. */
+export interface UnversionedCodec<Value, Input> {
+  readonly encode: (value: Input) => Uint8Array;
+  readonly decode: (bytes: Uint8Array, stored: Stored) => Value;
+}
+
 /** `unversionedFor` makes the codec for subspaces without a version, and for direct calls. */
 export function versionedCodec<Value, Input>(
   format: Format,
   schema: StandardSchema | undefined,
-  unversionedFor: (codec: object) => Codec<Value, Input>,
+  unversionedFor: (codec: object) => UnversionedCodec<Value, Input>,
 ): Codec<Value, Input> {
   function migrationsIn(call: CodecCall | undefined): Migrations | undefined {
     if (call?.migrations === undefined) return undefined;
     call.lacksOutput = schema !== undefined && call.output === undefined;
     return call.lacksOutput ? undefined : call.migrations;
   }
+  function encode(value: Input, call: CodecCall | undefined): Uint8Array {
+    const migrations = migrationsIn(call);
+    if (call === undefined || migrations === undefined) return unversioned.encode(value);
+    const { output, side } = call;
+    call.storedVersion = migrations.version;
+    const header = headerOf(migrations.version);
+    // A transform or a migration may use a codec for purposes of its own.
+    return during(undefined, () =>
+      output === undefined
+        ? format.encode(value, header)
+        : encodeOutput(format, header, output, transformed(schema ?? output, output, side, value)),
+    );
+  }
   const codec: Codec<Value, Input> = {
     encode(value) {
       const call = currentCall();
-      const migrations = migrationsIn(call);
-      if (call === undefined || migrations === undefined) return unversioned.encode(value);
-      const { output, side } = call;
-      call.storedVersion = migrations.version;
-      const header = headerOf(migrations.version);
-      // A transform or a migration may use a codec for purposes of its own.
-      return during(undefined, () =>
-        output === undefined
-          ? format.encode(value, header)
-          : encodeOutput(
-              format,
-              header,
-              output,
-              transformed(schema ?? output, output, side, value),
-            ),
-      );
+      const bytes = encode(value, call);
+      const reader = call?.output ?? schema;
+      if (call !== undefined && reader !== undefined)
+        warnIfErased(reader, call, value, () =>
+          storedValue(format, bodyOf(bytes, versionOf(bytes))),
+        );
+      return bytes;
     },
     decode(bytes) {
       const call = currentCall();
       const migrations = migrationsIn(call);
       const output = call?.output;
+      const reader = output ?? schema;
       const version = versionOf(bytes);
       const body = bodyOf(bytes, version);
       if (call !== undefined) call.storedVersion = version;
-      if (migrations === undefined) {
-        if (version === 0) return unversioned.decode(bytes);
-        if ((schema ?? output) !== undefined) throw laterVersion(version, 0);
+      const declared = migrations?.version ?? 0;
+      if (version > declared) {
+        if ((migrations ?? reader) !== undefined) throw laterVersion(version, declared);
         return storedValue(format, body) as Value;
       }
-      return during(undefined, () => read(format, migrations, output, version, body)) as Value;
+      // A program that has raised the version drops fields on purpose.
+      if (migrations !== undefined && version < declared)
+        return during(undefined, () =>
+          readOlder(format, migrations, output, version, body),
+        ) as Value;
+      const stored = decodeStored(format, body);
+      const value =
+        migrations === undefined
+          ? unversioned.decode(bytes, stored)
+          : (during(undefined, () => readCurrent(output, version, stored)) as Value);
+      if (call !== undefined && reader !== undefined && call.isInferred !== true) {
+        // The notes may hold further fields, and a schema may delete fields in place.
+        const isIncomplete =
+          stored.notes?.output?.defaults !== undefined ||
+          (value === stored.value && traitsOf(reader).changesInput);
+        noteRead(reader, call, isIncomplete ? storedValue(format, body) : stored.value, value);
+      }
+      return value;
     },
   };
   const unversioned = unversionedFor(codec);
@@ -130,31 +173,37 @@ function encodeWithTypes(format: Format, value: unknown): Uint8Array {
     : encodeEnvelope(format, packed, { types });
 }
 
-function read(
+/** The write of the value has checked that `output` reproduces it. */
+function readCurrent(output: StandardSchema | undefined, version: number, stored: Stored): unknown {
+  if (output === undefined) return recordedValue(stored);
+  const { issues, value } = resultOf(output, recordedValue(stored));
+  if (issues !== undefined) throw rejected(issues, version, "raise `version`, and add a migration");
+  return value;
+}
+
+function readOlder(
   format: Format,
   migrations: Migrations,
   output: StandardSchema | undefined,
   version: number,
   body: Uint8Array,
 ): unknown {
-  if (version > migrations.version) throw laterVersion(version, migrations.version);
-  const isOlder = version < migrations.version;
   // MessagePack decodes to views of its bytes, which a migration may change.
-  const isShared = isOlder && format.nativeTypes.includes("Uint8Array");
+  const isShared = format.nativeTypes.includes("Uint8Array");
   const stored = storedValue(format, isShared ? new Uint8Array(body) : body);
   const converted = migrate(migrations, version, stored);
   if (output === undefined) return converted;
-  const { issues, value } = (isOlder ? resultKeepingInput : resultOf)(output, converted);
-  if (issues !== undefined) {
-    const remedy = isOlder ? "convert it in `migrations`" : "raise `version`, and add a migration";
-    const { message } = errorOf(issues);
-    throw new Error(`${message}. It has ${versionText(version)}: ${remedy}`, { cause: issues });
-  }
-  // For a value of the current version, its write has checked this.
-  if (isOlder && !reproducesChanged(output, converted, value, differences(converted, value)))
+  const { issues, value } = resultKeepingInput(output, converted);
+  if (issues !== undefined) throw rejected(issues, version, "convert it in `migrations`");
+  if (!reproducesChanged(output, converted, value, differences(converted, value)))
     throw new Error(`\`output\` changes or rejects its own result: ${MOVE_TRANSFORMS}`);
   return value;
 }
+
+const rejected = (issues: readonly Issue[], version: number, remedy: string): Error =>
+  new Error(`${errorOf(issues).message}. It has ${versionText(version)}: ${remedy}`, {
+    cause: issues,
+  });
 
 const storedValue = (format: Format, body: Uint8Array): unknown =>
   recordedValue(decodeStored(format, body));

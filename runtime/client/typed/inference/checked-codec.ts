@@ -7,9 +7,8 @@ import { keyFromBytes } from "../../../../engine/base/bytes.ts";
 import { keyText } from "../../../../engine/client/bytes.ts";
 import { unpack } from "../built-ins.ts";
 import { type CodecCall, currentCall } from "../codec-call.ts";
-import type { Codec } from "../codecs.ts";
 import { checkInputTypes, checkOutputTypes, hasInstances, lostFields } from "./declared-types.ts";
-import { decodeStored, type Format, hasFinalFields } from "../envelope.ts";
+import { decodeStored, type Format, hasFinalFields, type Stored } from "../envelope.ts";
 import { reproducesChanged } from "../field-schemas.ts";
 import { storeWithInstances } from "./instances.ts";
 import { copyOf, differences, fieldAt, isSame, type Path, pathText } from "../fields.ts";
@@ -36,6 +35,7 @@ import {
   validatedInPlace,
 } from "../schema.ts";
 import { traitsOf } from "../schema-traits.ts";
+import type { UnversionedCodec } from "../versioned-codec.ts";
 import { encodeReproduced } from "./reproduced-output.ts";
 import { type Read, readOutput, writeOf, type Write } from "./stored-output.ts";
 import { UndecidedFields } from "./undecided-fields.ts";
@@ -47,11 +47,11 @@ export function checkedCodec<Input, Output>(
   schema: StandardSchema<Input, Output>,
   format: Format,
   codec: object,
-): Codec<Output, Input> {
+): UnversionedCodec<Output, Input> {
   const checked = new CheckedCodec(schema, format, codec);
   return {
     encode: (value) => checked.encode(value, currentCall()),
-    decode: (bytes) => checked.decode(bytes, currentCall()) as Output,
+    decode: (bytes, stored) => checked.decode(bytes, stored, currentCall()) as Output,
   };
 }
 
@@ -90,8 +90,7 @@ class CheckedCodec {
     return bytes;
   }
 
-  decode(bytes: Uint8Array, call: CodecCall | undefined): unknown {
-    const stored = decodeStored(this.#format, bytes);
+  decode(bytes: Uint8Array, stored: Stored, call: CodecCall | undefined): unknown {
     if (stored.notes?.output === undefined || call?.output === undefined) {
       const isPlain = !hasFinalFields(stored);
       if (isPlain && !traitsOf(this.#schema).replacesValues)
@@ -201,12 +200,13 @@ class CheckedCodec {
     return readOutput(this.#schema, decodeStored(this.#format, bytes));
   }
 
-  #warnOfInference({ key }: CodecCall): void {
+  #warnOfInference(call: CodecCall): void {
+    call.isInferred = true;
     // The other two warnings name the same remedy.
     if (["inference", "removed", "rejected"].some((topic) => this.#warned.has(topic))) return;
     this.#warnOnce(
       "inference",
-      `the value of key ${keyText(keyFromBytes(key))} does not match the schema \`output\`, so ` +
+      `the value of key ${keyText(keyFromBytes(call.key))} does not match the schema \`output\`, so ` +
         "reads run the input schema and its transforms to infer a conversion. That is " +
         "deprecated: declare `version` and `migrations` in the subspace",
     );

@@ -135,12 +135,17 @@ export function withRecord(
     .map((path) => [path, fieldAt(checked, path)] as const);
   const expected = withFields(written, added);
   // The formats leave out a field that is undefined, but a schema may demand that it is present.
-  const absent = undefinedFieldsIn(expected).map((path) => [path, undefined] as const);
+  // If the input schema demands that, the stored value has null there.
+  const absent = undefinedFieldsIn(expected)
+    .filter((path) => fieldAt(value, path) !== null)
+    .map((path) => [path, undefined] as const);
   const demanded =
     absent.length === 0 || passes(output, withFields(expected, absent)) ? [] : absent;
   // Plain JSON has null for NaN and the infinities, from which no note can restore them.
-  const types = pack(expected).types.filter(
-    ([at, type]) => type !== "Number" || fieldAt(value, at) !== null,
+  const types = pack(expected, { keepsUndefined: true }).types.filter(([at, type]) =>
+    type === "Undefined" && typeof at.at(-1) === "string"
+      ? fieldAt(value, at) === null
+      : type !== "Number" || fieldAt(value, at) !== null,
   );
   const lists = {
     ...fields,

@@ -24,6 +24,7 @@ import {
   withFields,
 } from "../fields.ts";
 import { ownTransformsIn } from "./plain-put/moved-fields.ts";
+import { withRequiredFields } from "./required-fields.ts";
 import { revalidate, withFinal } from "./revalidation.ts";
 import {
   errorOf,
@@ -81,7 +82,10 @@ export function readOutput(schema: StandardSchema, stored: Stored): Read {
   const { types = [], transformed = [], derived = [], times = [] } = notes;
   const value = unpack(packed, types);
   const final = { transformed, derived, times };
-  return readOf(value, final, reread(schema, value, final));
+  const result = reread(schema, value, final);
+  if (derived.length === 0 || "issues" in result) return readOf(value, final, result);
+  const output = withRequiredFields(schema, result.value, final, result.revalidated);
+  return readOf(value, final, { ...result, value: output });
 }
 
 function readOf(
@@ -150,9 +154,27 @@ const NO_FINAL_FIELDS: FinalFields = { transformed: [], derived: [], times: [] }
 export function storeOutput(
   schema: StandardSchema,
   format: Format,
-  { input, output, hasInput, isReproduced, kept }: Write,
+  write: Write,
   inputs: readonly (readonly [Path, unknown])[] = [],
 ): StoredOutput | undefined {
+  const usual = searchStoredForm(schema, format, write, inputs, false);
+  if (usual?.derived === undefined || usual.derived.length === 0) return usual;
+  if (!pack(withFields(write.output, inputs)).omitsFields) return usual;
+  // A schema may demand that an undefined field is present. Such fields are stored if a read then
+  // returns one, and needs fewer derived fields.
+  const complete = searchStoredForm(schema, format, write, inputs, true);
+  if (complete === undefined || !pack(complete.read().output).omitsFields) return usual;
+  const remaining = new PathSet(complete.derived ?? []);
+  return usual.derived.some((path) => remaining.indexOf(path) === undefined) ? complete : usual;
+}
+
+function searchStoredForm(
+  schema: StandardSchema,
+  format: Format,
+  { input, output, hasInput, isReproduced, kept }: Write,
+  inputs: readonly (readonly [Path, unknown])[],
+  keepsUndefined: boolean,
+): (StoredOutput & { readonly derived?: readonly Path[] }) | undefined {
   const content = withFields(output, inputs);
   const changed = differences(input, content);
   const replaced = isReproduced ? [] : [...kept, ...replacedAmong(changed, input, content)];
@@ -190,9 +212,9 @@ export function storeOutput(
   }
   const plain = withoutEnvelope(content);
   if (plain !== undefined) return plain;
-  const { value: packed, types } = pack(content);
+  const { value: packed, types } = pack(content, { keepsUndefined });
   // A coercion reads a bigint back from its text, also in release 0.5.0.
-  const coerced = isReproduced ? withoutEnvelope(packed) : undefined;
+  const coerced = isReproduced && !keepsUndefined ? withoutEnvelope(packed) : undefined;
   if (coerced !== undefined) return coerced;
   const value = unpack(format.decode(format.encode(packed)), types);
   const setTimes = new PathSet(clocks ?? []);
@@ -216,7 +238,7 @@ export function storeOutput(
       const safe = safeInOlderReleases(schema, value, final);
       const bytes = encodeEnvelope(format, packed, { types, ...safe });
       const readAgain = (): Read => readOutput(schema, decodeStored(format, bytes.slice()));
-      return { bytes, read: reads.get(safe) ?? readAgain };
+      return { bytes, read: reads.get(safe) ?? readAgain, derived };
     }
     for (const path of round < MAX_ROUNDS ? wrong : [[]]) derived.push(path);
   }
