@@ -32,6 +32,7 @@ const COMMANDS = new Map<string, () => Promise<(program: Command) => void>>([
   ["pd-server", async () => (await import("../runtime/cli/pd-server.js")).addPdServer],
   ["tikv-server", async () => (await import("../runtime/cli/tikv-server.js")).addTikvServer],
   ["playground", async () => (await import("../admin/cli/playground.js")).addPlayground],
+  ["chaos", async () => (await import("../chaos/command.js")).addChaos],
   ["backup", async () => (await import("../admin/cli/backup.js")).addBackup],
   ["restore", async () => (await import("../admin/cli/backup.js")).addRestore],
   ["cert", async () => (await import("../admin/cli/cert.js")).addCert],

@@ -12,7 +12,7 @@ const test = suite("tidy");
 
 /** The path is relative to the compiled test, which is in `dist/test`. */
 const root = fileURLToPath(new URL("../../", import.meta.url));
-const FOLDERS = "engine sim scenarios runtime admin simhost web cli test bench".split(" ");
+const FOLDERS = "engine sim scenarios runtime admin simhost chaos web cli test bench".split(" ");
 /** What a program of ours wrote. */
 const GENERATED: readonly string[] = ["engine/protocol/gen/", "runtime/coprocessor/gen/"];
 /** Full of offences, for the rules to find. */

@@ -41,6 +41,7 @@ const REPLACED = [
 /** Entry points that a module starts by `new URL("NAME.js", import.meta.url)`. */
 const STARTED = [
   "admin/playground/tidb-supervisor",
+  "chaos/processes/reaper",
   "runtime/coprocessor/offload-worker",
   "runtime/embedded/job-worker",
   "runtime/files/reader-child",

@@ -13,12 +13,17 @@ const STOP_WITHIN_MS = 8000;
 
 export interface NodeProcess {
   readonly name: string;
+  /** Also the id of its process group. Undefined if it could not be started. */
+  readonly pid: number | undefined;
   /** Whether it has taken its ports. Whoever else answers there is not it. */
   listening(): boolean;
   /** Set once it has ended; how it did, to be printed after its name. */
   ended(): string | undefined;
   /** False where it had to be killed, or failed. */
   stop(): Promise<boolean>;
+  /** Resolves when it has ended. */
+  kill(): Promise<unknown>;
+  setPaused(isPaused: boolean): void;
 }
 
 export function startNode(
@@ -53,6 +58,12 @@ export function startNode(
   });
   const node: NodeProcess = {
     name,
+    pid: child.pid,
+    kill() {
+      child.kill("SIGKILL");
+      return closed;
+    },
+    setPaused: (isPaused) => void child.kill(isPaused ? "SIGSTOP" : "SIGCONT"),
     listening: () => listening,
     ended: () => end?.sentence,
     async stop() {

@@ -63,6 +63,10 @@ const TIDB = "tidb";
 const TIDB_READY_WITHIN_MS = 300_000;
 const LOOK_EVERY_MS = 50;
 
+/** The stores share half of the machine, and leave the rest to TiDB and the user's programs. */
+export const memorySetting = (stores: number): string =>
+  `memory-usage-limit = "${Math.max(Math.floor(machineBytes() / 2 / stores / 2 ** 20), MIN_STORE_MIB)}MiB"`;
+
 export class Playground {
   readonly plan: PlaygroundPlan;
   /** Whether the directory was there before. */
@@ -114,8 +118,6 @@ export class Playground {
   async start(): Promise<void> {
     const { directory, ports, stores } = this.plan;
     const isV2 = this.keyspaces !== undefined;
-    // The stores share half of the machine, and leave the rest to TiDB and the user's programs.
-    const memoryMib = Math.max(Math.floor(machineBytes() / 2 / stores / 2 ** 20), MIN_STORE_MIB);
     if (this.scheme === "https") {
       await prepareCertificates(directory).catch((error: unknown) => {
         throw new PlaygroundFailure(problemOf(error));
@@ -141,7 +143,7 @@ export class Playground {
       this.#start(name, [
         "tikv-server",
         ...this.#config(name, [
-          `memory-usage-limit = "${memoryMib}MiB"`,
+          memorySetting(stores),
           `backup.allowed-storage = ${JSON.stringify([resolvePath(directory, "backups")])}`,
           ...(isV2 ? ["storage.api-version = 2"] : []),
         ]),
@@ -160,9 +162,7 @@ export class Playground {
     return this.#until(`every region has ${wanted} replica${wanted === 1 ? "" : "s"}`, async () => {
       if (!this.#listening()) return undefined;
       const regions = readRegions(await this.#get("/pd/api/v1/regions"));
-      const done = ({ leader, voters }: RegionReplicas): boolean =>
-        leader !== undefined && voters.length >= wanted;
-      return regions.length > 0 && regions.every(done) ? regions : undefined;
+      return isReplicated(regions, this.plan.stores) ? regions : undefined;
     });
   }
 
@@ -300,7 +300,13 @@ interface RegionsPage {
 /** A voter's `role` in `metapb.Peer`. */
 const VOTER = 0;
 
-function readRegions(page: unknown): readonly RegionReplicas[] {
+export const isReplicated = (regions: readonly RegionReplicas[], stores: number): boolean =>
+  regions.length > 0 &&
+  regions.every(
+    ({ leader, voters }) => leader !== undefined && voters.length >= Math.min(REPLICAS, stores),
+  );
+
+export function readRegions(page: unknown): readonly RegionReplicas[] {
   // The page is our own, written by `placement-status.ts`.
   const { regions } = (page ?? { regions: [] }) as RegionsPage;
   return regions.map(({ id, peers, pending_peers: pending, leader }) => ({

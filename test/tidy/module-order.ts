@@ -79,6 +79,21 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
     ],
   },
   {
+    module: "chaos/",
+    layers: [
+      "failure.ts",
+      "processes/",
+      "relay/",
+      "cluster/",
+      "faults/",
+      "schedule.ts",
+      "run.ts",
+      "report.ts",
+      "session.ts",
+      "command.ts",
+    ],
+  },
+  {
     module: "engine/client/",
     layers: [
       "signal.ts",

@@ -60,9 +60,10 @@ const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   admin: ["engine", "runtime"],
   simhost: ["engine", "sim", "scenarios", "runtime"],
   web: ["engine", "sim", "scenarios"],
-  cli: ["runtime", "admin", "simhost"],
+  chaos: ["engine", "sim", "runtime", "admin", "simhost"],
+  cli: ["runtime", "admin", "simhost", "chaos"],
   bench: ["engine", "sim", "scenarios", "runtime"],
-  test: ["engine", "sim", "scenarios", "runtime", "admin", "simhost", "web", "bench"],
+  test: ["engine", "sim", "scenarios", "runtime", "admin", "simhost", "chaos", "web", "bench"],
 };
 
 /** Goes through the fields of plain objects only, whose order is that in which they were set. */

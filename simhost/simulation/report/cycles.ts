@@ -5,22 +5,17 @@
 import type { Key } from "../../../engine/base/bytes.ts";
 import { type Activity, isWrite } from "./activity.ts";
 import type { Concern } from "./concern.ts";
+import {
+  addDependency,
+  type Dependency,
+  explainCycle,
+  type Graph,
+  shortestCycle,
+} from "./dependencies.ts";
 import { keyText } from "./text.ts";
 import type { Versions } from "./versions.ts";
 
-/** In any serial order, `from` would have to come before `to`. */
-export interface Dependency {
-  readonly type: "write-read" | "write-write" | "read-write";
-  readonly from: Activity;
-  readonly to: Activity;
-  readonly key: Key;
-  /** The reader has found no value. */
-  readonly wasAbsent?: boolean;
-}
-
-export type Cycle = readonly Dependency[];
-
-type Graph = Map<Activity, Map<Activity, Dependency>>;
+export type Cycle = readonly Dependency<Activity>[];
 
 /** The search covers the last so many transactions. */
 const MAX_TRANSACTIONS = 500;
@@ -49,14 +44,9 @@ export function findCycle(
     .sort((a, b) => rank(a) - rank(b) || weight(b) - weight(a) || a.length - b.length)[0];
 }
 
-function graphOf(activities: readonly Activity[], versions: Versions): Graph {
-  const graph: Graph = new Map(activities.map((one) => [one, new Map()]));
-  const add = (edge: Dependency): void => {
-    const edges = graph.get(edge.from);
-    // The other types win, so that a lost update is not called write skew.
-    const isWeaker = edge.type === "read-write" && edges?.has(edge.to) === true;
-    if (edge.from !== edge.to && !isWeaker) edges?.set(edge.to, edge);
-  };
+function graphOf(activities: readonly Activity[], versions: Versions): Graph<Activity> {
+  const graph: Graph<Activity> = new Map(activities.map((one) => [one, new Map()]));
+  const add = (edge: Dependency<Activity>): void => addDependency(graph, edge);
   for (const activity of activities) {
     const written = new Set<Key>();
     for (const { step } of activity.steps) {
@@ -80,40 +70,13 @@ function graphOf(activities: readonly Activity[], versions: Versions): Graph {
   return graph;
 }
 
-function shortestCycle(graph: Graph, start: Activity): Cycle | undefined {
-  // A map's iterator also visits what is added meanwhile, so this is a breadth-first search.
-  const reachedBy = new Map(graph.get(start));
-  for (const node of reachedBy.keys()) {
-    if (reachedBy.has(start)) break;
-    for (const [to, edge] of graph.get(node) ?? []) if (!reachedBy.has(to)) reachedBy.set(to, edge);
-  }
-  if (!reachedBy.has(start)) return undefined;
-  const cycle = [reachedBy.get(start)!];
-  while (cycle[0]!.from !== start) cycle.unshift(reachedBy.get(cycle[0]!.from)!);
-  return cycle;
-}
-
-export function describeCycle(cycle: Cycle, versions: Versions): string {
-  const names = cycle.map(({ from }) => versions.nameOf(from));
-  const edges = cycle.map(({ type, from, to, key, wasAbsent }) => {
-    const [first, second, text] = [versions.nameOf(from), versions.nameOf(to), keyText(key)];
-    if (type === "write-read") return `  ${first} wrote ${text}, and ${second} read that`;
-    if (type === "write-write") return `  ${first} wrote ${text}, and ${second} overwrote that`;
-    const read = wasAbsent === true ? "found no" : "read";
-    return `  ${first} ${read} ${text}, and did not see that ${second} wrote it`;
-  });
-  const who = `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;
-  return [
-    `Possible cause: ${anomalyOf(cycle)}. ${who} form a cycle, so no serial order explains them:`,
-    ...edges,
+export const describeCycle = (cycle: Cycle, versions: Versions): string =>
+  [
+    ...explainCycle(
+      cycle,
+      (one) => versions.nameOf(one),
+      keyText,
+      ({ steps }, key) => steps.some(({ step }) => isWrite(step) && step.key === key),
+    ),
     '  The option isolation: "serializable" in each of them prevents this.',
   ].join("\n");
-}
-
-function anomalyOf(cycle: Cycle): string {
-  const missed = cycle.filter(({ type }) => type === "read-write");
-  if (missed.length > 1) return "write skew";
-  const isOverwritten = ({ from, key }: Dependency): boolean =>
-    from.steps.some(({ step }) => isWrite(step) && step.key === key);
-  return missed.some(isOverwritten) ? "a lost update" : "read skew";
-}

@@ -8,21 +8,13 @@ import type { CallFaultName } from "../faults.ts";
 import { type AimedFault, choicesOf, faultOf, OVERLAP, OVERTAKEN, type Target } from "./choices.ts";
 import { type AllowsExcess, EXCESS_FACTOR } from "./excess.ts";
 import { LockWaits } from "./lock-waits.ts";
+import { FREQUENT, type Profile, RECOVERY, retryDivisor } from "./rates.ts";
 import { isWrite } from "./requests.ts";
 import { increment } from "./targets.ts";
 
 /** Decides whether a request has a fault. */
 export type Draw = (target: Target) => AimedFault | undefined;
 
-/** The share of the sources that have faults in a run, and the chance at each of their writes. */
-type Profile = readonly [share: number, rate: number];
-
-const FREQUENT: readonly Profile[] = [
-  [1, 0.45],
-  [0.8, 0.5],
-  [0.45, 0.5],
-  [1, 0.1],
-];
 /** A crash or a pause keeps a process from its later calls, so most runs have few. */
 const RARE: readonly Profile[] = [
   [0.6, 0.4],
@@ -35,8 +27,6 @@ const RARE: readonly Profile[] = [
  * it.
  */
 const MAX_FAULTS = 30;
-/** A process has recovered after a write without a fault, or after so many other requests. */
-const RECOVERY = 8;
 /** So many requests after its write, a process may still act on a lease that it has taken. */
 const AFTER_WRITE = 4;
 /**
@@ -91,7 +81,7 @@ export function drawingFaults(
     const weight =
       (isSingle ? singleWeightOf(target) : weightOf(target, name)) *
       (isAllowed ? EXCESS_FACTOR : 1 / (1 << excess));
-    const divisor = (1 + repeats * repeats) * (1 + 3 * earlier * earlier * earlier);
+    const divisor = (1 + repeats * repeats) * retryDivisor(earlier);
     random.reseed(baseOf(decisions, `fault/${name}/${client}/${source}/${kind}`), rank);
     if (!chance(random, Math.floor((CERTAIN * rate * weight) / divisor))) return undefined;
     const choices = choicesOf(target, name).map((one) => [one[0], one] as const);

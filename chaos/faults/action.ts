@@ -1,0 +1,40 @@
+/** What a fault can do while it acts on a request. */
+import type { Cluster } from "../cluster/cluster.ts";
+import type { Outcome } from "../relay/exchange.ts";
+import type { Fault, Target } from "./choices.ts";
+import type { FaultTime } from "./fault-time.ts";
+
+/** Mutable. Requests that fail without reaching the store. */
+export interface Cut {
+  readonly matches: (target: Target) => boolean;
+  readonly untilMs: number;
+  /** The identities of those that have had a broken connection. */
+  readonly broken: Set<string>;
+  failures: number;
+}
+
+export interface Action {
+  readonly fault: Fault;
+  readonly target: Target;
+  readonly cluster: Cluster;
+  readonly time: FaultTime;
+  /** Whether the run has had transactions, whose clients must be able to decode region borders. */
+  readonly hasTransactions: boolean;
+  /** Passes the request on as usual. */
+  readonly forward: () => Promise<Outcome>;
+  /** Passes it on even if its client has given up. */
+  readonly deliver: () => Promise<Outcome>;
+  /** Fails the matching requests for the fault's duration. */
+  readonly cut: (matches: Cut["matches"]) => Cut;
+  /**
+   * Waits for the fault's duration, or until the condition in its variant holds. Gives the request
+   * that has met the condition. The answer to that request waits for `next`.
+   */
+  readonly wait: <T>(next: (other: Target | undefined) => T | Promise<T>) => Promise<T>;
+  /** Work that outlasts the request. Healing waits for it. */
+  readonly background: (work: Promise<unknown>) => void;
+  /** Lists the fault as one that has acted. `effect` is asked when the report is written. */
+  readonly record: (effect: () => string) => void;
+}
+
+export type Act = (action: Action) => Promise<Outcome>;

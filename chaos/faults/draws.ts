@@ -1,0 +1,69 @@
+/** Decides which requests have a fault: by a seed, or by a saved schedule (docs/design/045-chaos.md). */
+import { baseOf, decisionsOf, seededDraws } from "../../sim/base/decisions/decisions.ts";
+import { CERTAIN, chance, pick, pickWeighted, quickRandom } from "../../sim/base/random.ts";
+import { FREQUENT, retryDivisor } from "../../sim/frontends/simulation/calls/rates.ts";
+import { CHOICES, choicesFor, type Fault, type Target } from "./choices.ts";
+import type { FaultTime } from "./fault-time.ts";
+import type { Kind, Mix } from "./kinds.ts";
+
+export interface Place extends Pick<Fault, "site" | "number"> {
+  readonly target: Target;
+  readonly time: FaultTime;
+  /** The faults so far. */
+  readonly count: number;
+  /** The number of faults that this request may be a retry after, if it gets one of this kind. */
+  readonly earlier: (kind: Kind) => number;
+  /** False while another fault excludes this kind. */
+  readonly allows: (kind: Kind) => boolean;
+}
+
+export type Draw = (place: Place) => Fault | undefined;
+
+/** Faults may take this time, and a share of the run's. Each counts as a little time at least. */
+const FIRST_MS = 8000;
+const SHARE = 1 / 3;
+const LEAST_MS = 50;
+/** After so long without a fault, a site's requests have the chance of its first ones again. */
+const QUIET_MS = 2000;
+
+export function drawing(seed: number, { kinds, round }: Mix): Draw {
+  const decisions = decisionsOf(`chaos/${seed}`);
+  // The first seeds have faults at every site.
+  const [share, rate] = round === 0 ? FREQUENT[0]! : pick(seededDraws(decisions, "rate"), FREQUENT);
+  const choices = CHOICES.filter(({ kind }) => kinds.includes(kind));
+  const random = quickRandom();
+  return ({ site, number, target, time, count, earlier, allows }) => {
+    if (time.spentMs + count * LEAST_MS > FIRST_MS + SHARE * time.elapsedMs) return undefined;
+    const base = baseOf(decisions, `fault/${site}`);
+    if (!chance(random.reseed(base, 0), CERTAIN * share)) return undefined;
+    // A loop must leave time for the requests that follow it.
+    const decay = time.quietMs > QUIET_MS ? Math.max(1, 5 / (number + 2)) : 5 / (number + 2);
+    const weighted = choices.flatMap((one) => {
+      const { kind } = one;
+      const weight = allows(kind) ? one.weight(target) / retryDivisor(earlier(kind)) : 0;
+      // A hold that another transaction ends takes little time.
+      const scaled =
+        CERTAIN * rate * weight * (kind === "hold" ? Math.max(decay, Math.sqrt(decay)) : decay);
+      return scaled >= 1 ? [[Math.floor(scaled), one] as const] : [];
+    });
+    random.reseed(base, number);
+    if (!chance(random, Math.max(0, ...weighted.map(([weight]) => weight)))) return undefined;
+    const { kind, moment, variant, seconds } = pickWeighted(random, weighted);
+    return { kind, site, number, moment, variant, seconds: pick(random, seconds(target)) };
+  };
+}
+
+/** Timing may change the order of requests, so a fault waits for the next one that can have it. */
+export function replaying(faults: readonly Fault[]): Draw {
+  const left = [...faults];
+  return ({ site, number, target, allows }) => {
+    const index = left.findIndex(
+      (one) =>
+        one.site === site &&
+        one.number <= number &&
+        allows(one.kind) &&
+        choicesFor(one).some(({ weight }) => weight(target) > 0),
+    );
+    return index < 0 ? undefined : { ...left.splice(index, 1)[0]!, number };
+  };
+}

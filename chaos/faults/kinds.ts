@@ -1,0 +1,102 @@
+/** The names of the faults, and the choice of those that a seed tries. */
+import type { AnyFaultName } from "../../sim/frontends/simulation/faults.ts";
+
+/** `--faults` takes kinds and groups. A group has the simulator's name if that has the fault. */
+const GROUPS = {
+  "call-failures": [
+    "lost-answer",
+    "lost-request",
+    "late-commit",
+    "cut-off",
+    "failed-read",
+    "repeated-write",
+    "late-write",
+    "partial-batch",
+  ],
+  interleavings: ["hold"],
+  rollbacks: ["rollback", "lost-lock"],
+  regions: ["split", "merge", "move", "busy"],
+  elections: ["new-leader", "new-pd-leader"],
+  crashes: ["store-kill", "store-restart", "pd-kill", "pd-restart"],
+  pauses: ["store-pause", "pd-pause"],
+  blackouts: ["blackout"],
+} as const satisfies Partial<Record<AnyFaultName | "rollbacks" | "regions", readonly string[]>>;
+
+export type Kind =
+  | "lost-answer"
+  | "lost-request"
+  | "late-commit"
+  | "cut-off"
+  | "failed-read"
+  | "repeated-write"
+  | "late-write"
+  | "partial-batch"
+  | "hold"
+  | "rollback"
+  | "lost-lock"
+  | "split"
+  | "merge"
+  | "move"
+  | "busy"
+  | "new-leader"
+  | "new-pd-leader"
+  | "store-kill"
+  | "store-restart"
+  | "pd-kill"
+  | "pd-restart"
+  | "store-pause"
+  | "pd-pause"
+  | "blackout";
+
+export const KINDS: readonly Kind[] = Object.values(GROUPS).flat();
+
+export const FAULT_NAMES: ReadonlyMap<string, readonly Kind[]> = new Map<string, readonly Kind[]>([
+  ["all", KINDS],
+  ["none", []],
+  ...Object.entries(GROUPS),
+  ...KINDS.map((kind) => [kind, [kind]] as const),
+]);
+
+export const GROUP_LINES: readonly string[] = Object.entries(GROUPS).map(
+  ([group, kinds]) => `  ${group.padEnd(14)} ${kinds.join(", ")}`,
+);
+
+/**
+ * Consecutive seeds take these sets in turn. A run has time for few faults, so each has few kinds.
+ * The sets that need only one store, and that find most bugs, come first.
+ */
+const MIXES: readonly (readonly Kind[])[] = [
+  ["hold"],
+  ["rollback", "lost-lock", "busy", "repeated-write", "late-write", "partial-batch"],
+  ["lost-answer"],
+  ["lost-request", "late-commit", "partial-batch"],
+  ["split", "merge", "move", "new-leader", "busy"],
+  ["failed-read", "cut-off", "busy", "late-write"],
+  ["hold", "rollback", "lost-lock", "split", "repeated-write"],
+  [...GROUPS.crashes, ...GROUPS.pauses, "blackout", "new-pd-leader"],
+  ["lost-answer", "lost-request", "late-commit", "failed-read", "split"],
+  KINDS,
+];
+
+export interface Mix {
+  readonly kinds: readonly Kind[];
+  /** How often the seeds from 1 have passed through all sets before this one. */
+  readonly round: number;
+}
+
+export function mixOf(seed: number, selected: readonly Kind[]): Mix {
+  const mixes = MIXES.map((mix) => mix.filter((kind) => selected.includes(kind))).filter(
+    (mix) => mix.length > 0,
+  );
+  const index = Math.abs(seed - 1);
+  return { kinds: mixes[index % mixes.length] ?? [], round: Math.floor(index / mixes.length) };
+}
+
+/** The smallest cluster in which these faults can act. A move needs a store without a replica. */
+export function sizeFor(kinds: readonly Kind[]): { stores: number; members: number } {
+  const has = (pattern: RegExp): boolean => kinds.some((kind) => pattern.test(kind));
+  return {
+    stores: has(/^move/) ? 4 : has(/^store-|^new-leader|^blackout/) ? 3 : 1,
+    members: has(/pd-/) ? 3 : 1,
+  };
+}

@@ -1,0 +1,63 @@
+/** Kills, restarts and pauses nodes, just before a request arrives or before its answer leaves. */
+import type { Node } from "../cluster/cluster.ts";
+import { LOST } from "../relay/exchange.ts";
+import type { Act, Action } from "./action.ts";
+import { fateOf, isSuccess } from "./call-faults.ts";
+
+/** Elections and the clients' back-off go on for about this long after a node is back. */
+const RECOVERY_MS = 2000;
+
+/** The nodes, and their name in a report. */
+async function chooseNodes({
+  fault,
+  target,
+  cluster,
+}: Action): Promise<readonly [readonly Node[], string]> {
+  const { kind, variant } = fault;
+  const { stores, members } = cluster;
+  if (kind === "blackout") return [[...members, ...stores], "all nodes were"];
+  const isPd = kind.startsWith("pd-");
+  const nodes = isPd ? members : stores;
+  if (variant === "all") return [nodes, isPd ? "all members of PD were" : "all stores were"];
+  const leader = isPd
+    ? (await cluster.api<{ name: string }>("leader"))?.name
+    : stores[target.exchange.store]!.name;
+  const index = nodes.findIndex(({ name }) => name === leader);
+  if (index < 0) return [[], ""];
+  if (variant === "leader") return [[nodes[index]!], isPd ? "PD's leader was" : "its store was"];
+  return [
+    [nodes[(index + 1) % nodes.length]!],
+    isPd ? "a follower of PD was" : "another store was",
+  ];
+}
+
+export const nodeFault: Act = async (action) => {
+  const { fault, target, cluster, time, forward, deliver, wait, record, background } = action;
+  const answer = fault.moment === "answer" ? await deliver() : undefined;
+  const [nodes, who] = await chooseNodes(action);
+  if (nodes.length === 0) return answer ?? forward();
+  const isPause = fault.kind.endsWith("-pause");
+  const isKill = !isPause && !fault.kind.endsWith("-restart");
+  const hasItsStore = nodes.includes(cluster.stores[target.exchange.store]!);
+  const verb = isPause ? "paused" : isKill ? "killed, and down" : "shut down, and down";
+  const moment =
+    answer === undefined
+      ? "before it arrived"
+      : `after the store had ${isSuccess(answer) ? "carried it out" : "refused it"}`;
+  record(
+    () =>
+      `${moment}, ${who} ${verb} for ${fault.seconds} s${target.commits && !target.txn!.isAnswered ? `: ${fateOf(target)}` : ""}`,
+  );
+  const setPaused = (isPaused: boolean): void => {
+    for (const { process } of nodes) process?.setPaused(isPaused);
+  };
+  if (isPause) setPaused(true);
+  const stopped = isPause ? Promise.resolve() : cluster.stop(nodes, isKill ? "kill" : "stop");
+  const back = stopped.then(() => wait(() => (isPause ? setPaused(false) : cluster.start(nodes))));
+  background(time.during(back, RECOVERY_MS));
+  // A store that shuts down still answers.
+  if (isKill) await stopped;
+  if (answer === undefined) return forward();
+  if (hasItsStore && isPause) await back;
+  return hasItsStore && isKill ? LOST : answer;
+};

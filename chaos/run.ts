@@ -1,0 +1,124 @@
+/** One run: a new cluster, the setup, the program under faults, and the check. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { Cluster, type Size } from "./cluster/cluster.ts";
+import { resolveLocks } from "./cluster/locks.ts";
+import { RunFailure } from "./failure.ts";
+import type { Fault } from "./faults/choices.ts";
+import type { Draw } from "./faults/draws.ts";
+import { type Acted, Injector } from "./faults/injector.ts";
+import type { Kind } from "./faults/kinds.ts";
+import { type Ending, type Launch, runProgram } from "./processes/program.ts";
+import type { Workspace } from "./processes/workspace.ts";
+import { MAX_FAULTS } from "./schedule.ts";
+
+export interface Commands {
+  /** Empty if the cluster only serves. */
+  readonly program: readonly string[];
+  readonly setup?: string | undefined;
+  readonly check?: string | undefined;
+  readonly timeoutMs: number;
+}
+
+export interface Plan extends Size {
+  /** Without it the run has no relay. */
+  readonly draw: Draw | undefined;
+  readonly showsOutput: boolean;
+  readonly onActed?: (acted: Acted) => void;
+  /** Takes the place of the program. Resolves when the cluster is to stop. */
+  readonly serve?: (pd: string) => Promise<unknown>;
+}
+
+export interface Result {
+  /** Undefined if the run has passed. */
+  readonly failure: (Ending & { readonly step: "program" | "check" }) | undefined;
+  readonly faults: readonly Fault[];
+  readonly counts: ReadonlyMap<Kind, number>;
+  /** The last faults, and the lines about an anomaly. */
+  readonly last: readonly Acted[];
+  readonly anomaly: readonly string[];
+  /** Whether a relay was there and has seen no request. */
+  readonly wasUnused: boolean;
+  readonly ms: number;
+}
+
+const MAX_LISTED = 30;
+/** A program counts as hung only after so long without a fault. Locks live for up to 20 s. */
+const CALM_MS = 30_000;
+
+export async function run(workspace: Workspace, commands: Commands, plan: Plan): Promise<Result> {
+  const { program, setup, check, timeoutMs } = commands;
+  const { draw, serve, showsOutput } = plan;
+  const startMs = performance.now();
+  const cluster = new Cluster(workspace);
+  const faults: Fault[] = [];
+  const last: Acted[] = [];
+  const counts = new Map<Kind, number>();
+  const injector = new Injector(cluster, (acted) => {
+    const { fault } = acted;
+    if (faults.length < MAX_FAULTS) faults.push(fault);
+    if (last.push(acted) > MAX_LISTED) last.shift();
+    counts.set(fault.kind, (counts.get(fault.kind) ?? 0) + 1);
+    plan.onActed?.(acted);
+  });
+  const launch = async (
+    command: Launch["command"],
+    isOverdue = after(timeoutMs),
+  ): Promise<Ending> => {
+    const overdue = `was ended after the timeout of ${timeoutMs / 1000} s`;
+    const mustEnd = (): string | undefined =>
+      cluster.problem ?? (isOverdue() ? overdue : undefined);
+    const ending = await runProgram(workspace, { command, pd: cluster.pd, showsOutput, mustEnd });
+    if (cluster.problem !== undefined) throw new RunFailure(cluster.problem);
+    return ending;
+  };
+  try {
+    await cluster.open(plan, draw && injector.intercept);
+    if (setup !== undefined) {
+      const { problem, output } = await launch(setup);
+      if (problem !== undefined) throw new RunFailure(`the setup ${problem}\n${output}`.trim());
+      await resolveLocks(cluster.pd);
+    }
+    const calmMs = Math.min(CALM_MS, timeoutMs / 2);
+    const ownMs = (): number => injector.time.elapsedMs - injector.time.spentMs;
+    injector.start((place) => (serve || ownMs() < timeoutMs - calmMs ? draw?.(place) : undefined));
+    const ending = serve
+      ? await whileServing(cluster, serve(cluster.pd))
+      : await launch(program, () => ownMs() > timeoutMs && injector.time.quietMs > calmMs);
+    let failure: Result["failure"];
+    if (ending.problem !== undefined) failure = { ...ending, step: "program" };
+    if (failure === undefined ? check !== undefined : last.length > 0) {
+      await injector.heal();
+      await cluster.ready();
+      await resolveLocks(
+        cluster.pd,
+        last.flatMap(({ txn }) => txn ?? []),
+      );
+    }
+    if (failure === undefined && check !== undefined) {
+      const checked = await launch(check);
+      if (checked.problem !== undefined) failure = { ...checked, step: "check" };
+    }
+    const anomaly = failure === undefined ? [] : injector.transactions.explain();
+    const wasUnused = draw !== undefined && injector.requests === 0;
+    return { failure, faults, counts, last, anomaly, wasUnused, ms: performance.now() - startMs };
+  } finally {
+    await cluster.close();
+    void injector.heal();
+    workspace.clear();
+  }
+}
+
+function after(ms: number): () => boolean {
+  const endMs = performance.now() + ms;
+  return () => performance.now() > endMs;
+}
+
+async function whileServing(cluster: Cluster, stopped: Promise<unknown>): Promise<Ending> {
+  const state = { isStopped: false };
+  void stopped.then(() => (state.isStopped = true));
+  while (!state.isStopped) {
+    if (cluster.problem !== undefined) throw new RunFailure(cluster.problem);
+    await sleep(50);
+  }
+  return { problem: undefined, output: "" };
+}
