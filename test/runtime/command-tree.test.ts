@@ -7,6 +7,7 @@ import { addCert } from "../../admin/cli/cert.ts";
 import { addCtl } from "../../admin/cli/ctl.ts";
 import { addPlayground } from "../../admin/cli/playground.ts";
 import { CURRENT_CLI } from "../../bench/released.ts";
+import { addChaos } from "../../chaos/command.ts";
 import { SETTINGS } from "../../engine/placement/policy/settings.ts";
 import { commandLine } from "../../runtime/cli/command-line.ts";
 import { addPdServer } from "../../runtime/cli/pd-server.ts";
@@ -21,6 +22,7 @@ for (const add of [
   addPdServer,
   addTikvServer,
   addPlayground,
+  addChaos,
   addBackup,
   addRestore,
   addCert,
