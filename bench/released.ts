@@ -26,7 +26,7 @@ export type Release = keyof typeof RELEASES;
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const CLI = "dist/runtime/cli.js";
 /** What the binary may load. */
-const FOLDERS = ["engine", "runtime", "admin", "cli", "sim", "scenarios", "simhost"];
+const FOLDERS = ["engine", "runtime", "admin", "cli", "sim", "scenarios", "simhost", "chaos"];
 /** The first module of each process and thread of a node, below `runtime/`. */
 export const NODE_ENTRIES: readonly string[] = [
   "cli.js",

@@ -72,9 +72,8 @@ class Session {
   async serve(): Promise<number> {
     const { seeds, kinds } = this.#options;
     const serve = (pd: string): Promise<void> => {
-      say(
-        `Serving at ${pd}, ${kinds.length > 0 ? `with the faults of seed ${seeds.first}` : "without faults"}. Ctrl-C stops.`,
-      );
+      const faults = kinds.length > 0 ? `with the faults of seed ${seeds.first}` : "without faults";
+      say(`Serving at ${pd}, ${faults}. Ctrl-C stops.`);
       return new Promise((resolve) => (this.#stopServing = resolve));
     };
     const draw = kinds.length > 0 ? drawing(seeds.first, { kinds, round: 0 }) : undefined;

@@ -15,6 +15,7 @@ const FOLDERS = [
   "runtime",
   "admin",
   "simhost",
+  "chaos",
   "web",
   "cli",
   "test",

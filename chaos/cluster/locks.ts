@@ -16,7 +16,7 @@ export interface Undecided {
   commitTs: bigint | undefined;
 }
 
-/** Resolves all locks without waiting for them to expire. Sets `commitTs` of those that committed. */
+/** Resolves all locks without waiting for them to expire. Fills in each `commitTs`. */
 export async function resolveLocks(
   pd: string,
   undecided: readonly Undecided[] = [],

@@ -232,7 +232,7 @@ export class Injector {
     }
     const keys =
       request.kind === "commit" && txn!.writes.size > 0 ? [...txn!.writes] : request.keys;
-    const text = `${txn ? `${txn.name}'s ` : ""}${printable(describeRequest({ ...request, keys }))}`;
+    const text = (txn ? `${txn.name}'s ` : "") + printable(describeRequest({ ...request, keys }));
     this.#onActed({ fault, atMs: this.time.elapsedMs, request: text.slice(0, 400), txn, effect });
   }
 

@@ -1,4 +1,4 @@
-/** Takes a client's `BatchCommands` stream apart, and passes its calls on in a stream of its own. */
+/** Takes a client's `BatchCommands` stream apart, and passes its calls on in another one. */
 import { BatchCommandsRequest, BatchCommandsResponse } from "../../engine/protocol/gen/tikvpb.ts";
 import type { BatchCommandsRequest_Request } from "../../engine/protocol/gen/tikvpb.ts";
 import { batchResponseOf, callOfBatchCommand } from "../../engine/protocol/services.ts";

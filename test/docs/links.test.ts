@@ -78,7 +78,17 @@ test("the manual links only to files of the package", () => {
 });
 
 test("the pages that the sources name exist", () => {
-  const folders = ["engine", "sim", "scenarios", "runtime", "admin", "simhost", "chaos", "cli", "web"];
+  const folders = [
+    "engine",
+    "sim",
+    "scenarios",
+    "runtime",
+    "admin",
+    "simhost",
+    "chaos",
+    "cli",
+    "web",
+  ];
   const missing = folders
     .flatMap((folder) => filesIn(folder, ".ts"))
     .flatMap((file) =>
