@@ -3,7 +3,11 @@ import { join } from "node:path";
 import type { KeyRange } from "../../engine/base/range.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import { rangeOf } from "../../engine/mvcc/keys.ts";
-import { isRecoveryWarning } from "../../engine/storage/open.ts";
+import type { DiskReader } from "../../engine/storage/disk.ts";
+import { fileNumber } from "../../engine/storage/files.ts";
+import { intactBatches } from "../../engine/storage/log/intact-batches.ts";
+import { EARLIER_STATE_USED } from "../../engine/storage/marker.ts";
+import { isRecoveryWarning, TAIL_CUT } from "../../engine/storage/open.ts";
 import { TableCache } from "../../engine/storage/table/cache.ts";
 import * as store from "../../engine/store/index.ts";
 import { salvage, type SalvagedPair } from "../../engine/store/recovery/salvage.ts";
@@ -14,6 +18,9 @@ import { STORE_DIRECTORY } from "./directory.ts";
 import { openReadOnlyDisk } from "./read-only-disk.ts";
 
 const MEMORY_BYTES = 64 << 20;
+const DAMAGED_END = "Restore a backup, or open the database for writing, which drops that write";
+const END_UNKNOWN =
+  "the last commits may be lost. Then any key may be missing, or have the value that it had before them";
 
 export interface SalvageListener {
   readonly warn: (message: string) => void;
@@ -42,20 +49,31 @@ export async function* salvageDatabase(
     if (store.identity(state) === undefined) refuse(`${path} has lost its files`);
     if (store.hasOtherPeers(state))
       refuse(`${directory} has become part of a cluster, whose other nodes may hold newer data`);
+    let isEndKnown = true;
     for (const effect of effects) {
-      if (effect.type === "log" && isRecoveryWarning(effect.message))
-        warn(`${join(path, String(effect.fields["file"]))}: ${effect.message}`);
+      if (effect.type !== "log" || !isRecoveryWarning(effect.message)) continue;
+      const file = String(effect.fields["file"]);
+      warn(`${join(path, file)}: ${effect.message}`);
+      // The log still has what a torn edit of the manifest describes.
+      const isTornLog = effect.message === TAIL_CUT && fileNumber("log", file) !== undefined;
+      if (isTornLog && isEndDamaged(disk, state))
+        refuse(
+          `${join(path, file)}: the last write is damaged, so no value is known to be current. ${DAMAGED_END}`,
+        );
+      if (isTornLog || effect.message === EARLIER_STATE_USED) isEndKnown = false;
     }
     // Only a marker shows that a segment is missing. A clean stop writes one more batch, which
     // would have begun another segment.
     const { marker, segments } = state.storage.log;
     const last = segments.at(-1)!;
-    if (marker === undefined && last.size >= config.storage.segmentBytes)
-      warn(
-        `${join(path, last.file)} is full. If a later log file is missing, values may be outdated`,
-      );
+    if (marker === undefined && last.size >= config.storage.segmentBytes) {
+      warn(`${join(path, last.file)} is full, so a later log file may be missing`);
+      isEndKnown = false;
+    }
+    if (!isEndKnown) warn(END_UNKNOWN);
     const range = rangeOf({ startKey: start, endKey: end });
-    lost(yield* salvage(salvageSource(state, tables, now), range, now.wallMs));
+    const ranges = yield* salvage(salvageSource(state, tables, now), range, now.wallMs);
+    lost(isEndKnown ? ranges : [{ start, end }]);
   } catch (error) {
     const change = disk.change();
     if (change !== undefined) refuse(change);
@@ -63,6 +81,11 @@ export async function* salvageDatabase(
   } finally {
     await disk.close();
   }
+}
+
+function isEndDamaged(disk: DiskReader, { storage, wire }: store.StoreState): boolean {
+  const numbers = disk.list().flatMap((file) => fileNumber("log", file) ?? []);
+  return intactBatches(disk, numbers, storage.identity!, wire)?.isEndDamaged === true;
 }
 
 function refuse(problem: string): never {

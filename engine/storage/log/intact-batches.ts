@@ -18,11 +18,14 @@ export interface IntactLog {
   /** In ascending order, with gaps. The last one ends the last segment. */
   readonly batches: readonly IntactBatch[];
   readonly level: FeatureLevel;
-  /** Whether other bytes than zeros follow the last batch. */
+  /** Whether the rest of one more batch follows, as after a crash during its write. */
   readonly isTorn: boolean;
+  /** Whether that batch seems to have been written whole, and damaged later. */
+  readonly isEndDamaged: boolean;
 }
 
 const PAGE_BYTES = 4096;
+const SECTOR_BYTES = 512;
 
 /** Undefined if the end of the log is unknown, or the segments are not of one log. */
 export function intactBatches(
@@ -35,7 +38,7 @@ export function intactBatches(
   let level = BASE_LEVEL;
   for (const number of numbers) {
     const file = segmentFile(number);
-    const bytes = readableBytes(reader, file);
+    const { bytes, unreadableEnd } = readableBytes(reader, file);
     if (bytes.length < HEADER_BYTES) continue;
     // Damage to the header may have spared either its checksum or its fields.
     const seeds = [seedOf(bytes), crc32(bytes, 0, HEADER_BYTES - 4)];
@@ -51,10 +54,33 @@ export function intactBatches(
     if (seed === undefined) continue;
     const end = appendBatches(batches, seed, bytes, wire);
     if (end === undefined) return undefined;
-    if (number === numbers.at(-1) && reader.read(file, end, FRAME_BYTES).ok)
-      return { batches, level, isTorn: bytes.subarray(end).some((byte) => byte !== 0) };
+    if (number !== numbers.at(-1) || !reader.read(file, end, FRAME_BYTES).ok) continue;
+    const written = Math.max(end, bytes.findLastIndex((byte) => byte !== 0) + 1);
+    const isTorn = written > end;
+    // Any number of synced batches may lie in an unreadable page.
+    if (isTorn && (unreadableEnd > end || !isOneWrite(seed, bytes, end, written))) return undefined;
+    return { batches, level, isTorn, isEndDamaged: isTorn && !hasUnwrittenPart(seed, bytes, end) };
   }
   return undefined;
+}
+
+/** A batch is written only after the one before it is synced, so a crash tears only one. */
+function isOneWrite(seed: number, bytes: Uint8Array, at: number, written: number): boolean {
+  const frame = readFrame(seed, bytes, at);
+  if (frame.type === "damaged_payload") return frame.end >= written;
+  return findFrame(seed, bytes, at + 1) === undefined;
+}
+
+/** A crash cuts a batch short, or leaves the preallocated zeros in some of its sectors. */
+function hasUnwrittenPart(seed: number, bytes: Uint8Array, at: number): boolean {
+  const frame = readFrame(seed, bytes, at);
+  const end = frame.type === "damaged_payload" ? frame.end : at + FRAME_BYTES;
+  if (end > bytes.length || bytes[end - 1] === 0) return true;
+  for (let sector = at - (at % SECTOR_BYTES); sector < end; sector += SECTOR_BYTES) {
+    const part = bytes.subarray(Math.max(sector, at), Math.min(sector + SECTOR_BYTES, end));
+    if (part.every((byte) => byte === 0)) return true;
+  }
+  return false;
 }
 
 /** Returns the offset after the last one, or undefined if an intact frame is invalid. */
@@ -81,15 +107,24 @@ function appendBatches(
   return end;
 }
 
-/** The file, with zeros in place of its unreadable pages. */
-function readableBytes(reader: DiskReader, file: FileName): Uint8Array {
+interface ReadableBytes {
+  /** With zeros in place of the unreadable pages. */
+  readonly bytes: Uint8Array;
+  /** The offset after the last unreadable page; 0 if there is none. */
+  readonly unreadableEnd: number;
+}
+
+function readableBytes(reader: DiskReader, file: FileName): ReadableBytes {
   const size = Math.max(reader.size(file) ?? 0, 0);
   const whole = reader.read(file, 0, size);
-  if (whole.ok) return whole.bytes;
+  if (whole.ok) return { bytes: whole.bytes, unreadableEnd: 0 };
   const bytes = new Uint8Array(size);
+  let unreadableEnd = 0;
   for (let at = 0; at < size; at += PAGE_BYTES) {
-    const page = reader.read(file, at, Math.min(PAGE_BYTES, size - at));
+    const length = Math.min(PAGE_BYTES, size - at);
+    const page = reader.read(file, at, length);
     if (page.ok) bytes.set(page.bytes, at);
+    else unreadableEnd = at + length;
   }
-  return bytes;
+  return { bytes, unreadableEnd };
 }
