@@ -1,6 +1,7 @@
 /** The directory of an embedded database: the data directories of one member and of one store. */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
+import { hideFiles } from "../files/git-ignore.ts";
 import { CLAIM_PREFIX } from "../files/lock.ts";
 import { PLACEHOLDER_FILE } from "../files/placeholder.ts";
 import { problemOf } from "../problem.ts";
@@ -23,6 +24,10 @@ export const entriesOf = (directory: string): readonly string[] =>
       !IGNORED.includes(name) &&
       !isFileBrowserEntry(name),
   );
+
+/** Hides the locks of a new database. Its two folders hide their own files. */
+export const hideDatabase = (directory: string): void =>
+  hideFiles(directory, [], (name) => name === MEMBER_DIRECTORY || name === STORE_DIRECTORY);
 
 const SHARING_ADVICE =
   "If that is a server, use connectTxn. To share an embedded database, every process must open it " +

@@ -36,7 +36,7 @@ import {
   storeConfig,
 } from "./config.ts";
 import { LocalDirectCalls } from "./direct-calls.ts";
-import { layoutProblem, MEMBER_DIRECTORY, STORE_DIRECTORY } from "./directory.ts";
+import { hideDatabase, layoutProblem, MEMBER_DIRECTORY, STORE_DIRECTORY } from "./directory.ts";
 import { diskProblem } from "./disk-problem.ts";
 import { finishJobs, isLogging } from "./finish-jobs.ts";
 import { mismatch, OLDER_MEMBER } from "./mismatch.ts";
@@ -127,6 +127,7 @@ async function openNodes(options: NodesOptions, disks: NodeDisk[]): Promise<Loca
   const { directory, inMemory, readOnly, memoryBytes, gcLifeTimeMs, log } = options;
   const problem = inMemory ? undefined : layoutProblem(directory, !readOnly);
   if (problem !== undefined) return problem;
+  const isNew = !inMemory && !readOnly && layoutProblem(directory, false) !== undefined;
   for (const name of [MEMBER_DIRECTORY, STORE_DIRECTORY]) {
     const path = join(directory, name);
     if (inMemory || readOnly) {
@@ -141,6 +142,7 @@ async function openNodes(options: NodesOptions, disks: NodeDisk[]): Promise<Loca
     opened.disk.readInProcess();
     disks.push(opened.disk);
   }
+  if (isNew) hideDatabase(directory);
   const openedMember = openMember(disks[0]!, memberConfig(inMemory));
   if (typeof openedMember === "string") return openedMember;
   const config = readOnly

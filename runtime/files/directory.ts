@@ -4,14 +4,18 @@
  * Elsewhere each use first checks that the path still leads to it.
  */
 import {
+  accessSync,
   closeSync,
   constants,
   existsSync,
   fstatSync,
   fsyncSync,
+  mkdirSync,
   openSync,
   statSync,
 } from "node:fs";
+import { dirname, resolve } from "node:path";
+import { inheritOwner } from "./owner.ts";
 import { HAS_STABLE_DEVICE_IDS, SYNCS_DIRECTORIES } from "../system.ts";
 
 /** Plain data, so that it can be sent to a thread. Valid until its owner closes `fd`. */
@@ -21,6 +25,8 @@ export interface PinnedDirectory {
   readonly fd: number;
   /** Whether the system has a path for `fd`. */
   readonly follows: boolean;
+  /** If this process has locked the directory: the entry that keeps others out. */
+  readonly lockEntry?: string;
 }
 
 /** A plain path stands for whatever is there at the time of each use. */
@@ -38,11 +44,33 @@ export const nameOf = (directory: Directory): string =>
 /** A path for immediate use. The error is not `ENOENT`, which would count as lost data. */
 export function pathOf(directory: Directory): string {
   if (typeof directory === "string") return directory;
-  if (directory.follows) return `/proc/self/fd/${directory.fd}`;
-  if (isReachable(directory)) return directory.path;
+  if (isReachable(directory)) return uncheckedPathOf(directory);
   const error = new Error(`the directory ${directory.path} was moved or replaced while in use`);
   throw Object.assign(error, { code: "ESTALE" });
 }
+
+/** Makes no system call, so it may lead to another directory. Not for writes. */
+export const uncheckedPathOf = ({ path, fd, follows }: PinnedDirectory): string =>
+  follows ? `/proc/self/fd/${fd}` : path;
+
+/** Makes one system call. An error that proves nothing, such as `EIO`, counts as no removal. */
+export function isLockRemoved(directory: PinnedDirectory): boolean {
+  if (directory.lockEntry === undefined) return false;
+  try {
+    accessSync(`${uncheckedPathOf(directory)}/${directory.lockEntry}`);
+    return false;
+  } catch (error) {
+    return isGone(error);
+  }
+}
+
+/** NFS reports a file that another machine has removed as `ESTALE`. */
+export const isGone = (error: unknown): boolean =>
+  ["ENOENT", "ENOTDIR", "ESTALE"].includes((error as NodeJS.ErrnoException).code ?? "");
+
+/** The error of a write that was not made, because its process has lost the lock. */
+export const lockError = (): Error =>
+  Object.assign(new Error("the directory's lock was removed"), { code: "ENOLCK" });
 
 export const isReachable = ({ path, fd, follows }: PinnedDirectory): boolean =>
   follows || leadsTo(path, fd);
@@ -61,5 +89,17 @@ export function syncEntries(directory: Directory): void {
     fsyncSync(fd);
   } finally {
     closeSync(fd);
+  }
+}
+
+/** Makes the directory and those above it, durably. */
+export function makeDirectory(directory: string): void {
+  const first = mkdirSync(directory, { recursive: true });
+  if (first === undefined) return;
+  const made = [resolve(directory)];
+  while (made[0]!.length > resolve(first).length) made.unshift(dirname(made[0]!));
+  for (const path of made) {
+    inheritOwner(path);
+    syncEntries(dirname(path));
   }
 }

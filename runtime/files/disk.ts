@@ -3,8 +3,6 @@
  * another in the order they were given; the lanes, the slices of jobs and `read` effects run side
  * by side. Blocking reads are timed, so that the engine can choose between the two kinds.
  */
-import { mkdirSync } from "node:fs";
-import { dirname, resolve } from "node:path";
 import type { Crc32 } from "../../engine/base/checksum.ts";
 import type { Xxh32 } from "../../engine/base/xxhash.ts";
 import { nodeCrc32 } from "./crc32.ts";
@@ -29,11 +27,10 @@ import { inMicrotask } from "../microtask.ts";
 import { AsyncReader } from "./async-reader.ts";
 import { withBlockingSyncs } from "./blocking-syncs.ts";
 import { describeRefusal } from "./denials.ts";
-import { type PinnedDirectory, syncEntries } from "./directory.ts";
+import { makeDirectory, type PinnedDirectory } from "./directory.ts";
 import { FileCheck, sampleOf } from "./file-check.ts";
 import { finishRemovals, performOperations, later } from "./operations.ts";
 import type { FileCalls, OperationFailure, OperationsDone } from "./operations.ts";
-import { inheritOwner } from "./owner.ts";
 import { FilePool, MAX_OPEN, isOutOfDescriptors } from "./pool.ts";
 import {
   fillFrom,
@@ -45,6 +42,8 @@ import {
   sizeOf,
   isDeviceError,
 } from "./reader.ts";
+import { copyLinkedFiles } from "./linked-files.ts";
+import { LockKeeper } from "./lock-keeper.ts";
 import { lockDirectory } from "./lock.ts";
 import type { Lock, Probes } from "./lock.ts";
 import { Placeholder, RESTART_BYTES } from "./placeholder.ts";
@@ -56,11 +55,6 @@ import {
   PLAIN_LAYOUT,
 } from "../../engine/storage/encryption/layer.ts";
 import { NODE_CIPHER } from "../encryption/cipher.ts";
-
-export type OpenDisk =
-  | { readonly ok: true; readonly disk: FileDisk }
-  /** `detail` is an error message. No file was changed. */
-  | { readonly ok: false; readonly detail: string };
 
 /** Called once for each effect, never before `perform` has returned. */
 export type Done = (input: DiskInput) => void;
@@ -81,6 +75,11 @@ interface LaneQueue {
 
 const MAX_LOGGED_FAILURES = 1024;
 
+export type OpenDisk =
+  | { readonly ok: true; readonly disk: FileDisk }
+  /** `detail` is an error message. No file was changed. */
+  | { readonly ok: false; readonly detail: string };
+
 /** Creates `directory` if it is missing, and locks it for this process. */
 export function openDisk(
   directory: string,
@@ -88,13 +87,17 @@ export function openDisk(
   maxOpen: number = MAX_OPEN,
   probes?: Probes,
 ): OpenDisk {
+  let lock: Lock | undefined;
   try {
     makeDirectory(directory);
     const locked = lockDirectory(directory, probes);
     if (!locked.ok) return locked;
+    lock = locked.lock;
     finishRemovals(locked.pinned);
-    return { ok: true, disk: new FileDisk(locked.pinned, locked.lock, logger, maxOpen) };
+    copyLinkedFiles(locked.pinned);
+    return { ok: true, disk: new FileDisk(locked.pinned, lock, logger, maxOpen) };
   } catch (error) {
+    lock?.release();
     const why = describeRefusal(error, directory);
     return { ok: false, detail: `the data directory ${directory} cannot be used: ${why}` };
   }
@@ -146,7 +149,11 @@ export class FileDisk implements DiskReader {
     this.#lock = lock;
     this.#pool = new FilePool(this.pinned, maxOpen);
     this.#reader = new AsyncReader(this.pinned, this.#pool, logger);
-    this.check = new FileCheck(pinned, this.#pool, (...place) => this.#files.read(...place));
+    this.check = new FileCheck(
+      pinned,
+      this.#pool,
+      new LockKeeper(pinned, lock, this.#pool, logger),
+    );
   }
 
   /** From now on all reads and writes pass through the returned layer. */
@@ -350,8 +357,8 @@ export class FileDisk implements DiskReader {
       return;
     }
     const { ticket, operations } = task.effect;
-    const sample = task.effect.lane === "log" ? sampleOf(operations) : undefined;
     const stored = this.#layer?.translate(operations) ?? operations;
+    const sample = task.effect.lane === "log" ? sampleOf(stored) : undefined;
     const isFirstSegment =
       this.#firstSegment !== "written" &&
       task.effect.lane === "log" &&
@@ -382,17 +389,5 @@ export class FileDisk implements DiskReader {
 
   #endIfIdle(): void {
     if (this.#active === 0) this.#onIdle?.();
-  }
-}
-
-/** Makes the directory and those above it, durably. */
-export function makeDirectory(directory: string): void {
-  const first = mkdirSync(directory, { recursive: true });
-  if (first === undefined) return;
-  const made = [resolve(directory)];
-  while (made[0]!.length > resolve(first).length) made.unshift(dirname(made[0]!));
-  for (const path of made) {
-    inheritOwner(path);
-    syncEntries(dirname(path));
   }
 }

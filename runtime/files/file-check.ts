@@ -3,14 +3,16 @@
  * write to a removed file succeeds, so no write reports that. An error that proves nothing, such as
  * `EIO`, counts as no change.
  */
-import { type BigIntStats, fstatSync, readdirSync, statSync } from "node:fs";
-import { resolve } from "node:path";
+import type { BigIntStats } from "node:fs";
+import { join, resolve } from "node:path";
 import { compareBytes } from "../../engine/base/bytes.ts";
-import type { DiskOperation, DiskReader, FileName } from "../../engine/storage/disk.ts";
+import type { DiskOperation, FileName } from "../../engine/storage/disk.ts";
 import { fileNumber } from "../../engine/storage/files.ts";
 import { HAS_STABLE_DEVICE_IDS } from "../system.ts";
-import { type PinnedDirectory, pathOf } from "./directory.ts";
+import { isGone, type PinnedDirectory, uncheckedPathOf } from "./directory.ts";
+import type { LockKeeper } from "./lock-keeper.ts";
 import type { FilePool } from "./pool.ts";
+import { bytesAt, namesIn, type Queries, statsAt, statsOf } from "./queries.ts";
 
 /** The files that a restart would need. */
 export interface NeededFiles {
@@ -20,7 +22,7 @@ export interface NeededFiles {
   readonly all: () => readonly FileName[];
 }
 
-/** The first bytes of a synced batch of the log, which include its checksum. */
+/** The first bytes of a synced batch of the log, as they are stored. They include its checksum. */
 export interface Sample {
   readonly file: FileName;
   readonly at: number;
@@ -28,7 +30,6 @@ export interface Sample {
 }
 
 const SAMPLE_BYTES = 16;
-const BIG = { bigint: true } as const;
 
 /** Copies what it needs of a write of the log. */
 export function sampleOf([first]: readonly DiskOperation[]): Sample | undefined {
@@ -41,73 +42,101 @@ export function sampleOf([first]: readonly DiskOperation[]): Sample | undefined 
 export class FileCheck {
   /** Set after each write of the log. */
   newest: Sample | undefined;
+  readonly lock: LockKeeper;
   readonly #pinned: PinnedDirectory;
   /** The working directory may change. */
   readonly #absolute: string;
   readonly #pool: FilePool;
-  readonly #read: DiskReader["read"];
   /** The newest one of the last check: later writes go into a copy that has overwritten the log. */
   #checked: Sample | undefined;
   /** The directory's times at the last two listings, since two changes can have the same time. */
   #listedAt: readonly string[] = [];
 
-  constructor(pinned: PinnedDirectory, pool: FilePool, read: DiskReader["read"]) {
+  constructor(pinned: PinnedDirectory, pool: FilePool, lock: LockKeeper) {
     this.#pinned = pinned;
     this.#absolute = resolve(pinned.path);
     this.#pool = pool;
-    this.#read = read;
+    this.lock = lock;
   }
 
-  /** Says what was removed or replaced. `isFinal` does not rely on the directory's times. */
-  change({ current, all }: NeededFiles, isFinal: boolean): string | undefined {
-    const { path, follows } = this.#pinned;
-    if (!follows && this.isDisplaced()) return `${path} was removed, moved or replaced`;
-    if (isFinal) this.#listedAt = [];
-    const missing = unlessFailing(() => this.#missing(current, all));
+  /**
+   * Says what was removed or replaced. If nothing was, it lets `lock` notice a removed lock.
+   * `isFinal` does not rely on the directory's times.
+   */
+  *change(
+    needed: () => NeededFiles,
+    isDisplaced: boolean,
+    isFinal: boolean,
+  ): Queries<string | undefined> {
+    const { path, follows, lockEntry } = this.#pinned;
+    if (!follows && isDisplaced) return `${path} was removed, moved or replaced`;
+    const { newest } = this;
+    const missing = yield* unlessFailing(this.#missing(needed, isFinal));
     if (missing !== undefined) return `${resolve(this.#absolute, missing)} was removed`;
-    const replaced = current.find((file) => unlessFailing(() => this.#isReplaced(file)));
-    if (replaced !== undefined) return `${resolve(this.#absolute, replaced)} was replaced`;
-    this.#checked = this.newest;
+    for (const file of needed().current) {
+      const isReplaced = yield* unlessFailing(this.#isReplaced(file, newest));
+      if (isReplaced === true) return `${resolve(this.#absolute, file)} was replaced`;
+    }
+    this.#checked = newest;
+    if (lockEntry !== undefined && (yield* unlessFailing(this.#exists(lockEntry))) === false)
+      this.lock.check();
     return undefined;
   }
 
   /** Whether the path at which the directory was opened leads elsewhere, or nowhere. */
-  isDisplaced(): boolean {
-    return unlessFailing(() => isOther(this.#absolute, this.#pinned.fd)) === true;
+  *isDisplaced(): Queries<boolean> {
+    const { fd } = this.#pinned;
+    const open = yield* unlessFailing(statsOf(fd));
+    return open !== undefined && (yield* unlessFailing(isOther(this.#absolute, fd, open))) === true;
   }
 
-  /** Whether that path leads to the files of another node. */
-  isSuperseded(): boolean {
-    return this.isDisplaced() && unlessFailing(() => holdsLog(this.#absolute)) === true;
+  /** Whether that path leads to the files of a node. */
+  *hasLogAtPath(): Queries<boolean> {
+    const names = (yield* unlessFailing(namesIn(this.#absolute))) ?? [];
+    return names.some((file) => fileNumber("log", file) !== undefined);
   }
 
   /** A missing file, or "." if none is left. */
-  #missing(current: readonly FileName[], all: NeededFiles["all"]): FileName | undefined {
-    const path = pathOf(this.#pinned);
-    const stats = unlessGone(() => fstatSync(this.#pinned.fd, BIG));
+  *#missing(needed: () => NeededFiles, isFinal: boolean): Queries<FileName | undefined> {
+    const stats = yield* unlessGone(statsOf(this.#pinned.fd));
     const times = `${stats?.mtimeNs} ${stats?.ctimeNs}`;
     const isListed = this.#listedAt.length === 2 && this.#listedAt.every((one) => one === times);
-    const exists = (file: FileName): boolean =>
-      unlessGone(() => statSync(this.#pool.path(file))) !== undefined;
-    if (isListed && current.every(exists)) return undefined;
-    const names = new Set(unlessGone(() => readdirSync(path)));
-    // A listing may leave out a file that is being renamed.
-    const missing = all().find((file) => !names.has(file) && !exists(file));
-    this.#listedAt = missing === undefined ? [...this.#listedAt.slice(-1), times] : [];
-    return missing !== undefined && names.size === 0 ? "." : missing;
+    if (isListed && !isFinal) return undefined;
+    const names = new Set(yield* unlessGone(namesIn(uncheckedPathOf(this.#pinned))));
+    for (const file of needed().all()) {
+      // A listing may leave out a file that is being renamed. The node may remove one meanwhile.
+      if (names.has(file) || (yield* this.#exists(file)) || !needed().all().includes(file))
+        continue;
+      this.#listedAt = [];
+      return names.size === 0 ? "." : file;
+    }
+    this.#listedAt = [...this.#listedAt.slice(-1), times];
+    return undefined;
   }
 
-  #isReplaced(file: FileName): boolean {
+  *#isReplaced(file: FileName, newest: Sample | undefined): Queries<boolean> {
     const open = this.#pool.written(file);
-    if (open === undefined) return false;
-    if (isOther(this.#pool.path(file), open.fd)) return true;
+    if (open === undefined) return !(yield* this.#exists(file));
+    const { fd, size, busy } = open;
+    const stats = yield* statsOf(fd);
+    if (yield* isOther(this.#pathTo(file), fd, stats)) return true;
     // A copy that was written over the file has kept its inode.
-    if (open.busy === 0 && fstatSync(open.fd).size < open.size) return true;
-    return [...new Set([this.#checked, this.newest])].some((sample) => {
-      if (sample?.file !== file) return false;
-      const read = this.#read(file, sample.at, sample.bytes.length);
-      return read.ok && compareBytes(read.bytes, sample.bytes) !== 0;
-    });
+    if (busy === 0 && stats.size < Math.min(size, open.size)) return true;
+    for (const sample of new Set([this.#checked, newest])) {
+      // The descriptor of a closed file may have been reused.
+      if (sample?.file !== file || this.#pool.written(file) !== open) continue;
+      const bytes = yield* bytesAt(fd, sample.at, sample.bytes.length);
+      if (compareBytes(bytes, sample.bytes) !== 0) return true;
+    }
+    return false;
+  }
+
+  *#exists(name: string): Queries<boolean> {
+    return (yield* unlessGone(statsAt(this.#pathTo(name)))) !== undefined;
+  }
+
+  #pathTo(name: string): string {
+    return join(uncheckedPathOf(this.#pinned), name);
   }
 }
 
@@ -115,16 +144,12 @@ export class FileCheck {
  * Whether `path` does not lead to the open file. Network and overlay file systems may give one file
  * several inode numbers, so its times or its size must differ too, while no write changes them.
  */
-function isOther(path: string, fd: number): boolean {
-  const open = fstatSync(fd, BIG);
-  const found = unlessGone(() => statSync(path, BIG));
+function* isOther(path: string, fd: number, open: BigIntStats): Queries<boolean> {
+  const found = yield* unlessGone(statsAt(path));
   if (found === undefined) return true;
   if (found.ino === open.ino && (found.dev === open.dev || !HAS_STABLE_DEVICE_IDS)) return false;
-  return !isAlike(found, open) && isAlike(fstatSync(fd, BIG), open);
+  return !isAlike(found, open) && isAlike(yield* statsOf(fd), open);
 }
-
-const holdsLog = (directory: string): boolean =>
-  readdirSync(directory).some((file) => fileNumber("log", file) !== undefined);
 
 const isAlike = (a: BigIntStats, b: BigIntStats): boolean =>
   a.ctimeNs === b.ctimeNs &&
@@ -132,20 +157,18 @@ const isAlike = (a: BigIntStats, b: BigIntStats): boolean =>
   a.size === b.size &&
   a.nlink === b.nlink;
 
-/** NFS reports a file that another machine has removed as `ESTALE`. */
-function unlessGone<T>(call: () => T): T | undefined {
+function* unlessGone<T>(queries: Queries<T>): Queries<T | undefined> {
   try {
-    return call();
+    return yield* queries;
   } catch (error) {
-    const { code = "" } = error as NodeJS.ErrnoException;
-    if (["ENOENT", "ENOTDIR", "ESTALE"].includes(code)) return undefined;
+    if (isGone(error)) return undefined;
     throw error;
   }
 }
 
-function unlessFailing<T>(call: () => T): T | undefined {
+function* unlessFailing<T>(queries: Queries<T>): Queries<T | undefined> {
   try {
-    return call();
+    return yield* queries;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === undefined) throw error;
     return undefined;

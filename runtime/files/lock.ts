@@ -16,29 +16,48 @@
  * locked. Where it cannot, a process creates the entries above, which then hold while its id is in
  * use.
  *
+ * A user may remove the entries: see `removed-claims.ts` and `lock-keeper.ts`.
+ *
  * The lock holds on one machine only. See docs/operate/operations.md for claims without a socket.
  */
 import { randomBytes, randomInt } from "node:crypto";
 import {
   closeSync,
   existsSync,
+  fstatSync,
   openSync,
-  readFileSync,
   readdirSync,
-  type Stats,
   statSync,
   unlinkSync,
 } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isMainThread } from "node:worker_threads";
-import { isReachable, pathOf, type PinnedDirectory, pinDirectory } from "./directory.ts";
+import {
+  type Claim,
+  claimOf,
+  hasOpen,
+  isAlive,
+  isSuspended,
+  nameOf,
+  ownClaim,
+  predatesContainer,
+  processesOf,
+  startOf,
+} from "./claims.ts";
+import {
+  isLockRemoved,
+  isReachable,
+  pathOf,
+  type PinnedDirectory,
+  pinDirectory,
+} from "./directory.ts";
 import { isListening, listenIn, probeSocket } from "./lock-socket.ts";
 import { createLocked, isLocked, removeUnlocked } from "./lock-file.ts";
+import { directoryTag, removedClaim } from "./removed-claims.ts";
 import { OPEN_LOCKS, REFUSAL_PROVES_NO_LISTENER } from "../system.ts";
 
-/** Names of claims start so; no other file of a store does. */
-export const CLAIM_PREFIX = "lock.";
+export { CLAIM_PREFIX, statOf } from "./claims.ts";
 
 const ENDING_THREAD_MS = 10_000;
 
@@ -51,12 +70,11 @@ export type LockResult =
 export interface Lock {
   /** Unlocks the directory. */
   release(): void;
-}
-
-interface Claim {
-  readonly boot: string;
-  readonly pid: number;
-  readonly start: string;
+  /**
+   * Locks the directory again after its entries were removed. Returns the holder that prevents it.
+   * Another process may have held the lock in between.
+   */
+  restore(): string | undefined;
 }
 
 /** Whether the lock sockets of a directory had a holder a moment ago, by name. */
@@ -99,17 +117,6 @@ async function mayStillWrite(socket: string, claim: Claim): Promise<boolean> {
   return false;
 }
 
-/** Throws if the process's descriptors cannot be read. */
-function hasOpen(pid: number, { dev, ino }: Stats): boolean {
-  const descriptors = `/proc/${pid}/fd`;
-  return readdirSync(descriptors).some((fd) => {
-    const file = statSync(join(descriptors, fd), { throwIfNoEntry: false });
-    return file?.dev === dev && file.ino === ino;
-  });
-}
-
-const isSuspended = (pid: number): boolean => statOf(pid)?.[0] === "T";
-
 /** The directories that this thread has locked, by the name of their socket. */
 const ownSockets = new Map<string, PinnedDirectory>();
 
@@ -145,26 +152,33 @@ export function lockDirectory(path: string, probes?: Probes): LockResult {
   let lockedFd: number | undefined;
   let isReleased = false;
   ownSockets.set(socket, pinned);
+  const removeEntries = (): void => {
+    if (lockedFd !== undefined) closeSync(lockedFd);
+    // Otherwise the entries stay, as after a crash.
+    if (isReachable(pinned)) {
+      if (lockedFd !== undefined) removeUnlocked(join(pathOf(pinned), lockedClaim));
+      if (claimFd !== undefined && !isUnlinked(claimFd)) removeStale(join(pathOf(pinned), own));
+      if (closeSocket !== undefined) removeStale(join(pathOf(pinned), socket));
+    }
+    closeSocket?.();
+    if (claimFd !== undefined) closeSync(claimFd);
+    lockedFd = claimFd = closeSocket = undefined;
+  };
   const release = (): void => {
     if (isReleased) return;
     isReleased = true;
     ownSockets.delete(socket);
     if (ownSockets.size === 0) process.off("exit", removeOwnSockets);
-    if (lockedFd !== undefined) closeSync(lockedFd);
-    // Otherwise the entries stay, as after a crash.
-    if (isReachable(pinned)) {
-      if (lockedFd !== undefined) removeUnlocked(join(pathOf(pinned), lockedClaim));
-      if (claimFd !== undefined) removeStale(join(pathOf(pinned), own));
-      if (closeSocket !== undefined) removeStale(join(pathOf(pinned), socket));
-    }
-    closeSocket?.();
-    if (claimFd !== undefined) closeSync(claimFd);
+    removeEntries();
     closeSync(pinned.fd);
   };
-  const findHolder = (directory: string): string | undefined => {
+  const findHolder = (directory: string, known?: Probes): string | undefined => {
+    const removed = holderWithoutEntries(directory);
+    if (removed !== undefined) return removed;
     lockedFd = createLocked(join(directory, lockedClaim));
-    if (lockedFd === undefined) closeSocket = listenIn(directory, socketName(), socket);
-    const listener = socketHolder(directory, socket, removeStale, probes);
+    if (lockedFd === undefined)
+      closeSocket = listenIn(directory, socketName() + directoryTag(directory), socket);
+    const listener = socketHolder(directory, socket, removeStale, known);
     if (listener !== undefined) return listener;
     if (lockedFd !== undefined) {
       const holder = claimHolder(directory, (name) => name === lockedClaim, removeUnlocked);
@@ -180,10 +194,22 @@ export function lockDirectory(path: string, probes?: Probes): LockResult {
     return claimHolder(directory, (name) => name === own, removeStale, hasSockets);
   };
   try {
-    const holder = findHolder(pathOf(pinned));
-    if (holder === undefined) return { ok: true, lock: { release }, pinned };
-    release();
-    return { ok: false, detail: inUse(path, holder) };
+    const holder = findHolder(pathOf(pinned), probes);
+    if (holder !== undefined) {
+      release();
+      return { ok: false, detail: inUse(path, holder) };
+    }
+    const lockEntry =
+      lockedFd === undefined ? (closeSocket === undefined ? own : socket) : lockedClaim;
+    const locked = { ...pinned, lockEntry };
+    const restore = (): string | undefined => {
+      removeEntries();
+      const other = findHolder(pathOf(pinned));
+      if (other === undefined && !isLockRemoved(locked)) return undefined;
+      removeEntries();
+      return other ?? "another process";
+    };
+    return { ok: true, lock: { release, restore }, pinned: locked };
   } catch (error) {
     if (error instanceof Error && pinned.follows)
       error.message = error.message.replaceAll(pathOf(pinned), () => path);
@@ -197,6 +223,7 @@ export function useOf(path: string, probes?: Probes): string | undefined {
   const stale = new Set<string>();
   const note = (entry: string): void => void stale.add(entry);
   const holder =
+    holderWithoutEntries(path) ??
     socketHolder(path, undefined, note, probes) ??
     claimHolder(path, (name) => stale.has(join(path, name)), note, true);
   return holder && inUse(path, holder);
@@ -204,6 +231,22 @@ export function useOf(path: string, probes?: Probes): string | undefined {
 
 const inUse = (path: string, holder: string): string =>
   `the data directory ${path} is in use by ${holder}`;
+
+function holderWithoutEntries(directory: string): string | undefined {
+  const claim = removedClaim(directory);
+  if (claim === undefined) return undefined;
+  const which = claim.pid === process.pid ? "this" : "another";
+  return `${which} process, ${claim.pid} (removing its files lock.* does not end its lock)`;
+}
+
+/** The name of such a claim may belong to another thread of this process by now. */
+function isUnlinked(fd: number): boolean {
+  try {
+    return fstatSync(fd).nlink === 0;
+  } catch {
+    return false;
+  }
+}
 
 /** Describes a process that listens in the directory. `onStale` gets the entries of ended ones. */
 function socketHolder(
@@ -265,9 +308,6 @@ function describeHolder(claim: Claim, path: string): string {
   return isOwn ? `this process, ${pid}` : `another process, ${pid} (claim ${name})`;
 }
 
-const ownClaim = (): string =>
-  nameOf({ boot: bootId(), pid: process.pid, start: startOf(process.pid) ?? "0" });
-
 /**
  * Processes in two containers can have the same id and start time, and so the same claim. False if
  * this one does not have the claim open. Release 0.1.0 closes its claim, which alone is not empty.
@@ -278,79 +318,6 @@ function mayHold(pid: number, claim: string): boolean {
     return file.size > 0 || hasOpen(pid, file);
   } catch {
     return true;
-  }
-}
-
-/** The live processes that the claim may name, also in a PID namespace below ours. */
-function processesOf(claim: Claim): readonly number[] {
-  const { boot, pid, start } = claim;
-  const own = isAlive(claim) ? [pid] : [];
-  if (boot !== bootId() || !existsSync("/proc/self")) return own;
-  const inContainers = readdirSync("/proc").filter((name) => {
-    if (!/^\d+$/.test(name) || startOf(Number(name)) !== start) return false;
-    try {
-      const status = readFileSync(`/proc/${name}/status`, "latin1");
-      return /^NSpid:.*\s(\d+)$/m.exec(status)?.[1] === String(pid);
-    } catch {
-      return false;
-    }
-  });
-  return [...own, ...inContainers.map(Number)];
-}
-
-/** True if the process started before our PID namespace did, so that we cannot see it. */
-const predatesContainer = ({ boot, start }: Claim): boolean =>
-  boot === bootId() && Number(start) < Number(startOf(1) ?? 0);
-
-const nameOf = ({ boot, pid, start }: Claim): string => `${CLAIM_PREFIX}${boot}.${pid}.${start}`;
-
-function claimOf(name: string): Claim | undefined {
-  const match = /^lock\.([0-9a-z]+)\.([0-9]+)\.([0-9]+)$/.exec(name);
-  if (match === null) return undefined;
-  return { boot: match[1]!, pid: Number(match[2]), start: match[3]! };
-}
-
-function isAlive(claim: Claim): boolean {
-  if (claim.boot !== bootId()) return false;
-  const start = startOf(claim.pid);
-  if (start !== undefined) return start === claim.start;
-  if (startOf(process.pid) !== undefined) return false;
-  try {
-    process.kill(claim.pid, 0);
-    return true;
-  } catch (error) {
-    // No permission to signal it: it is running, under another user.
-    return (error as NodeJS.ErrnoException).code === "EPERM";
-  }
-}
-
-function bootId(): string {
-  try {
-    const text = readFileSync("/proc/sys/kernel/random/boot_id", "latin1");
-    return text.replaceAll(/[^0-9a-f]/g, "").slice(0, 16);
-  } catch {
-    return "0";
-  }
-}
-
-/**
- * When the process was started, in clock ticks since boot; undefined where there is none or it is
- * only waiting to be reaped.
- */
-function startOf(pid: number): string | undefined {
-  const stat = statOf(pid);
-  const ended = stat?.[0] === "Z" || stat?.[0] === "X";
-  return ended ? undefined : stat?.[19];
-}
-
-/** The fields of `/proc/PID/stat` from the state on; undefined if it cannot be read. */
-export function statOf(pid: number): readonly string[] | undefined {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
-    // The second field is the command in parentheses, which may hold anything; state is the third.
-    return stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-  } catch {
-    return undefined;
   }
 }
 

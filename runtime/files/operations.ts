@@ -89,6 +89,7 @@ export function performOperations(
       return done({ reason: failureOf(error, operation), file, code: error.code ?? error.message });
     };
     try {
+      if (operation.type !== "sync" && operation.type !== "sync_directory") pool.checkLock?.();
       if (operation.type === "append") append(pool, operation, chunks, after, calls);
       else start(pool, directoryFd, operation, after, calls);
     } catch (error) {
@@ -113,7 +114,7 @@ function start(
       const file = pool.get(operation.file, "write");
       const ended = holding(pool, file, after);
       return calls.ftruncate(file.fd, size, (error) => {
-        if (!error) Object.assign(file, { size, cut: true });
+        if (!error) Object.assign(file, { size, dataEnd: Math.min(file.dataEnd, size), cut: true });
         ended(error);
       });
     }
@@ -220,6 +221,7 @@ function append(
   for (const chunk of chunks) total += chunk.length;
   let rest = chunks;
   let position = at ?? file.size;
+  file.dataEnd = Math.max(file.dataEnd, dataEndOf(chunks, position));
   const advance = (written: number): void => {
     position += written;
     file.size = Math.max(file.size, position);
@@ -239,6 +241,23 @@ function append(
     });
   };
   next();
+}
+
+const ZEROS = Buffer.alloc(4096);
+
+/** The offset after the last byte other than zero, or 0, if `chunks` are written at `position`. */
+function dataEndOf(chunks: readonly Uint8Array[], position: number): number {
+  let offset = position;
+  let dataEnd = 0;
+  for (const chunk of chunks) {
+    let end = chunk.length;
+    while (end >= ZEROS.length && ZEROS.compare(chunk, end - ZEROS.length, end) === 0)
+      end -= ZEROS.length;
+    while (end > 0 && chunk[end - 1] === 0) end--;
+    if (end > 0) dataEnd = offset + end;
+    offset += chunk.length;
+  }
+  return dataEnd;
 }
 
 /** `after`, until which `file` stays open. */

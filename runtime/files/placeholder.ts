@@ -5,13 +5,13 @@
  */
 import { randomBytes } from "node:crypto";
 import { statSync, truncateSync } from "node:fs";
-import { open, rm, truncate } from "node:fs/promises";
+import { open, rm, stat, statfs, truncate } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { every } from "../periodic.ts";
-import { type Directory, pathOf } from "./directory.ts";
-import { roomIn } from "./reader.ts";
+import { isGone, pathOf, type PinnedDirectory, uncheckedPathOf } from "./directory.ts";
 import { inheritOwner } from "./owner.ts";
+import { spaceAt } from "./space.ts";
 
 /** TiKV's name. Names with underscores are not listed as files of a store. */
 export const PLACEHOLDER_FILE = "space_placeholder_file";
@@ -25,7 +25,7 @@ export const RESTART_BYTES: number = 256 << 10;
 const RELEASED_BYTES = 8 << 10;
 
 export class Placeholder {
-  readonly #directory: Directory;
+  readonly #directory: PinnedDirectory;
   readonly #reserveBytes: number;
   readonly #neededBytes: () => number;
   readonly #keptBytes: number;
@@ -38,7 +38,7 @@ export class Placeholder {
    * then on it holds `keptBytes`, for `releaseBlocks`.
    */
   constructor(
-    directory: Directory,
+    directory: PinnedDirectory,
     reserveBytes: number,
     neededBytes: () => number,
     keptBytes: number,
@@ -62,11 +62,15 @@ export class Placeholder {
    */
   releaseBlocks(): void {
     try {
-      const path = join(pathOf(this.#directory), PLACEHOLDER_FILE);
+      const path = this.#path();
       truncateSync(path, Math.max(0, statSync(path).size - RELEASED_BYTES));
     } catch {
       // Without the file, the write waits for free space.
     }
+  }
+
+  #path(): string {
+    return join(pathOf(this.#directory), PLACEHOLDER_FILE);
   }
 
   #check(): void {
@@ -77,17 +81,28 @@ export class Placeholder {
   }
 
   async #resize(): Promise<void> {
-    const path = join(pathOf(this.#directory), PLACEHOLDER_FILE);
-    const size = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
-    const spare = roomIn(this.#directory) - this.#reserveBytes;
+    const directory = uncheckedPathOf(this.#directory);
+    const size = await sizeOf(join(directory, PLACEHOLDER_FILE));
+    const spare = spaceAt(directory, await statfs(directory)).free - this.#reserveBytes;
     const wanted = Math.min(this.#reserveBytes, this.#neededBytes());
     this.#oversizedChecks = size > wanted + CHUNK_BYTES ? this.#oversizedChecks + 1 : 0;
     if (spare < 0) {
-      if (this.#keptBytes === 0) await rm(path, { force: true });
-      else if (size > this.#keptBytes) await truncate(path, this.#keptBytes);
-    } else if (this.#oversizedChecks >= SHRINK_CHECKS) await truncate(path, Math.ceil(wanted));
+      if (this.#keptBytes === 0) await rm(this.#path(), { force: true });
+      else if (size > this.#keptBytes) await truncate(this.#path(), this.#keptBytes);
+    } else if (this.#oversizedChecks >= SHRINK_CHECKS)
+      await truncate(this.#path(), Math.ceil(wanted));
     // The margin keeps the file from returning as soon as its removal has made room.
-    else if (size < wanted && spare > 2 * wanted + CHUNK_BYTES) await grow(path, wanted - size);
+    else if (size < wanted && spare > 2 * wanted + CHUNK_BYTES)
+      await grow(this.#path(), wanted - size);
+  }
+}
+
+async function sizeOf(path: string): Promise<number> {
+  try {
+    return (await stat(path)).size;
+  } catch (error) {
+    if (isGone(error)) return 0;
+    throw error;
   }
 }
 

@@ -15,6 +15,8 @@ export interface OpenFile {
   readonly fd: number;
   readonly access: Access;
   size: number;
+  /** No byte other than zero was written from here on since the file was opened. */
+  dataEnd: number;
   /** Truncated since the last sync: the next one must write the file's metadata too. */
   cut: boolean;
   /** Operations in flight on libuv's thread pool. */
@@ -46,6 +48,8 @@ function descriptorLimit(): number {
 }
 
 export class FilePool {
+  /** Called before each change of a file. Throws unless the directory is still locked. */
+  checkLock: (() => void) | undefined;
   readonly #directory: Directory;
   readonly #limit: number;
   readonly #files = new Map<FileName, OpenFile>();
@@ -193,7 +197,16 @@ export class FilePool {
     this.drop(file);
     // A killed process may have truncated the file, so the first sync includes metadata.
     const used = this.#questions;
-    const handle: OpenFile = { fd, access, size, cut: true, busy: 0, dropped: false, used };
+    const handle: OpenFile = {
+      fd,
+      access,
+      size,
+      dataEnd: 0,
+      cut: true,
+      busy: 0,
+      dropped: false,
+      used,
+    };
     if (this.#files.size >= this.#limit) this.closeSome();
     this.#files.set(file, handle);
     return handle;

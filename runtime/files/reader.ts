@@ -72,7 +72,7 @@ export const capacityIn = (directory: Directory): number => spaceAt(pathOf(direc
 /** The files of a store in `directory`, in ascending order of name. */
 export function listFiles(directory: Directory): readonly FileName[] {
   return readdirSync(pathOf(directory))
-    .filter((file) => /^[a-z0-9.-]+$/.test(file) && !file.startsWith(CLAIM_PREFIX))
+    .filter((file) => /^[a-z0-9-][a-z0-9.-]*$/.test(file) && !file.startsWith(CLAIM_PREFIX))
     .sort((a, b) => (a < b ? -1 : 1));
 }
 

@@ -12,13 +12,16 @@ import {
   writevSync,
 } from "node:fs";
 import type { DiskOperation } from "../../engine/storage/disk.ts";
-import type { PinnedDirectory } from "./directory.ts";
+import { isLockRemoved, lockError, type PinnedDirectory } from "./directory.ts";
 import { performOperations } from "./operations.ts";
 import type { FileCalls, OperationFailure } from "./operations.ts";
 import { FilePool } from "./pool.ts";
 
 /** A job writes a table at a time. */
 const MAX_OPEN = 8;
+/** The node's thread restores a removed lock within half a second, unless it is busy. */
+const LOCK_WAIT_MS = 2000;
+const LOCK_POLL_MS = 20;
 
 /** Synchronous versions of the system calls. */
 export const IN_PLACE: FileCalls = {
@@ -38,6 +41,7 @@ export class DirectoryWriter {
   constructor(directory: PinnedDirectory) {
     this.#directoryFd = directory.fd;
     this.#pool = new FilePool(directory, MAX_OPEN);
+    this.#pool.checkLock = () => waitForLock(directory);
   }
 
   /** Performs `operations` in order, up to the first failure. */
@@ -51,6 +55,13 @@ export class DirectoryWriter {
   /** Closes the files; one that is written to again is opened again. */
   closeFiles(): void {
     this.#pool.closeAll();
+  }
+}
+
+function waitForLock(directory: PinnedDirectory): void {
+  for (let waitedMs = 0; isLockRemoved(directory); waitedMs += LOCK_POLL_MS) {
+    if (waitedMs >= LOCK_WAIT_MS) throw lockError();
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, LOCK_POLL_MS);
   }
 }
 

@@ -2,12 +2,14 @@
  * Stops a node whose files were removed or replaced, since a restart would not find what it goes on
  * to acknowledge. A directory that was moved as a whole has lost nothing, and only gets a warning.
  * A server or a shared database also stops if other data is at its path, where a restart looks.
+ * The periodic checks use the thread pool. Only a stop is confirmed with blocking calls.
  */
 import type { FileName } from "../../engine/storage/disk.ts";
 import { DICTIONARY } from "../../engine/storage/encryption/dictionary.ts";
 import { manifestFile } from "../../engine/storage/files.ts";
 import type { StorageState } from "../../engine/storage/state.ts";
 import type { NeededFiles } from "../files/file-check.ts";
+import { onPool, onThisThread, type Queries } from "../files/queries.ts";
 import type { NodeDisk } from "../files/node-disk.ts";
 import type { Logger } from "../log.ts";
 import { every } from "../periodic.ts";
@@ -37,6 +39,7 @@ export class FileWatch {
   cause: string | undefined;
   readonly #options: FileWatchOptions;
   #stopChecks: (() => void) | undefined;
+  #isChecking = false;
   #wasChanged = false;
   #displacedChecks = 0;
 
@@ -46,7 +49,7 @@ export class FileWatch {
 
   start(): void {
     if (this.#options.disk.check !== undefined)
-      this.#stopChecks = every(CHECK_MS, () => this.#check());
+      this.#stopChecks = every(CHECK_MS, () => void this.#check());
   }
 
   /** Checks for the last time, and returns `cause`. It does not call `lost`. */
@@ -54,35 +57,49 @@ export class FileWatch {
     if (this.#stopChecks === undefined) return this.cause;
     this.#stopChecks();
     this.#stopChecks = undefined;
-    return (this.cause ??= this.#confirm());
+    return (this.cause ??= this.#confirm() ?? this.#options.disk.check!.lock.check());
   }
 
   #confirm(): string | undefined {
-    const change = this.#change(true) && this.#change(true);
+    const look = (): string | undefined => onThisThread(this.#look(true)).change;
+    const change = look() && look();
     return change && `${change} while in use, so recent writes may be lost`;
   }
 
-  #check(): void {
+  async #check(): Promise<void> {
+    if (this.#isChecking) return;
     const { disk, logger, lost } = this.#options;
-    const isChanged = this.#change(false) !== undefined;
+    this.#isChecking = true;
+    const { change, isDisplaced } =
+      (await onPool(this.#look(false), () => this.#isFinished())) ?? {};
+    this.#isChecking = false;
+    if (this.#isFinished()) return;
+    const isChanged = change !== undefined;
+    // Another process may be writing, so reads must end too.
+    const isUnlocked = disk.check!.lock.loss !== undefined;
+    if (isUnlocked) return lost(this.finish()!);
     if (isChanged && this.#wasChanged) this.cause = this.#confirm();
     if (this.cause !== undefined) return lost(this.finish()!);
     this.#wasChanged = isChanged;
-    const isMoved = !isChanged && disk.check?.isDisplaced() === true;
-    this.#displacedChecks = isMoved ? this.#displacedChecks + 1 : 0;
+    this.#displacedChecks = !isChanged && isDisplaced === true ? this.#displacedChecks + 1 : 0;
     if (this.#displacedChecks === 2)
       logger.log("warn", DIRECTORY_MOVED, { data_dir: disk.directory });
-    return undefined;
   }
 
-  #change(isFinal: boolean): string | undefined {
+  #isFinished(): boolean {
+    return this.#stopChecks === undefined;
+  }
+
+  *#look(isFinal: boolean): Queries<{ change: string | undefined; isDisplaced: boolean }> {
     const { disk, sibling, isShared } = this.#options;
-    const change = disk.check?.change(this.#needed(), isFinal);
-    if (change !== undefined) return change;
-    const isApart = disk.check?.isDisplaced() === true && sibling?.check?.isDisplaced() === false;
+    const check = disk.check!;
+    const isDisplaced = yield* check.isDisplaced();
+    const change = yield* check.change(() => this.#needed(), isDisplaced, isFinal);
+    if (change !== undefined || !isDisplaced) return { change, isDisplaced };
+    const isApart = sibling?.check !== undefined && !(yield* sibling.check.isDisplaced());
     const isFoundByPath = sibling === undefined || isShared === true;
-    const isSuperseded = isFoundByPath && disk.check?.isSuperseded() === true;
-    return isApart || isSuperseded ? `${disk.directory} was moved or replaced` : undefined;
+    const isLost = isApart || (isFoundByPath && (yield* check.hasLogAtPath()));
+    return { change: isLost ? `${disk.directory} was moved or replaced` : undefined, isDisplaced };
   }
 
   /** Leaves out the files that a write in flight creates or removes. */

@@ -15,6 +15,7 @@ import { methodOfPath } from "../../engine/placement/methods.ts";
 import { UNKNOWN } from "../../engine/protocol/status.ts";
 import { readClocks } from "../clock.ts";
 import { createDriver, type Driver, type Pacing } from "../driver.ts";
+import { hideNodeFiles } from "../files/git-ignore.ts";
 import type { NodeDisk } from "../files/node-disk.ts";
 import { describeError, type Logger } from "../log.ts";
 import { Requests } from "../service/requests.ts";
@@ -108,6 +109,7 @@ export class MemberHost {
   }
 
   start(): void {
+    if (this.#disk.pinned !== undefined) hideNodeFiles(this.#disk.pinned);
     this.files.start();
     this.driver.start();
     this.#disk.reserveSpace(MEMBER_RESERVE_BYTES, () => MEMBER_RESERVE_BYTES);

@@ -20,6 +20,7 @@ import * as engine from "../../engine/store/index.ts";
 import type { StoreConfig, StoreEffect, StoreInput, StoreState } from "../../engine/store/index.ts";
 import { readClocks } from "../clock.ts";
 import { createDriver, type Driver, type Pacing } from "../driver.ts";
+import { hideNodeFiles } from "../files/git-ignore.ts";
 import type { NodeDisk } from "../files/node-disk.ts";
 import { apiVersionProblem, ttlProblem } from "../files/raw-ttl.ts";
 import { JobRunner, type JobRunnerOptions } from "../jobs/jobs.ts";
@@ -179,6 +180,7 @@ export class StoreHost {
   }
 
   start(): void {
+    if (this.#disk.pinned !== undefined) hideNodeFiles(this.#disk.pinned);
     const { reserveBytes } = this.driver.state.config.throttle;
     this.#disk.reserveSpace(reserveBytes, () => recoveryBytes(this.driver.state));
     this.files.start();

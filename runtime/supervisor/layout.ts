@@ -11,6 +11,7 @@
 import { existsSync, lstatSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { dirname, extname, join, resolve } from "node:path";
+import { GIT_IGNORE } from "../files/git-ignore.ts";
 import { INDEX_LABEL, NODE_LABEL, nodeLabels } from "../../engine/base/node-labels.ts";
 import { currentHeap, machineBytes, memoryShares } from "../config/memory.ts";
 import { tikvSettings, type TikvFile, type TikvFlags, type TikvSettings } from "../config/tikv.ts";
@@ -138,7 +139,8 @@ function existingStores(dataDir: string): number {
   const indexes = namesIn(dataDir)
     .filter(
       (name) =>
-        DIRECTORY.test(name) && namesIn(join(dataDir, name)).some((file) => file !== "lost+found"),
+        DIRECTORY.test(name) &&
+        namesIn(join(dataDir, name)).some((file) => file !== "lost+found" && file !== GIT_IGNORE),
     )
     .map((name) => Number(DIRECTORY.exec(name)![1]));
   return Math.max(0, ...indexes) + 1;

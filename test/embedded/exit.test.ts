@@ -44,7 +44,7 @@ test("an open without shared removes the locks of a killed owner", async () => {
     spawnSync(process.execPath, ["--input-type=module", "-e", KILLED_OWNER, data]);
     assert.ok(readdirSync(data).some((name) => name.startsWith("lock.")));
     await (await open(data)).close();
-    assert.equal(readdirSync(data).sort(), ["pd", "store"]);
+    assert.equal(readdirSync(data).sort(), [".gitignore", "pd", "store"]);
   } finally {
     rmSync(data, { recursive: true });
   }

@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { type Database, open } from "../../runtime/embedded/index.ts";
 import { suite } from "../harness.ts";
+import { eventually } from "../runtime/eventually.ts";
 import { needsLinux } from "../systems/needs.ts";
 import { failureOf, get, put, scratch, using } from "./databases.ts";
 
@@ -70,12 +71,22 @@ async function harmed(harm: (typeof HARMS)[string]): Promise<Database> {
   return database;
 }
 
-test("an idle database stops after two checks, and says why", async () => {
+const stops = ({ client }: Database): Promise<void> =>
+  eventually(
+    "the database stops",
+    () =>
+      client.timestamp().then(
+        () => false,
+        () => true,
+      ),
+    10_000,
+  );
+
+test("an idle database stops, and says why", async () => {
   needsLinux("/proc");
   const tries = Object.entries(HARMS).map(async ([cause, harm]) => {
     const database = await harmed(harm);
-    // Timers of one process keep their order under any load.
-    for (let i = 0; i < 3; i++) await sleep(550);
+    await stops(database);
     const stopped = new RegExp(`^refused: the database in .* has stopped: .*(${cause})`);
     assert.match(await failureOf(put(database, "key", "later")), stopped);
     await database.close();
@@ -108,12 +119,13 @@ test("a directory that is moved, or whose link is changed, only gets a warning",
   fs.renameSync(moved, `${moved}-moved`);
   fs.rmSync(link);
   fs.symlinkSync(scratch(), link);
-  for (let i = 0; i < 4; i++) await sleep(550);
+  await eventually("both warn", () => warnings.length >= 2);
+  for (let i = 0; i < 2; i++) await sleep(550);
   process.off("warning", note);
   for (const database of databases) await put(database, "key", "kept").finally(database.close);
   assert.equal(
-    warnings.map((one) => one.split(": the directory was moved")[0]),
-    [moved, link],
+    warnings.map((one) => one.split(": the directory was moved")[0]).sort(),
+    [moved, link].sort(),
   );
   for (const path of [`${moved}-moved`, target])
     assert.is(await using(path, (database) => get(database, "key")), "kept");
@@ -125,7 +137,7 @@ test("a shared database stops if another one is put at its path", async () => {
   const database = await open(path, { shared: true });
   fs.renameSync(path, `${path}-old`);
   fs.renameSync(other, path);
-  for (let i = 0; i < 3; i++) await sleep(550);
+  await stops(database);
   assert.match(await failureOf(put(database, "key", "later")), /has stopped: .* or replaced/);
   await database.close();
 });
@@ -135,7 +147,7 @@ test("unstable inode numbers, failing calls and another working directory stop n
   const cwd = process.cwd();
   process.chdir(path);
   const database = await open(".").finally(() => process.chdir(cwd));
-  const { statSync } = fs;
+  const { stat, statSync } = fs;
   let calls = 0;
   const unreliable = (file: string, options?: object): unknown => {
     const isLog = file.includes("log-");
@@ -145,14 +157,19 @@ test("unstable inode numbers, failing calls and another working directory stop n
     if (typeof stats?.ino === "bigint" && isLog) stats.ino += BigInt(calls);
     return stats;
   };
-  Object.assign(fs, { statSync: unreliable });
+  const pooled = (file: string, options: object, done: (...outcome: unknown[]) => void): void =>
+    void new Promise((resolve) => resolve(unreliable(file, options))).then(
+      (stats) => done(null, stats),
+      done,
+    );
+  Object.assign(fs, { stat: pooled, statSync: unreliable });
   syncBuiltinESMExports();
   try {
     for (let i = 0; i < 40; i++) await put(database, "key", `${i}`).then(() => sleep(60));
-    assert.ok(calls >= 7);
+    await eventually("a call has failed", () => calls >= 7);
     await database.close();
   } finally {
-    Object.assign(fs, { statSync });
+    Object.assign(fs, { stat, statSync });
     syncBuiltinESMExports();
   }
 });

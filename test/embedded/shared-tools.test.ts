@@ -60,7 +60,7 @@ test("a writing tool serves other tools, hands over to an application, and takes
     await put(tool, "key", "fourth");
     assert.is(ownerOf(directory), "tool");
   });
-  assert.equal(readdirSync(directory), ["pd", "store"]);
+  assert.equal(readdirSync(directory), [".gitignore", "pd", "store"]);
 });
 
 test("a watch of a reading tool gets each commit of owners that come and go, and never owns", async () => {
@@ -82,7 +82,7 @@ test("a watch of a reading tool gets each commit of owners that come and go, and
     await using(directory, body, SHARED);
     assert.is(await next(), "its last");
     assert.is(text(await client.get("key")), "its last");
-    assert.equal(readdirSync(directory), ["pd", "store"]);
+    assert.equal(readdirSync(directory), [".gitignore", "pd", "store"]);
   });
 });
 

@@ -52,7 +52,7 @@ test("a transaction, a watch and an expiry go on after the owner has closed", ()
     assert.is(await nextKey(), "later");
     await eventually("it expires", async () => (await get(guest, "brief")) === undefined);
     await guest.close();
-    assert.equal(readdirSync(directory), ["pd", "store"]);
+    assert.equal(readdirSync(directory), [".gitignore", "pd", "store"]);
   }));
 
 test("a new process respects the locks of an older one", () =>
@@ -74,7 +74,7 @@ test("a guest takes a backup, and can close during a takeover", () =>
     assert.is((await restore(backup, scratch())).keys, 1);
     await owner.close();
     await guest.close();
-    assert.equal(readdirSync(directory), ["pd", "store"]);
+    assert.equal(readdirSync(directory), [".gitignore", "pd", "store"]);
   }));
 
 test("an open without the option excludes one with it, in either order", () =>

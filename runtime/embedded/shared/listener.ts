@@ -33,10 +33,11 @@ const listening = new Set<Listener>();
 const closeAtExit = (): void => listening.forEach((listener) => listener.close());
 
 export class Listener implements Guests {
+  /** That of its socket. */
+  readonly name: string;
   readonly #directory: PinnedDirectory;
   readonly #options: NodesOptions;
   readonly #handOver: (() => void) | undefined;
-  readonly #name: string;
   readonly #token = newSecret();
   readonly #connections = new Set<Socket>();
   readonly #hosts: Promise<Hosts>;
@@ -48,18 +49,23 @@ export class Listener implements Guests {
   /** The caller holds the lock of `directory`. Only a tool gives `handOver`. */
   constructor(directory: PinnedDirectory, options: NodesOptions, handOver?: () => void) {
     this.#handOver = handOver;
-    this.#name = newSocketName(handOver !== undefined);
+    this.name = newSocketName(handOver !== undefined);
     this.#directory = directory;
     this.#options = options;
     this.#hosts = new Promise((resolve) => (this.#resolveHosts = resolve));
   }
 
-  /** False if the file system has no sockets. Guests wait until `serve` is called. */
+  /**
+   * False if the file system has no sockets. Guests wait until `serve` is called. A later call
+   * replaces a removed socket, and keeps its connections.
+   */
   listen(): boolean {
+    this.#stopListening?.();
+    this.#stopListening = undefined;
     const path = pathOf(this.#directory);
     for (const name of readdirSync(path).filter(isListenerEntry)) this.#remove(name);
-    const draft = this.#name.replace(SOCKET_PREFIX, DRAFT_PREFIX);
-    this.#stopListening = listenIn(path, draft, this.#name, (socket) => this.#accept(socket));
+    const draft = this.name.replace(SOCKET_PREFIX, DRAFT_PREFIX);
+    this.#stopListening = listenIn(path, draft, this.name, (socket) => this.#accept(socket));
     if (listening.size === 0) process.on("exit", closeAtExit);
     listening.add(this);
     return this.#stopListening !== undefined;
@@ -78,7 +84,7 @@ export class Listener implements Guests {
   close(): void {
     if (!listening.delete(this)) return;
     if (listening.size === 0) process.off("exit", closeAtExit);
-    this.#remove(this.#name);
+    this.#remove(this.name);
     this.#stopListening?.();
     for (const socket of this.#connections) socket.destroy();
   }

@@ -6,6 +6,7 @@ import { describeRefusal } from "../../files/denials.ts";
 import { lockDirectory, type LockResult, probeLocks } from "../../files/lock.ts";
 import { isInUse } from "../directory.ts";
 import { type NodesOptions, startNodes } from "../nodes.ts";
+import { restoreEntries } from "./entries.ts";
 import { Listener } from "./listener.ts";
 import type { Obstacle, RoleEnd } from "./ownership.ts";
 import { isDenial, namesDenial } from "./permissions.ts";
@@ -44,7 +45,9 @@ export async function becomeOwner(
     if (isTool) handOver = () => resolve({ type: "application_joined" });
   });
   const listener = new Listener(locked.pinned, options, handOver);
+  let stopRestoring: (() => void) | undefined;
   const release = (): void => {
+    stopRestoring?.();
     listener.close();
     locked.lock.release();
   };
@@ -52,7 +55,8 @@ export async function becomeOwner(
   try {
     const cause = candidate.problem();
     if (cause !== undefined) return { type: "failed", cause };
-    if (!listener.listen() && !isTool) throw new Error("no Unix socket can be created in it");
+    if (listener.listen()) stopRestoring = restoreEntries(locked.pinned, locked.lock, listener);
+    else if (!isTool) throw new Error("no Unix socket can be created in it");
     return (owner = await startOwner({ ...options, guests: listener }, wanted, release));
   } finally {
     if (owner === undefined || "type" in owner) release();

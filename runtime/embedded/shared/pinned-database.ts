@@ -1,7 +1,7 @@
 /**
  * Keeps a client from going on in another database at the same path, such as a new and empty one.
  */
-import { closeSync, fstatSync } from "node:fs";
+import { closeSync, existsSync, fstatSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { leadsTo, type PinnedDirectory, pinDirectory } from "../../files/directory.ts";
 import { layoutProblem, MEMBER_DIRECTORY, STORE_DIRECTORY } from "../directory.ts";
@@ -10,12 +10,21 @@ const MOVED = "its directory was moved or replaced while in use";
 const REMOVED = "its files were removed or replaced while in use";
 
 export class PinnedDatabase {
+  /** Its path has no links. */
   readonly directory: PinnedDirectory;
+  readonly #given: string;
+  /** Their paths are relative to the directory. */
   readonly #folders: PinnedDirectory[] = [];
   #exists = false;
 
   constructor(path: string) {
-    this.directory = pinDirectory(path);
+    this.#given = path;
+    this.directory = pinDirectory(realpathSync(path));
+  }
+
+  /** The path that was given, or the directory's own if a link in that path is gone. */
+  path(): string {
+    return existsSync(this.#given) ? this.#given : this.directory.path;
   }
 
   /** To be called once the database serves. From then on it must stay at its path. */
@@ -24,7 +33,7 @@ export class PinnedDatabase {
     this.#exists = true;
     for (const name of [MEMBER_DIRECTORY, STORE_DIRECTORY]) {
       try {
-        this.#folders.push(pinDirectory(join(this.directory.path, name)));
+        this.#folders.push({ ...pinDirectory(join(this.path(), name)), path: name });
       } catch {
         // A guest needs no permission for it, and `problem` notices a missing one.
       }
@@ -32,11 +41,12 @@ export class PinnedDatabase {
   }
 
   problem(): string | undefined {
-    const { path } = this.directory;
-    if (!isInPlace(this.directory))
+    const path = this.path();
+    if (!isInPlace({ ...this.directory, path }))
       return fstatSync(this.directory.fd).nlink === 0 ? REMOVED : MOVED;
     if (!this.#exists) return undefined;
-    if (!this.#folders.every(isInPlace)) return REMOVED;
+    if (!this.#folders.every((one) => isInPlace({ ...one, path: join(path, one.path) })))
+      return REMOVED;
     // Without its logs, the next owner would create a database.
     return layoutProblem(path, false) && (layoutProblem(path, true) ?? REMOVED);
   }

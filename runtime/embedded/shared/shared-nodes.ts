@@ -3,7 +3,7 @@ import { randomInt } from "node:crypto";
 import { unreachable } from "../../../engine/base/assert.ts";
 import { timedOutAfter } from "../../../engine/client/calls/error-texts.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
-import { makeDirectory } from "../../files/disk.ts";
+import { makeDirectory } from "../../files/directory.ts";
 import { problemOf } from "../../problem.ts";
 import { HAS_UNIX_SOCKETS } from "../../system.ts";
 import { NO_ADDRESS } from "../config.ts";
@@ -155,7 +155,7 @@ export class SharedNodes implements Nodes {
   }
 
   #look(): Input {
-    const { directory } = this.#options;
+    const directory = this.#pinned.path();
     const cause = this.#pinned.problem();
     if (cause !== undefined) {
       // An idle application would learn it only from its next call.
@@ -177,12 +177,12 @@ export class SharedNodes implements Nodes {
   }
 
   async #own(): Promise<Input> {
-    const { directory, log } = this.#options;
+    const directory = this.#pinned.path();
     const { participant, mayCreate } = this.#sharing;
     const isTakeover = this.#state.hasServed;
     this.transport.problem = "this process is taking over";
     const owner = await becomeOwner(
-      { ...this.#options, isTakeover },
+      { ...this.#options, directory, isTakeover },
       {
         isTool: participant !== "application",
         seen: this.#seen,
@@ -190,7 +190,7 @@ export class SharedNodes implements Nodes {
       },
     );
     if ("type" in owner) return owner;
-    log("info", "this process owns the shared database", { directory });
+    this.#options.log("info", "this process owns the shared database", { directory });
     if (!isTakeover) this.wasClosed = true;
     this.#role = owner;
     return { type: "acquired" };
@@ -198,7 +198,7 @@ export class SharedNodes implements Nodes {
 
   async #read(signal: AbortSignal): Promise<Input> {
     this.transport.problem = "this process is opening its files";
-    const reader = await becomeReader(this.#options);
+    const reader = await becomeReader({ ...this.#options, directory: this.#pinned.path() });
     if ("type" in reader) return reader;
     if (!this.#state.hasServed) this.wasClosed = true;
     const transport = this.#unstored.record(reader.transport);
