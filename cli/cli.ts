@@ -12,6 +12,7 @@ import {
   endOnSignalAsProcessOne,
   endWithReader,
   statusOf,
+  unsetEmptyVariables,
 } from "../runtime/cli/command-line.js";
 import { ignoreDebugSignal } from "../runtime/debug-signal.js";
 import { suggestCommands } from "../runtime/cli/suggestions.js";
@@ -21,6 +22,7 @@ import type * as Sim from "../simhost/cli/sim.js";
 ignoreDebugSignal();
 endOnSignalAsProcessOne();
 endWithReader();
+unsetEmptyVariables();
 const program = commandLine("rutile")
   .description("A distributed, transactional key-value database that speaks TiKV's protocol.")
   .version(`rutile ${RUTILE_VERSION}`, "-V, --version", "print the version");

@@ -29,6 +29,8 @@ export interface TlsFiles {
 export interface Connection {
   /** `host:port`, at least one. */
   readonly endpoints: readonly string[];
+  /** The environment variable that has given them, if any. */
+  readonly variable?: string;
   /** The options to pass to `connectRaw` and `connectTxn`. */
   readonly options: { readonly tls?: TlsFiles };
   /** For each operation, with its retries. */
@@ -55,24 +57,37 @@ export function addConnectionFlags(command: Command, timeoutSeconds: number = 10
 
 /** Checks the flags and reads their files. Connects to nothing: see `reachCluster`. */
 export function connectionOf(flags: ConnectionFlags): Connection {
+  const source = sourceOf("--pd", flags.pd);
   const texts = flags.pd.split(",").map((text) => text.trim());
   const tls = readTlsFlags(flags) ?? (texts.some((t) => t.startsWith("https:")) ? {} : undefined);
   const endpoints = texts.map((text) => {
     const address = parseAddress(text);
-    if (address === undefined || address.port === 0) refuse(`--pd needs host:port, not "${text}"`);
+    if (address === undefined || address.port === 0)
+      refuse(`${source} needs host:port, not "${text}"`);
     if (tls !== undefined && text.startsWith("http://")) {
-      refuse(`${text} is not encrypted, but TLS is requested: use https://`);
+      const named = source === "--pd" ? text : `${text} (${source})`;
+      refuse(`${named} is not encrypted, but TLS is requested: use https://`);
     }
     return formatAddress(address);
   });
   const timeoutMs = Number(flags.timeout);
   if (timeoutMs < 1 || timeoutMs > MAX_TIMEOUT_MS) refuse("--timeout must be from 1ms to 24h");
-  return { endpoints, options: tls === undefined ? {} : { tls }, timeoutMs };
+  return {
+    endpoints,
+    ...(source !== "--pd" && { variable: source }),
+    options: tls === undefined ? {} : { tls },
+    timeoutMs,
+  };
 }
 
 /** Undefined if no TLS flag is given. */
 export function readTlsFlags({ cacert = "", cert = "", key = "" }: TlsFlags): TlsFiles | undefined {
-  if ((cert === "") !== (key === "")) refuse("--cert and --key must be given together");
+  if ((cert === "") !== (key === "")) {
+    const given = cert === "" ? sourceOf("--key", key) : sourceOf("--cert", cert);
+    refuse(
+      `--cert and --key must be given together${given.startsWith("--") ? "" : `, but only ${given} is set`}`,
+    );
+  }
   const certificate = (pem: Buffer): X509Certificate => new X509Certificate(pem.toString());
   const authority = cacert === "" ? undefined : { ca: readPem("--cacert", cacert, certificate) };
   if (cert === "") return authority;
@@ -81,7 +96,9 @@ export function readTlsFlags({ cacert = "", cert = "", key = "" }: TlsFlags): Tl
     key: readPem("--key", key, createPrivateKey),
   };
   if (!certificate(own.cert).checkPrivateKey(createPrivateKey(own.key))) {
-    refuse(`${key} is not the key of the certificate in ${cert}`);
+    refuse(
+      `${withVariable("--key", key)} is not the key of the certificate in ${withVariable("--cert", cert)}`,
+    );
   }
   return { ...authority, ...own };
 }
@@ -95,9 +112,20 @@ function readPem(flag: string, path: string, parse: (pem: Buffer) => unknown): B
   } catch (error) {
     const kind = flag === "--key" ? "an unencrypted private key" : "a certificate";
     return refuse(
-      `${flag} ${path}: ${pem === undefined ? problemOf(error) : `not ${kind} in PEM`}`,
+      `${sourceOf(flag, path)} ${path}: ${pem === undefined ? problemOf(error) : `not ${kind} in PEM`}`,
     );
   }
+}
+
+/** For messages: the flag's environment variable if that has this value, and otherwise the flag. */
+function sourceOf(flag: string, value: string): string {
+  const variable = `RUTILE_${flag.slice(2).toUpperCase()}`;
+  return process.env[variable] === value ? variable : flag;
+}
+
+function withVariable(flag: string, value: string): string {
+  const source = sourceOf(flag, value);
+  return source === flag ? value : `${value} (${source})`;
 }
 
 function refuse(message: string): never {

@@ -52,6 +52,8 @@ export async function reachCluster(connection: Connection): Promise<Connection> 
   const first = await Promise.any(connection.endpoints.map(probe)).catch((error: unknown) => {
     if (withoutLeader !== undefined) return withoutLeader;
     const causes = (error as AggregateError).errors.map((cause: Error) => cause.message);
+    if (connection.variable !== undefined)
+      causes.push(`the address is from ${connection.variable}`);
     throw new CommandError(EXIT.unavailable, causes.join("; "));
   });
   done.abort();

@@ -10,7 +10,7 @@ export const queue = table("queue", "integer", "string", "string"); // due time,
 let connection;
 
 export function db() {
-  connection ??= connectTxn((process.env.RUTILE_PD ?? "127.0.0.1:2379").split(","));
+  connection ??= connectTxn((process.env.RUTILE_PD || "127.0.0.1:2379").split(","));
   return connection.client;
 }
 

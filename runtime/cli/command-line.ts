@@ -4,6 +4,7 @@ import { constants } from "node:os";
 import { Command, CommanderError } from "commander";
 import { printable } from "../printable.ts";
 import { problemOf } from "../problem.ts";
+import { pathWarnings } from "./path-arguments.ts";
 import { refuseUsage, USAGE_STATUS } from "./serve.ts";
 
 export interface Output {
@@ -24,12 +25,21 @@ export const commandLine = (name: string, { write, writeError }: Output = STANDA
     .enablePositionalOptions()
     .showSuggestionAfterError()
     .exitOverride()
+    .hook("preAction", (_, command) => {
+      for (const warning of pathWarnings(command)) writeError(`warning: ${printable(warning)}\n`);
+    })
     .configureOutput({
       writeOut: write,
       writeErr: writeError,
       outputError: (text, out) =>
         out(text.replace(/\n\(Did/, " (did").replace(/[^\n]+/g, printable)),
     });
+
+/** A line such as `RUTILE_PD=` in an environment file means that the variable is not set. */
+export function unsetEmptyVariables(): void {
+  for (const [name, value] of Object.entries(process.env))
+    if (name.startsWith("RUTILE_") && value === "") delete process.env[name];
+}
 
 /**
  * Ends the process when its standard output fails. If the reader has ended, as `head` does, that is

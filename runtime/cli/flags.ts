@@ -9,6 +9,7 @@ import type { Upstream } from "../config/upstream.ts";
 import { describeExpiry, expiryOf } from "../network/certificate-expiry.ts";
 import type { NodeTls } from "../network/tls.ts";
 import { type Output, STANDARD } from "./command-line.ts";
+import { pathWarning } from "../path-mistakes.ts";
 import { printable } from "../printable.ts";
 import { describeIgnored, refuseUsage } from "./serve.ts";
 
@@ -25,6 +26,9 @@ export const as =
 /** An empty flag means the default, as in `--log-file=""`. */
 export const withoutEmpty = <T extends object>(options: T): T =>
   Object.fromEntries(Object.entries(options).filter(([, value]) => value !== "")) as T;
+
+/** The keys of a configuration file whose values are paths. */
+const PATH_KEY = /[.-](?:dir|directory|path|file|filename|audit-log)$/;
 
 export interface ConfigFlags {
   readonly config?: string;
@@ -47,6 +51,10 @@ export function loadConfig<const S extends Schema, T extends { readonly ok: true
       ? { ok: true, values: {}, ignored: [] }
       : loadFile(config, schema, upstream);
   const made = loaded.values === undefined ? undefined : make(loaded.values);
+  for (const [key, value] of Object.entries(loaded.values ?? {})) {
+    const warning = PATH_KEY.test(key) ? pathWarning(key, value) : undefined;
+    if (warning !== undefined) STANDARD.writeError(`warning: ${printable(warning)}\n`);
+  }
   if (loaded.ok && made?.ok === true) {
     return {
       made,

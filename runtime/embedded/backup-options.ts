@@ -17,6 +17,7 @@ import {
   type OptionRules,
   rule,
 } from "../../engine/client/options.ts";
+import { pathWarning } from "../path-mistakes.ts";
 import { S3_URL } from "../backup/directory.ts";
 import { timestampOf } from "../backup/times.ts";
 import { rangeOfSubspace } from "../client/typed/subspace-range.ts";
@@ -137,7 +138,7 @@ export const RESTORE_RULES: OptionRules = {
   ...only("a cluster", "keyspace", "placement", "permissions", "resume"),
 };
 
-const emitWarning = (message: string): void => process.emitWarning(message, "RutileWarning");
+export const emitWarning = (message: string): void => process.emitWarning(message, "RutileWarning");
 
 /** Returns the options without those that are null or undefined. */
 export function checkedOptions<T extends TransferOptions>(options: T, rules: OptionRules): T {
@@ -162,17 +163,22 @@ export function rangeGiven({ prefix, start, end }: TransferOptions): KeyRange | 
   return range;
 }
 
-export function pathGiven(name: string, path: string | URL): string {
+type Warn = (message: string) => void;
+
+export function pathGiven(name: string, path: string | URL, warn: Warn): string {
   if (path instanceof URL && path.protocol === "file:") return fileURLToPath(path);
-  const isPath = typeof path === "string" && !/^$|^\w+:\/\/|^:memory:$/.test(path);
-  return isPath ? resolve(path) : misuse(name, "a path on a disk, or a file URL", path);
+  if (typeof path !== "string" || /^$|^\w+:\/\/|^:memory:$/.test(path))
+    return misuse(name, "a path on a disk, or a file URL as a URL object", path);
+  const warning = pathWarning(name, path);
+  if (warning !== undefined) warn(warning);
+  return resolve(path);
 }
 
-export const locationGiven = (name: string, location: string | URL): string =>
-  S3_URL.test(String(location)) ? String(location) : pathGiven(name, location);
+export const locationGiven = (name: string, location: string | URL, warn: Warn): string =>
+  S3_URL.test(String(location)) ? String(location) : pathGiven(name, location, warn);
 
-export const basesGiven = ({ base = [] }: TransferOptions): string[] =>
-  [base].flat().map((location) => locationGiven("base", location));
+export const basesGiven = ({ base = [] }: TransferOptions, warn: Warn): string[] =>
+  [base].flat().map((location) => locationGiven("base", location, warn));
 
 /** Makes a message name the options of a call instead of the flags of its command. */
 const withOptionNames = (message: string, rules: OptionRules): string =>

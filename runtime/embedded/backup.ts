@@ -19,6 +19,7 @@ import {
   BACKUP_RULES,
   type BackupOptions,
   basesGiven,
+  emitWarning,
   checkedOptions,
   locationGiven,
   rangeGiven,
@@ -60,8 +61,8 @@ export function backUp(
     const { closed } = source.ports;
     const at = (one: string): BackupDirectory =>
       openLocation(one, options, closed instanceof AbortSignal ? closed : undefined, BACKUP_FILES);
-    const directory = at(locationGiven(NAME, location));
-    const bases = basesGiven(options).map(at);
+    const directory = at(locationGiven(NAME, location, warn));
+    const bases = basesGiven(options, warn).map(at);
     const [resume, verify] = [options.resume === true, options.verify === true];
     // Before the lock, which removes temporary files.
     const [name] = resume ? [] : await directory.list();
@@ -94,7 +95,7 @@ export async function backUpToNowhere(
 ): Promise<BackupSummary> {
   const nothing = (): Promise<undefined> => Promise.resolve(undefined);
   const directory: Directory = {
-    path: locationGiven(NAME, location),
+    path: locationGiven(NAME, location, emitWarning),
     list: () => Promise.resolve([]),
     read: nothing,
     write: nothing,

@@ -6,6 +6,7 @@
 import { ClientError } from "../../engine/client/errors.ts";
 import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { simulatedHost } from "../client/override.ts";
+import { pathWarning } from "../path-mistakes.ts";
 import type { BackupOptions, RestoreOptions, TransferOptions } from "./backup-options.ts";
 import type { BackupSummary } from "./backup.ts";
 import { type Database, type LogEntry, openDatabase, type OpenOptions } from "./database.ts";
@@ -25,6 +26,12 @@ export async function open(
   directory: string | URL,
   options: OpenOptions = {},
 ): Promise<Database & AsyncDisposable> {
+  const warning = pathWarning("the directory of open", directory);
+  if (warning !== undefined)
+    process.emitWarning(
+      `${warning}. A file URL must be a URL object, and a server needs connectTxn`,
+      "RutileWarning",
+    );
   return (await openDatabase(directory, options)).database;
 }
 

@@ -27,7 +27,13 @@ import {
 } from "./backup-options.ts";
 import { runOf } from "./backup.ts";
 import { openDatabase, TOOL_OPTIONS } from "./database.ts";
-import { entriesOf, MEMBER_DIRECTORY, RESTORE_DIRECTORY, STORE_DIRECTORY } from "./directory.ts";
+import {
+  entriesOf,
+  hideDatabase,
+  MEMBER_DIRECTORY,
+  RESTORE_DIRECTORY,
+  STORE_DIRECTORY,
+} from "./directory.ts";
 
 /** A complete restore. */
 export interface RestoreSummary {
@@ -47,7 +53,8 @@ export function restoreDatabase(
   given: RestoreOptions = {},
 ): Promise<RestoreSummary> {
   return asCall(RESTORE_RULES, async (warn) => {
-    const [location, path] = [locationGiven("the backup", from), pathGiven("the directory", to)];
+    const location = locationGiven("the backup", from, warn);
+    const path = pathGiven("the directory", to, warn);
     const options = checkedOptions(given, RESTORE_RULES);
     checkLoadOptions({ ...options, prefix: rangeGiven({ prefix: options.prefix })?.start });
     const open = (one: string): BackupDirectory =>
@@ -61,7 +68,7 @@ export function restoreDatabase(
       allowsEarlyExpiry: options.allowEarlyExpiry === true,
       resume: false,
       verify: options.verify === true,
-      chain: await openChain(open(location), basesGiven(options).map(open), sha256),
+      chain: await openChain(open(location), basesGiven(options, warn).map(open), sha256),
     };
     const loaded = await withTargetDatabase(path, request.replace, (cluster) =>
       loadBackup(
@@ -112,6 +119,7 @@ async function withNewDatabase<T>(
       await syncDirectory(path);
     }
     await rm(staging, { recursive: true });
+    hideDatabase(path);
     return result;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;

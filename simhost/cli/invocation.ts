@@ -8,7 +8,7 @@ const PACKAGE = fileURLToPath(new URL("../../..", import.meta.url));
 function invocation(): string {
   // `npm run planted` sets RUTILE_COMMAND, so that printed commands plant the same bug again.
   const { RUTILE_COMMAND: given, npm_command: npmCommand } = process.env;
-  if (given !== undefined) return given;
+  if (given !== undefined && given !== "") return given;
   if (relative(PACKAGE, process.cwd()) === "") return IN_CLONE;
   return npmCommand === undefined ? "rutile sim" : "npx rutile sim";
 }

@@ -21,6 +21,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "problem.ts",
       "text.ts",
       "printable.ts",
+      "path-mistakes.ts",
       "byte-queue.ts",
       "recent-map.ts",
       "microtask.ts",
