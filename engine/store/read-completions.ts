@@ -11,6 +11,7 @@ import { continueScans } from "./resolved-ts/rounds.ts";
 import { continueSampling } from "./space/obsolete-data.ts";
 import { deleteExpired } from "./space/ttl.ts";
 import { resumeMeasuring } from "./split/checker.ts";
+import { resumeSplit } from "./split/requests.ts";
 import type { StoreTurn } from "./turn.ts";
 import { continueRereading } from "./disk/damage.ts";
 import { continueVerification } from "./verification/pass.ts";
@@ -28,6 +29,7 @@ export function resumeWaiters(turn: StoreTurn): void {
       case "region_size":
       case "split_keys": {
         const replica = turn.replicas.get(id as RegionId);
+        if (replica !== undefined && kind === "split_keys") resumeSplit(turn, replica);
         if (replica !== undefined)
           (kind === "apply" ? resumeApply : resumeMeasuring)(turn, replica);
         break;

@@ -37,6 +37,7 @@ export const MECHANISM_CHECKS: readonly string[] = [
     (check) => !EFFICIENCY_CHECKS.includes(check) && !INTERNAL_GUARANTEES.includes(check),
   ),
   "admitted requests",
+  "borders",
   "candidates",
   "connections",
   "counted I/O",

@@ -29,6 +29,7 @@ import { watchReplicaBounds } from "./bounds/replicas.ts";
 import { watchMaxTsSyncs } from "./bounds/max-ts.ts";
 import { watchJobRetries } from "./resources/job-retries.ts";
 import { watchOperators } from "./scheduling.ts";
+import { watchBorders } from "./borders.ts";
 import { watchRoutes } from "./routes.ts";
 import { watchLoadSplits } from "./load-splits.ts";
 import { watchFormats } from "./feature-level.ts";
@@ -78,6 +79,7 @@ export const CHECKERS: readonly ((world: World) => void)[] = [
   watchJobRetries,
   watchOperators,
   watchRoutes,
+  watchBorders,
   watchLoadSplits,
   watchRemovedVoters,
   watchFormats,

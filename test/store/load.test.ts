@@ -2,6 +2,7 @@ import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import { Ticket } from "../../engine/base/ids.ts";
 import * as idMap from "../../engine/base/id-map.ts";
+import { encodeKey } from "../../engine/mvcc/keys.ts";
 import { RawGetRequest, RawPutRequest, RawScanRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { isDecodable } from "../../engine/region/borders.ts";
@@ -10,7 +11,7 @@ import { DEFAULT_LOAD } from "../../engine/store/defaults.ts";
 import { hotspots } from "../../engine/store/load/hotspots.ts";
 import type { LoadConfig } from "../../engine/store/types.ts";
 import { suite } from "../harness.ts";
-import { bytes, commitCall, contextOf, prewriteCall } from "./calls.ts";
+import { bytes, commitCall, contextOf, getCall, prewriteCall } from "./calls.ts";
 import { RunningCluster } from "./clients.ts";
 import { testConfig, type Node } from "./harness.ts";
 
@@ -33,6 +34,22 @@ test("a region is split between two keys that are read much, but not for one", (
   };
   assert.is(regionsAfterReading("a"), 1);
   assert.is(regionsAfterReading("a", "z", "a", "z"), 2);
+});
+
+test("a split by load is at a stored key, although the requests name others", () => {
+  const cluster = new RunningCluster(3, { load: { ...DEFAULT_LOAD, splitQps: 8, detectMs: 2000 } });
+  const { node, replica } = cluster.leaderAt("");
+  const context = contextOf(replica);
+  for (const key of ["a$1", "z$1", "z$2"].map(Key)) {
+    cluster.call(node, prewriteCall(context, key, "x", 10n));
+    cluster.call(node, commitCall(context, key, 10n, 11n));
+  }
+  for (let i = 0; i < 40; i++) {
+    for (const key of ["a$1\0", "z$1\0"].map(Key)) cluster.call(node, getCall(context, key, 20n));
+    cluster.run(100);
+  }
+  const border = encodeKey(Key("z$2"));
+  assert.is(cluster.leaderAt(border).replica.region.startKey, border);
 });
 
 interface Saturation {

@@ -130,9 +130,8 @@ test("raw keys with a long prefix are split although their region has transactio
   }
 });
 
-test("an order to split such a region in half divides its raw keys", () => {
-  const cluster = mixed({ bytes: UNLIMITED });
-  const { placement } = cluster;
+/** PD answers the next region heartbeat with that order. */
+function orderSplitInHalf({ placement }: Cluster): void {
   const answer = placement.answer.bind(placement);
   placement.answer = (call) => {
     if (call.method !== "RegionHeartbeat") return answer(call);
@@ -146,6 +145,11 @@ test("an order to split such a region in half divides its raw keys", () => {
     });
     return { method: call.method, response };
   };
+}
+
+test("an order to split such a region in half divides its raw keys", () => {
+  const cluster = mixed({ bytes: UNLIMITED });
+  orderSplitInHalf(cluster);
   cluster.run(4000);
   assert.ok(mostSessions(cluster) <= 90, `${mostSessions(cluster)} keys`);
 });
@@ -231,6 +235,52 @@ test("versions of a key stay in one region, whose border clients can decode", ()
   }
 });
 
+/** A cluster whose tables hold 40 objects with 4 revisions each, in keys that differ early. */
+function withRevisions(split: Partial<StoreConfig["split"]>): [Cluster, Set<Key>] {
+  const { cluster } = watched({ rawBorders: false, ...split });
+  const stored = new Set<Key>();
+  for (let i = 0; i < 160; i++) {
+    const key = `${name(i % 40)}$${i}, and a long end` as Key;
+    commit(cluster, key, "x".repeat(300), BigInt(10 + 2 * i));
+    stored.add(encodeKey(key));
+  }
+  cluster.run(4000);
+  return [cluster, stored];
+}
+
+function assertStoredBorders(cluster: Cluster, stored: ReadonlySet<Key>, least: number): void {
+  const borders = regionsOf(cluster)
+    .slice(1)
+    .map(({ startKey }) => startKey);
+  assert.ok(borders.length >= least, `${borders.length} borders`);
+  assert.equal(
+    borders.filter((border) => !stored.has(border)),
+    [],
+  );
+}
+
+test("the borders of splits by size are stored keys", () => {
+  assertStoredBorders(...withRevisions({}), 8);
+});
+
+test("so are raw borders", () => {
+  const { cluster } = watched({ rawBorders: true });
+  const stored = new Set(Array.from({ length: 200 }, (_, i) => `${name(i)}, a long end` as Key));
+  for (const key of stored) put(cluster, key, "x".repeat(300));
+  cluster.run(4000);
+  assertStoredBorders(cluster, stored, 8);
+});
+
+test("one order splits in half at a stored key, although no block is cached", () => {
+  const [cluster, stored] = withRevisions({ bytes: UNLIMITED });
+  const { node } = cluster.leaderAt("");
+  assert.ok(node.state!.storage.tree.version.levels.write.flat().length > 0);
+  cluster.slowDown(node, 0);
+  orderSplitInHalf(cluster);
+  cluster.run(4000);
+  assertStoredBorders(cluster, stored, 1);
+});
+
 test("a region of one large key is left as it is, and reported", () => {
   const { cluster, asked } = watched({});
   for (let at = 10n; at < 400n; at += 10n) commit(cluster, name(0), "x".repeat(300), at);
@@ -259,7 +309,7 @@ test("a split waits for a follower that needs a snapshot, though not for ever", 
     const waited = withReplica(replica, { outgoing: isWanted ? [never] : [] });
     const byId = idMap.set(state.replicas.byId, replica.region.id, waited);
     node.state = { ...state, replicas: { ...state.replicas, byId } };
-    for (let i = 0; i < 3; i++) put(cluster, name(i), "x".repeat(2500));
+    for (let i = 0; i < 4; i++) put(cluster, name(i), "x".repeat(2500));
     cluster.run(ms);
     return splitsIn(asked).length;
   };

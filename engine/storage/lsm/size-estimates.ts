@@ -68,7 +68,7 @@ export const mayHaveAny = (stack: Stack, cf: ColumnFamily, range: KeyRange): boo
   );
 
 /** The sources of a family, newest first; of tables only those that overlap the range. */
-function* sourcesOf(
+export function* sourcesOf(
   { memtable, layers, version }: Stack,
   cf: ColumnFamily,
   { start, end }: KeyRange,

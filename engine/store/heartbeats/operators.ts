@@ -8,7 +8,7 @@ import { epochOf } from "../../region/descriptor.ts";
 import { drive } from "../../region/drive.ts";
 import { canOrder, configurationChange, type MemberOrder } from "../../region/members.ts";
 import { rememberPeers, type Replica } from "../../region/replica.ts";
-import { onSplitOrder } from "../split/checker.ts";
+import { onSplitOrder } from "../split/requests.ts";
 import { mayVoidMemoryLocks, proposeMemoryLocks } from "../locks/memory.ts";
 import { onMergeOrder } from "../replicas/merges.ts";
 import { isInMerge } from "../../region/merge/propose.ts";

@@ -16,8 +16,8 @@ import { wakeForRequest } from "../../region/wake.ts";
 import { mayHaveAny } from "../../storage/lsm/size-estimates.ts";
 import { stackOf } from "../../storage/state.ts";
 import { DEFAULT_LOAD } from "../defaults.ts";
-import { splitAt } from "../split/checker.ts";
-import { keepsRawSplitKeys, splitKeysIn } from "../split/propose.ts";
+import { keepsRawSplitKeys } from "../split/propose.ts";
+import { splitNear } from "../split/requests.ts";
 import { compareKeys, type Histogram, histogramOf, planSplit } from "./histogram.ts";
 import { isRead, MAX_SAMPLES, weighBy, workOfFlow } from "./samples.ts";
 import type { Counters, FlowWindow, ProcessorUse, Sample, SplitCandidate } from "./state.ts";
@@ -101,8 +101,7 @@ export function onLoadSplits(turn: LoadTurn, offers: readonly LoadSplit[]): void
     const replica = gain >= minGain ? ledReplica(turn, regionId) : undefined;
     const keys = replica && keysToSpread(turn, replica, offer);
     if (replica === undefined || keys === undefined) continue;
-    const boundaries = splitKeysIn(turn, replica, keys);
-    if (!split(turn, replica, boundaries, SPLIT_TO_SPREAD, { parts: keys.length + 1 })) continue;
+    if (!split(turn, replica, keys, SPLIT_TO_SPREAD, { parts: keys.length + 1 })) continue;
     const candidates = new Map(turn.load.window.candidates);
     candidates.delete(regionId);
     turn.load = { ...turn.load, window: { ...turn.load.window, candidates } };
@@ -172,7 +171,7 @@ function split(
   message: string,
   details: LogEffect["fields"],
 ): boolean {
-  if (boundaries.length === 0 || !splitAt(turn, wakeForRequest(turn, replica), boundaries))
+  if (boundaries.length === 0 || !splitNear(turn, wakeForRequest(turn, replica), boundaries))
     return false;
   const fields = { region: replica.region.id, ...details };
   turn.effects.push({ type: "log", level: "info", message, fields });

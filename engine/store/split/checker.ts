@@ -8,13 +8,14 @@ import type { UnsplittableRegion } from "../../protocol/gen/pdpb.ts";
 import { isLeader } from "../../raft/query.ts";
 import { epochOf, isInitialized } from "../../region/descriptor.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
-import { isWaiting, tryRead, type WaiterKind } from "../../region/try-read.ts";
+import { isWaiting, tryRead } from "../../region/try-read.ts";
 import { withLists } from "../../region/worklists.ts";
 import { type SizeEstimate, estimateSizes } from "../../storage/lsm/size-estimates.ts";
 import { stackOf } from "../../storage/state.ts";
-import { chooseSplitKeys, bytesOf, candidatesOf, keysOf, middleKey, sumOf } from "./split-keys.ts";
+import { bytesOf, keysOf, middleKey, splitKeysBySize, sumOf } from "./split-keys.ts";
 import { askForIds, isSplitting, keepsRawSplitKeys } from "./propose.ts";
-import type { SplitConfig } from "../types.ts";
+import { regionData } from "./whole-keys.ts";
+import type { SizeLimit, SplitConfig } from "../types.ts";
 import { reportSoon } from "../pd/report-soon.ts";
 import type { SplitTurn } from "./turn.ts";
 import type { RegionSize } from "./state.ts";
@@ -25,6 +26,8 @@ import { UncompressedBytes } from "../../base/sizes.ts";
  * that takes longer is too large to send.
  */
 const MOST_DELAYS = 3;
+
+export const SPLIT_BY_SIZE = "region is too large: it will be split";
 
 /** The estimate for the region's current range, if there is one. */
 export function sizeOf({ sizes }: SplitTurn, replica: Replica): RegionSize | undefined {
@@ -66,12 +69,12 @@ export function measureRegions(turn: SplitTurn, skipped: number): void {
 
 /** GC and compactions shrink a region without a write to it. PD needs to know, to merge it. */
 function recheckNext(turn: SplitTurn, count: number): void {
-  const { known, begunAt, done, rechecked } = turn.sizes;
+  const { known, begunAt, done, rechecked, waiting } = turn.sizes;
   if (rechecked === undefined || count === 0) return;
   const next: Replica[] = [];
   const { byId } = turn.replicas.done();
   const last = idMap.findId(byId, rechecked + 1, (replica) => next.push(replica) === count);
-  turn.sizes = { known, begunAt, done, rechecked: last };
+  turn.sizes = { known, begunAt, done, rechecked: last, waiting };
   for (const replica of next) recheck(turn, replica);
 }
 
@@ -126,7 +129,7 @@ function isToMeasure(turn: SplitTurn, replica: Replica): boolean {
 }
 
 function measure(turn: SplitTurn, replica: Replica): void {
-  const estimates = estimatesIn(turn, replica, "region_size", Number.POSITIVE_INFINITY);
+  const estimates = estimatesIn(turn, replica);
   if (estimates === undefined) return;
   const size: RegionSize = {
     bytes: UncompressedBytes(Math.round(sumOf(estimates, bytesOf))),
@@ -144,7 +147,7 @@ function measure(turn: SplitTurn, replica: Replica): void {
   if (excess === undefined || isDelayed) return;
   if (replica.region.isInFlashback || isSplitting(turn, replica)) return;
   const found = findSplitKeys(turn, replica, size, excess);
-  // The region is measured again when the indexes have arrived. Its delays must still count then.
+  // The region is measured again when the blocks have arrived. Its delays must still count then.
   if (isWaiting(turn, "split_keys", regionId(replica))) keep(turn, replica, { ...size, delays });
   if (found === undefined) return;
   const { boundaries } = found;
@@ -160,44 +163,9 @@ function measure(turn: SplitTurn, replica: Replica): void {
   turn.effects.push({
     type: "log",
     level: "info",
-    message: "region is too large: it will be split",
+    message: SPLIT_BY_SIZE,
     fields: { ...fields, parts: boundaries.length + 1 },
   });
-}
-
-/** Starts a split at exactly these boundaries, unless the region cannot be split now. */
-export function splitAt(turn: SplitTurn, replica: Replica, boundaries: readonly Key[]): boolean {
-  if (replica.region.isInFlashback || replica.damaged !== undefined || isSplitting(turn, replica))
-    return false;
-  askForIds(turn, replica, undefined, boundaries, true);
-  return true;
-}
-
-/** The placement driver orders a split at `keys`, or in half by size if there are none. */
-export function onSplitOrder(turn: SplitTurn, replica: Replica, keys: readonly Key[]): void {
-  if (keys.length > 0) splitAt(turn, replica, keys);
-  else splitBySize(turn, replica, Number.POSITIVE_INFINITY, 1);
-}
-
-/** Splits off up to `atOnce` regions of `targetBytes`, or of half the region if that is less. */
-export function splitBySize(
-  turn: SplitTurn,
-  replica: Replica,
-  targetBytes: number,
-  atOnce: number,
-): void {
-  const size = sizeOf(turn, replica);
-  if (size === undefined || size.bytes === 0 || replica.damaged !== undefined) return;
-  if (replica.region.isInFlashback || isSplitting(turn, replica)) return;
-  const target = Math.min(size.bytes * 0.45, targetBytes);
-  // A border behind nearly all data is taken only if there is no other.
-  for (const rest of [target / 4, 1]) {
-    const split = { ...turn.storeConfig.split, bytes: { target, max: target + rest }, atOnce };
-    const boundaries = findSplitKeys(turn, replica, size, "bytes", split)?.boundaries;
-    // PD repeats its order, and a client its scan.
-    if (boundaries === undefined || isWaiting(turn, "split_keys", regionId(replica))) return;
-    if (boundaries.length > 0) return askForIds(turn, replica, undefined, boundaries);
-  }
 }
 
 function keep(turn: SplitTurn, replica: Replica, size: RegionSize): void {
@@ -227,42 +195,40 @@ const isFarTooLarge = ({ bytes, keys }: SplitConfig, size: RegionSize): boolean 
 const ESTIMATES_PER_REGION = 16;
 const MAX_ESTIMATES = 128;
 
-/** Undefined without size estimates. `largeKey` is set if there is no boundary. */
-function findSplitKeys(
+/**
+ * Undefined if a block is corrupt, or is still being read. `largeKey` is set if there is no
+ * boundary. All `limits` have the same target. It is a single read, because the end of one releases
+ * the blocks that have arrived for its waiter.
+ */
+export function findSplitKeys(
   turn: SplitTurn,
-  replica: Replica,
+  { region }: Replica,
   size: RegionSize,
   excess: Excess,
-  split: SplitConfig = turn.storeConfig.split,
+  limits: readonly SizeLimit[] = [turn.storeConfig.split[excess]],
+  atOnce: number = turn.storeConfig.split.atOnce,
 ): { readonly boundaries: readonly Key[]; readonly largeKey?: Key } | undefined {
-  const limit = split[excess];
-  const regions = Math.min(size[excess] / limit.target, MAX_ESTIMATES / ESTIMATES_PER_REGION);
+  const regions = Math.min(size[excess] / limits[0]!.target, MAX_ESTIMATES / ESTIMATES_PER_REGION);
   const grain = size.bytes / regions / ESTIMATES_PER_REGION;
-  const estimates = estimatesIn(turn, replica, "split_keys", grain);
-  if (estimates === undefined) return undefined;
-  const lists = candidatesOf(
-    stackOf(turn.storage),
-    replica.region,
-    estimates,
-    keepsRawSplitKeys(turn),
-  );
-  const weigh = excess === "bytes" ? bytesOf : keysOf(estimates);
-  for (const candidates of lists) {
-    const boundaries = chooseSplitKeys(candidates, estimates, weigh, limit, split.atOnce);
+  const range = { start: region.startKey, end: region.endKey };
+  const data = regionData(stackOf(turn.storage), region, keepsRawSplitKeys(turn));
+  const read = tryRead(turn, "split_keys", region.id, (view) => {
+    const estimates = estimateSizes(data.stack, view, range, grain);
+    if (view.reads.hasMissed) return undefined;
+    const weigh = excess === "bytes" ? bytesOf : keysOf(estimates);
+    const boundaries = splitKeysBySize(data, view, estimates, weigh, limits, atOnce);
     if (boundaries.length > 0) return { boundaries };
-  }
-  return { boundaries: [], largeKey: middleKey(estimates, weigh) };
+    return { boundaries, largeKey: middleKey(estimates, weigh) };
+  });
+  return read.type === "value" ? read.value : undefined;
 }
 
 /** Undefined if a table index is corrupt, or is still being read. */
-function estimatesIn(
-  turn: SplitTurn,
-  { region }: Replica,
-  waiter: WaiterKind,
-  grain: number,
-): readonly SizeEstimate[] | undefined {
+function estimatesIn(turn: SplitTurn, { region }: Replica): readonly SizeEstimate[] | undefined {
   const range = { start: region.startKey, end: region.endKey };
   const stack = stackOf(turn.storage);
-  const read = tryRead(turn, waiter, region.id, (view) => estimateSizes(stack, view, range, grain));
+  const read = tryRead(turn, "region_size", region.id, (view) =>
+    estimateSizes(stack, view, range, Number.POSITIVE_INFINITY),
+  );
   return read.type === "value" ? read.value : undefined;
 }

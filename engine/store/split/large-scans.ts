@@ -3,7 +3,8 @@
  * take a region's pairs in pages, but they repeat the scan on the smaller regions.
  */
 import type { RegionId } from "../../base/ids.ts";
-import { refreshSize, splitBySize } from "./checker.ts";
+import { refreshSize } from "./checker.ts";
+import { splitBySize } from "./requests.ts";
 import type { SplitTurn } from "./turn.ts";
 
 export function splitForScans(turn: SplitTurn, regions: ReadonlyMap<RegionId, number>): void {

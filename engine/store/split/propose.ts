@@ -94,11 +94,7 @@ export function askForIds(
 }
 
 /** The new boundaries of a split at `wanted`. */
-export function splitKeysIn(
-  turn: SplitTurn,
-  { region }: Replica,
-  wanted: readonly Key[],
-): readonly Key[] {
+function splitKeysIn(turn: SplitTurn, { region }: Replica, wanted: readonly Key[]): readonly Key[] {
   const keys = splitKeys(region, wanted);
   return keepsRawSplitKeys(turn) ? keys : splitKeys(region, keys.flatMap(bordersFor));
 }

@@ -1,13 +1,13 @@
 /** Chooses the split keys of an oversized region from size estimates. */
 import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import { ceilMemcomparable, decodeMemcomparable } from "../../base/memcomparable.ts";
-import type { Region } from "../../protocol/gen/metapb.ts";
 import { borderAt } from "../../region/borders.ts";
 import { splitKeys } from "../../region/split.ts";
-import { mayHaveAny, type SizeEstimate } from "../../storage/lsm/size-estimates.ts";
-import type { Stack } from "../../storage/lsm/types.ts";
+import type { SizeEstimate } from "../../storage/lsm/size-estimates.ts";
+import type { ReadView } from "../../storage/table/cache.ts";
 import type { ColumnFamily } from "../../storage/types.ts";
 import type { SizeLimit } from "../types.ts";
+import { type RegionData, wholeKeyFrom } from "./whole-keys.ts";
 
 /** What is added up of size estimates. */
 export type Measure = (estimate: SizeEstimate) => number;
@@ -27,21 +27,37 @@ export function keysOf(estimates: readonly SizeEstimate[]): Measure {
   return sumOf(estimates, raw) > sumOf(estimates, versions) ? raw : versions;
 }
 
+/** Up to `most` stored keys that divide the region by the first of `limits` that allows any. */
+export function splitKeysBySize(
+  data: RegionData,
+  tables: ReadView,
+  estimates: readonly SizeEstimate[],
+  measure: Measure,
+  limits: readonly SizeLimit[],
+  most: number,
+): readonly Key[] {
+  const lists = candidatesOf(data, estimates);
+  for (const limit of limits) {
+    for (const candidates of lists) {
+      const chosen = chooseSplitKeys(candidates, estimates, measure, limit, most);
+      const whole = chosen.flatMap((border) => wholeKeyFrom(data, tables, border) ?? []);
+      const keys = splitKeys(data.region, whole);
+      if (keys.length > 0 || tables.reads.hasMissed) return keys;
+    }
+  }
+  return [];
+}
+
 /**
  * Lists of ascending borders within `region` at which size estimates begin, the preferred list
  * first. Clients decode borders, so raw ones are only for keys that no encoded key separates.
  */
-export function candidatesOf(
-  data: Stack,
-  region: Region,
+function candidatesOf(
+  { region, isRaw }: RegionData,
   estimates: readonly SizeEstimate[],
-  keepsRawKeys: boolean,
 ): readonly (readonly Key[])[] {
   const starts = estimates.map(({ start }) => start);
-  const range = { start: region.startKey, end: region.endKey };
-  // Each value of a transaction has a lock or a record in `write`.
-  if (keepsRawKeys && !mayHaveAny(data, "write", range) && !mayHaveAny(data, "lock", range))
-    return [splitKeys(region, starts)];
+  if (isRaw) return [splitKeys(region, starts)];
   return [ceilMemcomparable, borderAt].map((round) => splitKeys(region, starts.map(round)));
 }
 

@@ -13,6 +13,17 @@ export interface Sizes {
   readonly done: number | undefined;
   /** Between rounds: the last region that was checked for having shrunk; undefined after all. */
   readonly rechecked: number | undefined;
+  /** At most one for each region whose reader of split keys waits for the disk. */
+  readonly waiting: readonly WaitingSplit[];
+}
+
+/** A split that was asked for outside the checker's rounds, at that version of its region. */
+export interface WaitingSplit {
+  readonly region: number;
+  readonly version: number;
+  readonly request:
+    | { readonly type: "by_size"; readonly targetBytes: number; readonly atOnce: number }
+    | { readonly type: "near"; readonly keys: readonly Key[] };
 }
 
 /** An estimate. */
@@ -35,4 +46,5 @@ export const noSizes = (): Sizes => ({
   begunAt: Number.NEGATIVE_INFINITY,
   done: undefined,
   rechecked: 0,
+  waiting: [],
 });
