@@ -31,14 +31,13 @@ export function mayLose(world: World, fault: string, ...machines: readonly Machi
   return reason === undefined;
 }
 
-/** Whether the servers that are lost already leave the region a quorum on its way to `target`. */
-export function mayRearrange(world: World, region: number, target: Arrangement): boolean {
+/** Whether the servers that are lost already leave a quorum to the voters that an order names. */
+export function mayRearrange(world: World, { voters }: Arrangement): boolean {
   const gone = goneServers(world);
-  const onTheWay = onTheWayTo(target, placedReplicas(world).get(region) ?? []);
   // A store that has lost its disk has lost its id too.
   const stays = (id: number): boolean =>
     world.stores.some((one) => one.id === id && !gone.has(one));
-  return isSafe(onTheWay, wantedReplicas(world), stays);
+  return isSafe({ voters, learners: [] }, wantedReplicas(world), stays);
 }
 
 function reasonToKeep(world: World, without: ReadonlySet<Machine>): string | undefined {

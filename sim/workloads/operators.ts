@@ -45,8 +45,8 @@ export function rearrange(world: World, { region, voters, learners }: Rearrangem
     withheld(world, "rearrange_region", "faults have struck half of the target's stores");
     return false;
   }
-  if (!mayRearrange(world, region, wanted)) {
-    withheld(world, "rearrange_region", "PD could make a lost store the second voter");
+  if (!mayRearrange(world, wanted)) {
+    withheld(world, "rearrange_region", "the order needs the vote of a lost store");
     return false;
   }
   order(world, leader, { type: "rearrange_region", region, ...wanted });

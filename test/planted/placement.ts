@@ -244,6 +244,34 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
     scenarios: ["swarm"],
   },
   {
+    id: "P43",
+    name: "a split by size takes the shortened keys of size estimates",
+    source: "Rutile 0.11.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/split/split-keys.ts",
+        find: "splitKeys(data.region, whole)",
+        replace: "splitKeys(data.region, whole.length > 0 ? chosen : whole)",
+      },
+    ],
+    scenarios: ["swarm-transactions"],
+  },
+  {
+    id: "P44",
+    name: "a sole voter's learner may be promoted before it has the configuration that demoted it",
+    source: "Rutile 0.11.0",
+    tier: 2,
+    edits: [
+      {
+        file: "engine/store/heartbeats/send.ts",
+        find: "voters.length < 3 && matched < index",
+        replace: "voters.length < 1 && matched < index",
+      },
+    ],
+    scenarios: ["rearrangements"],
+  },
+  {
     id: "H01",
     name: "a learner is promoted before the voter on its node is demoted",
     source: "the guarantees of nodes with several stores",

@@ -19,14 +19,19 @@ import { calmPutUs, PROBE_PUTS, slowness } from "../../sim/liveness/pace.ts";
 import { drawLatecomer } from "../../sim/liveness/latecomer.ts";
 import { heal } from "../../sim/liveness/phase.ts";
 import { giveStore } from "../../sim/kernel/inbox.ts";
-import { crash, loseDisk, startLater } from "../../sim/kernel/machines/process.ts";
+import { crash, startLater } from "../../sim/kernel/machines/process.ts";
 import type { Machine, StoreMachine, World } from "../../sim/kernel/world.ts";
 import { isCut } from "../../sim/network/network.ts";
 import { runUntil } from "../../sim/kernel/loop.ts";
 import { suite } from "../harness.ts";
 import { THREE, QUICK, running, called, without, violation } from "./running.ts";
 import { placedReplicas, replicasOf } from "../../sim/cluster/replicas.ts";
-import { EVERYBODY, type LeftOut, type PermanentFault } from "../../sim/cluster/left-out.ts";
+import {
+  EVERYBODY,
+  goneServers,
+  type LeftOut,
+  type PermanentFault,
+} from "../../sim/cluster/left-out.ts";
 import { unavailableOf } from "../../sim/cluster/unavailable.ts";
 import { rearrange } from "../../sim/workloads/operators.ts";
 
@@ -119,14 +124,40 @@ test("who is on its way out of a region is not left out, as it may be made a vot
   }
 });
 
-test("beside a lost store, a region is not ordered to have a single voter", async () => {
+test("beside a lost store, a region with a single voter gets the other store as its second", async () => {
+  const inOrder = (ids: readonly number[]): string => ids.toSorted((a, b) => a - b).join();
+  for (const [lost, other] of [
+    ["store 2", "store 3"],
+    ["store 3", "store 2"],
+  ] as const) {
+    const world = await running();
+    const [region = 0] = [...placedReplicas(world).keys()];
+    const isOrdered = (voters: string[], learners: string[]): boolean =>
+      rearrange(world, { type: "rearrange_region", region, voters, learners });
+    const store = (name: string): StoreMachine => called(world, name) as StoreMachine;
+    const voters = (): string => {
+      const { region: known, raft } = replicasOf(store("store 1"))[0]!;
+      const { voters: ids } = inForce(raft.history).configuration;
+      const peers = known.peers.filter(({ id }) => ids.includes(id as PeerId));
+      return inOrder(peers.map(({ storeId }) => storeId));
+    };
+    const wanted = inOrder([store("store 1").id, store(other).id]);
+    crash(world, store(lost), "power");
+    assert.ok(isOrdered(["store 1"], [lost, other]));
+    for (let i = 0; i < 100 && voters() !== wanted; i++)
+      await runUntil(world, world.timeUs + 50_000);
+    assert.is(voters(), wanted);
+  }
+});
+
+test("an order that needs the vote of a lost store is not given", async () => {
   const world = await running();
   const [region = 0] = [...placedReplicas(world).keys()];
   const isOrdered = (...voters: string[]): boolean =>
     rearrange(world, { type: "rearrange_region", region, voters, learners: [] });
-  loseDisk(world, called(world, "store 3") as StoreMachine);
-  assert.not(isOrdered("store 1"));
-  assert.ok(isOrdered("store 1", "store 2"));
+  goneServers(world).add(called(world, "store 3"));
+  assert.not(isOrdered("store 1", "store 3"));
+  assert.ok(isOrdered("store 1"));
 });
 
 /** A calm world in which store 3 is down, and was last seen with a replica that is `changed`. */

@@ -9,6 +9,7 @@ import {
   StoreStats,
   TimeInterval,
 } from "../../protocol/gen/pdpb.ts";
+import { inForce, isVoter } from "../../raft/configuration.ts";
 import { firstIndex, isLeader, progress, quorumActive, term } from "../../raft/query.ts";
 import { isInitialized, peerById } from "../../region/descriptor.ts";
 import {
@@ -194,11 +195,16 @@ function slowSnapshotMs({ now, regionConfig }: HeartbeatsTurn, { outgoing }: Rep
 
 /**
  * A peer whose next entry is no longer in the log needs a snapshot first, as does one that has lost
- * its data, the leader included.
+ * its data, the leader included. With fewer than three voters, a learner is also pending until it
+ * has the present configuration. That shows that it runs, and its promotion could make the quorum
+ * depend on it.
  */
 function pendingPeersOf({ now, regionConfig }: HeartbeatsTurn, replica: Replica): readonly Peer[] {
+  const { index, configuration } = inForce(replica.raft.history);
+  const { voters } = configuration;
   const behind = progress(replica.raft).filter(
-    ({ matched, dataLostMs, pendingSnapshot }) =>
+    ({ peer, matched, dataLostMs, pendingSnapshot }) =>
+      (voters.length < 3 && matched < index && !isVoter(configuration, peer)) ||
       pendingSnapshot !== undefined ||
       matched + 1 < firstIndex(replica.raft) ||
       now.monotonicMs - dataLostMs < regionConfig.raft.electionMs,

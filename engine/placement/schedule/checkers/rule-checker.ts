@@ -173,17 +173,21 @@ const uselessLearners = (
 const futureVoters = (fit: RegionFit): readonly Peer[] =>
   votingRules(fit).flatMap(({ peers }) => peers.filter(isLearner));
 
+const readyLearners = (info: RegionInfo, fit: RegionFit): readonly Peer[] =>
+  futureVoters(fit).filter((peer) => isLive(info, peer));
+
 const promoteLearner: Check = (context, info, fit) => {
   const learners = futureVoters(fit);
   const misplaced = learners.find((peer) => isMisplaced(context, info, fit, peer));
   if (misplaced !== undefined) return removal(context, misplaced);
-  const best = minBy(
-    learners.filter((peer) => !isBlocked(context, info, peer)),
-    ({ storeId }) => {
-      const { pool, peers } = ruleFitOn(fit, storeId)!;
-      return -isolationOf(pool, storeId, peers.filter(isVoter));
-    },
-  );
+  const candidates =
+    arrangementOf(info).voters.length === 1
+      ? readyLearners(info, fit)
+      : learners.filter((peer) => !isBlocked(context, info, peer));
+  const best = minBy(candidates, ({ storeId }) => {
+    const { pool, peers } = ruleFitOn(fit, storeId)!;
+    return -isolationOf(pool, storeId, peers.filter(isVoter));
+  });
   if (best === undefined || isPending(info, best)) return undefined;
   const store = best.storeId;
   const { goal } = withVoter(context, info, fit, ruleFitOn(fit, store)!, store);
@@ -246,7 +250,12 @@ function withVoter(
     view.settings[SWITCHES[replacementCause(view, peer)]] || !goal.voters.includes(peer.storeId);
   const old = replacedVoter(view, info, fit, place, store, mayReplace);
   // A region that lacks voters must not go back from two copies to one.
-  if (arrangementOf(info).voters.length === 1 && surplusVoters(info, fit) < 0) return { goal, old };
+  if (arrangementOf(info).voters.length === 1 && surplusVoters(info, fit) < 0) {
+    // Two voters survive no loss, so a third joins in the same change if it is ready.
+    const third = readyLearners(info, fit).find(({ storeId }) => storeId !== store);
+    const isWanted = third !== undefined && surplusVoters(info, fit) <= -2;
+    return { goal: isWanted ? withVote(goal, third.storeId) : goal, old };
+  }
   if (old !== undefined) return { goal: withoutVotes(goal, fit, [old]), old };
   // A sole voter survives no loss, so the second one does not wait for the third.
   const isEven = goal.voters.length > 2 && goal.voters.length % 2 === 0;

@@ -7,7 +7,7 @@ import { ConfChangeType } from "../../../protocol/gen/eraftpb.ts";
 import { Peer, PeerRole } from "../../../protocol/gen/metapb.ts";
 import type { ChangePeer } from "../../../protocol/gen/pdpb.ts";
 import { areMergeable } from "../../../region/merge/state.ts";
-import { isJoint, isVoter } from "../../catalog/peer.ts";
+import { isJoint, isLearner, isVoter } from "../../catalog/peer.ts";
 import { confVerOf, type RegionInfo, versionOf } from "../../catalog/registry.ts";
 import { isDown, isLive, isPending, type StoreHealth } from "../cluster/health.ts";
 import { type Nodes, sharedNodeOf, shareNode } from "../cluster/nodes.ts";
@@ -75,6 +75,7 @@ export function advance(
   let { current } = operator;
   if (sent !== undefined && isDone(sent, info)) current += 1;
   else if (isStale(operator, info) || blocksRepair(context, operator, info)) return end("cancel");
+  else if (promotesLostPeer(context, operator, info)) return end("cancel");
   else if (isTimedOut(context, operator)) return end("timeout");
   else if (sent !== undefined) return sent;
   for (; current < plan.steps.length; current++) {
@@ -154,6 +155,26 @@ function blocksRepair(
     2 * step.voters.filter((store) => isGone(store) || hasFailed(store)).length >=
       step.voters.length
   );
+}
+
+/** Whether the sent order, which would be repeated, gives a vote to a peer that is lost by now. */
+function promotesLostPeer(
+  context: OperatorContext,
+  { plan, order }: Operator,
+  info: RegionInfo,
+): boolean {
+  if (order === undefined || plan.unchecked === true) return false;
+  const changed =
+    order.type === "rearrange"
+      ? order.changes.map(({ peer }) => peer!)
+      : order.type === "promote"
+        ? [order.peer]
+        : [];
+  return changed.some(({ storeId, role }) => {
+    const present = peerOn(info, storeId);
+    if (role !== PeerRole.Voter || present === undefined || !isLearner(present)) return false;
+    return isDown(info, present) || viewOf(context).stores.get(storeId)?.health !== "up";
+  });
 }
 
 /** The peer that `step` demotes or removes is the leader. */
