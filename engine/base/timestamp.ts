@@ -44,6 +44,9 @@ export function composeTimestamp(physical: number, logical: number): Timestamp {
 /** Milliseconds since the Unix epoch. */
 export const physicalOf = (timestamp: Timestamp): number => Number(timestamp >> LOGICAL_SHIFT);
 
+export const logicalOf = (timestamp: Timestamp): number =>
+  Number(BigInt.asUintN(LOGICAL_BITS, timestamp));
+
 export const maxTimestamp = (a: Timestamp, b: Timestamp): Timestamp => (a > b ? a : b);
 
 /** The timestamp behind `timestamp`, which must not be the greatest. */

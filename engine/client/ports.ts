@@ -121,6 +121,13 @@ export interface DirectCalls {
   /** A response without an error, and with its commit timestamp. */
   get(key: Key, version: Timestamp): Direct<GetResponse>;
   read(call: DirectRead): Direct<DirectPairs>;
+  /** As `timestamp` and then `get`, for nodes in another process: it takes one round trip. */
+  getLatest?(key: Key, caller: DirectCaller): Direct<GetResponse>;
+}
+
+export interface DirectCaller {
+  readonly leftMs: number;
+  readonly signal: Signal | undefined;
 }
 
 /** Undefined if the call must be sent as a request. */

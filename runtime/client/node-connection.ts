@@ -9,8 +9,7 @@ import type { GrpcClient } from "../grpc/client.ts";
 import type { Method } from "../grpc/method.ts";
 import { INVALID_ARGUMENT } from "../grpc/status.ts";
 import { withLookupDelay } from "../network/lookup.ts";
-import { TIMERS } from "../timers.ts";
-import { MonotonicClock } from "./clock.ts";
+import { CallTimers } from "./call-timers.ts";
 import { ConnectQueue } from "./connect-queue.ts";
 import { TimestampStream } from "./timestamps.ts";
 
@@ -19,15 +18,18 @@ export class NodeConnection {
   readonly #address: string;
   readonly #queue: ConnectQueue;
   readonly #commands: CommandStream;
-  #timestamps: TimestampStream | undefined;
+  readonly #timestamps: TimestampStream;
 
-  constructor(client: GrpcClient, address: string) {
+  /** `later` runs its argument when the calls that should share a message have been made. */
+  constructor(client: GrpcClient, address: string, later: (run: () => void) => void) {
+    const timers = new CallTimers();
+    this.#timestamps = new TimestampStream(client, timers, later);
     this.#client = client;
     this.#address = address;
     this.#queue = new ConnectQueue(client, address);
     this.#commands = new CommandStream({
-      timers: TIMERS,
-      afterTurn: (run) => void setImmediate(run),
+      timers,
+      afterTurn: later,
       open: (events) => client.stream(TIKV_SERVICE.methods.BatchCommands, events),
       sendAlone: (call, options, done) =>
         void this.#unary<TikvReply>(TIKV_SERVICE.methods[call.method], call, options).then(done),
@@ -42,7 +44,6 @@ export class NodeConnection {
 
   async pd(call: PdCall, options: CallOptions): Promise<Answer<PdReply>> {
     if (call.method !== "Tso") return this.#unary(PD_METHODS[call.method], call, options);
-    this.#timestamps ??= new TimestampStream(this.#client, new MonotonicClock());
     const result = await this.#timestamps.ask(call.request, options);
     if (result.ok) return { ok: true, reply: { method: "Tso", response: result.reply } };
     return { ...result, message: withLookupDelay(result.message, this.#address) };
@@ -51,7 +52,7 @@ export class NodeConnection {
   /** Cancels the calls in progress. */
   close(): void {
     this.#queue.close();
-    this.#timestamps?.close();
+    this.#timestamps.close();
     this.#commands.close();
     this.#client.close();
   }

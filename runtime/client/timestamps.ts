@@ -2,6 +2,7 @@
 import type { Answer, CallOptions, Clock } from "../../engine/client/ports.ts";
 import { TimestampBatcher } from "../../engine/client/transport/timestamp-batcher.ts";
 import type { TsoRequest, TsoResponse } from "../../engine/protocol/gen/pdpb.ts";
+import type { Timers } from "../../engine/service/ports.ts";
 import type { GrpcClient } from "../grpc/client.ts";
 import { TsoStream } from "../grpc/tso-stream.ts";
 
@@ -9,12 +10,12 @@ export class TimestampStream {
   readonly #stream: TsoStream;
   readonly #batcher: TimestampBatcher;
 
-  constructor(client: GrpcClient, clock: Clock) {
-    this.#stream = new TsoStream(client);
+  constructor(client: GrpcClient, timers: Clock & Timers, later: (run: () => void) => void) {
+    this.#stream = new TsoStream(client, timers);
     this.#batcher = new TimestampBatcher(
       (request, timeoutMs) => this.#stream.send(request, timeoutMs),
-      clock,
-      () => new Promise((resolve) => setImmediate(resolve)),
+      timers,
+      () => new Promise(later),
     );
   }
 

@@ -5,6 +5,7 @@ import type { PdCall, PdReply, TikvCall, TikvReply } from "../../engine/protocol
 import { createGrpcClient } from "../grpc/client.ts";
 import type { Dial, TlsOptions } from "../grpc/client.ts";
 import { ConnectionCache } from "../grpc/connection-cache.ts";
+import { CallGathering } from "./call-gathering.ts";
 import { openFeedStream } from "./feed-stream.ts";
 import { NodeConnection } from "./node-connection.ts";
 
@@ -14,8 +15,14 @@ export { chance, MonotonicClock } from "./clock.ts";
 export class GrpcTransport implements Transport {
   readonly #tls: TlsOptions | undefined;
   readonly #dial: Dial | undefined;
+  readonly #gathering = new CallGathering();
   readonly #connections = new ConnectionCache(
-    (address) => new NodeConnection(createGrpcClient(address, this.#tls, this.#dial), address),
+    (address) =>
+      new NodeConnection(
+        createGrpcClient(address, this.#tls, this.#dial),
+        address,
+        this.#gathering.later,
+      ),
   );
   readonly #feeds = new Set<FeedStream>();
   readonly #timers: NodeJS.Timeout[] = [];
@@ -30,9 +37,11 @@ export class GrpcTransport implements Transport {
   tikv(address: string, call: TikvCall, options: CallOptions): Promise<Answer<TikvReply>> {
     if (this.#closed || options.signal?.aborted === true) return Promise.resolve(CANCELLED_UNSENT);
     const { connection, release } = this.#connections.acquire(address);
+    this.#gathering.began();
     return new Promise((resolve) =>
       connection.tikv(call, options, (answer) => {
         resolve(answer);
+        this.#gathering.ended();
         release();
       }),
     );
@@ -41,7 +50,9 @@ export class GrpcTransport implements Transport {
   async pd(endpoint: string, call: PdCall, options: CallOptions): Promise<Answer<PdReply>> {
     if (this.#closed || options.signal?.aborted === true) return CANCELLED;
     const { connection, release } = this.#connections.acquire(endpoint);
+    this.#gathering.began();
     const answer = await connection.pd(call, options);
+    this.#gathering.ended();
     release();
     return answer;
   }

@@ -36,8 +36,8 @@ export class LocalDirectCalls implements DirectCalls {
   timestamp(): Direct<Timestamp> {
     const nowMs = performance.now();
     this.#calls.made += 1;
-    if (this.#slices.hasTime(nowMs)) return this.#grant(nowMs);
-    return this.#later((laterMs) => this.#grant(laterMs));
+    if (this.#slices.hasTime(nowMs)) return this.grant(nowMs);
+    return this.#later((laterMs) => this.grant(laterMs));
   }
 
   get(key: Key, version: Timestamp): Direct<GetResponse> {
@@ -57,6 +57,15 @@ export class LocalDirectCalls implements DirectCalls {
     );
   }
 
+  /** As `get`, outside the time slices. Without `version`, it reads at a new timestamp.
+   * The value is a view of stored bytes. */
+  getNow(nowMs: number, key: Key, version: Timestamp | undefined): GetResponse | undefined {
+    const at = version ?? this.grant(nowMs);
+    if (at === undefined) return undefined;
+    if (!this.#store.reader.covers(at)) this.grant(nowMs);
+    return this.#store.get(nowMs, key, at);
+  }
+
   #later<T>(call: (nowMs: number) => T | undefined): Direct<T> {
     const turn = this.#slices.wait();
     if (turn === undefined) return undefined;
@@ -68,18 +77,18 @@ export class LocalDirectCalls implements DirectCalls {
   }
 
   #get(nowMs: number, key: Key, version: Timestamp): GetResponse | undefined {
-    if (!this.#store.reader.covers(version)) this.#grant(nowMs);
-    const response = this.#store.get(nowMs, key, version);
+    const response = this.getNow(nowMs, key, version);
     return response && copyOfGet(response);
   }
 
   #read(nowMs: number, call: DirectRead): DirectPairs | undefined {
-    if (!this.#store.reader.covers(call.request.version)) this.#grant(nowMs);
+    if (!this.#store.reader.covers(call.request.version)) this.grant(nowMs);
     const found = this.#store.read(nowMs, call);
     return found && { pairs: copyOfPairs(found.pairs), hasMore: found.hasMore };
   }
 
-  #grant(monotonicMs: number): Timestamp | undefined {
+  /** As `timestamp`, outside the time slices. */
+  grant(monotonicMs: number): Timestamp | undefined {
     if (this.#member.isStopped) return undefined;
     const issued = this.#readOnly?.now() ?? this.#fromOracle(monotonicMs);
     if (issued !== undefined) this.#store.reader.noteIssued(issued);

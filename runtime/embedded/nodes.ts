@@ -81,6 +81,7 @@ export interface Guests {
 export interface Hosts {
   readonly member: MemberHost;
   readonly store: StoreHost;
+  readonly direct: LocalDirectCalls;
   /** To be called for each request, because idle nodes tick rarely. */
   readonly called: () => void;
 }
@@ -163,7 +164,7 @@ function jobWorker(): URL | undefined {
 
 class LocalNodes implements Nodes {
   readonly transport: LocalTransport;
-  readonly direct: DirectCalls;
+  readonly direct: LocalDirectCalls;
   readonly endpoints = [NO_ADDRESS];
   readonly #options: NodesOptions;
   readonly #disks: readonly NodeDisk[];
@@ -316,7 +317,12 @@ class LocalNodes implements Nodes {
 
   async #serve(): Promise<string | undefined> {
     const called = (): void => this.#ticker.wake();
-    this.#options.guests?.serve({ member: this.#member, store: this.#store, called });
+    this.#options.guests?.serve({
+      member: this.#member,
+      store: this.#store,
+      direct: this.direct,
+      called,
+    });
     if (this.#options.isTakeover === true) return this.#failure;
     const { driver } = this.#member;
     await catchUp({

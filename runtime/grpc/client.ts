@@ -6,6 +6,7 @@
 import { constants } from "node:http2";
 import type { ClientHttp2Stream, IncomingHttpHeaders, IncomingHttpStatusHeader } from "node:http2";
 import type { ClientStream, StreamEvents } from "../../engine/service/rpc.ts";
+import { inMicrotask } from "../microtask.ts";
 import { withLookupDelay } from "../network/lookup.ts";
 import { ClientSession, type Dial } from "./client-session.ts";
 import { MessageReader } from "./frame.ts";
@@ -227,7 +228,7 @@ class ClientCall<Request, Response> implements ClientStream<Request> {
   #flushSoon(): void {
     if (this.#flushing) return;
     this.#flushing = true;
-    queueMicrotask(() => this.#flush());
+    inMicrotask(() => this.#flush());
   }
 
   #flush(): void {

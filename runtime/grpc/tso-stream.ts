@@ -3,16 +3,20 @@ import type { Answer } from "../../engine/client/ports.ts";
 import { TSO_TIMED_OUT } from "../../engine/client/transport/timestamp-batcher.ts";
 import type { TsoRequest, TsoResponse } from "../../engine/protocol/gen/pdpb.ts";
 import { PD_SERVICE } from "../../engine/protocol/services.ts";
+import type { Timers } from "../../engine/service/ports.ts";
+import { TIMERS } from "../timers.ts";
 import type { ClientStream, GrpcClient } from "./client.ts";
 import { CANCELLED, failed } from "../../engine/client/transport/call-failures.ts";
 
 export class TsoStream {
   readonly #client: GrpcClient;
+  readonly #timers: Timers;
   #stream: ClientStream<TsoRequest> | undefined;
   #pending: ((answer: Answer<TsoResponse>) => void) | undefined;
   #closed = false;
 
-  constructor(client: GrpcClient) {
+  constructor(client: GrpcClient, timers: Timers = TIMERS) {
+    this.#timers = timers;
     this.#client = client;
   }
 
@@ -29,10 +33,10 @@ export class TsoStream {
   send(request: TsoRequest, timeoutMs: number): Promise<Answer<TsoResponse>> {
     if (this.#closed) return Promise.resolve(CANCELLED);
     return new Promise((resolve) => {
-      const timer = setTimeout(() => this.#end(TSO_TIMED_OUT), timeoutMs);
+      const timer = this.#timers.set(timeoutMs, () => this.#end(TSO_TIMED_OUT));
       this.#pending = (answer) => {
         this.#pending = undefined;
-        clearTimeout(timer);
+        this.#timers.clear(timer);
         resolve(answer);
       };
       this.#stream ??= this.#open();

@@ -71,6 +71,10 @@ export function withDirectCalls(world: World, ports: Ports): Ports {
       checkRead(world, served.by, { method, request }, { method, response: served.answer });
       return served.answer;
     },
+    getLatest(key) {
+      const version = timestamp();
+      return version === undefined ? undefined : direct.get(key, version);
+    },
     read(call) {
       const served = ask(call.request.version, (reader, state, ...rest) => {
         // With almost no budget, a batch get must still be complete or be left to a step.

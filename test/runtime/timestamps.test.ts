@@ -8,7 +8,8 @@ import { TimestampStream } from "../../runtime/client/timestamps.ts";
 import type { GrpcClient, StreamEvents } from "../../runtime/grpc/client.ts";
 import * as status from "../../runtime/grpc/status.ts";
 import { suite } from "../harness.ts";
-import { MonotonicClock } from "../../runtime/client/transport.ts";
+import { CallTimers } from "../../runtime/client/call-timers.ts";
+import { MonotonicClock } from "../../runtime/client/clock.ts";
 
 const test = suite("runtime/client timestamps");
 
@@ -16,7 +17,11 @@ const test = suite("runtime/client timestamps");
 class Member {
   readonly counts: number[] = [];
   readonly streams: StreamEvents<TsoResponse>[] = [];
-  readonly timestamps: TimestampStream = new TimestampStream(this.#client(), new MonotonicClock());
+  readonly timestamps: TimestampStream = new TimestampStream(
+    this.#client(),
+    new CallTimers(),
+    setImmediate,
+  );
 
   /** The logical component of a timestamp, or the status instead of one. */
   async ask(timeoutMs = 10_000, signal?: AbortSignal): Promise<number> {

@@ -1,7 +1,9 @@
 /**
  * The transactional API: snapshots of any instant, and transactions.
  */
+import type { Key } from "../../base/bytes.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
+import type { GetResponse } from "../../protocol/gen/kvrpcpb.ts";
 import { isAbsent, misuse } from "../arguments.ts";
 import { ClientError } from "../errors.ts";
 import { Backoff } from "../calls/backoff.ts";
@@ -105,8 +107,13 @@ export class TxnClient {
     this.#warnIfNested("get");
     return this.#cluster.trace("get", key, async () => {
       const at = keyOf(key);
-      const backoff = this.#readBackoff(options);
-      return await this.#readNow(backoff, options, (snapshot) => snapshot.getKey(backoff, at));
+      const { notFound, value } = await this.#getNow(
+        this.#readBackoff(options),
+        at,
+        options,
+        false,
+      );
+      return notFound ? undefined : value;
     }) as Promise<Bytes | undefined>;
   }
 
@@ -118,10 +125,7 @@ export class TxnClient {
     this.#warnIfNested("getWithCommitTs");
     return this.#cluster.trace("get", key, async () => {
       const at = keyOf(key);
-      const backoff = this.#readBackoff(options);
-      return versionedOf(
-        await this.#readNow(backoff, options, (snapshot) => snapshot.getVersion(backoff, at, true)),
-      );
+      return versionedOf(await this.#getNow(this.#readBackoff(options), at, options, true));
     });
   }
 
@@ -252,6 +256,24 @@ export class TxnClient {
     // A stale read needs no PD: a replica serves it only up to its safe timestamp.
     const isUnconfirmed = options.staleRead !== true && mayBeFuture(this.#cluster, at);
     return new Snapshot(this.#cluster, this.#resolver, at, options, isUnconfirmed);
+  }
+
+  #getNow(
+    backoff: Backoff,
+    key: Key,
+    options: SnapshotOptions,
+    needCommitTs: boolean,
+  ): Promise<GetResponse> {
+    const read = (): Promise<GetResponse> =>
+      this.#readNow(backoff, options, (snapshot) =>
+        snapshot.getVersion(backoff, key, needCommitTs),
+      );
+    const latest = this.#cluster.ports.direct?.getLatest?.(key, backoff);
+    if (latest === undefined) return read();
+    return Promise.resolve(latest).then((found) => {
+      backoff.check();
+      return found ?? read();
+    });
   }
 
   /**

@@ -1,7 +1,10 @@
 /** A guest's gRPC connections to one owner. */
 import type { Socket } from "node:net";
+import type { Key } from "../../../engine/base/bytes.ts";
 import type { Answer, CallOptions, FeedStream, Transport } from "../../../engine/client/ports.ts";
+import type { Direct, DirectCaller } from "../../../engine/client/ports.ts";
 import { failed } from "../../../engine/client/transport/call-failures.ts";
+import { GetRequest, type GetResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { PdCall, PdReply, TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
 import { UNAVAILABLE } from "../../../engine/protocol/status.ts";
 import { GrpcTransport } from "../../client/transport.ts";
@@ -12,6 +15,8 @@ import { GrpcTransport } from "../../client/transport.ts";
  */
 const MEMBER = "pd";
 const STORE = "store";
+/** After this time, or half of the caller's, the usual requests take over and name the problem. */
+const LATEST_WITHIN_MS = 1000;
 
 export class GuestTransport implements Transport {
   readonly calls: { made: number; pending: number } = { made: 0, pending: 0 };
@@ -31,6 +36,18 @@ export class GuestTransport implements Transport {
   pd(_: string, call: PdCall, options: CallOptions): Promise<Answer<PdReply>> {
     return this.#follow(this.#grpc.pd(MEMBER, call, options), options);
   }
+
+  /** See `lone-calls.ts`. Concurrent calls take the usual way, through the owner's admission. */
+  readonly getLatest = (key: Key, { leftMs, signal }: DirectCaller): Direct<GetResponse> => {
+    if (this.calls.pending > 0 || leftMs < 2) return undefined;
+    const call = { method: "KvGet", request: GetRequest.make({ key }) } as const;
+    const timeoutMs = Math.min(LATEST_WITHIN_MS, leftMs / 2);
+    return this.tikv(STORE, call, { timeoutMs, signal }).then((answer) => {
+      if (!answer.ok || answer.reply.method !== "KvGet") return undefined;
+      const { response } = answer.reply;
+      return (response.regionError ?? response.error) === undefined ? response : undefined;
+    });
+  };
 
   readonly feed: () => FeedStream = () => this.#grpc.feed(STORE);
 

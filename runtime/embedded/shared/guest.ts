@@ -55,7 +55,8 @@ export async function joinOwner(
       leave();
       await ended;
     };
-    return { transport, direct: undefined, stop, ended, ownersGcLifeTimeMs: welcome.gcLifeTimeMs };
+    const direct = welcome.getsLatest && { getLatest: transport.getLatest };
+    return { transport, direct, stop, ended, ownersGcLifeTimeMs: welcome.gcLifeTimeMs };
   } catch (error) {
     leave();
     if (!isDenial(error)) throw error;

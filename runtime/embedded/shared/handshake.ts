@@ -32,7 +32,13 @@ export const isListenerEntry = (name: string): boolean =>
   [SOCKET_PREFIX, DRAFT_PREFIX, PROOF_PREFIX].some((prefix) => name.startsWith(prefix));
 
 export type Welcome =
-  { readonly token: string; readonly gcLifeTimeMs: number } | { readonly refusal: string };
+  | {
+      readonly token: string;
+      readonly gcLifeTimeMs: number;
+      /** Set if the owner takes the timestamp of a lone get (`lone-calls.ts`). */
+      readonly getsLatest?: true;
+    }
+  | { readonly refusal: string };
 
 const TOOL_SUFFIX = "-tool";
 const MAX_LINE_BYTES = 4096;

@@ -128,7 +128,11 @@ export class Listener implements Guests {
     const hosts = await this.#hosts;
     if (this.#isDraining) return;
     this.#server ??= createServer(hosts, this.#options.memoryBytes);
-    const welcome: Welcome = { token: this.#token, gcLifeTimeMs: this.#options.gcLifeTimeMs };
+    const welcome: Welcome = {
+      token: this.#token,
+      gcLifeTimeMs: this.#options.gcLifeTimeMs,
+      getsLatest: true,
+    };
     socket.write(`${JSON.stringify(welcome)}\n`);
   }
 

@@ -11,8 +11,10 @@ import { createGrpcServer, type GrpcServer, limitsFor } from "../../grpc/server.
 import { createBatchHandler } from "../../service/batch-commands.ts";
 import { createServiceHandler, interning } from "../../service/handler.ts";
 import type { Hosts } from "../nodes.ts";
+import { withLoneGets, withLoneTimestamps } from "./lone-calls.ts";
 
-export function createServer({ member, store, called }: Hosts, memoryBytes: number): GrpcServer {
+export function createServer(hosts: Hosts, memoryBytes: number): GrpcServer {
+  const { member, store, called } = hosts;
   const waking = (choose: (path: string) => Handler): Handler => {
     const handler = choosing(({ method }) => choose(method.path));
     return {
@@ -25,9 +27,16 @@ export function createServer({ member, store, called }: Hosts, memoryBytes: numb
   };
   const nameOf = interning(methodOfPath);
   const requests = createServiceHandler(member.requests, nameOf);
-  const placement = waking((path) => (isWatch(nameOf(path)) ? member.watches : requests));
+  const timestamps = withLoneTimestamps(requests, hosts);
+  const placement = waking((path) => {
+    if (path === PD_SERVICE.methods.Tso.path) return timestamps;
+    return isWatch(nameOf(path)) ? member.watches : requests;
+  });
   const single = createServiceHandler(store.requests);
-  const batch = createBatchHandler(store.requests, () => undefined);
+  const batch = withLoneGets(
+    createBatchHandler(store.requests, () => undefined),
+    hosts,
+  );
   const batchPath = TIKV_SERVICE.methods.BatchCommands.path;
   return createGrpcServer({
     services: [
