@@ -52,6 +52,19 @@ test("clear warns once of each bound that is present and undefined", async () =>
   assert.match(warnings[2]!, "the whole subspace, because start is null");
 });
 
+test("deleteRange warns once of each bound that is present and undefined", async () => {
+  const warnings = await warningsWith(async ({ client }) => {
+    for (const key of ["k1", "k2", "k3"]) await client.put(key, "a");
+    assert.is(await client.deleteRange({ prefix: "k", start: "k3" }), 1);
+    assert.is(await client.deleteRange({ prefix: "k", start: "k2", end: undefined }), 1);
+    assert.is(await client.deleteRange({ prefix: undefined, start: "k", end: "l" }), 1);
+    await client.deleteRange({ prefix: "k", end: undefined });
+  });
+  assert.is(warnings.length, 2);
+  assert.match(warnings[0]!, "other bounds of deleteRange(), because end is undefined");
+  assert.match(warnings[1]!, "because prefix is undefined");
+});
+
 /** Each warning comes once in a process, and another test file may have caused it already. */
 const DECLARE = `
 const { codecs, subspace } = await import(${JSON.stringify(import.meta.resolve("rutile/client"))});

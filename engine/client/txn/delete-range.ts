@@ -161,5 +161,12 @@ function rangeOf(checker: OptionChecker, options: DeleteRangeOptions): ScanOptio
     const text = 'deleteRange needs a prefix, or start and end; { start: "", end: "" } is all keys';
     throw new ClientError("misuse", text);
   }
+  for (const name of ["prefix", "start", "end"] as const) {
+    if (!(name in options) || !isAbsent(options[name])) continue;
+    const given = options[name] === undefined ? "undefined" : "null";
+    checker.warnOnce(
+      `deletes all keys within the other bounds of deleteRange(), because ${name} is ${given}. If that is intended, leave the option out`,
+    );
+  }
   return timeoutMs === undefined ? range : { ...range, timeoutMs };
 }
