@@ -21,9 +21,10 @@ import {
 } from "../../engine/client/options.ts";
 import { formatAddress, parseAddress } from "../network/address.ts";
 import type { TlsOptions } from "../grpc/tls-options.ts";
+import { ClientCertificate } from "./client-certificate.ts";
 import { ClientMetrics } from "./metrics.ts";
 import { share, simulatedHost, simulatedPorts } from "./override.ts";
-import { TlsTransport } from "./tls-checks.ts";
+import { TlsTransport } from "./tls-transport.ts";
 import { observer } from "./tracing.ts";
 import { chance, GrpcTransport, MonotonicClock } from "./transport.ts";
 import { isKeyspaceName, KEYSPACE_NAME_RULE } from "../../engine/base/keyspace.ts";
@@ -100,9 +101,10 @@ export interface ConnectOptions {
   readonly metrics?: ClientMetrics | undefined;
   /**
    * Encrypts all connections, to stores too. Endpoints with `https://` say so as well, and then the
-   * system's certificates are trusted where none are given here.
+   * system's certificates are trusted where none are given here. A function is called at once and
+   * for each new connection, so it can return a renewed certificate.
    */
-  readonly tls?: TlsOptions | undefined;
+  readonly tls?: TlsOptions | (() => TlsOptions) | undefined;
 }
 
 /** A client and the connections it holds. */
@@ -166,7 +168,7 @@ const CONNECT_RULES: OptionRules = {
   metrics: rule("a ClientMetrics", (value) => isObject(value) && "measured" in value),
   tls: rule(
     "an object such as { ca, cert, key }",
-    (value) => value === true || isRecord(value),
+    (value) => value === true || typeof value === "function" || isRecord(value),
     "ssl secure security ca cert caPath certPath keyPath",
   ),
 };
@@ -196,7 +198,9 @@ function connect(
   const encrypted = endpoints.some(({ secure }) => secure);
   const used = tls ?? (encrypted ? {} : undefined);
   const addresses = endpoints.map(({ address }) => address);
-  const transport = used ? new TlsTransport(used, addresses, warn) : new GrpcTransport();
+  const transport = used
+    ? new TlsTransport(new ClientCertificate(used, warn), addresses)
+    : new GrpcTransport();
   const tell = (event: ClientEvent): void => {
     metrics?.take(event);
     log?.(event);

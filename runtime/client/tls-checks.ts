@@ -2,22 +2,20 @@
 import { createPrivateKey } from "node:crypto";
 import type { KeyObject } from "node:crypto";
 import { ClientError } from "../../engine/client/errors.ts";
-import type { Answer, CallOptions } from "../../engine/client/ports.ts";
-import type { PdCall, PdReply } from "../../engine/protocol/services.ts";
+import type { Answer } from "../../engine/client/ports.ts";
 import type { TlsOptions } from "../grpc/client.ts";
 import { UNAUTHENTICATED } from "../grpc/status.ts";
-import {
-  certificatesIn,
-  describeExpiry,
-  expiryOf,
-  hasExpired,
-} from "../network/certificate-expiry.ts";
-import { GrpcTransport } from "./transport.ts";
+import { certificatesIn } from "../network/certificate-expiry.ts";
 
 /**
  * Programs also pass Node's own TLS options, and lists of certificates. Node validates those.
  */
 type Given = Readonly<Record<string, unknown>>;
+
+/** The client's certificate. */
+interface Own {
+  readonly expired?: string | undefined;
+}
 
 /** Matched against the error messages of OpenSSL and Node. */
 const HANDSHAKE_CAUSES: readonly (readonly [RegExp, string])[] = [
@@ -32,13 +30,13 @@ const HANDSHAKE_CAUSES: readonly (readonly [RegExp, string])[] = [
 const CLOSED = /ECONNRESET|EPIPE|hang up|closed|alert/i;
 
 /** Empty values mean the default, as in Node. */
-const pemOf = (value: unknown): Buffer | undefined =>
+export const pemOf = (value: unknown): Buffer | undefined =>
   (typeof value === "string" || value instanceof Uint8Array) && value.length > 0
     ? Buffer.from(value)
     : undefined;
 
 /** Throws `misuse` for options with which no connection can succeed. It never quotes a value. */
-function checkTls(tls: TlsOptions, warn: (message: string) => void): void {
+export function checkTls(tls: TlsOptions, warn: (message: string) => void): void {
   const given = tls as Given;
   const [ca, cert, key] = [pemOf(tls.ca), pemOf(tls.cert), pemOf(tls.key)];
   if (ca !== undefined && given["rejectUnauthorized"] !== false && certificatesIn(ca).length === 0)
@@ -52,8 +50,6 @@ function checkTls(tls: TlsOptions, warn: (message: string) => void): void {
     warn(`the option tls.${name} is ignored: pass the content of the files as ca, cert and key`);
   if (given["rejectUnauthorized"] === false)
     warn("tls.rejectUnauthorized is false, so servers are not verified");
-  const expiry = describeExpiry(expiryOf({ ca, cert }), Date.now());
-  if (expiry !== undefined) warn(`tls.cert: ${expiry}`);
 }
 
 function privateKeyOf(key: Buffer, passphrase: unknown): KeyObject {
@@ -76,13 +72,13 @@ function refusePem(option: "ca" | "cert" | "key", value: Buffer): never {
  * right, and every failure is left as it is.
  */
 export class HandshakeFailures {
-  readonly #tls: TlsOptions;
+  readonly #own: Own;
   readonly #endpoints: readonly string[];
   readonly #causes = new Map<string, string>();
   #hasReplied = false;
 
-  constructor(tls: TlsOptions, endpoints: readonly string[]) {
-    this.#tls = tls;
+  constructor(own: Own, endpoints: readonly string[]) {
+    this.#own = own;
     this.#endpoints = endpoints;
   }
 
@@ -90,7 +86,7 @@ export class HandshakeFailures {
     this.#hasReplied ||= answer.ok;
     if (answer.ok || this.#hasReplied || answer.reason !== "lost") return answer;
     const causes = this.#causes;
-    const cause = causeOf(answer.message, this.#tls);
+    const cause = causeOf(answer.message, this.#own);
     if (cause === undefined) causes.delete(endpoint);
     else causes.set(endpoint, `no TLS connection to ${endpoint}: ${cause}`);
     if (!this.#endpoints.every((one) => causes.has(one))) return answer;
@@ -101,30 +97,7 @@ export class HandshakeFailures {
   }
 }
 
-/** The transport of an application's client with TLS. */
-export class TlsTransport extends GrpcTransport {
-  readonly #failures: HandshakeFailures;
-
-  /** Throws `misuse` if the options cannot work. */
-  constructor(tls: TlsOptions, endpoints: readonly string[], warn: (message: string) => void) {
-    checkTls(tls, warn);
-    super(tls);
-    this.#failures = new HandshakeFailures(tls, endpoints);
-  }
-
-  override async pd(
-    endpoint: string,
-    call: PdCall,
-    options: CallOptions,
-  ): Promise<Answer<PdReply>> {
-    return this.#failures.classify(endpoint, await super.pd(endpoint, call, options));
-  }
-}
-
-function causeOf(message: string, tls: TlsOptions): string | undefined {
+function causeOf(message: string, own: Own): string | undefined {
   const known = HANDSHAKE_CAUSES.find(([pattern]) => pattern.test(message))?.[1];
-  if (known !== undefined || !CLOSED.test(message)) return known;
-  const own = expiryOf({ ca: pemOf(tls.ca), cert: pemOf(tls.cert) });
-  const nowMs = Date.now();
-  return hasExpired(own, nowMs) ? `tls.cert: ${describeExpiry(own, nowMs)}` : undefined;
+  return known ?? (CLOSED.test(message) ? own.expired : undefined);
 }

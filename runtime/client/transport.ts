@@ -3,7 +3,7 @@ import type { Answer, CallOptions, FeedStream, Transport } from "../../engine/cl
 import { CANCELLED, CANCELLED_UNSENT } from "../../engine/client/transport/call-failures.ts";
 import type { PdCall, PdReply, TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import { createGrpcClient } from "../grpc/client.ts";
-import type { Dial, TlsOptions } from "../grpc/client.ts";
+import type { Dial, TlsSource } from "../grpc/client.ts";
 import { ConnectionCache } from "../grpc/connection-cache.ts";
 import { CallGathering } from "./call-gathering.ts";
 import { openFeedStream } from "./feed-stream.ts";
@@ -13,7 +13,7 @@ export { chance, MonotonicClock } from "./clock.ts";
 
 /** Connections to all addresses that were ever called, one each. */
 export class GrpcTransport implements Transport {
-  readonly #tls: TlsOptions | undefined;
+  readonly #tls: TlsSource | undefined;
   readonly #dial: Dial | undefined;
   readonly #gathering = new CallGathering();
   readonly #connections = new ConnectionCache(
@@ -29,7 +29,7 @@ export class GrpcTransport implements Transport {
   #closed = false;
 
   /** With `tls`, all connections are encrypted. */
-  constructor(tls?: TlsOptions, dial?: Dial) {
+  constructor(tls?: TlsSource, dial?: Dial) {
     this.#dial = dial;
     this.#tls = tls;
   }

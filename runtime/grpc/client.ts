@@ -15,7 +15,7 @@ import type { Method } from "./method.ts";
 import * as status from "./status.ts";
 import type { Status } from "./status.ts";
 import { formatTimeout } from "./timeout.ts";
-import type { TlsOptions } from "./tls-options.ts";
+import type { TlsOptions, TlsSource } from "./tls-options.ts";
 
 export interface CallOptions {
   /**
@@ -31,7 +31,7 @@ export interface CallOptions {
 export type UnaryResult<Response> =
   { readonly ok: true; readonly response: Response } | ({ readonly ok: false } & Status);
 
-export type { ClientStream, Dial, StreamEvents, TlsOptions };
+export type { ClientStream, Dial, StreamEvents, TlsOptions, TlsSource };
 
 export interface GrpcClient {
   unary<Request, Response>(
@@ -57,7 +57,7 @@ const MAX_MESSAGE_BYTES = 256 << 20;
 const LAST_STREAM_ID = 2 ** 30;
 
 /** `address` is `host:port`, without a scheme. Without `tls` nothing is encrypted. */
-export function createGrpcClient(address: string, tls?: TlsOptions, dial?: Dial): GrpcClient {
+export function createGrpcClient(address: string, tls?: TlsSource, dial?: Dial): GrpcClient {
   const frames = new FrameWriter();
   let session: ClientSession | undefined;
   /** Connections without stream ids left, until their calls have ended. */
@@ -73,7 +73,7 @@ export function createGrpcClient(address: string, tls?: TlsOptions, dial?: Dial)
 
   const sessionNow = (): ClientSession => {
     if (session?.isOpen === true) return session;
-    session = new ClientSession(address, tls, dial);
+    session = new ClientSession(address, typeof tls === "function" ? tls() : tls, dial);
     return session;
   };
 

@@ -11,3 +11,6 @@ export interface TlsOptions {
   /** The name that a server's certificate must have. Default: the host of its address. */
   readonly serverName?: string;
 }
+
+/** A function is called for each new connection. */
+export type TlsSource = TlsOptions | (() => TlsOptions);
