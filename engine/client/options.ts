@@ -2,8 +2,10 @@
  * Checks of option objects. A wrong value is `misuse`, and so is an unknown name that stands for an
  * option of the call, because the call would not do what it says. Other names get one warning.
  */
+import type { Key } from "../base/bytes.ts";
 import { nearestName } from "../base/spelling.ts";
 import { isAbsent, isObject, misuse } from "./arguments.ts";
+import { type BytesLike, keyOf } from "./bytes.ts";
 import { ClientError } from "./errors.ts";
 import type { Observer, Priority, Signal } from "./ports.ts";
 
@@ -212,6 +214,7 @@ export class OptionChecker {
       } else if (found !== undefined) {
         if (!found.accepts(value)) misuse(name, found.expected, value);
         if (name === "signal") this.#useSignal?.(value as Signal);
+        else this.text(value);
       } else if (!Object.hasOwn(this.#known, name) || (name === "after" && "start" in rules)) {
         // A watch or a plugin call must not ignore a scan's `after`.
         const meant = intendedOption(name, rules);
@@ -242,6 +245,14 @@ export class OptionChecker {
       this.warnOnce(ignoredInCall("pessimistic"));
   }
 
+  /** Returns a key, a bound or a value, and warns if it is a string that UTF-8 cannot encode. */
+  text<T>(given: T): T {
+    if (typeof given === "string" && LONE_SURROGATE.test(given)) this.warnOnce(HALF_PAIR);
+    return given;
+  }
+
+  readonly key: (given: BytesLike) => Key = (given) => keyOf(this.text(given));
+
   /** Reports a mistake of the caller that does not stop the call. */
   warnOnce(message: string): void {
     if (this.#warned.has(message) || this.#warned.size === MAX_WARNINGS) return;
@@ -249,6 +260,10 @@ export class OptionChecker {
     this.#warn?.(`rutile/client ${message}`);
   }
 }
+
+const LONE_SURROGATE = /\p{Surrogate}/u;
+const HALF_PAIR =
+  "replaces half of a surrogate pair in a key, bound or value with U+FFFD, so different strings become equal: cut strings between characters, or pass bytes";
 
 const ignoredInCall = (name: string): string =>
   `ignores the option ${name} of a call in a transaction: pass it to transaction() or begin()`;

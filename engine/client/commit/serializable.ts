@@ -78,6 +78,10 @@ export class SerializableReads {
     return start === EMPTY_KEY ? keyAfter(start) : start;
   }
 
+  has(key: Key): boolean {
+    return this.#read.has(key);
+  }
+
   /**
    * Undefined if nothing but keys that are `protectedByLock` was read, and none expires. `lockTs`
    * is the start ts in the transaction's own locks.

@@ -40,7 +40,10 @@ export function keyFailure(error: KeyError): ClientError {
 export function prewriteFailure(error: KeyError, withoutPrefix: (key: Key) => Key): ClientError {
   const key = keyOfLostLock(error.abort);
   if (key === undefined) return keyFailure(error);
-  return errorAt(withoutPrefix(key), "conflict", error.abort);
+  const own = withoutPrefix(key);
+  // The store gives the same answer for a key that a repeated run has not locked.
+  const text = `key ${keyText(own)} has changed, or the transaction has lost its lock on it`;
+  return errorAt(own, "conflict", `write conflict: ${text}`);
 }
 
 const errorAt = (key: Key, reason: FailureReason, message: string): ClientError =>

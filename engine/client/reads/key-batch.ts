@@ -1,14 +1,7 @@
 /** The argument and the result of `batchGet`. */
 import type { Key } from "../../base/bytes.ts";
 import { listOf } from "../arguments.ts";
-import {
-  type BytesLike,
-  checkKeySize,
-  keyOf,
-  type KeyValue,
-  type Pair,
-  userPair,
-} from "../bytes.ts";
+import { type BytesLike, checkKeySize, type KeyValue, type Pair, userPair } from "../bytes.ts";
 
 /** For this argument, `batchGet` returns its map of pairs. Only `batchGetKeys` passes it. */
 export class KeyBatch {
@@ -19,7 +12,10 @@ export class KeyBatch {
   }
 }
 
-export function uniqueKeys(given: readonly BytesLike[] | KeyBatch): readonly Key[] {
+export function uniqueKeys(
+  given: readonly BytesLike[] | KeyBatch,
+  keyOf: (key: BytesLike) => Key,
+): readonly Key[] {
   if (!(given instanceof KeyBatch)) return [...new Set(listOf("keys", given).map(keyOf))];
   for (const key of given.keys) checkKeySize(key.length);
   return [...new Set(given.keys)];

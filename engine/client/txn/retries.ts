@@ -10,6 +10,7 @@ import { keyOf } from "../bytes.ts";
 import type { Cluster } from "../routing/cluster.ts";
 import { Deadline } from "./deadline.ts";
 import { ClientError, type FailureReason } from "../errors.ts";
+import { contendedKey, type FailedRun, hasMovedOn } from "./footprint.ts";
 import { RETRY_RULES } from "../options.ts";
 import { UndeterminedCommit } from "../commit/outcome.ts";
 import type { Signal } from "../ports.ts";
@@ -35,7 +36,7 @@ export interface RetryOptions extends TransactionOptions, ReplicaOptions {
   readonly signal?: Signal | undefined;
   /**
    * How often the body is run before the call rejects with its last error. Default: 16, and up to
-   * 128 while each conflict is on another key, as at the head of a queue.
+   * 128 while the body goes on to other keys, as at the head of a queue.
    */
   readonly attempts?: number | undefined;
   /**
@@ -137,6 +138,7 @@ export class Retrier {
     const limited = (): RetryOptions => deadline?.limit(given) ?? given;
     const { clock } = this.#cluster.ports;
     let contention: Contention | undefined;
+    let lastRun: FailedRun | undefined;
     let attempts = given.attempts ?? ATTEMPTS;
     try {
       for (let attempt = 1; ; attempt++) {
@@ -161,18 +163,26 @@ export class Retrier {
           bodyMs ??= clock.nowMs() - begunMs;
           await this.#rollBack(transaction, given, deadline?.leftMs() ?? rollbackMs);
           if (!mayPass(error) || (await mayHaveCommitted(transaction))) throw error;
+          const run = error.key && {
+            ...Transaction.footprintOf(transaction),
+            key: keyOf(error.key),
+          };
+          const isNew = run && error.reason === "conflict" && !contention?.conflicted.has(run.key);
+          // A pessimistic transaction keeps no lock from one run to the next.
+          const lockable = given.pessimistic === true ? 0 : MAX_LOCKED_KEYS;
           // No lock could have prevented that conflict, and it shows that others make progress.
-          const hasMoved = contention !== undefined && isOnNewKey(contention, error);
-          if (hasMoved && isAbsent(given.attempts)) attempts = Math.min(attempts + 1, MAX_ATTEMPTS);
+          if (isNew && lastRun && hasMovedOn(lastRun, run, lockable) && isAbsent(given.attempts))
+            attempts = Math.min(attempts + 1, MAX_ATTEMPTS);
           if (attempt >= attempts) throw exhausted(error, attempt);
           if (deadline !== undefined) deadline.lastFailure = error;
           await this.#pause(attempt, given, deadline?.leftMs());
           if (contention !== undefined && locks?.hasExpired === true) contention.lockFailures += 1;
-          if (error.key === undefined) continue;
-          const key = Transaction.contendedKey(transaction, keyOf(error.key));
+          if (run === undefined) continue;
+          lastRun = run;
+          const key = contendedKey(run);
           const waitMs = deadline?.leftMs() ?? given.timeoutMs ?? undefined;
           contention ??= await this.#enterQueue(key, bodyMs, given, waitMs);
-          contention.conflicted.add(keyOf(error.key));
+          contention.conflicted.add(run.key);
           contention.keys = [...new Set([...contention.keys, key])].slice(-MAX_LOCKED_KEYS);
         }
       }
@@ -252,9 +262,6 @@ export class Retrier {
     );
   }
 }
-
-const isOnNewKey = ({ conflicted }: Contention, { reason, key }: ClientError): boolean =>
-  reason === "conflict" && key !== undefined && !conflicted.has(keyOf(key));
 
 /** What another attempt may not meet again, as it begins later. */
 const PASSING: ReadonlySet<FailureReason> = new Set(["conflict", "deadlock", "expired"]);

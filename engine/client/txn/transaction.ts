@@ -8,19 +8,13 @@ import type { Timestamp } from "../../base/timestamp.ts";
 import { isAbsent, isObject, listOf, whole } from "../arguments.ts";
 import { Backoff, TIMEOUT_MS } from "../calls/backoff.ts";
 import { Buffer, coveredBy, expiryOf, valueOf, type Write } from "../writes/buffer.ts";
-import {
-  type Bytes,
-  type BytesLike,
-  ValueCopies,
-  type KeyValue,
-  keyOf,
-  withExpiry,
-} from "../bytes.ts";
+import { type Bytes, type BytesLike, ValueCopies, type KeyValue, withExpiry } from "../bytes.ts";
 import type { Cluster } from "../routing/cluster.ts";
 import { setConnection } from "../connection.ts";
 import { refuseIgnored } from "../delete-options.ts";
 import { ClientError } from "../errors.ts";
 import { correctExpiry, timeIn } from "./expiry.ts";
+import type { Footprint } from "./footprint.ts";
 import { Heartbeat } from "../writes/heartbeat.ts";
 import { existsError } from "../locks/key-errors.ts";
 import { lockInSteps } from "../writes/lock-batches.ts";
@@ -127,17 +121,15 @@ export class Transaction {
     return t.#write(key, { type: "put", value, expiresAtMs }, {});
   }
 
-  /** The key to lock after a conflict on `key`. All readers of a range agree on its first key. */
-  static contendedKey(transaction: Transaction, key: Key): Key {
-    if (transaction.#buffer.get(key) !== undefined) return key;
-    return transaction.#serializable?.startOfRange(key) ?? key;
+  static footprintOf(t: Transaction): Footprint {
+    return { writes: t.#buffer, reads: t.#serializable, locked: t.#retryLocks?.keys ?? [] };
   }
 
   /** The value as the transaction sees it: its own write, or the snapshot's. */
   get(key: BytesLike, options: ReadOptions = {}): Promise<Bytes | undefined> {
     return this.#cluster.trace("get", key, async () => {
       this.#check();
-      const at = keyOf(key);
+      const at = this.#cluster.options.key(key);
       const own = this.#buffer.get(at);
       if (own !== undefined && own.type !== "lock") return valueOf(own);
       const backoff = this.#backoff(options);
@@ -151,7 +143,7 @@ export class Transaction {
   getWithCommitTs(key: BytesLike, options: ReadOptions = {}): Promise<Versioned | undefined> {
     return this.#cluster.trace("get", key, async () => {
       this.#check();
-      const at = keyOf(key);
+      const at = this.#cluster.options.key(key);
       const own = this.#buffer.get(at);
       if (own !== undefined && own.type !== "lock") {
         const value = valueOf(own) as Bytes | undefined;
@@ -170,7 +162,7 @@ export class Transaction {
    */
   async getForUpdate(key: BytesLike, options: ReadOptions = {}): Promise<Bytes | undefined> {
     this.#check();
-    const at = keyOf(key);
+    const at = this.#cluster.options.key(key);
     this.#cluster.options.check(options, CALL_RULES);
     await this.#lock(at, options);
     if (this.#locks.lacksValue(at))
@@ -186,7 +178,7 @@ export class Transaction {
   batchGet(keys: readonly BytesLike[], options: ReadOptions = {}): Promise<readonly KeyValue[]> {
     return this.#cluster.trace("batchGet", undefined, async () => {
       this.#check();
-      const { found, rest } = this.#buffer.lookUp(uniqueKeys(keys));
+      const { found, rest } = this.#buffer.lookUp(uniqueKeys(keys, this.#cluster.options.key));
       const backoff = this.#backoff(options);
       const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff);
       for (const key of rest) this.#noteRead(key);
@@ -216,11 +208,7 @@ export class Transaction {
 
   /** Writes when it commits. A pessimistic one locks now: `deadlock`, `timeout`, `conflict`. */
   async put(key: BytesLike, value: BytesLike, options: PutOptions = {}): Promise<void> {
-    await this.#write(
-      keyOf(key),
-      { type: "put", value: this.#values.of(value), expiresAtMs: 0 },
-      options,
-    );
+    await this.#put("put", key, value, options);
   }
 
   /**
@@ -228,17 +216,13 @@ export class Transaction {
    * does: at once where the transaction has put it or is pessimistic, otherwise when it commits.
    */
   async insert(key: BytesLike, value: BytesLike, options: PutOptions = {}): Promise<void> {
-    await this.#write(
-      keyOf(key),
-      { type: "insert", value: this.#values.of(value), expiresAtMs: 0 },
-      options,
-    );
+    await this.#put("insert", key, value, options);
   }
 
   /** As `put`; a key that is not there is no error. */
   async delete(key: BytesLike, options: ReadOptions = {}): Promise<void> {
     refuseIgnored("delete", options, RETRY_RULES);
-    await this.#write(keyOf(key), { type: "delete" }, options);
+    await this.#write(this.#cluster.options.key(key), { type: "delete" }, options);
   }
 
   /**
@@ -248,7 +232,7 @@ export class Transaction {
    */
   async lockKeys(keys: readonly BytesLike[], options: ReadOptions = {}): Promise<void> {
     const backoff = this.#backoff(options);
-    const all = listOf("keys", keys).map(keyOf);
+    const all = listOf("keys", keys).map(this.#cluster.options.key);
     const lockOne = (key: Key): Promise<void> =>
       this.#write(key, { type: "lock" }, options, backoff);
     const locks = this.#writeLocks;
@@ -315,6 +299,21 @@ export class Transaction {
   #noteRead(key: Key): void {
     this.#reads?.addKey(key);
     this.#serializable?.addKey(key);
+  }
+
+  #put(
+    type: "put" | "insert",
+    key: BytesLike,
+    value: BytesLike,
+    options: PutOptions,
+  ): Promise<void> {
+    const checker = this.#cluster.options;
+    const at = checker.key(key);
+    return this.#write(
+      at,
+      { type, value: this.#values.of(checker.text(value)), expiresAtMs: 0 },
+      options,
+    );
   }
 
   /** All steps of one call share its `backoff`. */

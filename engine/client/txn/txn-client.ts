@@ -7,7 +7,7 @@ import type { GetResponse } from "../../protocol/gen/kvrpcpb.ts";
 import { isAbsent, misuse } from "../arguments.ts";
 import { ClientError } from "../errors.ts";
 import { Backoff } from "../calls/backoff.ts";
-import { type Bytes, type BytesLike, bytesOf, type KeyValue, keyOf } from "../bytes.ts";
+import { type Bytes, type BytesLike, bytesOf, type KeyValue } from "../bytes.ts";
 import type { Cluster } from "../routing/cluster.ts";
 import { setConnection } from "../connection.ts";
 import { refuseIgnored } from "../delete-options.ts";
@@ -106,7 +106,7 @@ export class TxnClient {
   get(key: BytesLike, options: ReadOptions & SnapshotOptions = {}): Promise<Bytes | undefined> {
     this.#warnIfNested("get");
     return this.#cluster.trace("get", key, async () => {
-      const at = keyOf(key);
+      const at = this.#cluster.options.key(key);
       const { notFound, value } = await this.#getNow(
         this.#readBackoff(options),
         at,
@@ -124,7 +124,7 @@ export class TxnClient {
   ): Promise<Versioned | undefined> {
     this.#warnIfNested("getWithCommitTs");
     return this.#cluster.trace("get", key, async () => {
-      const at = keyOf(key);
+      const at = this.#cluster.options.key(key);
       return versionedOf(await this.#getNow(this.#readBackoff(options), at, options, true));
     });
   }
@@ -136,7 +136,7 @@ export class TxnClient {
   ): Promise<readonly KeyValue[]> {
     this.#warnIfNested("batchGet");
     return this.#cluster.trace("batchGet", undefined, async () => {
-      const unique = uniqueKeys(keys);
+      const unique = uniqueKeys(keys, this.#cluster.options.key);
       const backoff = this.#readBackoff(options);
       const found = await this.#readNow(backoff, options, (snapshot) =>
         snapshot.getKeys(backoff, unique),
@@ -160,7 +160,10 @@ export class TxnClient {
   put(key: BytesLike, value: BytesLike, options: RetryOptions & PutOptions = {}): Promise<void> {
     this.#warnIfNested("put");
     return this.#cluster.trace("put", key, async () => {
-      const pair = [bytesOf(key), bytesOf(value)] as const;
+      const pair = [
+        bytesOf(this.#cluster.options.text(key)),
+        bytesOf(this.#cluster.options.text(value)),
+      ] as const;
       const retry = withoutExpiry(options);
       await this.#retrier.runWrite((t, deadline) => t.put(...pair, deadline.limit(options)), retry);
     });
@@ -171,7 +174,7 @@ export class TxnClient {
     this.#warnIfNested("delete");
     return this.#cluster.trace("delete", key, async () => {
       refuseIgnored("delete", options, RETRY_RULES);
-      const fixed = bytesOf(key);
+      const fixed = bytesOf(this.#cluster.options.text(key));
       await this.#retrier.runWrite(
         (t, deadline) => t.delete(fixed, deadline.limit(options)),
         options,
