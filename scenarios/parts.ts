@@ -130,7 +130,7 @@ export const PART_SCENARIOS: readonly Scenario[] = [
   },
   partScenario(
     "raw-writes",
-    "bursts of raw writes that a model of a region refuses, loses or does not get",
+    "bursts of raw writes that a model of a region refuses, delays, loses or does not get",
     rawWriteBursts,
   ),
   {

@@ -1,14 +1,12 @@
 /** What a client does with the refusals of an overloaded store. */
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
-import * as tree from "../../engine/base/tree.ts";
 import { Backoff } from "../../engine/client/calls/backoff.ts";
 import { Ending } from "../../engine/client/calls/signals.ts";
 import type { KeyTranslation, Ports } from "../../engine/client/ports.ts";
 import { RawClient } from "../../engine/client/raw/raw-client.ts";
 import type { ReadOptions } from "../../engine/client/reads/snapshot.ts";
 import { StoreRefusals } from "../../engine/client/routing/store-refusals.ts";
-import { OrderedWrite, WriteOrder } from "../../engine/client/routing/write-order.ts";
 import { overloadReason } from "../../engine/protocol/overload.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { regionErrorReply, serverIsBusy } from "../../engine/region/errors.ts";
@@ -226,7 +224,7 @@ const ORDERS: readonly (readonly [string, refused: Write, later: Write, expected
     (raw) => raw.put("c", "2", { columnFamily: "default" }),
     "ok ok 20",
   ],
-  ["put before a swap", put, swap, "timeout ok 20"],
+  ["put before a swap", put, swap, "ok ok 10"],
   ["batch put before a put", batchPut, putLater, "ok ok 21"],
   ["batch put before a range deletion", batchPut, (raw) => raw.deleteRange("c", "d"), "ok ok -1"],
   ["batch delete before a put", (raw, o) => raw.batchDelete(["c", "d"], o), putLater, "ok ok 2-"],
@@ -246,7 +244,7 @@ test("a refused raw put is repeated if the later one fails", () =>
     assert.is(await race(ports, 2, put, expiring), "ok timeout 10");
   }));
 
-test("a later put with a lost attempt does not stand for a refused one", () =>
+test("a later deletion with a lost attempt follows a refused put", () =>
   cluster.run(async (_, ports) => {
     let losses = 1;
     const losing = withTikv(ports, async (address, call, options) =>
@@ -254,7 +252,7 @@ test("a later put with a lost attempt does not stand for a refused one", () =>
         ? { ok: false, reason: "lost", code: 14, message: "lost" }
         : ports.transport.tikv(address, call, options),
     );
-    assert.is(await race(losing, 1, put, (raw) => raw.delete("c")), "timeout ok -0");
+    assert.is(await race(losing, 1, put, (raw) => raw.delete("c")), "ok ok -0");
   }));
 
 test("raw writes of one key succeed while a store refuses every new signal", () =>
@@ -282,11 +280,11 @@ const PREFIXED: KeyTranslation = {
   end: Key("f"),
 };
 
-for (const [later, reason] of [
-  [putLater, undefined],
-  [swap, "timeout"],
+for (const [later, expected] of [
+  [putLater, "21"],
+  [swap, "11"],
 ] as const) {
-  test(`a refused shared request is repeated without the key of ${later.name}`, () =>
+  test(`a refused shared request is repeated before ${later.name}`, () =>
     cluster.run(async (_, ports) => {
       let left = 0;
       const sent: string[] = [];
@@ -305,7 +303,7 @@ for (const [later, reason] of [
         assert.is(sent.at(-1), "RawBatchPut");
         await later(raw, {});
         const reasons = (await Promise.all(puts)).map((error) => error?.reason);
-        assert.equal([...reasons, await valuesOf(raw)], [reason, undefined, "21"]);
+        assert.equal([...reasons, await valuesOf(raw)], [undefined, undefined, expected]);
       });
     }));
 }
@@ -327,7 +325,7 @@ for (const [name, refused, isShared, expected] of [
   ["batch", batchPut, false, "21"],
   ["shared request", batchPut, true, "21"],
 ] as const) {
-  test(`a refused ${name} leaves out a replaced key also after its route has changed`, () =>
+  test(`a refused ${name} keeps its order also after its route has changed`, () =>
     cluster.run(async (_, ports) => {
       let left = 0;
       const routing = cluster.rawClusterOf(refusing(ports, [], () => left-- > 0));
@@ -337,32 +335,14 @@ for (const [name, refused, isShared, expected] of [
         left = 1;
         const first = refused(raw, { signal: new Ending() });
         await ports.clock.sleep(100, undefined);
-        await putLater(raw, {});
+        const later = putLater(raw, {});
         const { route } = await routing.locate(new Backoff(ports, 1000, undefined), Key("c"));
         routing.regions.forget(route);
-        await first;
+        await Promise.all([first, later]);
       };
       await (isShared ? whileCrowded(routing, "c", run) : run());
       assert.is(await valuesOf(raw), expected);
     }));
 }
-
-test("repeated keys and overlapping range deletions are recorded once, and then forgotten", () => {
-  const order = new WriteOrder();
-  const request: object = {
-    context: { signalAgeMs: 1 },
-    keys: ["c", "c"],
-    startKey: "a",
-    endKey: "",
-  };
-  const writes = ["RawBatchDelete", "RawDeleteRange", "RawDeleteRange"].map((method) => {
-    const write = new OrderedWrite(order, undefined);
-    write.attempt({ method, request } as TikvCall);
-    return write;
-  });
-  assert.equal(tree.get(order.families.get("default")!, Key("c"))?.pending, [1, 2]);
-  for (const write of writes) write.end();
-  assert.is(order.families.size, 0);
-});
 
 test.run();

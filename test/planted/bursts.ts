@@ -84,7 +84,7 @@ export const BURST_BUGS: readonly PlantedBug[] = [
     "Y60",
     "one refused write fails all that share its request",
     "raw/shared-request",
-    "if (isRefusal && this.#writes.size > 1) return this.#halves();",
+    "if (isRefused && this.#writes.size > 1) return this.#halves();",
     "",
   ),
 ];

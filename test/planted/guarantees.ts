@@ -32,28 +32,16 @@ export const GUARANTEE_BUGS: readonly PlantedBug[] = [
     "      if (write.admittedTo !== undefined) this.#permits.release(write.admittedTo);\n    }",
     "    }",
   ]),
-  bug(
-    "GU4",
-    "a refused batch of deletions is repeated with its replaced keys",
-    "030",
-    "raw-writes",
-    [
-      "client/routing/write-order",
-      "request.keys.filter((key) => !omitted.has(key))",
-      "request.keys",
-    ],
-  ),
-  bug(
-    "GU5",
-    "a shared put fails because a swap has passed another key's put",
-    "030",
-    "raw-writes",
-    [
-      "client/routing/write-order",
-      "new OvertakenError(overtaken, cause)",
-      "new OvertakenError(new Set([...overtaken, ...omitted]), cause)",
-    ],
-  ),
+  bug("GU4", "a raw write does not wait for an earlier one of its key", "030", "raw-writes", [
+    "client/raw/ordered-writes",
+    "    if (held === undefined) {\n",
+    "    if (held === undefined && backoff.signal) return this.#send(backoff, cf, change, false);\n    if (held === undefined) {\n",
+  ]),
+  bug("GU5", "a queued raw write passes an earlier range deletion", "030", "raw-writes", [
+    "client/raw/write-queues",
+    "else if (write.place < limit) ready.push(write);",
+    "else if (write.place < limit || ready.length > 0) ready.push(write);",
+  ]),
   bug("GU6", "a split by load separates the head of a queue from its tail", "022", "store-load", [
     "store/load/histogram",
     "isKept.fill(false, i, tail);",
@@ -161,10 +149,10 @@ export const GUARANTEE_BUGS: readonly PlantedBug[] = [
       "if (raft.term === repairs.term && now < endsAt) return;",
     ],
   ),
-  bug("GU21", "a raw write keeps its turn until it is answered", "008", "raw-writes", [
-    "client/routing/write-fence",
-    "      return start();\n",
-    "      return await start();\n",
+  bug("GU21", "the waiting raw writes of a key go one at a time", "030", "raw-writes", [
+    "client/raw/change",
+    "    count = outcomes.length;\n",
+    "    count = outcomes.length;\n    break;\n",
   ]),
   bug("GU22", "a region with a surplus voter keeps the one that is down", "022", "scheduler", [
     "placement/schedule/checkers/full-stores",

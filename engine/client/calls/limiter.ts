@@ -39,11 +39,6 @@ export class Limiter<Id = number> {
     return this.#usages.get(id)?.taken ?? 0;
   }
 
-  hasWaiters(id: Id): boolean {
-    const head = this.#usages.get(id)?.head;
-    return head?.next !== head;
-  }
-
   /** Takes a permit, or else returns a place at that end of the queue. */
   enter(id: Id, place: "first" | "last" = "last"): Waiter | undefined {
     let usage = this.#usages.get(id);

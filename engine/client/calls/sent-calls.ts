@@ -22,6 +22,11 @@ export class SentCalls {
     return this.count > 0 || this.shared?.some(({ started }) => started) === true;
   }
 
+  /** Whether any call has been refused by an overloaded store, or could not be sent. */
+  get wasRefused(): boolean {
+    return this.refused !== undefined || this.shared?.some(({ wasRefused }) => wasRefused) === true;
+  }
+
   /** Whether no store has executed one of the batches, or ever will. */
   get lacksBatch(): boolean {
     return (this.refused?.size ?? 0) > 0 && !this.isRepeated;

@@ -1,28 +1,22 @@
 /**
  * The raw API: single keys and ranges without transactions. Each call on one key is
- * linearizable, also if it is repeated (`write-fence.ts`).
- * Operations on several keys are not atomic.
+ * linearizable, also if it is repeated (`write-fence.ts`). Writes of one key take effect in the
+ * order of their calls (`ordered-writes.ts`). Operations on several keys are not atomic.
  */
-import { EMPTY_BYTES, EMPTY_KEY, type Key } from "../../base/bytes.ts";
+import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import {
   type Context,
-  KvPair,
-  RawBatchDeleteRequest,
+  type KvPair,
   RawBatchGetRequest,
-  RawBatchPutRequest,
-  RawCASRequest,
-  RawDeleteRangeRequest,
-  RawDeleteRequest,
   RawGetKeyTTLRequest,
   RawGetRequest,
-  RawPutRequest,
   RawScanRequest,
 } from "../../protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../protocol/services.ts";
 import { listOf, pairsOf, whole } from "../arguments.ts";
 import { Backoff, TIMEOUT_MS } from "../calls/backoff.ts";
-import { type Bytes, type BytesLike, bytesOf, type KeyValue, keyOf, keyValue } from "../bytes.ts";
-import { type Cluster, type ResponseOf, REPEATABLE, type SendOptions } from "../routing/cluster.ts";
+import { type Bytes, type BytesLike, bytesOf, type KeyValue, keyValue } from "../bytes.ts";
+import { type Cluster, type ResponseOf, REPEATABLE } from "../routing/cluster.ts";
 import { refuseIgnored } from "../delete-options.ts";
 import { afterEffects, ClientError } from "../errors.ts";
 import { keyFailure } from "../locks/key-errors.ts";
@@ -31,9 +25,9 @@ import { pageOf, type RangeOptions, scan } from "../routing/paging.ts";
 import { forEachBatch, itself, sizeOfKey } from "../routing/batches.ts";
 import type { Signal } from "../ports.ts";
 import { readInPages, TARGET_BYTES, withLargestPair } from "../routing/reply-size.ts";
+import type { Change, Swap } from "./change.ts";
 import { type CoprocessorOptions, mapRegions, type RegionResult } from "./coprocessor.ts";
-import { writeBatches, writeKey, writeRange } from "./raw-writes.ts";
-import { SharedWrites } from "./shared-writes.ts";
+import { OrderedWrites } from "./ordered-writes.ts";
 import { throwIfRefused } from "./write-calls.ts";
 
 /** The options of one operation. */
@@ -55,31 +49,25 @@ export interface RawPutOptions extends RawOptions {
 /** For a scan; each of its pages has `timeoutMs` of its own. */
 export interface RawScanOptions extends RawOptions, RangeOptions {}
 
-/** What became of a compare-and-swap. */
-export interface Swap {
-  /** Whether the new value is there now. */
-  readonly swapped: boolean;
-  /** What was there before; undefined where nothing was. */
-  readonly previous: Uint8Array | undefined;
-}
+export type { Swap };
 
 /** Keys as they are, without transactions: do not use one key both ways. Made by `connectRaw`. */
 export class RawClient {
   readonly #cluster: Cluster;
   #lastTaskId = 0;
-  readonly #shared: SharedWrites;
+  readonly #writes: OrderedWrites;
 
   /** `cluster` must be one of raw keys. */
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
-    this.#shared = new SharedWrites(cluster);
+    this.#writes = new OrderedWrites(cluster);
     cluster.ports.instrument?.(this);
   }
 
   /** The value, or undefined where there is none. */
   get(key: BytesLike, options: RawOptions = {}): Promise<Bytes | undefined> {
     return this.#cluster.trace("get", key, async () => {
-      const at = keyOf(key);
+      const at = this.#keyOf(key);
       const response = await this.#one(at, options, (context) => ({
         method: "RawGet",
         request: RawGetRequest.make({ context, key: at, cf: cfOf(options) }),
@@ -93,7 +81,7 @@ export class RawClient {
   batchGet(keys: readonly BytesLike[], options: RawOptions = {}): Promise<readonly KeyValue[]> {
     return this.#cluster.trace("batchGet", undefined, async () => {
       const found: KeyValue[] = [];
-      const [all, shared] = [uniqueKeys(keys), this.#backoff(options)];
+      const [all, shared] = [this.#uniqueKeys(keys), this.#backoff(options)];
       await forEachBatch(
         this.#cluster,
         shared,
@@ -122,21 +110,13 @@ export class RawClient {
    */
   put(key: BytesLike, value: BytesLike, options: RawPutOptions = {}): Promise<void> {
     return this.#cluster.trace("put", key, async () => {
-      const at = keyOf(key);
-      const bytes = bytesOf(value);
+      const at = this.#keyOf(key);
+      const bytes = this.#bytesOf(value);
       const ttl = this.#ttlOf(options);
       const backoff = this.#backoff(options);
-      await writeKey(this.#shared, backoff, at, (context) => ({
-        method: "RawPut",
-        request: RawPutRequest.make({
-          context,
-          key: at,
-          value: bytes,
-          ...ATOMIC,
-          cf: cfOf(options),
-          ttl,
-        }),
-      })).catch(failing(backoff, [{ key: at, value: bytes }]));
+      await this.#writes
+        .write(backoff, cfOf(options), { key: at, value: bytes, ttl, expected: undefined })
+        .catch(failing(backoff, [{ key: at, value: bytes }]));
     });
   }
 
@@ -146,22 +126,13 @@ export class RawClient {
     options: RawPutOptions = {},
   ): Promise<void> {
     return this.#cluster.trace("batchPut", undefined, async () => {
-      const unique = new Map(pairsOf(pairs).map(([key, value]) => [keyOf(key), bytesOf(value)]));
-      const ttls = [this.#ttlOf(options)];
-      const all = [...unique].map(([key, value]) => KvPair.make({ key, value }));
-      const sizeOf = ({ key, value }: KvPair): number => key.length + value.length;
-      const keyOfPair = ({ key }: KvPair): Key => key;
+      const unique = new Map(
+        pairsOf(pairs).map(([key, value]) => [this.#keyOf(key), this.#bytesOf(value)]),
+      );
+      const ttl = this.#ttlOf(options);
+      const all = [...unique].map(([key, value]) => ({ key, value, ttl, expected: undefined }));
       const backoff = this.#backoff(options);
-      await writeBatches(this.#shared, backoff, all, keyOfPair, sizeOf, (context, items) => ({
-        method: "RawBatchPut",
-        request: RawBatchPutRequest.make({
-          context,
-          pairs: items,
-          cf: cfOf(options),
-          ttls,
-          ...ATOMIC,
-        }),
-      })).catch(failing(backoff, all));
+      await this.#writes.writeAll(backoff, cfOf(options), all).catch(failing(backoff, all));
     });
   }
 
@@ -169,12 +140,9 @@ export class RawClient {
   delete(key: BytesLike, options: RawOptions = {}): Promise<void> {
     return this.#cluster.trace("delete", key, async () => {
       refuseIgnored("delete", options, RAW_RULES);
-      const at = keyOf(key);
+      const at = this.#keyOf(key);
       const backoff = this.#backoff(options);
-      await writeKey(this.#shared, backoff, at, (context) => ({
-        method: "RawDelete",
-        request: RawDeleteRequest.make({ context, ...ATOMIC, key: at, cf: cfOf(options) }),
-      })).catch(failing(backoff));
+      await this.#writes.write(backoff, cfOf(options), deletionOf(at)).catch(failing(backoff));
     });
   }
 
@@ -182,11 +150,10 @@ export class RawClient {
   batchDelete(keys: readonly BytesLike[], options: RawOptions = {}): Promise<void> {
     return this.#cluster.trace("batchDelete", undefined, async () => {
       refuseIgnored("batchDelete", options, RAW_RULES);
-      const [all, backoff] = [uniqueKeys(keys), this.#backoff(options)];
-      await writeBatches(this.#shared, backoff, all, itself, sizeOfKey, (context, items) => ({
-        method: "RawBatchDelete",
-        request: RawBatchDeleteRequest.make({ context, ...ATOMIC, keys: items, cf: cfOf(options) }),
-      })).catch(failing(backoff));
+      const [all, backoff] = [this.#uniqueKeys(keys), this.#backoff(options)];
+      await this.#writes
+        .writeAll(backoff, cfOf(options), all.map(deletionOf))
+        .catch(failing(backoff));
     });
   }
 
@@ -205,16 +172,11 @@ export class RawClient {
           "deleteRange needs an end; pass undefined to delete all keys from the start on",
         );
       }
-      const range = { start: keyOf(start), end: end === undefined ? EMPTY_KEY : keyOf(end) };
-      await writeRange(this.#shared, backoff, range, (context, subrange) => ({
-        method: "RawDeleteRange",
-        request: RawDeleteRangeRequest.make({
-          context,
-          startKey: subrange.start,
-          endKey: subrange.end,
-          cf: cfOf(options),
-        }),
-      })).catch(failing(backoff));
+      const range = {
+        start: this.#keyOf(start),
+        end: end === undefined ? EMPTY_KEY : this.#keyOf(end),
+      };
+      await this.#writes.deleteRange(backoff, cfOf(options), range).catch(failing(backoff));
     });
   }
 
@@ -229,35 +191,20 @@ export class RawClient {
     options: RawPutOptions = {},
   ): Promise<Swap> {
     return this.#cluster.trace("compareAndSwap", key, async () => {
-      const at = keyOf(key);
-      const bytes = bytesOf(value);
-      const previousValue = expected === undefined ? EMPTY_BYTES : bytesOf(expected);
-      const ttl = this.#ttlOf(options);
+      const at = this.#keyOf(key);
+      const bytes = this.#bytesOf(value);
+      const previous = { value: expected === undefined ? undefined : this.#bytesOf(expected) };
+      const change = { key: at, value: bytes, ttl: this.#ttlOf(options), expected: previous };
       const backoff = this.#backoff(options);
-      const response = await this.#cluster
-        .send(backoff, at, FENCED_ONCE, (context) => ({
-          method: "RawCompareAndSwap",
-          request: RawCASRequest.make({
-            context,
-            key: at,
-            value: bytes,
-            previousNotExist: expected === undefined,
-            previousValue,
-            cf: cfOf(options),
-            ttl,
-          }),
-        }))
-        .catch(failing(backoff, [{ key: at, value: bytes }]));
-      throwIfRefused(response.error);
-      const previous = response.previousNotExist ? undefined : response.previousValue;
-      return { swapped: response.succeed, previous };
+      const swap = this.#writes.write(backoff, cfOf(options), change) as Promise<Swap>;
+      return await swap.catch(failing(backoff, [change]));
     });
   }
 
   /** Seconds that the key has left, 0 for no end; undefined where there is no such key. */
   ttl(key: BytesLike, options: RawOptions = {}): Promise<number | undefined> {
     return this.#cluster.trace("ttl", key, async () => {
-      const at = keyOf(key);
+      const at = this.#keyOf(key);
       const response = await this.#one(at, options, (context) => ({
         method: "RawGetKeyTTL",
         request: RawGetKeyTTLRequest.make({ context, key: at, cf: cfOf(options) }),
@@ -302,6 +249,18 @@ export class RawClient {
     return mapRegions(this.#cluster, name, options);
   }
 
+  #keyOf(key: BytesLike): Key {
+    return this.#cluster.options.key(key);
+  }
+
+  #uniqueKeys(keys: readonly BytesLike[]): readonly Key[] {
+    return [...new Set(listOf("keys", keys).map(this.#cluster.options.key))];
+  }
+
+  #bytesOf(value: BytesLike): Uint8Array {
+    return bytesOf(this.#cluster.options.text(value));
+  }
+
   #ttlOf(options: RawPutOptions): bigint {
     this.#cluster.options.check(options, RAW_PUT_RULES);
     const { ttlSeconds = 0 } = options;
@@ -322,15 +281,7 @@ export class RawClient {
   }
 }
 
-const uniqueKeys = (keys: readonly BytesLike[]): readonly Key[] => [
-  ...new Set(listOf("keys", keys).map(keyOf)),
-];
-
-/** A lost answer leaves it unknown whether the call took effect. */
-const FENCED_ONCE: SendOptions = { ...REPEATABLE, isFenced: true, repeatable: false };
-
-/** TiKV serializes a write with `compareAndSwap` only if it has this flag. */
-const ATOMIC = { forCas: true } as const;
+const deletionOf = (key: Key): Change => ({ key, value: undefined, ttl: 0n, expected: undefined });
 
 /** Completes the error of a write. */
 const failing =

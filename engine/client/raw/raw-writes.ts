@@ -10,24 +10,40 @@
 import type { Key } from "../../base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import { Context } from "../../protocol/gen/kvrpcpb.ts";
-import type { TikvCall } from "../../protocol/services.ts";
 import type { Backoff } from "../calls/backoff.ts";
 import { type Batch, forEachBatch } from "../routing/batches.ts";
-import type { Located } from "../routing/cluster.ts";
+import { type Cluster, type Located, REPEATABLE, type SendOptions } from "../routing/cluster.ts";
 import type { FencedWrite } from "../routing/write-fence.ts";
+import type { Change, Swap } from "./change.ts";
 import type { SharedWrites } from "./shared-writes.ts";
 import {
   fencedOptions,
   hasLostOwnAttempt,
   type KeysCall,
   type KeysMethod,
-  mustBeParent,
+  type RangeCall,
+  swapCallOf,
   throwIfRefused,
 } from "./write-calls.ts";
 
-type RangeCall = Extract<TikvCall, { readonly method: "RawDeleteRange" }>;
-
 const NO_CONTEXT = Context.make();
+
+/** A lost answer leaves it unknown whether the call took effect. */
+const FENCED_ONCE: SendOptions = { ...REPEATABLE, isFenced: true, repeatable: false };
+
+export async function swapKey(
+  cluster: Cluster,
+  backoff: Backoff,
+  cf: string,
+  change: Change,
+): Promise<Swap> {
+  const response = await cluster.send(backoff, change.key, FENCED_ONCE, (context) =>
+    swapCallOf(context, cf, change),
+  );
+  throwIfRefused(response.error);
+  const previous = response.previousNotExist ? undefined : response.previousValue;
+  return { swapped: response.succeed, previous };
+}
 
 /** Writes one key. Such a write never has to be divided. */
 export async function writeKey(
@@ -35,6 +51,7 @@ export async function writeKey(
   backoff: Backoff,
   key: Key,
   makeCall: (context: Context) => KeysCall,
+  mustShare: boolean,
 ): Promise<void> {
   const { cluster } = shared;
   const alone = (first: Located): Promise<boolean> =>
@@ -48,7 +65,10 @@ export async function writeKey(
       throwIfRefused(error);
       return true;
     });
-  await writeInTurn(shared, backoff, await cluster.locate(backoff, key), makeCall, alone);
+  const located = await cluster.locate(backoff, key);
+  await (mustShare
+    ? shared.write(backoff, located, makeCall(NO_CONTEXT))
+    : writeInTurn(shared, backoff, located, makeCall, alone));
 }
 
 /**
@@ -67,23 +87,25 @@ function writeInTurn(
     : alone(located);
 }
 
+const keyOf = ({ key }: Change): Key => key;
+const sizeOf = ({ key, value }: Change): number => key.length + (value?.length ?? 0);
+
 /** Writes the items in concurrent batches, each of which lies in one region. */
-export async function writeBatches<T>(
+export async function writeBatches(
   shared: SharedWrites,
   backoff: Backoff,
-  allItems: readonly T[],
-  keyOf: (item: T) => Key,
-  sizeOf: (item: T) => number,
-  makeCall: (context: Context, items: readonly T[]) => KeysCall,
+  allItems: readonly Change[],
+  makeCall: (context: Context, items: readonly Change[]) => KeysCall,
+  onWritten: (items: readonly Change[]) => void,
 ): Promise<void> {
   const { cluster } = shared;
   /** Returns the items that were not written because their region has changed. */
   const writeBatch = (
     batchBackoff: Backoff,
-    batch: Batch<T>,
+    batch: Batch<Change>,
     parent?: FencedWrite,
-  ): Promise<readonly T[]> =>
-    cluster.fencing.once(async (write): Promise<readonly T[]> => {
+  ): Promise<readonly Change[]> =>
+    cluster.fencing.once(async (write): Promise<readonly Change[]> => {
       const { located, items } = batch;
       const sent = await cluster.sendTo<KeysMethod>(
         batchBackoff,
@@ -95,10 +117,10 @@ export async function writeBatches<T>(
         throwIfRefused(sent.response.error);
         return [];
       }
-      if (!mustBeParent(write, parent)) return items;
+      if (!hasLostOwnAttempt(write, parent)) return items;
       // A lost attempt may have been applied, so these items must stay apart from other batches.
       for (let remaining = items; remaining.length > 0;) {
-        const moved: T[] = [];
+        const moved: Change[] = [];
         for (const part of await cluster.group(batchBackoff, remaining, keyOf))
           moved.push(...(await writeBatch(batchBackoff, part, write)));
         remaining = moved;
@@ -110,7 +132,9 @@ export async function writeBatches<T>(
       const { located, items } = batch;
       const make = (context: Context): KeysCall => makeCall(context, items);
       const alone = async (): Promise<boolean> => (await writeBatch(own, batch)).length === 0;
-      return (await writeInTurn(shared, own, located, make, alone)) ? [] : items;
+      if (!(await writeInTurn(shared, own, located, make, alone))) return items;
+      onWritten(items);
+      return [];
     });
   } catch (error) {
     // Other batches may still be in flight. They must not overwrite the caller's next write.
@@ -121,13 +145,13 @@ export async function writeBatches<T>(
 
 /** Writes a range region by region. `parent` is the write that this range is a part of. */
 export async function writeRange(
-  shared: SharedWrites,
+  cluster: Cluster,
   backoff: Backoff,
   range: KeyRange,
   makeCall: (context: Context, part: KeyRange) => RangeCall,
+  onDeleted: (until: Key) => void,
   parent?: FencedWrite,
 ): Promise<void> {
-  const { cluster } = shared;
   for (let remaining = range; !isEmptyRange(remaining);) {
     const located = await cluster.locate(backoff, remaining.start);
     const part = within(remaining, located);
@@ -140,16 +164,16 @@ export async function writeRange(
       );
       if (sent.type === "reply") throwIfRefused(sent.response.error);
       else if (hasLostOwnAttempt(write, parent))
-        await writeRange(shared, backoff, part, makeCall, write);
+        await writeRange(cluster, backoff, part, makeCall, onDeleted, write);
       else return false;
       return true;
     };
-    shared.flush(located.route.region.id, part);
     const isWritten = await (parent === undefined
       ? cluster.fencing.onceForRange(backoff, located.route.region.id, send)
       : cluster.fencing.once(send, parent));
     if (!isWritten) continue;
     if (part.end === remaining.end) return;
+    onDeleted(part.end);
     remaining = { start: part.end, end: remaining.end };
   }
 }

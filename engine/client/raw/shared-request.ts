@@ -5,23 +5,21 @@
 import type { Context } from "../../protocol/gen/kvrpcpb.ts";
 import { Backoff } from "../calls/backoff.ts";
 import { Ending } from "../calls/signals.ts";
-import { ClientError, copyOf } from "../errors.ts";
+import { copyOf } from "../errors.ts";
 import type { Batch } from "../routing/batches.ts";
 import type { Cluster, Located } from "../routing/cluster.ts";
-import { OvertakenError } from "../routing/write-order.ts";
 import type { Item, WaitingWrite } from "./waiting-write.ts";
 import {
   fencedOptions,
+  hasLostOwnAttempt,
+  isRefusal,
   type KeysCall,
   type KeysMethod,
-  mustBeParent,
   throwIfRefused,
 } from "./write-calls.ts";
 import type { FencedWrite } from "../routing/write-fence.ts";
 
 type Parts = readonly Batch<Item>[];
-
-const REFUSALS: ReadonlySet<string> = new Set(["refused", "misuse"]);
 
 /** Gives each write its outcome, and never rejects. `parent` is the write that was divided. */
 export async function sendShared(
@@ -33,7 +31,7 @@ export async function sendShared(
     Promise.all(parts.map((part) => sendShared(cluster, part, whole)));
   const independent = await cluster.fencing.once(async (write): Promise<Parts> => {
     const parts = await new SharedRequest(cluster, located, items).send(write);
-    if (!mustBeParent(write, parent)) return parts;
+    if (!hasLostOwnAttempt(write, parent)) return parts;
     // A lost attempt may have been applied, so each part must name it.
     await sendParts(parts, write);
     return [];
@@ -57,11 +55,10 @@ class SharedRequest {
     this.#backoff = new Backoff(cluster.ports, Infinity, abandoned);
     const work = { runner: this.#backoff };
     for (const { write } of items) if (!write.ended.aborted) this.#writes.add(write);
-    this.#backoff.callers = Array.from(this.#writes, ({ backoff }) => backoff);
+    this.#backoff.callers = [...this.#writes].flatMap(({ backoff }) => backoff.callers ?? backoff);
     for (const write of this.#writes) {
       write.backoff.awaited = work;
-      const { sent } = write.backoff;
-      sent.shared = sent.shared?.concat(this.#backoff.sent) ?? [this.#backoff.sent];
+      (write.backoff.sent.shared ??= []).push(this.#backoff.sent);
       write.ended.addEventListener("abort", () => {
         this.#writes.delete(write);
         if (this.#writes.size === 0) abandoned.abort();
@@ -75,16 +72,10 @@ class SharedRequest {
     try {
       return await this.#sendWhileInOneRegion(fenced);
     } catch (error) {
-      if (error instanceof OvertakenError) {
-        const keys = new Set([...error.keys].map((key) => this.#cluster.keys.withoutPrefix(key)));
-        for (const { key, write } of this.#items)
-          if (keys.has(key)) write.end({ error: copyOf(error) });
-        return [{ located: this.#located, items: this.#waitingItems() }];
-      }
       // A store refuses a whole request for one key, TTL or size. Halving it finds that write.
-      const isRefusal = error instanceof ClientError && REFUSALS.has(error.reason);
-      if (isRefusal && this.#writes.size > 1) return this.#halves();
-      for (const write of this.#writes) write.end({ error: isRefusal ? error : copyOf(error) });
+      const isRefused = isRefusal(error);
+      if (isRefused && this.#writes.size > 1) return this.#halves();
+      for (const write of this.#writes) write.end({ error: isRefused ? error : copyOf(error) });
       return [];
     }
   }

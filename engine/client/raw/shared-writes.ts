@@ -3,8 +3,6 @@
  * bound on those requests then does not limit the rate of writes. A shared request is an ordinary
  * `RawBatchPut` or `RawBatchDelete`, which TiKV and the stores of every release accept.
  */
-import { inRange, type Key } from "../../base/bytes.ts";
-import type { KeyRange } from "../../base/range.ts";
 import type { Backoff } from "../calls/backoff.ts";
 import { Ending } from "../calls/signals.ts";
 import type { Cluster, Located } from "../routing/cluster.ts";
@@ -18,14 +16,15 @@ export const MAX_SINGLE_WRITES: number = MAX_WRITES_PER_REGION / 2;
 /** Each further request in progress lengthens the gathering, so the permits last for 4 s. */
 const GATHER_MS_PER_REQUEST = 1 / 8;
 const MAX_KEYS = 512;
-/** Requests of this size travel in the store's stream, and so keep their order. */
+/**
+ * Requests of this size travel in the store's stream, which costs less than a call of their own.
+ */
 const MAX_BYTES = 60 << 10;
 
 /** The writes that leave together, in one request for each of their kinds. */
 interface Gathering {
   readonly located: Located;
   readonly byKind: Map<string, Item[]>;
-  readonly kindOfKey: Map<Key, string>;
   readonly sent: Ending;
   keys: number;
   bytes: number;
@@ -56,17 +55,9 @@ export class SharedWrites {
     const { kind, items } = write;
     if (gathering.byKind.get(kind)?.push(...items) === undefined)
       gathering.byKind.set(kind, [...items]);
-    for (const { key } of items) gathering.kindOfKey.set(key, kind);
     gathering.keys += items.length;
     gathering.bytes += write.bytes;
     await write.outcome();
-  }
-
-  /** Sends the region's gathered writes now if one lies in the range, ahead of its deletion. */
-  flush(region: number, { start, end }: KeyRange): void {
-    const open = this.#gatherings.get(region);
-    if (open === undefined) return;
-    for (const key of open.kindOfKey.keys()) if (inRange(key, start, end)) return this.#send(open);
   }
 
   #excess(region: number): number {
@@ -74,25 +65,15 @@ export class SharedWrites {
   }
 
   #fits(open: Gathering, { route: { region } }: Located, write: WaitingWrite): boolean {
-    const { kind, items, bytes } = write;
+    const { items, bytes } = write;
     if (open.keys + items.length > MAX_KEYS || open.bytes + bytes > MAX_BYTES) return false;
-    if (open.located.route.region.regionEpoch?.version !== region.regionEpoch?.version)
-      return false;
-    // A put and a delete of one key are sent in the order of their calls.
-    return items.every(({ key }) => (open.kindOfKey.get(key) ?? kind) === kind);
+    return open.located.route.region.regionEpoch?.version === region.regionEpoch?.version;
   }
 
   #open(located: Located): Gathering {
     const { id } = located.route.region;
     const sent = new Ending();
-    const gathering: Gathering = {
-      located,
-      byKind: new Map(),
-      kindOfKey: new Map(),
-      sent,
-      keys: 0,
-      bytes: 0,
-    };
+    const gathering: Gathering = { located, byKind: new Map(), sent, keys: 0, bytes: 0 };
     this.#gatherings.set(id, gathering);
     const ms = 1 + Math.floor(Math.max(0, this.#excess(id)) * GATHER_MS_PER_REQUEST);
     void this.cluster.ports.clock.sleep(ms, sent).then(() => this.#send(gathering));

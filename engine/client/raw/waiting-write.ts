@@ -43,7 +43,7 @@ export class WaitingWrite {
     if (method === "RawPut") this.#ttl = request.ttl;
     else if (method === "RawBatchPut") this.#ttl = request.ttls[0] ?? 0n;
     this.items = pairsOf(call).map(({ key, value = EMPTY_BYTES }) => ({ write: this, key, value }));
-    // A refusal of a TTL or a key makes the request's other writes repeat, after later ones.
+    // A refusal of a TTL or a key makes the request's other writes repeat.
     const type = this.#ttl === undefined ? "delete" : this.#ttl === 0n ? "put" : "put with TTL";
     const hasLongKey = this.items.some(({ key }) => key.length > LONG_KEY_BYTES);
     this.kind = `${type} ${request.cf} ${hasLongKey}`;

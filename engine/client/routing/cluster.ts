@@ -15,7 +15,6 @@ import type { Answer, Observer, Ports } from "../ports.ts";
 import { RegionCache, type Route } from "./regions.ts";
 import { CALL_WITHIN_MS, REPEATABLE, type SendOptions } from "./send-options.ts";
 import { CallContexts } from "./call-context.ts";
-import { OrderedWrite, successOf, WriteOrder } from "./write-order.ts";
 import { SlowCalls } from "./slow-calls.ts";
 import { StoreCache } from "./stores.ts";
 import { tracerOf } from "../keyspaces/keyspace-errors.ts";
@@ -75,13 +74,14 @@ export class Cluster {
   readonly trace: Observer["trace"];
   readonly fencing: Fencing;
   readonly searches: LeaderSearches;
+  /** The keys and ranges that have a raw write which has not ended. */
+  queuedRawWrites = 0;
   readonly #slowCalls: SlowCalls;
   readonly #lookups: RegionLookups;
   readonly #previousRegions = new SharedLookups<Key, RegionRoute | undefined>();
   readonly #errors: RouteErrors;
   readonly #swaps: SwapPermits;
   readonly #contexts: CallContexts;
-  readonly #order = new WriteOrder();
   /** Decoding a region's borders for each call would cost more than finding the region. */
   readonly #locatedRoutes = new WeakMap<Route, Located>();
 
@@ -115,9 +115,9 @@ export class Cluster {
 
   /** What raw writes hold now, for the simulator's audit of leaks. */
   *held(): Generator<string, void> {
-    if (!this.fencing.isIdle) yield "a permit or a turn of a raw write";
+    if (!this.fencing.isIdle) yield "a permit of a raw write";
     if (!this.#swaps.isIdle) yield "a permit of a compare-and-swap";
-    if (this.#order.families.size > 0) yield "the keys of a raw write";
+    if (this.queuedRawWrites > 0) yield "the keys of a raw write";
   }
 
   /** The region that holds `key`. */
@@ -192,11 +192,8 @@ export class Cluster {
             backoff,
             items.map((one) => this.keys.regionKey(keyOf(one))),
           );
-        // The first key waits as `locate` does, so that a batch does not overtake single calls.
         located =
-          known === undefined || located === undefined
-            ? await this.locatePlace(backoff, place)
-            : this.#located(known);
+          known === undefined ? await this.locatePlace(backoff, place) : this.#located(known);
       }
       const { id } = located.route.region;
       const group = groups.get(id);
@@ -221,26 +218,11 @@ export class Cluster {
   }
 
   /** Sends the call to this region, and retries until it has a reply or the region changes. */
-  sendTo<M extends TikvCall["method"]>(
+  async sendTo<M extends TikvCall["method"]>(
     backoff: Backoff,
     located: Located,
     options: SendOptions,
     make: (context: Context) => Extract<TikvCall, { readonly method: M }>,
-  ): Promise<Sent<M>> {
-    if (options.isFenced !== true) return this.#sendTo(backoff, located, options, make);
-    const write = new OrderedWrite(this.#order, options.write);
-    const sending = this.#sendTo(backoff, located, options, make, write);
-    const end = (): void => write.end();
-    sending.then(end, end);
-    return sending;
-  }
-
-  async #sendTo<M extends TikvCall["method"]>(
-    backoff: Backoff,
-    located: Located,
-    options: SendOptions,
-    make: (context: Context) => Extract<TikvCall, { readonly method: M }>,
-    write?: OrderedWrite,
   ): Promise<Sent<M>> {
     let { route } = located;
     let { readFrom } = options;
@@ -280,30 +262,25 @@ export class Cluster {
       const send = (one: TikvCall): Promise<Answer<TikvReply>> => {
         timeoutMs = backoff.timeoutMs(backoff.sent.nextTimeoutMs(options.timeoutMs));
         backoff.sent.count += 1;
-        const rest = write === undefined ? one : write.attempt(one);
-        if (rest === undefined) return Promise.resolve({ ok: true, reply: successOf(one) });
-        return this.#slowCalls.send(route, address, rest, { timeoutMs, signal: backoff.signal });
+        return this.#slowCalls.send(route, address, one, { timeoutMs, signal: backoff.signal });
       };
       const answer = await this.#inTurn(backoff, route, call, () =>
         options.isFenced === true
-          ? this.fencing.send(backoff, call, send, options.write, remake)
+          ? this.fencing.send(call, send, options.write, remake)
           : send(call),
       );
       if (answer === undefined) return { type: "moved" };
       const overload = overloadOf(answer);
       const isUnsent = !answer.ok && answer.isUnsent === true;
       backoff.sent.reached ||= overload === undefined && !isUnsent;
-      if (overload !== undefined) await this.#errors.onOverload(backoff, route, overload, write);
+      if (overload !== undefined) await this.#errors.onOverload(backoff, route, overload);
       else if (isUnsent) await this.#errors.onUnsent(backoff, route, answer, options);
       else if (answer.ok) {
         this.health.noteReply(route.peer.storeId);
         assert(answer.reply.method === call.method, "an answer is to the call that was made");
         const response = this.keys.response(answer.reply) as ResponseOf<M>;
         const { regionError } = response as { readonly regionError?: RegionError | undefined };
-        if (regionError === undefined) {
-          write?.noteResponse(response);
-          return { type: "reply", response };
-        }
+        if (regionError === undefined) return { type: "reply", response };
         backoff.sent.isRepeated = true;
         if (await this.#errors.onRegionError(backoff, route, regionError, options))
           return { type: "moved" };
@@ -323,7 +300,7 @@ export class Cluster {
     }
   }
 
-  /** Returns a promise if the call must wait for earlier raw writes, or for a leader search. */
+  /** Returns a promise if the call must wait for a permit of raw writes, or for a leader search. */
   #turnOf(
     backoff: Backoff,
     route: Route,

@@ -14,7 +14,6 @@ import { isEarlier, type RegionCache, type Route } from "./regions.ts";
 import type { SendOptions } from "./send-options.ts";
 import type { StoreCache } from "./stores.ts";
 import type { StoreHealth } from "./store-health.ts";
-import type { OrderedWrite } from "./write-order.ts";
 
 /** The refusal, if an overloaded store has not started the call. */
 export function overloadOf(answer: Answer<TikvReply>): ServerIsBusy | undefined {
@@ -99,14 +98,12 @@ export class RouteErrors {
     backoff: Backoff,
     route: Route,
     { reason, backoffMs }: ServerIsBusy,
-    write: OrderedWrite | undefined,
   ): Promise<void> {
     this.#health.noteReply(route.peer.storeId);
     this.#health.refusals.note(route.peer.storeId);
     backoff.sent.count -= 1;
     (backoff.sent.refused ??= new Set()).add(backoff);
     await backoff.wait("overload", reason, backoffMs);
-    if (write !== undefined) await write.awaitLater(backoff, reason);
     backoff.sent.refused.delete(backoff);
   }
 

@@ -4,7 +4,6 @@
  * store's side is `store/scheduler/fences.ts` and `region/applied-writes.ts`, and the argument is
  * in docs/design/008-regions-and-stores.md.
  */
-import type { Key } from "../../base/bytes.ts";
 import {
   type Error as RegionError,
   type WriteAttempt,
@@ -30,7 +29,6 @@ export const MAX_RANGES_PER_REGION = 3072;
 const MAX_RANGE_WAIT_MS = 10_000;
 
 const WAITED = waitedBehind(MAX_WRITES_PER_REGION, "requests with raw writes to the region");
-const WAITED_FOR_FIRST = "the call waited for the client's first raw writes to the region";
 const FORGOTTEN =
   "the answer to a raw write was lost, and its region no longer knows whether it was applied: read the keys to find out";
 const UNRECORDED =
@@ -38,17 +36,15 @@ const UNRECORDED =
 
 type Send = (call: TikvCall) => Promise<Answer<TikvReply>>;
 
-/** The attempts that write one set of keys. Only `Fencing` and `OrderedWrite` change it. */
+/** The attempts that write one set of keys. Only `Fencing` changes it. */
 export interface FencedWrite {
   /** The first lost attempt of this write, and of each write that it is a part of. */
   lost: readonly WriteAttempt[];
   /** Whether an attempt without a slot was lost. Only an older store applies such a one. */
   hasUnrecordedLoss: boolean;
-  /** The keys that later writes have replaced after a refusal (`write-order.ts`). */
-  omitted: ReadonlySet<Key> | undefined;
   slot: { readonly id: number; readonly freeSlots: number[] } | undefined;
   /**
-   * False for most range deletions, and for a part of a divided write, whose whole has the permit.
+   * False for range deletions, and for a part of a divided write, whose whole has the permit.
    */
   readonly needsPermit: boolean;
   /** The id of the region whose permit it holds. */
@@ -75,9 +71,6 @@ export class Fencing {
   readonly #leaders = new Map<number, Leader>();
   readonly #permits = new Limiter(MAX_WRITES_PER_REGION);
   readonly #rangePermits = new Limiter(MAX_RANGES_PER_REGION);
-  /** By peer id, the attempts in flight that have no fence. Together they hold the peer's turn. */
-  readonly #unfenced = new Map<number, number>();
-  readonly #turns = new Limiter(1);
 
   constructor(ports: Pick<Ports, "random" | "clock">, warn: (message: string) => void) {
     this.#ports = ports;
@@ -97,7 +90,6 @@ export class Fencing {
     const write: FencedWrite = {
       lost,
       hasUnrecordedLoss,
-      omitted: whole?.omitted,
       slot: undefined,
       needsPermit,
       admittedTo: undefined,
@@ -128,8 +120,7 @@ export class Fencing {
       waiter.leave();
     }
     try {
-      // It must not overtake the writes that wait for the region's permits.
-      return await this.once(run, undefined, this.#permits.hasWaiters(region));
+      return await this.once(run, undefined, false);
     } finally {
       if (waiter?.aborted !== false) this.#rangePermits.release(region);
     }
@@ -147,10 +138,9 @@ export class Fencing {
     return waiting?.then(() => void (write.admittedTo = region));
   }
 
-  /** Whether no write holds a permit or a turn. */
+  /** Whether no write holds a permit. */
   get isIdle(): boolean {
-    const limiters = [this.#permits, this.#rangePermits, this.#turns];
-    return this.#unfenced.size === 0 && limiters.every((one) => one.isIdle);
+    return this.#permits.isIdle && this.#rangePermits.isIdle;
   }
 
   /** The writes that hold a permit of the region. */
@@ -161,53 +151,15 @@ export class Fencing {
   /**
    * One attempt. If the leader refuses it and names its fence, it is sent once more at once. That
    * call is made anew, because a shared request must leave out the writes that have ended.
-   *
-   * The first writes to a region have no fence, so all of them are sent twice. A write that knows
-   * the fence waits until they have been, or it would pass them.
    */
   async send(
-    backoff: Backoff,
     call: TikvCall,
     send: Send,
     write?: FencedWrite,
     remake: () => TikvCall = () => call,
   ): Promise<Answer<TikvReply>> {
-    const { context } = call.request as { readonly context: Context };
-    const peer = context.peer?.id ?? 0;
-    const isFree = this.#turns.taken(peer) === 0;
-    const hasFence = this.#leaders.has(context.regionId);
-    // Only puts and deletions are waited for. A plugin may run for long before it is refused.
-    const isFirst = !hasFence && write !== undefined && (isFree || this.#unfenced.has(peer));
-    const sendAnew = (): Promise<Answer<TikvReply>> => this.#sendOnce(remake(), send, write);
-    let answer: Answer<TikvReply>;
-    if (isFirst) this.#countUnfenced(peer, 1);
-    try {
-      answer = await (!hasFence || isFree
-        ? this.#sendOnce(call, send, write)
-        : this.#inTurn(backoff, peer, sendAnew));
-    } finally {
-      if (isFirst) this.#countUnfenced(peer, -1);
-    }
-    return fenceOf(answer) === undefined ? answer : sendAnew();
-  }
-
-  #countUnfenced(peer: number, change: 1 | -1): void {
-    const before = this.#unfenced.get(peer) ?? 0;
-    if (before === 0) this.#turns.enter(peer);
-    this.#unfenced.set(peer, before + change);
-    if (before + change > 0) return;
-    this.#unfenced.delete(peer);
-    this.#turns.release(peer);
-  }
-
-  /** The turn is passed on as soon as the attempt is sent. */
-  async #inTurn<T>(backoff: Backoff, peer: number, start: () => Promise<T>): Promise<T> {
-    await this.#turns.take(backoff, peer, WAITED_FOR_FIRST);
-    try {
-      return start();
-    } finally {
-      this.#turns.release(peer);
-    }
+    const answer = await this.#sendOnce(call, send, write);
+    return fenceOf(answer) === undefined ? answer : this.#sendOnce(remake(), send, write);
   }
 
   /** Gives up all attempts that have been sent so far. */

@@ -2,7 +2,7 @@
  * The part `raw-writes`: bursts of one client on a model of a region. Its writes of a key take
  * effect at most once and in order, all of them end, and they leave nothing behind.
  */
-import { type Key, keyAfter } from "../../../engine/base/bytes.ts";
+import { type Key, keyAfter, keyFromBytes } from "../../../engine/base/bytes.ts";
 import { Ending } from "../../../engine/client/calls/signals.ts";
 import type { ClientError } from "../../../engine/client/errors.ts";
 import { RawClient } from "../../../engine/client/raw/raw-client.ts";
@@ -18,14 +18,16 @@ import { DELETED, type Fate, KEYS, RawModel } from "./model.ts";
 
 const CHECK = checkName("raw writes");
 const KINDS = ["put", "delete", "put", "batchPut", "batchDelete", "deleteRange", "swap"] as const;
-const FAULTS = ["refused", "refused", "refused", "unsent", "lost"] as const;
-/** Beyond 256 writes in progress, they share requests. */
+const FAULTS = ["refused", "refused", "unsent", "lost", "delayed", "moved"] as const;
 const COUNTS = [1, 2, 4, 8, 8, 20, 20, 300];
 
 interface Write {
   readonly kind: (typeof KINDS)[number];
   readonly keys: readonly Key[];
   readonly value: string;
+  /** What a swap expects, and what it has found. */
+  seen?: string;
+  previous?: string;
   isAborted?: boolean;
   outcome?: "done" | "mismatch" | ClientError;
 }
@@ -38,7 +40,7 @@ export const rawWriteBursts: Part = (world) => {
     const cluster = new Cluster(ports, ["pd:1"], "raw");
     const raw = new RawClient(cluster);
     const fault = number < 60 ? pick<Fate>(random, FAULTS) : "served";
-    const count = fault === "served" ? 21 : pick(random, COUNTS);
+    const count = fault === "served" ? pick(random, [21, 300]) : pick(random, COUNTS);
     const writes: Write[] = [];
     let mostAtOnce = 0;
     const start = async (kind: Write["kind"]): Promise<void> => {
@@ -52,7 +54,10 @@ export const rawWriteBursts: Part = (world) => {
       const options = { timeoutMs: 20_000, ...(below(random, 4) > 0 && { signal }) };
       write.isAborted = count < 100 && below(random, 12) === 0;
       if (write.isAborted) void clock.sleep(10, undefined).then(() => signal.abort());
-      const seen = pick(random, [model.writes.get(key)!.at(-1) || undefined, "other"]);
+      const lastCalled = writes.findLast((one) => one !== write && one.keys.includes(key))?.value;
+      write.seen = pick(random, [model.writes.get(key)!.at(-1), lastCalled, "other"]) ?? DELETED;
+      const seen = write.seen || undefined;
+      const ranges = writes.filter((one) => one.kind === "deleteRange" && !one.outcome).length;
       const startMs = clock.nowMs();
       const call = {
         put: () => raw.put(key, value, options),
@@ -62,11 +67,13 @@ export const rawWriteBursts: Part = (world) => {
         deleteRange: () => raw.deleteRange(key, keyAfter(key), options),
         swap: () => raw.compareAndSwap(key, seen, value, options),
       }[kind]();
-      write.outcome =
-        (await failureOf(call)) ?? ((await call)?.swapped === false ? "mismatch" : "done");
-      // It may wait for the first writes to the region, but not for a round trip of each other one.
-      if (fault === "served" && clock.nowMs() > startMs + 4)
-        violated(world, CHECK, `without faults, a ${kind} takes over four round trips`, {});
+      const failure = await failureOf(call);
+      const swap = failure === undefined ? await call : undefined;
+      if (swap) write.previous = swap.previous ? keyFromBytes(swap.previous) : DELETED;
+      write.outcome = failure ?? (swap?.swapped === false ? "mismatch" : "done");
+      // Only a range deletion keeps the waiting writes of a key from going together.
+      if (fault === "served" && clock.nowMs() > startMs + 8 + 3 * ranges)
+        violated(world, CHECK, `without faults, a ${kind} takes too many round trips`, {});
     };
     /** Swaps that overlap and fail until the first write has taken effect, as for a lock. */
     const spin = async (): Promise<void> => {
@@ -74,15 +81,14 @@ export const rawWriteBursts: Part = (world) => {
         void raw.compareAndSwap(first.keys[0]!, "other", "");
     };
     const burst = async (): Promise<void> => {
-      await raw.get("a");
+      if (fault === "served" || below(random, 2) === 0) await raw.get("a");
       const share = pick(random, [0.2, 0.5, 0.9]);
       const untilMs = clock.nowMs() + pick(random, [5, 100, 400]);
       model.fate = () => (clock.nowMs() < untilMs && random() < share ? fault : "served");
-      // Only puts and deletions keep their order if called at once. A swap passes gathered writes.
       for (let left = count; left > 0; left--) {
-        const kind = pick(random, left > 20 ? KINDS.slice(0, 2) : KINDS);
-        const pauseMs = count > 20 ? (kind === "swap" ? 20 : 0.1) : pick(random, [0.1, 3, 30]);
-        if (left <= 20) await clock.sleep(pauseMs, undefined);
+        const kind = pick(random, left > 20 ? KINDS.filter((one) => one !== "deleteRange") : KINDS);
+        const pauseMs = left > 20 ? 0 : pick(random, count > 20 ? [0, 0.1] : [0, 0, 0.1, 3, 30]);
+        if (pauseMs > 0) await clock.sleep(pauseMs, undefined);
         void start(kind);
       }
       if (count === 1 && fault === "refused") await spin();
@@ -92,15 +98,13 @@ export const rawWriteBursts: Part = (world) => {
     await runUntil(world, world.timeUs + 15_000_000);
     const [held] = cluster.held();
     let problem = held && `the client still holds ${held}`;
-    problem ??= writes
-      .map((one, i) => outcomeProblem(one, writes.slice(i + 1), fault))
-      .find(Boolean);
+    problem ??= writes.map((one) => outcomeProblem(one, fault)).find(Boolean);
     // A part of a divided write has a slot of its own.
     if (model.slots.size > 2 * mostAtOnce + 1)
       problem = `${mostAtOnce} concurrent writes take ${model.slots.size} slots`;
     for (const [key, values] of model.writes) {
       const own = writes.filter(({ keys }) => keys.includes(key));
-      problem = keyProblem(own, values, fault === "refused") ?? problem;
+      problem = keyProblem(own, values) ?? problem;
     }
     if (problem === undefined) passed(world, CHECK);
     else violated(world, CHECK, `with ${fault} requests, ${problem}`, {});
@@ -109,39 +113,48 @@ export const rawWriteBursts: Part = (world) => {
   return { steps: 66, meanGapUs: 1000, step };
 };
 
-/** A call fails only by its signal, behind a later swap, or as a swap whose answer is lost. */
-function outcomeProblem(write: Write, later: readonly Write[], fault: Fate): string | undefined {
-  const { kind, keys, outcome, isAborted } = write;
+/** A call fails only by its signal, or as a swap whose answer is lost. */
+function outcomeProblem({ kind, outcome, isAborted }: Write, fault: Fate): string | undefined {
   if (outcome === undefined) return `a ${kind} does not end`;
   if (typeof outcome === "string") return undefined;
-  if (outcome.reason === "undetermined" && fault !== "lost") return `a ${kind} is undetermined`;
-  const isOvertaken = later.some(
-    (one) => one.kind === "swap" && one.outcome === "done" && keys.includes(one.keys[0]!),
-  );
-  const mayFail =
-    isAborted || (fault === "refused" ? isOvertaken : fault === "lost" && kind === "swap");
+  if (outcome.reason === "undetermined" && kind !== "swap") return `a ${kind} is undetermined`;
+  const mayFail = isAborted || (fault === "lost" && kind === "swap");
   return mayFail ? undefined : `a ${kind} fails: ${outcome.message}`;
 }
 
-/** `values` are those that the `calls` of one key have written. Only refusals keep their order. */
-function keyProblem(
-  calls: readonly Write[],
-  values: string[],
-  isOrdered: boolean,
-): string | undefined {
-  const left = [...values];
-  const rank = ({ outcome }: Write): number => Number(outcome === "done");
-  let isReplaced = false;
-  const sorted = isOrdered ? calls : calls.toSorted((a, b) => rank(a) - rank(b));
-  for (const { kind, value, outcome } of sorted.toReversed()) {
-    const at = isOrdered && left.at(-1) !== value ? -1 : left.lastIndexOf(value);
-    if (at < 0 && outcome === "done" && !(isReplaced && kind !== "swap"))
-      return `the ${kind} of "${value}" is lost or out of order`;
-    if (at < 0) continue;
-    if (typeof outcome === "object" && value !== DELETED && isOverloadReason(outcome.message))
-      return `the ${kind} of "${value}" fails as overloaded, but has taken effect`;
-    left.splice(at, 1);
-    isReplaced ||= isOrdered && kind !== "swap";
+/** The value of a key after some calls, and how many of the region's writes those have made. */
+type State = readonly [value: string, written: number];
+
+/**
+ * `values` are those that the region has written to a key. Running its `calls` in their order must
+ * explain them and all results. A value may be missing if a later one has replaced it.
+ */
+function keyProblem(calls: readonly Write[], values: readonly string[]): string | undefined {
+  let states: readonly State[] = [[DELETED, 0]];
+  for (const call of calls) {
+    const next = states.flatMap((state) => statesAfter(call, state, values));
+    states = [...new Map(next.map((state) => [state.join(), state])).values()];
+    if (states.length === 0) return `the swap to "${call.value}" has a result out of order`;
   }
-  return left.length > 0 ? `"${left[0]}" is written twice or out of order` : undefined;
+  const last = values.at(-1) ?? DELETED;
+  return states.some(([value, written]) => value === last && written === values.length)
+    ? undefined
+    : `a write is lost, repeated or out of order among "${values.slice(-8).join('", "')}"`;
+}
+
+function statesAfter(call: Write, state: State, values: readonly string[]): readonly State[] {
+  const { kind, value, outcome, seen, previous } = call;
+  const [before, written] = state;
+  const applied: State[] = [];
+  if (kind !== "swap" || seen === before) {
+    applied.push([value, written]);
+    if (values[written] === value) applied.push([value, written + 1]);
+  }
+  if (typeof outcome === "object") {
+    const isOpen =
+      kind === "swap" ? outcome.reason === "undetermined" : !isOverloadReason(outcome.message);
+    return isOpen ? [state, ...applied] : [state];
+  }
+  if (kind === "swap" && previous !== before) return [];
+  return outcome === "done" ? applied : applied.length === 0 ? [state] : [];
 }

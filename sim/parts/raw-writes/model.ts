@@ -1,4 +1,6 @@
-/** PD and the leader of one raw region, which refuses, loses or does not get some writes. */
+/**
+ * PD and the leader of one raw region, which refuses, delays, loses or does not get some writes.
+ */
 import { inRange, type Key, keyFromBytes } from "../../../engine/base/bytes.ts";
 import { bytesOf } from "../../../engine/client/bytes.ts";
 import type { Answer, Clock, Transport } from "../../../engine/client/ports.ts";
@@ -13,7 +15,7 @@ import { serverIsBusy } from "../../../engine/region/errors.ts";
 export const KEYS = ["a", "b", "c"] as readonly string[] as readonly Key[];
 export const DELETED = "";
 /** A lost write has taken effect. */
-export type Fate = "served" | "refused" | "unsent" | "lost";
+export type Fate = "served" | "refused" | "unsent" | "lost" | "delayed" | "moved";
 
 const LEADER = Peer.make({ id: 1, storeId: 1 });
 const REGION = Region.make({ id: 1, peers: [LEADER], regionEpoch: { confVer: 1, version: 1 } });
@@ -30,24 +32,29 @@ export class RawModel implements Transport {
   fate: (call: TikvCall) => Fate = () => "served";
   readonly #clock: Clock;
   readonly #applied = new Set<number>();
+  #generation = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
   readonly pd: Transport["pd"] = async (_, { method }) => {
+    await this.#clock.sleep(1, undefined);
     const fields = method === "GetMembers" ? MEMBERS : { ...ROUTE, regions: [ROUTE], store: STORE };
     const response = { header: { clusterId: 1n }, ...fields };
     return { ok: true, reply: { method, response } as never };
   };
 
-  /** A call takes effect when it is sent, and its answer comes a millisecond later. */
-  readonly tikv: Transport["tikv"] = (_, call) => {
-    const answer = this.#answer(call);
-    return this.#clock.sleep(1, undefined).then(() => answer);
+  /** A call takes effect when it is sent, unless it is delayed. Its answer takes a millisecond. */
+  readonly tikv: Transport["tikv"] = async (_, call) => {
+    const fate = this.fate(call);
+    if (fate === "delayed") await this.#clock.sleep(15, undefined);
+    const answer = this.#answer(call, fate);
+    await this.#clock.sleep(1, undefined);
+    return answer;
   };
 
-  #answer(call: TikvCall): Answer<TikvReply> {
+  #answer(call: TikvCall, fate: Fate): Answer<TikvReply> {
     const { method } = call;
     const reply = (fields: object): Answer<TikvReply> => {
       const response = TIKV_SERVICE.methods[method].response.make(fields);
@@ -55,12 +62,14 @@ export class RawModel implements Transport {
     };
     const { fence, signalAgeMs } = (call.request as { context: Context }).context;
     if (fence === undefined) return reply({});
-    if (fence.term === 0) {
+    this.#generation = Math.max(this.#generation, fence.generation);
+    if (fence.term === 0 || fence.generation < this.#generation) {
       const staleCommand = { fence: { ...fence, term: 1, timeUs: 1 } };
       return reply({ regionError: RegionError.make({ staleCommand }) });
     }
     this.slots.add(fence.attempt?.slot ?? 0);
-    const fate = this.fate(call);
+    if (fate === "moved")
+      return reply({ regionError: RegionError.make({ regionNotFound: { regionId: 1 } }) });
     if (fate === "unsent") return { ...BROKEN, isUnsent: true };
     if (fate === "refused" && signalAgeMs > 0)
       return reply({ regionError: serverIsBusy(overloadReason(1), 20) });

@@ -1,7 +1,7 @@
 /** The kinds of calls in a spike, with default limits and pages. No two transactions conflict. */
 import { Key } from "../../../engine/base/bytes.ts";
 import { TIMEOUT_MS, Backoff } from "../../../engine/client/calls/backoff.ts";
-import type { RawClient } from "../../../engine/client/raw/raw-client.ts";
+import { RawClient } from "../../../engine/client/raw/raw-client.ts";
 import type { ReadOptions } from "../../../engine/client/reads/snapshot.ts";
 import type { Cluster } from "../../../engine/client/routing/cluster.ts";
 import type { Transaction } from "../../../engine/client/txn/transaction.ts";
@@ -130,7 +130,8 @@ export const CALLS: Readonly<Record<Kind, (c: CallContext) => Promise<unknown>>>
     const fields = { ...range, maxVersion: await c.txn.timestamp(c.options) };
     return send(c.cluster, range.startKey, "KvScanLock", fields, backoff);
   },
-  "raw put": (c) => c.raw.put(c.rawKey, valueBytes(c.number, 0), c.options),
+  // Each put has a client of its own, so that several of one key wait at the store.
+  "raw put": (c) => new RawClient(c.rawCluster).put(c.rawKey, valueBytes(c.number, 0), c.options),
   "raw delete": (c) => c.raw.delete(RAW + c.id, c.options),
   "raw swap": (c) => {
     c.rawWritten.push(RAW + c.id);
