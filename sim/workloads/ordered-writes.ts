@@ -43,8 +43,10 @@ function orderedClient(context: ClientContext): Client {
       const failures = await Promise.all(calls.map(failureOf));
       const reading = Promise.all(calls).then(() => raw!.batchGet(keys, TIMEOUT));
       await attempt(context, "unawaited raw writes", reading, "unknown");
-      if (failures.some(Boolean) || (await failureOf(reading)) !== undefined)
-        return skipped(world, CHECK, "a call has failed");
+      if (failures.some(Boolean) || (await failureOf(reading)) !== undefined) {
+        skipped(world, CHECK, "a call has failed");
+        return;
+      }
       const found = (await reading).map(({ key, value }) => [key, value].map(keyFromBytes));
       const [actual, wanted] = [textOf(found), textOf([...expected])];
       expect(context, CHECK, actual === wanted, `reads [${actual}] after writing [${wanted}]`);
