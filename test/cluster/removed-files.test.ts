@@ -26,6 +26,30 @@ test("a store without its directory and a member without its log exit, and say w
   }
 });
 
+test("a store and a member create their removed locks again, and go on", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "rutile-unlocked-"));
+  const cluster = await startCluster({ directory, pds: 1, stores: 1 });
+  try {
+    const nodes = [cluster.pds[0]!, cluster.stores[0]!];
+    const locks = (): string[] =>
+      nodes.flatMap(({ name }) =>
+        readdirSync(join(directory, name)).flatMap((file) =>
+          file.startsWith("lock.") ? join(directory, name, file) : [],
+        ),
+      );
+    const before = locks();
+    for (const path of before) rmSync(path, { force: true });
+    await waitFor("both warn", 30_000, () =>
+      Promise.resolve(nodes.every(({ output }) => output.includes("were created again"))),
+    );
+    assert.equal(locks(), before);
+    assert.ok(nodes.every(({ running }) => running));
+  } finally {
+    await cluster.stop();
+    rmSync(directory, { recursive: true });
+  }
+});
+
 test("a store exits if the directory of another takes the place of its own", async () => {
   const directory = mkdtempSync(join(tmpdir(), "rutile-replaced-"));
   const cluster = await startCluster({ directory, pds: 1, stores: 1 });

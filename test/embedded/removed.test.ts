@@ -124,7 +124,7 @@ test("a directory that is moved, or whose link is changed, only gets a warning",
   process.off("warning", note);
   for (const database of databases) await put(database, "key", "kept").finally(database.close);
   assert.equal(
-    warnings.map((one) => one.split(": the directory was moved")[0]).sort(),
+    warnings.map((one) => one.split(": the directory was moved")[0]!).sort(),
     [moved, link].sort(),
   );
   for (const path of [`${moved}-moved`, target])
