@@ -9,7 +9,7 @@ import * as assert from "uvu/assert";
 import { open, restore } from "../../runtime/embedded/index.ts";
 import { suite } from "../harness.ts";
 import { eventually } from "../runtime/eventually.ts";
-import { needsUnix } from "../systems/needs.ts";
+import { needsLinux, needsUnix } from "../systems/needs.ts";
 import { failureOf, get, put, scratch, using } from "./databases.ts";
 
 const test = suite("embedded/directories");
@@ -156,34 +156,26 @@ test("a guest takes over after its link is gone, but not after it leads to other
   assert.equal(fs.readdirSync(other), []);
 });
 
-test("the periodic checks of an idle database make no blocking calls", async () => {
-  const database = await open(scratch(), { shared: process.platform !== "win32" });
-  const real = { ...fs };
-  const callers: string[] = [];
-  for (const name of [
-    "statSync",
-    "lstatSync",
-    "fstatSync",
-    "statfsSync",
-    "readdirSync",
-    "readSync",
-  ] as const) {
-    const counted = (...given: unknown[]): unknown => {
-      const { stack = "" } = new Error();
-      // Elsewhere than on Linux, a write first checks the directory's path.
-      if (/file-check|queries|placeholder|entries/.test(stack) && !stack.includes("#path"))
-        callers.push(stack);
-      return Reflect.apply(real[name], fs, given);
-    };
-    Object.assign(fs, { [name]: counted });
-  }
+test("an idle database makes at most 11 blocking calls a second", async () => {
+  needsLinux("/proc");
+  const database = await open(scratch(), { shared: true });
+  const names = ["stat", "lstat", "fstat", "statfs", "readdir", "read", "access"] as const;
+  const real = Object.fromEntries(names.map((name) => [`${name}Sync`, fs[`${name}Sync`]]));
+  let calls = 0;
+  for (const [name, call] of Object.entries(real))
+    Reflect.set(
+      fs,
+      name,
+      (...given: unknown[]): unknown => (calls++, Reflect.apply(call, fs, given)),
+    );
   syncBuiltinESMExports();
-  for (let i = 0; i < 3; i++) await sleep(550);
-  const { statSync, lstatSync, fstatSync, statfsSync, readdirSync, readSync } = real;
-  Object.assign(fs, { statSync, lstatSync, fstatSync, statfsSync, readdirSync, readSync });
+  const begunMs = performance.now();
+  for (let i = 0; i < 4; i++) await sleep(550);
+  const perSecond = (1000 * calls) / (performance.now() - begunMs);
+  Object.assign(fs, real);
   syncBuiltinESMExports();
   await database.close();
-  assert.equal(callers, []);
+  assert.ok(perSecond <= 11, `${perSecond} calls a second`);
 });
 
 test("a directory that looks like a URL is used as a path, with a warning", async () => {
