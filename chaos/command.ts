@@ -3,23 +3,20 @@ import { type Command, Option } from "commander";
 import { refuse, time, whole } from "../runtime/cli/numbers.ts";
 import type { Seeds } from "../sim/frontends/campaign/plan.ts";
 import { seeds } from "../simhost/cli/flags.ts";
-import { FAULT_NAMES, GROUP_LINES, type Kind, KINDS } from "./faults/kinds.ts";
+import { FAULT_NAMES, GROUPS, type Kind, KINDS } from "./faults/kinds.ts";
+import type { Options } from "./session.ts";
 
-interface Flags {
+interface Flags extends Omit<Options, "program" | "seeds" | "kinds" | "timeoutMs"> {
   readonly seed?: number;
   readonly seeds?: Seeds;
   readonly faults?: readonly Kind[];
-  readonly setup?: string;
-  readonly check?: string;
-  readonly timeout: number;
-  readonly replay?: string;
-  readonly shrink?: true;
-  readonly repeats?: number;
-  readonly out?: string;
-  readonly verbose?: true;
+  readonly timeout?: number;
 }
 
 const DEFAULT_SEEDS: Seeds = { first: 1, last: 20 };
+const GROUP_LINES = Object.entries(GROUPS).map(
+  ([group, kinds]) => `  ${group.padEnd(14)} ${kinds.join(", ")}`,
+);
 
 const HELP = `
 The program gets PD's address in RUTILE_PD and PD_ADDRS, and in place of {pd}.
@@ -27,7 +24,7 @@ Without a program, the cluster serves until Ctrl-C.
 The status is 0 if all runs pass, 1 if the program or the check fails, and 2 if
 a run could not be made.
 
-Groups of faults, and their kinds:
+--faults takes "none", or these groups and their kinds:
 ${GROUP_LINES.join("\n")}
 
 Examples:
@@ -35,12 +32,8 @@ Examples:
   rutile chaos --seed 7 --setup 'python load.py' --check 'python audit.py' -- python app.py {pd}`;
 
 export function addChaos(parent: Command): void {
-  const faults = new Option(
-    "--faults <names>",
-    "groups or kinds with commas, or none (default: all)",
-  )
-    .choices([...FAULT_NAMES.keys()])
-    .argParser(kindsOf);
+  const faults = new Option("--faults <names>", "groups or kinds, with commas (default: all)");
+  const replay = new Option("--replay <file>", "apply the saved faults of a failed run");
   parent
     .command("chaos")
     .description("test a program that uses TiKV on real nodes, under seeded faults")
@@ -48,63 +41,36 @@ export function addChaos(parent: Command): void {
     .argument("[program...]")
     .addOption(new Option("--seed <n>", "run one seed").argParser(whole(0)).conflicts("seeds"))
     .option("--seeds <a..b>", "run these seeds until one fails (default: 1..20)", seeds)
-    .addOption(faults)
+    .addOption(faults.choices([...FAULT_NAMES.keys()]).argParser(kindsOf))
     .option("--setup <command>", "a shell command that runs before the faults")
     .option("--check <command>", "a shell command that runs after them, when no lock is left")
-    .option(
-      "--timeout <seconds>",
-      "end a command after this time, not counting faults",
-      time(1),
-      60,
-    )
-    .addOption(
-      new Option("--replay <file>", "apply the saved faults of a failed run").conflicts([
-        "seed",
-        "seeds",
-        "faults",
-      ]),
-    )
+    .option("--timeout <seconds>", "a command's time, not counting faults (default: 60)", time(1))
+    .addOption(replay.conflicts(["seed", "seeds", "faults"]))
     .option("--shrink", "after a failure, rerun the program with fewer faults")
     .option("--repeats <n>", "how often a schedule is replayed (default: 3)", whole(1, 1000))
     .option("--out <file>", "where a schedule is saved (default: chaos-SEED.json)")
     .option("--verbose", "show the program's output, and each fault of every run")
     .passThroughOptions()
-    .configureHelp({
-      optionDescription: ({ description, defaultValue }) =>
-        description + (defaultValue === undefined ? "" : ` (default: ${String(defaultValue)})`),
-    })
+    // The choices of --faults serve completion. The text below lists them by group.
+    .configureHelp({ optionDescription: ({ description }) => description })
     .addHelpText("after", HELP)
     .action(start);
 }
 
 function kindsOf(text: string, earlier: readonly Kind[] = []): readonly Kind[] {
-  const named = text
-    .split(",")
-    .flatMap(
-      (name) => FAULT_NAMES.get(name) ?? refuse(`a list of ${[...FAULT_NAMES.keys()].join(", ")}`),
-    );
+  const expected = `a list of ${[...FAULT_NAMES.keys()].join(", ")}`;
+  const named = text.split(",").flatMap((name) => FAULT_NAMES.get(name) ?? refuse(expected));
   return [...earlier, ...named];
 }
 
 async function start(program: readonly string[], flags: Flags, command: Command): Promise<void> {
-  const { seed, faults: kinds = KINDS, setup, check, replay, repeats, out } = flags;
+  const { faults: kinds = KINDS, timeout = 60 } = flags;
   if (program[0] === "") command.error("error: the program's name is empty");
   const needsProgram = (["seeds", "replay", "shrink"] as const).find((name) => name in flags);
   if (program.length === 0 && needsProgram !== undefined)
     command.error(`error: --${needsProgram} needs a program, as in: rutile chaos -- python app.py`);
-  const single = seed ?? (kinds.length === 0 ? 1 : undefined);
-  const { runSession } = await import("./session.ts");
-  process.exitCode = await runSession({
-    program,
-    setup,
-    check,
-    timeoutMs: flags.timeout * 1000,
-    seeds: flags.seeds ?? (single === undefined ? DEFAULT_SEEDS : { first: single, last: single }),
-    kinds,
-    replay,
-    shrink: flags.shrink === true,
-    repeats,
-    out,
-    verbose: flags.verbose === true,
-  });
+  const seed = flags.seed ?? (kinds.length === 0 ? 1 : undefined);
+  const chosen = flags.seeds ?? (seed === undefined ? DEFAULT_SEEDS : { first: seed, last: seed });
+  const options = { ...flags, program, kinds, seeds: chosen, timeoutMs: timeout * 1000 };
+  process.exitCode = await (await import("./session.ts")).runSession(options);
 }

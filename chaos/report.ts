@@ -26,24 +26,18 @@ export function headline(name: string, { failure, counts, ms, wasUnused }: Resul
   return `${name}: ${verdict} in ${seconds(ms)} (${faults})${why}`;
 }
 
-export function explanation({ failure, counts, last, anomaly }: Result): string {
+export function explanation({ failure, counts, last, others, anomaly }: Result): string {
   const output = printableLines(failure?.output ?? "").trimEnd();
+  const lines = output.split("\n").map((line) => `  ${line}`);
   const total = [...counts.values()].reduce((sum, count) => sum + count, 0);
   const heading = total > last.length ? `The last ${last.length} of ${total} faults:` : "Faults:";
   const sections = [
-    output === ""
-      ? []
-      : [
-          "Its last output:",
-          ...output
-            .split("\n")
-            .slice(-MAX_OUTPUT_LINES)
-            .map((line) => `  ${line}`),
-        ],
-    total === 0
-      ? []
-      : [heading, ...last.map((one) => `${describeStart(one)}: ${printableLines(one.effect())}`)],
+    output === "" ? [] : ["Its last output:", ...lines.slice(-MAX_OUTPUT_LINES)],
+    total === 0 ? [] : [heading, ...last.map((one) => `${describeStart(one)}: ${one.effect()}`)],
+    total === 0 || others.length === 0 ? [] : ["Other commits without an answer:", ...others],
     anomaly,
   ];
-  return sections.flatMap((lines) => (lines.length === 0 ? [] : ["", ...lines])).join("\n");
+  return sections
+    .map((section) => (section.length > 0 ? `\n\n${section.join("\n")}` : ""))
+    .join("");
 }

@@ -1,5 +1,4 @@
 /** One run: a new cluster, the setup, the program under faults, and the check. */
-import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster, type Size } from "./cluster/cluster.ts";
 import { resolveLocks } from "./cluster/locks.ts";
 import { RunFailure } from "./failure.ts";
@@ -7,6 +6,7 @@ import type { Fault } from "./faults/choices.ts";
 import type { Draw } from "./faults/draws.ts";
 import { type Acted, Injector } from "./faults/injector.ts";
 import type { Kind } from "./faults/kinds.ts";
+import { describeTarget, fateOf, keyText } from "./faults/text.ts";
 import { type Ending, type Launch, runProgram } from "./processes/program.ts";
 import type { Workspace } from "./processes/workspace.ts";
 import { MAX_FAULTS } from "./schedule.ts";
@@ -23,9 +23,9 @@ export interface Plan extends Size {
   /** Without it the run has no relay. */
   readonly draw: Draw | undefined;
   readonly showsOutput: boolean;
-  readonly onActed?: (acted: Acted) => void;
-  /** Takes the place of the program. Resolves when the cluster is to stop. */
-  readonly serve?: (pd: string) => Promise<unknown>;
+  readonly onActed: ((acted: Acted) => void) | undefined;
+  /** Takes the place of the program. Returns a test of whether the cluster is to stop. */
+  readonly serve?: (pd: string) => () => boolean;
 }
 
 export interface Result {
@@ -33,8 +33,9 @@ export interface Result {
   readonly failure: (Ending & { readonly step: "program" | "check" }) | undefined;
   readonly faults: readonly Fault[];
   readonly counts: ReadonlyMap<Kind, number>;
-  /** The last faults, and the lines about an anomaly. */
   readonly last: readonly Acted[];
+  /** Lines about commits that have failed without a fault of their own, and about a cycle. */
+  readonly others: readonly string[];
   readonly anomaly: readonly string[];
   /** Whether a relay was there and has seen no request. */
   readonly wasUnused: boolean;
@@ -42,6 +43,7 @@ export interface Result {
 }
 
 const MAX_LISTED = 30;
+const MAX_OTHERS = 5;
 /** A program counts as hung only after so long without a fault. Locks live for up to 20 s. */
 const CALM_MS = 30_000;
 
@@ -60,13 +62,11 @@ export async function run(workspace: Workspace, commands: Commands, plan: Plan):
     counts.set(fault.kind, (counts.get(fault.kind) ?? 0) + 1);
     plan.onActed?.(acted);
   });
-  const launch = async (
-    command: Launch["command"],
-    isOverdue = after(timeoutMs),
-  ): Promise<Ending> => {
+  const launch = async (command: Launch["command"], isOverdue?: () => boolean): Promise<Ending> => {
+    const endMs = performance.now() + timeoutMs;
     const overdue = `was ended after the timeout of ${timeoutMs / 1000} s`;
     const mustEnd = (): string | undefined =>
-      cluster.problem ?? (isOverdue() ? overdue : undefined);
+      cluster.problem ?? ((isOverdue?.() ?? performance.now() > endMs) ? overdue : undefined);
     const ending = await runProgram(workspace, { command, pd: cluster.pd, showsOutput, mustEnd });
     if (cluster.problem !== undefined) throw new RunFailure(cluster.problem);
     return ending;
@@ -76,49 +76,35 @@ export async function run(workspace: Workspace, commands: Commands, plan: Plan):
     if (setup !== undefined) {
       const { problem, output } = await launch(setup);
       if (problem !== undefined) throw new RunFailure(`the setup ${problem}\n${output}`.trim());
-      await resolveLocks(cluster.pd);
+      await resolveLocks(cluster.pd, []);
     }
     const calmMs = Math.min(CALM_MS, timeoutMs / 2);
     const ownMs = (): number => injector.time.elapsedMs - injector.time.spentMs;
     injector.start((place) => (serve || ownMs() < timeoutMs - calmMs ? draw?.(place) : undefined));
-    const ending = serve
-      ? await whileServing(cluster, serve(cluster.pd))
-      : await launch(program, () => ownMs() > timeoutMs && injector.time.quietMs > calmMs);
-    let failure: Result["failure"];
-    if (ending.problem !== undefined) failure = { ...ending, step: "program" };
-    if (failure === undefined ? check !== undefined : last.length > 0) {
+    const isHung = (): boolean => ownMs() > timeoutMs && injector.time.quietMs > calmMs;
+    if (serve) await cluster.waitFor(serve(cluster.pd), Infinity);
+    const ending = serve ? undefined : await launch(program, isHung);
+    let failure: Result["failure"] = ending?.problem ? { ...ending, step: "program" } : undefined;
+    const unanswered = injector.transactions
+      .unanswered()
+      .filter((one) => !last.some(({ txn, commits }) => commits && txn === one))
+      .slice(-MAX_OTHERS);
+    if (check !== undefined || (last.length > 0 && (failure !== undefined || showsOutput))) {
       await injector.heal();
       await cluster.ready();
-      await resolveLocks(
-        cluster.pd,
-        last.flatMap(({ txn }) => txn ?? []),
-      );
+      await resolveLocks(cluster.pd, [...unanswered, ...last.flatMap(({ txn }) => txn ?? [])]);
     }
-    if (failure === undefined && check !== undefined) {
-      const checked = await launch(check);
-      if (checked.problem !== undefined) failure = { ...checked, step: "check" };
-    }
-    const anomaly = failure === undefined ? [] : injector.transactions.explain();
+    const checked = failure === undefined && check !== undefined ? await launch(check) : undefined;
+    if (checked?.problem !== undefined) failure = { ...checked, step: "check" };
+    const request = { kind: "commit", keys: [], tables: [] } as const;
+    const others = unanswered.map((txn) => `  ${describeTarget({ txn, request })}: ${fateOf(txn)}`);
+    const anomaly = failure === undefined ? [] : injector.transactions.explain(keyText);
     const wasUnused = draw !== undefined && injector.requests === 0;
-    return { failure, faults, counts, last, anomaly, wasUnused, ms: performance.now() - startMs };
+    const ms = performance.now() - startMs;
+    return { failure, faults, counts, last, others, anomaly, wasUnused, ms };
   } finally {
     await cluster.close();
     void injector.heal();
     workspace.clear();
   }
-}
-
-function after(ms: number): () => boolean {
-  const endMs = performance.now() + ms;
-  return () => performance.now() > endMs;
-}
-
-async function whileServing(cluster: Cluster, stopped: Promise<unknown>): Promise<Ending> {
-  const state = { isStopped: false };
-  void stopped.then(() => (state.isStopped = true));
-  while (!state.isStopped) {
-    if (cluster.problem !== undefined) throw new RunFailure(cluster.problem);
-    await sleep(50);
-  }
-  return { problem: undefined, output: "" };
 }

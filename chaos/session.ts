@@ -5,26 +5,29 @@ import { problemOf } from "../runtime/problem.ts";
 import { shellWord } from "../runtime/system.ts";
 import type { Seeds } from "../sim/frontends/campaign/plan.ts";
 import { needed } from "../sim/frontends/shrink/ddmin.ts";
+import type { Size } from "./cluster/cluster.ts";
 import { RunFailure } from "./failure.ts";
-import { drawing, replaying } from "./faults/draws.ts";
+import { type Draw, drawing, replaying } from "./faults/draws.ts";
 import type { Acted } from "./faults/injector.ts";
 import { type Kind, mixOf, sizeFor } from "./faults/kinds.ts";
 import { Workspace } from "./processes/workspace.ts";
 import { counted, describeCounts, describeStart, explanation, headline } from "./report.ts";
-import { type Commands, type Plan, type Result, run } from "./run.ts";
+import { type Commands, type Result, run } from "./run.ts";
 import { loadSchedule, saveSchedule, type Schedule } from "./schedule.ts";
 
 export interface Options extends Commands {
   readonly seeds: Seeds;
   readonly kinds: readonly Kind[];
-  readonly replay: string | undefined;
-  readonly shrink: boolean;
-  readonly repeats: number | undefined;
-  readonly out: string | undefined;
-  readonly verbose: boolean;
+  readonly replay?: string;
+  readonly shrink?: true;
+  readonly repeats?: number;
+  readonly out?: string;
+  readonly verbose?: true;
 }
 
-const [PASSED, FAILED, NOT_RUN] = [0, 1, 2];
+const PASSED = 0;
+const FAILED = 1;
+const NOT_RUN = 2;
 const REPEATS = 3;
 /** Unless the user asks for repeats, a failure is repeated only as often as fits into this time. */
 const REPEATS_WITHIN_MS = 15_000;
@@ -52,43 +55,32 @@ class Session {
   readonly #options: Options;
   readonly #workspace = new Workspace();
   #hasFailed = false;
-  /** Set while the cluster serves. */
-  #stopServing: (() => void) | undefined;
+  #isServing = false;
 
   constructor(options: Options) {
     this.#options = options;
     for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
+      // The workspace cleans up at the exit.
       process.on(signal, () => {
-        const stop = this.#stopServing;
-        this.#stopServing = undefined;
-        // The workspace cleans up at the exit.
-        if (stop === undefined)
+        if (!this.#isServing)
           process.exit(this.#hasFailed ? FAILED : 128 + constants.signals[signal]);
-        stop();
+        this.#isServing = false;
       });
     }
   }
 
   async serve(): Promise<number> {
     const { seeds, kinds } = this.#options;
-    const serve = (pd: string): Promise<void> => {
-      const faults = kinds.length > 0 ? `with the faults of seed ${seeds.first}` : "without faults";
-      say(`Serving at ${pd}, ${faults}. Ctrl-C stops.`);
-      return new Promise((resolve) => (this.#stopServing = resolve));
-    };
     const draw = kinds.length > 0 ? drawing(seeds.first, { kinds, round: 0 }) : undefined;
-    const result = await this.#run({
-      ...sizeFor(kinds),
-      draw,
-      showsOutput: true,
-      onActed: sayStart,
-      serve,
-    });
-    say(
-      result.failure
-        ? headline("Stopped", result) + explanation(result)
-        : `Stopped (${describeCounts(result.counts)}).`,
-    );
+    const serve = (pd: string): (() => boolean) => {
+      const faults = draw ? `with the faults of seed ${seeds.first}` : "without faults";
+      say(`Serving at ${pd}, ${faults}. Ctrl-C stops.`);
+      this.#isServing = true;
+      return () => !this.#isServing;
+    };
+    const plan = { ...sizeFor(kinds), draw, showsOutput: true, onActed: sayStart, serve };
+    const result = await run(this.#workspace, this.#options, plan);
+    say(headline("Stopped", result) + explanation(result));
     return result.failure ? FAILED : PASSED;
   }
 
@@ -98,36 +90,23 @@ class Session {
     for (let seed = seeds.first; seed <= seeds.last; seed++) {
       const mix = mixOf(seed, kinds);
       const size = sizeFor(mix.kinds);
-      const draw = kinds.length > 0 ? drawing(seed, mix) : undefined;
-      const showsOutput = verbose || draw === undefined;
-      const result = await this.#run({
-        ...size,
-        draw,
-        showsOutput,
-        ...(verbose && { onActed: sayStart }),
-      });
-      say(
-        headline(`seed ${seed}`, result) + (verbose || result.failure ? explanation(result) : ""),
-      );
-      if (result.failure !== undefined)
-        return this.#examine(
-          { ...size, faults: result.faults },
-          result,
-          out ?? `chaos-${seed}.json`,
-        );
-      for (const [kind, count] of result.counts) totals.set(kind, (totals.get(kind) ?? 0) + count);
+      const result = await this.#run(size, kinds.length > 0 ? drawing(seed, mix) : undefined);
+      const { failure, faults, counts } = result;
+      say(headline(`seed ${seed}`, result) + (verbose || failure ? explanation(result) : ""));
+      if (failure) return this.#examine({ ...size, faults }, result, out ?? `chaos-${seed}.json`);
+      for (const [kind, count] of counts) totals.set(kind, (totals.get(kind) ?? 0) + count);
     }
-    if (seeds.last > seeds.first)
-      say(`All ${seeds.last - seeds.first + 1} runs passed (${describeCounts(totals)}).`);
+    const count = seeds.last - seeds.first + 1;
+    if (count > 1) say(`All ${count} runs passed (${describeCounts(totals)}).`);
     return PASSED;
   }
 
   async replay(schedule: Schedule): Promise<number> {
     const { replay = "", repeats = REPEATS, shrink, out } = this.#options;
-    const failures = await this.#repeat(schedule, repeats, true);
-    if (failures.length === 0) return PASSED;
+    const failed = await this.#repeat(schedule, repeats, true);
+    if (failed === undefined) return PASSED;
     if (shrink && (await this.#needsFaults(schedule)))
-      await this.#shrink(schedule, failures[0]!, out ?? shrunkPath(replay));
+      await this.#shrink(schedule, failed, out ?? shrunkPath(replay));
     return FAILED;
   }
 
@@ -136,8 +115,7 @@ class Session {
     const { repeats, shrink, kinds } = this.#options;
     this.#hasFailed = true;
     if (schedule.faults.length === 0) {
-      if (kinds.length > 0)
-        say(`\nThe ${result.failure!.step} fails without faults: none had acted.`);
+      if (kinds.length > 0) say(`\nThe ${result.failure!.step} fails without faults.`);
       return FAILED;
     }
     say("");
@@ -150,56 +128,53 @@ class Session {
     return FAILED;
   }
 
-  async #needsFaults(schedule: Schedule): Promise<boolean> {
-    const result = await this.#rerun({ ...schedule, faults: [] });
-    if (result.failure === undefined) say("A run without faults passed.");
+  async #needsFaults(size: Size): Promise<boolean> {
+    const result = await this.#run(size, replaying([]));
+    const { failure } = result;
+    if (failure === undefined) say("A run without faults passed.");
     else
       say(
-        `The ${result.failure.step} also fails without faults: it ${result.failure.problem}.${explanation(result)}`,
+        `The ${failure.step} also fails without faults: it ${failure.problem}.${explanation(result)}`,
       );
-    return result.failure === undefined;
+    return failure === undefined;
   }
 
-  /** Returns the runs that have failed. */
-  async #repeat(schedule: Schedule, count: number, tellsEach: boolean): Promise<readonly Result[]> {
-    const failures: Result[] = [];
+  /** Returns the first run that has failed. */
+  async #repeat(
+    schedule: Schedule,
+    count: number,
+    tellsEach: boolean,
+  ): Promise<Result | undefined> {
+    let first: Result | undefined;
+    let failures = 0;
     for (let i = 1; i <= count; i++) {
-      const result = await this.#rerun(schedule);
-      if (result.failure !== undefined) failures.push(result);
-      this.#hasFailed ||= failures.length > 0;
-      if (tellsEach)
-        say(
-          headline(`replay ${i}`, result) +
-            (failures[0] === result ? `${explanation(result)}\n` : ""),
-        );
+      const result = await this.#run(schedule, replaying(schedule.faults));
+      if (result.failure !== undefined && failures++ === 0) first = result;
+      this.#hasFailed ||= failures > 0;
+      const details = result === first || this.#options.verbose ? `${explanation(result)}\n` : "";
+      if (tellsEach) say(headline(`replay ${i}`, result) + details);
     }
-    say(`The schedule failed in ${failures.length} of ${counted(count, "replay")}.`);
-    return failures;
+    say(`The schedule failed in ${failures} of ${counted(count, "replay")}.`);
+    return first;
   }
 
   async #shrink(schedule: Schedule, first: Result, path: string): Promise<void> {
     let smallest = first;
-    const fails = async (faults: Schedule["faults"]): Promise<boolean> => {
-      for (let i = 0; i < SHRINK_RUNS && faults.length > 0; i++) {
-        const result = await this.#rerun({ ...schedule, faults });
-        if (
-          result.failure?.step !== first.failure!.step ||
-          result.failure.problem !== first.failure!.problem
-        )
-          continue;
-        smallest = result;
-        say(`It still fails with ${counted(faults.length, "fault")}.`);
-        return true;
-      }
-      return false;
-    };
+    const symptom = ({ failure }: Result): string => `${failure?.step} ${failure?.problem}`;
     const faults = await needed(schedule.faults, async (candidates) => {
-      for (const [i, candidate] of candidates.entries()) if (await fails(candidate)) return i;
+      for (const [index, fewer] of candidates.entries()) {
+        for (let i = 0; i < SHRINK_RUNS && fewer.length > 0; i++) {
+          const result = await this.#run(schedule, replaying(fewer));
+          if (symptom(result) !== symptom(first)) continue;
+          smallest = result;
+          say(`It still fails with ${counted(fewer.length, "fault")}.`);
+          return index;
+        }
+      }
       return -1;
     });
-    say(
-      `${headline(`shrunk to ${faults.length} of ${counted(schedule.faults.length, "fault")}`, smallest)}${explanation(smallest)}\n`,
-    );
+    const name = `shrunk to ${faults.length} of ${counted(schedule.faults.length, "fault")}`;
+    say(`${headline(name, smallest)}${explanation(smallest)}\n`);
     this.#save(path, { ...schedule, faults });
     await this.#repeat({ ...schedule, faults }, this.#options.repeats ?? REPEATS, false);
   }
@@ -221,19 +196,10 @@ class Session {
     return say(`  rutile chaos ${printableLines(words.map((word) => shellWord(word)).join(" "))}`);
   }
 
-  #rerun({ stores, members, faults }: Schedule): Promise<Result> {
+  #run({ stores, members }: Size, draw: Draw | undefined): Promise<Result> {
     const { verbose } = this.#options;
-    return this.#run({
-      stores,
-      members,
-      draw: replaying(faults),
-      showsOutput: verbose,
-      ...(verbose && { onActed: sayStart }),
-    });
-  }
-
-  #run(plan: Plan): Promise<Result> {
-    return run(this.#workspace, this.#options, plan);
+    const shown = { showsOutput: verbose ?? !draw, onActed: verbose ? sayStart : undefined };
+    return run(this.#workspace, this.#options, { stores, members, draw, ...shown });
   }
 }
 

@@ -19,8 +19,6 @@ export interface Size {
 /** Mutable. */
 export interface Node {
   readonly name: string;
-  /** Where it listens for clients. */
-  readonly address: string;
   readonly args: readonly string[];
   readonly relay?: Relay | undefined;
   /** Undefined while it is stopped on purpose. */
@@ -29,7 +27,7 @@ export interface Node {
 
 const READY_WITHIN_MS = 60_000;
 const LOOK_EVERY_MS = 20;
-const HTTP_MS = 1000;
+const HTTP_CALL = { tls: undefined, timeoutMs: 2000, maxBytes: 64 << 20 };
 
 export class Cluster {
   readonly members: Node[] = [];
@@ -38,6 +36,7 @@ export class Cluster {
   problem: string | undefined;
   readonly #workspace: Workspace;
   readonly #running = new Set<NodeProcess>();
+  #endpoints: readonly string[] = [];
   #ports: Ports | undefined;
   #isClosed = false;
 
@@ -47,7 +46,7 @@ export class Cluster {
 
   /** Clients learn the other members from this one. */
   get pd(): string {
-    return this.members[0]!.address;
+    return this.#endpoints[0]!;
   }
 
   /** Without `intercept` there are no relays. */
@@ -59,20 +58,14 @@ export class Cluster {
       `--log-file=${join(directory, name)}.log`,
     ];
     const peers = Array.from({ length: size.members }, () => `http://${HOST}:${ports.next()}`);
+    this.#endpoints = peers.map(() => `${HOST}:${ports.next()}`);
     const initial = peers.map((url, i) => `pd-${i + 1}=${url}`).join(",");
     for (const [i, url] of peers.entries()) {
       const name = `pd-${i + 1}`;
-      const address = `${HOST}:${ports.next()}`;
-      const urls = [
-        `--client-urls=http://${address}`,
-        `--peer-urls=${url}`,
-        `--initial-cluster=${initial}`,
-      ];
-      this.members.push({
-        name,
-        address,
-        args: ["pd-server", `--name=${name}`, ...urls, ...filesOf(name)],
-      });
+      const address = this.#endpoints[i]!;
+      const urls = [`--client-urls=http://${address}`, `--peer-urls=${url}`];
+      const args = ["pd-server", `--name=${name}`, `--initial-cluster=${initial}`, ...urls];
+      this.members.push({ name, args: [...args, ...filesOf(name)] });
     }
     const config = join(directory, "store.toml");
     writeFileSync(config, `${memorySetting(size.stores)}\n`);
@@ -84,13 +77,13 @@ export class Cluster {
       const args = [
         "tikv-server",
         `--config=${config}`,
-        `--pd-endpoints=${this.members.map(({ address }) => address).join(",")}`,
+        `--pd-endpoints=${this.#endpoints.join(",")}`,
         `--addr=${HOST}:${port}`,
         `--advertise-addr=${HOST}:${advertised}`,
         `--status-addr=${HOST}:${ports.next()}`,
         ...filesOf(name),
       ];
-      this.stores.push({ name, address: `${HOST}:${port}`, args, relay });
+      this.stores.push({ name, args, relay });
       await relay?.listen(advertised);
     }
     await this.start([...this.members, ...this.stores]);
@@ -115,23 +108,18 @@ export class Cluster {
   }
 
   async stop(nodes: readonly Node[], how: "kill" | "stop"): Promise<void> {
-    const stopping = nodes.map((node) => {
-      const { process } = node;
-      node.process = undefined;
-      return process?.[how]() ?? Promise.resolve();
-    });
-    await Promise.all(stopping);
+    const running = nodes.flatMap(({ process }) => process ?? []);
+    for (const node of nodes) node.process = undefined;
+    await Promise.all(running.map((one) => one[how]()));
   }
 
   /** Waits until PD knows all stores, and every region has a leader and its replicas. */
   ready(): Promise<void> {
     const { length } = this.stores;
-    return this.#until(
-      "every region has its replicas",
-      async () =>
-        isReplicated(readRegions(await this.api("regions")), length) &&
-        (await this.storeIds()).length === length,
-    );
+    const holds = async (): Promise<boolean> =>
+      isReplicated(readRegions(await this.api("regions")), length) &&
+      (await this.storeIds()).length === length;
+    return this.#until("every region has its replicas", holds);
   }
 
   async storeIds(): Promise<readonly number[]> {
@@ -141,20 +129,13 @@ export class Cluster {
 
   /** Calls PD's HTTP API, with POST if there is a body. Undefined unless the status is 200. */
   async api<Page>(route: string, body?: object): Promise<Page | undefined> {
-    try {
-      const { status, text } = await fetchText(`http://${this.pd}`, {
-        path: `/pd/api/v1/${route}`,
-        method: body === undefined ? "GET" : "POST",
-        body: body && JSON.stringify(body),
-        tls: undefined,
-        timeoutMs: HTTP_MS,
-        maxBytes: 64 << 20,
-      });
-      return status === 200 ? ((JSON.parse(text) as Page | null) ?? undefined) : undefined;
-    } catch {
-      // The member is starting.
-      return undefined;
-    }
+    if (this.#isClosed) return undefined;
+    const path = `/pd/api/v1/${route}`;
+    const call = { ...HTTP_CALL, path, method: body && "POST", body: body && JSON.stringify(body) };
+    const reply = await fetchText(`http://${this.pd}`, call).catch(() => undefined);
+    return reply?.status === 200
+      ? ((JSON.parse(reply.text) as Page | null) ?? undefined)
+      : undefined;
   }
 
   async close(): Promise<void> {
@@ -164,13 +145,17 @@ export class Cluster {
     this.#ports?.release();
   }
 
-  async #until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-    const deadline = performance.now() + READY_WITHIN_MS;
-    while (!(await holds())) {
+  /** False if the condition does not come to hold in time. */
+  async waitFor(holds: () => boolean | Promise<boolean>, withinMs: number): Promise<boolean> {
+    for (const endMs = performance.now() + withinMs; !(await holds()); await sleep(LOOK_EVERY_MS)) {
       if (this.#isClosed || this.problem !== undefined) throw new RunFailure(this.problem);
-      if (performance.now() > deadline)
-        throw new RunFailure(`timed out after ${READY_WITHIN_MS / 1000} s waiting until ${what}`);
-      await sleep(LOOK_EVERY_MS);
+      if (performance.now() > endMs) return false;
     }
+    return true;
+  }
+
+  async #until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
+    if (await this.waitFor(holds, READY_WITHIN_MS)) return;
+    throw new RunFailure(`timed out after ${READY_WITHIN_MS / 1000} s waiting until ${what}`);
   }
 }

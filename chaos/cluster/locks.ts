@@ -12,39 +12,28 @@ const WITHIN_MS = 60_000;
 
 export interface Undecided {
   readonly startTs: bigint;
-  readonly primary: Key | undefined;
-  commitTs: bigint | undefined;
+  readonly primary?: Key;
+  commitTs?: bigint;
 }
 
 /** Resolves all locks without waiting for them to expire. Fills in each `commitTs`. */
-export async function resolveLocks(
-  pd: string,
-  undecided: readonly Undecided[] = [],
-): Promise<void> {
+export async function resolveLocks(pd: string, undecided: readonly Undecided[]): Promise<void> {
   const transport = new GrpcTransport();
   const clock = new MonotonicClock();
   const ports = { transport, clock, random: chance, log: undefined, isOnlyClient: true };
   const cluster = new Cluster(ports, [pd], "transactional");
   const backoff = (): Backoff => new Backoff(ports, WITHIN_MS, undefined);
   try {
-    const { oldest } = await clearLocks(
-      cluster,
-      await cluster.placement.timestamp(backoff()),
-      backoff,
-    );
+    const now = await cluster.placement.timestamp(backoff());
+    const { oldest } = await clearLocks(cluster, now, backoff);
     if (oldest !== undefined) throw new RunFailure(`the transaction ${oldest} still has locks`);
     for (const one of undecided) {
       const { primary: primaryKey, startTs: lockTs } = one;
       if (primaryKey === undefined || one.commitTs !== undefined) continue;
-      const { commitVersion } = await cluster.send(
-        backoff(),
-        primaryKey,
-        REPEATABLE,
-        (context) => ({
-          method: "KvCheckTxnStatus",
-          request: CheckTxnStatusRequest.make({ context, primaryKey, lockTs }),
-        }),
-      );
+      const { commitVersion } = await cluster.send(backoff(), primaryKey, REPEATABLE, (context) => {
+        const request = CheckTxnStatusRequest.make({ context, primaryKey, lockTs });
+        return { method: "KvCheckTxnStatus", request };
+      });
       if (commitVersion > 0n) one.commitTs = commitVersion;
     }
   } catch (error) {

@@ -37,4 +37,4 @@ export interface Action {
   readonly record: (effect: () => string) => void;
 }
 
-export type Act = (action: Action) => Promise<Outcome>;
+export type Act = (action: Action) => Outcome | Promise<Outcome>;

@@ -3,33 +3,22 @@
  * and all data that a client gets come from a store.
  */
 import { MAX_TIMESTAMP } from "../../engine/base/timestamp.ts";
-import {
-  Error as RegionError,
-  ServerIsBusy,
-  UndeterminedResult,
-} from "../../engine/protocol/gen/errorpb.ts";
+import * as errors from "../../engine/protocol/gen/errorpb.ts";
 import * as rpc from "../../engine/protocol/gen/kvrpcpb.ts";
 import { TIKV_SERVICE } from "../../engine/protocol/services.ts";
-import {
-  describeRequest,
-  hasSucceeded,
-  type ResponseFields,
-} from "../../sim/frontends/simulation/calls/requests.ts";
-import { LOST, type Outcome } from "../relay/exchange.ts";
+import { isSuccess, LOST, type Outcome } from "../relay/exchange.ts";
 import type { Act, Action, Cut } from "./action.ts";
-import type { Target } from "./choices.ts";
-import { contextOf, splitAt } from "./region-faults.ts";
-import { keyText } from "./transactions.ts";
+import { isRead, lockedKeys, type Target } from "./choices.ts";
+import { contextOf, sortedKeys, splitAt } from "./region-faults.ts";
+import { describeTarget, keyText } from "./text.ts";
 
 /** The usual life of a lock that nobody releases. */
 const LOCK_MS = 3000;
 
-export const isSuccess = (outcome: Outcome): boolean =>
-  outcome.ok && hasSucceeded(outcome.response as ResponseFields);
-
-function regionError({ exchange }: Target, fields: Partial<RegionError>): Outcome {
+function regionError({ exchange }: Target, fields: Partial<errors.Error>): Outcome {
   const { make } = TIKV_SERVICE.methods[exchange.call.method].response;
-  return { ok: true, response: { ...make(), regionError: RegionError.make(fields) } };
+  const error = errors.Error.make({ message: "a fault of rutile chaos", ...fields });
+  return { ok: true, response: { ...make(), regionError: error } };
 }
 
 /**
@@ -37,22 +26,17 @@ function regionError({ exchange }: Target, fields: Partial<RegionError>): Outcom
  * repeats of a batched write get `UndeterminedResult`, which claims nothing.
  */
 export function refuse(cut: Cut, target: Target): Outcome {
-  const { exchange, request, identity } = target;
+  const isRepeat = cut.broken.has(target.identity);
+  cut.broken.add(target.identity);
   cut.failures += 1;
-  const isWrite = /write|commit/.test(request.kind);
-  if (!exchange.isBatched || !isWrite) return LOST;
-  if (!cut.broken.has(identity)) {
-    cut.broken.add(identity);
-    return LOST;
-  }
-  const message = "the result is unknown (a fault of rutile chaos)";
-  return regionError(target, { message, undeterminedResult: UndeterminedResult.make({ message }) });
+  if (!isRepeat || !target.exchange.isBatched || isRead(target)) return LOST;
+  return regionError(target, { undeterminedResult: errors.UndeterminedResult.make() });
 }
 
 /** Fails the request and its repeats. If a transaction writes, all its later requests fail too. */
 function cutOff({ target, cut, time }: Action): Cut {
-  const { txn, identity, request } = target;
-  const isWhole = txn !== undefined && !/read|scan/.test(request.kind);
+  const { txn, identity } = target;
+  const isWhole = txn !== undefined && !isRead(target);
   const made = cut((other) => (isWhole ? other.txn === txn : other.identity === identity));
   refuse(made, target);
   if (isWhole) time.extend(LOCK_MS);
@@ -62,117 +46,74 @@ function cutOff({ target, cut, time }: Action): Cut {
 const attempts = ({ failures }: Cut): string =>
   failures === 1 ? "1 attempt failed" : `${failures} attempts failed`;
 
-/** What has become of the transaction. Its locks must have been resolved. */
-export function fateOf({ txn }: Target): string {
-  const { commitTs, isAnswered } = txn!;
-  if (commitTs === undefined) return "this commit had no effect, and its client got an error";
-  return `this commit took effect, and its client ${isAnswered ? "learned that from a repeat" : "got an error"}`;
-}
-
 const endOf = ({ txn }: Target): string =>
   txn!.commitTs === undefined ? "it did not commit" : "it committed";
+
+const after = (other: Target | undefined): string =>
+  other === undefined ? "" : ` after ${describeTarget(other)}`;
 
 export const lostAnswer: Act = async (action) => {
   const { target, deliver, record } = action;
   const outcome = await deliver();
   if (!isSuccess(outcome)) return outcome;
   const cut = cutOff(action);
-  record(() => {
-    if (target.txn === undefined)
-      return `this write took effect, but its answer was lost, and ${attempts(cut)}`;
-    return target.commits
-      ? fateOf(target)
-      : `the transaction was cut off with its locks in place, and ${endOf(target)}`;
-  });
+  if (target.commits) record(() => "");
+  else if (target.txn) record(() => `it was cut off with its locks in place, and ${endOf(target)}`);
+  else record(() => `this write took effect, but its answer was lost, and ${attempts(cut)}`);
   return LOST;
 };
 
 export const lostRequest: Act = (action) => {
-  const { target, record } = action;
   const cut = cutOff(action);
-  record(() =>
-    target.commits ? fateOf(target) : `it did not reach the store, and ${attempts(cut)}`,
-  );
-  return Promise.resolve(LOST);
+  action.record(() => `it did not reach the store, and ${attempts(cut)}`);
+  return LOST;
 };
-
-const describeOther = ({ txn, request }: Target): string =>
-  txn !== undefined && request.kind !== "read" && request.kind !== "scan"
-    ? `${txn.name} had committed ${[...txn.writes].slice(0, 3).map(keyText).join(", ")}`
-    : `a ${describeRequest(request)}`;
 
 export const late: Act = (action) => {
-  const { fault, target, wait, deliver, record, background, time } = action;
+  const { fault, wait, deliver, record, background } = action;
   if (fault.variant === "access") cutOff(action);
-  else time.extend(100);
-  let arrival = "";
-  let result = "the client got an error, and the write was still on its way at the end";
-  record(() => (target.commits ? `${arrival}${fateOf(target)}` : `${arrival}${result}`));
+  let arrival = "was still on its way at the end";
+  record(() => `this attempt failed for the client, and ${arrival}`);
   const arrive = async (other: Target | undefined): Promise<void> => {
     const outcome = await deliver();
-    arrival = `it arrived late${other ? `, after ${describeOther(other)}` : ""}: `;
-    const effect = isSuccess(outcome)
-      ? "took effect"
-      : outcome.ok
-        ? "was refused"
-        : "may have taken effect";
-    result = `this attempt had failed for the client, and then ${effect}`;
+    const effect = isSuccess(outcome) ? "carried it out" : "refused it";
+    arrival = `arrived late${after(other)}; the store ${outcome.ok ? effect : "gave no answer"}`;
   };
   background(wait(arrive));
-  return Promise.resolve(LOST);
+  return LOST;
 };
 
-export const repeatedWrite: Act = async ({ target, deliver, wait, record, time }) => {
+export const repeatedWrite: Act = async ({ deliver, wait, record, time }) => {
   const outcome = await deliver();
   if (!isSuccess(outcome)) return outcome;
-  let after = "";
-  record(() =>
-    target.commits
-      ? fateOf(target)
-      : `this write took effect, and its client got an error${after}, so it may have repeated it`,
-  );
-  await time.during(
-    wait((other) => (after = other ? ` after ${describeOther(other)}` : "")),
-    100,
-  );
+  let when = "";
+  record(() => `the store carried it out, but this attempt failed for the client${when}`);
+  when = await time.during(wait(after));
   return LOST;
 };
 
 export const partialBatch: Act = async (action) => {
   const { target, cut, forward, record, time } = action;
-  const keys = [...new Set(target.request.keys)].sort((a, b) => (a < b ? -1 : 1));
-  const border = await time.during(splitAt(action, keys[keys.length >> 1]!));
-  const last = keys.at(-1)!;
+  const keys = sortedKeys(target.request.keys);
+  const border = await time.during(splitAt(action, keys));
   if (border === undefined) return forward();
-  const { method } = target.exchange.call;
   const made = cut(
-    ({ exchange, request }) =>
-      exchange.call.method === method &&
-      request.keys.includes(last) &&
+    ({ exchange: { call }, request }) =>
+      call.method === target.exchange.call.method &&
+      request.keys.includes(keys.at(-1)!) &&
       request.keys.every((key) => key >= border),
   );
-  record(
-    () =>
-      `the region split at ${keyText(border)}, and only the keys before that could be written: ${attempts(made)} for the rest`,
-  );
+  record(() => `a split divided it at ${keyText(border)}, and ${attempts(made)} for the last part`);
   return forward();
 };
 
 export const hold: Act = async ({ fault, forward, wait, record, time }) => {
   const answer = fault.moment === "answer" ? await forward() : undefined;
   if (answer !== undefined && !isSuccess(answer)) return answer;
-  const startMs = time.elapsedMs;
   let end = "until the program ended";
   record(() => `${answer ? "its answer" : "it"} was held ${end}`);
-  const seconds = (): string => ((time.elapsedMs - startMs) / 1000).toFixed(1);
-  await time.during(
-    wait(
-      (other) =>
-        (end = other
-          ? `until ${other.txn ? "" : "after "}${describeOther(other)}`
-          : `for ${seconds()} s`),
-    ),
-  );
+  const other = await time.during(wait((one) => one));
+  end = other ? `until${after(other)}` : `for up to ${fault.seconds} s`;
   return answer ?? forward();
 };
 
@@ -180,51 +121,34 @@ export const hold: Act = async ({ fault, forward, wait, record, time }) => {
 export const rollback: Act = async ({ target, forward, record, time }) => {
   const { exchange, txn } = target;
   const context = contextOf(target);
-  const { startTs: lockTs, primary } = txn!;
-  const request = rpc.CheckTxnStatusRequest.make({
-    context,
-    primaryKey: primary!,
-    lockTs,
-    currentTs: MAX_TIMESTAMP,
-  });
-  const status = await exchange.send({ method: "KvCheckTxnStatus", request });
-  if (
-    status.ok &&
-    (status.response as rpc.CheckTxnStatusResponse).action === rpc.Action.TTLExpireRollback
-  ) {
-    record(
-      () =>
-        `another client rolled the transaction back as if its locks had expired, and ${endOf(target)}`,
-    );
-    time.extend(500);
-    await exchange.send({
-      method: "KvResolveLock",
-      request: rpc.ResolveLockRequest.make({ context, startVersion: lockTs }),
-    });
-  }
+  const { startTs, primary } = txn!;
+  const fields = { context, primaryKey: primary!, lockTs: startTs, currentTs: MAX_TIMESTAMP };
+  const check = rpc.CheckTxnStatusRequest.make(fields);
+  const status = await exchange.send({ method: "KvCheckTxnStatus", request: check });
+  const action = status.ok && (status.response as rpc.CheckTxnStatusResponse).action;
+  if (action !== rpc.Action.TTLExpireRollback) return forward();
+  record(() => `another client took its locks for expired, and rolled it back: ${endOf(target)}`);
+  time.extend(500);
+  const request = rpc.ResolveLockRequest.make({ context, startVersion: startTs });
+  await exchange.send({ method: "KvResolveLock", request });
   return forward();
 };
 
 /** A leader keeps pessimistic locks in memory, and its successor may lack them. */
 export const lostLock: Act = async ({ target, forward, wait, record, time }) => {
   const { call, send } = target.exchange;
-  const { context, startVersion, forUpdateTs, mutations } = call.request as rpc.PrewriteRequest;
-  const keys = mutations.map(({ key }) => key);
+  const { context, startVersion, forUpdateTs } = call.request as rpc.PrewriteRequest;
+  const keys = lockedKeys(target);
   const request = rpc.PessimisticRollbackRequest.make({ context, startVersion, forUpdateTs, keys });
   if (!isSuccess(await send({ method: "KVPessimisticRollback", request }))) return forward();
-  let meanwhile = "";
-  record(() => `its pessimistic locks were lost${meanwhile}, and ${endOf(target)}`);
-  await time.during(
-    wait((other) => (meanwhile = other ? `, ${describeOther(other)} meanwhile` : "")),
-  );
+  let when = "";
+  record(() => `it arrived${when} with its pessimistic locks lost, and ${endOf(target)}`);
+  when = await time.during(wait(after));
   return forward();
 };
 
 export const busy: Act = ({ target, record, time }) => {
   record(() => "the store was busy, and refused it");
   time.extend(target.exchange.isBatched || target.request.kind === "commit" ? 2000 : 200);
-  const reason = "the store is busy (a fault of rutile chaos)";
-  return Promise.resolve(
-    regionError(target, { message: reason, serverIsBusy: ServerIsBusy.make({ reason }) }),
-  );
+  return regionError(target, { serverIsBusy: errors.ServerIsBusy.make({ reason: "busy" }) });
 };

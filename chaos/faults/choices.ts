@@ -1,8 +1,12 @@
 /** Lists the faults that a request can have. */
+import type { Key } from "../../engine/base/bytes.ts";
+import { PrewriteRequest_PessimisticAction } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { isWrite, type Request } from "../../sim/frontends/simulation/calls/requests.ts";
 import type { Exchange } from "../relay/exchange.ts";
-import type { Kind } from "./kinds.ts";
+import { GROUPS, type Kind } from "./kinds.ts";
 import type { Transaction } from "./transactions.ts";
+
+const { DO_PESSIMISTIC_CHECK } = PrewriteRequest_PessimisticAction;
 
 /** A request of the program that has reached the relay. */
 export interface Target {
@@ -31,41 +35,32 @@ export interface Fault {
 
 export type Variant = "time" | "write" | "key" | "access" | "leader" | "follower" | "all";
 
-export interface Choice extends Pick<Fault, "kind" | "moment" | "variant"> {
-  /** From 0, where it is impossible, to 1. */
-  readonly weight: (target: Target) => number;
-  /** A seed draws one of these durations. */
-  readonly seconds: (target: Target) => readonly number[];
-}
+/** From 0, where the fault is impossible, to 1. */
+type Share = (target: Target) => number | boolean;
+/** A seed draws one of these. */
+type Seconds = readonly number[] | ((target: Target) => readonly number[]);
 
-type Weight = Choice["weight"];
+export type Choice = readonly [Kind, Fault["moment"], Variant, weight: number, Share, Seconds?];
 
-const when =
-  (weight: number, holds: (target: Target) => boolean): Weight =>
-  (target) =>
-    holds(target) ? weight : 0;
+export const isRead = ({ request }: Target): boolean => /read|scan/.test(request.kind);
 const isRaw = ({ request }: Target): boolean => request.kind === "write";
-const isRead = ({ request }: Target): boolean => request.kind === "read" || request.kind === "scan";
-const isLock = ({ request }: Target): boolean => request.kind === "lock";
+const isLock: Share = ({ request }) => request.kind === "lock";
 const isPrewrite = ({ request }: Target): boolean => request.kind === "prewrite";
-const isPessimistic = ({ exchange: { call } }: Target): boolean =>
-  call.method === "KvPrewrite" && call.request.forUpdateTs > 0n;
-const hasPrimary = ({ exchange: { call } }: Target): boolean =>
-  call.method === "KvPrewrite" &&
-  call.request.mutations.some(({ key }) => key === call.request.primaryLock);
+const isBatch: Share = (target) => isRaw(target) && new Set(target.request.keys).size > 1;
+const beforeCommit: Share = (target) => isRaw(target) || isPrewrite(target);
+const anywhere: Share = ({ request }) => isWrite(request) || request.kind === "scan" || 0.3;
 
-/** A write that depends on no read can mostly be repeated, and client-go gives up slowly. */
-function decisive(target: Target): number {
-  const { commits, txn, exchange } = target;
-  if (commits) return txn!.hasRead ? 1 : exchange.isBatched ? 0.3 : 0.6;
-  return isRaw(target) ? 1 : 0;
+/** The keys of a prewrite on which its transaction has pessimistic locks. */
+export function lockedKeys({ exchange: { call } }: Target): readonly Key[] {
+  if (call.method !== "KvPrewrite") return [];
+  const { mutations, pessimisticActions: actions } = call.request;
+  return mutations.filter((_, i) => actions[i] === DO_PESSIMISTIC_CHECK).map(({ key }) => key);
 }
-const times =
-  (factor: number, weight: Weight): Weight =>
-  (target) =>
-    factor * weight(target);
-const anywhere: Weight = ({ request }) => (isWrite(request) || request.kind === "scan" ? 1 : 0.3);
-const beforeCommit: Weight = (target) => (isRaw(target) || isPrewrite(target) ? 1 : 0);
+
+/** A commit that depends on no read can mostly be repeated, and client-go gives up slowly. */
+const commit: Share = ({ commits, txn, exchange }) =>
+  commits && (txn!.hasRead || (exchange.isBatched ? 0.3 : 0.6));
+const decisive: Share = (target) => isRaw(target) || commit(target);
 
 /**
  * A transaction stays cut off for longer than any client repeats a call. The repeat of any other
@@ -77,114 +72,60 @@ function untilItFails(target: Target): readonly number[] {
   return target.exchange.isBatched ? [3, 22, 22] : [2.5];
 }
 
-const choice = (
-  kind: Kind,
-  moment: Fault["moment"],
-  variant: Variant,
-  weight: Weight,
-  seconds: Choice["seconds"] | readonly number[] = [0],
-): Choice => ({
-  kind,
-  moment,
-  variant,
-  weight,
-  seconds: typeof seconds === "function" ? seconds : () => seconds,
-});
-
 /** Mostly shorter than the 2 s after which the clients for Rust and Python repeat a request. */
 const HOLD = [1.5, 1.5, 1.5, 1.5, 5];
 const DOWN = [0.1, 1, 3];
 const PAUSE = [0.5, 3, 5];
 
-const ofNodes = (kind: Kind, seconds: readonly number[], variants: readonly Variant[]): Choice[] =>
-  variants.flatMap((variant) => {
-    const weight = times(variant === "follower" ? 0.3 : 1, anywhere);
-    return [
-      choice(kind, "request", variant, weight, seconds),
-      choice(kind, "answer", variant, weight, seconds),
-    ];
-  });
-const ROLES: readonly Variant[] = ["leader", "follower", "all"];
-
 export const CHOICES: readonly Choice[] = [
-  choice("lost-answer", "answer", "time", decisive, untilItFails),
-  choice("lost-request", "request", "time", decisive, untilItFails),
-  choice(
-    "late-commit",
-    "request",
-    "access",
-    (one) => (one.commits ? 0.4 * decisive(one) : 0),
-    untilItFails,
-  ),
-  choice(
-    "cut-off",
-    "answer",
-    "time",
-    when(0.6, (one) => isPrewrite(one) && !one.commits),
-    untilItFails,
-  ),
-  choice("cut-off", "answer", "time", when(0.1, isLock), untilItFails),
-  choice("failed-read", "request", "time", when(0.6, isRead), untilItFails),
-  choice(
-    "repeated-write",
-    "answer",
-    "key",
-    (one) => (isRaw(one) ? 1 : 0.2 * decisive(one)),
-    [0, 0.5],
-  ),
-  choice("late-write", "request", "key", when(0.7, isRaw), [3]),
-  choice("late-write", "request", "access", when(0.3, isRaw), untilItFails),
-  choice(
-    "partial-batch",
-    "request",
-    "time",
-    when(1, (one) => isRaw(one) && new Set(one.request.keys).size > 1),
-    untilItFails,
-  ),
-  choice("hold", "request", "write", beforeCommit, HOLD),
-  choice("hold", "request", "key", times(0.3, beforeCommit), HOLD),
-  choice("hold", "request", "time", times(0.3, beforeCommit), [0.1, 0.5, 1.5]),
-  choice(
-    "hold",
-    "request",
-    "write",
-    when(0.4, (one) => isLock(one) || isRead(one)),
-    HOLD,
-  ),
-  choice("hold", "answer", "write", when(0.8, isRead), HOLD),
-  choice("hold", "answer", "key", when(0.6, isRead), HOLD),
-  choice("hold", "answer", "time", times(0.4, decisive), [0.1, 0.5, 1.5, 5]),
-  choice(
+  ["lost-answer", "answer", "time", 1, decisive, untilItFails],
+  ["lost-request", "request", "time", 1, decisive, untilItFails],
+  ["late-commit", "request", "access", 0.4, commit, untilItFails],
+  ["cut-off", "answer", "time", 0.6, (one) => isPrewrite(one) && !one.commits, untilItFails],
+  ["cut-off", "answer", "time", 0.1, isLock, untilItFails],
+  ["failed-read", "request", "time", 0.6, isRead, untilItFails],
+  ["repeated-write", "answer", "key", 1, isRaw, [0, 0.5]],
+  ["repeated-write", "answer", "key", 0.2, commit],
+  ["late-write", "request", "key", 0.7, isRaw, [3]],
+  ["late-write", "request", "access", 0.3, isRaw, untilItFails],
+  ["partial-batch", "request", "time", 1, isBatch, untilItFails],
+  ["hold", "request", "write", 1, beforeCommit, HOLD],
+  ["hold", "request", "key", 0.3, beforeCommit, HOLD],
+  ["hold", "request", "time", 0.3, beforeCommit, [0.1, 0.5, 1.5]],
+  ["hold", "request", "write", 0.4, (one) => isLock(one) || isRead(one), HOLD],
+  ["hold", "answer", "write", 0.8, isRead, HOLD],
+  ["hold", "answer", "key", 0.6, isRead, HOLD],
+  ["hold", "answer", "time", 0.4, decisive, [0.1, 0.5, 1.5, 5]],
+  ["rollback", "request", "time", 1, (one) => one.commits && !isPrewrite(one)],
+  [
     "rollback",
     "request",
     "time",
-    when(1, (one) => one.commits && !isPrewrite(one)),
-  ),
-  choice(
-    "rollback",
-    "request",
-    "time",
-    when(0.7, (one) => isPessimistic(one) && hasPrimary(one)),
-  ),
-  choice("lost-lock", "request", "key", when(1, isPessimistic), [1]),
-  choice(
-    "busy",
-    "request",
-    "time",
-    when(0.4, () => true),
-  ),
-  choice("split", "request", "time", anywhere),
-  ...(["merge", "move", "new-leader", "new-pd-leader"] as const).map((kind) =>
-    choice(kind, "request", "time", times(0.6, anywhere)),
-  ),
-  ...ofNodes("store-kill", DOWN, ROLES),
-  ...ofNodes("store-restart", DOWN, ROLES),
-  ...ofNodes("store-pause", PAUSE, ROLES),
-  ...ofNodes("pd-kill", DOWN, ROLES),
-  ...ofNodes("pd-restart", DOWN, ROLES),
-  ...ofNodes("pd-pause", PAUSE, ROLES),
-  ...ofNodes("blackout", DOWN, ["all"]),
+    0.7,
+    (one) => lockedKeys(one).some((key) => key === one.txn?.primary),
+  ],
+  ["lost-lock", "request", "key", 1, (one) => lockedKeys(one).length > 0, [1]],
+  ["busy", "request", "time", 0.4, () => true],
+  ["split", "request", "time", 1, anywhere],
+  ["merge", "request", "time", 0.6, anywhere],
+  ["move", "request", "time", 0.6, anywhere],
+  ["new-leader", "request", "time", 0.6, anywhere],
+  ["new-pd-leader", "request", "time", 1, anywhere],
+  ...(["request", "answer"] as const).flatMap((moment): Choice[] => [
+    ...[...GROUPS.crashes, ...GROUPS.pauses].flatMap((kind): Choice[] => {
+      const seconds = kind.endsWith("pause") ? PAUSE : DOWN;
+      return [
+        [kind, moment, "leader", 1, anywhere, seconds],
+        [kind, moment, "follower", 0.3, anywhere, seconds],
+        [kind, moment, "all", 1, anywhere, seconds],
+      ];
+    }),
+    ["blackout", moment, "all", 1, anywhere, DOWN],
+  ]),
 ];
 
+export const weightOf = ([, , , weight, share]: Choice, target: Target): number =>
+  weight * Number(share(target));
+
 export const choicesFor = ({ kind, moment, variant }: Fault): readonly Choice[] =>
-  CHOICES.filter((one) => one.kind === kind && one.moment === moment && one.variant === variant);
+  CHOICES.filter((one) => one[0] === kind && one[1] === moment && one[2] === variant);

@@ -2,7 +2,7 @@
 import { baseOf, decisionsOf, seededDraws } from "../../sim/base/decisions/decisions.ts";
 import { CERTAIN, chance, pick, pickWeighted, quickRandom } from "../../sim/base/random.ts";
 import { FREQUENT, retryDivisor } from "../../sim/frontends/simulation/calls/rates.ts";
-import { CHOICES, choicesFor, type Fault, type Target } from "./choices.ts";
+import { CHOICES, choicesFor, type Fault, type Target, weightOf } from "./choices.ts";
 import type { FaultTime } from "./fault-time.ts";
 import type { Kind, Mix } from "./kinds.ts";
 
@@ -30,26 +30,26 @@ export function drawing(seed: number, { kinds, round }: Mix): Draw {
   const decisions = decisionsOf(`chaos/${seed}`);
   // The first seeds have faults at every site.
   const [share, rate] = round === 0 ? FREQUENT[0]! : pick(seededDraws(decisions, "rate"), FREQUENT);
-  const choices = CHOICES.filter(({ kind }) => kinds.includes(kind));
+  const choices = CHOICES.filter(([kind]) => kinds.includes(kind));
   const random = quickRandom();
   return ({ site, number, target, time, count, earlier, allows }) => {
     if (time.spentMs + count * LEAST_MS > FIRST_MS + SHARE * time.elapsedMs) return undefined;
     const base = baseOf(decisions, `fault/${site}`);
     if (!chance(random.reseed(base, 0), CERTAIN * share)) return undefined;
     // A loop must leave time for the requests that follow it.
-    const decay = time.quietMs > QUIET_MS ? Math.max(1, 5 / (number + 2)) : 5 / (number + 2);
+    const decay = 5 / (2 + (count === 0 || time.quietMs > QUIET_MS ? 1 : number));
     const weighted = choices.flatMap((one) => {
-      const { kind } = one;
-      const weight = allows(kind) ? one.weight(target) / retryDivisor(earlier(kind)) : 0;
+      const [kind] = one;
+      const weight = allows(kind) ? weightOf(one, target) / retryDivisor(earlier(kind)) : 0;
       // A hold that another transaction ends takes little time.
-      const scaled =
-        CERTAIN * rate * weight * (kind === "hold" ? Math.max(decay, Math.sqrt(decay)) : decay);
-      return scaled >= 1 ? [[Math.floor(scaled), one] as const] : [];
+      const factor = kind === "hold" ? Math.max(decay, Math.sqrt(decay)) : decay;
+      return weight > 0 ? [[Math.ceil(CERTAIN * rate * weight * factor), one] as const] : [];
     });
     random.reseed(base, number);
     if (!chance(random, Math.max(0, ...weighted.map(([weight]) => weight)))) return undefined;
-    const { kind, moment, variant, seconds } = pickWeighted(random, weighted);
-    return { kind, site, number, moment, variant, seconds: pick(random, seconds(target)) };
+    const [kind, moment, variant, , , times = [0]] = pickWeighted(random, weighted);
+    const seconds = pick(random, typeof times === "function" ? times(target) : times);
+    return { kind, site, number, moment, variant, seconds };
   };
 }
 
@@ -62,7 +62,7 @@ export function replaying(faults: readonly Fault[]): Draw {
         one.site === site &&
         one.number <= number &&
         allows(one.kind) &&
-        choicesFor(one).some(({ weight }) => weight(target) > 0),
+        choicesFor(one).some((choice) => weightOf(choice, target) > 0),
     );
     return index < 0 ? undefined : { ...left.splice(index, 1)[0]!, number };
   };

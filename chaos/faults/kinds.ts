@@ -1,8 +1,7 @@
 /** The names of the faults, and the choice of those that a seed tries. */
-import type { AnyFaultName } from "../../sim/frontends/simulation/faults.ts";
 
 /** `--faults` takes kinds and groups. A group has the simulator's name if that has the fault. */
-const GROUPS = {
+export const GROUPS = {
   "call-failures": [
     "lost-answer",
     "lost-request",
@@ -20,33 +19,9 @@ const GROUPS = {
   crashes: ["store-kill", "store-restart", "pd-kill", "pd-restart"],
   pauses: ["store-pause", "pd-pause"],
   blackouts: ["blackout"],
-} as const satisfies Partial<Record<AnyFaultName | "rollbacks" | "regions", readonly string[]>>;
+} as const;
 
-export type Kind =
-  | "lost-answer"
-  | "lost-request"
-  | "late-commit"
-  | "cut-off"
-  | "failed-read"
-  | "repeated-write"
-  | "late-write"
-  | "partial-batch"
-  | "hold"
-  | "rollback"
-  | "lost-lock"
-  | "split"
-  | "merge"
-  | "move"
-  | "busy"
-  | "new-leader"
-  | "new-pd-leader"
-  | "store-kill"
-  | "store-restart"
-  | "pd-kill"
-  | "pd-restart"
-  | "store-pause"
-  | "pd-pause"
-  | "blackout";
+export type Kind = (typeof GROUPS)[keyof typeof GROUPS][number];
 
 export const KINDS: readonly Kind[] = Object.values(GROUPS).flat();
 
@@ -56,10 +31,6 @@ export const FAULT_NAMES: ReadonlyMap<string, readonly Kind[]> = new Map<string,
   ...Object.entries(GROUPS),
   ...KINDS.map((kind) => [kind, [kind]] as const),
 ]);
-
-export const GROUP_LINES: readonly string[] = Object.entries(GROUPS).map(
-  ([group, kinds]) => `  ${group.padEnd(14)} ${kinds.join(", ")}`,
-);
 
 /**
  * Consecutive seeds take these sets in turn. A run has time for few faults, so each has few kinds.
@@ -85,9 +56,8 @@ export interface Mix {
 }
 
 export function mixOf(seed: number, selected: readonly Kind[]): Mix {
-  const mixes = MIXES.map((mix) => mix.filter((kind) => selected.includes(kind))).filter(
-    (mix) => mix.length > 0,
-  );
+  const narrowed = MIXES.map((mix) => mix.filter((kind) => selected.includes(kind)));
+  const mixes = narrowed.filter((mix) => mix.length > 0);
   const index = Math.abs(seed - 1);
   return { kinds: mixes[index % mixes.length] ?? [], round: Math.floor(index / mixes.length) };
 }

@@ -1,34 +1,27 @@
 /** Kills, restarts and pauses nodes, just before a request arrives or before its answer leaves. */
 import type { Node } from "../cluster/cluster.ts";
-import { LOST } from "../relay/exchange.ts";
+import { isSuccess, LOST } from "../relay/exchange.ts";
 import type { Act, Action } from "./action.ts";
-import { fateOf, isSuccess } from "./call-faults.ts";
 
 /** Elections and the clients' back-off go on for about this long after a node is back. */
 const RECOVERY_MS = 2000;
 
 /** The nodes, and their name in a report. */
-async function chooseNodes({
-  fault,
-  target,
-  cluster,
-}: Action): Promise<readonly [readonly Node[], string]> {
-  const { kind, variant } = fault;
+async function chooseNodes({ fault, target, cluster }: Action): Promise<[readonly Node[], string]> {
   const { stores, members } = cluster;
-  if (kind === "blackout") return [[...members, ...stores], "all nodes were"];
-  const isPd = kind.startsWith("pd-");
+  if (fault.kind === "blackout") return [[...members, ...stores], "all nodes were"];
+  const isPd = fault.kind.startsWith("pd-");
   const nodes = isPd ? members : stores;
-  if (variant === "all") return [nodes, isPd ? "all members of PD were" : "all stores were"];
+  if (fault.variant === "all") return [nodes, isPd ? "all members of PD were" : "all stores were"];
   const leader = isPd
-    ? (await cluster.api<{ name: string }>("leader"))?.name
-    : stores[target.exchange.store]!.name;
-  const index = nodes.findIndex(({ name }) => name === leader);
+    ? await cluster.api<Pick<Node, "name">>("leader")
+    : stores[target.exchange.store];
+  const index = nodes.findIndex(({ name }) => name === leader?.name);
   if (index < 0) return [[], ""];
-  if (variant === "leader") return [[nodes[index]!], isPd ? "PD's leader was" : "its store was"];
-  return [
-    [nodes[(index + 1) % nodes.length]!],
-    isPd ? "a follower of PD was" : "another store was",
-  ];
+  if (fault.variant === "leader")
+    return [[nodes[index]!], isPd ? "PD's leader was" : "its store was"];
+  const next = nodes[(index + 1) % nodes.length]!;
+  return [[next], isPd ? "a follower of PD was" : "another store was"];
 }
 
 export const nodeFault: Act = async (action) => {
@@ -40,14 +33,9 @@ export const nodeFault: Act = async (action) => {
   const isKill = !isPause && !fault.kind.endsWith("-restart");
   const hasItsStore = nodes.includes(cluster.stores[target.exchange.store]!);
   const verb = isPause ? "paused" : isKill ? "killed, and down" : "shut down, and down";
-  const moment =
-    answer === undefined
-      ? "before it arrived"
-      : `after the store had ${isSuccess(answer) ? "carried it out" : "refused it"}`;
-  record(
-    () =>
-      `${moment}, ${who} ${verb} for ${fault.seconds} s${target.commits && !target.txn!.isAnswered ? `: ${fateOf(target)}` : ""}`,
-  );
+  const result = answer && (isSuccess(answer) ? "had carried it out" : "had not carried it out");
+  const moment = answer?.ok ? `after the store ${result}` : "before it was answered";
+  record(() => `${answer ? moment : "before it arrived"}, ${who} ${verb} for ${fault.seconds} s`);
   const setPaused = (isPaused: boolean): void => {
     for (const { process } of nodes) process?.setPaused(isPaused);
   };

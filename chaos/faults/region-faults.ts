@@ -1,16 +1,10 @@
 /** Changes the region of a request while the request waits. The store then answers it as usual. */
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Key } from "../../engine/base/bytes.ts";
 import { ceilMemcomparable } from "../../engine/base/memcomparable.ts";
-import {
-  type Context,
-  type KvPair,
-  SplitRegionRequest,
-  type SplitRegionResponse,
-} from "../../engine/protocol/gen/kvrpcpb.ts";
+import * as rpc from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { Act, Action } from "./action.ts";
 import type { Target } from "./choices.ts";
-import { keyText } from "./transactions.ts";
+import { keyText } from "./text.ts";
 
 /** A part of PD's page of a region. */
 interface Region {
@@ -20,81 +14,54 @@ interface Region {
   readonly leader: { readonly store_id: number } | null;
 }
 
+/** Says what has changed, if anything has. */
+type Change = (action: Action) => Promise<string | undefined>;
+
 const WITHIN_MS = 5000;
-const LOOK_EVERY_MS = 20;
 
-export const contextOf = ({ exchange }: Target): Context | undefined =>
-  (exchange.call.request as { readonly context?: Context }).context;
+export const contextOf = ({ exchange }: Target): rpc.Context | undefined =>
+  (exchange.call.request as { readonly context?: rpc.Context }).context;
 
-/** Returns the new border, or undefined if there was no split. */
-export async function splitAt(
-  { target, hasTransactions }: Action,
-  wanted: Key,
-): Promise<Key | undefined> {
-  const { call, send } = target.exchange;
+export const sortedKeys = (keys: readonly Key[]): readonly Key[] =>
+  [...new Set(keys)].sort((a, b) => (a < b ? -1 : 1));
+
+/** Splits at the middle one of the sorted keys. Returns the new border, if there is one. */
+export async function splitAt(action: Action, keys: readonly Key[]): Promise<Key | undefined> {
+  const { call, send } = action.target.exchange;
   const isRawKv = call.method.startsWith("Raw");
-  const key = isRawKv && hasTransactions ? ceilMemcomparable(wanted) : wanted;
-  if (key === "") return undefined;
-  const request = SplitRegionRequest.make({
-    context: contextOf(target),
-    splitKeys: [key],
-    isRawKv,
-  });
-  const outcome = await send({ method: "SplitRegion", request });
-  return outcome.ok && (outcome.response as SplitRegionResponse).regions.length > 1
-    ? key
-    : undefined;
+  const middle = keys[keys.length >> 1];
+  if (!middle) return undefined;
+  const key = isRawKv && action.hasTransactions ? ceilMemcomparable(middle) : middle;
+  const fields = { context: contextOf(action.target), splitKeys: [key], isRawKv };
+  const sent = await send({ method: "SplitRegion", request: rpc.SplitRegionRequest.make(fields) });
+  return sent.ok && (sent.response as rpc.SplitRegionResponse).regions.length > 1 ? key : undefined;
 }
 
 /** Splits between the keys that the request reads or writes, or else at its only key. */
-async function splitWithin(action: Action): Promise<string | undefined> {
-  const { request, exchange, txn } = action.target;
-  let keys = request.kind === "commit" ? [...txn!.writes, ...request.keys] : request.keys;
-  if (request.kind === "scan") {
-    const outcome = await exchange.send(exchange.call);
-    const { pairs, kvs } = (outcome.ok ? outcome.response : {}) as Record<
-      string,
-      readonly KvPair[]
-    >;
-    keys = [...keys, ...(pairs ?? kvs ?? []).map(({ key }) => key)];
-  }
-  const sorted = [...new Set(keys)].sort((a, b) => (a < b ? -1 : 1));
-  const border = await splitAt(action, sorted[sorted.length >> 1]!);
+const splitWithin: Change = async (action) => {
+  const { request, exchange } = action.target;
+  const scan = request.kind === "scan" ? await exchange.send(exchange.call) : undefined;
+  const { pairs, kvs } = (scan?.ok ? scan.response : {}) as Record<string, readonly rpc.KvPair[]>;
+  const found = (pairs ?? kvs ?? []).map(({ key }) => key);
+  const border = await splitAt(action, sortedKeys([...request.keys, ...found]));
   return border && `its region split at ${keyText(border)}`;
-}
-
-/** Asks until there is an answer. Undefined if none comes in time. */
-async function soon<T>(look: () => Promise<T | undefined | false>): Promise<T | undefined> {
-  for (const endMs = performance.now() + WITHIN_MS; performance.now() < endMs;) {
-    const found = await look();
-    if (found !== undefined && found !== false) return found;
-    await sleep(LOOK_EVERY_MS);
-  }
-  return undefined;
-}
+};
 
 const regionOf = ({ cluster, target }: Action): Promise<Region | undefined> =>
   cluster.api<Region>(`region/id/${contextOf(target)?.regionId}`);
 
-/** Gives PD an operator, and says `done` once the region shows it. */
-async function operate(
-  action: Action,
-  operator: object,
-  isDone: (region: Region) => boolean,
-  done: string,
-): Promise<string | undefined> {
-  if ((await action.cluster.api("operators", operator)) === undefined) return undefined;
-  const finished = await soon(async () => {
-    const region = await regionOf(action);
-    return region !== undefined && isDone(region);
-  });
-  return finished
-    ? done
-    : `PD began an operator, which took over ${WITHIN_MS / 1000} s, so that ${done}`;
-}
+/** Gives PD an operator, and waits until the region shows its effect. */
+const operate =
+  (action: Action, operator: object, isDone: (region: Region) => boolean) =>
+  async (effect: string): Promise<string | undefined> => {
+    const { cluster } = action;
+    if ((await cluster.api("operators", operator)) === undefined) return undefined;
+    const holds = (): Promise<boolean> => regionOf(action).then((now) => !!now && isDone(now));
+    return (await cluster.waitFor(holds, WITHIN_MS)) ? effect : "PD began to change its region";
+  };
 
 const before =
-  (change: (action: Action) => Promise<string | undefined>): Act =>
+  (change: Change): Act =>
   async (action) => {
     const effect = await action.time.during(change(action), 300);
     if (effect !== undefined) action.record(() => `before it arrived, ${effect}`);
@@ -104,52 +71,42 @@ const before =
 export const split: Act = before(splitWithin);
 
 export const merge: Act = before(async (action) => {
-  const id = contextOf(action.target)?.regionId;
-  const sibling = async (): Promise<Region | undefined> =>
-    (await action.cluster.api<{ regions: readonly Region[] }>(`regions/sibling/${id}`))?.regions[0];
-  let source = await sibling();
-  const first = source === undefined ? await splitWithin(action) : undefined;
-  if (first !== undefined) source = await soon(sibling);
-  const version = (await regionOf(action))?.epoch.version;
-  if (source === undefined || version === undefined) return first;
-  const operator = { name: "merge-region", source_region_id: source.id, target_region_id: id };
-  const done = `${first ? `${first}, and then` : "its region"} merged with a neighbour`;
-  return (await operate(action, operator, ({ epoch }) => epoch.version > version, done)) ?? first;
+  const { cluster, target } = action;
+  const id = contextOf(target)?.regionId;
+  const sibling = async (): Promise<number | undefined> =>
+    (await cluster.api<{ regions: readonly Region[] }>(`regions/sibling/${id}`))?.regions[0]?.id;
+  const first = (await sibling()) === undefined ? await splitWithin(action) : undefined;
+  if (first) await cluster.waitFor(async () => (await sibling()) !== undefined, WITHIN_MS);
+  const version = (await regionOf(action))?.epoch.version ?? Infinity;
+  const operator = {
+    name: "merge-region",
+    source_region_id: await sibling(),
+    target_region_id: id,
+  };
+  const merging = operate(action, operator, ({ epoch }) => epoch.version > version);
+  return (await merging(`${first ? `${first}, and then` : "its region"} merged`)) ?? first;
 });
 
-const hasPeerOn = ({ peers }: Region, store: number): boolean =>
-  peers.some((peer) => peer.store_id === store);
+const storesOf = (region: Region | undefined): readonly (number | undefined)[] =>
+  region?.peers.map((peer) => peer.store_id) ?? [];
 
 export const move: Act = before(async (action) => {
   const region = await regionOf(action);
   const from = region?.leader?.store_id;
-  if (region === undefined || from === undefined) return undefined;
-  const to = (await action.cluster.storeIds()).find((store) => !hasPeerOn(region, store));
-  const operator = {
-    name: "transfer-peer",
-    region_id: region.id,
-    from_store_id: from,
-    to_store_id: to,
-  };
-  return operate(
-    action,
-    operator,
-    (now) => !hasPeerOn(now, from),
-    "its region's leader moved its replica to another store",
-  );
+  const to = (await action.cluster.storeIds()).find((one) => !storesOf(region).includes(one));
+  const stores = { from_store_id: from, to_store_id: to };
+  const operator = { name: "transfer-peer", region_id: region?.id, ...stores };
+  const moving = operate(action, operator, (now) => !storesOf(now).includes(from));
+  return moving("the leading replica of its region moved to another store");
 });
 
 export const newLeader: Act = before(async (action) => {
   const region = await regionOf(action);
-  const followers = region?.peers.filter((peer) => peer.store_id !== region.leader?.store_id) ?? [];
-  const to = followers[action.fault.number % followers.length]?.store_id;
+  const followers = storesOf(region).filter((one) => one !== region?.leader?.store_id);
+  const to = followers[action.fault.number % followers.length];
   const operator = { name: "transfer-leader", region_id: region?.id, to_store_id: to };
-  return operate(
-    action,
-    operator,
-    ({ leader }) => leader?.store_id === to,
-    "its region got a new leader",
-  );
+  const electing = operate(action, operator, ({ leader }) => leader?.store_id === to);
+  return electing("its region got a new leader");
 });
 
 export const newPdLeader: Act = before(async ({ cluster }) =>

@@ -2,6 +2,7 @@
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import type { UnaryResult } from "../../runtime/grpc/client.ts";
 import { UNAVAILABLE } from "../../runtime/grpc/status.ts";
+import { hasSucceeded } from "../../sim/frontends/simulation/calls/requests.ts";
 
 /** A failure of a batched call breaks its stream, because a batch has no status for one call. */
 export type Outcome = UnaryResult<unknown>;
@@ -11,14 +12,21 @@ export interface Exchange {
   /** The index of the store that it was sent to. */
   readonly store: number;
   readonly isBatched: boolean;
-  /** Passes it to the store, unless its client has given it up. */
-  forward(): Promise<Outcome>;
+  /** Whether its client still waits for the answer. */
+  readonly isOpen: () => boolean;
+  /** Passes it to the store, if it is open. */
+  readonly forward: () => Promise<Outcome>;
   /** Makes a call to the same store that does not depend on the client. */
-  send(call: TikvCall): Promise<Outcome>;
+  readonly send: (call: TikvCall) => Promise<Outcome>;
 }
 
 /** Decides what the client gets. Never rejects. */
 export type Intercept = (exchange: Exchange) => Promise<Outcome>;
+
+export type Pass = (part: Omit<Exchange, "store" | "send">) => Promise<Outcome>;
+
+export const isSuccess = (outcome: Outcome): boolean =>
+  outcome.ok && hasSucceeded(outcome.response as object);
 
 export const LOST: Outcome = {
   ok: false,
