@@ -9,6 +9,7 @@ import type { Declare } from "./options.ts";
 /** Loaded when they are wanted, as one must not weigh on another. */
 const BENCHMARKS: Readonly<Record<string, () => Promise<{ readonly declare: Declare }>>> = {
   app: () => import("./app.ts"),
+  chaos: () => import("./chaos.ts"),
   counts: () => import("./counts.ts"),
   usual: () => import("./usual.ts"),
   overload: () => import("./overload.ts"),

@@ -33,6 +33,7 @@ export const PATHS: Readonly<Record<Group, readonly string[]>> = {
   // The runtime, the tools and the outer parts of the engine. They too run on every system.
   medium: [
     "br/",
+    "chaos/",
     "build",
     "ci",
     "coprocessor/",

@@ -1,0 +1,217 @@
+/** The faults of `rutile chaos` against a store that answers every call, without processes. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import * as assert from "uvu/assert";
+import type { Cluster } from "../../chaos/cluster/cluster.ts";
+import type { Fault } from "../../chaos/faults/choices.ts";
+import { type Draw, drawing, replaying } from "../../chaos/faults/draws.ts";
+import { type Acted, Injector } from "../../chaos/faults/injector.ts";
+import { GROUPS, type Kind, KINDS, mixOf, sizeFor } from "../../chaos/faults/kinds.ts";
+import { keyText } from "../../chaos/faults/text.ts";
+import { isSuccess, type Outcome } from "../../chaos/relay/exchange.ts";
+import { loadSchedule, saveSchedule } from "../../chaos/schedule.ts";
+import { TIKV_SERVICE, type TikvCall } from "../../engine/protocol/services.ts";
+import { CALL_FAULT_NAMES, FAULT_NAMES } from "../../sim/frontends/simulation/faults.ts";
+import { suite } from "../harness.ts";
+
+const test = suite("chaos/faults");
+
+type Mode = "two-phase" | "async" | "one-phase";
+
+function relayOf(draw: Draw, isBatched = false) {
+  const acted: Acted[] = [];
+  /** The calls that have reached the store. */
+  const arrived: TikvCall[] = [];
+  const injector = new Injector({} as Cluster, (one) => acted.push(one));
+  injector.start(draw);
+  let now = 0n;
+  const send = (call: TikvCall): Promise<Outcome> => {
+    arrived.push(call);
+    const response = TIKV_SERVICE.methods[call.method].response.make();
+    if (call.method !== "KvPrewrite") return Promise.resolve({ ok: true, response });
+    const onePcCommitTs = call.request.tryOnePc ? ++now : 0n;
+    const minCommitTs = call.request.useAsyncCommit ? ++now : 0n;
+    return Promise.resolve({ ok: true, response: { ...response, onePcCommitTs, minCommitTs } });
+  };
+  const call = (method: TikvCall["method"], fields: object): Promise<Outcome> => {
+    const made = { method, request: TIKV_SERVICE.methods[method].request.make(fields) } as TikvCall;
+    const forward = (): Promise<Outcome> => send(made);
+    return injector.intercept({
+      call: made,
+      store: 0,
+      isBatched,
+      isOpen: () => true,
+      forward,
+      send,
+    });
+  };
+  const begin = (mode: Mode = "two-phase") => {
+    const startVersion = ++now;
+    return {
+      get: (key: string) => call("KvGet", { key, version: startVersion }),
+      scan: (startKey: string, endKey: string) =>
+        call("KvScan", { startKey, endKey, limit: 10, version: startVersion }),
+      rollback: (key: string) => call("KvBatchRollback", { startVersion, keys: [key] }),
+      async commit(key: string): Promise<Outcome> {
+        const prewritten = await call("KvPrewrite", {
+          startVersion,
+          primaryLock: key,
+          mutations: [{ op: 0, key, value: new Uint8Array(1) }],
+          tryOnePc: mode === "one-phase",
+          useAsyncCommit: mode === "async",
+        });
+        if (mode !== "two-phase" || !isSuccess(prewritten)) return prewritten;
+        return call("KvCommit", { startVersion, keys: [key], commitVersion: ++now });
+      },
+    };
+  };
+  return { injector, acted, arrived, call, begin };
+}
+
+const fault = (kind: Kind, site: string, rest: Partial<Fault> = {}): Fault => ({
+  kind,
+  site,
+  number: 1,
+  moment: "request",
+  variant: "time",
+  seconds: 60,
+  ...rest,
+});
+
+test("groups have the simulator's names, except for the faults that it lacks", () => {
+  const known: readonly string[] = [...CALL_FAULT_NAMES, ...FAULT_NAMES];
+  assert.equal(
+    Object.keys(GROUPS).filter((name) => !known.includes(name)),
+    ["rollbacks", "regions"],
+  );
+});
+
+test("ten consecutive seeds have every selected kind and no other, in a cluster that fits", () => {
+  for (const selected of [KINDS, [...GROUPS.crashes, ...GROUPS.pauses], ["move"] as const]) {
+    const kinds = Array.from({ length: 10 }, (_, i) => mixOf(17 + i, selected).kinds);
+    assert.equal(new Set(kinds.flat()), new Set(selected));
+    assert.ok(kinds.every((mix) => mix.length > 0));
+  }
+  assert.equal(sizeFor([]), { stores: 1, members: 1 });
+  assert.equal(sizeFor(["move", "pd-kill"]), { stores: 4, members: 3 });
+});
+
+for (const mode of ["two-phase", "async", "one-phase"] as const) {
+  const site = mode === "two-phase" ? "commit balance" : "prewrite balance";
+  test(`a ${mode} commit is cut off with or without effect, and the retry passes`, async () => {
+    for (const [kind, moment, arrivals] of [
+      ["lost-answer", "answer", 1],
+      ["lost-request", "request", 0],
+    ] as const) {
+      const { begin, arrived } = relayOf(replaying([fault(kind, site, { moment })]));
+      const txn = begin(mode);
+      assert.not.ok((await txn.commit("balance")).ok);
+      assert.not.ok((await txn.commit("balance")).ok);
+      assert.not.ok((await txn.rollback("balance")).ok);
+      assert.is(arrived.length, arrivals + Number(mode === "two-phase"));
+      assert.ok(isSuccess(await begin(mode).commit("balance")));
+    }
+  });
+}
+
+test("a batched commit first loses its stream, and its repeats are undetermined", async () => {
+  const lost = fault("lost-answer", "prewrite balance", { moment: "answer" });
+  const { begin, acted } = relayOf(replaying([lost]), true);
+  const txn = begin("one-phase");
+  assert.not.ok((await txn.commit("balance")).ok);
+  const repeat = await txn.commit("balance");
+  assert.ok(
+    repeat.ok &&
+      JSON.stringify(Object.values(repeat.response as object)[0]).includes("undeterminedResult"),
+  );
+  assert.is(acted[0]!.effect(), "this commit took effect, and its client got an error");
+});
+
+test("a late raw write arrives after the next write of its key, and not after its repeat", async () => {
+  const { call, arrived, injector } = relayOf(
+    replaying([fault("late-write", "write key", { variant: "key" })]),
+  );
+  const put = (key: string, value: number) => call("RawPut", { key, value: Uint8Array.of(value) });
+  assert.not.ok((await put("key", 1)).ok);
+  await put("key", 1);
+  await put("other", 7);
+  await put("key", 2);
+  await injector.heal();
+  assert.equal(
+    arrived.map(({ request }) => (request as { value: Uint8Array }).value[0]),
+    [1, 7, 2, 1],
+  );
+});
+
+test("a held prewrite waits for another commit, and the cycle is named write skew", async () => {
+  const hold = fault("hold", "prewrite doctor", { variant: "write" });
+  const { begin, injector, acted } = relayOf(replaying([hold]));
+  const [first, second] = [begin(), begin()];
+  await first.scan("doctor/", "doctor0");
+  const held = first.commit("doctor/ann");
+  await second.get("doctor/ann");
+  await second.commit("doctor/bob");
+  assert.ok(isSuccess(await held));
+  assert.is(acted[0]!.effect(), "it was held until after T2's commit of doctor/bob");
+  assert.equal(injector.transactions.explain(keyText).slice(0, 3), [
+    "Possible cause: write skew. T1 and T2 form a cycle, so no serial order explains them:",
+    "  T1 read doctor/bob, and did not see that T2 wrote it",
+    "  T2 read doctor/ann, and did not see that T1 wrote it",
+  ]);
+});
+
+test("transactions that do not overlap form no cycle", async () => {
+  const { begin, injector } = relayOf(replaying([]));
+  for (const key of ["doctor/ann", "doctor/bob", "doctor/ann"]) {
+    const txn = begin();
+    await txn.scan("doctor/", "doctor0");
+    await txn.commit(key);
+  }
+  assert.equal(injector.transactions.explain(keyText), []);
+});
+
+test("one transaction meets a fault in most seeds, and its retries end", async () => {
+  const kinds = ["lost-answer", "lost-request", "cut-off", "busy"] as const;
+  const attempts: number[] = [];
+  for (let seed = 1; seed <= 200; seed++) {
+    const { begin } = relayOf(drawing(seed, { kinds, round: 0 }));
+    for (let attempt = 1; attempts.length < seed; attempt++) {
+      const txn = begin();
+      if (isSuccess(await txn.get("balance")) && isSuccess(await txn.commit("balance")))
+        attempts.push(attempt);
+    }
+  }
+  assert.ok(attempts.filter((count) => count > 1).length > 160);
+  assert.ok(Math.max(...attempts) <= 5, String(Math.max(...attempts)));
+});
+
+test("the relay remembers a bounded number of transactions", async () => {
+  const { begin, injector } = relayOf(({ site, number }) =>
+    fault("lost-request", site, { number, seconds: 0 }),
+  );
+  for (let i = 0; i < 5000; i++) await begin("one-phase").commit(`key/${i}`);
+  assert.is(injector.transactions.unanswered().length, 4096);
+});
+
+test("a saved schedule loads, and a damaged one is refused", () => {
+  const directory = mkdtempSync(join(tmpdir(), "rutile-schedule-"));
+  const path = join(directory, "schedule.json");
+  try {
+    const schedule = { stores: 3, members: 1, faults: [fault("busy", "read key")] };
+    saveSchedule(path, schedule);
+    assert.equal(loadSchedule(path), schedule);
+    for (const wrong of [{ kind: "other" }, { variant: "all" }, { seconds: -1 }, { site: 1 }]) {
+      saveSchedule(path, { ...schedule, faults: [fault("busy", "read", wrong as Partial<Fault>)] });
+      assert.throws(() => loadSchedule(path), /fault 1 is not valid/);
+    }
+    saveSchedule(path, { ...schedule, stores: 1000 });
+    assert.throws(() => loadSchedule(path), /stores must be/);
+    for (const text of ["", "null", "{}"]) {
+      writeFileSync(path, text);
+      assert.throws(() => loadSchedule(path), /cannot read/);
+    }
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
+});
