@@ -156,6 +156,7 @@ export const RELEASE_ONLY: readonly string[] = [
   "sim/swarm-features",
   // Whole uses with real processes, whose parts have tests in CI.
   "cluster/application-data",
+  "cluster/chaos",
   "cluster/client-input",
   "cluster/tenants",
   "embedded/short-runs",

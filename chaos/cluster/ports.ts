@@ -7,9 +7,9 @@ import { createServer, type Server } from "node:net";
 import { RunFailure } from "../failure.ts";
 import { HOST } from "../relay/relay.ts";
 
-const FIRST = 21_000;
+const FIRST = 10_100;
 const BLOCK = 20;
-const BLOCKS = 550;
+const BLOCKS = 240;
 const ATTEMPTS = 100;
 
 export interface Ports {

@@ -166,6 +166,7 @@ export class Injector {
   async #act(fault: Fault, target: Target): Promise<Outcome> {
     const { kind, site, seconds } = fault;
     const writes = this.#writes;
+    const atMs = this.time.elapsedMs;
     const action: Action = {
       fault,
       target,
@@ -181,7 +182,7 @@ export class Injector {
       },
       wait: (next) => this.#waits.begin(fault, target, next),
       background: (work) => this.#track(work, kind),
-      record: (effect) => this.#record(fault, target, effect),
+      record: (effect) => this.#record(fault, target, atMs, effect),
     };
     const acting = Promise.resolve((ACTS[kind] ?? nodeFault)(action));
     this.#track(acting, kind);
@@ -195,7 +196,7 @@ export class Injector {
     return outcome;
   }
 
-  #record(fault: Fault, target: Target, own: () => string): void {
+  #record(fault: Fault, target: Target, atMs: number, own: () => string): void {
     const { txn, commits } = target;
     this.#count += 1;
     if (fault.kind !== "hold" && !CHANGES_REGION.test(fault.kind)) {
@@ -209,7 +210,7 @@ export class Injector {
       return text === "" ? fateOf(txn!) : `${text}: ${fateOf(txn!)}`;
     };
     const request = describeTarget(target);
-    this.#onActed({ fault, atMs: this.time.elapsedMs, request, txn, commits, effect });
+    this.#onActed({ fault, atMs, request, txn, commits, effect });
   }
 
   async #send(target: Target, how: "forward" | "deliver"): Promise<Outcome> {

@@ -215,3 +215,5 @@ test("a saved schedule loads, and a damaged one is refused", () => {
     rmSync(directory, { recursive: true });
   }
 });
+
+test.run();

@@ -1,4 +1,5 @@
 /** The programs that `chaos.test.ts` runs under `rutile chaos`: `chaos-program NAME [KEY...]`. */
+import { existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connectRaw, connectTxn } from "rutile/client";
 
@@ -35,6 +36,10 @@ async function write(key: string): Promise<void> {
 const PROGRAMS: Readonly<Record<string, () => Promise<unknown>>> = {
   async write() {
     for (const key of keys) await retried(() => write(key));
+  },
+  async rewrite() {
+    do await PROGRAMS["write"]!().then(() => sleep(200));
+    while (!existsSync("stop"));
   },
   async verify() {
     for (const key of keys.flatMap((one) => [`${one}/1`, `${one}/2`]))

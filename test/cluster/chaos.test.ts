@@ -1,7 +1,7 @@
 /** `rutile chaos` as a shell sees it, with real nodes. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -32,7 +32,7 @@ function test(title: string, body: () => Promise<void>): void {
 }
 
 const until = (what: string, holds: () => boolean): Promise<void> =>
-  waitFor(what, 120_000, () => Promise.resolve(holds()));
+  waitFor(what, 300_000, () => Promise.resolve(holds()));
 
 function start(...args: readonly string[]) {
   const env = { ...process.env, TMPDIR: join(folder, "tmp") };
@@ -119,19 +119,16 @@ async function survives(
 ): Promise<string> {
   save(stores, members, faults);
   const keys = [...new Set(faults.map(({ site }) => site!.split(" ")[1]!))];
-  const flags = ["--replay", "faults.json", "--repeats", "1", "--verbose"];
-  const said = await chaos(
-    0,
-    ...flags,
-    "--check",
-    inShell("verify", ...keys),
-    "--",
-    ...PROGRAM,
-    "write",
-    ...keys,
-  );
-  for (const { kind } of faults) assert.match(said, new RegExp(`passed .*\\b${kind} \\d`), said);
-  return said;
+  const flags = ["--replay", "faults.json", "--repeats", "1", "--timeout", "600", "--verbose"];
+  const check = ["--check", inShell("verify", ...keys)];
+  const { state, ended } = start(...flags, ...check, "--", ...PROGRAM, "rewrite", ...keys);
+  // A fault of the cluster waits until the one before has ended.
+  const haveActed = (): boolean =>
+    (state.said.match(/ s {2}\S+ at /g) ?? []).length >= faults.length;
+  await until("all faults act", haveActed).finally(() => writeFileSync(join(folder, "stop"), ""));
+  assert.is(await ended, 0, state.said);
+  for (const { kind } of faults) assert.match(state.said, new RegExp(`passed .*\\b${kind} \\d`));
+  return state.said;
 }
 
 test("the faults at requests act, and lose nothing that was acknowledged", async () => {
@@ -167,7 +164,9 @@ test("the faults of nodes act, and lose nothing that was acknowledged", async ()
   assert.match(said, /after the store had carried it out, all nodes were killed/);
 });
 
-/** A child in its own session, a daemon whose parent has ended, and a child that ignores SIGTERM. */
+/**
+ * A child in its own session, a daemon whose parent has ended, and a child that ignores SIGTERM.
+ */
 const WITH_CHILDREN = `setsid sleep 600 & echo child $!
 (setsid sleep 600 >/dev/null 2>&1 & echo child $!)
 trap '' TERM; sleep 600 & echo child $!; echo child $$; echo started; wait`;
@@ -215,3 +214,5 @@ test("without a program the cluster serves until Ctrl-C", async () => {
   assert.equal([status, await ended], [0, 0]);
   assert.match(state.said, /split at .*\nStopped: passed/);
 });
+
+tests.run();

@@ -54,7 +54,7 @@ test("the version and the help go to standard output with status 0", async () =>
     ...["pd-server", "tikv-server", "playground"].map((command) => run(command, "--help")),
   ]);
   assert.match(version.out, /^rutile \d+\.\d+\.\d+\n$/);
-  for (const command of ["pd-server", "tikv-server", "playground", "sim"]) {
+  for (const command of ["pd-server", "tikv-server", "playground", "chaos", "sim"]) {
     assert.match(help.out, command);
   }
   for (const outcome of [version, help, ...commands]) {
