@@ -186,12 +186,10 @@ class Session {
     } catch (error) {
       return say(`The faults cannot be saved in ${printable(path)}: ${problemOf(error)}`);
     }
-    const words = [
-      ...["--replay", path, "--timeout", String(timeoutMs / 1000)],
-      ...(setup === undefined ? [] : ["--setup", setup]),
-      ...(check === undefined ? [] : ["--check", check]),
-      ...["--", ...program],
-    ];
+    const words = ["--replay", path, "--timeout", String(timeoutMs / 1000)];
+    if (setup !== undefined) words.push("--setup", setup);
+    if (check !== undefined) words.push("--check", check);
+    words.push("--", ...program);
     say("The faults are saved. This applies them again, and with --shrink it looks for fewer:");
     return say(`  rutile chaos ${printableLines(words.map((word) => shellWord(word)).join(" "))}`);
   }

@@ -2,7 +2,7 @@
 import { baseOf, decisionsOf, seededDraws } from "../../sim/base/decisions/decisions.ts";
 import { CERTAIN, chance, pick, pickWeighted, quickRandom } from "../../sim/base/random.ts";
 import { FREQUENT, retryDivisor } from "../../sim/frontends/simulation/calls/rates.ts";
-import { CHOICES, choicesFor, type Fault, type Target, weightOf } from "./choices.ts";
+import { type Choice, CHOICES, choicesFor, type Fault, type Target, weightOf } from "./choices.ts";
 import type { FaultTime } from "./fault-time.ts";
 import type { Kind, Mix } from "./kinds.ts";
 
@@ -47,7 +47,11 @@ export function drawing(seed: number, { kinds, round }: Mix): Draw {
     });
     random.reseed(base, number);
     if (!chance(random, Math.max(0, ...weighted.map(([weight]) => weight)))) return undefined;
-    const [kind, moment, variant, , , times = [0]] = pickWeighted(random, weighted);
+    // A kind with many variants is no more likely than another.
+    const variants = ([kind]: Choice): number =>
+      weighted.filter(([, [one]]) => one === kind).length;
+    const even = weighted.map(([weight, one]) => [Math.ceil(weight / variants(one)), one] as const);
+    const [kind, moment, variant, , , times = [0]] = pickWeighted(random, even);
     const seconds = pick(random, typeof times === "function" ? times(target) : times);
     return { kind, site, number, moment, variant, seconds };
   };

@@ -104,9 +104,12 @@ export class Injector {
     this.#hasTransactions ||= exchange.call.method === "KvPrewrite";
     if (this.#draw === undefined) return exchange.forward();
     const target = this.#targetOf(exchange);
+    const txn = target.commits ? target.txn : undefined;
+    const attempt = txn && ++txn.attempts;
     const outcome = await this.#handle(target).catch((error: unknown) => this.#fail(error));
     const isFinal = outcome.ok && !(outcome.response as requests.ResponseFields).regionError;
-    if (target.commits) target.txn!.isAnswered = isFinal && exchange.isOpen();
+    // A delayed attempt may end after its repeat.
+    if (txn && txn.attempts === attempt) txn.isAnswered = isFinal && exchange.isOpen();
     return outcome;
   };
 

@@ -17,6 +17,8 @@ export interface Transaction {
   commitTs?: bigint;
   /** Whether the client has had a store's answer to its commit. Undefined before that is sent. */
   isAnswered?: boolean;
+  /** The number of requests by which it may have committed. */
+  attempts: number;
   hasRead?: boolean;
   readonly reads: KeyRange[];
   readonly writes: Set<Key>;
@@ -96,8 +98,9 @@ export class Transactions {
   }
 
   #begin(startTs: bigint): Transaction {
-    const txn = { name: `T${++this.#count}`, startTs, reads: [], writes: new Set<Key>() };
-    return remember<bigint, Transaction>(this.#recent, startTs, txn, MAX_TRANSACTIONS);
+    const name = `T${++this.#count}`;
+    const txn: Transaction = { name, startTs, attempts: 0, reads: [], writes: new Set() };
+    return remember(this.#recent, startTs, txn, MAX_TRANSACTIONS);
   }
 
   #commit(txn: Transaction, commitTs: bigint): void {

@@ -48,7 +48,7 @@ export async function runProgram(workspace: Workspace, launch: Launch): Promise<
   });
   const groups = new Set<number>();
   const findGroups = (): void => {
-    for (const group of [...groups]) for (const one of groupsBelow(group)) groups.add(one);
+    for (const group of [...groups].flatMap(groupsBelow)) groups.add(group);
     for (const group of groups) {
       if (group === child.pid || isGroupAlive(group)) workspace.add(group);
       else if (groups.delete(group)) workspace.forget(group);

@@ -7,7 +7,6 @@ import type { BatchCommandsRequest } from "../../engine/protocol/gen/tikvpb.ts";
 import * as services from "../../engine/protocol/services.ts";
 import { forwarding, type ForwardingPorts } from "../../engine/service/forwarding.ts";
 import { type CallOptions, createGrpcClient, type GrpcClient } from "../../runtime/grpc/client.ts";
-import type { Method } from "../../runtime/grpc/method.ts";
 import { choosing, type Handler, type ServerCall } from "../../runtime/grpc/server-call.ts";
 import { createGrpcServer, type GrpcServer } from "../../runtime/grpc/server.ts";
 import { listen, type Listener } from "../../runtime/network/demux.ts";
@@ -43,7 +42,9 @@ export class Relay {
     const store = (this.#store = createGrpcClient(`${HOST}:${storePort}`));
     this.#storePort = storePort;
     const send: Exchange["send"] = async ({ method, request }) =>
-      this.#isDown ? LOST : store.unary(TIKV_SERVICE.methods[method] as Method, request, OWN_CALL);
+      this.#isDown
+        ? LOST
+        : store.unary<unknown, unknown>(TIKV_SERVICE.methods[method], request, OWN_CALL);
     const pass: Pass = (part) => intercept({ ...part, store: index, send });
     const unchanged = passingHandler(store);
     const unary = unaryHandler(store, pass);

@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import type { Cluster } from "../../chaos/cluster/cluster.ts";
 import type { Fault } from "../../chaos/faults/choices.ts";
@@ -126,6 +127,29 @@ test("a batched commit first loses its stream, and its repeats are undetermined"
       JSON.stringify(Object.values(repeat.response as object)[0]).includes("undeterminedResult"),
   );
   assert.is(acted[0]!.effect(), "this commit took effect, and its client got an error");
+});
+
+test("an attempt that its client has given up does not hide the answer to the repeat", async () => {
+  const { injector } = relayOf(replaying([]));
+  const { request, response } = TIKV_SERVICE.methods.KvPrewrite;
+  const call = {
+    method: "KvPrewrite",
+    request: request.make({ startVersion: 1n, tryOnePc: true }),
+  } as const;
+  const answer: Outcome = { ok: true, response: response.make({ onePcCommitTs: 2n }) };
+  const attempt = (isOpen: boolean, outcome: Promise<Outcome>): Promise<Outcome> =>
+    injector.intercept({
+      call,
+      store: 0,
+      isBatched: false,
+      isOpen: () => isOpen,
+      forward: () => outcome,
+      send: () => outcome,
+    });
+  await Promise.all([attempt(false, sleep(1, answer)), attempt(true, Promise.resolve(answer))]);
+  assert.is(injector.transactions.unanswered().length, 0);
+  await attempt(false, Promise.resolve(answer));
+  assert.is(injector.transactions.unanswered().length, 1);
 });
 
 test("a late raw write arrives after the next write of its key, and not after its repeat", async () => {
