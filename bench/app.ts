@@ -27,6 +27,8 @@ interface Options {
   readonly ms: number;
   readonly warmUp: number;
   readonly rounds: number;
+  readonly collection?: boolean;
+  readonly build?: boolean;
   readonly against?: string;
   readonly profile?: string;
   readonly directory: string;
@@ -60,6 +62,8 @@ export const declare: Declare = (program) =>
     .option("--ms <n>", "length of one measurement", whole(1), 1000)
     .option("--warm-up <ms>", "length of each step before its rounds", whole(0), 3000)
     .option("--rounds <n>", "measurements, of which the median counts", whole(1), 5)
+    .option("--collection", "a collection, against the index by hand instead of a peer")
+    .option("--build", "only builds an index of a collection, beside the callers' writes")
     .option("--against <checkout>", "another built Rutile, which is measured too")
     .option("--profile <dir>", "also profiles each step of this build's application, into dir")
     .option("--directory <dir>", "where the databases are while it runs", tmpdir())
@@ -76,23 +80,39 @@ async function run(options: Options, command: Command): Promise<void> {
 
 async function compare(mode: Mode, rows: number, bytes: number, options: Options): Promise<void> {
   const cleanups: (() => unknown)[] = [];
-  const site = (): Site => {
+  const site = (isCollection = false): Site => {
     const scratch = scratchDirectory(options.directory, "bench-app-");
     cleanups.push(() => scratch.remove());
-    return { mode, rows, bytes, codec: options.codec, directory: scratch.path, cleanups };
+    const { codec } = options;
+    return { mode, rows, bytes, codec, isCollection, directory: scratch.path, cleanups };
   };
   try {
-    const sides = new Map([["Rutile", await startRutile(THIS_CHECKOUT, site())]]);
-    sides.set(isCluster(mode) ? "PostgreSQL" : "SQLite", await startPeer(site()));
+    const isCollection = options.collection === true || options.build === true;
+    const ours = await startRutile(THIS_CHECKOUT, site(isCollection));
+    const sides = new Map([[isCollection ? "collection" : "Rutile", ours]]);
+    if (!isCollection)
+      sides.set(isCluster(mode) ? "PostgreSQL" : "SQLite", await startPeer(site()));
+    else if (options.build !== true) sides.set("by hand", await startRutile(THIS_CHECKOUT, site()));
     if (options.against !== undefined)
       sides.set("other build", await startRutile(resolve(options.against), site()));
     const callers = options.callers ?? (isCluster(mode) ? CLUSTER_CALLERS : 1);
     console.log(`\n${mode}, ${rows} rows of ${bytes} bytes, ${options.codec}, callers: ${callers}`);
     const order = { callers, loadTo: rows, ms: options.ms };
-    await measure(sides, order, `${mode}-${rows}-${bytes}`, options);
+    if (options.build === true) await measureBuild(ours, order);
+    else await measure(sides, order, `${mode}-${rows}-${bytes}`, options);
   } finally {
     for (const cleanup of cleanups.reverse()) await cleanup();
   }
+}
+
+async function measureBuild(side: Side, order: Omit<Order, "step">): Promise<void> {
+  await side.run({ ...order, step: "load", callers: Math.min(order.callers, MAX_LOAD_CALLERS) });
+  const loadedMib = side.peakMib().toFixed(0);
+  const { units, ms, remark } = await side.run({ ...order, step: "build" });
+  console.log(`${units} rows in ${(ms / 1000).toFixed(1)} s; ${remark}`);
+  console.log(
+    `peak MiB: ${loadedMib} after the load, ${side.peakMib().toFixed(0)} after the build`,
+  );
 }
 
 async function measure(

@@ -2,6 +2,7 @@
  * One application on Rutile, SQLite and PostgreSQL. Each stores a row as JSON under its id, and an
  * index entry under its owner, its number and its id. Each syncs every commit.
  */
+import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { ClientConfig, Pool, PoolClient } from "pg";
@@ -39,28 +40,83 @@ export interface Database {
   /** The owner's newest rows. */
   list(owner: number): Awaitable<readonly (Row | undefined)[]>;
   scan(visit: (row: Row) => void): Awaitable<void>;
+  /** Builds a further index, passes that to `running`, checks it, and returns the rows. */
+  build?(running: <T>(build: Promise<T>) => Promise<T>): Promise<number>;
 }
 
-export function openDatabase(target: Target, codec: Codec): Promise<Database> {
+export function openDatabase(
+  target: Target,
+  codec: Codec,
+  isCollection: boolean = false,
+): Promise<Database> {
   if (target.type === "sqlite") return openSqlite(target.directory, PEER_CODECS[codec]);
   if (target.type === "postgres") return openPostgres(target.connection, PEER_CODECS[codec]);
-  return openRutile(target, codec);
+  return (isCollection ? openCollection : openRutile)(target, codec);
 }
 
 const done = (row: Row | undefined): Row => ({ ...row!, state: "done" });
 
-async function openRutile(
-  target: Extract<Target, { checkout: string }>,
-  codec: Codec,
-): Promise<Database> {
+type RutileTarget = Extract<Target, { checkout: string }>;
+
+async function connect(
+  target: RutileTarget,
+): Promise<typeof Client & { client: Client.TxnClient }> {
   const { checkout } = target;
   const library = (await import(entryOf(checkout, "./client"))) as typeof Client;
-  const { codecs, subspace } = library;
   const embedded = async (): Promise<typeof Embedded> => import(entryOf(checkout));
   const { client } =
     target.type === "cluster"
       ? library.connectTxn([target.endpoints])
       : await (await embedded()).open(target.directory, { shared: target.shared });
+  return { ...library, client };
+}
+
+async function openCollection(target: RutileTarget, codec: Codec): Promise<Database> {
+  const { client, codecs, collection } = await connect(target);
+  const value = codec === "zod" ? codecs.json(ROW_SCHEMA) : codecs.json<Row>();
+  const declared = { key: ["string"], value: value as Client.Codec<Row> } as const;
+  const byOwner = {
+    key: ["integer", "integer"],
+    of: (row: Row) => [row.owner, row.number] as const,
+  } as const;
+  const byNumber = {
+    key: ["integer"],
+    of: (row: Row) => [row.number] as const,
+    unique: true,
+  } as const;
+  const items = collection("items", { ...declared, indexes: { byOwner, byNumber } });
+  const first = collection("items", { ...declared, indexes: { byOwner } });
+  // The release without `byNumber` comes first, so that only `build` registers that index.
+  await first.delete(client, [""]);
+  return {
+    insert: (rows) =>
+      client.transaction(async (t) => {
+        for (const row of rows) await items.insert(t, [row.id], row);
+      }),
+    get: (id) => items.get(client, [id]),
+    update: (id) =>
+      client.transaction(async (t) => items.put(t, [id], done(await items.get(t, [id])))),
+    async list(owner) {
+      const options = { prefix: [owner], limit: LIST_LENGTH, reverse: true } as const;
+      return (await items.indexes.byOwner.page(client, options)).entries.map((one) => one.value);
+    },
+    async scan(visit) {
+      for await (const { value: row } of items.scan(client)) visit(row);
+    },
+    async build(running) {
+      const { records } = await running(items.indexes.byNumber.build(client));
+      assert.deepEqual(await items.indexes.byNumber.check(client), {
+        missing: 0,
+        stale: 0,
+        duplicates: 0,
+      });
+      return records;
+    },
+  };
+}
+
+async function openRutile(target: RutileTarget, codec: Codec): Promise<Database> {
+  const { client, codecs, subspace } = await connect(target);
   const items =
     codec === "zod"
       ? subspace("items", { key: ["string"], value: ROW_SCHEMA })

@@ -11,6 +11,7 @@ import { Rows } from "./rows.ts";
 export interface Setup {
   readonly target: Target;
   readonly codec: Codec;
+  readonly isCollection: boolean;
   readonly rows: number;
   readonly bytes: number;
 }
@@ -18,7 +19,7 @@ export interface Setup {
 export type Step = "load" | "get" | "list" | "scan" | "update" | "insert";
 
 export interface Order {
-  readonly step: Step;
+  readonly step: Step | "build";
   readonly callers: number;
   /** A load ends at this number of rows. The other steps end after `ms`. */
   readonly loadTo: number;
@@ -31,6 +32,8 @@ export interface Report {
   /** Rows for a load or a scan, and otherwise operations. */
   readonly units: number;
   readonly ms: number;
+  /** Of a build. */
+  readonly remark?: string;
 }
 
 const LOAD_BATCH = 100;
@@ -38,7 +41,7 @@ const LOAD_BATCH = 100;
 const CALLS_PER_TURN = 1000;
 
 const setup = JSON.parse(process.argv[2]!) as Setup;
-const database = await openDatabase(setup.target, setup.codec);
+const database = await openDatabase(setup.target, setup.codec, setup.isCollection);
 const rows = new Rows(setup.rows, setup.bytes);
 let count = 0;
 
@@ -74,7 +77,32 @@ const STEPS: Readonly<Record<Step, (order: Order) => Promise<number>>> = {
   insert: () => insert(1),
 };
 
+/** Beside the build, each caller updates and inserts rows. A write that fails ends the process. */
+async function build(order: Order): Promise<Report> {
+  let [writes, ms, peakBytes] = [0, 0, 0];
+  const heapBytes = (): number => process.memoryUsage().heapUsed;
+  const startBytes = heapBytes();
+  const units = await database.build!(async (building) => {
+    const begun = performance.now();
+    const caller = async (): Promise<void> => {
+      while (ms === 0) {
+        await STEPS[++writes % 2 === 0 ? "update" : "insert"](order);
+        if (writes % CALLS_PER_TURN === 0) peakBytes = Math.max(peakBytes, heapBytes());
+      }
+    };
+    const callers = Promise.all(Array.from({ length: order.callers }, caller));
+    const [result] = await Promise.all([
+      building.finally(() => (ms = performance.now() - begun)),
+      callers,
+    ]);
+    return result;
+  });
+  const [start, peak] = [startBytes, peakBytes].map((bytes) => Math.round(bytes / 2 ** 20));
+  return { units, ms, remark: `${writes} writes, none failed; heap ${start} MiB, at most ${peak}` };
+}
+
 async function run(order: Order): Promise<Report> {
+  if (order.step === "build") return build(order);
   const step = STEPS[order.step];
   const begun = performance.now();
   const goesOn = (): boolean =>

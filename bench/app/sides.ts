@@ -64,7 +64,8 @@ export async function startPeer(site: Site): Promise<Side> {
 
 /** The first process of a shared database owns it, and counts as the server. */
 async function startLocal(target: Target, site: Site): Promise<Side> {
-  const owners = site.mode === "shared" ? [await start(target, { ...site, rows: 0 })] : [];
+  const owners =
+    site.mode === "shared" ? [await start(target, { ...site, rows: 0, isCollection: false })] : [];
   return sideOf(
     await start(target, site),
     owners.map(({ pid }) => pid!),
@@ -72,8 +73,8 @@ async function startLocal(target: Target, site: Site): Promise<Side> {
 }
 
 async function start(target: Target, site: Site): Promise<ChildProcess> {
-  const { codec, rows, bytes } = site;
-  const setup: Setup = { target, codec, rows, bytes };
+  const { codec, isCollection, rows, bytes } = site;
+  const setup: Setup = { target, codec, isCollection, rows, bytes };
   const child = fork(new URL("process.js", import.meta.url), [JSON.stringify(setup)]);
   child.on("exit", () => {
     if (!child.killed) throw new Error(`the application on ${target.type} has failed`);

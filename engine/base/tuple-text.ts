@@ -29,9 +29,17 @@ export function tupleText(key: Key): string | undefined {
   return elements.length === 0 ? undefined : `[${elements.join(",")}]`;
 }
 
-/** As `tupleText`, only for a key that begins with a string. Other bytes match too easily. */
-export const likelyTupleText = (key: Key): string | undefined =>
-  key.charCodeAt(0) === STRING ? tupleText(key) : undefined;
+/**
+ * As `tupleText`, only for a key that begins with a string. Other bytes match too easily. The entry
+ * of a collection's index is two tuples, with 0xfe between them.
+ */
+export function likelyTupleText(key: Key): string | undefined {
+  if (key.charCodeAt(0) !== STRING) return undefined;
+  const at = key.indexOf("\xfe\x02");
+  const parts = at < 0 ? [] : [key.slice(0, at), key.slice(at + 1)];
+  const [collection, entry] = parts.map((part) => tupleText(part as Key));
+  return tupleText(key) ?? (collection && entry && `${collection} index ${entry}`);
+}
 
 function elementAt(key: Key, at: number): Element | undefined {
   const code = key.charCodeAt(at);

@@ -1,6 +1,6 @@
 // A job queue. Names are unique, and at most one job of each customer runs at a time.
-import { ClientError, codecs, type RetryOptions, subspace } from "rutile/client";
-import type { Transaction, TxnClient } from "rutile/client";
+import { ClientError, codecs, collection, type RetryOptions, subspace } from "rutile/client";
+import type { TxnClient } from "rutile/client";
 
 export interface NewJob {
   readonly name: string;
@@ -13,19 +13,16 @@ export interface Job extends NewJob {
   readonly state: "ready" | "running" | "done";
 }
 
-const jobs = subspace("jobs", { key: ["integer"], value: codecs.json<Job>() });
+const jobs = collection("jobs", {
+  key: ["integer"],
+  value: codecs.json<Job>(),
+  indexes: {
+    byName: { key: ["string"], of: (job) => [job.name], unique: true },
+    byState: { key: ["string", "string"], of: (job) => [job.state, job.kind] },
+  },
+});
+const { byState } = jobs.indexes;
 const lastId = subspace("lastId", { key: ["string"], value: codecs.json<number>() });
-/** The unique constraint: from a name to an id. */
-const byName = subspace("byName", { key: ["string"], value: codecs.json<number>() });
-/** The index: from state, kind and id to the customer. */
-const byState = subspace("byState", { key: ["string", "string", "integer"], value: codecs.text });
-
-async function save(t: Transaction, job: Job, before?: Job): Promise<Job> {
-  if (before) await byState.delete(t, [before.state, before.kind, before.id]);
-  await byState.put(t, [job.state, job.kind, job.id], job.customer);
-  await jobs.put(t, [job.id], job);
-  return job;
-}
 
 export class Queue {
   constructor(
@@ -39,8 +36,7 @@ export class Queue {
       await this.client.transaction(async (t) => {
         const id = ((await lastId.get(t, ["jobs"])) ?? 0) + 1;
         await lastId.put(t, ["jobs"], id);
-        await byName.insert(t, [job.name], id);
-        await save(t, { ...job, id, state: "ready" });
+        await jobs.insert(t, [id], { ...job, id, state: "ready" });
       }, this.options);
       return true;
     } catch (error) {
@@ -56,10 +52,13 @@ export class Queue {
   claim(kind: string): Promise<Job | undefined> {
     return this.client.transaction(async (t) => {
       const busy = new Set<string>();
-      for await (const { value } of byState.scan(t, { prefix: ["running"] })) busy.add(value);
+      for await (const { value } of byState.scan(t, { prefix: ["running"] }))
+        busy.add(value.customer);
       for await (const { key, value } of byState.scan(t, { prefix: ["ready", kind] })) {
-        const job = busy.has(value) ? undefined : await jobs.get(t, [key[2]]);
-        if (job) return save(t, { ...job, state: "running" }, job);
+        if (busy.has(value.customer)) continue;
+        const job: Job = { ...value, state: "running" };
+        await jobs.put(t, key, job);
+        return job;
       }
       return undefined;
     }, this.options);
@@ -68,17 +67,14 @@ export class Queue {
   async finish(id: number): Promise<void> {
     await this.client.transaction(async (t) => {
       const job = await jobs.get(t, [id]);
-      if (job?.state === "running") await save(t, { ...job, state: "done" }, job);
+      if (job?.state === "running") await jobs.put(t, [id], { ...job, state: "done" });
     }, this.options);
   }
 
   /** By kind, and oldest first. */
-  list(state: Job["state"]): Promise<Job[]> {
-    return this.client.transaction(async (t) => {
-      const found: Job[] = [];
-      for await (const { key } of byState.scan(t, { prefix: [state] }))
-        found.push((await jobs.get(t, [key[2]]))!);
-      return found;
-    });
+  async list(state: Job["state"]): Promise<Job[]> {
+    const found: Job[] = [];
+    for await (const { value } of byState.scan(this.client, { prefix: [state] })) found.push(value);
+    return found;
   }
 }

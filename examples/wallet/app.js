@@ -3,7 +3,7 @@ import { promisify } from "node:util";
 import { Hono } from "hono";
 import { HTTPException } from "hono/http-exception";
 import { jwt, sign } from "hono/jwt";
-import { balances, credit, db, list, payments, queue, receipts, transact, users } from "./db.js";
+import { balances, credit, db, list, payments, receipts, transact, users } from "./db.js";
 
 const OPENING_BALANCE = 1000;
 const FEES = { transfer: 0, payout: 1 };
@@ -74,17 +74,15 @@ export function createApp({ secret = process.env.JWT_SECRET } = {}) {
       if (kind === "transfer") {
         if (!(await users.get(t, [to]))) throw refuse(404, "no such recipient");
         await credit(t, to, amount);
-        await receipts.put(t, [to, from, id], { id, from, amount });
-      } else {
-        await queue.put(t, [Date.now(), from, id], true);
       }
       const payment = {
         id,
+        from,
         kind,
         to,
         amount,
         cost,
-        status: kind === "payout" ? "pending" : "paid",
+        ...(kind === "payout" ? { status: "pending", dueMs: Date.now() } : { status: "paid" }),
       };
       await payments.put(t, [from, id], payment);
       return payment;

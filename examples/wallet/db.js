@@ -1,11 +1,17 @@
-import { codecs, connectTxn, subspace } from "rutile/client";
+import { codecs, collection, connectTxn, subspace } from "rutile/client";
 
 const table = (name, ...key) => subspace(`wallet.${name}`, { key, value: codecs.json() });
 export const users = table("users", "string");
 export const balances = table("balances", "string");
-export const payments = table("payments", "string", "string"); // sender, id
-export const receipts = table("receipts", "string", "string", "string"); // recipient, sender, id
-export const queue = table("queue", "integer", "string", "string"); // due time, sender, id
+export const payments = collection("wallet.payments", {
+  key: ["string", "string"], // sender, id
+  value: codecs.json(),
+  indexes: {
+    receipts: { key: ["string"], of: (one) => (one.kind === "transfer" ? [one.to] : undefined) },
+    queue: { key: ["integer"], of: (one) => (one.status === "pending" ? [one.dueMs] : undefined) },
+  },
+});
+export const { receipts, queue } = payments.indexes;
 
 let connection;
 

@@ -4,18 +4,18 @@ import { credit, payments, queue, transact } from "./db.js";
 const BANK_URL = process.env.BANK_URL ?? "http://127.0.0.1:4001";
 const LEASE_MS = Number(process.env.LEASE_MS ?? 10_000);
 
+/** A claim moves the payout into the future, so it becomes due again if its worker dies. */
 async function claim(t) {
-  for await (const { key } of queue.scan(t, { end: [Date.now() + 1], limit: 1 })) {
-    const [, from, id] = key;
-    const lease = [Date.now() + LEASE_MS, from, id];
-    await queue.delete(t, key);
-    await queue.put(t, lease, true);
-    return { lease, from, payment: await payments.get(t, [from, id]) };
+  for await (const { key, value } of queue.scan(t, { end: [Date.now() + 1], limit: 1 })) {
+    const payment = { ...value, dueMs: Date.now() + LEASE_MS };
+    await payments.put(t, key, payment);
+    return payment;
   }
 }
 
-async function pay({ lease, from, payment }) {
-  const reference = `${from}:${payment.id}`;
+async function pay({ dueMs, ...payment }) {
+  const { from, id } = payment;
+  const reference = `${from}:${id}`;
   const response = await fetch(`${BANK_URL}/payouts`, {
     method: "POST",
     headers: { "content-type": "application/json", "idempotency-key": reference },
@@ -27,12 +27,8 @@ async function pay({ lease, from, payment }) {
     throw new Error(`the bank answered ${response.status}`);
 
   await transact(async (t) => {
-    if (!(await queue.get(t, lease))) return;
-    await queue.delete(t, lease);
-    await payments.put(t, [from, payment.id], {
-      ...payment,
-      status: response.ok ? "paid" : "rejected",
-    });
+    if ((await payments.get(t, [from, id])).dueMs !== dueMs) return;
+    await payments.put(t, [from, id], { ...payment, status: response.ok ? "paid" : "rejected" });
     if (!response.ok) await credit(t, from, payment.cost);
   });
 }

@@ -51,12 +51,25 @@ export type {
   PutOptions,
   TransactionOptions,
 } from "../../engine/client/writes/transaction-options.ts";
+export { collection } from "./collections/collection.ts";
+export type { Collection } from "./collections/collection.ts";
+export type { Index } from "./collections/collection-index.ts";
+export type {
+  BuildOptions,
+  BuildProgress,
+  CollectionOptions,
+  IndexCheck,
+  IndexOptions,
+  MaintenanceOptions,
+} from "./collections/types.ts";
 export { codecs } from "./typed/codecs.ts";
 export type { Codec, Codecs } from "./typed/codecs.ts";
 export type { StandardSchema } from "./typed/schema.ts";
 export { subspace } from "./typed/subspace.ts";
 export type {
   Entry,
+  Page,
+  PageOptions,
   SubspaceChange,
   SubspaceClearOptions,
   SubspaceEvent,
@@ -66,6 +79,7 @@ export type {
   SubspaceWatchOptions,
 } from "./typed/subspace-types.ts";
 export type { Subspace } from "./typed/subspace.ts";
+export type { SubspaceReads } from "./typed/subspace-reads.ts";
 export type { KeyOf, KeyPart, KeyPartTypes, KeyPrefix } from "./typed/tuple.ts";
 export type {
   Isolation,

@@ -25,7 +25,9 @@ import type { Subspace } from "../client/typed/subspace.ts";
 
 /** What `backup` and `restore` both take. */
 export interface TransferOptions {
-  /** Only the keys that begin with it, or those of a subspace. */
+  /**
+   * Only the keys that begin with it, or those of a subspace, or of a collection with its indexes.
+   */
   readonly prefix?: string | Uint8Array | Pick<Subspace<unknown, unknown>, "unpack"> | undefined;
   /** Selects only the keys from this one on. */
   readonly start?: string | Uint8Array | undefined;
@@ -95,7 +97,7 @@ const only = (where: string, ...names: string[]): OptionRules =>
 
 const TRANSFER_RULES: OptionRules = {
   prefix: rule(
-    "a string, a Uint8Array or a subspace",
+    "a string, a Uint8Array, a subspace or a collection",
     (value) => isKey(value) || rangeOfSubspace(value) !== undefined,
     "keyPrefix",
   ),

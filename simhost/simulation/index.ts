@@ -13,6 +13,7 @@ export type {
 } from "../../sim/frontends/custom/definition.ts";
 export { NondeterminismError } from "./guard.ts";
 export { ClientError } from "../../engine/client/errors.ts";
+export { collection } from "../../runtime/client/collections/collection.ts";
 export { codecs, subspace } from "../../runtime/client/typed/index.ts";
 export {
   CALL_FAULT_NAMES,

@@ -11,7 +11,8 @@ const HEAD = `# API reference
 
 Every export of the package. \`npm run docs\` makes this page from the types and their comments.`;
 /** A class member that names one of these is for the library's own use. */
-const INTERNAL = /\b(Cluster|Backoff|Transport|TupleFormat|Failed)\b|#private| static /;
+const INTERNAL =
+  /\b(Cluster|Backoff|Transport|TupleFormat|Layout|IndexLayout|Failed)\b|#private| static /;
 const MEMBER =
   /^(?: {4}\/\*\*(?:(?!\*\/)[^])*\*\/\n)?( {4}[^\s/](?:.*\{\n(?: {5}.*\n)* {4}\})*.*;)\n/gm;
 

@@ -59,6 +59,12 @@ async function hunt(bugs: readonly PlantedBug[], options: Options): Promise<numb
   console.log(HEADLINE);
   const survivors: string[] = [];
   for (const bug of bugs) {
+    if (bug.scenarios.length === 0) {
+      const problem = await runUnitTest(root, bug);
+      console.log(`${bug.id} ${problem ?? "fails its test"}`);
+      if (problem !== undefined) survivors.push(bug.id);
+      continue;
+    }
     const row = await huntFor(bug, options);
     console.log(lineOf(bug, row));
     if (row.survived > 0) survivors.push(bug.id);

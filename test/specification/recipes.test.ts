@@ -2,7 +2,13 @@
 import { parse } from "acorn";
 import { transformSync } from "esbuild";
 import * as assert from "uvu/assert";
-import { ClientError, codecs, subspace, type TxnClient } from "../../runtime/client/index.ts";
+import {
+  ClientError,
+  codecs,
+  collection,
+  subspace,
+  type TxnClient,
+} from "../../runtime/client/index.ts";
 import { simulate } from "../../simhost/simulation/index.ts";
 import { blocksOf } from "../docs/examples.ts";
 import { suite } from "../harness.ts";
@@ -36,9 +42,20 @@ function load(
   });
   const body = `${kept.join("\n")}\nreturn { ${names.join()} };`;
   // oxlint-disable-next-line typescript/no-implied-eval
-  const make = new Function("client", "subspace", "codecs", "ClientError", "console", body);
+  const make = new Function(
+    "client",
+    "collection",
+    "subspace",
+    "codecs",
+    "ClientError",
+    "console",
+    body,
+  );
   return (client) =>
-    make(client, subspace, codecs, ClientError, { log: () => undefined, error: () => undefined });
+    make(client, collection, subspace, codecs, ClientError, {
+      log: () => undefined,
+      error: () => undefined,
+    });
 }
 
 async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
@@ -55,21 +72,14 @@ interface Workload {
 }
 
 const WORKLOADS: Record<string, Workload> = {
-  index: {
-    call: ({ save }, n) => save(n % 2, { name: "Ada", city: `city ${n}` }),
-    async check({ users, byCity }, client) {
-      const records = await all<any>(users.scan(client));
-      const index = (await all<any>(byCity.scan(client))).map(({ key }) => String(key));
-      assert.equal(index.sort(), records.map(({ key, value }) => `${value.city},${key}`).sort());
-    },
-  },
   unique: {
     call: ({ register }, n) => register(n, `name ${n % 4}`, `${n % 5}@example.com`),
-    async check({ byName, byEmail }, client, results, failed) {
+    async check({ users }, client, results, failed) {
+      const { byName, byEmail } = users.indexes;
       const ids = async (space: any): Promise<string[]> =>
-        (await all<any>(space.scan(client))).map(({ value }) => String(value)).sort();
-      const names = await ids(byName);
-      assert.equal(await ids(byEmail), names);
+        (await all<any>(space.scan(client))).map(({ key }) => String(key)).sort();
+      const names = await ids(users);
+      assert.equal([await ids(byName), await ids(byEmail)], [names, names]);
       const extra = names.length - results.filter((one) => one === "registered").length;
       assert.ok(extra >= 0 && extra <= failed);
     },
@@ -161,44 +171,49 @@ test("an interrupted backfill resumes beside writers, keeps expiries, and builds
   const ROWS = 250;
   await simulate(
     async ({ txn: client, sleep }) => {
-      const { users, bySurname, save, backfillPage } = load("schema")(client);
+      const { users, backfillPage } = load("schema")(client);
+      const { bySurname } = users.indexes;
       const old = subspace("users", { key: ["integer"], value: codecs.json() });
       await client.transaction(async (t) => {
         for (let id = 0; id < ROWS; id++)
           await old.put(t, [id], { name: "Ada King" }, id % 2 === 1 ? { expireInMs: 600_000 } : {});
       });
       const before = await all(old.scan(client));
-      await backfillPage();
-      let pages = 0;
+      // During the rollout, an older server changes and deletes what a new one has written.
+      for (const id of [0, ROWS]) await users.put(client, [id], { names: ["Ada", "Byron"] });
+      await old.put(client, [0], { name: "Ada King" });
+      await old.delete(client, [ROWS]);
+      let cursor = await backfillPage();
+      let pages = 1;
       let isDone = false;
       const written = new Map<number, string>();
       const writers = [120, 150, 220].map(async (id) => {
         for (let n = 0; ; n++) {
-          await client.transaction(async (t) =>
-            save(t, id, await users.get(t, [id]), { names: [`${n}`] }),
-          );
+          await users.put(client, [id], { names: [`${n}`] });
           written.set(id, `${n}`);
           if (isDone) break;
-          await sleep(5);
+          await sleep(50);
         }
       });
       const restarted = load("schema")(client);
-      while (await restarted["backfillPage"]()) pages += 1;
+      await bySurname.build(client);
+      while ((cursor = await restarted["backfillPage"](cursor))) pages += 1;
       isDone = true;
       await Promise.all(writers);
       assert.is(pages, 2);
 
       const rows = await all<any>(old.scan(client));
-      const index = (await all<any>(bySurname.scan(client))).sort((a, b) => a.key[1] - b.key[1]);
+      const index = (await all<any>(bySurname.scan(client))).sort((a, b) => a.key[0] - b.key[0]);
       const expected = before.map((_, id) => [written.get(id) ?? "King", id]);
       assert.equal(
         rows.map(({ key, value }) => [value.names.at(-1), ...key]),
         expected,
       );
       assert.equal(
-        index.map(({ key }) => key),
+        index.map(({ key, value }) => [value.names.at(-1), ...key]),
         expected,
       );
+      assert.equal(await bySurname.check(client), { missing: 0, stale: 0, duplicates: 0 });
       for (const [id, { expiresAtMs = 0 }] of before.entries())
         for (const entry of [rows[id], index[id]])
           assert.ok(Math.abs((entry.expiresAtMs ?? 0) - expiresAtMs) < 100, `expiry of ${id}`);

@@ -57,6 +57,8 @@ const CALLS: Record<keyof Subspace<Key, Uint8Array>, (target: Any) => object> = 
         yield { ...entry, key: nameOf(entry.key), ...(options.keysOnly && { value: bytesOf("") }) };
     },
   }),
+  // It is a `scan` with a cursor.
+  page: () => ({}),
   put: (target) => ({
     put: (key: string, value: string, options: Any) =>
       space.put(target, keyOf(key), bytesOf(value), options).catch(renamed),

@@ -2,6 +2,7 @@
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/bytes.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
+import type { CommitCondition } from "../calls/schema-leases.ts";
 import type { Buffer, Write } from "../writes/buffer.ts";
 import type { Heartbeat } from "../writes/heartbeat.ts";
 import type { PessimisticLocks } from "../writes/locking.ts";
@@ -25,6 +26,7 @@ export interface CommitPlan {
   /** Told when the primary is prewritten: its lock decides how long all others live. */
   readonly primaryLocked: () => void;
   readonly validate: Validate | undefined;
+  readonly conditions: readonly CommitCondition[];
 }
 
 /** The dependencies of a transaction that has writes. */
@@ -36,6 +38,7 @@ export interface Committing {
   readonly heartbeat: Heartbeat;
   readonly reads: ReadValidation | undefined;
   readonly serializable: SerializableReads | undefined;
+  readonly conditions: CommitCondition[];
 }
 
 /**
@@ -68,6 +71,7 @@ export function planOf(
     forUpdateTs: locks.forUpdateTs,
     isLocked: (key) => locks.has(key),
     primaryLocked: () => heartbeat.onPrimaryLocked(),
+    conditions: dependencies.conditions,
     validate:
       validate &&
       ((backoff, commitTs) => {

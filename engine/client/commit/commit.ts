@@ -28,7 +28,7 @@ import { expiryOf, type Write } from "../writes/buffer.ts";
 import { type Cluster, type Located, REPEATABLE } from "../routing/cluster.ts";
 import { ClientError } from "../errors.ts";
 import type { CommitMode } from "../events.ts";
-import { describeLock, keyFailure, lockConflict, prewriteFailure } from "../locks/key-errors.ts";
+import { describeLock, lockConflict, prewriteFailure } from "../locks/key-errors.ts";
 import {
   type Batch,
   splitBatches,
@@ -43,7 +43,7 @@ import { isOneRequest, isSmall, mutationOf, sizeOf } from "./mutations.ts";
 import { withLargestPair } from "../routing/reply-size.ts";
 import type { LockResolver } from "../locks/resolver.ts";
 import type { CommitPlan } from "./commit-plan.ts";
-import type { Validate } from "./serializable.ts";
+import { PrimaryCommit } from "./primary-commit.ts";
 import { Verdict } from "./verdict.ts";
 import { lacksLevelForExpiry } from "../calls/error-texts.ts";
 
@@ -79,6 +79,7 @@ export class Committer {
   readonly #resolver: LockResolver;
   readonly #plan: CommitPlan;
   readonly #verdict: Verdict;
+  readonly #primary: PrimaryCommit;
   /** It may give up at a lock, and a delayed prewrite must not commit it then: two phases. */
   readonly #isPartlyLocked: boolean;
   readonly #batches: { readonly backoff: Backoff; readonly items: CommitPlan["writes"] }[] = [];
@@ -91,6 +92,7 @@ export class Committer {
     this.#resolver = resolver;
     this.#plan = plan;
     this.#verdict = new Verdict(cluster, plan);
+    this.#primary = new PrimaryCommit(cluster, plan, this.#verdict);
     this.#isPartlyLocked = plan.forUpdateTs > 0n && !plan.writes.every(([k]) => plan.isLocked(k));
   }
 
@@ -117,10 +119,7 @@ export class Committer {
       return { commitTs, how: "asynchronous", rest: restOf(keys, commitTs) };
     }
     if (!onePhase && !asyncCommit) backoff.sent.beginSecondPhase();
-    const commitTs =
-      validate === undefined
-        ? await this.#commitPrimary(backoff, prewritten.triedOnePhase)
-        : await this.#commitValidated(backoff, validate);
+    const commitTs = await this.#primary.commit(backoff, prewritten.triedOnePhase);
     const secondaries = keys.filter((key) => key !== this.#plan.primary);
     return { commitTs, how: "two phases", rest: restOf(secondaries, commitTs) };
   }
@@ -275,6 +274,7 @@ export class Committer {
       // With 0, readers wait instead of pushing the commit above their timestamps. Each push would
       // void a validation, so a steady stream of readers could keep it from ever committing.
       minCommitTs: validate === undefined ? minCommitTs : ZERO_TIMESTAMP,
+      maxCommitTs: kind.onePhase || kind.asyncCommit ? this.#primary.maxCommitTs : ZERO_TIMESTAMP,
       useAsyncCommit: kind.asyncCommit,
       tryOnePc: kind.onePhase,
       secondaries,
@@ -319,61 +319,6 @@ export class Committer {
     const older = live.find(({ lock }) => lock.lockVersion < startTs && !lock.useAsyncCommit);
     if (older !== undefined) throw lockConflict(older.lock);
     if (live[0] !== undefined) await waitToPrewrite(this.#cluster, backoff, live[0], startTs);
-  }
-
-  /**
-   * The moment of truth. Where the transaction `mayBeCommitted` already, its own timestamp counts:
-   * a store agrees to any commit of what is committed.
-   */
-  async #commitPrimary(backoff: Backoff, mayBeCommitted: boolean): Promise<Timestamp> {
-    try {
-      const before = mayBeCommitted ? await this.#verdict.committedAt(backoff) : ZERO_TIMESTAMP;
-      if (before > 0n) return before;
-      backoff.sent.uncertain = false;
-      for (;;) {
-        const commitTs = await this.#cluster.placement.timestamp(backoff);
-        const committedAt = await this.#commitAt(backoff, commitTs);
-        if (committedAt > 0n) return committedAt;
-      }
-    } catch (error) {
-      return this.#verdict.of(backoff, error);
-    }
-  }
-
-  /** Any failure of `validate` is certain: no commit that could succeed has been sent. */
-  async #commitValidated(backoff: Backoff, validate: Validate): Promise<Timestamp> {
-    for (;;) {
-      const commitTs = await this.#cluster.placement.timestamp(backoff);
-      await validate(backoff, commitTs);
-      backoff.sent.beginSecondPhase();
-      try {
-        const committedAt = await this.#commitAt(backoff, commitTs);
-        if (committedAt > 0n) return committedAt;
-      } catch (error) {
-        return this.#verdict.of(backoff, error);
-      }
-    }
-  }
-
-  /** Commits the primary. Returns 0 if that needs a greater timestamp. */
-  async #commitAt(backoff: Backoff, commitTs: Timestamp): Promise<Timestamp> {
-    const { primary, startTs } = this.#plan;
-    const answer = await this.#cluster.send(backoff, primary, REPEATABLE, (context) => ({
-      method: "KvCommit",
-      request: CommitRequest.make({
-        context,
-        startVersion: startTs,
-        keys: [primary],
-        commitVersion: commitTs,
-        primaryKey: primary,
-      }),
-    }));
-    const { error, commitVersion } = answer;
-    // One phase, of which no word came, may have been enough: then it has committed before.
-    if (error === undefined) return commitVersion > 0n ? toTimestamp(commitVersion) : commitTs;
-    // Somebody has read at a greater timestamp meanwhile, and counts on not having missed this.
-    if (error.commitTsExpired === undefined) throw keyFailure(error);
-    return ZERO_TIMESTAMP;
   }
 
   /** Tries every batch: a commit that has been decided is true wherever it gets. */

@@ -23,6 +23,7 @@ import { LeaderSearches } from "./leader-searches.ts";
 import { FEW_KEYS, RegionLookups } from "./region-lookups.ts";
 import { SwapPermits } from "./swap-permits.ts";
 import { overloadOf, RouteErrors } from "./route-errors.ts";
+import { SchemaLeases } from "../calls/schema-leases.ts";
 import { SharedLookups } from "../calls/shared-lookups.ts";
 import { Fencing } from "./write-fence.ts";
 import { emptyRead, Probes } from "./probes.ts";
@@ -68,6 +69,7 @@ export class Cluster {
   readonly options: OptionChecker;
   readonly keys: KeyFormat;
   readonly regions: RegionCache = new RegionCache();
+  readonly schemaLeases: SchemaLeases = new SchemaLeases();
   readonly stores: StoreCache;
   readonly health: StoreHealth;
   readonly peerRefresh: PeerRefresh;

@@ -2,12 +2,38 @@
 import type { Key } from "../../base/bytes.ts";
 import { physicalOf } from "../../base/timestamp.ts";
 import type { Backoff } from "../calls/backoff.ts";
-import type { Buffer } from "../writes/buffer.ts";
+import { isAbsent } from "../arguments.ts";
+import type { Buffer, Write } from "../writes/buffer.ts";
 import { ClientError } from "../errors.ts";
 import type { Placement } from "../pd/placement.ts";
+import type { PutOptions } from "../writes/transaction-options.ts";
+import { EXPIRES_AT, internalOf } from "./internals.ts";
 
-export const timeIn = ({ clock }: Placement, ms: number): number =>
-  clock.estimate().ms + Math.ceil(ms);
+/** `given` with the expiry of `options`. `ms` is set if that is an estimate for `correctExpiry`. */
+export function expiring(
+  placement: Placement,
+  given: Write,
+  options: PutOptions,
+): { readonly write: Write; readonly ms?: number | undefined } {
+  if (!("value" in given)) return { write: given };
+  const exact = internalOf(options)[EXPIRES_AT];
+  const ms = options.expireInMs;
+  if (exact !== undefined) return { write: { ...given, expiresAtMs: exact } };
+  if (isAbsent(ms)) return { write: given };
+  return { write: { ...given, expiresAtMs: timeIn(placement, ms!) }, ms };
+}
+
+/** The time for several puts that must expire together. */
+export async function commonExpiry(
+  placement: Placement,
+  backoff: Backoff,
+  ms: number,
+): Promise<number> {
+  if (placement.clock.estimate().isCertain) return timeIn(placement, ms);
+  return physicalOf(await placement.timestamp(backoff)) + Math.ceil(ms);
+}
+
+const timeIn = ({ clock }: Placement, ms: number): number => clock.estimate().ms + Math.ceil(ms);
 
 /**
  * Counts the life of the buffered put of `key` from a new timestamp, if the client is not certain

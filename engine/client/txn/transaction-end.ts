@@ -45,6 +45,10 @@ export class TransactionEnd {
       this.#dependencies.heartbeat.stop();
       this.#dependencies.retryLocks?.heartbeat.stop();
     });
+    if (this.#dependencies.conditions.length > 0 && this.#cluster.ports.isOnlyClient === true) {
+      const settled = (): Promise<void> => this.background;
+      this.#cluster.schemaLeases.addCommit(this.result.then(settled, settled));
+    }
     return this.result;
   }
 
@@ -103,6 +107,8 @@ export class TransactionEnd {
         });
       }
       throw error;
+    } finally {
+      this.#cluster.schemaLeases.forget(writes);
     }
   }
 

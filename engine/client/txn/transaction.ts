@@ -5,7 +5,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import { type Key, keyToBytes } from "../../base/bytes.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
-import { isAbsent, isObject, listOf, whole } from "../arguments.ts";
+import { isObject, listOf, whole } from "../arguments.ts";
 import { Backoff, TIMEOUT_MS } from "../calls/backoff.ts";
 import { Buffer, coveredBy, expiryOf, valueOf, type Write } from "../writes/buffer.ts";
 import { type Bytes, type BytesLike, ValueCopies, type KeyValue, withExpiry } from "../bytes.ts";
@@ -13,11 +13,12 @@ import type { Cluster } from "../routing/cluster.ts";
 import { setConnection } from "../connection.ts";
 import { refuseIgnored } from "../delete-options.ts";
 import { ClientError } from "../errors.ts";
-import { correctExpiry, timeIn } from "./expiry.ts";
+import { correctExpiry, expiring } from "./expiry.ts";
 import type { Footprint } from "./footprint.ts";
+import { INTERNALS, internalOf, type TransactionInternals, VIEW } from "./internals.ts";
 import { Heartbeat } from "../writes/heartbeat.ts";
 import { existsError } from "../locks/key-errors.ts";
-import { lockInSteps } from "../writes/lock-batches.ts";
+import { isKnownToExist, lockAll } from "./lock-keys.ts";
 import { PessimisticLocks } from "../writes/locking.ts";
 import { CALL_RULES, PUT_RULES, RETRY_RULES, SCAN_RULES } from "../options.ts";
 import { isSignal, priorityOf } from "../options.ts";
@@ -40,7 +41,6 @@ import { resultFor, uniqueKeys } from "../reads/key-batch.ts";
 import { COMMIT_TIMEOUT_MS, HAS_ENDED, TransactionEnd } from "./transaction-end.ts";
 import type { PutOptions, TransactionOptions } from "../writes/transaction-options.ts";
 import { WriteLocks } from "../writes/write-locks.ts";
-import { withWholeTime } from "../calls/error-texts.ts";
 
 const NEEDS_PESSIMISTIC = "getForUpdate needs a transaction begun with { pessimistic: true }";
 
@@ -71,6 +71,16 @@ export class Transaction {
   readonly #retryLocks: RetryLocks | undefined;
   /** Undefined while the transaction is open. */
   #end: TransactionEnd | undefined;
+  /** Made for the end, or for a collection. */
+  #internals: TransactionInternals | undefined;
+
+  static {
+    function value(this: Transaction): TransactionInternals {
+      this.#check();
+      return this.#parts();
+    }
+    Object.defineProperty(this.prototype, INTERNALS, { value });
+  }
 
   constructor(
     cluster: Cluster,
@@ -133,7 +143,7 @@ export class Transaction {
       const own = this.#buffer.get(at);
       if (own !== undefined && own.type !== "lock") return valueOf(own);
       const backoff = this.#backoff(options);
-      const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff);
+      const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff, options);
       this.#noteRead(at);
       return await snapshot.getKey(backoff, at);
     }) as Promise<Bytes | undefined>;
@@ -150,7 +160,7 @@ export class Transaction {
         return value && withExpiry({ value, commitTs: 0n }, expiryOf(own));
       }
       const backoff = this.#backoff(options);
-      const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff);
+      const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff, options);
       this.#noteRead(at);
       return versionedOf(await snapshot.getVersion(backoff, at, true));
     });
@@ -178,9 +188,10 @@ export class Transaction {
   batchGet(keys: readonly BytesLike[], options: ReadOptions = {}): Promise<readonly KeyValue[]> {
     return this.#cluster.trace("batchGet", undefined, async () => {
       this.#check();
-      const { found, rest } = this.#buffer.lookUp(uniqueKeys(keys, this.#cluster.options.key));
       const backoff = this.#backoff(options);
-      const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff);
+      const own = internalOf(options)[VIEW]?.writes ?? this.#buffer;
+      const { found, rest } = own.lookUp(uniqueKeys(keys, this.#cluster.options.key));
+      const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff, options);
       for (const key of rest) this.#noteRead(key);
       const read = await snapshot.getKeys(backoff, rest);
       return resultFor(keys, found.size === 0 ? read : new Map([...found, ...read]));
@@ -193,9 +204,10 @@ export class Transaction {
     let writes: Buffer | undefined;
     const ask = async (request: PageRequest): Promise<Page> => {
       this.#check();
+      writes ??= internalOf(options)[VIEW]?.writes;
       writes ??= this.#buffer.copy();
       const backoff = this.#backoff(options);
-      snapshot ??= await this.#snapshotNow(backoff);
+      snapshot ??= await this.#snapshotNow(backoff, options);
       // So many of the pairs may be deleted here.
       const limit = Math.min(request.limit + writes.size, options.pageSize ?? PAGE);
       const page = await snapshot.page(backoff, { ...request, limit });
@@ -235,23 +247,7 @@ export class Transaction {
     const all = listOf("keys", keys).map(this.#cluster.options.key);
     const lockOne = (key: Key): Promise<void> =>
       this.#write(key, { type: "lock" }, options, backoff);
-    const locks = this.#writeLocks;
-    if (locks === undefined) {
-      for (const key of all) await lockOne(key);
-      return;
-    }
-    const tryLockAll = async (step: readonly Key[]): Promise<boolean> => {
-      const rest = backoff.limit(options);
-      const isLocked = await this.#cluster.trace("lock", undefined, () =>
-        locks.tryLockAll(step, rest),
-      );
-      if (isLocked) await this.#reads?.checkLocks(backoff, step);
-      this.#check();
-      return isLocked;
-    };
-    await lockInSteps([...new Set(all)], { lockOne, tryLockAll }).catch((error: unknown) => {
-      throw withWholeTime(error, backoff.elapsedMs);
-    });
+    await lockAll(this.#parts(), all, lockOne, backoff, options);
   }
 
   /**
@@ -262,6 +258,7 @@ export class Transaction {
   commit(options: ReadOptions = {}): Promise<Timestamp | undefined> {
     return this.#cluster.trace("commit", undefined, async () => {
       this.#check();
+      for (const check of this.#parts().beforeCommit) check();
       const backoff = this.#backoff(options, COMMIT_TIMEOUT_MS);
       return await this.#close().commit(backoff);
     });
@@ -329,14 +326,8 @@ export class Transaction {
     }
     this.#check();
     const { placement } = this.#cluster;
-    const ms = "value" in given && !isAbsent(options.expireInMs) ? options.expireInMs : undefined;
-    const write = ms === undefined ? given : { ...given, expiresAtMs: timeIn(placement, ms) };
-    if (write.type === "insert") {
-      const own = this.#buffer.get(key);
-      const exists =
-        own === undefined || own.type === "lock" ? this.#locks.exists(key) : "value" in own;
-      if (exists) throw existsError(key);
-    }
+    const { write, ms } = expiring(placement, given, options);
+    if (write.type === "insert" && isKnownToExist(this.#parts(), key)) throw existsError(key);
     // What is locked cannot change any more: whether it exists is known now.
     const isPut = isPessimistic && write.type === "insert";
     this.#buffer.set(key, isPut ? { ...write, type: "put" } : write);
@@ -352,9 +343,15 @@ export class Transaction {
   }
 
   #close(): TransactionEnd {
-    this.#end = new TransactionEnd(this.#cluster, this.#resolver, {
+    return (this.#end = new TransactionEnd(this.#cluster, this.#resolver, this.#parts()));
+  }
+
+  #parts(): TransactionInternals {
+    return (this.#internals ??= {
+      cluster: this.#cluster,
       startTs: this.startTs,
       options: this.#options,
+      signal: this.#signal,
       buffer: this.#buffer,
       locks: this.#locks,
       heartbeat: this.#heartbeat,
@@ -362,8 +359,12 @@ export class Transaction {
       serializable: this.#serializable,
       writeLocks: this.#writeLocks,
       retryLocks: this.#retryLocks,
+      conditions: [],
+      beforeCommit: [],
+      checkOpen: () => this.#check(),
+      backoff: (options) => this.#backoff(options),
+      snapshotAt: (timestamp) => this.#snapshotAt(timestamp),
     });
-    return this.#end;
   }
 
   #backoff(options: ReadOptions, budgetMs: number = TIMEOUT_MS, rules = CALL_RULES): Backoff {
@@ -379,10 +380,14 @@ export class Transaction {
     return this.#options.isolation !== "read_committed";
   }
 
-  async #snapshotNow(backoff: Backoff): Promise<Snapshot> {
-    const now = await this.#cluster.placement.timestamp(backoff);
+  async #snapshotNow(backoff: Backoff, options: ReadOptions): Promise<Snapshot> {
+    const fixed = internalOf(options)[VIEW]?.timestamp;
+    return this.#snapshotAt(fixed ?? (await this.#cluster.placement.timestamp(backoff)));
+  }
+
+  #snapshotAt(timestamp: Timestamp): Snapshot {
     const options = { ...this.#options, isolation: "snapshot" } as const;
-    return this.#asHolder(new Snapshot(this.#cluster, this.#resolver, now, options));
+    return this.#asHolder(new Snapshot(this.#cluster, this.#resolver, timestamp, options));
   }
 
   /** A commit that a read waits for may itself be waiting for a lock of this transaction. */

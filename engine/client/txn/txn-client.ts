@@ -57,7 +57,7 @@ const NESTED =
 const resultOf = <T>(result: T): T => result;
 
 /** A transaction would warn that it ignores the option. */
-const withoutExpiry = (options: RetryOptions & PutOptions): RetryOptions & PutOptions =>
+export const withoutExpiry = (options: RetryOptions & PutOptions): RetryOptions & PutOptions =>
   isRecord(options) && "expireInMs" in options ? { ...options, expireInMs: undefined } : options;
 
 /** Snapshots and transactions. Made by `connectTxn`. */

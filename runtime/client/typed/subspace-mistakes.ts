@@ -49,6 +49,7 @@ function remedyFor(field: string): string | undefined {
   if (/^(?:expir|ttl)/i.test(field)) return "pass expireInMs to each put or insert";
   if (/^(?:schema|validat)/i.test(field) && !/version/i.test(field))
     return "pass the schema as `value`";
+  if (/^(?:index|indexes|indices)$/i.test(field)) return "declare it with collection() instead";
   const meant = nearestName(field, ["output", "version"]);
   return meant === undefined || meant === field ? undefined : `use \`${meant}\``;
 }

@@ -1,6 +1,14 @@
-/** The stored keys of a subspace, for calls that take a whole subspace as an argument. */
-import { keyFromBytes } from "../../../engine/base/bytes.ts";
+/** The stored keys of a subspace, and of its typed ranges. */
+import { type Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
+import { isAbsent, misuse } from "../../../engine/client/arguments.ts";
+import {
+  isRecord,
+  OptionChecker,
+  type OptionRules,
+  TXN_CLIENT_RULES,
+} from "../../../engine/client/options.ts";
+import type { SubspaceRange } from "./subspace-types.ts";
 import { afterTuple, type TupleFormat } from "./tuple.ts";
 
 /**
@@ -16,4 +24,44 @@ export function rangeOfSubspace(value: unknown): KeyRange | undefined {
   if (prefix === undefined) return undefined;
   const start = keyFromBytes(prefix);
   return { start, end: afterTuple(start) };
+}
+
+/** No element begins with this byte. A collection keeps its indexes from here on. */
+export const afterRecords = (prefix: Key): Key => `${prefix}\xfe` as Key;
+
+/** It only refuses: the client warns of unknown options. */
+const OPTIONS = new OptionChecker(TXN_CLIENT_RULES, undefined);
+
+/** The bounds for the client. `after` gives the end of the keys that begin with a tuple. */
+export function rangeOptionsOf(
+  format: TupleFormat,
+  options: SubspaceRange<any>,
+  rules: OptionRules,
+  after: (prefix: Key) => Key = afterRecords,
+): Record<"prefix" | "start" | "end", Uint8Array> {
+  if (!isRecord(options)) misuse("options", "an object", options);
+  const { prefix: leading, start: lower, end: upper, after: _, ...others } = options;
+  // The client is given all bounds, and would take a misnamed one for the caller's own field.
+  OPTIONS.check(others, rules);
+  const prefix = format.packLeading(leading ?? [], "prefix");
+  const start = format.packLeading(lower ?? [], "start");
+  const last = after(prefix);
+  const end = isAbsent(upper) ? last : format.packLeading(upper, "end");
+  return {
+    prefix: keyToBytes(prefix),
+    start: keyToBytes(start),
+    end: keyToBytes(end < last ? end : last),
+  };
+}
+
+/** As `rangeOptionsOf`, in the engine's keys. */
+export function boundsOf(
+  format: TupleFormat,
+  options: SubspaceRange<any>,
+  rules: OptionRules,
+): KeyRange {
+  const bounds = rangeOptionsOf(format, options, rules);
+  const prefix = keyFromBytes(bounds.prefix);
+  const start = keyFromBytes(bounds.start);
+  return { start: start > prefix ? start : prefix, end: keyFromBytes(bounds.end) };
 }

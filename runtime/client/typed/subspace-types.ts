@@ -32,6 +32,22 @@ export interface SubspaceScanOptions<Key>
   readonly after?: KeyPrefix<Key> | undefined;
 }
 
+/** The options of `page`. */
+export interface PageOptions<Key> extends Omit<SubspaceScanOptions<Key>, "after" | "limit"> {
+  /** The most entries of the page, from 1 to 10,000. Default: 100. */
+  readonly limit?: number | undefined;
+  /** The `next` of the previous page. Without it, the first page. */
+  readonly cursor?: string | null | undefined;
+}
+
+/** The result of `page`. */
+export interface Page<Key, Value> {
+  /** In the order of the scan. */
+  readonly entries: Entry<Key, Value>[];
+  /** The `cursor` of the next page, as text for a URL. Undefined on the last page. */
+  readonly next: string | undefined;
+}
+
 /** The options of a watch, with typed bounds. */
 export interface SubspaceWatchOptions<Key>
   extends SubspaceRange<Key>, Omit<WatchOptions, "prefix" | "start" | "end"> {}

@@ -63,7 +63,8 @@ export class TupleFormat {
   /** For errors. */
   readonly #types: string;
 
-  constructor(prefix: readonly KeyPart[], types: readonly ElementType[]) {
+  /** The bytes `base` come before the tuple. */
+  constructor(prefix: readonly KeyPart[], types: readonly ElementType[], base: string = "") {
     const names = Object.keys(FORMATS);
     const given: unknown = types;
     if (!Array.isArray(given))
@@ -81,7 +82,7 @@ export class TupleFormat {
           .find((packed) => packed !== undefined) ??
         misuse(`prefix[${i}]`, "a string, a number, a bigint, a boolean or a Uint8Array", element),
     );
-    this.#prefix = elements.join("") as Key;
+    this.#prefix = (base + elements.join("")) as Key;
   }
 
   /** A whole key. */

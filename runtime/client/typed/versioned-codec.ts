@@ -28,12 +28,18 @@ import {
 import { traitsOf } from "./schema-traits.ts";
 import { bodyOf, headerOf, versionOf, withHeader } from "./version-header.ts";
 
-const MOVE_TRANSFORMS = "move the transforms of `output` to `value`";
+const MOVE_TRANSFORMS =
+  "move the transforms of `output` to `value`, or in a collection apply them before the put";
 
-const codecsWithSchema = new WeakSet<object>();
+type FormatCodec = { readonly schema: StandardSchema | undefined };
+
+const formatCodecs = new WeakMap<object, FormatCodec>();
+
+/** Undefined unless `codecs.json` or `codecs.msgpack` has made the codec. */
+export const formatCodecOf = (codec: object): FormatCodec | undefined => formatCodecs.get(codec);
 
 /** Whether the codec is known to have a schema, and so needs `output` for a version. */
-export const needsOutput = (codec: object): boolean => codecsWithSchema.has(codec);
+export const needsOutput = (codec: object): boolean => formatCodecOf(codec)?.schema !== undefined;
 
 /** A codec whose caller has decoded the format already. `decode` may change `stored`. */
 export interface UnversionedCodec<Value, Input> {
@@ -110,7 +116,7 @@ export function versionedCodec<Value, Input>(
     },
   };
   const unversioned = unversionedFor(codec);
-  if (schema !== undefined) codecsWithSchema.add(codec);
+  formatCodecs.set(codec, { schema });
   return codec;
 }
 

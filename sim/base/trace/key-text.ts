@@ -36,7 +36,7 @@ function tupleIn(key: Key): string | undefined {
   if (whole !== undefined) return place + whole;
   // A scan's bound is a tuple and one more byte.
   const last = rest.slice(-1) as Key;
-  const bound = "\0\xff".includes(last) ? likelyTupleText(rest.slice(0, -1) as Key) : undefined;
+  const bound = "\0\xfe\xff".includes(last) ? likelyTupleText(rest.slice(0, -1) as Key) : undefined;
   return bound && `${place}${bound}+${escaped(last)}`;
 }
 

@@ -4,6 +4,8 @@ import { EMPTY_KEY, type Key, keyFromBytes, prefixEnd } from "../../../engine/ba
 import type { KeyRange } from "../../../engine/base/range.ts";
 import { bytesOf } from "../../../engine/client/bytes.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
+import { afterRecords } from "../../../runtime/client/typed/subspace-range.ts";
+import { afterTuple } from "../../../runtime/client/typed/tuple.ts";
 import { codecs } from "../../../runtime/client/typed/codecs.ts";
 import { printable, printableLines } from "../../../runtime/printable.ts";
 import { clientKeyText } from "../../../sim/base/trace/key-text.ts";
@@ -22,13 +24,14 @@ export const keyText = (key: Key): string => cut(printable(clientKeyText(key)));
 
 export function rangeText({ start, end }: KeyRange): string {
   if (start === EMPTY_KEY) return end === EMPTY_KEY ? "all keys" : `below ${keyText(end)}`;
-  if (end === prefixEnd(start) || end === `${start}\xff`) return `prefix ${keyText(start)}`;
+  if ([prefixEnd(start), afterTuple(start), afterRecords(start)].includes(end))
+    return `prefix ${keyText(start)}`;
   // The option `after` appends a byte to a key. A tuple may end with such a byte itself.
   const from = keyText(start).replace(/^(.*?)\+?\\x(?:00|ff)$|^/, (all, key: string) =>
     all === "" ? "from " : `after ${key}`,
   );
   if (end === EMPTY_KEY) return from;
-  return `${from} to ${keyText(end).replace(/^(.*)\+\\xff$/, "the end of $1")}`;
+  return `${from} to ${keyText(end).replace(/^(.*)\+\\xf[ef]$/, "the end of $1")}`;
 }
 
 /** For a long value, this shows the part where it begins to differ from `other`. */

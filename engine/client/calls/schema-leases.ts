@@ -1,0 +1,61 @@
+/**
+ * TiDB's schema lease. A client may rely on a definition that it has read for commits up to a later
+ * timestamp, and whoever changes the definition waits until the oracle has passed that timestamp.
+ * This file has the leases of one connection. See docs/design/045-collections.md.
+ */
+import type { Key } from "../../base/bytes.ts";
+import type { Timestamp } from "../../base/timestamp.ts";
+import type { Backoff } from "./backoff.ts";
+
+export interface SchemaLease {
+  /** The last timestamp that it covers. */
+  readonly until: Timestamp;
+  /** `SchemaLeases.epoch` before the definition was read. */
+  readonly epoch: number;
+}
+
+/** A definition on which the writes of a transaction rely. */
+export interface CommitCondition {
+  readonly lease: SchemaLease;
+  /** Runs for a commit beyond the lease, when all keys are prewritten. Throws to forbid it. */
+  readonly validate: (backoff: Backoff, commitTs: Timestamp) => Promise<void>;
+}
+
+const MAX_LEASES = 4096;
+
+export class SchemaLeases {
+  /** A lease of an earlier epoch is revoked. */
+  epoch: number = 0;
+  readonly #byKey = new Map<Key, SchemaLease>();
+  readonly #commits = new Set<Promise<unknown>>();
+
+  get(key: Key): SchemaLease | undefined {
+    return this.#byKey.get(key);
+  }
+
+  /** Keeps the lease that lasts longer. */
+  set(key: Key, lease: SchemaLease): void {
+    if (lease.epoch !== this.epoch || lease.until < (this.get(key)?.until ?? 0n)) return;
+    this.#byKey.delete(key);
+    this.#byKey.set(key, lease);
+    if (this.#byKey.size > MAX_LEASES) this.#byKey.delete(this.#byKey.keys().next().value!);
+  }
+
+  /** For the keys of a commit. A test that deletes all keys also deletes the definitions. */
+  forget(writes: readonly (readonly [Key, unknown])[]): void {
+    if (this.#byKey.size > 0) for (const [key] of writes) this.#byKey.delete(key);
+  }
+
+  /** Makes `revoke` wait for a commit that relies on a lease. It must not reject. */
+  addCommit(commit: Promise<unknown>): void {
+    this.#commits.add(commit);
+    void commit.then(() => this.#commits.delete(commit));
+  }
+
+  /** The only client of a database need not wait for the clock, which a test may have stopped. */
+  async revoke(): Promise<void> {
+    this.epoch += 1;
+    this.#byKey.clear();
+    await Promise.all(this.#commits);
+  }
+}

@@ -1,0 +1,217 @@
+/**
+ * Builds and drops an index under traffic. A build locks no record: whoever changes the entry of a
+ * record also writes the key of its old entry, and so conflicts with the build there.
+ */
+import { type Key, keyToBytes } from "../../../engine/base/bytes.ts";
+import { physicalOf } from "../../../engine/base/timestamp.ts";
+import type { Pair } from "../../../engine/client/bytes.ts";
+import { relayOf } from "../../../engine/client/calls/signals.ts";
+import { connectionOf } from "../../../engine/client/connection.ts";
+import { ClientError } from "../../../engine/client/errors.ts";
+import { CALL_RULES, PRIORITY_RULE, rule } from "../../../engine/client/options.ts";
+import type { Cluster } from "../../../engine/client/routing/cluster.ts";
+import type { Transaction } from "../../../engine/client/txn/transaction.ts";
+import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
+import { checked } from "../typed/subspace-mistakes.ts";
+import { auditRecords, changesEntries, staleEntries } from "./audit.ts";
+import { type Change, changeIndex, LEASE_MS, mismatchOf, newIndex } from "./definition.ts";
+import { parseJson, type StoredIndex, storedOf } from "./definition.ts";
+import type { IndexLayout, Layout } from "./layout.ts";
+import { inBatches, isClient, OPTIONS } from "./reads.ts";
+import type { BuildOptions, BuildProgress } from "./types.ts";
+import { type Duplicate, duplicateError, expiringAt, writerOf } from "./writer.ts";
+
+/** A build that follows another one of the same index takes over once that stands still so long. */
+const FOLLOW_MS = 250;
+
+const onProgress = rule("a function", (value) => typeof value === "function", "progress");
+const RULES = { ...CALL_RULES, priority: PRIORITY_RULE, onProgress };
+
+/** All records before the key `next`, which lacks the prefix, have their entries in index `id`. */
+type Progress = { readonly id: string; readonly next: string; readonly records: number };
+
+/** One call of `build` or `drop`. */
+export class Maintenance {
+  readonly #client: TxnClient;
+  readonly #layout: Layout;
+  readonly #name: string;
+  /** The isolation of the transactions is not the caller's choice. */
+  readonly #options: Omit<BuildOptions, "onProgress">;
+  readonly #onProgress: BuildOptions["onProgress"];
+  readonly #counts = { records: 0, added: 0, removed: 0 };
+
+  constructor(client: TxnClient, layout: Layout, name: string, options: BuildOptions) {
+    if (!isClient(checked(client, "get")))
+      throw new ClientError(
+        "misuse",
+        "an index is built or dropped with a client, not within a transaction",
+      );
+    OPTIONS.check(options, RULES);
+    const { timeoutMs, signal, priority } = options;
+    this.#client = client;
+    this.#layout = layout;
+    this.#name = name;
+    this.#options = { timeoutMs, signal, priority };
+    this.#onProgress = options.onProgress;
+  }
+
+  async build(index: IndexLayout): Promise<BuildProgress> {
+    const stored = await this.#register(index);
+    if (stored.state !== "ready") await this.#waitForLeases();
+    if ((await this.#progressOf(stored)) === undefined)
+      await this.#remove(stored.id, (t, entries) => staleEntries(index, t, entries, this.#options));
+    const { duplicate, count } = await this.#fill(index, stored);
+    await this.#change((old, t) => {
+      if (old?.id !== stored.id || old.state === "dropping") throw this.#overtaken();
+      // The new id discards the progress, so the next build sees all corrections.
+      if (duplicate !== undefined) return { ...old, state: "building", id: String(t.startTs) };
+      return { ...old, state: "ready", version: Math.max(old.version, this.#layout.version) };
+    });
+    if (duplicate === undefined) return { ...this.#counts };
+    if (stored.state === "ready") await this.#waitForLeases();
+    const remedy = `. Duplicates in all: ${count}. Change or delete them, and build it again`;
+    throw duplicateError(index, duplicate, remedy);
+  }
+
+  /** First all readers stop, then all writers, and then the entries go. */
+  async drop(): Promise<void> {
+    const dropping = await this.#change((old) => old && { ...old, state: "dropping" });
+    if (dropping !== undefined) await this.#waitForLeases();
+    await this.#change((old) => {
+      if (old !== undefined && old.id !== dropping?.id) throw this.#overtaken();
+      return undefined;
+    });
+    await this.#waitForLeases();
+    await this.#remove(undefined, (_, entries) => entries.map(({ key }) => key));
+    await this.#client.delete(this.#progressKey, this.#options);
+  }
+
+  async #register(index: IndexLayout): Promise<StoredIndex> {
+    const { version, records } = this.#layout;
+    const stored = (await this.#change((old, t) => {
+      if (old === undefined || old.state === "dropping") return newIndex(t, index, "building");
+      const mismatch = mismatchOf(this.#layout, old);
+      if (mismatch !== undefined) throw new ClientError("refused", mismatch);
+      // An earlier version has seen other values, so its progress does not count.
+      const isOutdated = old.state === "building" && old.version < version;
+      return isOutdated ? { ...old, id: String(t.startTs), version } : old;
+    }))!;
+    if (stored.version >= version) return stored;
+    const test = (t: Transaction, batch: readonly Pair[]) =>
+      changesEntries(index, t, batch, this.#options);
+    for await (const isChanged of inBatches(this.#client, { ...records }, this.#options, test)) {
+      if (!isChanged) continue;
+      return (await this.#change((old, t) => {
+        if (old?.id !== stored.id) throw this.#overtaken();
+        return { ...newIndex(t, index, "building"), minVersion: version };
+      }))!;
+    }
+    return stored;
+  }
+
+  async #fill(
+    index: IndexLayout,
+    stored: StoredIndex,
+  ): Promise<{ duplicate: Duplicate | undefined; count: number }> {
+    const { id, state } = stored;
+    const counts = this.#counts;
+    const range = { ...this.#layout.records };
+    const found = { duplicate: undefined as Duplicate | undefined, count: 0 };
+    const fill = async (t: Transaction, batch: readonly Pair[]) => {
+      await this.#requireId(t, id);
+      const { missing, duplicates } = await auditRecords(index, t, batch, this.#options);
+      for (const [entry, { key, expiresAtMs }] of missing)
+        await t.put(keyToBytes(entry), index.pointerTo(key), expiringAt(expiresAtMs));
+      const records = counts.records + batch.length;
+      const last = batch.at(-1)?.key.slice(this.#layout.records.start.length);
+      if (state === "building" && last !== undefined && found.count + duplicates.length === 0)
+        await t.put(this.#progressKey, JSON.stringify({ id, next: `${last}\0`, records }));
+      return { records, added: missing.size, duplicates };
+    };
+    await this.#follow(stored, range);
+    for await (const batch of inBatches(this.#client, range, this.#options, fill)) {
+      counts.records = batch.records;
+      counts.added += batch.added;
+      found.duplicate ??= batch.duplicates[0];
+      found.count += batch.duplicates.length;
+      this.#onProgress?.({ ...counts });
+      if (found.count === 0) await this.#follow(stored, range);
+    }
+    return found;
+  }
+
+  /** Skips what another build has done. While that one advances, batches would only conflict. */
+  async #follow(stored: StoredIndex, range: { start: Key }): Promise<void> {
+    for (let progress; (progress = await this.#progressOf(stored)) !== undefined;) {
+      const next = (this.#layout.records.start + progress.next) as Key;
+      if (next <= range.start) return;
+      range.start = next;
+      this.#counts.records = progress.records;
+      this.#onProgress?.({ ...this.#counts });
+      await this.#sleep(await this.#cluster(), FOLLOW_MS);
+    }
+  }
+
+  /** A repair always begins anew, because the damage may lie anywhere. */
+  async #progressOf({ id, state }: StoredIndex): Promise<Progress | undefined> {
+    const bytes = await this.#client.get(this.#progressKey, this.#options);
+    const progress = bytes && (parseJson(bytes) as Progress);
+    return state !== "ready" && progress?.id === id ? progress : undefined;
+  }
+
+  /** Deletes the entries that `select` returns. */
+  async #remove(
+    id: string | undefined,
+    select: (t: Transaction, entries: readonly Pair[]) => Key[] | Promise<Key[]>,
+  ): Promise<void> {
+    const remove = async (t: Transaction, entries: readonly Pair[]): Promise<number> => {
+      await this.#requireId(t, id);
+      const keys = await select(t, entries);
+      for (const key of keys) await t.delete(keyToBytes(key));
+      return keys.length;
+    };
+    const range = this.#layout.entriesOf(this.#name);
+    for await (const count of inBatches(this.#client, range, this.#options, remove))
+      this.#counts.removed += count;
+  }
+
+  /** Lets `t` commit only while the index has this id, or with undefined while it is absent. */
+  async #requireId(t: Transaction, id: string | undefined): Promise<void> {
+    await writerOf(t).indexesOf(this.#layout, this.#options, (indexes) =>
+      storedOf(indexes, this.#name)?.id === id ? undefined : this.#overtaken().message,
+    );
+  }
+
+  /** Afterwards, no transaction can commit under a definition from before the call. */
+  async #waitForLeases(): Promise<void> {
+    const cluster = await this.#cluster();
+    if (cluster.ports.isOnlyClient === true) return cluster.schemaLeases.revoke();
+    const nowMs = async (): Promise<number> =>
+      physicalOf(await this.#client.timestamp(this.#options));
+    const endMs = (await nowMs()) + LEASE_MS + 1;
+    for (let leftMs = LEASE_MS + 1; leftMs > 0; leftMs = endMs - (await nowMs()))
+      await this.#sleep(cluster, Math.max(leftMs, 20));
+  }
+
+  /** A simulation gives each process its own connection, which only a snapshot reveals. */
+  async #cluster(): Promise<Cluster> {
+    return connectionOf(await this.#client.snapshot(undefined, this.#options)) as Cluster;
+  }
+
+  #sleep({ ports }: Cluster, ms: number): Promise<void> {
+    return ports.clock.sleep(ms, relayOf(ports, this.#options.signal));
+  }
+
+  #change(change: Change): Promise<StoredIndex | undefined> {
+    return changeIndex(this.#client, this.#layout, this.#options, { name: this.#name, change });
+  }
+
+  get #progressKey(): Uint8Array {
+    return keyToBytes(this.#layout.progressKeyOf(this.#name));
+  }
+
+  #overtaken(): ClientError {
+    const index = `index ${this.#name} of ${this.#layout.title}`;
+    return new ClientError("refused", `another call has dropped ${index}, or registered it anew`);
+  }
+}

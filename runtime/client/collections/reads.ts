@@ -1,0 +1,116 @@
+/** Reads in the engine's keys, and work on a range in bounded transactions. */
+import { type Key, keyAfter, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
+import { type KeyRange, within } from "../../../engine/base/range.ts";
+import type { KeyValue, Pair } from "../../../engine/client/bytes.ts";
+import { MessageTooLarge } from "../../../engine/client/calls/call-errors.ts";
+import { afterEffects } from "../../../engine/client/errors.ts";
+import { OptionChecker, TXN_CLIENT_RULES } from "../../../engine/client/options.ts";
+import type { ReadOptions, ScanOptions, Snapshot } from "../../../engine/client/reads/snapshot.ts";
+import { mayPass } from "../../../engine/client/txn/retries.ts";
+import type { Transaction } from "../../../engine/client/txn/transaction.ts";
+import type { RetryOptions, TxnClient } from "../../../engine/client/txn/txn-client.ts";
+import { isTraced } from "../tracing.ts";
+import { batchGetKeys, scanPages } from "../typed/unconverted-reads.ts";
+
+export type Reader = Transaction | Snapshot;
+
+export const BATCH_KEYS = 256;
+const BATCH_BYTES = 1 << 20;
+
+const warn = (message: string): void => process.emitWarning(message, "RutileWarning");
+export const OPTIONS: OptionChecker = new OptionChecker(TXN_CLIENT_RULES, warn);
+
+export const isClient = (from: Reader | TxnClient): from is TxnClient => "transaction" in from;
+
+/** The options for the single steps of a call. */
+export const stepOptions = (all: ReadOptions): ReadOptions => ({
+  timeoutMs: all.timeoutMs,
+  signal: all.signal,
+});
+
+const pairOf = (pair: KeyValue): Pair => ({ expiresAtMs: 0, ...pair, key: keyFromBytes(pair.key) });
+
+/** The part of `range` that follows `key` in the direction of a scan. */
+export const rangeAfter = (range: KeyRange, key: Key, reverse: boolean | undefined): KeyRange =>
+  within(range, reverse === true ? { ...range, end: key } : { ...range, start: keyAfter(key) });
+
+export async function getPairs(
+  reader: Reader,
+  keys: readonly Key[],
+  options: ReadOptions,
+): Promise<ReadonlyMap<Key, Pair>> {
+  if (keys.length === 0) return new Map();
+  const direct = isTraced() ? undefined : batchGetKeys(reader, keys, options);
+  if (direct !== undefined) return await direct;
+  const pairs = (await reader.batchGet(keys.map(keyToBytes), options)).map(pairOf);
+  return new Map(pairs.map((pair) => [pair.key, pair]));
+}
+
+/** The first `limit` pairs of a range, or fewer if they are large. `isFull` if more may follow. */
+export async function readBatch(
+  reader: Reader,
+  { start, end }: KeyRange,
+  options: ScanOptions,
+): Promise<{ readonly pairs: readonly Pair[]; readonly isFull: boolean }> {
+  const scan = { ...options, start: keyToBytes(start), end: keyToBytes(end) };
+  const pairs: Pair[] = [];
+  let bytes = 0;
+  const fills = (pair: Pair): boolean =>
+    pairs.push(pair) === options.limit || (bytes += pair.value.length) >= BATCH_BYTES;
+  if (start >= end) return { pairs, isFull: false };
+  const pages = scanPages(reader, scan);
+  if (pages === undefined)
+    for await (const pair of reader.scan(scan))
+      if (fills(pairOf(pair))) return { pairs, isFull: true };
+  for (let page; (page = pages?.next()) !== undefined;) {
+    if (!(await page).some(fills)) continue;
+    pages!.observeUpTo(pairs.at(-1)!.key);
+    return { pairs, isFull: true };
+  }
+  return { pairs, isFull: false };
+}
+
+export async function firstKey(
+  reader: Reader,
+  range: KeyRange,
+  options: ScanOptions,
+): Promise<Key | undefined> {
+  return (await readBatch(reader, range, { ...options, limit: 1, keysOnly: true })).pairs[0]?.key;
+}
+
+/**
+ * Yields the result of `work` for each batch of a range, up to the key that is its last now. With a
+ * client, each batch is a transaction, and a conflict halves it. Between two batches, the caller
+ * may advance `range.start`.
+ */
+export async function* inBatches<Given extends Reader, Result>(
+  from: Given | TxnClient,
+  range: { start: Key; readonly end: Key },
+  options: RetryOptions,
+  work: (reader: Given | Transaction, pairs: readonly Pair[]) => Promise<Result>,
+): AsyncGenerator<Result, void, undefined> {
+  const run = <T>(retry: RetryOptions, body: (reader: Given | Transaction) => Promise<T>) =>
+    isClient(from) ? from.transaction(body, retry) : body(from);
+  const step = stepOptions(options);
+  const last = await run(options, (reader) => firstKey(reader, range, { ...step, reverse: true }));
+  const end = last === undefined ? range.start : keyAfter(last);
+  for (let limit = BATCH_KEYS, hasCommitted = false; range.start < end;) {
+    const retry = limit > 1 ? { ...options, attempts: 1 } : options;
+    const done = await run(retry, async (reader) => {
+      const { pairs, isFull } = await readBatch(reader, { ...range, end }, { ...step, limit });
+      return {
+        result: await work(reader, pairs),
+        next: isFull ? keyAfter(pairs.at(-1)!.key) : end,
+      };
+    }).catch((error: unknown) => {
+      const mayHalve = mayPass(error) || error instanceof MessageTooLarge;
+      if (!mayHalve || limit === 1 || !isClient(from))
+        throw hasCommitted ? afterEffects(error) : error;
+    });
+    limit = done ? Math.min(2 * limit, BATCH_KEYS) : Math.ceil(limit / 2);
+    if (!done) continue;
+    hasCommitted = true;
+    range.start = done.next;
+    yield done.result;
+  }
+}

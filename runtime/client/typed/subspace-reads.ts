@@ -1,0 +1,243 @@
+/** The reads that subspaces and collections share. */
+import { type Key as Packed, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
+import { isAbsent, listOf, misuse } from "../../../engine/client/arguments.ts";
+import { type KeyValue, withExpiry } from "../../../engine/client/bytes.ts";
+import { interruptible } from "../../../engine/client/feed/interruptible.ts";
+import type { WatchEvent } from "../../../engine/client/feed/watch.ts";
+import { SCAN_RULES, WATCH_RULES } from "../../../engine/client/options.ts";
+import type {
+  ReadOptions,
+  ScanOptions,
+  Snapshot,
+  SnapshotOptions,
+  Versioned,
+} from "../../../engine/client/reads/snapshot.ts";
+import { batchGetKeys, scanPages } from "./unconverted-reads.ts";
+import type { Transaction } from "../../../engine/client/txn/transaction.ts";
+import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
+import { isTraced } from "../tracing.ts";
+import { tagOf } from "./fields.ts";
+import { cursorAt, pageRequestOf } from "./page.ts";
+import { checked } from "./subspace-mistakes.ts";
+import { rangeOptionsOf, SUBSPACE_FORMAT } from "./subspace-range.ts";
+import type {
+  Entry,
+  Page,
+  PageOptions,
+  SubspaceEvent,
+  SubspaceScanOptions,
+  SubspaceWatchOptions,
+} from "./subspace-types.ts";
+import { keyMisuse, type SubspaceValues } from "./subspace-values.ts";
+import { afterTuple, type KeyPrefix, type TupleFormat } from "./tuple.ts";
+
+/** Gets the stored value of each key that `reader` reads, or undefined if it has none. */
+type OnRead = (
+  key: Packed,
+  found: { readonly value: Uint8Array; readonly expiresAtMs?: number } | undefined,
+) => void;
+
+/** The reads of a `Subspace` or a `Collection`. */
+export class SubspaceReads<Key, Value> {
+  readonly #format: TupleFormat;
+  readonly #values: SubspaceValues<Value, any>;
+  readonly #observerOf: ((reader: object) => OnRead | undefined) | undefined;
+
+  constructor(
+    format: TupleFormat,
+    values: SubspaceValues<Value, any>,
+    observerOf?: (reader: object) => OnRead | undefined,
+  ) {
+    this.#observerOf = observerOf;
+    Object.defineProperty(this, SUBSPACE_FORMAT, { value: format });
+    this.#format = format;
+    this.#values = values;
+  }
+
+  /** The key as it is stored, for calls that take bytes, such as `lockKeys`. */
+  pack(key: Key): Uint8Array {
+    return keyToBytes(this.#format.packKey(key));
+  }
+
+  /** The key of stored bytes, such as `error.key`; undefined if it is not of this subspace. */
+  unpack(bytes: Uint8Array | undefined): Key | undefined {
+    if (!bytes) return bytes;
+    if (!(bytes instanceof Uint8Array) && tagOf(bytes) !== "Uint8Array") return undefined;
+    return this.#format.unpackKey(keyFromBytes(bytes)) as Key | undefined;
+  }
+
+  /** The value, or undefined if there is none. */
+  async get(
+    from: Transaction | Snapshot | TxnClient,
+    key: Key,
+    options: ReadOptions & SnapshotOptions = {},
+  ): Promise<Value | undefined> {
+    const reader = checked(from, "get");
+    // An observer also needs the expiry.
+    if (this.#observerOf?.(reader))
+      return (await this.getWithCommitTs(reader, key, options))?.value;
+    const packed = this.pack(key);
+    return this.#decodeIfAny(packed, await reader.get(packed, options));
+  }
+
+  /** As `get`, with the timestamp of the commit that wrote the value. */
+  async getWithCommitTs(
+    from: Transaction | Snapshot | TxnClient,
+    key: Key,
+    options: ReadOptions & SnapshotOptions = {},
+  ): Promise<Versioned<Value> | undefined> {
+    const reader = checked(from, "getWithCommitTs");
+    const packed = this.pack(key);
+    const onRead = this.#observerOf?.(reader);
+    const found = await reader.getWithCommitTs(packed, options);
+    onRead?.(keyFromBytes(packed), found);
+    return found && { ...found, value: this.#values.decode(packed, found.value) };
+  }
+
+  /** Whether the key exists. */
+  async has(
+    from: Transaction | Snapshot | TxnClient,
+    key: Key,
+    options: ReadOptions & SnapshotOptions = {},
+  ): Promise<boolean> {
+    return (await checked(from, "get").get(this.pack(key), options)) !== undefined;
+  }
+
+  /** Locks the key and returns its newest value. Only in a pessimistic transaction. */
+  async getForUpdate(
+    from: Transaction,
+    key: Key,
+    options: ReadOptions = {},
+  ): Promise<Value | undefined> {
+    const reader = checked(from, "getForUpdate");
+    const packed = this.pack(key);
+    return this.#decodeIfAny(packed, await reader.getForUpdate(packed, options));
+  }
+
+  /** The values in the order of `keys`, with undefined for those that do not exist. */
+  async batchGet(
+    from: Transaction | Snapshot | TxnClient,
+    keys: readonly Key[],
+    options: ReadOptions & SnapshotOptions = {},
+  ): Promise<(Value | undefined)[]> {
+    const reader = checked(from, "batchGet");
+    const packed = listOf("keys", keys).map((key) => this.#format.packKey(key));
+    const onRead = this.#observerOf?.(reader);
+    // The subscribers of the tracing channel get the usual result.
+    const direct = isTraced() ? undefined : batchGetKeys(reader, packed, options);
+    const found =
+      direct === undefined
+        ? byKey(await reader.batchGet(packed.map(keyToBytes), options))
+        : await direct;
+    if (onRead) for (const key of packed) onRead(key, found.get(key));
+    return packed.map((key) => this.#decodeIfAny(key, found.get(key)?.value));
+  }
+
+  /** The entries of a range, in key order or its reverse. */
+  async *scan(
+    from: Transaction | Snapshot | TxnClient,
+    options: SubspaceScanOptions<Key> & SnapshotOptions = {},
+  ): AsyncGenerator<Entry<Key, Value>, void, undefined> {
+    const reader = checked(from, "scan");
+    const { prefix, start, end } = rangeOptionsOf(this.#format, options, SCAN_RULES);
+    if ((options as ScanOptions).keysOnly === true)
+      misuse("keysOnly", "left out in a subspace", true);
+    const last = isAbsent(options.after)
+      ? undefined
+      : this.#format.packLeading(options.after, "after");
+    const after =
+      last === undefined ? last : keyToBytes(options.reverse === true ? last : afterTuple(last));
+    const range = { ...options, prefix, start, end, after };
+    const onRead = this.#observerOf?.(reader);
+    const pages = scanPages(reader, range);
+    if (pages === undefined) {
+      for await (const pair of reader.scan(range)) {
+        const key = keyFromBytes(pair.key);
+        onRead?.(key, pair);
+        yield this.#entryOf(key, pair.value, pair.expiresAtMs);
+      }
+      return;
+    }
+    for (let page; (page = pages.next()) !== undefined;) {
+      for (const pair of await page) {
+        pages.observeUpTo(pair.key);
+        onRead?.(pair.key, pair);
+        yield this.#entryOf(pair.key, pair.value, pair.expiresAtMs);
+      }
+    }
+  }
+
+  /** One page of `scan`, from one snapshot. Pass its `next` as the `cursor` of the next call. */
+  async page(
+    from: Transaction | Snapshot | TxnClient,
+    options: PageOptions<Key> & SnapshotOptions = {},
+  ): Promise<Page<Key, Value>> {
+    const { limit, last, rest } = pageRequestOf(this.#format, options);
+    const after = (last && this.#keyOf(last)) as KeyPrefix<Key> | undefined;
+    const entries: Entry<Key, Value>[] = [];
+    // One more entry shows whether there is a next page.
+    for await (const entry of this.scan(from, { ...rest, after, limit: limit + 1 }))
+      entries.push(entry);
+    if (entries.splice(limit).length === 0) return { entries, next: undefined };
+    return { entries, next: cursorAt(this.#format.packKey(entries.at(-1)!.key), rest.reverse) };
+  }
+
+  /** The transactions that change a range, as `TxnClient.watch`. */
+  watch(
+    client: TxnClient,
+    options: SubspaceWatchOptions<Key> = {},
+  ): AsyncGenerator<SubspaceEvent<Key, Value>, void, undefined> {
+    // Not within the generator: the watch takes its position at the call.
+    const events = checked(client, "watch").watch({
+      ...options,
+      ...rangeOptionsOf(this.#format, options, WATCH_RULES),
+    });
+    return interruptible(this.#decodeEvents(events), () => events.return());
+  }
+
+  async *#decodeEvents(
+    events: AsyncIterable<WatchEvent>,
+  ): AsyncGenerator<SubspaceEvent<Key, Value>, void, undefined> {
+    for await (const event of events) {
+      const changes = event.changes.map(({ key, value, previous, expiresAtMs }) =>
+        withExpiry(
+          {
+            key: this.#keyOf(keyFromBytes(key)),
+            value: this.#decodeIfAny(key, value),
+            previous: this.#decodePrevious(key, previous),
+            deleted: value === undefined,
+          },
+          expiresAtMs,
+        ),
+      );
+      yield { ...event, changes };
+    }
+  }
+
+  #entryOf(key: Packed, bytes: Uint8Array, expiresAtMs: number | undefined): Entry<Key, Value> {
+    const entry = { key: this.#keyOf(key), value: this.#values.decode(key, bytes) };
+    return withExpiry(entry, expiresAtMs);
+  }
+
+  #keyOf(packed: Packed): Key {
+    const key = this.#format.unpackKey(packed);
+    if (key !== undefined) return key as Key;
+    throw keyMisuse(keyToBytes(packed), "does not have the subspace's key types");
+  }
+
+  #decodeIfAny(key: Uint8Array | Packed, bytes: Uint8Array | undefined): Value | undefined {
+    return bytes === undefined ? undefined : this.#values.decode(key, bytes);
+  }
+
+  /** The change that replaces a value of an old shape is valid, and must be delivered. */
+  #decodePrevious(key: Uint8Array, bytes: Uint8Array | undefined): Value | undefined {
+    try {
+      return this.#decodeIfAny(key, bytes);
+    } catch {
+      return undefined;
+    }
+  }
+}
+
+const byKey = (pairs: readonly KeyValue[]): ReadonlyMap<Packed, KeyValue> =>
+  new Map(pairs.map((pair) => [keyFromBytes(pair.key), pair]));

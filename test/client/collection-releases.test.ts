@@ -1,0 +1,273 @@
+/**
+ * Builds and drops of indexes while releases are mixed. Each release has a connection of its own.
+ */
+import * as assert from "uvu/assert";
+import { codecs, collection, subspace } from "../../runtime/client/index.ts";
+import { suite } from "../harness.ts";
+import { EXACT, failure, idsOf, MODES, type Parcel, releases } from "./collection-support.ts";
+import { SimulatedCluster } from "./simulated.ts";
+
+const test = suite("client: releases of a collection");
+const cluster = new SimulatedCluster("collection-releases", 1);
+
+const NOT_READY = /byDepot .* is not ready: call indexes.byDepot.build\(client\)/;
+const LACKS = /has the index byDepot, which this program lacks.*dropIndex/;
+
+test("an added index refuses reads until it is built, and then writers that lack it, until a drop", () =>
+  cluster.run(async (client, ports) => {
+    const { older, parcels, prefix } = releases();
+    const { byDepot } = parcels.indexes;
+    const old = cluster.clientOf(ports);
+    await older.put(old, [1], { code: "a", depot: "x" });
+    await parcels.put(client, [2], { code: "b", depot: "x" });
+    await older.put(old, [2], { code: "b", depot: "y" });
+    await failure(byDepot.page(client), "refused", NOT_READY);
+    const before = await client.snapshot();
+    assert.equal(await byDepot.build(client), { records: 2, added: 2, removed: 0 });
+    assert.equal(await idsOf(byDepot.scan(client, { prefix: ["y"] })), [2]);
+    await failure(byDepot.page(before), "refused", NOT_READY);
+    await failure(older.delete(old, [1]), "refused", LACKS);
+    assert.equal(await older.get(old, [1]), { code: "a", depot: "x" });
+
+    const ready = await client.snapshot();
+    await older.dropIndex(old, "byDepot");
+    await older.delete(old, [1]);
+    await failure(byDepot.page(client), "refused", NOT_READY);
+    assert.equal(await idsOf(byDepot.scan(ready)), [1, 2]);
+    await parcels.put(client, [3], { code: "c", depot: "x" });
+    const all = subspace(prefix, { key: [], value: codecs.bytes }).pack([]);
+    for await (const { key } of client.scan({ prefix: all }))
+      assert.not.match(Buffer.from(key).toString("latin1"), "byDepot");
+    await byDepot.build(client);
+    assert.equal(await idsOf(byDepot.scan(client)), [3, 2]);
+  }));
+
+const COMMITS = [{}, { onePC: false }, { onePC: false, asyncCommit: false }];
+
+test("a transaction from before the registration does not commit after the build", async () => {
+  for (const commit of COMMITS)
+    await cluster.run(async (client, ports) => {
+      const { older, parcels } = releases();
+      const old = cluster.clientOf(ports);
+      await older.put(old, [0], { code: "first" });
+      const open = [];
+      for (const [id, mode] of MODES.entries()) {
+        const t = await old.begin({ ...mode, ...commit });
+        await older.put(t, [id + 1], { code: `c${id}`, depot: "x" });
+        open.push(t);
+      }
+      await parcels.indexes.byDepot.build(client);
+      for (const t of open) await failure(t.commit(), "conflict", /indexes .* have changed/);
+      assert.equal(await idsOf(parcels.scan(client)), [0]);
+    });
+});
+
+test("a writer within its lease commits before the build reads", () =>
+  cluster.run(async (client, ports) => {
+    const { older, parcels } = releases();
+    const old = cluster.clientOf(ports);
+    await older.put(old, [0], { code: "first" });
+    const build = parcels.indexes.byDepot.build(client);
+    await ports.clock.sleep(300, undefined);
+    await older.put(old, [1], { code: "late", depot: "x" });
+    await build;
+    assert.equal(await idsOf(parcels.indexes.byDepot.scan(client)), [1]);
+  }));
+
+test("a long transaction commits unless the indexes have changed, and is repeated if they have", () =>
+  cluster.run(async (client, ports) => {
+    const { older, parcels } = releases();
+    await older.put(client, [0], { code: "first" });
+    for (const [id, commit] of COMMITS.entries()) {
+      const t = await client.begin(commit);
+      await parcels.put(t, [id], { code: `c${id}`, depot: "x" });
+      await ports.clock.sleep(3000, undefined);
+      await t.commit();
+    }
+    let attempts = 0;
+    await client.transaction(async (t) => {
+      await parcels.put(t, [9], { code: "long", depot: "x" });
+      if (++attempts === 1) await parcels.indexes.byDepot.build(cluster.clientOf(ports));
+    });
+    assert.is(attempts, 2);
+    assert.equal(await idsOf(parcels.indexes.byDepot.scan(client)), [0, 1, 2, 9]);
+  }));
+
+test("first writers do not conflict, and of two releases one defines the indexes", () =>
+  cluster.run(async (client, ports) => {
+    const ONCE = { attempts: 1 };
+    const one = releases().parcels;
+    await Promise.all(
+      [1, 2, 3, 4].map((id) => one.put(cluster.clientOf(ports), [id], { code: `c${id}` }, ONCE)),
+    );
+    assert.equal(await idsOf(one.indexes.byCode.scan(client)), [1, 2, 3, 4]);
+    const outcomes = new Set<string>();
+    for (const order of [
+      [0, 1],
+      [1, 0],
+    ]) {
+      const { older, parcels } = releases();
+      const puts = order.map(async (i, place) => {
+        await ports.clock.sleep(place, undefined);
+        const put = [older, parcels][i]!.put(cluster.clientOf(ports), [i], {
+          code: `c${i}`,
+          depot: "x",
+        });
+        return put.then(
+          () => "ok",
+          (error) => error.reason,
+        );
+      });
+      const refusals = (await Promise.all(puts)).filter((outcome) => outcome === "refused").length;
+      const read = await idsOf(parcels.indexes.byDepot.scan(client)).then(
+        String,
+        (error) => error.reason,
+      );
+      outcomes.add(`${refusals} ${read}`);
+    }
+    assert.equal(
+      [...outcomes].filter((outcome) => outcome !== "0 refused" && outcome !== "1 1"),
+      [],
+    );
+  }));
+
+test("releases that make their first writes at once on one connection keep the common indexes", () =>
+  cluster.run(async (client) => {
+    const { older, parcels } = releases();
+    await Promise.all([parcels, older].map((one, id) => one.put(client, [id], { code: `c${id}` })));
+    assert.equal(await idsOf(parcels.indexes.byCode.scan(client)), [0, 1]);
+    await failure(parcels.indexes.byDepot.page(client), "refused", NOT_READY);
+    const later = releases();
+    await later.parcels.put(client, [1], { code: "a" });
+    await failure(later.older.put(client, [2], { code: "b" }), "refused", LACKS);
+  }));
+
+test("a collection adopts a subspace, and its unique index stays unfinished on duplicates", () =>
+  cluster.run(async (client) => {
+    const { parcels, prefix } = releases();
+    const { byCode } = parcels.indexes;
+    const before = subspace(prefix, { key: ["integer"], value: codecs.json<Parcel>() });
+    for (const id of [1, 2, 3]) await before.put(client, [id], { code: id === 2 ? "b" : "a" });
+    await failure(byCode.get(client, ["b"]), "refused", /not ready/);
+    await failure(
+      byCode.build(client),
+      "exists",
+      /,3\] has the same value as .*,1\] in the unique index byCode/,
+    );
+    await failure(byCode.get(client, ["b"]), "refused", /not ready/);
+    assert.equal(await byCode.check(client), { ...EXACT, duplicates: 1 });
+    await parcels.delete(client, [1]);
+    await byCode.build(client);
+    assert.equal(await idsOf(byCode.scan(client)), [3, 2]);
+  }));
+
+test("check counts the writes that bypass the collection, and build repairs them", () =>
+  cluster.run(async (client) => {
+    const { parcels, bypass } = releases();
+    const { byCode, byDepot } = parcels.indexes;
+    for (const id of [1, 2, 3]) await parcels.put(client, [id], { code: `c${id}`, depot: "x" });
+    await bypass.delete(client, [1]);
+    await bypass.put(client, [2], { code: "c2", depot: "y" });
+    await bypass.put(client, [3], { code: "c3", depot: "x" }, { expireInMs: 50_000 });
+    assert.equal(await byDepot.check(client), { missing: 2, stale: 2, duplicates: 0 });
+    assert.equal(await idsOf(byDepot.scan(client, { prefix: ["x"] })), [3]);
+    await parcels.put(client, [4], { code: "c1" });
+    assert.equal(await byDepot.build(client), { records: 3, added: 2, removed: 2 });
+    assert.equal(await byDepot.check(client), EXACT);
+    // The entry of the value belongs to another record, and must stay.
+    await bypass.put(client, [5], { code: "c2" });
+    await parcels.delete(client, [5]);
+    assert.equal((await byCode.get(client, ["c2"]))?.key, [2]);
+    await bypass.put(client, [5], { code: "c2" });
+    await failure(byCode.build(client), "exists", /Duplicates in all: 1/);
+    await failure(byCode.get(client, ["c2"]), "refused", /not ready/);
+  }));
+
+test("an interrupted build is continued, and concurrent builds share the work", () =>
+  cluster.run(async (client, ports) => {
+    const { plain, parcels } = releases();
+    const { byCode, byDepot } = parcels.indexes;
+    await client.transaction(async (t) => {
+      for (let id = 0; id < 600; id++) await plain.put(t, [id], { code: `c${id}`, depot: "x" });
+    });
+    const ending = new AbortController();
+    await failure(
+      byDepot.build(client, { signal: ending.signal, onProgress: () => ending.abort() }),
+      "cancelled",
+      /./,
+    );
+    await failure(byDepot.page(client), "refused", NOT_READY);
+    const seen: number[] = [];
+    const result = await byDepot.build(client, { onProgress: ({ records }) => seen.push(records) });
+    assert.equal([seen, result.added], [[256, 512, 600], 344]);
+    const [one, other] = await Promise.all(
+      [client, cluster.clientOf(ports)].map((own) => byCode.build(own)),
+    );
+    assert.is(one!.added + other!.added, 600);
+    for (const index of [byCode, byDepot]) assert.equal(await index.check(client), EXACT);
+  }));
+
+test("an index that is declared differently is refused until it is dropped", () =>
+  cluster.run(async (client) => {
+    const { parcels, prefix } = releases();
+    await parcels.put(client, [1], { code: "a" });
+    await parcels.indexes.byDepot.drop(client);
+    const changed = collection(prefix, {
+      key: ["integer"],
+      value: codecs.json<Parcel>(),
+      indexes: { byCode: { key: ["string"], of: (p) => [p.code] } },
+    });
+    const { byCode } = changed.indexes;
+    for (const call of [
+      () => changed.put(client, [2], { code: "a" }),
+      () => byCode.page(client),
+      () => byCode.build(client),
+    ])
+      await failure(call(), "refused", /declares differently/);
+    await byCode.drop(client);
+    await changed.put(client, [2], { code: "a" });
+    await byCode.build(client);
+    assert.equal(await idsOf(byCode.scan(client)), [1, 2]);
+  }));
+
+test("a migration keeps an index ready unless it changes the entries", () =>
+  cluster.run(async (client, ports) => {
+    const { older, prefix } = releases();
+    const migrated = (step: (old: Parcel) => Parcel) =>
+      collection(prefix, {
+        key: ["integer"],
+        value: codecs.json<Parcel>(),
+        version: 2,
+        migrations: { 2: step },
+        indexes: { byCode: { key: ["string"], of: (p) => [p.code], unique: true } },
+      });
+    await older.put(client, [1], { code: "A" });
+    const added = migrated((old) => ({ ...old, depot: "main" }));
+    const found = await added.indexes.byCode.get(cluster.clientOf(ports), ["A"]);
+    assert.equal(found?.value, { code: "A", depot: "main" });
+    await older.put(client, [3], { code: "old" });
+    await added.put(client, [3], { code: "new" });
+    assert.equal(await added.indexes.byCode.check(client), EXACT);
+    await added.delete(client, [3]);
+    const { byCode } = migrated((old) => ({ code: old.code.toLowerCase() })).indexes;
+    await failure(byCode.get(client, ["a"]), "refused", /a migration changes its entries.*build/);
+    await byCode.build(client);
+    assert.equal((await byCode.get(client, ["a"]))?.key, [1]);
+    await failure(older.put(client, [2], { code: "B" }), "refused", /for version 2: upgrade/);
+    await failure(older.indexes.byCode.get(client, ["A"]), "refused", /for version 2: upgrade/);
+  }));
+
+test("a serializable transaction does not rely on an index that was dropped before its commit", () =>
+  cluster.run(async (client, ports) => {
+    const { older, parcels } = releases();
+    const other = cluster.clientOf(ports);
+    await parcels.put(client, [1], { code: "a" });
+    const t = await client.begin({ isolation: "serializable" });
+    assert.equal(await idsOf(parcels.indexes.byDepot.scan(t)), []);
+    await parcels.indexes.byDepot.drop(other);
+    await older.put(other, [2], { code: "b", depot: "x" });
+    await t.put("no parcel is in a depot", "");
+    await failure(t.commit(), "conflict", /no longer ready/);
+  }));
+
+test.run();

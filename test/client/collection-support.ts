@@ -1,0 +1,75 @@
+/** The declarations that the tests of collections share. Each test takes a prefix of its own. */
+import * as assert from "uvu/assert";
+import {
+  ClientError,
+  codecs,
+  type Collection,
+  collection,
+  type Subspace,
+  subspace,
+  type TransactionOptions,
+} from "../../runtime/client/index.ts";
+
+export type Parcel = { code: string; depot?: string };
+
+const byCode = { key: ["string"], of: (p: Parcel) => [p.code] as const, unique: true } as const;
+const byDepot = {
+  key: ["string"],
+  of: (p: Parcel) => (p.depot ? ([p.depot] as const) : undefined),
+} as const;
+
+type Key = readonly [number];
+type With<Names extends string> = Collection<Key, Parcel, Parcel, Record<Names, readonly [string]>>;
+
+interface Releases {
+  prefix: string;
+  plain: With<never>;
+  older: With<"byCode">;
+  parcels: With<"byCode" | "byDepot">;
+  bypass: Subspace<Key, Parcel>;
+}
+
+let prefixes = 0;
+
+/** Three releases of one collection, and a subspace that bypasses them. */
+export function releases(): Releases {
+  const prefix = `parcels${++prefixes}`;
+  const types = { key: ["integer"], value: codecs.json<Parcel>() } as const;
+  return {
+    prefix,
+    plain: collection(prefix, types),
+    older: collection(prefix, { ...types, indexes: { byCode } }),
+    parcels: collection(prefix, { ...types, indexes: { byCode, byDepot } }),
+    bypass: subspace(prefix, { ...types, version: 1 }),
+  };
+}
+
+export const EXACT = { missing: 0, stale: 0, duplicates: 0 };
+
+export async function idsOf(rows: AsyncIterable<{ key: readonly unknown[] }>): Promise<unknown[]> {
+  const ids = [];
+  for await (const { key } of rows) ids.push(key[0]);
+  return ids;
+}
+
+export async function failure(
+  call: Promise<unknown>,
+  reason: string,
+  text: RegExp,
+): Promise<ClientError> {
+  const error = await call.then(
+    () => undefined,
+    (thrown: unknown) => thrown,
+  );
+  assert.ok(error instanceof ClientError, `it does not fail with ${reason}: ${String(error)}`);
+  assert.is(error.reason, reason, error.message);
+  assert.match(error.message, text);
+  return error;
+}
+
+export const MODES: TransactionOptions[] = [false, true].flatMap((pessimistic) =>
+  (["snapshot", "serializable", "read_committed"] as const).map((isolation) => ({
+    pessimistic,
+    isolation,
+  })),
+);

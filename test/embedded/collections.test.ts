@@ -1,0 +1,82 @@
+/** Collections in embedded databases, whose only client revokes its leases instead of waiting. */
+import { join } from "node:path";
+import * as assert from "uvu/assert";
+import { restore } from "../../runtime/embedded/index.ts";
+import { EXACT, failure, idsOf, releases } from "../client/collection-support.ts";
+import { suite } from "../harness.ts";
+import { scratch, using } from "./databases.ts";
+
+const test = suite("embedded: collections");
+
+test("a build under a stopped clock ends, and misses no transaction that is open or commits", () =>
+  using(":memory:", async ({ client }) => {
+    const { older, parcels } = releases();
+    const { byDepot } = parcels.indexes;
+    const realNow = Date.now;
+    const nowMs = realNow();
+    Date.now = () => nowMs;
+    try {
+      const open = await client.begin();
+      await older.put(open, [0], { code: "open", depot: "x" });
+      const write = async (first: number): Promise<void> => {
+        for (let id = first; ; id += 4)
+          await older.put(client, [id], { code: `c${id}`, depot: "x" });
+      };
+      const writers = Promise.all(
+        [1, 2, 3, 4].map((first) => failure(write(first), "refused", /lacks/)),
+      );
+      await Promise.all([byDepot.build(client), writers]);
+      await failure(open.commit(), "conflict", /have changed/);
+      assert.equal(await idsOf(byDepot.scan(client)), await idsOf(parcels.scan(client)));
+      await byDepot.drop(client);
+      await older.put(client, [0], { code: "again" });
+    } finally {
+      Date.now = realNow;
+    }
+  }));
+
+test("one declaration serves databases with different indexes", () =>
+  using(":memory:", (one) =>
+    using(":memory:", async (other) => {
+      const { older, parcels } = releases();
+      await parcels.put(one.client, [1], { code: "a", depot: "x" });
+      await older.put(other.client, [1], { code: "a", depot: "x" });
+      assert.equal(await idsOf(parcels.indexes.byDepot.scan(one.client)), [1]);
+      await failure(parcels.indexes.byDepot.page(other.client), "refused", /not ready/);
+      await failure(older.delete(one.client, [1]), "refused", /lacks/);
+    }),
+  ));
+
+test("a backup of a collection has its indexes, in the documented format", async () => {
+  const { parcels, prefix } = releases();
+  const [files, target] = [join(scratch(), "backup"), scratch()];
+  await using(scratch(), async ({ client, backup }) => {
+    await client.put("other", "");
+    await parcels.put(client, [1], { code: "a", depot: "x" });
+    await backup(files, { prefix: parcels });
+  });
+  await restore(files, target);
+  await using(target, async ({ client }) => {
+    const pairs = [];
+    for await (const { key, value } of client.scan())
+      pairs.push(
+        [key, value].map((bytes) =>
+          Buffer.from(bytes)
+            .toString("latin1")
+            .replaceAll(/\d{15,}/g, "ID"),
+        ),
+      );
+    const rest = '"state":"ready","id":"ID","version":1,"minVersion":1';
+    const indexes = `{"name":"byCode","key":["string"],"unique":true,${rest}},{"name":"byDepot","key":["string"],"unique":false,${rest}}`;
+    assert.equal(pairs, [
+      [`\x02${prefix}\0\x15\x01`, 'rutile/v1 {"code":"a","depot":"x"}'],
+      [`\x02${prefix}\0\xfe`, `{"format":1,"indexes":[${indexes}]}`],
+      [`\x02${prefix}\0\xfe\x02byCode\0\x02a\0`, "\x15\x01"],
+      [`\x02${prefix}\0\xfe\x02byDepot\0\x02x\0\x15\x01`, "\x15\x01"],
+    ]);
+    assert.equal(await idsOf(parcels.indexes.byDepot.scan(client)), [1]);
+    assert.equal(await parcels.indexes.byCode.check(client), EXACT);
+  });
+});
+
+test.run();
