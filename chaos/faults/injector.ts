@@ -161,6 +161,8 @@ export class Injector {
     const earlier = (kind: Kind): number =>
       kind === "hold" ? (this.#idleHolds.get(site) ?? 0) : failures;
     const used = new Set(this.#work.values());
+    // A second hold adds no overlap, and may only make the transaction time out.
+    if (txn?.wasHeld === true) used.add("hold");
     const allows = (kind: Kind): boolean => !used.has(resourceOf(kind) ?? "");
     const { time } = this;
     return this.#draw?.({ site, number, target, time, count: this.#count, earlier, allows });
@@ -202,6 +204,7 @@ export class Injector {
   #record(fault: Fault, target: Target, atMs: number, own: () => string): void {
     const { txn, commits } = target;
     this.#count += 1;
+    if (txn !== undefined && fault.kind === "hold") txn.wasHeld = true;
     if (fault.kind !== "hold" && !CHANGES_REGION.test(fault.kind)) {
       const series = seriesOf(target);
       remember(this.#byKey, series, (this.#byKey.get(series) ?? 0) + 1, MAX_ENTRIES);

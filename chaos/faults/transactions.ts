@@ -20,6 +20,7 @@ export interface Transaction {
   /** The number of requests by which it may have committed. */
   attempts: number;
   hasRead?: boolean;
+  wasHeld?: boolean;
   readonly reads: KeyRange[];
   readonly writes: Set<Key>;
 }

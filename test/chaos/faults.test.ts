@@ -185,6 +185,16 @@ test("a held prewrite waits for another commit, and the cycle is named write ske
   ]);
 });
 
+test("a transaction is held only once", async () => {
+  const brief = { variant: "write", seconds: 0 } as const;
+  const holds = ["read key", "prewrite key"].map((site) => fault("hold", site, brief));
+  const { begin, acted } = relayOf(replaying(holds));
+  const txn = begin();
+  await txn.get("key");
+  await txn.commit("key");
+  assert.is(acted.length, 1);
+});
+
 test("transactions that do not overlap form no cycle", async () => {
   const { begin, injector } = relayOf(replaying([]));
   for (const key of ["doctor/ann", "doctor/bob", "doctor/ann"]) {
