@@ -34,7 +34,7 @@ export function removedClaim(directory: string): Claim | undefined {
     for (const name of new Set(names)) {
       const claim = claimOf(name)!;
       if (existsSync(join(directory, name)) || !isAlive(claim)) continue;
-      if (openPaths(claim.pid).includes(`${join(realpathSync(directory), name)} (deleted)`))
+      if (openPaths(claim.pid).includes(`${join(realpathSync.native(directory), name)} (deleted)`))
         return claim;
     }
   } catch {

@@ -1,7 +1,7 @@
 /** A directory has one writer, also after a user has removed the entries of its lock. */
-import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import * as assert from "uvu/assert";
 import type { DiskOperation } from "../../engine/storage/disk.ts";
 import { manifestFile, segmentFile } from "../../engine/storage/files.ts";
@@ -66,6 +66,9 @@ test("a holder whose entries were removed still keeps others out", () => {
   );
   assert.match(useOf(path) ?? "", "is in use");
   assert.is(useOf(other), undefined);
+  symlinkSync(path, join(other, "link"));
+  symlinkSync(`link/../${basename(path)}`, join(other, "indirect"));
+  assert.match(useOf(join(other, "indirect")) ?? "", "is in use");
   first.lock.release();
   assert.is(useOf(path), undefined);
 });

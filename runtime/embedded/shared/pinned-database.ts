@@ -10,21 +10,25 @@ const MOVED = "its directory was moved or replaced while in use";
 const REMOVED = "its files were removed or replaced while in use";
 
 export class PinnedDatabase {
-  /** Its path has no links. */
-  readonly directory: PinnedDirectory;
-  readonly #given: string;
+  /** Its path is the one that was given. */
+  readonly #directory: PinnedDirectory;
+  readonly #withoutLinks: string;
   /** Their paths are relative to the directory. */
   readonly #folders: PinnedDirectory[] = [];
   #exists = false;
 
   constructor(path: string) {
-    this.#given = path;
-    this.directory = pinDirectory(realpathSync(path));
+    this.#directory = pinDirectory(path);
+    this.#withoutLinks = withoutLinks(this.#directory) ?? path;
   }
 
   /** The path that was given, or the directory's own if a link in that path is gone. */
   path(): string {
-    return existsSync(this.#given) ? this.#given : this.directory.path;
+    return existsSync(this.#directory.path) ? this.#directory.path : this.#withoutLinks;
+  }
+
+  directory(): PinnedDirectory {
+    return { ...this.#directory, path: this.path() };
   }
 
   /** To be called once the database serves. From then on it must stay at its path. */
@@ -41,9 +45,9 @@ export class PinnedDatabase {
   }
 
   problem(): string | undefined {
-    const path = this.path();
-    if (!isInPlace({ ...this.directory, path }))
-      return fstatSync(this.directory.fd).nlink === 0 ? REMOVED : MOVED;
+    const directory = this.directory();
+    const { path, fd } = directory;
+    if (!isInPlace(directory)) return fstatSync(fd).nlink === 0 ? REMOVED : MOVED;
     if (!this.#exists) return undefined;
     if (!this.#folders.every((one) => isInPlace({ ...one, path: join(path, one.path) })))
       return REMOVED;
@@ -52,7 +56,17 @@ export class PinnedDatabase {
   }
 
   close(): void {
-    for (const { fd } of [this.directory, ...this.#folders]) closeSync(fd);
+    for (const { fd } of [this.#directory, ...this.#folders]) closeSync(fd);
+  }
+}
+
+/** A directory may have no such path, like one of another container below `/proc/PID/root`. */
+function withoutLinks({ path, fd }: PinnedDirectory): string | undefined {
+  try {
+    const real = realpathSync.native(path);
+    return leadsTo(real, fd) ? real : undefined;
+  } catch {
+    return undefined;
   }
 }
 

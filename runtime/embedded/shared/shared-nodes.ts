@@ -170,7 +170,7 @@ export class SharedNodes implements Nodes {
 
   async #join(socket: string, wantsHandover: boolean, signal: AbortSignal): Promise<Input> {
     this.transport.problem = describeSilence(socket);
-    const guest = await joinOwner(this.#pinned.directory, socket, wantsHandover, signal);
+    const guest = await joinOwner(this.#pinned.directory(), socket, wantsHandover, signal);
     if ("type" in guest) return guest;
     if (this.#sharing.participant === "application") this.#checkGuest(guest, socket);
     return this.#acquire(guest, false, signal);
