@@ -4,12 +4,14 @@
  * own. Tables and older segments never change, and stay shared.
  */
 import { closeSync, constants, copyFileSync, fsyncSync, lstatSync, openSync } from "node:fs";
-import { renameSync, rmSync } from "node:fs";
-import { join } from "node:path";
+import { renameSync, rmSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
 import { fileNumber } from "../../engine/storage/files.ts";
+import { isMarkerFile } from "../../engine/storage/marker.ts";
 import { problemOf } from "../problem.ts";
 import { denialOf } from "./denials.ts";
 import { pathOf, type PinnedDirectory, syncEntries } from "./directory.ts";
+import { createMode } from "./operations.ts";
 import { inheritOwner } from "./owner.ts";
 import { PLACEHOLDER_FILE } from "./placeholder.ts";
 import { isDeviceError, listFiles } from "./reader.ts";
@@ -25,9 +27,8 @@ export function copyLinkedFiles(directory: PinnedDirectory): void {
   const files = listFiles(directory);
   // Recovery removes a last segment without a header, and continues the one before it.
   const segments = files.filter((file) => fileNumber("log", file) !== undefined).slice(-2);
-  const linked = [...segments, ...files.filter((file) => CHANGING.test(file))].filter((file) =>
-    isLinked(join(path, file)),
-  );
+  const others = files.filter((file) => CHANGING.test(file) || isMarkerFile(file));
+  const linked = [...segments, ...others].filter((file) => isLinked(join(path, file)));
   const draft = join(path, DRAFT);
   rmSync(draft, { force: true });
   if (isLinked(join(path, PLACEHOLDER_FILE))) rmSync(join(path, PLACEHOLDER_FILE));
@@ -58,7 +59,10 @@ function isLinked(path: string): boolean {
 }
 
 function replaceWithCopy(path: string, draft: string): void {
-  copyFileSync(path, draft, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
+  // A marker is empty, and the target of a symbolic link to it may have been renamed since.
+  if (isMarkerFile(basename(path)))
+    writeFileSync(draft, "", { flag: "wx", mode: createMode(path) });
+  else copyFileSync(path, draft, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
   inheritOwner(draft);
   const fd = openSync(draft, "r+");
   try {

@@ -188,7 +188,7 @@ export function finishRemovals(directory: Directory): void {
 const CREATE_FLAGS = constants.O_RDWR | constants.O_CREAT | constants.O_TRUNC;
 
 /** The group of a directory that it may write may also write the files, if the umask allows. */
-function createMode(path: string): number {
+export function createMode(path: string): number {
   try {
     return 0o644 | (statSync(dirname(path)).mode & 0o020);
   } catch {

@@ -87,7 +87,9 @@ test("writes to a copy of links, or to its original, leave the other as it was",
     await write(written, "later");
     assert.equal(digestOf(other), before);
     assert.is(await using(other, (database) => get(database, "key")), "original");
+    const opened = digestOf(other);
     assert.is(await using(written, (database) => get(database, "key")), "later");
+    assert.equal(digestOf(other), opened);
   }
 });
 
@@ -154,6 +156,18 @@ test("a guest takes over after its link is gone, but not after it leads to other
   await Promise.all(guests.map(({ close }) => close()));
   assert.is(await using(path, (database) => get(database, "key")), "kept");
   assert.equal(fs.readdirSync(other), []);
+});
+
+test("a shared database is where the system resolves its path, also after a link and `..`", async () => {
+  needsUnix("symbolic links");
+  const [disk, app] = [scratch(), scratch()];
+  for (const name of ["release", "state"]) fs.mkdirSync(join(disk, name));
+  fs.symlinkSync(join(disk, "release"), join(app, "current"));
+  fs.symlinkSync("current/../state", join(app, "data"));
+  const owner = await open(join(app, "data"), { shared: true });
+  await using(join(app, "data"), (guest) => put(guest, "key", "kept"), { shared: true });
+  await owner.close();
+  assert.is(await using(join(disk, "state"), (database) => get(database, "key")), "kept");
 });
 
 test("an idle database makes at most 11 blocking calls a second", async () => {
