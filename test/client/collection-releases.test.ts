@@ -159,6 +159,7 @@ test("a collection adopts a subspace, and its unique index stays unfinished on d
     await parcels.delete(client, [1]);
     await byCode.build(client);
     assert.equal(await idsOf(byCode.scan(client)), [3, 2]);
+    await failure(parcels.indexes.byDepot.page(client), "refused", NOT_READY);
   }));
 
 test("check counts the writes that bypass the collection, and build repairs them", () =>
