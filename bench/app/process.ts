@@ -37,6 +37,7 @@ export interface Report {
 }
 
 const LOAD_BATCH = 100;
+const HEAP_EVERY_WRITES = 50;
 /** SQLite's calls block, so without this its process would not notice the end of the benchmark. */
 const CALLS_PER_TURN = 1000;
 
@@ -87,7 +88,7 @@ async function build(order: Order): Promise<Report> {
     const caller = async (): Promise<void> => {
       while (ms === 0) {
         await STEPS[++writes % 2 === 0 ? "update" : "insert"](order);
-        if (writes % CALLS_PER_TURN === 0) peakBytes = Math.max(peakBytes, heapBytes());
+        if (writes % HEAP_EVERY_WRITES === 0) peakBytes = Math.max(peakBytes, heapBytes());
       }
     };
     const callers = Promise.all(Array.from({ length: order.callers }, caller));
