@@ -85,8 +85,9 @@ async function build(order: Order): Promise<Report> {
   const startBytes = heapBytes();
   const units = await database.build!(async (building) => {
     const begun = performance.now();
+    const isRunning = (): boolean => ms === 0;
     const caller = async (): Promise<void> => {
-      while (ms === 0) {
+      while (isRunning()) {
         await STEPS[++writes % 2 === 0 ? "update" : "insert"](order);
         if (writes % HEAP_EVERY_WRITES === 0) peakBytes = Math.max(peakBytes, heapBytes());
       }

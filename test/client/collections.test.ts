@@ -89,7 +89,7 @@ test("concurrent calls keep their order in a transaction, and a unique value get
           (error) => error.reason,
         ),
       );
-      assert.equal((await Promise.all(claims)).toSorted(), ["exists", "exists", "ok"]);
+      assert.equal((await Promise.all(claims)).map(String).toSorted(), ["exists", "exists", "ok"]);
       assert.equal(await parcels.indexes.byCode.check(client), EXACT);
     }
   }));
@@ -225,12 +225,12 @@ test("pages list each row once, in both directions, and the last has no cursor",
     for (const id of [4, 10]) await bypass.delete(client, [id]);
   });
   const live = ids.filter((id) => id !== 4 && id !== 10);
-  const lists = [
+  const lists: [list: object, bounds: object, ids: number[]][] = [
     [parcels, {}, live],
     [bypass, { start: [2], end: [8] }, [2, 3, 5, 6, 7]],
     [parcels.indexes.byDepot, { prefix: ["a"] }, [0, 3, 6, 9]],
     [parcels.indexes.byDepot, { start: ["b"] }, [1, 7, 2, 5, 8, 11]],
-  ] as const;
+  ];
   const property = fc.asyncProperty(
     fc.constantFrom(...lists),
     fc.integer({ min: 1, max: 6 }),
@@ -240,7 +240,12 @@ test("pages list each row once, in both directions, and the last has no cursor",
         const pages: number[][] = [];
         let cursor: string | undefined;
         do {
-          const page = await list.page(client, { ...(bounds as object), limit, reverse, cursor });
+          const page = await (list as typeof parcels).page(client, {
+            ...bounds,
+            limit,
+            reverse,
+            cursor,
+          });
           pages.push(page.entries.map(({ key }) => key[0]));
           cursor = page.next;
           assert.match(cursor ?? "end", /^[\w-]+$/);

@@ -86,7 +86,8 @@ async function storedEntries(snapshot: Snapshot, name: Name): Promise<string[]> 
   const rows: string[] = [];
   for await (const entry of snapshot.scan({ prefix: format.packPrefix([], "prefix") })) {
     const [id] = new TupleFormat([], ["integer"]).unpackKey(keyFromBytes(entry.value))!;
-    rows.push(`${format.unpackKey(keyFromBytes(entry.key))![0]}/${id}/${entry.expiresAtMs}`);
+    const [indexed] = format.unpackKey(keyFromBytes(entry.key))!;
+    rows.push([indexed, id, entry.expiresAtMs].map(String).join("/"));
   }
   return rows;
 }
@@ -119,13 +120,18 @@ async function invariant(snapshot: Snapshot): Promise<void> {
   for (const name of NAMES) {
     const model = await modelOf(snapshot, name);
     const read = await listed(snapshot, READER, name);
-    if (read !== undefined) assert.equal(read, model, `${name} serves ${read}, and not ${model}`);
+    if (read !== undefined)
+      assert.equal(read, model, `${name} serves ${read.join()}, and not ${model.join()}`);
     if (!indexes.some((one) => one.name === name && one.state === "ready")) continue;
     assert.ok(read, `${name} is ready, and refuses a read`);
     const entries = await storedEntries(snapshot, name);
-    assert.equal(entries, model, `${name} is ready with ${entries}, and not ${model}`);
+    assert.equal(
+      entries,
+      model,
+      `${name} is ready with ${entries.join()}, and not ${model.join()}`,
+    );
     const values = new Set(model.map((row) => row.split("/")[0]));
-    if (name === "byCode") assert.is(values.size, model.length, `duplicates in ${model}`);
+    if (name === "byCode") assert.is(values.size, model.length, `duplicates in ${model.join()}`);
   }
 }
 

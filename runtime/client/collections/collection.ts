@@ -16,7 +16,7 @@ import type { SubspaceClearOptions } from "../typed/subspace-types.ts";
 import { SubspaceReads } from "../typed/subspace-reads.ts";
 import type { KeyOf, KeyPart } from "../typed/tuple.ts";
 import { Index } from "./collection-index.ts";
-import { type Declaration, Layout } from "./layout.ts";
+import { Layout } from "./layout.ts";
 import { Maintenance } from "./maintenance.ts";
 import { inBatches, isClient, stepOptions } from "./reads.ts";
 import type { CollectionOptions, IndexOptions, KeyTypes, MaintenanceOptions } from "./types.ts";
@@ -41,7 +41,7 @@ export function collection<
     readonly indexes?: { readonly [Name in keyof Indexes]: IndexOptions<Indexes[Name], Value> };
   },
 ): Collection<KeyOf<Types>, Value, Input, { [Name in keyof Indexes]: KeyOf<Indexes[Name]> }> {
-  return new Collection(new Layout(prefix, declaration as Declaration));
+  return new Collection(new Layout(prefix, declaration));
 }
 
 /** Typed records with indexes. Made by `collection`. */

@@ -24,7 +24,7 @@ import { afterTuple, type KeyPart, TupleFormat } from "../typed/tuple.ts";
 import { formatCodecOf } from "../typed/versioned-codec.ts";
 import type { CollectionOptions, IndexOptions, KeyTypes } from "./types.ts";
 
-export interface Declaration extends CollectionOptions {
+interface Declaration extends CollectionOptions {
   readonly key: KeyTypes;
   readonly value: Codec<any, any> | StandardSchema;
   readonly indexes?: Readonly<Record<string, IndexOptions<KeyTypes, any>>> | undefined;

@@ -23,9 +23,9 @@ export function pageRequestOf<Options extends PageOptions<any>>(
   readonly last: Key | undefined;
   readonly rest: Omit<Options, "cursor" | "limit">;
 } {
-  if (!isRecord(options as unknown)) misuse("options", "an object", options);
+  if (!isRecord(options)) misuse("options", "an object", options);
   const { cursor, limit: given, ...rest } = options;
-  if ("after" in rest && !isAbsent(rest.after)) misuse("after", "left out: use cursor", rest.after);
+  if (!isAbsent(options["after"])) misuse("after", "left out: use cursor", options["after"]);
   const limit = whole("limit", given ?? DEFAULT_LIMIT, 1, MAX_LIMIT);
   if (isAbsent(cursor) || cursor === "") return { limit, last: undefined, rest };
   const text = typeof cursor === "string" ? cursor : "";
