@@ -149,7 +149,15 @@ async function measure(
     if (step !== "load") await sides[0]!.run({ ...order, ms: 2 * order.ms, profile: file });
     parts.push(`${LABELS[step]}: ${largestParts(file)}`);
   }
-  const header = ["time", "client CPU", "server CPU", "Rutile's time ÷ it", "CPU ÷ it"];
+  const header = [
+    "time",
+    "client CPU",
+    "server CPU",
+    "KB read",
+    "from disk",
+    "Rutile's time ÷ it",
+    "CPU ÷ it",
+  ];
   printTable(["µs", "", ...header], lines);
   const peaks = [...named].flatMap(([name, side]) =>
     name === "PostgreSQL" ? [] : `${name} ${side.peakMib().toFixed(0)}`,
@@ -162,17 +170,23 @@ const sum = (a: Sample, b: Sample): Sample => ({
   ms: a.ms + b.ms,
   clientSeconds: a.clientSeconds + b.clientSeconds,
   serverSeconds: a.serverSeconds + b.serverSeconds,
+  readBytes: a.readBytes + b.readBytes,
+  diskBytes: a.diskBytes + b.diskBytes,
 });
 
 type Figure = (sample: Sample) => number;
 const timeUs: Figure = ({ ms, units }) => (1000 * ms) / units;
 const clientUs: Figure = ({ clientSeconds, units }) => (1e6 * clientSeconds) / units;
 const serverUs: Figure = ({ serverSeconds, units }) => (1e6 * serverSeconds) / units;
+const readKb: Figure = ({ readBytes, units }) => readBytes / 1000 / units;
+const diskKb: Figure = ({ diskBytes, units }) => diskBytes / 1000 / units;
 const cpuUs: Figure = (sample) => clientUs(sample) + serverUs(sample);
 
 /** A ratio is the median of the rounds' ratios. */
 function cells(samples: readonly Sample[], ours: readonly Sample[] | false): string[] {
-  const medians = [timeUs, clientUs, serverUs].map((of) => median(samples.map(of)).toFixed(1));
+  const medians = [timeUs, clientUs, serverUs, readKb, diskKb].map((of) =>
+    median(samples.map(of)).toFixed(1),
+  );
   if (!ours) return medians;
   const ratio = (of: Figure): number => median(samples.map((one, i) => of(ours[i]!) / of(one)));
   return [...medians, ratio(timeUs).toFixed(2), ratio(cpuUs).toFixed(2)];

@@ -8,6 +8,7 @@ import { familyCpuSeconds } from "../cluster/cpu.ts";
 import { startCluster } from "../cluster/rutile.ts";
 import { findPostgres, HOW_TO_INSTALL, startPostgres } from "../txn/postgres.ts";
 import { POSTGRES_CONNECTIONS, type Target } from "./databases.ts";
+import { bytesRead, fillPageCache } from "./page-cache.ts";
 import type { Order, Report, Setup } from "./process.ts";
 
 export const MODES = ["embedded", "shared", "one-store", "three-stores"] as const;
@@ -19,6 +20,9 @@ export const isCluster = (mode: Mode): boolean => mode === "one-store" || mode =
 export interface Sample extends Report {
   readonly clientSeconds: number;
   readonly serverSeconds: number;
+  /** Read during the step, without PostgreSQL's servers. */
+  readonly readBytes: number;
+  readonly diskBytes: number;
 }
 
 export interface Side {
@@ -49,7 +53,7 @@ export async function startRutile(checkout: string, site: Site): Promise<Side> {
   site.cleanups.push(() => cluster.stop());
   const servers = [...cluster.pds, ...cluster.stores].map((node) => node.pid()!);
   const client = await start({ type: "cluster", checkout, endpoints: cluster.endpoints }, site);
-  return sideOf(client, servers);
+  return sideOf(site, client, servers);
 }
 
 export async function startPeer(site: Site): Promise<Side> {
@@ -59,7 +63,7 @@ export async function startPeer(site: Site): Promise<Side> {
   const server = await startPostgres(bin, site.directory, POSTGRES_CONNECTIONS);
   site.cleanups.push(() => server.stop());
   const client = await start({ type: "postgres", connection: server.connection }, site);
-  return sideOf(client, [], () => server.cpuSeconds());
+  return sideOf(site, client, [], () => server.cpuSeconds());
 }
 
 /** The first process of a shared database owns it, and counts as the server. */
@@ -67,6 +71,7 @@ async function startLocal(target: Target, site: Site): Promise<Side> {
   const owners =
     site.mode === "shared" ? [await start(target, { ...site, rows: 0, isCollection: false })] : [];
   return sideOf(
+    site,
     await start(target, site),
     owners.map(({ pid }) => pid!),
   );
@@ -85,22 +90,28 @@ async function start(target: Target, site: Site): Promise<ChildProcess> {
 }
 
 function sideOf(
+  { directory }: Site,
   client: ChildProcess,
   servers: readonly number[],
   serverCpu = (): number => servers.reduce((sum, pid) => sum + familyCpuSeconds(pid), 0),
 ): Side {
+  const pids = [client.pid!, ...servers];
   const clientCpu = (): number => familyCpuSeconds(client.pid!);
   return {
     async run(order) {
+      fillPageCache(directory);
+      const before = bytesRead(pids);
       const clientBefore = clientCpu();
       const serverBefore = serverCpu();
       client.send(order);
       const [report] = (await once(client, "message")) as [Report];
+      const { all, disk } = bytesRead(pids);
+      const bytes = { readBytes: all - before.all, diskBytes: disk - before.disk };
       await settle(() => clientCpu() + serverCpu());
       const clientSeconds = clientCpu() - clientBefore;
-      return { ...report, clientSeconds, serverSeconds: serverCpu() - serverBefore };
+      return { ...report, ...bytes, clientSeconds, serverSeconds: serverCpu() - serverBefore };
     },
-    peakMib: () => [client.pid!, ...servers].reduce((sum, pid) => sum + peakKib(pid), 0) / 1024,
+    peakMib: () => pids.reduce((sum, pid) => sum + peakKib(pid), 0) / 1024,
   };
 }
 
