@@ -1,4 +1,4 @@
-/** Decides which requests have a fault: by a seed or a schedule (docs/design/045-chaos.md). */
+/** Decides which requests have a fault: by a seed or a schedule (docs/design/046-chaos.md). */
 import { baseOf, decisionsOf, seededDraws } from "../../sim/base/decisions/decisions.ts";
 import { CERTAIN, chance, pick, pickWeighted, quickRandom } from "../../sim/base/random.ts";
 import { FREQUENT, retryDivisor } from "../../sim/frontends/simulation/calls/rates.ts";
