@@ -156,4 +156,52 @@ test("5,000 writes of one key take two round trips, also in batches with other k
   assert.equal([...routing.held()], []);
 });
 
+test("a batch that waits for a batch or a range takes no timer for each key", async () => {
+  const mock = new MockCluster("raw", 3);
+  let sleeps = 0;
+  const sleep: Ports["clock"]["sleep"] = (...given) => (sleeps++, mock.sleep(...given));
+  const routing = mock.connect({ clock: { nowMs: () => mock.nowMs, sleep } });
+  const raw = new RawClient(routing);
+  const keys = upTo(5000).map((i) => rowKey(i * 20));
+  for (const first of [() => raw.batchDelete(keys), () => raw.deleteRange("k", "l")]) {
+    sleeps = 0;
+    await mock.run(Promise.all([first(), raw.batchDelete(keys)]));
+    assert.ok(sleeps < 200, `${sleeps} timers`);
+  }
+  assert.equal([...routing.held()], []);
+});
+
+test("a batch that waits fails only for its own values", () =>
+  cluster.run(async (_, ports) => {
+    const raw = connect(ports);
+    const both = (h: Uint8Array | string, i: string, options = {}) =>
+      raw.batchPut(new Map([["i", i as typeof h]]).set("h", h), options);
+    const calls = [
+      both("1", "1"),
+      both("2", "2"),
+      raw.batchPut([["h", "3"]], { ttlSeconds: 5 }),
+      both("4", "4", { ttlSeconds: 5 }),
+      raw.batchPut([["i", "5"]]),
+      raw.batchPut(new Map([["i", "6"]]).set("h".repeat(9000), "6")),
+    ];
+    const reasons = await Promise.all(calls.map(reasonOf));
+    assert.equal(reasons, ["none", "none", "refused", "refused", "none", "refused"]);
+    assert.is(text(await raw.get("h")), "2");
+    assert.is(text(await raw.get("i")), "5");
+  }));
+
+test("a batch that is cancelled behind another lets that one finish", () =>
+  cluster.run(async (_, ports) => {
+    const raw = delaying(ports, 100);
+    await raw.put("j", "0");
+    const batch = (value: string, options = {}) =>
+      raw.batchPut(new Map([["j", value]]).set("k", value), options);
+    const calls = [batch("1"), batch("2"), batch("3", { timeoutMs: 170 })];
+    const [first, second, third] = await Promise.allSettled(calls);
+    assert.equal([first!.status, second!.status], ["fulfilled", "fulfilled"]);
+    assert.is((third as PromiseRejectedResult).reason.reason, "timeout");
+    await batch("4");
+    assert.equal([text(await raw.get("j")), text(await raw.get("k"))], ["4", "4"]);
+  }));
+
 test.run();

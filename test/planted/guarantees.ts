@@ -35,7 +35,7 @@ export const GUARANTEE_BUGS: readonly PlantedBug[] = [
   bug("GU4", "a raw write does not wait for an earlier one of its key", "030", "raw-writes", [
     "client/raw/ordered-writes",
     "    if (held === undefined) {\n",
-    "    if (held === undefined && backoff.signal) return this.#send(backoff, cf, change, false);\n    if (held === undefined) {\n",
+    "    if (held === undefined && backoff.signal) return this.#send(backoff, cf, change);\n    if (held === undefined) {\n",
   ]),
   bug("GU5", "a queued raw write passes an earlier range deletion", "030", "raw-writes", [
     "client/raw/write-queues",

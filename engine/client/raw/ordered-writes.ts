@@ -6,23 +6,25 @@
 import type { Key } from "../../base/bytes.ts";
 import { isEmptyRange, type KeyRange } from "../../base/range.ts";
 import type { Context } from "../../protocol/gen/kvrpcpb.ts";
-import { Backoff } from "../calls/backoff.ts";
-import { Ending } from "../calls/signals.ts";
-import { copyOf } from "../errors.ts";
+import type { Backoff } from "../calls/backoff.ts";
 import type { Cluster } from "../routing/cluster.ts";
-import { type Change, combine, isRefusedLike, isSame, type Swap } from "./change.ts";
-import { type Carrier, QueuedCall, type QueuedWrite } from "./queued-call.ts";
-import { swapKey, writeBatches, writeKey, writeRange } from "./raw-writes.ts";
+import { Carrier, type CombinedWrites } from "./carrier.ts";
+import { type Change, combine, type Swap } from "./change.ts";
+import { QueuedCall, type QueuedWrite } from "./queued-call.ts";
+import { shareBatches, swapKey, writeBatches, writeKey, writeRange } from "./raw-writes.ts";
 import { SharedWrites } from "./shared-writes.ts";
-import { batchCallOf, isRefusal, keyCallOf, rangeCallOf } from "./write-calls.ts";
+import { batchCallOf, keyCallOf, rangeCallOf } from "./write-calls.ts";
 import { type KeyQueue, WriteQueues } from "./write-queues.ts";
 
 type Queue = KeyQueue<QueuedWrite>;
+type Queues = WriteQueues<QueuedWrite>;
 
 export class OrderedWrites {
   readonly #cluster: Cluster;
   readonly #shared: SharedWrites;
-  readonly #families = new Map<string, WriteQueues<QueuedWrite>>();
+  readonly #families = new Map<string, Queues>();
+  /** By batch, the carrier that still takes keys. */
+  readonly #openCarriers = new Map<QueuedCall, Carrier>();
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
@@ -40,7 +42,7 @@ export class OrderedWrites {
       return call.outcome();
     }
     try {
-      return await this.#send(backoff, cf, change, false);
+      return await this.#send(backoff, cf, change);
     } finally {
       queues.release(held);
     }
@@ -85,77 +87,77 @@ export class OrderedWrites {
     );
   }
 
-  #queuesOf(cf: string): WriteQueues<QueuedWrite> {
+  #queuesOf(cf: string): Queues {
     const name = cf || "default";
     const known = this.#families.get(name);
     if (known !== undefined) return known;
-    const queues = new WriteQueues<QueuedWrite>((queue, writes, previous) => {
-      const abandoned = new Ending();
-      const attempts = { failed: false };
-      const { ports } = this.#cluster;
-      const whole = { startMs: ports.clock.nowMs(), siblings: attempts };
-      const backoff = new Backoff(ports, Infinity, abandoned, whole);
-      const carrier = { backoff, abandoned, attempts, callers: 0 };
-      const followsRefusal = previous?.sent.wasRefused === true;
-      void this.#carry(carrier, writes, followsRefusal).then(() => queues.release(queue));
-      return backoff;
-    }, this.#cluster);
+    const queues: Queues = new WriteQueues(
+      (queue, ready, previous) => this.#start(queues, queue, ready, previous),
+      this.#cluster,
+    );
     this.#families.set(name, queues);
     return queues;
   }
 
-  #send(backoff: Backoff, cf: string, change: Change, mustShare: boolean): Promise<Swap | void> {
+  #send(backoff: Backoff, cf: string, change: Change): Promise<Swap | void> {
     if (change.expected !== undefined) return swapKey(this.#cluster, backoff, cf, change);
     const makeCall = (context: Context) => keyCallOf(context, cf, change);
-    return writeKey(this.#shared, backoff, change.key, makeCall, mustShare);
+    return writeKey(this.#shared, backoff, change.key, makeCall);
   }
 
-  /**
-   * Sends the first of the `ready` writes of a key as one change, and never rejects. Those that get
-   * no outcome have had no effect, and stay in the queue.
-   */
-  async #carry(
-    carrier: Carrier,
-    ready: readonly QueuedWrite[],
-    followsRefusal: boolean,
-  ): Promise<void> {
+  /** Sends the first of the `ready` writes of a key as one change. */
+  #start(queues: Queues, queue: Queue, ready: readonly QueuedWrite[], previous?: Backoff): Backoff {
     const { change, outcomes } = combine(ready.map((write) => write.change));
-    const writes = ready.slice(0, outcomes.length);
-    const { backoff } = carrier;
-    carrier.callers = writes.length;
-    // Writes that have waited for the pause after a refusal must not be refused for their signals.
-    backoff.callers = writes.map(({ backoff: { signal, startMs, deadlineMs } }) => ({
-      signal: followsRefusal ? undefined : signal,
-      startMs,
-      deadlineMs,
-    }));
-    for (const [i, write] of writes.entries()) {
-      write.carrier = carrier;
-      write.isCarried = outcomes[i]!.swapped;
-      (write.backoff.sent.shared ??= []).push(backoff.sent);
-    }
-    // Otherwise a batch would take a request for each key that had to wait.
-    const mustShare = writes.some(({ call }) => call.isBatch);
-    try {
-      const swap = await this.#send(backoff, writes[0]!.call.cf, change, mustShare);
-      if (swap?.swapped === false) settleMismatch(writes, swap);
-      else writes.forEach((write, i) => write.call.succeed(write, outcomes[i]!));
-    } catch (error) {
-      const hasFailed = (write: QueuedWrite): boolean =>
-        isRefusal(error) ? isRefusedLike(write.change, change) : !carrier.attempts.failed;
-      for (const write of writes.filter(hasFailed)) write.call.fail(write, copyOf(error));
-    }
-    for (const write of writes) write.carrier = undefined;
+    const combined = { queue, change, outcomes, writes: ready.slice(0, outcomes.length) };
+    const { call } = ready[outcomes.findLastIndex(({ swapped }) => swapped)]!;
+    const carrier = call.isBatch ? this.#carrierOf(queues, call) : new Carrier(this.#cluster.ports);
+    carrier.add(combined, previous?.sent.wasRefused === true);
+    if (!call.isBatch)
+      void settle(queues, carrier, [combined], () => this.#send(carrier.start(), call.cf, change));
+    return carrier.backoff;
+  }
+
+  /** The keys of a batch that become free together are sent together. */
+  #carrierOf(queues: Queues, batch: QueuedCall): Carrier {
+    const open = this.#openCarriers.get(batch);
+    if (open !== undefined) return open;
+    const carrier = new Carrier(this.#cluster.ports);
+    this.#openCarriers.set(batch, carrier);
+    void Promise.resolve().then(async () => {
+      this.#openCarriers.delete(batch);
+      try {
+        await shareBatches(
+          this.#shared,
+          carrier.start(),
+          batch.cf,
+          [...carrier.keys],
+          (keys, send) => settle(queues, carrier, keys, send),
+        );
+      } catch (error) {
+        await settle(queues, carrier, [...carrier.keys], () => Promise.reject(error));
+      }
+    });
+    return carrier;
   }
 }
 
 /**
- * The first compare-and-swap has found another value. The next ones were called before it was sent,
- * so they find that value too, until one of them expects it.
+ * Releases `keys` after their request, and never rejects. Writes without an outcome stay queued.
  */
-function settleMismatch(writes: readonly QueuedWrite[], swap: Swap): void {
-  for (const write of writes) {
-    if (write !== writes[0] && isSame(write.change.expected!.value, swap.previous)) return;
-    write.call.succeed(write, swap);
+async function settle(
+  queues: Queues,
+  carrier: Carrier,
+  keys: readonly CombinedWrites[],
+  send: () => Promise<Swap | void>,
+): Promise<void> {
+  try {
+    carrier.succeed(keys, await send());
+  } catch (error) {
+    carrier.fail(keys, error);
+  }
+  for (const combined of keys) {
+    carrier.keys.delete(combined);
+    for (const write of combined.writes) carrier.remove(write);
+    queues.release(combined.queue);
   }
 }

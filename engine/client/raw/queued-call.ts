@@ -1,19 +1,10 @@
 /** The keys of one raw call that wait for earlier writes. It keeps its own deadline and outcome. */
 import type { Backoff } from "../calls/backoff.ts";
-import type { Siblings } from "../calls/budget.ts";
 import { Ending } from "../calls/signals.ts";
 import { afterEffects, causedBy, ClientError } from "../errors.ts";
+import type { Carrier } from "./carrier.ts";
 import type { Change, Swap } from "./change.ts";
 import { causeOfWait, type KeyQueue, type Queued, type WriteQueues } from "./write-queues.ts";
-
-/** The request that carries several queued writes of a key. It goes on while one of them waits. */
-export interface Carrier {
-  readonly backoff: Backoff;
-  readonly abandoned: Ending;
-  /** Once this has failed, no further attempt is sent, and the writes are combined anew. */
-  readonly attempts: Siblings;
-  callers: number;
-}
 
 export interface QueuedWrite extends Queued {
   readonly call: QueuedCall;
@@ -83,21 +74,25 @@ export class QueuedCall {
 
   /** Gives up the writes without an outcome. Returns `error` with what may still become of them. */
   leave(error: unknown): unknown {
-    let isCarriedOn = false;
-    let maySwap = false;
+    const carriers = new Set<Carrier>();
+    let isSwap = false;
     for (const [write, queue] of this.#open) {
       const { carrier, change, isCarried } = write;
       this.#queues.remove(queue, write);
-      if (carrier === undefined) continue;
-      if (--carrier.callers === 0) carrier.abandoned.abort();
-      if (!isCarried) continue;
+      carrier?.remove(write);
+      if (carrier !== undefined && isCarried) carriers.add(carrier);
+      isSwap = change.expected !== undefined;
+    }
+    this.#open.clear();
+    let isCarriedOn = false;
+    let maySwap = false;
+    for (const carrier of carriers) {
       const { started, lacksBatch } = carrier.backoff.sent;
       // Between attempts without an effect, it is not too late to leave this write out.
       carrier.attempts.failed ||= !started && lacksBatch;
-      isCarriedOn ||= carrier.callers > 0 && !carrier.attempts.failed;
-      maySwap = change.expected !== undefined && (isCarriedOn || started);
+      isCarriedOn ||= carrier.goesOn;
+      maySwap = isSwap && (isCarriedOn || started);
     }
-    this.#open.clear();
     if (maySwap && error instanceof ClientError)
       return causedBy(this.#backoff.signal, new ClientError("undetermined", error.message));
     return isCarriedOn ? afterEffects(error) : error;

@@ -17,6 +17,7 @@ import type { FencedWrite } from "../routing/write-fence.ts";
 import type { Change, Swap } from "./change.ts";
 import type { SharedWrites } from "./shared-writes.ts";
 import {
+  batchCallOf,
   fencedOptions,
   hasLostOwnAttempt,
   type KeysCall,
@@ -51,7 +52,6 @@ export async function writeKey(
   backoff: Backoff,
   key: Key,
   makeCall: (context: Context) => KeysCall,
-  mustShare: boolean,
 ): Promise<void> {
   const { cluster } = shared;
   const alone = (first: Located): Promise<boolean> =>
@@ -65,10 +65,7 @@ export async function writeKey(
       throwIfRefused(error);
       return true;
     });
-  const located = await cluster.locate(backoff, key);
-  await (mustShare
-    ? shared.write(backoff, located, makeCall(NO_CONTEXT))
-    : writeInTurn(shared, backoff, located, makeCall, alone));
+  await writeInTurn(shared, backoff, await cluster.locate(backoff, key), makeCall, alone);
 }
 
 /**
@@ -141,6 +138,36 @@ export async function writeBatches(
     cluster.fencing.advance();
     throw error;
   }
+}
+
+/**
+ * Writes the changes in shared requests, because there may be few of them for each call. `settle`
+ * sends each batch, and takes its failure. So this rejects only before anything is sent.
+ */
+export function shareBatches<T extends { readonly change: Change }>(
+  shared: SharedWrites,
+  backoff: Backoff,
+  cf: string,
+  allItems: readonly T[],
+  settle: (items: readonly T[], send: () => Promise<void>) => Promise<void>,
+): Promise<void> {
+  const keyOfItem = ({ change }: T): Key => change.key;
+  const sizeOfItem = ({ change }: T): number => sizeOf(change);
+  return forEachBatch(
+    shared.cluster,
+    backoff,
+    allItems,
+    keyOfItem,
+    sizeOfItem,
+    async (own, batch) => {
+      const changes = batch.items.map(({ change }) => change);
+      backoff.awaited = { runner: own };
+      await settle(batch.items, () =>
+        shared.write(own, batch.located, batchCallOf(NO_CONTEXT, cf, changes)),
+      );
+      return [];
+    },
+  );
 }
 
 /** Writes a range region by region. `parent` is the write that this range is a part of. */

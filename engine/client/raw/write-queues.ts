@@ -47,7 +47,10 @@ type Start<W> = (queue: KeyQueue<W>, writes: readonly W[], previous?: Backoff) =
 export class WriteQueues<W extends Queued> {
   readonly #start: Start<W>;
   readonly #count: { queuedRawWrites: number };
-  #keys = tree.edit(tree.empty<KeyQueue<W>>());
+  readonly #keys = new Map<Key, KeyQueue<W>>();
+  #sorted = tree.edit(tree.empty<KeyQueue<W>>());
+  /** The queues that are not in `#sorted` yet. Only a range deletion needs them there. */
+  readonly #unsorted = new Set<KeyQueue<W>>();
   #intervals: intervals.IntervalTree;
   readonly #ranges = new Map<number, RangeDeletion<W>>();
   /** The ranges that are not in `#intervals` yet. Only a write of a key needs them there. */
@@ -127,6 +130,7 @@ export class WriteQueues<W extends Queued> {
   #open(key: Key, running: Queued | undefined): KeyQueue<W> {
     const queue = { key, running, waiting: undefined, blocker: undefined, advanced: undefined };
     this.#keys.set(key, queue);
+    this.#unsorted.add(queue);
     this.#count.queuedRawWrites += 1;
     return queue;
   }
@@ -150,7 +154,9 @@ export class WriteQueues<W extends Queued> {
     if (ready.length > 0) {
       queue.running = { place: ready[0]!.place, backoff: this.#start(queue, ready, previous) };
     } else {
-      assert(this.#keys.remove(queue.key) === queue, "a key has one queue");
+      assert(this.#keys.get(queue.key) === queue, "a key has one queue");
+      this.#keys.delete(queue.key);
+      if (!this.#unsorted.delete(queue)) this.#sorted.remove(queue.key);
       this.#count.queuedRawWrites -= 1;
     }
   }
@@ -170,8 +176,10 @@ export class WriteQueues<W extends Queued> {
 
   /** The first key in [start, end) that has a write before `place`. */
   #firstBefore(place: number, start: Key, end: Key): KeyQueue<W> | undefined {
-    const keys = this.#keys.done();
-    this.#keys = tree.edit(keys);
+    for (const queue of this.#unsorted) this.#sorted.set(queue.key, queue);
+    this.#unsorted.clear();
+    const keys = this.#sorted.done();
+    this.#sorted = tree.edit(keys);
     for (const cursor = tree.seek(keys, start); cursor.valid; cursor.next()) {
       const queue = cursor.value;
       if (end !== EMPTY_KEY && queue.key >= end) break;
