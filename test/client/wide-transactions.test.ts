@@ -34,6 +34,7 @@ for (const [name, options] of CASES) {
 for (const [size, step] of [
   [10, 1],
   [20, 20],
+  [64, 4],
 ] as const) {
   test(`a consumer of ${size} items beside one of ${step} gets more than 16 runs`, () =>
     cluster.run(async (txn) => {

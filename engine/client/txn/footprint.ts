@@ -27,7 +27,9 @@ export const contendedKey = ({ key, writes, reads }: FailedRun): Key =>
 export function hasMovedOn(before: FailedRun, run: FailedRun, lockableKeys: number): boolean {
   if (!hasWritten(run, run.key) && before.reads?.has(run.key) === true) return false;
   if (Math.max(widthOf(before), widthOf(run)) <= lockableKeys) return true;
-  return !hasWritten(before, run.key) && !hasWritten(run, before.key);
+  // A consumer that takes more items than its rivals meets most of them again.
+  const wasConsumed = before.writes.get(before.key)?.type === "delete";
+  return !hasWritten(run, before.key) && (wasConsumed || !hasWritten(before, run.key));
 }
 
 function hasWritten({ writes, locked }: Footprint, key: Key): boolean {
