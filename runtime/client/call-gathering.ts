@@ -7,6 +7,9 @@
 /** A client counts as sequential after so many calls in a row have overlapped with no other. */
 const SEQUENTIAL_CALLS = 8;
 
+/** A test that fakes only this function must not stop a client after its first calls. */
+const nextTick = process.nextTick.bind(process);
+
 export class CallGathering {
   #pending = 0;
   #loneCalls = 0;
@@ -21,7 +24,7 @@ export class CallGathering {
   }
 
   readonly later: (run: () => void) => void = (run) => {
-    if (this.#loneCalls >= SEQUENTIAL_CALLS) process.nextTick(run);
+    if (this.#loneCalls >= SEQUENTIAL_CALLS) nextTick(run);
     else setImmediate(run);
   };
 }

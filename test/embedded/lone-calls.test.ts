@@ -115,6 +115,19 @@ test("a lone get ends with its signal, and goes on after a takeover", () =>
     assert.is(text(await client.get("key")), "value");
   }));
 
+test("a lone get that shares its message with a cancelled one finds its value", () =>
+  withPair(async (owner, { client }) => {
+    await put(owner, "key", "value");
+    for (let i = 0; i < 3; i++) {
+      await Promise.all([client.get("key"), client.get("key")]);
+      const aborting = new AbortController();
+      const cancelled = failureOf(client.get("other", { signal: aborting.signal }));
+      aborting.abort();
+      await cancelled;
+      assert.is(text(await client.get("key")), "value");
+    }
+  }));
+
 for (const role of ["owner", "guest"]) {
   test(`this build shares a database with ${role === "owner" ? "an" : "a"} ${role} of 0.11.0`, async () => {
     const cli = releasedCli("0.11.0") ?? skip("the history lacks release 0.11.0");

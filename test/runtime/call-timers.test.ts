@@ -98,4 +98,19 @@ test("only the calls of a sequential client leave before the end of the turn", a
   assert.not(await leavesEarly());
 });
 
+test("a sequential client's calls leave while process.nextTick is a fake", async () => {
+  const gathering = new CallGathering();
+  for (let i = 0; i < 10; i++) {
+    gathering.began();
+    gathering.ended();
+  }
+  let hasLeft = false;
+  const real: unknown = Reflect.get(process, "nextTick");
+  Reflect.set(process, "nextTick", () => undefined);
+  gathering.later(() => (hasLeft = true));
+  Reflect.set(process, "nextTick", real);
+  await nextTurn();
+  assert.ok(hasLeft);
+});
+
 test.run();
