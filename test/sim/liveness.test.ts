@@ -105,7 +105,7 @@ test("who may yet be made the second voter of a region is not left out", async (
   };
   const counts = new Set<number>();
   // Ordered, on its way, and done: until one of them is a voter again.
-  for (let count = voters(); count !== 2; count = voters()) {
+  for (let count = voters(); count === 1 || !counts.has(1); count = voters()) {
     counts.add(count);
     for (const name of learners) assert.not(isLeftOut(name), `${name} beside ${count} voters`);
     await runUntil(world, world.timeUs + 1000);
