@@ -66,7 +66,9 @@ function kindsOf(text: string, earlier: readonly Kind[] = []): readonly Kind[] {
 async function start(program: readonly string[], flags: Flags, command: Command): Promise<void> {
   const { faults: kinds = KINDS, timeout = 60 } = flags;
   if (program[0] === "") command.error("error: the program's name is empty");
-  const needsProgram = (["seeds", "replay", "shrink"] as const).find((name) => name in flags);
+  const empty = (["setup", "check", "out"] as const).find((name) => flags[name]?.trim() === "");
+  if (empty !== undefined) command.error(`error: --${empty} is empty`);
+  const needsProgram = ["seeds", "replay", "shrink", "repeats", "out"].find((one) => one in flags);
   if (program.length === 0 && needsProgram !== undefined)
     command.error(`error: --${needsProgram} needs a program, as in: rutile chaos -- python app.py`);
   const seed = flags.seed ?? (kinds.length === 0 ? 1 : undefined);

@@ -64,7 +64,7 @@ export async function run(workspace: Workspace, commands: Commands, plan: Plan):
   });
   const launch = async (command: Launch["command"], isOverdue?: () => boolean): Promise<Ending> => {
     const endMs = performance.now() + timeoutMs;
-    const overdue = `was ended after the timeout of ${timeoutMs / 1000} s`;
+    const overdue = `was ended after the timeout of ${timeoutMs / 1000} s, which --timeout sets`;
     const mustEnd = (): string | undefined =>
       cluster.problem ?? ((isOverdue?.() ?? performance.now() > endMs) ? overdue : undefined);
     const ending = await runProgram(workspace, { command, pd: cluster.pd, showsOutput, mustEnd });
@@ -89,8 +89,10 @@ export async function run(workspace: Workspace, commands: Commands, plan: Plan):
       .unanswered()
       .filter((one) => !last.some(({ txn, commits }) => commits && txn === one))
       .slice(-MAX_OTHERS);
-    if (check !== undefined || (last.length > 0 && (failure !== undefined || showsOutput))) {
-      await injector.heal();
+    const isReported = failure !== undefined || showsOutput;
+    // A change of a region is recorded only when it is complete, and its client may not wait.
+    if (check !== undefined || isReported) await injector.heal();
+    if (check !== undefined || (isReported && last.length > 0)) {
       await cluster.ready();
       await resolveLocks(cluster.pd, [...unanswered, ...last.flatMap(({ txn }) => txn ?? [])]);
     }

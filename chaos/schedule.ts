@@ -1,5 +1,6 @@
 /** The file in which a failed run's faults are saved. It names no command: the user gives that. */
-import { readFileSync, statSync, writeFileSync } from "node:fs";
+import { accessSync, constants, readFileSync, statSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
 import { problemOf } from "../runtime/problem.ts";
 import type { Size } from "./cluster/cluster.ts";
 import { RunFailure } from "./failure.ts";
@@ -14,6 +15,17 @@ const FORMAT = "rutile chaos 1";
 export const MAX_FAULTS = 10_000;
 const MAX_FILE_BYTES = 16 << 20;
 const MAX_SECONDS = 600;
+
+/** A search can take long, so its file is checked first. */
+export function checkWritable(path: string): void {
+  try {
+    const stats = statSync(path, { throwIfNoEntry: false });
+    if (stats?.isDirectory() === true) throw new Error("it is a directory");
+    accessSync(stats === undefined ? dirname(path) : path, constants.W_OK);
+  } catch (error) {
+    throw new RunFailure(`cannot write ${path}: ${problemOf(error)}`);
+  }
+}
 
 export function saveSchedule(path: string, { stores, members, faults }: Schedule): void {
   const head = JSON.stringify({ format: FORMAT, stores, members }).slice(0, -1);

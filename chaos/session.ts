@@ -13,7 +13,7 @@ import { type Kind, mixOf, sizeFor } from "./faults/kinds.ts";
 import { Workspace } from "./processes/workspace.ts";
 import { counted, describeCounts, describeStart, explanation, headline } from "./report.ts";
 import { type Commands, type Result, run } from "./run.ts";
-import { loadSchedule, saveSchedule, type Schedule } from "./schedule.ts";
+import { checkWritable, loadSchedule, saveSchedule, type Schedule } from "./schedule.ts";
 
 export interface Options extends Commands {
   readonly seeds: Seeds;
@@ -39,22 +39,25 @@ const sayStart = (acted: Acted): void => say(describeStart(acted));
 
 /** Returns the command's exit status. */
 export async function runSession(options: Options): Promise<number> {
+  let session: Session | undefined;
   try {
+    if (options.out !== undefined) checkWritable(options.out);
     const schedule = options.replay === undefined ? undefined : loadSchedule(options.replay);
-    const session = new Session(options);
+    session = new Session(options);
     if (schedule !== undefined) return await session.replay(schedule);
     return await (options.program.length === 0 ? session.serve() : session.search());
   } catch (error) {
     const text = error instanceof RunFailure ? error.message : ((error as Error).stack ?? "");
     process.stderr.write(`error: ${printableLines(text)}\n`);
-    return NOT_RUN;
+    return session?.hasFailed === true ? FAILED : NOT_RUN;
   }
 }
 
 class Session {
+  /** Once the program has failed, that is the status, whatever becomes of the reruns. */
+  hasFailed = false;
   readonly #options: Options;
   readonly #workspace = new Workspace();
-  #hasFailed = false;
   #isServing = false;
 
   constructor(options: Options) {
@@ -63,7 +66,7 @@ class Session {
       // The workspace cleans up at the exit.
       process.on(signal, () => {
         if (!this.#isServing)
-          process.exit(this.#hasFailed ? FAILED : 128 + constants.signals[signal]);
+          process.exit(this.hasFailed ? FAILED : 128 + constants.signals[signal]);
         this.#isServing = false;
       });
     }
@@ -105,7 +108,8 @@ class Session {
     const { replay = "", repeats = REPEATS, shrink, out } = this.#options;
     const failed = await this.#repeat(schedule, repeats, true);
     if (failed === undefined) return PASSED;
-    if (shrink && (await this.#needsFaults(schedule)))
+    if (failed.faults.length === 0) say(`The ${failed.failure!.step} fails without faults.`);
+    else if (shrink && (await this.#needsFaults(schedule)))
       await this.#shrink(schedule, failed, out ?? shrunkPath(replay));
     return FAILED;
   }
@@ -113,7 +117,7 @@ class Session {
   /** Saves a failed run, and finds out whether it needs its faults and how often it repeats. */
   async #examine(schedule: Schedule, result: Result, path: string): Promise<number> {
     const { repeats, shrink, kinds } = this.#options;
-    this.#hasFailed = true;
+    this.hasFailed = true;
     if (schedule.faults.length === 0) {
       if (kinds.length > 0) say(`\nThe ${result.failure!.step} fails without faults.`);
       return FAILED;
@@ -150,7 +154,7 @@ class Session {
     for (let i = 1; i <= count; i++) {
       const result = await this.#run(schedule, replaying(schedule.faults));
       if (result.failure !== undefined && failures++ === 0) first = result;
-      this.#hasFailed ||= failures > 0;
+      this.hasFailed ||= failures > 0;
       const details = result === first || this.#options.verbose ? `${explanation(result)}\n` : "";
       if (tellsEach) say(headline(`replay ${i}`, result) + details);
     }

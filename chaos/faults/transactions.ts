@@ -20,6 +20,8 @@ export interface Transaction {
   /** The number of requests by which it may have committed. */
   attempts: number;
   hasRead?: boolean;
+  /** Whether another client has asked for its status, and so may remove its locks. */
+  wasChecked?: boolean;
   wasHeld?: boolean;
   readonly reads: KeyRange[];
   readonly writes: Set<Key>;
@@ -44,12 +46,15 @@ export class Transactions {
 
   /** The transaction or snapshot that sends `call`. */
   of(call: TikvCall): Transaction | undefined {
+    const checked = call.method === "KvCheckTxnStatus" && this.#recent.get(call.request.lockTs);
+    if (checked) checked.wasChecked = true;
     // Other clients send these about a transaction that is not theirs.
     if (/Resolve|Cleanup|Check/.test(call.method)) return undefined;
     const fields = call.request as { startVersion?: bigint; version?: bigint };
     const startTs = fields.startVersion ?? fields.version;
     if (typeof startTs !== "bigint" || startTs === MAX_TIMESTAMP) return undefined;
     const txn = this.#recent.get(startTs) ?? this.#begin(startTs);
+    if (call.method === "KVPessimisticRollback" && txn.wasChecked === true) return undefined;
     if (call.method !== "KvPrewrite") return txn;
     const { primaryLock, tryOnePc, useAsyncCommit, mutations } = call.request;
     txn.primary = primaryLock;

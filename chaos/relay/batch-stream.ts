@@ -22,6 +22,7 @@ export class BatchStream {
   readonly #forwarded = new Map<number, (outcome: Outcome) => void>();
   #failure: Extract<Outcome, { ok: false }> | undefined;
   #isHalfClosed = false;
+  #hasStoreEnded = false;
 
   constructor(client: ServerCall, store: GrpcClient, pass: Pass) {
     this.#client = client;
@@ -29,6 +30,7 @@ export class BatchStream {
     this.#store = store.stream(TIKV_SERVICE.methods.BatchCommands, {
       message: (message) => this.#onResponses(message),
       ended: ({ code, message }) => {
+        this.#hasStoreEnded = true;
         for (const resolve of this.#forwarded.values()) resolve(LOST);
         this.#forwarded.clear();
         const status = code === OK && this.#open.size > 0 ? UNAVAILABLE : code;
@@ -71,7 +73,7 @@ export class BatchStream {
     const isOpen = (): boolean => !this.#client.ended && this.#open.has(id);
     const forward = (): Promise<Outcome> =>
       new Promise((resolve) => {
-        if (!isOpen() || this.#failure !== undefined) return resolve(LOST);
+        if (!isOpen() || this.#hasStoreEnded || this.#failure !== undefined) return resolve(LOST);
         this.#forwarded.set(id, resolve);
         return this.#store.send(message);
       });

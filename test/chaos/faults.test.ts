@@ -10,8 +10,10 @@ import { type Draw, drawing, replaying } from "../../chaos/faults/draws.ts";
 import { type Acted, Injector } from "../../chaos/faults/injector.ts";
 import { GROUPS, type Kind, KINDS, mixOf, sizeFor } from "../../chaos/faults/kinds.ts";
 import { keyText } from "../../chaos/faults/text.ts";
-import { isSuccess, type Outcome } from "../../chaos/relay/exchange.ts";
+import { BatchStream } from "../../chaos/relay/batch-stream.ts";
+import { type Exchange, isSuccess, LOST, type Outcome } from "../../chaos/relay/exchange.ts";
 import { loadSchedule, saveSchedule } from "../../chaos/schedule.ts";
+import { BatchCommandsRequest } from "../../engine/protocol/gen/tikvpb.ts";
 import { TIKV_SERVICE, type TikvCall } from "../../engine/protocol/services.ts";
 import { CALL_FAULT_NAMES, FAULT_NAMES } from "../../sim/frontends/simulation/faults.ts";
 import { suite } from "../harness.ts";
@@ -115,6 +117,36 @@ for (const mode of ["two-phase", "async", "one-phase"] as const) {
     }
   });
 }
+
+test("others can remove the pessimistic locks of a transaction that is cut off", async () => {
+  const { call } = relayOf(replaying([fault("cut-off", "lock key", { moment: "answer" })]));
+  const unlock = () => call("KVPessimisticRollback", { startVersion: 1n, keys: ["key"] });
+  const mutations = [{ op: 5, key: "key" }];
+  assert.not.ok((await call("KvPessimisticLock", { startVersion: 1n, mutations })).ok);
+  assert.not.ok((await unlock()).ok);
+  await call("KvCheckTxnStatus", { primaryKey: "primary", lockTs: 1n });
+  assert.ok(isSuccess(await unlock()));
+});
+
+test("a batched call that is passed on just after the store's stream has ended fails", async () => {
+  let endStream = (): void => undefined;
+  let forward: Exchange["forward"] | undefined;
+  const client = { ended: false, connection: { outbox: { unsentBytes: 0 } }, end: () => undefined };
+  const store = {
+    stream(_: unknown, { ended }: { ended: (status: Outcome) => void }) {
+      endStream = () => ended(LOST);
+      return { send: () => undefined };
+    },
+  };
+  const stream = new BatchStream(client as never, store as never, (part) => {
+    ({ forward } = part);
+    return new Promise(() => undefined);
+  });
+  const requests = [{ cmd: { case: "get", value: TIKV_SERVICE.methods.KvGet.request.make() } }];
+  stream.receive(BatchCommandsRequest.make({ requests: requests as never, requestIds: [1] }));
+  endStream();
+  assert.is(await Promise.race([forward!(), sleep(0, "no answer")]), LOST);
+});
 
 test("a batched commit first loses its stream, and its repeats are undetermined", async () => {
   const lost = fault("lost-answer", "prewrite balance", { moment: "answer" });

@@ -83,6 +83,8 @@ test("a run that cannot be made has status 2", async () => {
   assert.match(await chaos(2, "--faults", "hold,other", "true"), /must be a list of all, none/);
   assert.match(await chaos(2, "--replay", "missing.json", "true"), /cannot read missing\.json/);
   assert.match(await chaos(2, "--seeds", "1..2"), /--seeds needs a program/);
+  assert.match(await chaos(2, "--check", "", "true"), /--check is empty/);
+  assert.match(await chaos(2, "--out", "missing/a.json", "true"), /cannot write missing/);
   assert.match(await chaos(2, "--", "./missing"), /^error: cannot start \.\/missing/);
   const said = await chaos(2, "--setup", "echo why; exit 3", "true");
   assert.is(said, "error: the setup exited with status 3\nwhy\n");
@@ -109,6 +111,12 @@ test("a program that fails anyway is reported as that", async () => {
   const script = `${inShell("write", "one", "two", "three")}; exit 4`;
   const said = await chaos(1, "--faults", "split", "--", "sh", "-c", script);
   assert.match(said, "The program also fails without faults: it exited with status 4.");
+});
+
+test("a failure keeps its status if a rerun cannot be made", async () => {
+  save(1, 1, []);
+  const flags = ["--replay", "faults.json", "--setup", "mkdir once"];
+  assert.match(await chaos(1, ...flags, "false"), /replay 1: FAILED[^]*error: the setup exited/);
 });
 
 /** Each fault strikes the writes of one key, and all that was acknowledged must be there. */
