@@ -20,6 +20,8 @@ export interface Action {
   readonly time: FaultTime;
   /** Whether the run has had transactions, whose clients must be able to decode region borders. */
   readonly hasTransactions: boolean;
+  /** Whether the program has ended. */
+  readonly hasEnded: () => boolean;
   /** Passes the request on as usual. */
   readonly forward: () => Promise<Outcome>;
   /** Passes it on even if its client has given up. */

@@ -75,9 +75,10 @@ export const late: Act = (action) => {
   let arrival = "was still on its way at the end";
   record(() => `this attempt failed for the client, and ${arrival}`);
   const arrive = async (other: Target | undefined): Promise<void> => {
+    const when = action.hasEnded() ? "after the program had ended" : `late${after(other)}`;
     const outcome = await deliver();
     const effect = isSuccess(outcome) ? "carried it out" : "refused it";
-    arrival = `arrived late${after(other)}; the store ${outcome.ok ? effect : "gave no answer"}`;
+    arrival = `arrived ${when}; the store ${outcome.ok ? effect : "gave no answer"}`;
   };
   background(wait(arrive));
   return LOST;

@@ -178,6 +178,7 @@ export class Injector {
       time: this.time,
       cluster: this.#cluster,
       hasTransactions: this.#hasTransactions,
+      hasEnded: () => this.#draw === undefined,
       forward: () => this.#send(target, "forward"),
       deliver: () => this.#send(target, "deliver"),
       cut: (matches) => {

@@ -200,6 +200,14 @@ test("a late raw write arrives after the next write of its key, and not after it
   );
 });
 
+test("a late write that the program cannot have seen is reported as that", async () => {
+  const late = fault("late-write", "write key", { variant: "key" });
+  const { call, acted, injector } = relayOf(replaying([late]));
+  await call("RawPut", { key: "key" });
+  await injector.heal();
+  assert.match(acted[0]!.effect(), "arrived after the program had ended");
+});
+
 test("a held prewrite waits for another commit, and the cycle is named write skew", async () => {
   const hold = fault("hold", "prewrite doctor", { variant: "write" });
   const { begin, injector, acted } = relayOf(replaying([hold]));
