@@ -17,7 +17,11 @@ const { SplitRegion } = TIKV_SERVICE.methods;
  * Makes each of `keys` the start of a region: as a store rounds them where they are raw, and
  * otherwise as transactional clients know them.
  */
-export async function splitAt(cluster: Cluster, keys: readonly Key[], raw: boolean): Promise<void> {
+export async function splitAt(
+  cluster: { readonly pds: readonly { readonly address: string }[] },
+  keys: readonly Key[],
+  raw: boolean,
+): Promise<void> {
   const pd = createGrpcClient(cluster.pds[0]!.address);
   try {
     for (const key of keys) {

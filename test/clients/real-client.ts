@@ -16,6 +16,7 @@ const root = fileURLToPath(new URL("../../../", import.meta.url));
  */
 export interface RealClient {
   readonly name: string;
+  readonly language: "Go" | "Rust" | "Python" | "Java";
   readonly file: string;
   /** What comes before the subcommand. */
   readonly args: readonly string[];
@@ -32,7 +33,15 @@ export interface RealClient {
   readonly keyspaces?: boolean;
   /** What stores are to be configured with for its transactions, as TOML. */
   readonly storeConfig: string;
+  /** The writes that its subcommand `raw-calls` has. */
+  readonly rawModes: readonly string[];
+  /** The ways in which its subcommand `transaction-calls` can commit. */
+  readonly commitModes: readonly string[];
 }
+
+const RAW_MODES = ["put", "batch-put", "swap"];
+const LOCKING = ["optimistic", "pessimistic"];
+const COMMIT_MODES = LOCKING.flatMap((one) => [one, `${one}-async`, `${one}-one-phase`]);
 
 /**
  * Rust's client locks a key again when it writes what it has locked and read. Where the first lock
@@ -85,6 +94,9 @@ export async function goClient(name: string, modfile: string): Promise<Found> {
       transactions: "splitting",
       bank: true,
       keyspaces: true,
+      language: "Go",
+      rawModes: RAW_MODES,
+      commitModes: COMMIT_MODES,
       storeConfig: "",
     },
   };
@@ -121,6 +133,9 @@ async function rustClient(name: string): Promise<Found> {
       needsStableLeaders: true,
       bank: true,
       storeConfig: LOCKS_KEPT,
+      language: "Rust",
+      rawModes: RAW_MODES,
+      commitModes: COMMIT_MODES,
     },
   };
 }
@@ -128,10 +143,21 @@ async function rustClient(name: string): Promise<Found> {
 async function pythonClient(name: string): Promise<Found> {
   const python = await installPython();
   if (typeof python !== "string") return { name, ...python };
-  const args = [join(root, "test", "clients", "python", "client.py")];
+  // -B keeps compiled modules out of the repository.
+  const args = ["-B", join(root, "test", "clients", "python", "client.py")];
   return {
     name,
-    client: { name, file: python, args, transactions: "none", bank: false, storeConfig: "" },
+    client: {
+      name,
+      file: python,
+      args,
+      transactions: "none",
+      bank: false,
+      storeConfig: "",
+      language: "Python",
+      rawModes: ["put", "batch-put"],
+      commitModes: LOCKING,
+    },
   };
 }
 
@@ -141,7 +167,17 @@ async function javaClient(name: string): Promise<Found> {
   const args = [...QUICK_JVM, "-cp", path, "rutile.Main"];
   return {
     name,
-    client: { name, file: "java", args, transactions: "splitting", bank: false, storeConfig: "" },
+    client: {
+      name,
+      file: "java",
+      args,
+      transactions: "splitting",
+      bank: false,
+      storeConfig: "",
+      language: "Java",
+      rawModes: RAW_MODES,
+      commitModes: ["optimistic"],
+    },
   };
 }
 

@@ -11,6 +11,8 @@
 //	abandon       begins a transaction and dies in the middle of its commit, as --how says
 //	keyspaces     isolation between --keyspace and the default keyspace
 //	permissions   every operation as --user of --certs, who has the right --granted on --keyspace
+//	raw-calls, transaction-calls
+//	              the calls that standard input names, for the test under faults
 package main
 
 import (
@@ -57,7 +59,7 @@ func main() {
 			fail(err)
 		}
 		return
-	case "transactions", "bank", "audit", "abandon":
+	case "transactions", "bank", "audit", "abandon", "transaction-calls":
 		if err := transactional(ctx, os.Args[1], *file, *how); err != nil {
 			fail(err)
 		}
@@ -72,6 +74,8 @@ func main() {
 	switch os.Args[1] {
 	case "operations":
 		err = operations(ctx, client)
+	case "raw-calls":
+		err = rawCalls(client)
 	case "keyspaces":
 		err = keyspaces(ctx)
 	case "write":
@@ -100,6 +104,8 @@ func transactional(ctx context.Context, subcommand, file, how string) error {
 	switch subcommand {
 	case "transactions":
 		return transactions(ctx, client)
+	case "transaction-calls":
+		return transactionCalls(client)
 	case "bank":
 		return bank(ctx, client, file)
 	case "audit":

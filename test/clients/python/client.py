@@ -5,6 +5,8 @@ Subcommands, as the Go program beside this one has them:
   operations  every raw operation once, one line "ok ..." or "not ok ..." for each rule
   write       a stream of writes whose outcomes go to a file, until standard input ends
   verify      reads back what the file says was acknowledged
+  raw-calls, transaction-calls
+              the calls that standard input names
 
 This client retries less than Go's: while a leader is being elected its calls fail, and a write that
 failed has an unknown outcome.
@@ -18,6 +20,8 @@ import threading
 import time
 
 from tikv_client import RawClient
+
+import calls
 
 KEYS_OF_WRITER = 50
 WRITERS = 4
@@ -229,11 +233,14 @@ def connect(pd):
 
 def main():
     parser = argparse.ArgumentParser()
-    parser.add_argument("command", choices=["operations", "write", "verify"])
+    commands = ["operations", "write", "verify", "raw-calls", "transaction-calls"]
+    parser.add_argument("command", choices=commands)
     parser.add_argument("--pd", required=True)
     parser.add_argument("--file")
     parser.add_argument("--prefix", default="stream")
     arguments = parser.parse_args()
+    if arguments.command.endswith("-calls"):
+        asyncio.run(calls.serve(arguments.command, arguments.pd))
     run = {"operations": operations, "write": write, "verify": verify}[arguments.command]
     status = run(connect(arguments.pd), arguments)
     sys.stdout.flush()

@@ -3,8 +3,10 @@
 //!
 //! * `operations`, `write`, `verify`: raw keys
 //! * `transactions`, `bank`, `audit`: transactions
+//! * `raw-calls`, `transaction-calls`: the calls that standard input names
 
 mod bank;
+mod calls;
 mod outcomes;
 mod raw;
 mod transactions;
@@ -95,6 +97,11 @@ async fn run() -> Result {
                 "bank" => bank::bank(client, &flag("--file")?).await,
                 _ => bank::audit(&client, &flag("--file")?).await,
             }
+        }
+        "raw-calls" => calls::serve(RawClient::new(endpoints).await?, calls::raw).await,
+        "transaction-calls" => {
+            let client = TransactionClient::new(endpoints).await?;
+            calls::serve(client, calls::transactional).await
         }
         _ => Err(format!("no such subcommand: {subcommand}").into()),
     }

@@ -12,6 +12,7 @@ import org.tikv.common.TiSession;
  * <ul>
  *   <li>{@code operations}, {@code write}, {@code verify}: raw keys
  *   <li>{@code transactions}: the rules of transactions
+ *   <li>{@code raw-calls}, {@code transaction-calls}: the calls that standard input names
  * </ul>
  */
 public final class Main {
@@ -32,8 +33,9 @@ public final class Main {
 
   private static boolean run(String subcommand, Map<String, String> flags) throws Exception {
     String pd = flags.get("--pd");
-    if (subcommand.equals("transactions")) {
+    if (subcommand.startsWith("transaction")) {
       try (var session = TiSession.create(patient(TiConfiguration.createDefault(pd)))) {
+        if (subcommand.equals("transaction-calls")) return Calls.transactional(session);
         return Transactions.check(session);
       }
     }
@@ -43,6 +45,7 @@ public final class Main {
         var client = session.createRawClient()) {
       return switch (subcommand) {
         case "operations" -> Operations.check(client);
+        case "raw-calls" -> Calls.raw(client);
         case "write" -> Writes.write(client, flags.get("--file"), flags.get("--prefix"));
         case "verify" -> Writes.verify(client, flags.get("--file"));
         default -> throw new IllegalArgumentException("no such subcommand: " + subcommand);

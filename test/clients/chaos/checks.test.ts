@@ -1,0 +1,83 @@
+/**
+ * The checks of the clients under faults reject wrong histories, and excuse only listed defects.
+ */
+import { readFileSync } from "node:fs";
+import * as assert from "uvu/assert";
+import { suite } from "../../harness.ts";
+import { appends } from "./appends.ts";
+import { DEFECTS } from "./defects.ts";
+import type { Attempt, History, Workload } from "./history.ts";
+import type { Call } from "./program.ts";
+import { registers } from "./registers.ts";
+
+const test = suite("clients/chaos/checks");
+const KEYS = ["a/0/0", "a/0/1", "z/0/2"];
+
+/** Each line is a call, its outcome and its pairs. They run one after the other. */
+function judge(
+  workload: Workload,
+  lines: string[],
+  stored: Record<string, string>,
+  rest: Partial<History> = {},
+): string {
+  const calls = lines.map((line, i): Call => {
+    const [words, answer] = line.split(": ");
+    const [outcome, ...found] = answer!.split(" ") as [Call["outcome"], ...string[]];
+    const pairs = new Map(found.map((pair) => pair.split("=") as [string, string]));
+    return { words: words!.split(" "), outcome, pairs, text: "", fromMs: 2 * i, toMs: 2 * i + 1 };
+  });
+  const history = { language: "Go", mode: "optimistic", id: 0, attempts: [], outages: [] } as const;
+  const whole = { ...history, attempts: [], calls, ...rest };
+  const { problems, defects } = workload.judge(whole, new Map(Object.entries(stored)));
+  return problems.length > 0 ? "wrong" : [...defects].join();
+}
+
+const everywhere = (value: string) => Object.fromEntries(KEYS.map((key) => [key, value]));
+const attempt = (answer: Attempt["answer"]): Attempt =>
+  ({
+    call: { method: "RawPut" },
+    keys: ["a/0/0"],
+    fromMs: 0,
+    toMs: 1,
+    answer,
+  }) as unknown as Attempt;
+
+test("lost, partial, repeated and failed commits and stale reads are rejected", () => {
+  const calls = ["append m 0,: ok", "append m 1,: unknown", "append m 2,: failed"];
+  for (const value of ["0,", "0,1,"]) assert.is(judge(appends, calls, everywhere(value)), "");
+  for (const value of ["", "1,", "0,0,", "0,2,", "0,3,"])
+    assert.is(judge(appends, calls, everywhere(value)), "wrong", value);
+  assert.is(judge(appends, calls, { ...everywhere("0,"), "z/0/2": "0,1," }), "wrong");
+  for (const read of ["get a/0/0: ok", "scan a/0/ a/00: ok a/0/0=0, a/0/1=0,1,"])
+    assert.is(judge(appends, [...calls, read], everywhere("0,1,")), "wrong", read);
+});
+
+test("an older raw value is excused only by an attempt without an answer", () => {
+  const calls = ["put v0 a/0/0: ok", "put v1 a/0/0: ok"];
+  const judged = (value: string, answer: Attempt["answer"]) =>
+    judge(registers, calls, { "a/0/0": value }, { attempts: [attempt(answer)] });
+  assert.is(judged("v1", "success"), "");
+  assert.is(judged("v0", "success"), "wrong");
+  assert.is(judged("v0", "nothing"), DEFECTS.lateWrite);
+  assert.is(judged("", "nothing"), "wrong");
+});
+
+test("a skipped key needs its client, an outage of PD, and no success at a store", () => {
+  const outages = [{ kind: "pd-kill", fromMs: 0, toMs: 9 }] as const;
+  const judged = (rest: Partial<History>) =>
+    judge(registers, ["batch-put v0 a/0/0: ok"], {}, { language: "Rust", outages, ...rest });
+  assert.is(judged({}), DEFECTS.skippedKeys);
+  for (const rest of [
+    { language: "Go" as const },
+    { outages: [] },
+    { attempts: [attempt("success")] },
+  ])
+    assert.is(judged(rest), "wrong");
+});
+
+test("each defect that excuses a failure is listed", () => {
+  const page = new URL("../../../../docs/reference/client-defects.md", import.meta.url);
+  for (const words of Object.values(DEFECTS)) assert.match(readFileSync(page, "utf8"), words);
+});
+
+test.run();

@@ -1,0 +1,115 @@
+/**
+ * Recognizes the defects of docs/reference/client-defects.md. Each needs its client, and evidence
+ * from the relays or from the error that it is this defect and no other failure.
+ */
+import { type Attempt, attemptsOf, type History, overlap } from "./history.ts";
+import type { Call } from "./program.ts";
+
+/** Words from the defect's row in the list. */
+export const DEFECTS = {
+  skippedKeys: "skips that region's keys",
+  secondLock: "Locks a key a second time",
+  refusedScan: "takes a region error for an empty region",
+  lateWrite: "can arrive late",
+  missingPrimary: "whose primary was never written",
+  asynchronousCommit: "an asynchronous commit whose client died",
+} as const;
+
+const isRustOrPython = ({ language }: History): boolean => /Rust|Python/.test(language);
+const succeeded = ({ answer }: Attempt): boolean => answer === "success";
+
+/** PD was down during the call, or for Python a store. */
+function maySkip(history: History, call: Call): boolean {
+  const causes = history.language === "Python" ? /^pd-|^store-|blackout/ : /^pd-|blackout/;
+  const isCause = history.outages.some((one) => causes.test(one.kind) && overlap(one, call));
+  return isRustOrPython(history) && isCause;
+}
+
+/** The client has reported a key as absent, although no store has answered a read of it. */
+export const hasSkippedRead = (history: History, read: Call, key: string): boolean =>
+  maySkip(history, read) &&
+  read.words[0] === "batch-get" &&
+  !read.pairs.has(key) &&
+  !attemptsOf(history, read, key).some(
+    (one) => one.call.method.endsWith("BatchGet") && succeeded(one),
+  );
+
+/** A store has refused a part of the scan that begins at or before the missing key. */
+export const hasIgnoredRefusal = (history: History, read: Call, key: string): boolean =>
+  history.language === "Python" &&
+  read.words[0] === "scan" &&
+  !read.pairs.has(key) &&
+  history.attempts.some(
+    (one) =>
+      one.call.method === "RawScan" &&
+      one.answer === "refusal" &&
+      one.keys[0]! <= key &&
+      overlap(one, read),
+  );
+
+export const hasSkippedWrite = (history: History, write: Call, key: string): boolean =>
+  maySkip(history, write) &&
+  write.words[0] === "batch-put" &&
+  !attemptsOf(history, write, key).some(succeeded);
+
+/** The requests of one method that the transaction of `write` has sent. */
+function requestsOf({ attempts }: History, write: Call, method: string): readonly Attempt[] {
+  const isOwn = ({ call }: Attempt): boolean =>
+    call.method === "KvPrewrite" &&
+    `,${Buffer.from(call.request.mutations[0]!.value).toString()}`.endsWith(`,${write.words[2]}`);
+  const startTs = startTsOf(attempts.find(isOwn));
+  return attempts.filter((one) => one.call.method === method && startTsOf(one) === startTs);
+}
+
+const startTsOf = (attempt: Attempt | undefined): bigint | undefined =>
+  (attempt?.call.request as { startVersion?: bigint } | undefined)?.startVersion;
+
+/** The client has gone on without the success of a prewrite, or of the primary's commit. */
+export function hasSkippedCommit(history: History, write: Call, keys: readonly string[]): boolean {
+  const commits = requestsOf(history, write, "KvCommit");
+  const lacks = (attempts: readonly Attempt[], key: string): boolean =>
+    !attempts.some((one) => one.keys.includes(key) && succeeded(one));
+  const isAcknowledged = write.outcome === "ok";
+  const lacksPrewrite = keys.some((key) => lacks(requestsOf(history, write, "KvPrewrite"), key));
+  const lacksCommit = !/async|one-phase/.test(history.mode) && lacks(commits, keys[0]!);
+  return (
+    maySkip(history, write) &&
+    (lacksPrewrite ? isAcknowledged || commits.length > 0 : lacksCommit && isAcknowledged)
+  );
+}
+
+/**
+ * `write` has changed the key between two locks of another transaction, after a leader was lost.
+ */
+export function hasLostUpdate(history: History, write: Call, key: string): boolean {
+  const isFor = (one: Attempt): boolean => one.keys.includes(key) && succeeded(one);
+  const prewrite = requestsOf(history, write, "KvPrewrite").find(isFor);
+  if (prewrite === undefined || !isRustOrPython(history)) return false;
+  const locks = history.attempts.filter(
+    (one) =>
+      one.call.method === "KvPessimisticLock" &&
+      isFor(one) &&
+      startTsOf(one) !== startTsOf(prewrite),
+  );
+  return locks.some((first) =>
+    locks.some(
+      (second) =>
+        startTsOf(second) === startTsOf(first) &&
+        first.fromMs < prewrite.fromMs &&
+        prewrite.fromMs < second.toMs &&
+        history.outages.some((one) => overlap(one, { fromMs: first.fromMs, toMs: second.toMs })),
+    ),
+  );
+}
+
+export const mayArriveLate = (history: History, write: Call, key: string): boolean =>
+  attemptsOf(history, write, key).some(({ answer }) => answer === "nothing");
+
+/** The defect, if the call has failed at a lock that its client will never resolve. */
+export function unresolvedLock({ language }: History, { text }: Call): string | undefined {
+  if (language !== "Rust") return undefined;
+  if (/txn_not_found: Some|TxnNotFound/.test(text)) return DEFECTS.missingPrimary;
+  const lock = /lock_version: (\d+),.*?lock_ttl: (\d+),.*?use_async_commit: true/.exec(text);
+  const hasExpired = lock && Number(BigInt(lock[1]!) >> 18n) + Number(lock[2]) < Date.now();
+  return hasExpired ? DEFECTS.asynchronousCommit : undefined;
+}

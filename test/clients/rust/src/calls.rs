@@ -1,0 +1,106 @@
+//! Makes the calls that standard input names. `chaos/program.ts` describes the lines.
+
+use tikv_client::{KvPair, RawClient, Transaction, TransactionClient};
+use tokio::io::{AsyncBufReadExt, BufReader, stdin};
+
+use crate::Result;
+use crate::transactions::{Mode, begin, lock, snapshot};
+
+pub async fn serve<Client, Call>(client: Client, call: fn(Client, Vec<String>) -> Call) -> Result
+where
+    Client: Clone,
+    Call: Future<Output = Result<String>> + Send + 'static,
+{
+    println!("0 ok");
+    let mut lines = BufReader::new(stdin()).lines();
+    while let Some(line) = lines.next_line().await? {
+        let mut words: Vec<String> = line.split(' ').map(String::from).collect();
+        let number = words.remove(0);
+        let task = tokio::spawn(call(client.clone(), words));
+        tokio::spawn(async move {
+            match task.await.unwrap_or_else(|panic| Err(panic.into())) {
+                Ok(answer) => println!("{number} {answer}"),
+                Err(error) => println!("{number} unknown {error:?}"),
+            }
+        });
+    }
+    Ok(())
+}
+
+fn found(pairs: impl IntoIterator<Item = KvPair>) -> String {
+    let text = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).into_owned();
+    let word = |KvPair(key, value)| format!(" {}={}", text(key.into()), text(value));
+    format!("ok{}", pairs.into_iter().map(word).collect::<String>())
+}
+
+fn found_at(key: &str, value: Option<Vec<u8>>) -> String {
+    found([KvPair::new(key.to_owned(), value.unwrap_or_default())])
+}
+
+pub async fn raw(client: RawClient, words: Vec<String>) -> Result<String> {
+    let word = |index: usize| words[index].clone();
+    match words[0].as_str() {
+        "get" => return Ok(found_at(&words[1], client.get(word(1)).await?)),
+        "batch-get" => return Ok(found(client.batch_get(words[1..].to_vec()).await?)),
+        "scan" => return Ok(found(client.scan(word(1)..word(2), 1000).await?)),
+        "put" => client.put(word(2), word(1)).await?,
+        "delete" => client.delete(word(1)).await?,
+        "batch-put" => {
+            let pairs: Vec<_> = (2..words.len()).map(|i| (word(i), word(1))).collect();
+            client.batch_put(pairs).await?
+        }
+        _ => {
+            let expected = words.get(3).cloned().map(String::into_bytes);
+            let atomic = client.with_atomic_for_cas();
+            if let (value, false) = atomic.compare_and_swap(word(2), expected, word(1)).await? {
+                return Ok(found_at(&words[2], value));
+            }
+        }
+    }
+    Ok("ok".into())
+}
+
+pub async fn transactional(client: TransactionClient, words: Vec<String>) -> Result<String> {
+    if words[0] == "append" {
+        return append(&client, &words[1], &words[2], &words[3..]).await;
+    }
+    let word = |index: usize| words[index].clone();
+    let mut reader = snapshot(&client, client.current_timestamp().await?);
+    Ok(match words[0].as_str() {
+        "get" => found_at(&words[1], reader.get(word(1)).await?),
+        "batch-get" => found(reader.batch_get(words[1..].to_vec()).await?),
+        _ => found(reader.scan(word(1)..word(2), 1000).await?),
+    })
+}
+
+async fn append(
+    client: &TransactionClient,
+    how: &str,
+    suffix: &str,
+    keys: &[String],
+) -> Result<String> {
+    let mode = Mode {
+        pessimistic: how.contains("pessimistic"),
+        async_commit: how.contains("async"),
+        one_phase: how.contains("one-phase"),
+    };
+    let mut txn = begin(client, mode).await?;
+    if let Err(error) = fill(&mut txn, mode, suffix, keys).await {
+        let _ = txn.rollback().await;
+        return Ok(format!("failed {error:?}"));
+    }
+    txn.commit().await?;
+    Ok("ok".into())
+}
+
+async fn fill(txn: &mut Transaction, mode: Mode, suffix: &str, keys: &[String]) -> Result {
+    for key in keys {
+        let value = match mode.pessimistic {
+            true => lock(txn, key.as_bytes()).await?,
+            false => txn.get(key.clone()).await?,
+        };
+        let longer = [&value.unwrap_or_default(), suffix.as_bytes()].concat();
+        txn.put(key.clone(), longer).await?;
+    }
+    Ok(())
+}
