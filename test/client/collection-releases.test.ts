@@ -93,6 +93,64 @@ test("a long transaction commits unless the indexes have changed, and is repeate
     assert.equal(await idsOf(parcels.indexes.byDepot.scan(client)), [0, 1, 2, 9]);
   }));
 
+test("a long transaction reads the definition once, however often readers push its commit", () =>
+  cluster.run(async (reader, ports) => {
+    const { plain } = releases();
+    const methods: string[] = [];
+    let pushes = 0;
+    const tikv: typeof ports.transport.tikv = async (address, call, options) => {
+      methods.push(call.method);
+      if (call.method === "KvCommit" && pushes-- > 0) await plain.get(reader, [1]);
+      return await ports.transport.tikv(address, call, options);
+    };
+    const client = cluster.clientOf({ ...ports, transport: { ...ports.transport, tikv } });
+    const t = await client.begin({ onePC: false, asyncCommit: false });
+    await plain.put(t, [1], { code: "a" });
+    await ports.clock.sleep(1500, undefined);
+    methods.length = 0;
+    pushes = 2;
+    await t.commit();
+    assert.is(methods.join(" "), "KvPrewrite KvGet KvCommit KvCommit KvCommit");
+  }));
+
+test("a build that follows an interrupted drop waits for the readers of the old index", () =>
+  cluster.run(async (client, ports) => {
+    const { older, prefix } = releases();
+    const changed = collection(prefix, {
+      key: ["integer"],
+      value: codecs.json<Parcel>(),
+      indexes: { byCode: { key: ["integer"], of: (p) => [p.code.length] } },
+    });
+    const [reader, writer] = [cluster.clientOf(ports), cluster.clientOf(ports)];
+    await older.put(reader, [1], { code: "a" });
+    const ending = new AbortController();
+    const drop = older.dropIndex(client, "byCode", { signal: ending.signal });
+    await ports.clock.sleep(200, undefined);
+    ending.abort();
+    await failure(drop, "cancelled", /./);
+    const build = changed.indexes.byCode.build(client);
+    await ports.clock.sleep(200, undefined);
+    await changed.put(writer, [2], { code: "b" }).catch(() => undefined);
+    assert.equal(await idsOf(older.indexes.byCode.scan(reader)), await idsOf(older.scan(reader)));
+    await build;
+    assert.equal(await changed.indexes.byCode.check(client), EXACT);
+  }));
+
+test("a record whose entry is too long is named by the build, and can be corrected", () =>
+  cluster.run(async (client) => {
+    const { older, parcels } = releases();
+    const { byDepot } = parcels.indexes;
+    const depot = "x".repeat(9000);
+    for (const id of [1, 2]) await older.put(client, [id], { code: `c${id}`, depot });
+    const error = await failure(byDepot.build(client), "misuse", /byDepot.*7000 bytes/);
+    assert.equal(parcels.unpack(error.key), [1]);
+    await failure(parcels.put(client, [3], { code: "c3", depot }), "misuse", /7000 bytes/);
+    await parcels.put(client, [1], { code: "c1", depot: depot.slice(0, 6960) });
+    await parcels.delete(client, [2]);
+    await byDepot.build(client);
+    assert.equal(await idsOf(byDepot.scan(client)), [1]);
+  }));
+
 test("first writers do not conflict, and of two releases one defines the indexes", () =>
   cluster.run(async (client, ports) => {
     const ONCE = { attempts: 1 };

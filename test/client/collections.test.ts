@@ -35,6 +35,31 @@ test("entries follow their records at each isolation level, also within the tran
     }
   }));
 
+test("a snapshot that ignores locks lists a record whose entries are not yet committed", () =>
+  cluster.run(async (client, ports) => {
+    const { parcels } = releases();
+    const { byDepot } = parcels.indexes;
+    await parcels.put(client, [1], { code: "a", depot: "old" });
+    let commits = 0;
+    const tikv: typeof ports.transport.tikv = async (address, call, options) => {
+      if (call.method === "KvCommit" && ++commits > 1) await ports.clock.sleep(2000, undefined);
+      return await ports.transport.tikv(address, call, options);
+    };
+    const writer = cluster.clientOf({ ...ports, transport: { ...ports.transport, tikv } });
+    const committed = { isolation: "read_committed" } as const;
+    const reads = [
+      async () => assert.equal(await idsOf(byDepot.scan(client, committed)), [1]),
+      async () =>
+        assert.equal(await byDepot.check(await client.snapshot(undefined, committed)), EXACT),
+    ];
+    for (const [i, read] of reads.entries()) {
+      commits = 0;
+      const twoPhases = { onePC: false, asyncCommit: false };
+      await parcels.put(writer, [1], { code: "a", depot: `new${i}` }, twoPhases);
+      await read();
+    }
+  }));
+
 test("a taken value fails with exists, and a caught failure leaves nothing", () =>
   cluster.run(async (client) => {
     for (const mode of MODES) {

@@ -35,6 +35,31 @@ test("a build under a stopped clock ends, and misses no transaction that is open
     }
   }));
 
+test("a read from before a build or a drop does not bring the old definition back", () =>
+  using(":memory:", async ({ client }) => {
+    const { older, parcels } = releases();
+    const { byCode, byDepot } = parcels.indexes;
+    const realNow = Date.now;
+    const nowMs = realNow();
+    Date.now = () => nowMs;
+    try {
+      await older.put(client, [1], { code: "a", depot: "x" });
+      const early = await client.begin();
+      await byDepot.build(client);
+      await byCode.get(early, ["a"]);
+      await parcels.put(client, [2], { code: "b", depot: "x" });
+      await failure(older.put(client, [3], { code: "c", depot: "x" }), "refused", /lacks/);
+      assert.equal(await idsOf(byDepot.scan(client)), [1, 2]);
+
+      const ready = await client.snapshot();
+      await older.dropIndex(client, "byCode");
+      assert.equal(await idsOf(byCode.scan(ready)), [1, 2]);
+      await failure(byCode.page(client), "refused", /not ready/);
+    } finally {
+      Date.now = realNow;
+    }
+  }));
+
 test("one declaration serves databases with different indexes", () =>
   using(":memory:", (one) =>
     using(":memory:", async (other) => {

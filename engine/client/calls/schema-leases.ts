@@ -8,24 +8,26 @@ import type { Timestamp } from "../../base/timestamp.ts";
 import type { Backoff } from "./backoff.ts";
 
 export interface SchemaLease {
+  /** The timestamp at which the definition was read. */
+  readonly readTs: Timestamp;
   /** The last timestamp that it covers. */
   readonly until: Timestamp;
-  /** `SchemaLeases.epoch` before the definition was read. */
-  readonly epoch: number;
 }
 
 /** A definition on which the writes of a transaction rely. */
 export interface CommitCondition {
   readonly lease: SchemaLease;
-  /** Runs for a commit beyond the lease, when all keys are prewritten. Throws to forbid it. */
-  readonly validate: (backoff: Backoff, commitTs: Timestamp) => Promise<void>;
+  /**
+   * Runs for a commit beyond the lease, when all keys are prewritten. Throws to forbid it, or
+   * returns a lease from `commitTs` on.
+   */
+  readonly validate: (backoff: Backoff, commitTs: Timestamp) => Promise<SchemaLease>;
 }
 
 const MAX_LEASES = 4096;
 
 export class SchemaLeases {
-  /** A lease of an earlier epoch is revoked. */
-  epoch: number = 0;
+  #revokedBefore = 0n;
   readonly #byKey = new Map<Key, SchemaLease>();
   readonly #commits = new Set<Promise<unknown>>();
 
@@ -33,9 +35,14 @@ export class SchemaLeases {
     return this.#byKey.get(key);
   }
 
+  /** Also true of a lease that an old snapshot has read after the call of `revoke`. */
+  isRevoked(lease: SchemaLease): boolean {
+    return lease.readTs < this.#revokedBefore;
+  }
+
   /** Keeps the lease that lasts longer. */
   set(key: Key, lease: SchemaLease): void {
-    if (lease.epoch !== this.epoch || lease.until < (this.get(key)?.until ?? 0n)) return;
+    if (this.isRevoked(lease) || lease.until < (this.get(key)?.until ?? 0n)) return;
     this.#byKey.delete(key);
     this.#byKey.set(key, lease);
     if (this.#byKey.size > MAX_LEASES) this.#byKey.delete(this.#byKey.keys().next().value!);
@@ -53,8 +60,8 @@ export class SchemaLeases {
   }
 
   /** The only client of a database need not wait for the clock, which a test may have stopped. */
-  async revoke(): Promise<void> {
-    this.epoch += 1;
+  async revoke(before: Timestamp): Promise<void> {
+    if (before > this.#revokedBefore) this.#revokedBefore = before;
     this.#byKey.clear();
     await Promise.all(this.#commits);
   }

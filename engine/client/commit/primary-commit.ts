@@ -2,7 +2,7 @@
 import { minTimestamp, Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { CommitRequest } from "../../protocol/gen/kvrpcpb.ts";
 import type { Backoff } from "../calls/backoff.ts";
-import type { CommitCondition } from "../calls/schema-leases.ts";
+import type { SchemaLease } from "../calls/schema-leases.ts";
 import { keyFailure } from "../locks/key-errors.ts";
 import { type Cluster, REPEATABLE } from "../routing/cluster.ts";
 import type { CommitPlan } from "./commit-plan.ts";
@@ -24,7 +24,7 @@ export class PrimaryCommit {
 
   /** Above it, stores fall back to two phases, so that the conditions are validated. 0 for none. */
   get maxCommitTs(): Timestamp {
-    const bounds = this.#plan.conditions.map((condition) => this.#boundOf(condition));
+    const bounds = this.#plan.conditions.map(({ lease }) => this.#boundOf(lease));
     return bounds.length === 0 ? ZERO_TIMESTAMP : bounds.reduce(minTimestamp);
   }
 
@@ -34,6 +34,8 @@ export class PrimaryCommit {
    */
   async commit(backoff: Backoff, mayBeCommitted: boolean): Promise<Timestamp> {
     const { validate, conditions } = this.#plan;
+    // Readers push the commit timestamp, and would outrun a commit that validated each time.
+    const leases = conditions.map(({ lease }) => lease);
     // A failed validation is certain: no commit that could succeed has been sent.
     let isCertain = validate !== undefined;
     try {
@@ -43,8 +45,9 @@ export class PrimaryCommit {
       for (;;) {
         const commitTs = await this.#cluster.placement.timestamp(backoff);
         isCertain = true;
-        for (const condition of conditions)
-          if (commitTs > this.#boundOf(condition)) await condition.validate(backoff, commitTs);
+        for (const [i, condition] of conditions.entries())
+          if (commitTs > this.#boundOf(leases[i]!))
+            leases[i] = await condition.validate(backoff, commitTs);
         if (validate !== undefined) {
           await validate(backoff, commitTs);
           backoff.sent.beginSecondPhase();
@@ -60,8 +63,8 @@ export class PrimaryCommit {
     }
   }
 
-  #boundOf({ lease }: CommitCondition): Timestamp {
-    return lease.epoch === this.#cluster.schemaLeases.epoch ? lease.until : REVOKED;
+  #boundOf(lease: SchemaLease): Timestamp {
+    return this.#cluster.schemaLeases.isRevoked(lease) ? REVOKED : lease.until;
   }
 
   /** Returns 0 if the commit needs a greater timestamp. */

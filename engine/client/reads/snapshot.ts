@@ -19,6 +19,7 @@ import { misuse } from "../arguments.ts";
 import { Backoff } from "../calls/backoff.ts";
 import { type Bytes, type BytesLike, type KeyValue, type Pair, withExpiry } from "../bytes.ts";
 import { type Cluster, type Located, type SendOptions, REPEATABLE } from "../routing/cluster.ts";
+import { IGNORES_LOCKS } from "../txn/internals.ts";
 import { setConnection } from "../connection.ts";
 import { ClientError } from "../errors.ts";
 import { describeLock, keyFailure } from "../locks/key-errors.ts";
@@ -112,6 +113,7 @@ export class Snapshot {
     this.#cluster = cluster;
     this.#resolver = resolver;
     this.#isolation = options.isolation ?? "snapshot";
+    if (this.#isolation === "read_committed") Reflect.set(this, IGNORES_LOCKS, true);
     const readFrom = readFromOf(options);
     this.#first = readFrom === undefined ? REPEATABLE : { ...REPEATABLE, readFrom };
   }

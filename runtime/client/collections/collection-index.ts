@@ -17,7 +17,7 @@ import { check, isMigrated } from "./audit.ts";
 import type { IndexLayout } from "./layout.ts";
 import { Maintenance } from "./maintenance.ts";
 import { changedByMigration, type View, viewOf } from "./readiness.ts";
-import { BATCH_KEYS, getPairs, OPTIONS, rangeAfter, readBatch } from "./reads.ts";
+import { BATCH_KEYS, getPairs, isolated, OPTIONS, rangeAfter, readBatch } from "./reads.ts";
 import type { BuildOptions, BuildProgress, IndexCheck, MaintenanceOptions } from "./types.ts";
 
 /** An index of a collection. Its reads return records, in the order of the indexed elements. */
@@ -108,7 +108,7 @@ export class Index<Elements, Key, Value> {
   /** Counts what differs from the records, as after writes that have bypassed the collection. */
   async check(from: Snapshot | TxnClient, options: MaintenanceOptions = {}): Promise<IndexCheck> {
     OPTIONS.check(options, CALL_RULES);
-    return await check(this.#index, checked(from, "scan"), options);
+    return await check(this.#index, isolated(checked(from, "scan")), options);
   }
 
   /** Removes the index and its entries. Writers that lack it are accepted again. */

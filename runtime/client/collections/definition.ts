@@ -42,7 +42,6 @@ export interface Definition extends SchemaLease {
   readonly indexes: readonly StoredIndex[] | undefined;
   /** It is known to be the definition from this timestamp to `readTs`. */
   readonly from: bigint;
-  readonly readTs: Timestamp;
 }
 
 export const parseJson = (bytes: Uint8Array): any => JSON.parse(Buffer.from(bytes).toString());
@@ -62,7 +61,6 @@ export async function readDefinition(
   snapshot: Snapshot,
   backoff: Backoff,
 ): Promise<Definition> {
-  const { epoch } = cluster.schemaLeases;
   const key = layout.records.end;
   const readTs = snapshot.timestamp;
   const { notFound, value, commitTs } = await snapshot.getVersion(backoff, key, true);
@@ -70,7 +68,7 @@ export async function readDefinition(
   const isLeased = !notFound && readTs <= cluster.placement.latest;
   const until = Timestamp(isLeased ? readTs + LEASE_TIMESTAMPS : 1n);
   const indexes = notFound ? undefined : indexesIn(layout, value);
-  const definition = { indexes, from: commitTs > 0n ? commitTs : readTs, readTs, until, epoch };
+  const definition = { indexes, from: commitTs > 0n ? commitTs : readTs, readTs, until };
   if (isLeased) cluster.schemaLeases.set(key, definition);
   return definition;
 }

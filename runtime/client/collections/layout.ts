@@ -24,6 +24,9 @@ import { afterTuple, type KeyPart, TupleFormat } from "../typed/tuple.ts";
 import { formatCodecOf } from "../typed/versioned-codec.ts";
 import type { CollectionOptions, IndexOptions, KeyTypes } from "./types.ts";
 
+/** Stores accept such a key by default. They would also refuse the deletion of a longer one. */
+const MAX_ENTRY_BYTES = 7000;
+
 interface Declaration extends CollectionOptions {
   readonly key: KeyTypes;
   readonly value: Codec<any, any> | StandardSchema;
@@ -117,7 +120,9 @@ export class IndexLayout {
       const elements = this.#of(value);
       if (isAbsent(elements)) return undefined;
       const packed = this.#elements.packKey(elements);
-      return this.isUnique ? packed : ((packed + this.#suffixOf(record)) as Key);
+      const entry = this.isUnique ? packed : ((packed + this.#suffixOf(record)) as Key);
+      if (entry.length <= MAX_ENTRY_BYTES) return entry;
+      throw new RangeError(`an entry may have ${MAX_ENTRY_BYTES} bytes, not ${entry.length}`);
     } catch (error) {
       throw keyMisuse(
         keyToBytes(record),

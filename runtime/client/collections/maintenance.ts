@@ -3,7 +3,7 @@
  * record also writes the key of its old entry, and so conflicts with the build there.
  */
 import { type Key, keyToBytes } from "../../../engine/base/bytes.ts";
-import { physicalOf } from "../../../engine/base/timestamp.ts";
+import { physicalOf, type Timestamp } from "../../../engine/base/timestamp.ts";
 import type { Pair } from "../../../engine/client/bytes.ts";
 import { relayOf } from "../../../engine/client/calls/signals.ts";
 import { connectionOf } from "../../../engine/client/connection.ts";
@@ -86,16 +86,22 @@ export class Maintenance {
     await this.#client.delete(this.#progressKey, this.#options);
   }
 
-  async #register(index: IndexLayout): Promise<StoredIndex> {
+  /** `dropped` is the id of an index in the state `dropping` that no client reads any more. */
+  async #register(index: IndexLayout, dropped?: string): Promise<StoredIndex> {
     const { version, records } = this.#layout;
     const stored = (await this.#change((old, t) => {
-      if (old === undefined || old.state === "dropping") return newIndex(t, index, "building");
+      if (old === undefined || old.id === dropped) return newIndex(t, index, "building");
+      if (old.state === "dropping") return old;
       const mismatch = mismatchOf(this.#layout, old);
       if (mismatch !== undefined) throw new ClientError("refused", mismatch);
       // An earlier version has seen other values, so its progress does not count.
       const isOutdated = old.state === "building" && old.version < version;
       return isOutdated ? { ...old, id: String(t.startTs), version } : old;
     }))!;
+    if (stored.state === "dropping") {
+      await this.#waitForLeases();
+      return await this.#register(index, stored.id);
+    }
     if (stored.version >= version) return stored;
     const test = (t: Transaction, batch: readonly Pair[]) =>
       changesEntries(index, t, batch, this.#options);
@@ -185,9 +191,9 @@ export class Maintenance {
   /** Afterwards, no transaction can commit under a definition from before the call. */
   async #waitForLeases(): Promise<void> {
     const cluster = await this.#cluster();
-    if (cluster.ports.isOnlyClient === true) return cluster.schemaLeases.revoke();
-    const nowMs = async (): Promise<number> =>
-      physicalOf(await this.#client.timestamp(this.#options));
+    const now = (): Promise<Timestamp> => this.#client.timestamp(this.#options);
+    if (cluster.ports.isOnlyClient === true) return cluster.schemaLeases.revoke(await now());
+    const nowMs = async (): Promise<number> => physicalOf(await now());
     const endMs = (await nowMs()) + LEASE_MS + 1;
     for (let leftMs = LEASE_MS + 1; leftMs > 0; leftMs = endMs - (await nowMs()))
       await this.#sleep(cluster, Math.max(leftMs, 20));

@@ -22,7 +22,8 @@ import {
   storedOf,
 } from "./definition.ts";
 import type { IndexLayout } from "./layout.ts";
-import { BATCH_KEYS, firstKey, isClient, readBatch, type Reader, stepOptions } from "./reads.ts";
+import { BATCH_KEYS, firstKey, isClient, isolated, readBatch } from "./reads.ts";
+import { type Reader, stepOptions } from "./reads.ts";
 import { isTransaction, type Writer, writerOf } from "./writer.ts";
 
 /** All reads of `reader` with `options` are of one timestamp, at which the index is ready. */
@@ -48,7 +49,7 @@ export async function viewOf(
   given: ReadOptions & SnapshotOptions,
 ): Promise<View> {
   const layout = index.collection;
-  const reader = isClient(from) ? await from.snapshot(undefined, given) : from;
+  const reader = isolated(isClient(from) ? await from.snapshot(undefined, given) : from);
   const writer = isTransaction(reader) ? writerOf(reader) : undefined;
   const source = writer?.internals ?? (reader as Snapshot);
   const cluster = writer?.internals.cluster ?? (connectionOf(reader) as Cluster);
@@ -118,8 +119,8 @@ function checkTransaction(
     lease,
     async validate(backoff, commitTs) {
       const current = await readDefinition(cluster, layout, snapshotAt(commitTs), backoff);
-      if (current.indexes !== undefined && problemOf(index, current) !== undefined)
-        throw new ClientError("conflict", `${index.title} is no longer ready`);
+      if (current.indexes === undefined || problemOf(index, current) === undefined) return current;
+      throw new ClientError("conflict", `${index.title} is no longer ready`);
     },
   });
 }
@@ -138,5 +139,5 @@ async function checkMigration(
   if (schemaLeases.get(key) !== undefined) return;
   const { pairs } = await readBatch(snapshot, layout.records, { ...options, limit: BATCH_KEYS });
   if (await changesEntries(index, snapshot, pairs, options)) throw changedByMigration(index);
-  schemaLeases.set(key, { until: MAX_TIMESTAMP, epoch: schemaLeases.epoch });
+  schemaLeases.set(key, { readTs: snapshot.timestamp, until: MAX_TIMESTAMP });
 }

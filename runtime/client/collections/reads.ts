@@ -6,6 +6,7 @@ import { MessageTooLarge } from "../../../engine/client/calls/call-errors.ts";
 import { afterEffects } from "../../../engine/client/errors.ts";
 import { OptionChecker, TXN_CLIENT_RULES } from "../../../engine/client/options.ts";
 import type { ReadOptions, ScanOptions, Snapshot } from "../../../engine/client/reads/snapshot.ts";
+import { IGNORES_LOCKS } from "../../../engine/client/txn/internals.ts";
 import { mayPass } from "../../../engine/client/txn/retries.ts";
 import type { Transaction } from "../../../engine/client/txn/transaction.ts";
 import type { RetryOptions, TxnClient } from "../../../engine/client/txn/txn-client.ts";
@@ -21,6 +22,10 @@ const warn = (message: string): void => process.emitWarning(message, "RutileWarn
 export const OPTIONS: OptionChecker = new OptionChecker(TXN_CLIENT_RULES, warn);
 
 export const isClient = (from: Reader | TxnClient): from is TxnClient => "transaction" in from;
+
+/** A snapshot that ignores locks may see a record without its entries. */
+export const isolated = <From extends Reader | TxnClient>(from: From): From | Snapshot =>
+  IGNORES_LOCKS in from && "at" in from ? from.at(from.timestamp) : from;
 
 /** The options for the single steps of a call. */
 export const stepOptions = (all: ReadOptions): ReadOptions => ({

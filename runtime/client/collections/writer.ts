@@ -115,7 +115,7 @@ export class Writer {
       lease: definition,
       async validate(own, commitTs) {
         const current = await readDefinition(cluster, layout, snapshotAt(commitTs), own);
-        if (idsOf(current.indexes) === idsOf(indexes)) return;
+        if (idsOf(current.indexes) === idsOf(indexes)) return current;
         throw new ClientError(
           "conflict",
           `the indexes of ${layout.title} have changed during the transaction`,
