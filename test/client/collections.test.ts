@@ -348,6 +348,19 @@ test("`of` gets the stored value, and the types are inferred", () =>
     await failure(doubled.put(client, [1], 1), "misuse", /a read would change.*before the put/);
   }));
 
+test("a put may leave out a field that has a default", () =>
+  cluster.run(async (client) => {
+    const users = collection("defaults", {
+      key: ["integer"],
+      value: z.object({ age: z.int().default(7) }),
+      indexes: { byAge: { key: ["integer"], of: (user) => [user.age] } },
+    });
+    await users.put(client, [1], {});
+    // @ts-expect-error The input keeps its type.
+    await failure(users.put(client, [2], { age: "old" }), "misuse", /age/);
+    assert.equal(await idsOf(users.indexes.byAge.scan(client, { prefix: [7] })), [1]);
+  }));
+
 test("mistakes in a declaration are refused, and a subspace warns of indexes", async () => {
   const types = { key: ["integer"], value: codecs.json<Parcel>() };
   const of = () => undefined;

@@ -29,7 +29,9 @@ import { isTransaction, type Write, writerOf } from "./writer.ts";
 export function collection<
   const Types extends KeyTypes,
   Value,
-  Input = Value,
+  // Zod's schemas also have `encode`, from which TypeScript would infer the wrong input.
+  CodecInput = Value,
+  Input = CodecInput,
   const Indexes extends Readonly<Record<string, KeyTypes>> = {},
 >(
   prefix: string | readonly KeyPart[],
@@ -37,7 +39,8 @@ export function collection<
     readonly key: Types;
     /** A schema of the stored value, or a codec. */
     readonly value:
-      StandardSchema<Input, Value> | (Codec<Value, Input> & { readonly "~standard"?: undefined });
+      | StandardSchema<Input, Value>
+      | (Codec<Value, CodecInput> & { readonly "~standard"?: undefined });
     readonly indexes?: { readonly [Name in keyof Indexes]: IndexOptions<Indexes[Name], Value> };
   },
 ): Collection<KeyOf<Types>, Value, Input, { [Name in keyof Indexes]: KeyOf<Indexes[Name]> }> {
