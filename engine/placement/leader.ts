@@ -14,7 +14,6 @@ import { applied, leaseReadIndex } from "../raft/query.ts";
 import { NOBODY } from "../raft/roles.ts";
 import type { RaftEffect, Role } from "../raft/types.ts";
 import { answer, answerApplied, checkCluster } from "./calls/calls.ts";
-import { lacksRoute } from "./calls/routes.ts";
 import { memberOf } from "./catalog/peers.ts";
 import { clusterIdFrom } from "./catalog/catalog.ts";
 import { encodeCommand } from "./catalog/command-codec.ts";
@@ -30,6 +29,7 @@ import type { Proposal, Turn } from "./turn.ts";
 import { refusalOf } from "./schedule/jobs/bulk-jobs.ts";
 import { awaitRemoval } from "./admin/removals.ts";
 import { deliver } from "./deliver.ts";
+import { awaitsRoute } from "./waiting-lookups.ts";
 
 /** Clients ask another member when an error contains this text. */
 export const NOT_LEADER = "not leader";
@@ -266,17 +266,6 @@ export function serve(turn: Turn): void {
   if (lookups.some((waiting) => !awaitsRoute(turn, waiting))) serve(turn);
 }
 
-/** A lookup waits for half the time after which `expireHeld` would refuse it. */
-function awaitsRoute({ draft, now }: Turn, { call, sinceMs }: Held): boolean {
-  const { leadership, catalog, config } = draft;
-  if (leadership === undefined || now.monotonicMs - sinceMs >= config.holdMs / 2) return false;
-  return (
-    lacksRoute(leadership, call) &&
-    catalog.bootstrapped &&
-    checkCluster(catalog, call) === undefined
-  );
-}
-
 /** Refuses calls that have waited too long for this leader to become able to answer. */
 export function expireHeld(turn: Turn): void {
   const { leadership, config } = turn.draft;
@@ -288,7 +277,9 @@ export function expireHeld(turn: Turn): void {
   for (const waiting of itemsOf(leadership.held)) {
     if (waiting.sinceMs > sinceMs) held.push(waiting);
     else {
-      const message = `${NOT_LEADER}: leadership is not confirmed`;
+      const message = awaitsRoute(turn, waiting)
+        ? `${NOT_LEADER} for long enough: no store of the region has reported yet`
+        : `${NOT_LEADER}: leadership is not confirmed`;
       const { ticket } = waiting;
       turn.effects.push({ type: "refuse", ticket, code: UNAVAILABLE, message });
     }

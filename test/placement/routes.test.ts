@@ -78,6 +78,7 @@ for (const [event, [members, restarted]] of Object.entries(EVENTS))
   test(`after ${event} every lookup names a voter, and operators see no leader`, () => {
     const cluster = withTwoRegions(members);
     restart(cluster, restarted(cluster));
+    storeReports(cluster, 1);
     assert.equal(namedStores(cluster), [1]);
     const known = [...regions(cluster.stateOf(cluster.leader()))];
     assert.equal(
@@ -103,6 +104,19 @@ test("GetRegion waits until a voter's store is known to run, and names that one"
   assert.is(answer()?.leader?.storeId, 2);
   assert.equal(namedStores(cluster), [2]);
   for (const region of [LEFT, RIGHT]) heartbeat(cluster, { region, leader: region.peers[1]! });
+  assert.equal(namedStores(cluster), [1]);
+});
+
+test("a new leader refuses GetRegion rather than guess among silent stores, but not for good", () => {
+  const cluster = withTwoRegions(1);
+  restart(cluster, [1]);
+  const request = { header: cluster.header(), regionKey: key("x"), needBuckets: false };
+  const ticket = cluster.send(1, "GetRegion", request);
+  cluster.run(1500);
+  const refusal = cluster.answers.get(ticket);
+  assert.ok(refusal?.type === "refuse");
+  assert.match(refusal.message, "no store of the region has reported yet");
+  cluster.run(cluster.config(1).storeDisconnectedMs);
   assert.equal(namedStores(cluster), [1]);
 });
 

@@ -237,8 +237,8 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/placement/calls/routes.ts",
-        find: "if (info === undefined) return true;",
-        replace: "if (info === undefined) return false;",
+        find: 'if (info === undefined) return "region";',
+        replace: "if (info === undefined) return undefined;",
       },
     ],
     scenarios: ["swarm"],

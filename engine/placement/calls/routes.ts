@@ -23,18 +23,22 @@ export function likelyLeader(reports: Reports, { region, leader }: RegionInfo): 
 }
 
 /**
- * Whether `call` is a `GetRegion` that should wait for a report. That is so if the key's region is
- * missing after a split, or if the voter to be named may be on a stopped store although others run.
- * The Python and Rust clients repeat a failed lookup without a pause, and keep a route whose store
- * they cannot connect to.
+ * What a `GetRegion` should wait for: the report of a region that is missing after a split, or that
+ * of any voter's store, because the one to be named may be stopped although others run. The Python
+ * and Rust clients repeat a failed lookup without a pause, and keep a route whose store they cannot
+ * connect to.
  */
-export function lacksRoute(reports: Reports, call: PlacementCall): boolean {
-  if (call.method !== "GetRegion") return false;
+export function missingReport(
+  reports: Reports,
+  call: PlacementCall,
+): "region" | "store" | undefined {
+  if (call.method !== "GetRegion") return undefined;
   const info = byKey(reports.registry, call.request.regionKey);
-  if (info === undefined) return true;
-  if (info.leader !== undefined) return false;
+  if (info === undefined) return "region";
+  if (info.leader !== undefined) return undefined;
   const voters = info.region.peers.filter((peer) => !isLearner(peer));
-  return voters.length > 1 && voters.every((peer) => heardAtMs(reports, peer) === NEVER);
+  const isSilent = voters.length > 1 && voters.every((peer) => heardAtMs(reports, peer) === NEVER);
+  return isSilent ? "store" : undefined;
 }
 
 /** A store may report its regions before its first heartbeat to this leader. */
