@@ -19,7 +19,6 @@ import { misuse } from "../arguments.ts";
 import { Backoff } from "../calls/backoff.ts";
 import { type Bytes, type BytesLike, type KeyValue, type Pair, withExpiry } from "../bytes.ts";
 import { type Cluster, type Located, type SendOptions, REPEATABLE } from "../routing/cluster.ts";
-import { IGNORES_LOCKS } from "../txn/internals.ts";
 import { setConnection } from "../connection.ts";
 import { ClientError } from "../errors.ts";
 import { describeLock, keyFailure } from "../locks/key-errors.ts";
@@ -46,6 +45,9 @@ export interface ScanOptions extends ReadOptions, RangeOptions {}
 
 /** The isolation levels. See `TransactionOptions.isolation`. */
 export type Isolation = "snapshot" | "read_committed" | "serializable";
+
+/** The property of a snapshot with the isolation `read_committed`. */
+export const IGNORES_LOCKS: unique symbol = Symbol.for("rutile.Snapshot.ignoresLocks");
 
 /** How a snapshot reads. */
 export interface SnapshotOptions extends ReplicaOptions {

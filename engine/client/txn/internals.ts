@@ -16,8 +16,6 @@ export const INTERNALS: unique symbol = Symbol.for("rutile.Transaction.internals
 export const EXPIRES_AT: unique symbol = Symbol.for("rutile.expiresAtMs");
 /** An option of `scan` and `batchGet`, with which several of them read the same state. */
 export const VIEW: unique symbol = Symbol.for("rutile.view");
-/** The property of a snapshot with the isolation `read_committed`. */
-export const IGNORES_LOCKS: unique symbol = Symbol.for("rutile.Snapshot.ignoresLocks");
 
 interface InternalOptions {
   readonly [EXPIRES_AT]?: number;
