@@ -160,6 +160,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "member-clocks.ts",
       "discovery.ts",
       "clock.ts",
+      "waiting-lookups.ts",
       "leader.ts",
       "replica.ts",
       "snapshot/",
