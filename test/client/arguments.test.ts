@@ -108,12 +108,12 @@ test("raw writes set for_cas", async () => {
   }
   const raw = rawOf(script.ports);
   const writes = [
-    raw.put("k", "v"),
-    raw.batchPut([["k", "v"]]),
-    raw.delete("k"),
-    raw.batchDelete(["k"]),
+    () => raw.put("k", "v"),
+    () => raw.batchPut([["k", "v"]]),
+    () => raw.delete("k"),
+    () => raw.batchDelete(["k"]),
   ];
-  assert.is(await outcome(() => Promise.all(writes)), "ok");
+  for (const write of writes) assert.is(await outcome(write), "ok");
 });
 
 test("a timeout names the elapsed time, the address and the cause", async () => {

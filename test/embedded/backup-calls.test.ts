@@ -201,7 +201,10 @@ test("a subspace as the prefix stands for exactly its keys", async () => {
     });
     assert.is((await backup(scratch(), { prefix })).keys, 2);
     assert.is((await backup(scratch(), { prefix, start: prefix.pack([2]) })).keys, 1);
-    assert.match(await failureOf(backup(scratch(), { prefix: {} } as object)), "or a subspace");
+    assert.match(
+      await failureOf(backup(scratch(), { prefix: {} } as object)),
+      "a subspace or a collection",
+    );
     await backup(all);
   });
   assert.is((await restore(all, scratch(), { prefix })).keys, 2);

@@ -42,7 +42,9 @@ export interface PageRequest extends KeyRange {
   readonly sizer?: ReplySizer;
 }
 
+/** The result of one request of a scan. */
 export interface Page {
+  /** In the order of the scan. */
   readonly pairs: readonly Pair[];
   /** Where the next page begins (forwards) or ends (in reverse); undefined after the last. */
   readonly next: Key | undefined;
