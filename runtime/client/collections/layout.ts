@@ -21,7 +21,7 @@ import { isBytesCodec, isSchema, type StandardSchema } from "../typed/schema.ts"
 import { afterRecords } from "../typed/subspace-range.ts";
 import { keyMisuse, SubspaceValues } from "../typed/subspace-values.ts";
 import { afterTuple, type KeyPart, TupleFormat } from "../typed/tuple.ts";
-import { formatCodecOf } from "../typed/versioned-codec.ts";
+import { formatCodecOf, MOVE_TRANSFORMS } from "../typed/versioned-codec.ts";
 import type { CollectionOptions, IndexOptions, KeyTypes } from "./types.ts";
 
 /** Stores accept such a key by default. They would also refuse the deletion of a longer one. */
@@ -179,5 +179,18 @@ function valuesOf(declared: Declaration, version: number): SubspaceValues<unknow
     return new SubspaceValues(codec, {});
   const options = { output: format?.schema, version, migrations: migrations ?? {} };
   migrationsOf(options);
-  return new SubspaceValues(codec, options);
+  return new CollectionValues(codec, options);
+}
+
+/** A collection has no `output`, so a schema that transforms needs another remedy. */
+class CollectionValues extends SubspaceValues<unknown, unknown> {
+  override encode(...given: Parameters<SubspaceValues<unknown, unknown>["encode"]>): Uint8Array {
+    try {
+      return super.encode(...given);
+    } catch (error) {
+      if (error instanceof Error)
+        error.message = error.message.replace(MOVE_TRANSFORMS, "apply transforms before the put");
+      throw error;
+    }
+  }
 }

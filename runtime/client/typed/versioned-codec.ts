@@ -28,7 +28,7 @@ import {
 import { traitsOf } from "./schema-traits.ts";
 import { bodyOf, headerOf, versionOf, withHeader } from "./version-header.ts";
 
-const MOVE_TRANSFORMS = "move the transforms of `output` to `value`";
+export const MOVE_TRANSFORMS = "move the transforms of `output` to `value`";
 
 type FormatCodec = { readonly schema: StandardSchema | undefined };
 
