@@ -1,4 +1,4 @@
-/** Runs the same generated programs on several builds, and compares them. See CONTRIBUTING.md. */
+/** Runs the same generated programs on several builds, and compares them. See RELEASING.md. */
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
