@@ -13,7 +13,6 @@ import type { Failure } from "./hunt.ts";
 import { startHunter, startsOf } from "./hunting.ts";
 import { keepShrunk, replayKept, wholeRunOf } from "./kept.ts";
 import { type Options, run } from "./options.ts";
-import { writePage } from "./pages.ts";
 import { planting } from "./plant.ts";
 import { refresh } from "./refresh.ts";
 import { HEADLINE, huntText, lineOf, reportAlarms, type Row, rowOf } from "./report.ts";
@@ -90,7 +89,6 @@ async function replay(bugs: readonly PlantedBug[], options: Options): Promise<nu
   });
   const problems = await inTurns(replays, options.jobs);
   engines.end();
-  if (options.refresh) writePage(root);
   const failed = problems.filter((problem) => problem !== undefined).length;
   console.log(`${bugs.length - failed} passed, ${failed} failed`);
   return failed > 0 ? 1 : 0;
