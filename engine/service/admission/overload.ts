@@ -9,9 +9,22 @@ import { hasBegun, startTsOf } from "./request-cost.ts";
 
 /** An overload begins at this many misses. A started request cancels a fraction of one. */
 const OVERLOAD_MISSES = 4;
+/** Bounds the count, and so the number of starts that an overload can outlast its cause. */
 const MAX_MISSES = 64;
 const MISSES_PER_START = 1 / 32;
+/** Callers that repeat must give up on half as many requests as start, or repeating serves them. */
 const MISSES_PER_REPEATING_START = 1 / 2;
+/** Above 1, the miss that its refusal counted, so callers that keep returning end an overload. */
+const MISSES_PER_RETURN = 1.5;
+/** The deadline moves by 1/4 of an error upwards, and 1/16 downwards: a low one refuses in vain. */
+const DEADLINE_RISE_DIVISOR = 4;
+const DEADLINE_FALL_DIVISOR = 16;
+/** The share of its time that a request may wait. The rest lets its caller learn of a refusal. */
+const WAIT_SHARE = 1 / 4;
+/**
+ * The same with a `grpc-timeout`. The Rust client makes only eleven attempts, so each must last.
+ */
+const REPEATING_WAIT_SHARE = 3 / 4;
 /** Arrivals and starts are compared over this time. After a stall, the queue shrinks. */
 const GROWTH_MS = 80;
 /** Callers with a `grpc-timeout` may not repeat. Their full queue must then still seem to grow. */
@@ -27,6 +40,7 @@ const LONG_DEADLINE = 1.25;
 export const RANK_SPREAD_MS = 2000;
 /** After `ServerIsBusy`, client-go pauses for at least this long, whatever the store asks for. */
 const CLIENT_GO_PAUSE_MS = 1000;
+/** Bounds the memory of each of the two sets of started transactions. */
 const MAX_TRANSACTIONS = 16_384;
 
 export class Overload {
@@ -63,8 +77,9 @@ export class Overload {
     const ageMs = isTimeout ? entry.timeoutMs : signalAgeOf(entry) + waitedMs;
     if (ageMs < MIN_DEADLINE_MS || ageMs > MAX_DEADLINE_MS) return;
     if (this.deadlineMs === 0) this.deadlineMs = ageMs;
+    // One caller with a very long deadline counts as at most twice the usual one.
     const errorMs = Math.min(ageMs, 2 * this.deadlineMs) - this.deadlineMs;
-    this.deadlineMs += errorMs / (errorMs > 0 ? 4 : 16);
+    this.deadlineMs += errorMs / (errorMs > 0 ? DEADLINE_RISE_DIVISOR : DEADLINE_FALL_DIVISOR);
     if (!entry.timesOutInTransit) this.#misses = Math.max(0, this.#misses);
     this.noteRefusal(nowMs);
   }
@@ -91,7 +106,11 @@ export class Overload {
       : deadlines >= LONG_DEADLINE && deadlines < 2 * LONG_DEADLINE;
     if (entry.timesOutInTransit && !this.isActive)
       this.#misses = Math.max(-MAX_MISSES, this.#misses - MISSES_PER_REPEATING_START);
-    else this.#misses = Math.max(0, this.#misses - (hasReturned ? 1.5 : MISSES_PER_START));
+    else
+      this.#misses = Math.max(
+        0,
+        this.#misses - (hasReturned ? MISSES_PER_RETURN : MISSES_PER_START),
+      );
     const startTs = transactionOf(entry);
     if (startTs === undefined || this.#started.add(startTs).size < MAX_TRANSACTIONS) return;
     this.#startedEarlier = this.#started;
@@ -102,8 +121,10 @@ export class Overload {
   update(nowMs: number, hasQueue: boolean): boolean {
     const tookMs = Math.min(nowMs - this.#turnAtMs, this.#stallMs);
     if (tookMs === this.#stallMs) this.#stalledAtMs = nowMs;
+    // A moving average over about eight turns, so that a slow store's usual turn is no stall.
     this.#stallMs += (STALL_MS + 2 * tookMs - this.#stallMs) / 8;
     this.#turnAtMs = nowMs;
+    // A caller that still had to give up would have done so within two deadlines.
     if (nowMs - this.#missedAtMs > Math.max(1000, 2 * this.deadlineMs)) {
       this.#misses = Math.min(0, this.#misses);
       this.deadlineMs = 0;
@@ -172,8 +193,8 @@ export class Overload {
     // A commit that its caller abandons is undetermined, and deciding it costs several requests.
     const isLate =
       entry.cost.kind === "write" && leftMs < entry.timeoutMs && leftMs - waitedMs < longMs / 2;
-    // The Rust client makes only eleven attempts, so each must last.
-    const share = entry.timesOutInTransit ? 3 / 4 : 1 / 4;
+    const share = entry.timesOutInTransit ? REPEATING_WAIT_SHARE : WAIT_SHARE;
+    // Even a request with little time left waits a moment, in which it may still start.
     const maxWaitMs = isLate ? 0 : Math.max(share * leftMs, longMs / 10);
     if (leftMs > longMs || waitedMs < maxWaitMs) return undefined;
     return Math.max(1, Math.ceil(leftMs - waitedMs));

@@ -82,7 +82,11 @@ function proposeRawWrites(
   if (proposer !== undefined) limitRecord(turn, proposer);
 }
 
-/** Answers a write that does not. No earlier check would do: flow control may hold it for long. */
+/**
+ * Whether a raw write's fence still lets it be proposed. If not, this also answers the write with
+ * an error. The check comes just before the proposal, because flow control may hold a write for
+ * long.
+ */
 function passesFence(
   turn: SchedulerTurn,
   { raft, appliedWrites }: Replica,

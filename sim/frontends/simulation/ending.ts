@@ -37,7 +37,10 @@ const LOCKS_MS = 3_600_000;
 
 const POLL_US = 50_000;
 
-/** Gives the promise that the cluster has broken, now or before. */
+/**
+ * Stops the program's clients, heals the cluster and waits until it has converged. Resolves to the
+ * check that the cluster has violated, here or earlier in the run, if there is one.
+ */
 export async function conclude(world: World): Promise<Violation | undefined> {
   // As when a program exits: whatever its processes have begun is left as it is.
   for (const client of world.clients) world.pausedClients.set(client, Number.POSITIVE_INFINITY);
