@@ -4,6 +4,7 @@
  * writes nothing. If the oracle is beyond that mark, its time is stored too, so that a start can
  * tell which commit timestamps came from it.
  */
+import { assert } from "../../base/assert.ts";
 import { allows } from "../../base/features.ts";
 import type { Ticket } from "../../base/ids.ts";
 import { ZERO_TIMESTAMP, maxTimestamp } from "../../base/timestamp.ts";
@@ -16,15 +17,24 @@ import type { PdTurn } from "./turn.ts";
 /** More than a window's end can be behind the oracle when the next heartbeat renews the mark. */
 const UNLOGGED_MS = 2000;
 
+/** The mark that the store has logged. Both times are 0 if there is none. */
+function loggedMark(turn: PdTurn): CatalogMark {
+  const stored = turn.replicas.tombstone(WATERMARK);
+  // Region 0 has no epoch, so the two fields of the epoch hold the mark's times.
+  return { leaderSinceMs: stored?.confVer ?? 0, windowEnd: stored?.version ?? 0 };
+}
+
+function stageMark(turn: PdTurn, { leaderSinceMs, windowEnd }: CatalogMark): void {
+  assert(windowEnd > loggedMark(turn).windowEnd, "a logged mark is replaced only by a later one");
+  amendWatermark(turn, { confVer: leaderSinceMs, version: windowEnd });
+}
+
+const loggedIssuedMs = (turn: PdTurn): number => turn.replicas.tombstone(WATERMARK)?.issuedMs ?? 0;
+
 export function recoverMark(turn: PdTurn): void {
-  const {
-    confVer: leaderSinceMs = 0,
-    version: windowEnd = 0,
-    issuedMs = 0,
-  } = turn.replicas.tombstone(WATERMARK) ?? {};
-  noteTimes(turn, { issuedMs });
-  if (windowEnd > 0)
-    turn.pd.marks = { ...NO_MARKS, last: { leaderSinceMs, windowEnd }, durable: windowEnd };
+  const last = loggedMark(turn);
+  noteTimes(turn, { issuedMs: loggedIssuedMs(turn) });
+  if (last.windowEnd > 0) turn.pd.marks = { ...NO_MARKS, last, durable: last.windowEnd };
 }
 
 export function noteTimes({ pd }: PdTurn, change: Partial<KnownTimes>): void {
@@ -49,17 +59,15 @@ export function logRecordsWithMark(turn: PdTurn): void {
     logRecords(turn);
     return;
   }
-  const { leaderSinceMs: confVer, windowEnd: version } = last;
-  amendWatermark(turn, { confVer, version });
+  stageMark(turn, last);
   stageOracleTime(turn);
   const ticket = logRecords(turn)!;
-  turn.pd.marks = { ...turn.pd.marks, writing: { ticket, windowEnd: version } };
+  turn.pd.marks = { ...turn.pd.marks, writing: { ticket, windowEnd: last.windowEnd } };
 }
 
 /** The latest time of the oracle that the store's log vouches for. */
 export function loggedOracleMs(turn: PdTurn): number {
-  const stored = turn.replicas.tombstone(WATERMARK);
-  return Math.max(stored?.version ?? 0, stored?.issuedMs ?? 0);
+  return Math.max(loggedMark(turn).windowEnd, loggedIssuedMs(turn));
 }
 
 function stageOracleTime(turn: PdTurn): void {
