@@ -9,7 +9,8 @@ const test = suite("API reference");
 const PAGE = "docs/reference/api.md";
 const HEAD = `# API reference
 
-Every export of the package. \`npm run docs\` makes this page from the types and their comments.`;
+Every export of the package. \`npm run docs\` makes this page from the types and their comments.
+Optional fields of options generally accept \`undefined\` too, which the page leaves out.`;
 /** A class member that names one of these is for the library's own use. */
 const INTERNAL =
   /\b(Cluster|Backoff|Transport|TupleFormat|Layout|IndexLayout|Failed)\b|#private| static /;
@@ -27,7 +28,10 @@ function publicCode({ code }: Declaration): string {
   const kept = code.startsWith("class ")
     ? code.replaceAll(MEMBER, (whole, member: string) => (INTERNAL.test(member) ? "" : whole))
     : code;
-  return kept.replaceAll(/^( +)readonly | +$/gm, "$1");
+  return kept
+    .replaceAll(/^( +)readonly | +$/gm, "$1")
+    .replaceAll(/^( +\w+\?: [^(].*) \| undefined;$/gm, "$1;")
+    .replaceAll(/^( +\w+\?: )\((\(.*)\) \| undefined;$/gm, "$1$2;");
 }
 
 /** The types that the declaration names. */
