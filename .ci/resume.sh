@@ -1,5 +1,6 @@
 # The first part of the long checks. It adds `--resume` to setup.sh, which leaves out the steps that
 # have passed with the same files, variables and Node. So a green result is always that of one code.
+# A check may first set `unread`, a Perl pattern for the paths of files that none of its steps reads.
 resumes=
 if [[ ${1:-} == --resume ]]; then resumes=yes && shift; fi
 source "$(dirname "$0")/setup.sh"
@@ -9,7 +10,8 @@ hash_inputs() {
   local variable
   {
     # Outside a clone the files are unknown, so no other run has these inputs.
-    git ls-files -z --cached --others --exclude-standard | sort -z | xargs -0r sha256sum 2>&1
+    git ls-files -z --cached --others --exclude-standard | grep -zvP "${unread:-^$}" |
+      sort -z | xargs -0r sha256sum 2>&1
     git rev-parse --git-dir || echo "$work"
     node --version
     for variable in seed FC_SEED TEST_TITLE "${optional[@]}"; do echo "${!variable:-}"; done

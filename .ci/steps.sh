@@ -3,6 +3,8 @@
 
 allowed_skips=$(dirname "$(realpath "${BASH_SOURCE[0]}")")/allowed-skips
 installers=()
+# The second of the run at which all steps time out, if a script sets one.
+deadline=
 # The variables with the paths of the programs that these scripts do not install.
 mapfile -t optional < <(cut -d ' ' -f 1 "$allowed_skips")
 
@@ -60,10 +62,28 @@ require() {
   return $status
 }
 
-# Runs a program or a function. If it outlasts the timeout, it fails and its processes are ended.
+# Runs a program or a function. If it outlasts the timeout or the deadline, it fails and its
+# processes are ended.
 with_timeout() {
-  local script="set -uo pipefail; $(declare -f); \"\$@\""
-  work=$work timeout --verbose --kill-after=30 "${STEP_TIMEOUT:-4800}" bash -c "$script" bash "$@" </dev/null
+  local script="set -uo pipefail; $(declare -f); \"\$@\"" seconds=${STEP_TIMEOUT:-4800} status
+  if [[ -n $deadline ]]; then
+    ((SECONDS < deadline)) || { echo "not started: the deadline has passed" && return 1; }
+    ((deadline - SECONDS > ${seconds%.*})) || seconds=$((deadline - SECONDS))
+  fi
+  local pid_file=$work/$BASHPID.pid
+  (
+    echo "$BASHPID" >"$pid_file"
+    work=$work exec timeout --verbose --kill-after=30 "$seconds" bash -c "$script" bash "$@" </dev/null
+  )
+  status=$?
+  rm -f "$pid_file"
+  return $status
+}
+
+# Ends the running steps. Ctrl-C does not reach them, because each has its own process group.
+end_steps() {
+  kill $(cat "$work"/*.pid 2>/dev/null) 2>/dev/null
+  wait
 }
 
 # Whether a skip may have this reason: it is a line of allowed-skips, and its variable is not set.

@@ -184,6 +184,70 @@ test("a resumed check repeats only the failed steps, and only on the same inputs
   ]);
 });
 
+/**
+ * Runs `script` in a clone whose `batches` has a stub for Node. The stub notes its arguments in the
+ * file `ran`, and does `$SLOW` in the first shard of the scenarios.
+ */
+function withBatches(script: string): string[] {
+  const stubs = `install_all() { touch "$work/installation"; SECONDS=\${BEGIN:-0}; }; node24=./node`;
+  const node = `#!/bin/bash
+    echo "$*" >>ran; [[ $* != *scenarios*" 0/"* ]] || eval "$SLOW"; echo "1 passed, 0 failed"`;
+  const { stdout } = bash(
+    `cd "$work"; git init -q; cp -r "\${0%/*}" .ci; printf '.checks\\nran\\n' >.gitignore
+     echo "$1" >>.ci/setup.sh; echo "$2" >node; chmod +x node
+     batches() { : >ran; bash .ci/batches "$@" | grep -E '^# (the limit|no earlier|inter)|skipped$'; }
+     ${script}`,
+    stubs,
+    node,
+  );
+  return stdout.trimEnd().split("\n");
+}
+
+const RESUME = "to continue, run: npm run check -- batches --resume";
+
+test("the batches run every shard once, and SCENARIO_SEEDS lifts their limits", () => {
+  const lines = withBatches("batches; cat ran");
+  assert.is(lines[0], `${lines.length - 1} passed, 0 failed, 0 skipped`);
+  for (const command of ["scenarios/main.js --events", "planted/main.js --replay"]) {
+    const shards = lines
+      .filter((line) => line.includes(command))
+      .map((line) => /--shard (\S+)/.exec(line)![1]!);
+    assert.ok(shards.length > 1, command);
+    assert.equal(shards.toSorted(), shards.map((_, i) => `${i}/${shards.length}`).sort());
+  }
+  const more = withBatches("BEGIN=9000 SCENARIO_SEEDS=1..50 batches; grep scenarios ran");
+  assert.is(more[0], lines[0]);
+  for (const line of more.slice(1)) assert.match(line, "main.js --seeds 1..50 --shard");
+});
+
+test("the batches fail at their limit, and resume unless a file that they read has changed", () => {
+  const [limit, late, resumed, again, refusal] = withBatches(
+    `BEGIN=5399 SLOW="sleep 600" batches; touch README.md; batches --resume
+     BEGIN=5400 batches --resume | tail -n 1
+     mkdir -p docs/reference; touch docs/reference/rpcs.md; batches --resume`,
+  );
+  assert.is(limit, `# the limit of 90 minutes has passed; ${RESUME}`);
+  assert.match(late!, /passed, [1-9]\d* failed/);
+  assert.match(resumed!, /^\d+ passed, 0 failed/);
+  assert.is(again, resumed);
+  assert.match(refusal!, "no earlier run");
+});
+
+test("a step does not start after the deadline", () => {
+  const { status, stdout } = bash("deadline=0; step echo 1 passed, 0 failed; conclude");
+  assert.is(status, 1);
+  assert.match(stdout, /^not started: the deadline has passed\n/);
+});
+
+test("interrupted batches end their steps", () => {
+  const lines = withBatches(
+    `mkfifo .git/pid; SLOW='echo $$ >.git/pid; exec sleep 600' bash .ci/batches >.git/out &
+     read -r pid <.git/pid; kill $!; wait $!; echo "status $?"; tail -n 1 .git/out
+     kill -0 "$pid" || echo ended`,
+  );
+  assert.equal(lines, ["status 130", `# interrupted; ${RESUME}`, "ended"]);
+});
+
 test("npm run check passes its arguments to the named check, and lists the names", () => {
   const check = (...args: string[]): ReturnType<typeof bash> =>
     bash(

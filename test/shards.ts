@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
+import type { Shard } from "../sim/frontends/campaign/plan.ts";
 import { testFlags } from "./flags.ts";
 import type { Progress } from "./progress.ts";
 
@@ -19,6 +20,10 @@ export interface Totals {
   failed: number;
   skipped: number;
 }
+
+/** The items of a flag `--shard i/n`, or all without the flag. */
+export const shardOf = <T>(items: readonly T[], shard: Shard | undefined): readonly T[] =>
+  shard === undefined ? items : items.filter((_, i) => i % shard.count === shard.index);
 
 /** Whether this process is the first of the shards that share `claims` to ask for the file. */
 export function claim(claims: string, name: string): boolean {

@@ -59,6 +59,12 @@ test("the schedules of all bugs or of some are replayed", async () => {
   assert.equal([some.act, ids(some), some.options?.jobs], ["replay", ["S01"], 3]);
 });
 
+test("the shards of a replay have each bug once", async () => {
+  const shards = await Promise.all([0, 1, 2].map((i) => asked(`--replay --shard ${i}/3`)));
+  assert.equal(shards.flatMap(ids).sort(), ids(await asked("--replay")).toSorted());
+  assert.ok(shards.every(({ bugs }) => bugs.length > 0));
+});
+
 test("a command of the simulator is run with one bug, whatever its own flags are", async () => {
   const got = await asked("sim C01 shrink clock-trouble --seed 2 --help");
   assert.equal(ids(got), ["C01"]);

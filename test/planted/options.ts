@@ -2,7 +2,9 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { commandLine, type Output, statusOf } from "../../runtime/cli/command-line.ts";
 import { whole } from "../../runtime/cli/numbers.ts";
-import { strategyOption } from "../../simhost/cli/flags.ts";
+import type { Shard } from "../../sim/frontends/campaign/plan.ts";
+import { shard, strategyOption } from "../../simhost/cli/flags.ts";
+import { shardOf } from "../shards.ts";
 import type { PlantedBug } from "./bug.ts";
 import { BUGS } from "./bugs.ts";
 import { FOUND_BUGS } from "./found.ts";
@@ -25,6 +27,7 @@ export interface Options {
   readonly refresh?: true;
   /** Most runs for shrinking one failure. */
   readonly runs?: number;
+  readonly shard?: Shard;
 }
 
 /** What can be asked for; each gives an exit status. */
@@ -51,7 +54,7 @@ export async function run(argv: readonly string[], acts: Acts, output?: Output):
       (bug) => named.length === 0 || named.includes(bug),
     );
     const act = replays ? acts.replay : acts.hunt;
-    status = await act(bugs, options);
+    status = await act(shardOf(bugs, options.shard), options);
   });
   program
     .command("sim")
@@ -81,6 +84,7 @@ const declareFlags = (program: Command): Command =>
         .default(Infinity, "no limit"),
     )
     .option("--jobs <n>", "processes at a time", whole(1), 2)
+    .option("--shard <i/n>", "take only shard i (from 0) of n: every nth bug", shard)
     .addOption(strategyOption())
     .option("--keep", "cut down what the first hunt catches, and keep the schedule for --replay")
     .option(

@@ -30,7 +30,7 @@ export async function repeat(
   jobs: readonly Job[],
   summaries: readonly Summary[],
   count: number,
-  host: Host,
+  host: Pick<Host, "startWorkers" | "write">,
 ): Promise<{ readonly repeated: number; readonly differing: number }> {
   // What has no trace has not run to its end: that has failed already.
   const firsts = new Map(
