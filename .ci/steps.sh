@@ -67,8 +67,9 @@ require() {
 with_timeout() {
   local script="set -uo pipefail; $(declare -f); \"\$@\"" seconds=${STEP_TIMEOUT:-4800} status
   if [[ -n $deadline ]]; then
-    ((SECONDS < deadline)) || { echo "not started: the deadline has passed" && return 1; }
-    ((deadline - SECONDS > ${seconds%.*})) || seconds=$((deadline - SECONDS))
+    local left=$((deadline - SECONDS))
+    ((left > 0)) || { echo "not started: the deadline has passed" && return 1; }
+    ((left > ${seconds%.*})) || seconds=$left
   fi
   local pid_file=$work/$BASHPID.pid
   (

@@ -195,7 +195,7 @@ function withBatches(script: string): string[] {
   const { stdout } = bash(
     `cd "$work"; git init -q; cp -r "\${0%/*}" .ci; printf '.checks\\nran\\n' >.gitignore
      echo "$1" >>.ci/setup.sh; echo "$2" >node; chmod +x node
-     batches() { : >ran; bash .ci/batches "$@" | grep -E '^# (the limit|no earlier|inter)|skipped$'; }
+     batches() { : >ran; bash .ci/batches "$@" | grep -E '^# (the limit|no earlier)|skipped$'; }
      ${script}`,
     stubs,
     node,
