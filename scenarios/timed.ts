@@ -4,6 +4,9 @@ import { YIELDS } from "./yields.ts";
 /** These are too long for a batch of many seeds, but their checks are in no other scenario. */
 export const TIMED_ONLY: readonly string[] = ["cost"];
 
+/** Each scenario of the default batch gets so many runs early, whatever its yield. */
+export const EARLY_RUNS = 3;
+
 /**
  * A bug counts only for the scenario of its kept schedule, so the yield understates a scenario that
  * is younger than most schedules. Design note 043 has the measurements for `rare-states`. In the

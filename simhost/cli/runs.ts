@@ -14,7 +14,7 @@ import type { Simulator } from "./commands.ts";
 import { time, whole } from "../../runtime/cli/numbers.ts";
 import { jobs, seeds, shard, strategyOption } from "./flags.ts";
 import { DEFAULT_BATCH } from "../../scenarios/index.ts";
-import { TIMED_ONLY, yieldOf } from "../../scenarios/timed.ts";
+import { EARLY_RUNS, TIMED_ONLY, yieldOf } from "../../scenarios/timed.ts";
 import { hostFor } from "../scenarios/load.ts";
 import { formatReference, isScenarioFile, type Overrides } from "../scenarios/reference.ts";
 import { addOverrides, selectScenarios, sourceOf } from "./selection.ts";
@@ -129,7 +129,9 @@ export function addRuns(program: Command, { scenarios, host, end }: Simulator): 
     if (given(CAMPAIGN) !== undefined) {
       const first = firstSeedOf(host.campaigns.build());
       const yields = Object.fromEntries(chosen.map((one, i) => [one, yieldOf(sources[i]!)]));
-      const early = chosen.filter((_, i) => timed.includes(sources[i]!));
+      const earlyRuns = (source: string): number =>
+        defaults.includes(source) ? EARLY_RUNS : Number(timed.includes(source));
+      const early = Object.fromEntries(chosen.map((one, i) => [one, earlyRuns(sources[i]!)]));
       const reserve = name === ALL ? 1 : RESERVE;
       const campaign = { ...campaignOf(chosen, flags, first, refuse), yields, early, reserve };
       return runCampaign(campaign, hostFor(host, loaded));

@@ -10,7 +10,7 @@ import { durationText, kindsText } from "./duration.ts";
 import type { Run } from "./journal.ts";
 import type { Ledger } from "./ledger.ts";
 import { runNameIn, type Plan } from "./plan.ts";
-import type { Yields } from "./turns.ts";
+import type { EarlyRuns, Yields } from "./turns.ts";
 
 export interface Progress {
   /** Time goes by. */
@@ -67,8 +67,7 @@ export function progressOf(host: Host, command: Campaign, ledger: Ledger): Progr
 export interface Campaign {
   readonly plan: Plan;
   readonly yields: Yields;
-  /** The scenarios that run once whatever their yield, before the others. */
-  readonly early: readonly string[];
+  readonly early: EarlyRuns;
   /** The fraction of the time, up to 1, that goes to the first runs of the other scenarios. */
   readonly reserve: number;
   /** Where it keeps what it has done. */

@@ -2,7 +2,8 @@
  * Whose turn it is. Each scenario has one share of the time, and one more for each bug in its
  * yield. Next is the one that will have had the least time for its shares after one more run. A
  * short campaign would never reach those with a low yield, so a fraction of the time is reserved
- * for first runs. The first seed decides with which scenario these begin.
+ * for first runs. The first seed decides with which scenario these begin. Another fraction goes to
+ * the second and later runs of the scenarios that are to run several times early.
  */
 import type { Ledger } from "./ledger.ts";
 import { type Plan, seedAt } from "./plan.ts";
@@ -15,13 +16,17 @@ export interface Turn {
 /** By scenario, the number of bugs that it is known to catch. */
 export type Yields = Readonly<Record<string, number>>;
 
+/** By scenario, how many runs it gets whatever its yield. The first precedes any second run. */
+export type EarlyRuns = Readonly<Record<string, number>>;
+
+/** The fraction of the time for early runs after the first. More would starve the short runs. */
+const EARLY_FRACTION = 0.3;
 /** What a first run is taken to last. */
 const FIRST_SECONDS = 2;
 
 interface Line {
   readonly shares: number;
-  /** Its first run comes before any second one. */
-  readonly isEarly: boolean;
+  readonly earlyRuns: number;
   underWay: number;
   /** Where to look for the next seed. */
   place: number;
@@ -32,6 +37,11 @@ function meanSecondsOf(ledger: Ledger, scenario: string): number {
   return runs === 0 ? FIRST_SECONDS : wallSeconds / runs;
 }
 
+/** Whether one run for each entry of `scenarios` takes less than a fraction of the time so far. */
+const isBelow = (ledger: Ledger, scenarios: readonly string[], fraction: number): boolean =>
+  scenarios.reduce((sum, name) => sum + meanSecondsOf(ledger, name), 0) <
+  fraction * ledger.total(({ wallSeconds }) => wallSeconds);
+
 /** Mutable. */
 export class Turns {
   readonly #plan: Plan;
@@ -39,13 +49,15 @@ export class Turns {
   readonly #reserve: number;
   /** The scenarios whose first run was paid from the reserve. */
   readonly #reserved: string[] = [];
+  /** A scenario for each run that was paid from `EARLY_FRACTION`. */
+  readonly #repeated: string[] = [];
 
-  constructor(plan: Plan, yields: Yields, early: readonly string[], reserve: number) {
+  constructor(plan: Plan, yields: Yields, early: EarlyRuns, reserve: number) {
     this.#reserve = reserve;
     this.#plan = plan;
     for (const name of plan.scenarios) {
-      const [shares, isEarly] = [1 + (yields[name] ?? 0), early.includes(name)];
-      this.#lines.set(name, { shares, isEarly, underWay: 0, place: 0 });
+      const shares = 1 + (yields[name] ?? 0);
+      this.#lines.set(name, { shares, earlyRuns: early[name] ?? 0, underWay: 0, place: 0 });
     }
   }
 
@@ -53,17 +65,22 @@ export class Turns {
   next(ledger: Ledger): Turn | undefined {
     let best: (Turn & { readonly line: Line; readonly due: number }) | undefined;
     const untried = this.#untried(ledger);
+    const repeated = untried === undefined ? this.#nextRepeated(ledger) : undefined;
     for (const [scenario, line] of this.#lines) {
       const { wallSeconds, done } = ledger.scenarios.get(scenario)!;
       let seed = seedAt(this.#plan, line.place);
       while (seed !== undefined && done.has(seed)) seed = seedAt(this.#plan, (line.place += 1));
       const meanSeconds = meanSecondsOf(ledger, scenario);
-      const isFirst = (line.isEarly && line.place === 0) || scenario === untried;
-      const due = isFirst ? 0 : (wallSeconds + (line.underWay + 1) * meanSeconds) / line.shares;
+      const isFirst = (line.earlyRuns > 0 && line.place === 0) || scenario === untried;
+      const due =
+        isFirst || scenario === repeated
+          ? 0
+          : (wallSeconds + (line.underWay + 1) * meanSeconds) / line.shares;
       if (seed !== undefined && due < (best?.due ?? Infinity)) best = { scenario, seed, line, due };
     }
     if (best === undefined) return undefined;
     if (best.scenario === untried) this.#reserved.push(best.scenario);
+    if (best.scenario === repeated) this.#repeated.push(best.scenario);
     best.line.place += 1;
     best.line.underWay += 1;
     return { scenario: best.scenario, seed: best.seed };
@@ -76,10 +93,27 @@ export class Turns {
     const left = [...scenarios.slice(start), ...scenarios.slice(0, start)].filter(
       (name) => ledger.scenarios.get(name)!.runs + this.#lines.get(name)!.underWay === 0,
     );
-    if (left.some((name) => this.#lines.get(name)!.isEarly)) return undefined;
-    const spent = this.#reserved.reduce((sum, name) => sum + meanSecondsOf(ledger, name), 0);
-    const total = ledger.total(({ wallSeconds }) => wallSeconds);
-    return this.#reserve === 1 || spent < this.#reserve * total ? left[0] : undefined;
+    if (left.some((name) => this.#lines.get(name)!.earlyRuns > 0)) return undefined;
+    const hasTime = this.#reserve === 1 || isBelow(ledger, this.#reserved, this.#reserve);
+    return hasTime ? left[0] : undefined;
+  }
+
+  /**
+   * The scenario that lacks an early run, if all have begun and `EARLY_FRACTION` has time. Those
+   * with the fewest runs come first, and of these the one with the least yield.
+   */
+  #nextRepeated(ledger: Ledger): string | undefined {
+    const lacking = [...this.#lines]
+      .map(([name, line]) => ({
+        name,
+        ...line,
+        runs: ledger.scenarios.get(name)!.runs + line.underWay,
+      }))
+      .filter(({ runs, earlyRuns }) => runs < earlyRuns)
+      .sort((a, b) => a.runs - b.runs || a.shares - b.shares);
+    const [next] = lacking;
+    if (next === undefined || next.runs === 0) return undefined;
+    return isBelow(ledger, this.#repeated, EARLY_FRACTION) ? next.name : undefined;
   }
 
   /** A run that was given out has ended, and is in the ledger. */

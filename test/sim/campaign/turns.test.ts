@@ -29,7 +29,7 @@ function deal(
   first = 1,
 ): number[] {
   const plan = { ...planOf(lasts.map((_, i) => String(i))), first };
-  const turns = new Turns(plan, Object.fromEntries(yields.entries()), [], reserve);
+  const turns = new Turns(plan, Object.fromEntries(yields.entries()), {}, reserve);
   const ledger = new Ledger(plan.scenarios);
   while (ledger.total(({ wallSeconds }) => wallSeconds) < seconds) {
     const turn = turns.next(ledger);
@@ -101,7 +101,23 @@ test("a timed batch runs cost early, and gives the short runs the largest share"
   await runCommand({ seconds: 270, firstSeed: 1, scenarios: [], jobs: 1 }, hunter);
   assert.is(ran.indexOf("cost"), DEFAULT_BATCH.length);
   assert.not.ok(ran.includes("cost-tenfold"));
-  assert.ok(ran.filter((name) => name === "rare-states").length > 270 / 8);
+  const runsOf = (name: string): number => ran.filter((one) => one === name).length;
+  assert.is(runsOf("rare-states"), Math.max(...ran.map(runsOf)));
+  assert.ok(runsOf("rare-states") > 270 / 10);
+});
+
+test("each scenario of the default batch has three of a timed batch's first 200 runs", async () => {
+  const ran: string[] = [];
+  const visit = ({ scenario }: { scenario: string }): Promise<number> => {
+    hunter.spentSeconds = ran.push(scenario);
+    return Promise.resolve(1);
+  };
+  const hunter = { spentSeconds: 0, isOver: false, visit };
+  await runCommand({ seconds: 200, firstSeed: 1, scenarios: [], jobs: 1 }, hunter);
+  const runsOf = (name: string): number => ran.filter((one) => one === name).length;
+  const rare = DEFAULT_BATCH.map(({ name }) => name).filter((name) => runsOf(name) < 3);
+  assert.equal(rare, []);
+  assert.is(runsOf("cost"), 1);
 });
 
 test("a timed batch with too few stores leaves out cost", async () => {
