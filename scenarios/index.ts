@@ -57,7 +57,7 @@ import { etcdWatches } from "./etcd-watches.ts";
 import { coprocessor } from "./coprocessor.ts";
 import { ingestion, tableIngestion } from "./ingestion.ts";
 import { applications, sharedKeys } from "./applications.ts";
-import { hotKeys, specification } from "./specification.ts";
+import { extremeArguments, hotKeys, specification } from "./specification.ts";
 import { serializable } from "./serializable.ts";
 import { sharedLocks } from "./shared-locks.ts";
 import { plugins } from "./plugins.ts";
@@ -154,6 +154,7 @@ export const SCENARIOS: readonly Scenario[] = [
   isolationClocks,
   withForeignFaults(serializable),
   specification,
+  extremeArguments,
   outages,
   { ...applications, features: COMMON_FEATURES },
   hotKeys,
@@ -206,6 +207,7 @@ export const DEFAULT_BATCH: readonly Scenario[] = [
   ...PART_SCENARIOS,
   lostServers,
   hotKeys,
+  extremeArguments,
   overload,
   arrivalOrder,
   ...SCENARIOS.filter(({ name }) => FEATURES.includes(name)),

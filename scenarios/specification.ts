@@ -1,6 +1,7 @@
 /** Generated calls of the client library, judged by its specification (`sim/specification/`). */
 import { divided } from "../sim/runs/run-length.ts";
 import type { Scenario, Variant } from "../sim/runs/scenario.ts";
+import { MAX_ENTRY_BYTES } from "../sim/specification/extreme-calls.ts";
 import { BOUNDED, OUTAGES } from "./outages.ts";
 import { swarmTransactions } from "./swarm.ts";
 
@@ -87,6 +88,47 @@ export const specification: Scenario = {
     COPIES,
     RAW,
     ...OUTAGES,
+  ],
+};
+
+const dense = DENSE.change(specification);
+
+export const extremeArguments: Scenario = {
+  ...dense,
+  name: "extreme-arguments",
+  summary: "the same calls on all keys, with the extreme and absent forms of their arguments",
+  workload: {
+    callers: ["calls", "calls", "calls", "calls", "watches", "splits", "splits"],
+    hasExtremes: true,
+    splits: 4,
+    collectors: 1,
+    lifeTimesMs: [1000, 600_000],
+    thinkMs: 10,
+  },
+  // Tables and chunks hold many of the longest keys, as they do in production.
+  settings: "usual",
+  knobs: {
+    ...dense.knobs,
+    "store.region.maxEntryBytes": MAX_ENTRY_BYTES,
+    memtableBytes: 1 << 17,
+    freezeLogBytes: 1 << 18,
+    tableBytes: 1 << 18,
+    levelBytes: 1 << 20,
+    debtBytes: 1 << 22,
+  },
+  bursts: { ...dense.bursts, maxEvents: 4000 },
+  safetyMs: 1500,
+  cluster: { stores: [1, 3], members: [1], replicas: [3] },
+  variants: [
+    { name: "", weight: 3, change: (scenario) => scenario },
+    {
+      name: "raw",
+      weight: 2,
+      change: (scenario) => ({
+        ...scenario,
+        workload: { rawCallers: 3, hasExtremes: true, thinkMs: 10 },
+      }),
+    },
   ],
 };
 

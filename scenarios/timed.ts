@@ -26,6 +26,7 @@ const LEAST_YIELDS: Readonly<Record<string, number>> = {
 export const NEW_SCENARIOS: Readonly<Record<string, number>> = {
   "arrival-order": 26,
   overload: 26,
+  "extreme-arguments": 20,
   "lost-timestamps": 20,
   "load-splits": 24,
   "latent-damage": 18,

@@ -70,6 +70,9 @@ const THRESHOLDS: SmallValues = {
   "store.load.minGain": [0.1],
 };
 
+/** Only a scenario sets these, because its workload must know the value. */
+const NEVER_DRAWN = ["store.region.maxEntryBytes"];
+
 /** The chance that a seed has small limits, and then that each limit is small, in millionths. */
 const [SEED_CHANCE, FIELD_CHANCE] = [500_000, 300_000];
 
@@ -99,7 +102,7 @@ export function withOverrides<Config extends object>(
   config: Config,
   knobs: Knobs,
 ): Config {
-  const paths = Object.keys(overridesOf(knobs)) as (keyof FieldOverrides)[];
+  const paths = [...Object.keys(overridesOf(knobs)), ...NEVER_DRAWN] as (keyof FieldOverrides)[];
   return paths.reduce((changed, path) => {
     const value = knobs[path] ?? 0;
     return value > 0 && path.startsWith(server)

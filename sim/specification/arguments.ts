@@ -2,6 +2,7 @@
  * Generators of keys, values and options, and what a range means. `optionsOf` compiles only if it
  * is given a generator for each option of its method.
  */
+import { either, EXTREME_BOUNDS, EXTREME_KEYS, ExtremeRandom, orExtreme } from "./extremes.ts";
 import { type Arbitrary, constant, constantFrom, oneof, Random, record } from "./fast-check.ts";
 import { type Moment, MOMENTS, type Selection } from "./history.ts";
 
@@ -39,8 +40,7 @@ export type Table<Options> = {
 
 export const optionsOf = <Method extends (...args: never[]) => unknown>(
   table: Table<OptionsOf<Method>>,
-): Arbitrary<Drawn<OptionsOf<Method>>> =>
-  record<Drawn<OptionsOf<Method>>>(table) as Arbitrary<Drawn<OptionsOf<Method>>>;
+): Arbitrary<Drawn<OptionsOf<Method>>> => orExtreme<object>(record<object>(table), {});
 
 /** One of the values in one of `n` cases, and otherwise the default. */
 export const oneIn = <const T>(n: number, ...values: T[]): Arbitrary<T | undefined> =>
@@ -49,23 +49,44 @@ export const oneIn = <const T>(n: number, ...values: T[]): Arbitrary<T | undefin
     { weight: 1, arbitrary: constantFrom(...values) },
   );
 
-export const anyKey: Arbitrary<string> = constantFrom(...KEYS);
-/** A long value is stored outside its write record. */
-export const anySize: Arbitrary<number> = constantFrom(0, 1, 1, 1, 1, 1, 1, 300, 300);
-export const anyMoment: Arbitrary<Moment> = constantFrom("now", ...MOMENTS);
+export const anyKey: Arbitrary<string> = either(
+  constantFrom(...KEYS),
+  constantFrom(...EXTREME_KEYS),
+);
+/** A value of more than 255 bytes is stored outside its write record. */
+export const anySize: Arbitrary<number> = orExtreme<number>(
+  constantFrom(0, 1, 1, 1, 1, 1, 1, 300, 300),
+  0,
+  0,
+  255,
+  256,
+);
+export const anyMoment: Arbitrary<Moment> = orExtreme<Moment>(
+  constantFrom("now", ...MOMENTS),
+  "first",
+);
 
-const BOUNDS = [...KEYS, ...["a/", "b/", "b/~", "c/", "c/2"].map((bound) => ROOT + bound)];
+const BOUNDS = [...KEYS, ...["a/", "b/", "b/~", "c/", "c/2"].map((rest) => ROOT + rest)];
+
+const bound = (n: number, ...usual: string[]): Arbitrary<string | undefined> =>
+  either(oneIn(n, ...usual), oneIn(n, ...EXTREME_BOUNDS));
+
+export const orNumber: typeof orExtreme<number | undefined> = orExtreme;
+
+/** The first number that fits neither a timer nor a field of 32 bits, and the last exact one. */
+export const HUGE: readonly number[] = [2 ** 32, Number.MAX_SAFE_INTEGER];
+const TEN_YEARS_MS = 315_576_000_000;
 
 type Generators<T> = { readonly [Name in keyof T]: Arbitrary<T[Name] | undefined> };
 
 export const CALL: Generators<{ timeoutMs: number; signal: AbortMs }> = {
-  timeoutMs: oneIn(3, 2, 30, 500, 3000, 3000, 3000),
+  timeoutMs: orNumber(oneIn(3, 2, 30, 500, 3000, 3000, 3000), 0, ...HUGE, Infinity),
   signal: oneIn(20, -1, 0, 1, 3, 10, 200),
 };
 
 /** From less than a commit takes to more than versions are kept. */
 export const EXPIRY: Generators<{ expireInMs: number }> = {
-  expireInMs: oneIn(2, 1, 1, 5, 30, 300, 1500, 5000),
+  expireInMs: orNumber(oneIn(2, 1, 1, 5, 30, 300, 1500, 5000), Number.MIN_VALUE, TEN_YEARS_MS),
 };
 
 export const REPLICAS: Generators<{
@@ -75,7 +96,7 @@ export const REPLICAS: Generators<{
 }> = {
   replicaRead: oneIn(4, "leader", "follower", "any"),
   staleRead: oneIn(6, true, true, false),
-  matchLabels: oneIn<Record<string, string>>(16, { zone: "a" }, { host: "host1" }),
+  matchLabels: orExtreme(oneIn<Record<string, string>>(16, { zone: "a" }, { host: "host1" }), {}),
 };
 
 export const ISOLATION: Generators<{ isolation: "snapshot" | "serializable" | "read_committed" }> =
@@ -91,26 +112,26 @@ export const COMMIT: Generators<
 };
 
 export const RANGE: Generators<Record<"prefix" | "start" | "end", string>> = {
-  prefix: oneIn(3, ROOT, FIRST, `${ROOT}b/`, `${ROOT}b/1`),
-  start: oneIn(3, ...BOUNDS),
-  end: oneIn(3, ...BOUNDS),
+  prefix: bound(3, ROOT, FIRST, `${ROOT}b/`, `${ROOT}b/1`),
+  start: bound(3, ...BOUNDS),
+  end: bound(3, ...BOUNDS),
 };
 
 export const PAGING: Generators<
   Record<"reverse" | "keysOnly", boolean> & Record<"limit" | "pageSize", number> & { after: string }
 > = {
-  after: oneIn(4, ...BOUNDS),
-  limit: oneIn(3, 0, 1, 1, 2, 3),
+  after: bound(4, ...BOUNDS),
+  limit: orNumber(oneIn(3, 0, 1, 1, 2, 3), ...HUGE, Infinity),
   reverse: oneIn(2, true, true, false),
   keysOnly: oneIn(4, true, true, false),
-  pageSize: oneIn(3, 1, 2, 3),
+  pageSize: orNumber(oneIn(3, 1, 2, 3), 1, 2 ** 32 - 1),
 };
 
 type Bounds = Drawn<Record<"prefix" | "start" | "end" | "after", string> & { reverse: boolean }>;
 
 /** Adds the bounds that keep a range away from other callers' and other workloads' keys. */
-export const confined = <T extends Bounds>(range: T): T =>
-  (range.prefix ?? ROOT) === ROOT
+export const confined = <T extends Bounds>(range: T, hasAllKeys: boolean = false): T =>
+  !hasAllKeys && (range.prefix ?? ROOT) === ROOT
     ? { ...range, start: range.start ?? FIRST, end: range.end ?? END }
     : range;
 
@@ -123,7 +144,11 @@ export const selectionOf =
     (after === undefined || (reverse === true ? key < after : key > after));
 
 /** One value, which depends on the draws of `int32` alone. */
-export function sample<T>(arbitrary: Arbitrary<T>, int32: () => number): T {
+export function sample<T>(
+  arbitrary: Arbitrary<T>,
+  int32: () => number,
+  isExtreme: boolean = false,
+): T {
   const generator = { next: int32, clone: () => generator, getState: () => [] };
-  return arbitrary.generate(new Random(generator), undefined).value;
+  return arbitrary.generate(new (isExtreme ? ExtremeRandom : Random)(generator), undefined).value;
 }

@@ -1,4 +1,5 @@
 /** Makes client calls, and checks the error and the duration of each against the manual. */
+import { keyFromBytes } from "../../engine/base/bytes.ts";
 import type { Feature } from "../../engine/base/features.ts";
 import type { ClientError, FailureReason } from "../../engine/client/errors.ts";
 import type { Signal } from "../../engine/client/ports.ts";
@@ -107,10 +108,16 @@ export function ignore(error: unknown): undefined {
   return undefined;
 }
 
-export const textOf = (bytes: Uint8Array): string => String.fromCharCode(...bytes);
+export const textOf = (bytes: Uint8Array): string => keyFromBytes(bytes);
 
 export const describe = (method: string, ...args: readonly unknown[]): string =>
-  `${method}(${JSON.stringify(args).slice(1, -1)})`;
+  `${method}(${JSON.stringify(args, readable).slice(1, -1)})`;
+
+function readable(_name: string, value: unknown): unknown {
+  if (value === Infinity) return "Infinity";
+  const isLong = typeof value === "string" && value.length > 100;
+  return isLong ? `${value.slice(0, 8)}... (${value.length} bytes)` : value;
+}
 
 /** Calls with their arguments chosen. `Target` is what they are made on. */
 export type Step<Target = undefined> = (caller: Caller, target: Target) => Promise<unknown>;

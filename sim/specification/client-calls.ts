@@ -11,11 +11,13 @@ import {
   confined,
   type Drawn,
   EXPIRY,
+  HUGE,
   ISOLATION,
   KEYS,
   oneIn,
   optionsOf,
   type OptionsOf,
+  orNumber,
   RANGE,
   REPLICAS,
   selectionOf,
@@ -32,6 +34,7 @@ import {
   type Rule,
   UNSEEN_STAGES,
 } from "./caller.ts";
+import { either, EXTREME_KEYS } from "./extremes.ts";
 import { array, boolean, constant, constantFrom } from "./fast-check.ts";
 import type { Attempt, Moment, RangeDeletion } from "./history.ts";
 import { outcomeOf } from "./outcomes.ts";
@@ -54,7 +57,11 @@ import { watch } from "./watches.ts";
 /** A priority changes no result. */
 const BEGIN = { ...CALL, ...COMMIT, ...ISOLATION, ...REPLICAS, priority: constant(undefined) };
 /** `awaitOutcome` lifts the time limits that are judged here. `moved-keys.ts` checks it. */
-const RETRY = { ...BEGIN, attempts: oneIn(2, 1, 2, 5), awaitOutcome: constant(undefined) };
+const RETRY = {
+  ...BEGIN,
+  attempts: orNumber(oneIn(2, 1, 2, 5), 1, Infinity),
+  awaitOutcome: constant(undefined),
+};
 
 /** Returns the rule for a call that runs transactions of its own. */
 const writeRule = ({ host }: Caller, needs: Feature | false, stages: number): Rule => ({
@@ -131,6 +138,11 @@ export async function deleteRange(
   options: Drawn<OptionsOf<TxnClient["deleteRange"]>>,
 ): Promise<void> {
   const [what, span] = [describe("deleteRange", options), caller.open()];
+  if ((options.prefix ?? "") === "" && (options.start === undefined || options.end === undefined)) {
+    const deleting = caller.client.deleteRange({ ...options, signal: undefined });
+    const reason = await deleting.then(() => undefined, reasonOf);
+    return caller.expect(reason === "misuse", what, "lacks a bound, but is not refused");
+  }
   const [since, has, claim] = [caller.history.latest, selectionOf(options), newClaim(caller)];
   claim.ranges.push(has);
   let result: RangeDeletion["result"] = "failed";
@@ -293,7 +305,7 @@ export const CLIENT_CALLS: Record<keyof TxnClient, Generator> = {
   deleteRange: generator(
     2,
     { options: optionsOf<TxnClient["deleteRange"]>({ ...RETRY, ...RANGE }) },
-    (caller, { options }) => deleteRange(caller, confined(options)),
+    (caller, { options }) => deleteRange(caller, confined(options, caller.history.hasAllKeys)),
   ),
   watch: generator(
     0,
@@ -303,17 +315,19 @@ export const CLIENT_CALLS: Record<keyof TxnClient, Generator> = {
         from: anyMoment,
         snapshot: oneIn(2, true, true, false),
         progress: oneIn(2, true, true, false),
-        holdMs: constantFrom(undefined, 0, 2000, 2000),
-        bufferBytes: oneIn(3, 1 << 16),
-        timeoutMs: oneIn(4, 500, 5000),
+        holdMs: orNumber(constantFrom(undefined, 0, 2000, 2000), 1, 86_400_000),
+        bufferBytes: either<number | undefined>(oneIn(3, 1 << 16), oneIn(2, ...HUGE)),
+        timeoutMs: orNumber(oneIn(4, 500, 5000), 0, ...HUGE, Infinity),
         signal: oneIn(8, -1, 1, 500),
       }),
       restMs: constantFrom(0, 0, 20),
     },
     (caller, args) => {
-      const options = confined(args.options);
-      const key = KEYS.findLast(selectionOf(options));
-      return watch(caller, key ? options : { ...options, progress: true }, key, args.restMs);
+      const { hasAllKeys } = caller.history;
+      const options = confined(args.options, hasAllKeys);
+      const key = (hasAllKeys ? EXTREME_KEYS : KEYS).findLast(selectionOf(options));
+      const drawn = key === undefined ? { ...options, progress: true } : options;
+      return watch(caller, drawn, key, args.restMs);
     },
   ),
 };

@@ -145,7 +145,8 @@ export type Entry = Stamp | Read | Attempt | RangeDeletion | Watch | Flashback;
 
 /** A read or a watch begins now, or at or just before the last commit or expiry. */
 export const MOMENTS = ["now", "commit", "before commit", "expiry", "before expiry"] as const;
-export type Moment = (typeof MOMENTS)[number];
+/** `first` is the least timestamp. */
+export type Moment = (typeof MOMENTS)[number] | "first";
 
 /** A timestamp is Unix milliseconds above an 18-bit counter. */
 export const timeOf = (ts: bigint): number => Number(ts >> 18n);
@@ -172,6 +173,11 @@ export class History {
   #lastCommit: bigint | undefined;
   #expiries: number[] = [];
 
+  /** Whether nobody else writes any key, so that a range needs no bounds. */
+  get hasAllKeys(): boolean {
+    return this.roots.has("");
+  }
+
   add(entry: Entry): void {
     if (entry.type === "timestamp" && this.foreignTimestamps.has(entry.ts)) return;
     this.entries.push(entry);
@@ -188,6 +194,7 @@ export class History {
   timestampOf(moment: Moment | bigint): bigint | undefined {
     if (typeof moment === "bigint") return moment;
     if (moment === "now") return undefined;
+    if (moment === "first") return 1n;
     const ts = moment.endsWith("commit")
       ? this.#lastCommit
       : this.#expiries.map(timestampAt).findLast((edge) => edge <= this.latest);

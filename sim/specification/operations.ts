@@ -31,7 +31,11 @@ const READ_OPTIONS: readonly object[] = [{ after: ROOT }, { limit: 1 }, { revers
 const all = (caller: Caller, steps: readonly Step[]): Promise<unknown> =>
   Promise.all(steps.map((step) => step(caller, undefined).catch(ignore)));
 
-const several = (step: Generator["arbitrary"], minLength: number, maxLength: number): Generator =>
+export const several = (
+  step: Generator["arbitrary"],
+  minLength: number,
+  maxLength: number,
+): Generator =>
   generator(6, { steps: array(step, { minLength, maxLength }) }, (caller, { steps }) =>
     all(caller, steps),
   );

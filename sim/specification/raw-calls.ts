@@ -6,9 +6,11 @@ import {
   CALL,
   confined,
   type Drawn,
+  HUGE,
   oneIn,
   optionsOf,
   type OptionsOf,
+  orNumber,
   PAGING,
   RANGE,
   selectionOf,
@@ -38,12 +40,15 @@ const options =
   );
 const putOptions = optionsOf<RawClient["put" | "batchPut" | "compareAndSwap"]>({
   ...COMMON,
-  ttlSeconds: oneIn(4, 0, 1, 2, 1000),
+  ttlSeconds: orNumber(oneIn(4, 0, 1, 2, 1000), 0, ...HUGE),
 });
 const someKeys = array(anyKey, { maxLength: 6 });
 
-const allowed = <T extends Options>({ host }: RawKeys, drawn: T): T =>
-  host.hasFamilies ? drawn : { ...drawn, columnFamily: undefined };
+const allowed = <T extends Options>({ host }: RawKeys, drawn: T): T => {
+  const { hasFamilies, ownFamily = "default" } = host;
+  if (hasFamilies) return drawn;
+  return { ...drawn, columnFamily: ownFamily === "default" ? undefined : ownFamily };
+};
 
 const familyOf = (keys: RawKeys, drawn: Options): string =>
   allowed(keys, drawn).columnFamily ?? "default";
@@ -94,13 +99,10 @@ function finding(caller: Caller, keys: RawKeys, what: string, drawn: Options) {
   const span = caller.open();
   return (key: string, found: unknown, isRight: (value: RawValue, span: Span) => boolean): void => {
     const possible = keys.possible(familyOf(keys, drawn), key, caller.close(span));
+    if (possible.some((value) => isRight(value, span))) return;
     const texts = JSON.stringify(possible.map(({ text }) => text?.trimEnd()));
     const problem = `finds ${JSON.stringify(found)} for ${JSON.stringify(key)}, which has ${texts}`;
-    caller.expect(
-      possible.some((value) => isRight(value, span)),
-      what,
-      problem,
-    );
+    caller.host.fail(`${what} ${problem}`);
   };
 }
 
@@ -119,7 +121,8 @@ async function read(
   );
   const found = new Map(pairs.map(([key, value]) => [key, textOf(value)]));
   const [seen, expected] = [pairs.map(([key]) => key), asked.filter((key) => found.has(key))];
-  caller.expect(seen.join() === expected.join(), what, `returns ${JSON.stringify(seen)}`);
+  const isSame = seen.length === expected.length && seen.every((key, i) => key === expected[i]);
+  if (!isSame) caller.host.fail(`${what} ${describe("returns", ...seen)}`);
   for (const key of asked) {
     const isRight = ({ text }: RawValue): boolean =>
       found.get(key) === (drawn.keysOnly === true && text !== undefined ? "" : text);
@@ -132,7 +135,7 @@ export function rawScan(
   keys: RawKeys,
   range: Drawn<OptionsOf<RawClient["scan"]>>,
 ): Promise<void> {
-  const drawn = { ...confined(range) };
+  const drawn = { ...confined(range, keys.host.ownFamily !== undefined) };
   for (const name of ["prefix", "start", "end", "after"] as const)
     drawn[name] = keys.own(drawn[name]);
   const asked = keys.all.filter(selectionOf(drawn));
@@ -141,7 +144,7 @@ export function rawScan(
     const pairs: [string, Uint8Array][] = [];
     for await (const { key, value } of client.scan(given)) pairs.push([textOf(key), value]);
     const { limit = Infinity } = drawn;
-    if (pairs.length >= limit) asked.length = asked.indexOf(pairs[limit - 1]?.[0] ?? "") + 1;
+    if (pairs.length >= limit) asked.length = limit && asked.indexOf(pairs[limit - 1]![0]) + 1;
     return pairs;
   });
 }
@@ -233,7 +236,8 @@ const CALLS: Record<Exclude<keyof RawClient, "coprocessor">, Generator<RawKeys>>
     );
   }),
   deleteRange: generator(3, { start: anyKey, end: RANGE.end, options }, (caller, args, keys) => {
-    const [start, end] = [keys.own(args.start), keys.own(confined({ end: args.end }).end)];
+    const start = keys.own(args.start);
+    const end = keys.own(confined({ end: args.end }, keys.host.ownFamily !== undefined).end);
     const some = keys.all.filter(selectionOf({ start, end })).map((key) => [key] as const);
     return rawWrite(caller, keys, ["deleteRange", some, args.options], (client, given) =>
       client.deleteRange(start, end, given),

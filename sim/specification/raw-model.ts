@@ -1,12 +1,15 @@
 /** What the raw keys of one caller may hold. Its calls run one after another. */
-import type { RawClient } from "../../engine/client/raw/raw-client.ts";
+import type { RawClient, RawOptions } from "../../engine/client/raw/raw-client.ts";
 import { KEYS, ROOT } from "./arguments.ts";
+import { EXTREME_KEYS, LONGEST_KEY, MAX_RAW_KEY_BYTES } from "./extremes.ts";
 import type { Span } from "./history.ts";
 
 export interface RawHost {
   readonly client: RawClient;
   /** False where the other column families hold the records of transactions. */
   readonly hasFamilies: boolean;
+  /** Set if the caller has all keys of this column family, and draws extreme arguments. */
+  readonly ownFamily?: RawOptions["columnFamily"];
   readonly hasTtl: boolean;
   /** How many requests of the client have had no reply. */
   unanswered(): number;
@@ -39,11 +42,12 @@ export class RawKeys {
 
   constructor(host: RawHost, prefix: string) {
     [this.host, this.#prefix] = [host, prefix];
-    this.all = KEYS.map((key) => this.own(key));
+    this.all = (host.ownFamily === undefined ? KEYS : EXTREME_KEYS).map((key) => this.own(key));
   }
 
   /** Moves a generated key or bound to these keys. */
   own<T extends string | undefined>(key: T): T {
+    if (key === LONGEST_KEY) return key.padEnd(MAX_RAW_KEY_BYTES, "\xff") as T;
     return key?.replace(ROOT, this.#prefix) as T;
   }
 

@@ -174,7 +174,7 @@ const readsWith = (
     batchGet(caller, view, args.keys, args.options),
   ),
   scan: generator(4, { options: scanOptions, most: oneIn(6, 1, 2) }, (caller, args, view) =>
-    scan(caller, view, confined(args.options), args.most),
+    scan(caller, view, confined(args.options, caller.history.hasAllKeys), args.most),
   ),
 });
 

@@ -23,6 +23,11 @@ export interface WorkloadDefinition<Params> {
 /** Parameters that are numbers of clients. */
 export type Counts<Name extends string> = { readonly [N in Name]?: number };
 
+export interface ExtremeParams {
+  /** The specification's callers draw extreme arguments. Nobody else may write any key. */
+  readonly hasExtremes?: boolean;
+}
+
 export interface BoundParams {
   /** Whether the scenario has the default timeouts and no overload, as the failover bound needs. */
   readonly hasBounds?: boolean;

@@ -9,13 +9,14 @@ import { perRun } from "../kernel/run-state.ts";
 import type { Audit } from "../liveness/phase.ts";
 import type { Client } from "../kernel/world.ts";
 import { sample } from "../specification/arguments.ts";
+import { EXTREME_RAW_OPERATIONS, withExactArguments } from "../specification/extreme-calls.ts";
 import { History } from "../specification/history.ts";
 import { RAW_OPERATIONS, rawScan } from "../specification/raw-calls.ts";
 import { type RawHost, RawKeys } from "../specification/raw-model.ts";
 import { asyncAudit, asyncClient } from "./async-client.ts";
 import { callerOf, counted, SPECIFIED } from "./callers.ts";
 import { notingLosses, rawClusterOf, splitAt } from "./calls.ts";
-import type { ClientContext, Counts, WorkloadDefinition } from "./definition.ts";
+import type { ClientContext, Counts, ExtremeParams, WorkloadDefinition } from "./definition.ts";
 import { DelayedWrites } from "./delayed-writes.ts";
 import { untilItSucceeds } from "./leftovers.ts";
 import { failureOf, libraryOf } from "./library.ts";
@@ -24,11 +25,13 @@ import { failureOf, libraryOf } from "./library.ts";
 const THINK_US = 100_000;
 /** A client then takes new keys, and still returns to the old ones. */
 const CALLS_PER_RANGE = 30;
+/** With extreme arguments there are at most three clients, each with all keys of one of these. */
+const FAMILIES = ["default", "lock", "write"] as const;
 
 /** They need a cluster without transactions. */
-export const RAW_CALLS: WorkloadDefinition<Counts<"rawCallers">> = {
+export const RAW_CALLS: WorkloadDefinition<Counts<"rawCallers"> & ExtremeParams> = {
   count: ({ rawCallers = 0 }) => rawCallers,
-  client: (context) => rawClient(context, true),
+  client: (context) => rawClient(context, true, context.workload.hasExtremes),
   audit: rawAudit,
 };
 
@@ -41,16 +44,19 @@ export const RANGE_DELETES: WorkloadDefinition<Counts<"rangeDeleters">> = {
 
 const allRanges = perRun((): RawKeys[] => []);
 
-function rawClient(context: ClientContext, isAlone: boolean): Client {
+function rawClient(context: ClientContext, isAlone: boolean, hasExtremes = false): Client {
   const { world, node, name, thinkUs } = context;
   return asyncClient(world, node, name, (ports, operate) => {
     let unanswered = 0;
     const delayed = new DelayedWrites(ports);
     const counting = notingLosses(delayed.ports, () => (unanswered += 1));
     const cluster = rawClusterOf(world, counting);
+    const client = new RawClient(cluster);
+    let omitsUndefined = false;
     const host: RawHost = {
-      client: new RawClient(cluster),
-      hasFamilies: isAlone,
+      client: hasExtremes ? withExactArguments(client, () => omitsUndefined) : client,
+      hasFamilies: isAlone && !hasExtremes,
+      ownFamily: hasExtremes ? FAMILIES[context.index] : undefined,
       hasTtl: world.knobs.ttlEnabled,
       unanswered: () => unanswered,
       clockErrorMs: () =>
@@ -62,16 +68,18 @@ function rawClient(context: ClientContext, isAlone: boolean): Client {
     };
     const caller = callerOf(context, libraryOf(world, ports), new History());
     const ranges: RawKeys[] = [];
+    const operations = hasExtremes ? EXTREME_RAW_OPERATIONS : RAW_OPERATIONS;
     return operate(isAlone ? thinkUs : THINK_US, async (random, number) => {
-      if (ranges.length * CALLS_PER_RANGE <= number) {
+      omitsUndefined = number % 2 === 0;
+      if (hasExtremes ? ranges.length === 0 : ranges.length * CALLS_PER_RANGE <= number) {
         ranges.push(new RawKeys(host, `q/${name}/${10 + below(random, 90)}/${number}/`));
         allRanges(world).push(ranges.at(-1)!);
       }
       const keys = below(random, 4) === 0 ? pick(random, ranges) : ranges.at(-1)!;
-      const { kind, arbitrary } = pickNamed(random, "kind", RAW_OPERATIONS, (one) => one.kind);
+      const { kind, arbitrary } = pickNamed(random, "kind", operations, (one) => one.kind);
       const splits = isAlone && below(random, 4 * CALLS_PER_RANGE) === 0;
       const splitting = splits && failureOf(splitAt(cluster, pick(random, keys.all), true));
-      const step = sample(arbitrary, () => random.int32());
+      const step = sample(arbitrary, () => random.int32(), hasExtremes);
       delayed.beforeCall(random);
       if ((await counted(world, caller, `raw: ${kind}`, step(caller, keys))) === "ok")
         passed(world, SPECIFIED);

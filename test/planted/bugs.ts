@@ -38,6 +38,7 @@ import { COST_BUGS } from "./cost.ts";
 import { FEED_BUGS } from "./feed.ts";
 import { RELEASED_BUGS } from "./released.ts";
 import { COLLECTION_BUGS } from "./collections.ts";
+import { ARGUMENT_BUGS } from "./arguments.ts";
 import { CONNECTION_BUGS } from "./connections.ts";
 import { PASSING_FAULT_BUGS } from "./passing-faults.ts";
 import { GUARANTEE_BUGS } from "./guarantees.ts";
@@ -267,6 +268,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
   },
   ...STORAGE_BUGS,
   ...CONNECTION_BUGS,
+  ...ARGUMENT_BUGS,
   ...COLLECTION_BUGS,
   ...PASSING_FAULT_BUGS,
   ...GUARANTEE_BUGS,
