@@ -105,7 +105,9 @@ export const extremeArguments: Scenario = {
     lifeTimesMs: [1000, 600_000],
     thinkMs: 10,
   },
-  // Tables and chunks hold many of the longest keys, as they do in production.
+  // These two write keys of their own.
+  faults: dense.faults.filter(({ type }) => type !== "overload" && type !== "hold_window"),
+  // Tables hold many of the longest keys, as they do in production.
   settings: "usual",
   knobs: {
     ...dense.knobs,
