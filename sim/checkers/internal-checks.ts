@@ -29,6 +29,8 @@ export const INTERNAL_CHECKS = [
   "released locks",
   "retries",
   "job retries",
+  "repeated work",
+  "starvation",
   "table bounds",
   "replica bounds",
   "synced max_ts",

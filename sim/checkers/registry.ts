@@ -28,6 +28,8 @@ import { watchTableBounds } from "./bounds/tables.ts";
 import { watchReplicaBounds } from "./bounds/replicas.ts";
 import { watchMaxTsSyncs } from "./bounds/max-ts.ts";
 import { watchJobRetries } from "./resources/job-retries.ts";
+import { watchRepeatedWork } from "./progress/repeated-work.ts";
+import { watchStarvation } from "./progress/starvation.ts";
 import { watchOperators } from "./scheduling.ts";
 import { watchBorders } from "./borders.ts";
 import { watchRoutes } from "./routes.ts";
@@ -77,6 +79,8 @@ export const CHECKERS: readonly ((world: World) => void)[] = [
   watchReplicaBounds,
   watchMaxTsSyncs,
   watchJobRetries,
+  watchRepeatedWork,
+  watchStarvation,
   watchOperators,
   watchRoutes,
   watchBorders,

@@ -17,6 +17,34 @@ export const RESOURCE_BUGS: readonly PlantedBug[] = [
     scenarios: ["steady-reads"],
   },
   {
+    id: "L20",
+    name: "the receiver of a snapshot asks for the same piece again and again",
+    source: "design note 038",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/region/snapshot/receive.ts",
+        find: "if (chunk.sequence < incoming.wanted) {",
+        replace: "if (chunk.sequence <= incoming.wanted) {",
+      },
+    ],
+    scenarios: ["failover", "calm"],
+  },
+  {
+    id: "L21",
+    name: "a round of the split checker measures only its first region",
+    source: "design note 008",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/split/checker.ts",
+        find: "if (next === undefined) return endRound(turn);",
+        replace: "if (next === undefined || turn.sizes.done !== 0) return endRound(turn);",
+      },
+    ],
+    scenarios: ["raft-groups", "splits"],
+  },
+  {
     id: "L02",
     name: "a page of a scan is bounded in pairs but not in bytes",
     source: "SurrealDB #3457",

@@ -1,0 +1,94 @@
+/** What the checks of repeated work and starvation reject, and which faults excuse it. */
+import * as assert from "uvu/assert";
+import * as idMap from "../../engine/base/id-map.ts";
+import { countWork } from "../../sim/checkers/progress/repeated-work.ts";
+import { watchStarvation } from "../../sim/checkers/progress/starvation.ts";
+import { faultLog } from "../../sim/cluster/fault-log.ts";
+import { CALL_ENDED, STORE_STEPPED } from "../../sim/kernel/events.ts";
+import { emit } from "../../sim/kernel/run-state.ts";
+import { suite } from "../harness.ts";
+import { running, THREE, violation } from "./running.ts";
+
+const test = suite("sim/checkers: repeated work and starvation");
+
+const world = await running({ ...THREE, buggify: false }, false);
+const machine = world.stores[0]!;
+const [replica] = machine.seen.values();
+
+function verdict(times: number, act: (i: number) => void, fault?: object, own = world): string {
+  world.checks.violation = undefined;
+  faultLog(own).length = 0;
+  if (fault) faultLog(own).push({ event: fault as never, fromUs: 0, toUs: Infinity });
+  for (let i = 0; i < times; i++) act(i);
+  return violation(world);
+}
+
+test("only progress or a fault of the servers that it needs excuses repeated work", () => {
+  const work = (text: string, step: number) => (i: number) =>
+    countWork(world, { kind: "piece", node: "n", text, progress: step * i, needs: [machine] });
+  assert.is(verdict(6, work("a", 0)), "none");
+  assert.match(verdict(7, work("b", 0)), "b 7 times");
+  assert.is(verdict(20, work("c", 1)), "none");
+  assert.is(verdict(20, work("d", 0), { type: "pause", machine: machine.name }), "none");
+  assert.match(verdict(7, work("e", 0), { type: "pause", machine: "store 3" }), "e 7 times");
+});
+
+test("a client may not resolve the same lock or use an outdated route for ever", () => {
+  const calls = (response: object, isConcurrent: boolean) => () => {
+    const request = { context: { regionId: 9 }, keys: [], startVersion: 5n };
+    const id = isConcurrent ? 0 : world.nextCall++;
+    const call = { id, from: 99, to: machine, request: { method: "KvResolveLock", request } };
+    emit(world, CALL_ENDED, call as never, { type: "reply", reply: { response } } as never);
+  };
+  assert.is(verdict(30, calls({}, true)), "none");
+  assert.match(verdict(11, calls({}, false)), "resolves [] of 5");
+  assert.match(verdict(17, calls({ regionError: { epochNotMatch: {} } }, false)), "is redirected");
+});
+
+/** Half a minute of ticks, each with the state that `change` gives. */
+function starved(change: (i: number) => object, fault?: object): string {
+  const own = { ...world, moduleStates: new Map() };
+  watchStarvation(own);
+  const { config } = machine.state!;
+  const idle = { ...machine.state!, config: { ...config, tickMs: 500, split: { checkMs: 0 } } };
+  const step = { machine, inputs: [{ type: "tick" }], effects: [] };
+  const tick = (i: number): void =>
+    emit(own, STORE_STEPPED, { ...step, after: { ...idle, ...change(i) } } as never);
+  return verdict(60, tick, fault, own);
+}
+
+test("only a fault of its store's disk excuses a read that gets no slice", () => {
+  const read = (step: number) => (i: number) => ({
+    readPool: { tasks: [{ ticket: 7, slices: step * i }] },
+  });
+  assert.is(starved(read(1)), "none");
+  assert.match(starved(read(0)), "runs no slice of read 7");
+  assert.is(starved(read(0), { type: "hung_disk", machine: machine.name }), "none");
+  assert.match(starved(read(0), { type: "hung_disk", machine: "store 3" }), "read 7");
+});
+
+test("a region may wait for a slot or a heartbeat, unless another one passes it repeatedly", () => {
+  const { activity } = machine.state!.replicas;
+  /** Region 1 waits. Region 2 is served at each tick if `step` is 1. */
+  const waiting = (step: number, fields: (at: number) => object, list?: string) =>
+    starved((i) => {
+      const of = (id: number) => ({ ...replica, region: { id }, ...fields((id - 1) * step * i) });
+      const both = <T extends number | object>(value: (id: number) => T) =>
+        idMap.set(idMap.set(idMap.empty<T>(), 1, value(1)), 2, value(2));
+      const lists = list && { [list]: both((id) => (id - 1) * step * i) };
+      return {
+        replicas: { byId: both(of), activity: { ...activity, awake: idMap.empty(), ...lists } },
+      };
+    });
+  const leading = (reportedAt: number) => ({ raft: { role: "leader" }, reportedAt });
+  for (const [text, fields, list] of [
+    ["makes no snapshot of region 1", (since: number) => ({ outgoing: [{ since }] })],
+    ["lets region 1 wait", () => ({}), "queued"],
+    ["no heartbeat of region 1", leading, "awake"],
+  ] as const) {
+    assert.is(waiting(0, fields, list), "none");
+    assert.match(waiting(1, fields, list), text);
+  }
+});
+
+test.run();
