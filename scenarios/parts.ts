@@ -8,6 +8,7 @@ import type { Part } from "../sim/parts/part.ts";
 import { raftGroups } from "../sim/parts/raft/groups.ts";
 import { rawWriteBursts } from "../sim/parts/raw-writes/bursts.ts";
 import { schedulerPart } from "../sim/parts/scheduler/scheduler.ts";
+import { rareSequences } from "../sim/parts/sequences/sequences.ts";
 import { servicePart } from "../sim/parts/service/service.ts";
 import { rareStates, STATE_CHECKERS } from "../sim/parts/states/states.ts";
 import { storageLife } from "../sim/parts/storage/life.ts";
@@ -142,5 +143,15 @@ export const PART_SCENARIOS: readonly Scenario[] = [
     cluster: { stores: [1], members: [0], replicas: [1] },
     knobs: { ...raftGroupsScenario.knobs },
     supports: { debugger: false },
+  },
+  {
+    ...partScenario(
+      "rare-sequences",
+      "lost answers, large deletions and backup chains, in sequences that chance hardly makes",
+      rareSequences,
+    ),
+    cluster: { stores: [3], members: [1], replicas: [3] },
+    knobs: { ...transactionStoriesScenario.knobs, memtableBytes: 20_000 },
+    checkers: STATE_CHECKERS,
   },
 ];

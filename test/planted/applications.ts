@@ -88,14 +88,14 @@ export const APPLICATION_BUGS: readonly PlantedBug[] = [
     "held?.checkInserts(buffer);",
     "",
   ),
-  bugsOf("release 0.6.0", "swarm-transactions")(
+  bugsOf("release 0.6.0", "rare-sequences")(
     "own-writes-by-page",
     "later pages of a scan show the writes of its loop",
     "client/txn/transaction",
     "writes ??= this.#buffer.copy();",
     "writes = this.#buffer.copy();",
   ),
-  bugsOf("docs/build/client.md", "swarm-transactions")(
+  bugsOf("docs/build/client.md", "rare-sequences")(
     "outcome-ignored",
     "awaitOutcome runs a committed transaction again",
     "client/txn/retries",

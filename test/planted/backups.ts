@@ -125,7 +125,7 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
         replace: "noteCollected(turn, range, collectedTs * 0n);",
       },
     ],
-    scenarios: ["backups"],
+    scenarios: ["rare-sequences"],
   },
   {
     id: "B21",
@@ -139,7 +139,7 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
         replace: "ts >= 0n",
       },
     ],
-    scenarios: ["backups"],
+    scenarios: ["rare-sequences"],
   },
   {
     id: "B22",
@@ -219,7 +219,7 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
         replace: "if (info.puts === 0) yield*",
       },
     ],
-    scenarios: ["backups"],
+    scenarios: ["rare-sequences"],
   },
   {
     id: "B31",
@@ -261,7 +261,7 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
         replace: "",
       },
     ],
-    scenarios: ["backups"],
+    scenarios: ["rare-sequences"],
   },
   {
     id: "B34",
@@ -275,7 +275,7 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
         replace: "for (; at < 0; at++)",
       },
     ],
-    scenarios: ["restore-in-place"],
+    scenarios: ["rare-sequences"],
   },
   {
     id: "B35",

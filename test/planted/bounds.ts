@@ -11,7 +11,7 @@ const bug = (id: string, name: string, scenario: string, edit: Edit): PlantedBug
 });
 
 export const BOUND_BUGS: readonly PlantedBug[] = [
-  bug("I41", "a table's summary ignores overwritten versions", "churn-transactions", {
+  bug("I41", "a table's summary ignores overwritten versions", "mvcc-storage", {
     file: "engine/mvcc/summary.ts",
     find: "if (this.hasVersion) this.noteGarbage();",
     replace: "if (this.hasVersion && length < 0) this.noteGarbage();",
@@ -21,7 +21,7 @@ export const BOUND_BUGS: readonly PlantedBug[] = [
     find: "collectedTs: parent.collectedTs,",
     replace: "collectedTs: parent.collectedTs && 1n,",
   }),
-  bug("I43", "a new leader's max_ts counts as synced before PD answers", "bank", {
+  bug("I43", "a new leader's max_ts counts as synced before PD answers", "transaction-stories", {
     file: "engine/store/timestamps/max-ts.ts",
     find: "if (isSynced(turn, replica)) return;",
     replace: `const point = { term: current, mergedAt: replica.mergedAt };
@@ -33,7 +33,7 @@ export const BOUND_BUGS: readonly PlantedBug[] = [
     find: 'return sent.type === "moved" ? items : [];',
     replace: 'return sent.type === "moved" ? items.slice(0, 0) : [];',
   }),
-  bug("I45", "all keys are prewritten again if one region has changed", "bank", {
+  bug("I45", "all keys are prewritten again if one region has changed", "transaction-stories", {
     file: "engine/client/commit/commit.ts",
     find: "batches.filter((_, i) => done[i] !== true).flatMap",
     replace: "batches.flatMap",

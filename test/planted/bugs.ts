@@ -221,7 +221,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
         replace: "",
       },
     ],
-    scenarios: ["power-loss", "crash-storm"],
+    scenarios: ["mvcc-storage"],
   },
   {
     id: "S16",

@@ -16,7 +16,7 @@ export const PASSING_FAULT_BUGS: readonly PlantedBug[] = [
     find: '"table" in damage ? damage : damage.cause',
     replace: '"table" in damage ? undefined : damage.cause',
   }),
-  bug("PF2", "a compaction leaves out what it cannot read", "bad-reads", {
+  bug("PF2", "a compaction leaves out what it cannot read", "mvcc-storage", {
     file: "engine/storage/lsm/jobs/input.ts",
     find: "!coverAll(this.hidden, damage)",
     replace: "damage.offset < 0",

@@ -157,7 +157,7 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
         replace: "all.slice(0, oldest.length)",
       },
     ],
-    scenarios: ["load-splits"],
+    scenarios: ["store-load"],
   },
   {
     id: "P30",

@@ -6,7 +6,7 @@ import { suite } from "../harness.ts";
 import { BUGS } from "./bugs.ts";
 import { FOUND_BUGS } from "./found.ts";
 import { keptOf } from "./kept.ts";
-import { UNIT_TESTS } from "./unit-tests.ts";
+import { GROUPS, UNIT_TESTS } from "./unit-tests.ts";
 import { problemOf } from "./plant.ts";
 
 const test = suite("planted bugs");
@@ -36,6 +36,22 @@ test("each bug has a unit test or a schedule, which is not tied to a feature lev
     assert.is(kept === undefined, UNIT_TESTS.has(bug.id), bug.id);
     if (kept === undefined) continue;
     assert.is(kept.schedule.settings?.["featureLevel"], undefined, bug.id);
+  }
+});
+
+test("each bug without a schedule has one reason, which fits its edits and its test", () => {
+  const bugs = new Map([...BUGS, ...FOUND_BUGS].map((bug) => [bug.id, bug]));
+  for (const { kind, reason, tests } of GROUPS) {
+    assert.match(reason, /^[A-Z].{20,}\.$/);
+    for (const [id, [file]] of Object.entries(tests)) {
+      assert.ok(bugs.has(id), `${id} is no bug, or has two reasons`);
+      const isOutside = bugs.get(id)!.edits.every((edit) => !edit.file.startsWith("engine/"));
+      assert.is(isOutside, kind === "not of the engine", id);
+      bugs.delete(id);
+      if (kind !== "simulated") continue;
+      const source = readFileSync(join(root, `test/${file}.test.ts`), "utf8");
+      assert.match(source, /\b(runSeed|arbitraryScenario|explore)\(/, id);
+    }
   }
 });
 

@@ -91,7 +91,7 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
         replace: "const leased = leaseReadIndex(turn.draft, 0);",
       },
     ],
-    scenarios: STORMS,
+    scenarios: ["raft-groups", ...STORMS],
   },
   {
     id: "R16",

@@ -42,7 +42,7 @@ export const READ_BUGS: readonly PlantedBug[] = [
         replace: "const subrange = range;",
       },
     ],
-    scenarios: ["splits"],
+    scenarios: ["rare-sequences"],
   },
   {
     id: "C08",

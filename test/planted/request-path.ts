@@ -115,7 +115,7 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
         replace: "given.term > 0 && ",
       },
     ],
-    scenarios: ["specification"],
+    scenarios: ["rare-sequences"],
   },
   {
     id: "Y30",
@@ -129,7 +129,7 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
         replace: "fateOf(undefined, lost)",
       },
     ],
-    scenarios: ["specification"],
+    scenarios: ["rare-sequences"],
   },
   {
     id: "Y31",
@@ -143,7 +143,7 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
         replace: "target.appliedWrites",
       },
     ],
-    scenarios: ["specification"],
+    scenarios: ["rare-sequences"],
   },
   {
     id: "Y09",
@@ -171,7 +171,7 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
         replace: "return this.#startTs < transaction && false;",
       },
     ],
-    scenarios: ["specification"],
+    scenarios: ["rare-sequences"],
   },
   {
     id: "Y11",

@@ -182,7 +182,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
         replace: "",
       },
     ],
-    scenarios: ["late-calls"],
+    scenarios: ["rare-sequences"],
   },
   {
     id: "T17",

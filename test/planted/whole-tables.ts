@@ -197,7 +197,7 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
         replace: "if (end <= one.end) return one;",
       },
     ],
-    scenarios: ["swarm"],
+    scenarios: ["rare-sequences"],
   },
   {
     id: "G34",
@@ -239,7 +239,7 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
         replace: "record && { ...record, slots: forget(record, command.untilUs).slots }",
       },
     ],
-    scenarios: ["swarm"],
+    scenarios: ["rare-sequences"],
   },
   {
     id: "G20",
@@ -263,6 +263,6 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
     edits: [
       { file: "engine/region/lock-tombstones.ts", find: "keyAfter(below)", replace: "below" },
     ],
-    scenarios: ["swarm-transactions"],
+    scenarios: ["rare-sequences"],
   },
 ];
