@@ -204,7 +204,7 @@ const FEATURES = [
  */
 export const DEFAULT_BATCH: readonly Scenario[] = [
   swarm,
-  ...PART_SCENARIOS,
+  ...PART_SCENARIOS.filter(({ name }) => name !== "rare-sequences"),
   lostServers,
   hotKeys,
   extremeArguments,

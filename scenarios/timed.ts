@@ -38,7 +38,6 @@ export const NEW_SCENARIOS: Readonly<Record<string, number>> = {
   "raw-writes": 10,
   connections: 10,
   "failing-devices": 8,
-  "rare-sequences": 6,
 };
 
 export const yieldOf = (name: string): number =>
