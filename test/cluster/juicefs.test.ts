@@ -6,12 +6,14 @@ import { execFile } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join, relative } from "node:path";
+import { dirname, join, relative, resolve } from "node:path";
+import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import * as assert from "uvu/assert";
 import { waitFor } from "../../bench/cluster/processes.ts";
 import { regionOf } from "../../bench/cluster/region.ts";
 import { type Cluster, type ClusterPlan, startCluster } from "../../bench/cluster/rutile.ts";
+import { type Kind, KINDS } from "../../chaos/faults/kinds.ts";
 import { EMPTY_KEY } from "../../engine/base/bytes.ts";
 import { afterRun, counts, skip, suite } from "../harness.ts";
 
@@ -19,6 +21,16 @@ const test = suite("cluster/juicefs");
 
 const PATIENCE_MS = 600_000;
 const MIB = 1 << 20;
+const CLI = fileURLToPath(new URL("../../runtime/cli.js", import.meta.url));
+/** JuiceFS makes no raw write, takes no pessimistic lock, and commits by its prewrites. */
+const INAPPLICABLE: readonly Kind[] = [
+  "late-write",
+  "partial-batch",
+  "lost-lock",
+  "cut-off",
+  "rollback",
+];
+const MAX_SEEDS = 40;
 
 const binary = (): string => process.env["JUICEFS"] || skip("JUICEFS is not set");
 
@@ -129,6 +141,39 @@ test("fsck, gc and destroy list blocks in a region that is larger than a reply",
   await assertHolds(meta, at("source"), at("copy"));
   assert.match(await juicefs(meta, "destroy", "--force", meta, uuid!), "has been destroyed");
   await Promise.all([metadata.stop(), blocks.stop()]);
+});
+
+test("a volume keeps all that was copied to it under each kind of fault", async () => {
+  const directory = temporaryDirectory();
+  writeTree(join(directory, "source"), 60, 3000);
+  const shell = (script: string): string =>
+    `set -e; export vol=tikv://$RUTILE_PD/vol; jfs() { "$JUICEFS" --no-agent "$@"; }; ${script}`;
+  const setup = "rm -rf objects copy; jfs format --storage file --bucket $PWD/objects $vol vol";
+  // A fault can fail a command. A directory is not copied again once that has succeeded.
+  const copy = "for d in source/*; do until jfs sync $d/ jfs://vol/$d/; do sleep 1; done; done";
+  const check = `jfs sync jfs://vol/source/ copy/; diff -r source copy
+    jfs fsck $vol; jfs fsck --path / --recursive $vol`;
+  let left = KINDS.filter((kind) => !INAPPLICABLE.includes(kind));
+  for (let seed = 1; left.length > 0; seed++) {
+    assert.ok(seed <= MAX_SEEDS, `these faults have not acted: ${left.join(", ")}`);
+    const faults = [`--seed=${seed}`, `--faults=${left.join(",")}`, "--timeout=300"];
+    const commands = [
+      `--setup=${shell(setup)}`,
+      `--check=${shell(check)}`,
+      "sh",
+      "-c",
+      shell(copy),
+    ];
+    const options = { cwd: directory, env: { ...process.env, JUICEFS: resolve(binary()) } };
+    const args = [CLI, "chaos", ...faults, ...commands];
+    const { stdout } = await promisify(execFile)(process.execPath, args, options).catch(
+      (error: { stdout: string; stderr: string }) => {
+        throw new Error(error.stdout + error.stderr);
+      },
+    );
+    console.log(stdout.trim());
+    left = left.filter((kind) => !new RegExp(`[( ]${kind} \\d`).test(stdout));
+  }
 });
 
 test.run();
