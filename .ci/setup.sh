@@ -41,6 +41,19 @@ if [[ -z $SEAWEEDFS ]]; then
   conda+=(seaweedfs=4.18)
 fi
 
+# TiKV's Python client has wheels for only a few versions of Python.
+if ! python3 -c 'import ensurepip, sys; assert sys.version_info[:2] == (3, 11)' 2>/dev/null; then
+  PATH=$work/conda/bin:$PATH
+  conda+=(python=3.11)
+fi
+
+# For the scripts that run all of TiKV's clients.
+need_rust_and_java() {
+  PATH=$PATH:$work/conda/bin
+  command -v cargo >/dev/null || { conda+=(rust=1.90) && debian+=(cc:build-essential); }
+  command -v mvn >/dev/null && command -v javac >/dev/null || conda+=(openjdk=17 maven=3.9)
+}
+
 install_debian() {
   apt-get update -qq &&
     DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "$@" >/dev/null

@@ -13,7 +13,7 @@ export async function installPython(): Promise<string | { readonly missing: stri
   const environment = join(root, "dist", "python");
   const python = join(environment, "bin", "python");
   try {
-    if (!existsSync(python)) await exec("python3", ["-m", "venv", environment]);
+    if (!existsSync(python)) await exec("python3", ["-m", "venv", "--clear", environment]);
   } catch (error) {
     return { missing: `no python3 with venv on this machine (${firstLine(error)})` };
   }
