@@ -116,8 +116,7 @@ export class Run {
     await this.#cluster.open(sizeFor(KINDS), this.#intercept);
     const { pd } = this.#cluster;
     this.#programs = clients.map((client) => new Program(client, isRaw, pd));
-    const leader = await this.#cluster.api<{ client_urls: readonly string[] }>("leader");
-    await splitAt({ pds: [{ address: new URL(leader!.client_urls[0]!).host }] }, BORDERS, isRaw);
+    await splitAt({ pds: [{ address: await this.#leaderAddress() }] }, BORDERS, isRaw);
     const raw = isRaw ? connectRaw([pd]) : undefined;
     const txn = isRaw ? undefined : connectTxn([pd]);
     this.#closers.push(() => (raw ?? txn)!.close());
@@ -130,6 +129,16 @@ export class Run {
       const { outcome, text: why } = await connected;
       if (outcome !== "ok") throw new Error(`${client.name} has not connected: ${ending ?? why}`);
     }
+  }
+
+  async #leaderAddress(): Promise<string> {
+    let url: string | undefined;
+    await this.#cluster.waitFor(async () => {
+      url = (await this.#cluster.api<{ client_urls: readonly string[] }>("leader"))?.client_urls[0];
+      return url !== undefined;
+    }, ACTS_WITHIN_MS);
+    if (url === undefined) throw new Error("PD has no leader");
+    return new URL(url).host;
   }
 
   #modesOf({ client }: Program, kind?: Kind): readonly string[] {
