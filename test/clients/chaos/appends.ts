@@ -2,7 +2,8 @@
  * The transactional workload. Each transaction appends its number to the same keys, so the values
  * show which transactions have committed, in which order, and whether wholly.
  */
-import { DEFECTS, hasLostUpdate, hasSkippedCommit, hasSkippedRead } from "./defects.ts";
+import { DEFECTS, hasLostUpdate, hasResolvedUndecided } from "./defects.ts";
+import { hasSkippedCommit, hasSkippedRead } from "./defects.ts";
 import { describeCall, type History, isRead, keysRead, type Verdict } from "./history.ts";
 import type { Workload } from "./history.ts";
 import type { Call } from "./program.ts";
@@ -29,6 +30,7 @@ function judge(history: History, stored: ReadonlyMap<string, string>): Verdict {
     if (hasSkippedCommit(history, write, all)) defects.add(DEFECTS.skippedKeys);
     else if (lacking.every((key) => hasLostUpdate(history, write, key)))
       defects.add(DEFECTS.secondLock);
+    else if (hasResolvedUndecided(history, write)) defects.add(DEFECTS.resolvedLock);
     else problems.push(`${lacking.join(" and ")} lost ${describeCall(write)}`);
     excused.add(suffixOf(write));
   }

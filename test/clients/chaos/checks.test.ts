@@ -3,6 +3,7 @@
  */
 import { readFileSync } from "node:fs";
 import * as assert from "uvu/assert";
+import { Action } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { suite } from "../../harness.ts";
 import { appends } from "./appends.ts";
 import { DEFECTS } from "./defects.ts";
@@ -73,6 +74,30 @@ test("a skipped key needs its client, an outage of PD, and no success at a store
     { attempts: [attempt("success")] },
   ])
     assert.is(judged(rest), "wrong");
+});
+
+test("a partial commit is excused only by Rust's rollback after an undecided status", () => {
+  const at = (fromMs: number, method: string, request: object, response?: object) =>
+    ({ call: { method, request }, keys: [], fromMs, toMs: fromMs, response }) as unknown as Attempt;
+  const judged = ({ language = "Rust", action = 0, lockTs = 7n, commitVersion = 0n, ms = 2 }) => {
+    const attempts = [
+      at(0, "KvPrewrite", { startVersion: 7n, mutations: [{ value: Buffer.from("0,") }] }),
+      at(1, "KvCheckTxnStatus", { lockTs }, { action }),
+      at(ms, "KvResolveLock", { startVersion: 7n, commitVersion }),
+    ];
+    const rest = { language, attempts } as Partial<History>;
+    return judge(appends, ["append m 0,: ok"], { "a/0/0": "0," }, rest);
+  };
+  const action = Action.TTLExpirePessimisticRollback;
+  assert.is(judged({ action }), DEFECTS.resolvedLock);
+  for (const other of [
+    { language: "Go" },
+    { action: Action.TTLExpireRollback },
+    { lockTs: 8n },
+    { commitVersion: 9n },
+    { ms: 0 },
+  ])
+    assert.is(judged({ action, ...other }), "wrong");
 });
 
 test("each defect that excuses a failure is listed", () => {

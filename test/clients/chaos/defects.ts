@@ -2,6 +2,7 @@
  * Recognizes the defects of docs/reference/client-defects.md. Each needs its client, and evidence
  * from the relays or from the error that it is this defect and no other failure.
  */
+import { Action, type CheckTxnStatusResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { type Attempt, attemptsOf, type History, overlap } from "./history.ts";
 import type { Call } from "./program.ts";
 
@@ -9,6 +10,7 @@ import type { Call } from "./program.ts";
 export const DEFECTS = {
   skippedKeys: "skips that region's keys",
   secondLock: "Locks a key a second time",
+  resolvedLock: "takes an expired pessimistic lock for a rollback",
   refusedScan: "takes a region error for an empty region",
   lateWrite: "can arrive late",
   missingPrimary: "whose primary was never written",
@@ -61,8 +63,10 @@ function requestsOf({ attempts }: History, write: Call, method: string): readonl
   return attempts.filter((one) => one.call.method === method && startTsOf(one) === startTs);
 }
 
-const startTsOf = (attempt: Attempt | undefined): bigint | undefined =>
-  (attempt?.call.request as { startVersion?: bigint } | undefined)?.startVersion;
+export function startTsOf(attempt: Attempt | undefined): bigint | undefined {
+  const request = attempt?.call.request as { startVersion?: bigint; lockTs?: bigint } | undefined;
+  return request?.startVersion ?? request?.lockTs;
+}
 
 /** The client has gone on without the success of a prewrite, or of the primary's commit. */
 export function hasSkippedCommit(history: History, write: Call, keys: readonly string[]): boolean {
@@ -99,6 +103,26 @@ export function hasLostUpdate(history: History, write: Call, key: string): boole
         prewrite.fromMs < second.toMs &&
         history.outages.some((one) => overlap(one, { fromMs: first.fromMs, toMs: second.toMs })),
     ),
+  );
+}
+
+/** The answers to `CheckTxnStatus` after which a pessimistic transaction can still commit. */
+const UNDECIDED: readonly unknown[] = [
+  Action.TTLExpirePessimisticRollback,
+  Action.LockNotExistDoNothing,
+];
+
+/** The client has rolled back the locks of `write` after such an answer. */
+export function hasResolvedUndecided(history: History, write: Call): boolean {
+  const checks = requestsOf(history, write, "KvCheckTxnStatus").filter(({ response }) =>
+    UNDECIDED.includes((response as CheckTxnStatusResponse | undefined)?.action),
+  );
+  const isRollback = ({ call, fromMs }: Attempt): boolean =>
+    call.method === "KvResolveLock" &&
+    call.request.commitVersion === 0n &&
+    checks.some(({ toMs }) => toMs <= fromMs);
+  return (
+    history.language === "Rust" && requestsOf(history, write, "KvResolveLock").some(isRollback)
   );
 }
 

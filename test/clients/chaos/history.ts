@@ -14,6 +14,7 @@ export interface Attempt {
   toMs: number;
   /** What the client was told. After `nothing`, the request may still take effect. */
   answer: "success" | "refusal" | "nothing";
+  response?: unknown;
 }
 
 /** The time from a fault of nodes or leaders until the cluster serves again. Mutable. */

@@ -17,6 +17,7 @@ import { pick, pickWeighted, type Random, randomOf } from "../../../sim/base/ran
 import { requestOf } from "../../../sim/frontends/simulation/calls/requests.ts";
 import type { RealClient } from "../real-client.ts";
 import { appends } from "./appends.ts";
+import { startTsOf } from "./defects.ts";
 import type { Attempt, Outage } from "./history.ts";
 import { Program } from "./program.ts";
 import { registers } from "./registers.ts";
@@ -63,6 +64,8 @@ export class Run {
   readonly #aimed = new Set<Trial>();
   /** By the request of a drawn fault, its trial. */
   readonly #drawn = new WeakMap<object, Trial>();
+  /** By a transaction's start timestamp, its trial. Some of its requests name no key. */
+  readonly #owners = new Map<bigint | undefined, Trial>();
   readonly #running: Promise<void>[] = [];
   readonly #closers: (() => unknown)[] = [];
   #programs: readonly Program[] = [];
@@ -121,7 +124,11 @@ export class Run {
     const txn = isRaw ? undefined : connectTxn([pd]);
     this.#closers.push(() => (raw ?? txn)!.close());
     const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
-    this.#audit = async (keys) => {
+    this.#audit = async (keys, locks) => {
+      if (locks === true) {
+        const locking = await txn!.client.begin({ pessimistic: true });
+        await locking.lockKeys(keys).finally(() => locking.rollback());
+      }
       const pairs = await (raw?.client ?? (await txn!.client.snapshot())).batchGet(keys);
       return new Map(pairs.map(({ key, value }) => [text(key), text(value)]));
     };
@@ -218,11 +225,16 @@ export class Run {
     const keys = requestOf(call)?.keys ?? [];
     const fromMs = performance.now();
     const attempt: Attempt = { call, keys, fromMs, toMs: Infinity, answer: "nothing" };
-    this.#trialOf(keys)?.history.attempts.push(attempt);
+    const startTs = startTsOf(attempt);
+    const trial = this.#trialOf(keys) ?? this.#owners.get(startTs);
+    if (trial !== undefined && startTs !== undefined) this.#owners.set(startTs, trial);
+    trial?.history.attempts.push(attempt);
     const outcome = await this.#injector.intercept(exchange);
     attempt.toMs = performance.now();
-    if (outcome.ok && exchange.isOpen())
+    if (outcome.ok && exchange.isOpen()) {
       attempt.answer = isSuccess(outcome) ? "success" : "refusal";
+      attempt.response = outcome.response;
+    }
     return outcome;
   };
 }

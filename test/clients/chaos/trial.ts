@@ -15,8 +15,14 @@ export interface Round {
   endMs: number;
 }
 
-/** Reads keys with Rutile's client, which also resolves their locks. */
-export type Audit = (keys: readonly string[]) => Promise<ReadonlyMap<string, string>>;
+/**
+ * Reads keys with Rutile's client, which also resolves their locks. A read ignores pessimistic
+ * locks, so `locks` first takes and releases its own.
+ */
+export type Audit = (
+  keys: readonly string[],
+  locks?: boolean,
+) => Promise<ReadonlyMap<string, string>>;
 
 const PAUSE_MS = 200;
 /** Locks live for 20 s, and a later fault can leave new ones. */
@@ -94,7 +100,8 @@ export class Trial {
     if (defect !== undefined && !this.isAudited) {
       this.#verdict.defects.add(defect);
       this.isAudited = true;
-      await this.#audit(this.#workload.keys(this.history)).catch(() => undefined);
+      const locks = call.text.includes("PessimisticLockError");
+      await this.#audit(this.#workload.keys(this.history), locks).catch(() => undefined);
       this.isAudited = false;
     }
     return call;
