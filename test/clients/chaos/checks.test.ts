@@ -63,6 +63,13 @@ test("an older raw value is excused only by an attempt without an answer", () =>
   assert.is(judged("", "nothing"), "wrong");
 });
 
+test("a refused swap can have taken effect only if it was repeated", () => {
+  const judged = (...attempts: Attempt[]) =>
+    judge(registers, ["swap v0 a/0/0: ok a/0/0=v0"], { "a/0/0": "v0" }, { attempts });
+  assert.is(judged(attempt("success"), attempt("success")), "");
+  assert.is(judged(attempt("success")), "wrong");
+});
+
 test("a skipped key needs its client, an outage of PD, and no success at a store", () => {
   const outages = [{ kind: "pd-kill", fromMs: 0, toMs: 9 }] as const;
   const judged = (rest: Partial<History>) =>

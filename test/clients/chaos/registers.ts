@@ -9,7 +9,14 @@ import {
   hasSkippedWrite,
   mayArriveLate,
 } from "./defects.ts";
-import { describeCall, type History, isRead, keysRead, type Verdict } from "./history.ts";
+import {
+  attemptsOf,
+  describeCall,
+  type History,
+  isRead,
+  keysRead,
+  type Verdict,
+} from "./history.ts";
 import type { Workload } from "./history.ts";
 import type { Call } from "./program.ts";
 
@@ -37,8 +44,9 @@ function judge(history: History, stored: ReadonlyMap<string, string>): Verdict {
     const explains = (isCertain: (call: Call) => boolean): boolean => {
       const last = writes.findLastIndex(isCertain);
       const possible = writes.slice(Math.max(0, last)).filter((one) => {
-        // A swap that was repeated can be refused because of its own first attempt.
-        return !isRefusedSwap(one) || mayArriveLate(history, one, key);
+        // A swap that was repeated can be refused because of its own first attempt. The client
+        // may have given that up although the relay has passed its answer on.
+        return !isRefusedSwap(one) || attemptsOf(history, one, key).length > 1;
       });
       return (last < 0 && value === "") || possible.some((one) => valueOf(one) === value);
     };

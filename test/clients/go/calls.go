@@ -26,8 +26,10 @@ func serveCalls(call func(ctx context.Context, verb string, args [][]byte) (map[
 	for lines.Scan() {
 		words := strings.Fields(lines.Text())
 		go func() {
-			ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+			// An expired context would make the client avoid the store in all other calls.
+			ctx, cancel := context.WithCancel(context.Background())
 			defer cancel()
+			defer time.AfterFunc(callTimeout, cancel).Stop()
 			var args [][]byte
 			for _, word := range words[2:] {
 				args = append(args, []byte(word))
