@@ -12,16 +12,16 @@ import { GROUPS, type Kind, KINDS, sizeFor } from "../../../chaos/faults/kinds.t
 import { Workspace } from "../../../chaos/processes/workspace.ts";
 import { type Intercept, isSuccess } from "../../../chaos/relay/exchange.ts";
 import { Key } from "../../../engine/base/bytes.ts";
-import { connectRaw, connectTxn } from "../../../runtime/client/index.ts";
 import { pick, pickWeighted, type Random, randomOf } from "../../../sim/base/random.ts";
 import { requestOf } from "../../../sim/frontends/simulation/calls/requests.ts";
 import type { RealClient } from "../real-client.ts";
 import { appends } from "./appends.ts";
+import { type Auditor, connectAuditor } from "./audit.ts";
 import { startTsOf } from "./defects.ts";
 import type { Attempt, Outage } from "./history.ts";
 import { Program } from "./program.ts";
 import { registers } from "./registers.ts";
-import { type Audit, type Round, Trial } from "./trial.ts";
+import { type Round, Trial } from "./trial.ts";
 
 export interface Plan {
   readonly clients: readonly RealClient[];
@@ -37,9 +37,11 @@ const NODE_FAULTS: readonly Kind[] = [...GROUPS.crashes, ...GROUPS.pauses, ...GR
 /** These take long and exclude each other, so each is aimed at only one mode of a client. */
 const SLOW: readonly Kind[] = ["merge", "move", ...GROUPS.elections, ...NODE_FAULTS];
 /** Rust's raw scans and Java's snapshot scans go wrong in the last region, so it stays empty. */
-const BORDERS = ["m", "zz"].map(Key);
-/** The next kind begins while so many trials still wait for their fault. */
+export const BORDERS: readonly Key[] = ["m", "zz"].map(Key);
+/** The next kind begins when at most so many trials still wait for their fault. */
 const MAX_AIMED = 6;
+/** And when at most so many run. On a busy machine more would overload the relays, and never recover. */
+const MAX_RUNNING = 24;
 const ACTS_WITHIN_MS = 60_000;
 
 export function applies(kind: Kind, mode: string, isRaw: boolean): boolean {
@@ -67,9 +69,9 @@ export class Run {
   /** By a transaction's start timestamp, its trial. Some of its requests name no key. */
   readonly #owners = new Map<bigint | undefined, Trial>();
   readonly #running: Promise<void>[] = [];
-  readonly #closers: (() => unknown)[] = [];
+  #ended = 0;
   #programs: readonly Program[] = [];
-  #audit: Audit | undefined;
+  #auditor: Auditor | undefined;
 
   constructor(plan: Plan) {
     this.#plan = plan;
@@ -89,6 +91,7 @@ export class Run {
       );
       for (const trial of trials) this.#aimed.add(trial);
       await this.#cluster.waitFor(() => this.#aimed.size <= MAX_AIMED, ACTS_WITHIN_MS);
+      await this.#cluster.waitFor(() => this.trials.length - this.#ended <= MAX_RUNNING, Infinity);
     }
     await this.#cluster.waitFor(() => this.#aimed.size === 0, ACTS_WITHIN_MS);
     for (const kind of kinds.filter((one) => SLOW.includes(one))) {
@@ -108,7 +111,7 @@ export class Run {
 
   async close(): Promise<void> {
     for (const program of this.#programs) program.end();
-    await Promise.all(this.#closers.map((close) => close()));
+    await this.#auditor?.close();
     await this.#cluster.close();
     void this.#injector.heal();
     this.#workspace.clear();
@@ -120,18 +123,7 @@ export class Run {
     const { pd } = this.#cluster;
     this.#programs = clients.map((client) => new Program(client, isRaw, pd));
     await splitAt({ pds: [{ address: await this.#leaderAddress() }] }, BORDERS, isRaw);
-    const raw = isRaw ? connectRaw([pd]) : undefined;
-    const txn = isRaw ? undefined : connectTxn([pd]);
-    this.#closers.push(() => (raw ?? txn)!.close());
-    const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
-    this.#audit = async (keys, locks) => {
-      if (locks === true) {
-        const locking = await txn!.client.begin({ pessimistic: true });
-        await locking.lockKeys(keys).finally(() => locking.rollback());
-      }
-      const pairs = await (raw?.client ?? (await txn!.client.snapshot())).batchGet(keys);
-      return new Map(pairs.map(({ key, value }) => [text(key), text(value)]));
-    };
+    this.#auditor = connectAuditor(pd, isRaw);
     for (const { client, connected, ending } of this.#programs) {
       const { outcome, text: why } = await connected;
       if (outcome !== "ok") throw new Error(`${client.name} has not connected: ${ending ?? why}`);
@@ -161,9 +153,9 @@ export class Run {
     const id = this.trials.length;
     const history = { language, mode, id, calls: [], attempts: [], outages: this.#outages };
     const workload = this.#plan.isRaw ? registers : appends;
-    const trial = new Trial(program, round, history, workload, this.#audit!);
+    const trial = new Trial(program, round, history, workload, this.#auditor!);
     this.trials.push(trial);
-    this.#running.push(trial.run());
+    this.#running.push(trial.run().finally(() => (this.#ended += 1)));
     return trial;
   }
 

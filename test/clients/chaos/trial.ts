@@ -2,27 +2,19 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Acted } from "../../../chaos/faults/injector.ts";
 import type { Kind } from "../../../chaos/faults/kinds.ts";
+import type { Auditor } from "./audit.ts";
 import { unresolvedLock } from "./defects.ts";
 import { describeCall, type History, type Verdict, type Workload } from "./history.ts";
 import type { Call, Program } from "./program.ts";
 
 /** The fault that trials wait for. Mutable. */
 export interface Round {
-  /** Undefined for the trials that follow all faults. */
+  /** Undefined for trials without a fault of their own. */
   readonly kind: Kind | undefined;
   acted?: Acted;
   /** A call that begins after this time shows that the client has recovered. */
   endMs: number;
 }
-
-/**
- * Reads keys with Rutile's client, which also resolves their locks. A read ignores pessimistic
- * locks, so `locks` first takes and releases its own.
- */
-export type Audit = (
-  keys: readonly string[],
-  locks?: boolean,
-) => Promise<ReadonlyMap<string, string>>;
 
 const PAUSE_MS = 200;
 /** Locks live for 20 s, and a later fault can leave new ones. */
@@ -35,22 +27,29 @@ export class Trial {
   /** While true, the requests for its keys may be those of Rutile's client. */
   isAudited = false;
   readonly #workload: Workload;
-  readonly #audit: Audit;
+  readonly #auditor: Auditor;
   readonly #verdict: Verdict = { problems: [], defects: new Set() };
   #writes = 0;
 
-  constructor(program: Program, round: Round, history: History, workload: Workload, audit: Audit) {
+  constructor(
+    program: Program,
+    round: Round,
+    history: History,
+    workload: Workload,
+    auditor: Auditor,
+  ) {
     this.program = program;
     this.round = round;
     this.history = history;
     this.#workload = workload;
-    this.#audit = audit;
+    this.#auditor = auditor;
   }
 
   async run(): Promise<void> {
     const startMs = performance.now();
+    const awaitsFault = (): boolean => this.round.kind !== undefined && !this.round.acted;
     const limitMs = (): number =>
-      (this.round.acted === undefined ? startMs : this.round.endMs) + PATIENCE_MS;
+      Math.max(startMs, awaitsFault() ? 0 : this.round.endMs) + PATIENCE_MS;
     const work = async (): Promise<void> => {
       let hasWritten = false;
       while (performance.now() < limitMs() && this.program.ending === undefined) {
@@ -79,7 +78,7 @@ export class Trial {
       if (performance.now() > limitMs) problems.push(`no read back: ${describeCall(read)}`);
       await sleep(PAUSE_MS);
     }
-    const found = this.#workload.judge(this.history, await this.#audit(keys));
+    const found = this.#workload.judge(this.history, await this.#auditor.read(keys));
     return {
       problems: [...problems, ...found.problems],
       defects: new Set([...defects, ...found.defects]),
@@ -101,7 +100,7 @@ export class Trial {
       this.#verdict.defects.add(defect);
       this.isAudited = true;
       const locks = call.text.includes("PessimisticLockError");
-      await this.#audit(this.#workload.keys(this.history), locks).catch(() => undefined);
+      await this.#auditor.read(this.#workload.keys(this.history), locks).catch(() => undefined);
       this.isAudited = false;
     }
     return call;
