@@ -19,6 +19,8 @@ export class ClientCertificate {
   readonly #warned = new Set<string>();
   #options: TlsOptions;
   #expiry: Expiry | undefined;
+  /** The certificates that `#expiry` was read from. Parsing a bundle of authorities is slow. */
+  #parsed: { readonly ca?: string | undefined; readonly cert?: string | undefined } = {};
 
   /** Throws `misuse` if the options cannot work, and whatever their function throws. */
   constructor(given: TlsOptions | (() => TlsOptions), warn: (message: string) => void) {
@@ -54,7 +56,12 @@ export class ClientCertificate {
 
   /** The fields of an object are read each time too, because they may be getters. */
   #noteExpiry(): void {
-    this.#expiry = expiryOf({ ca: pemOf(this.#options.ca), cert: pemOf(this.#options.cert) });
+    const ca = pemOf(this.#options.ca)?.toString();
+    const cert = pemOf(this.#options.cert)?.toString();
+    if (ca !== this.#parsed.ca || cert !== this.#parsed.cert) {
+      this.#parsed = { ca, cert };
+      this.#expiry = expiryOf(this.#parsed);
+    }
     const text = describeExpiry(this.#expiry, Date.now());
     if (text !== undefined) this.#warnOnce(`tls.cert: ${text}`);
   }

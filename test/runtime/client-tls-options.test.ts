@@ -1,4 +1,5 @@
 /** A client with wrong `tls` options fails without retrying, and names the option. */
+import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { mock } from "node:test";
@@ -107,6 +108,23 @@ test("a store's handshake names an expired certificate, and takes a renewed one"
   assert.match(warnings.join(), /last result stays in use: tls\.key is not the key/);
   current = good;
   assert.is(await get(), "accepted");
+});
+
+test("a new connection reads the expiry again only if the certificates have changed", () => {
+  const tls = { ...good, ca: Buffer.from(good.ca) };
+  const certificate = new ClientCertificate(tls, () => undefined);
+  const isReadAgain = (): boolean => {
+    const { mock: checks } = mock.method(X509Certificate.prototype, "checkIssued");
+    certificate.forHandshake();
+    const count = checks.callCount();
+    checks.restore();
+    return count > 0;
+  };
+  assert.not(isReadAgain());
+  tls.cert = read("node");
+  assert.equal([isReadAgain(), isReadAgain()], [true, false]);
+  tls.ca.fill(" ");
+  assert.equal([isReadAgain(), isReadAgain()], [true, false]);
 });
 
 test.run();
