@@ -3,7 +3,7 @@
  * show which transactions have committed, in which order, and whether wholly.
  */
 import { DEFECTS, hasLostUpdate, hasResolvedUndecided } from "./defects.ts";
-import { hasSkippedCommit, hasSkippedRead } from "./defects.ts";
+import { hasCommitted, hasSkippedCommit, hasSkippedRead } from "./defects.ts";
 import { describeCall, type History, isRead, keysRead, type Verdict } from "./history.ts";
 import type { Workload } from "./history.ts";
 import type { Call } from "./program.ts";
@@ -27,10 +27,12 @@ function judge(history: History, stored: ReadonlyMap<string, string>): Verdict {
   for (const write of writes) {
     const lacking = all.filter((key) => !listOf(stored.get(key)).includes(suffixOf(write)));
     if (lacking.length === 0 || (lacking.length === all.length && write.outcome !== "ok")) continue;
-    if (hasSkippedCommit(history, write, all)) defects.add(DEFECTS.skippedKeys);
-    else if (lacking.every((key) => hasLostUpdate(history, write, key)))
-      defects.add(DEFECTS.secondLock);
-    else if (hasResolvedUndecided(history, write)) defects.add(DEFECTS.resolvedLock);
+    const unexplained = lacking.filter((key) => !hasLostUpdate(history, write, key));
+    const isStoresLoss = unexplained.some((key) => hasCommitted(history, write, key));
+    if (!isStoresLoss && hasSkippedCommit(history, write, all)) defects.add(DEFECTS.skippedKeys);
+    else if (unexplained.length === 0) defects.add(DEFECTS.secondLock);
+    else if (!isStoresLoss && hasResolvedUndecided(history, write))
+      defects.add(DEFECTS.resolvedLock);
     else problems.push(`${lacking.join(" and ")} lost ${describeCall(write)}`);
     excused.add(suffixOf(write));
   }

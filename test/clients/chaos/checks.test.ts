@@ -107,6 +107,52 @@ test("a partial commit is excused only by Rust's rollback after an undecided sta
     assert.is(judged({ action, ...other }), "wrong");
 });
 
+/** A request of the transaction `startVersion`, which appends "0,". */
+function served(method: string, startVersion: bigint, keys: string[], fromMs = 0, toMs = fromMs) {
+  const request = { startVersion, commitVersion: 0n, mutations: [{ value: Buffer.from("0,") }] };
+  return { call: { method, request }, keys, fromMs, toMs, answer: "success" } as unknown as Attempt;
+}
+
+test("neither a skipped key nor a rollback excuses the loss of a committed key", () => {
+  const [first, second] = KEYS as [string, string];
+  const committed = ["KvPrewrite", "KvCommit"].map((method) => served(method, 7n, [first, second]));
+  const response = { action: Action.TTLExpirePessimisticRollback };
+  const rollback = [
+    { ...served("KvCheckTxnStatus", 7n, []), response },
+    served("KvResolveLock", 7n, [], 1),
+  ];
+  const causes: [string, Partial<History>][] = [
+    [DEFECTS.skippedKeys, { outages: [{ kind: "pd-kill", fromMs: 0, toMs: 9 }] }],
+    [DEFECTS.resolvedLock, { attempts: [...committed, ...rollback] }],
+  ];
+  for (const [defect, cause] of causes) {
+    const rest = { language: "Rust" as const, attempts: committed, ...cause };
+    const judged = (stored: Record<string, string>) =>
+      judge(appends, ["append m 0,: ok"], stored, rest);
+    assert.is(judged({ [first]: "0,", [second]: "0," }), defect);
+    assert.is(judged({ [first]: "0," }), "wrong");
+    assert.is(judged({}), "wrong");
+  }
+});
+
+test("a lost update is excused by two locks of another transaction, and not by one that waits", () => {
+  const lock = (fromMs: number, toMs: number) =>
+    served("KvPessimisticLock", 8n, KEYS, fromMs, toMs);
+  const judged = (...locks: Attempt[]) =>
+    judge(
+      appends,
+      ["append m 0,: ok"],
+      {},
+      {
+        language: "Rust",
+        attempts: [served("KvPrewrite", 7n, KEYS, 2), served("KvCommit", 7n, KEYS, 3), ...locks],
+        outages: [{ kind: "store-kill", fromMs: 0, toMs: 9 }],
+      },
+    );
+  assert.is(judged(lock(0, 1), lock(4, 5)), DEFECTS.secondLock);
+  assert.is(judged(lock(0, 5)), "wrong");
+});
+
 test("each defect that excuses a failure is listed", () => {
   const page = new URL("../../../../docs/reference/client-defects.md", import.meta.url);
   for (const words of Object.values(DEFECTS)) assert.match(readFileSync(page, "utf8"), words);

@@ -68,6 +68,12 @@ export function startTsOf(attempt: Attempt | undefined): bigint | undefined {
   return request?.startVersion ?? request?.lockTs;
 }
 
+/** Whether a store has acknowledged the prewrite and the commit of this key. */
+export const hasCommitted = (history: History, write: Call, key: string): boolean =>
+  ["KvPrewrite", "KvCommit"].every((method) =>
+    requestsOf(history, write, method).some((one) => one.keys.includes(key) && succeeded(one)),
+  );
+
 /** The client has gone on without the success of a prewrite, or of the primary's commit. */
 export function hasSkippedCommit(history: History, write: Call, keys: readonly string[]): boolean {
   const commits = requestsOf(history, write, "KvCommit");
@@ -99,6 +105,7 @@ export function hasLostUpdate(history: History, write: Call, key: string): boole
     locks.some(
       (second) =>
         startTsOf(second) === startTsOf(first) &&
+        first.toMs <= second.fromMs &&
         first.fromMs < prewrite.fromMs &&
         prewrite.fromMs < second.toMs &&
         history.outages.some((one) => overlap(one, { fromMs: first.fromMs, toMs: second.toMs })),

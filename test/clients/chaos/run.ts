@@ -40,7 +40,10 @@ const SLOW: readonly Kind[] = ["merge", "move", ...GROUPS.elections, ...NODE_FAU
 export const BORDERS: readonly Key[] = ["m", "zz"].map(Key);
 /** The next kind begins when at most so many trials still wait for their fault. */
 const MAX_AIMED = 6;
-/** And when at most so many run. On a busy machine more would overload the relays, and never recover. */
+/**
+ * And when at most so many run. On a busy machine more would overload the relays, and never
+ * recover.
+ */
 const MAX_RUNNING = 24;
 const ACTS_WITHIN_MS = 60_000;
 
