@@ -46,14 +46,16 @@ test("a client may not resolve the same lock or use an outdated route for ever",
 });
 
 /** Half a minute of ticks, each with the state that `change` gives. */
-function starved(change: (i: number) => object, fault?: object): string {
+function starved(change: (i: number) => object, fault?: object, tickUs = 500_000): string {
   const own = { ...world, moduleStates: new Map() };
   watchStarvation(own);
   const { config } = machine.state!;
   const idle = { ...machine.state!, config: { ...config, tickMs: 500, split: { checkMs: 0 } } };
   const step = { machine, inputs: [{ type: "tick" }], effects: [] };
-  const tick = (i: number): void =>
+  const tick = (i: number): void => {
+    own.timeUs += tickUs;
     emit(own, STORE_STEPPED, { ...step, after: { ...idle, ...change(i) } } as never);
+  };
   return verdict(60, tick, fault, own);
 }
 
@@ -63,6 +65,7 @@ test("only a fault of its store's disk excuses a read that gets no slice", () =>
   });
   assert.is(starved(read(1)), "none");
   assert.match(starved(read(0)), "runs no slice of read 7");
+  assert.is(starved(read(0), undefined, 1000), "none", "early ticks are no long wait");
   assert.is(starved(read(0), { type: "hung_disk", machine: machine.name }), "none");
   assert.match(starved(read(0), { type: "hung_disk", machine: "store 3" }), "read 7");
 });

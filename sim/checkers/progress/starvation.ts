@@ -129,7 +129,9 @@ function audit(world: World, { machine, after }: StoreTransition, seen: Observed
       }
       const others = (wait.served ??= new Map<number, number>());
       for (const other of served) others.set(other, (others.get(other) ?? 0) + 1);
-      const waitedMs = seen.tickedMs - wait.sinceMs;
+      // Ticks can come early.
+      const elapsedMs = Math.floor((world.timeUs - wait.sinceUs) / 1000);
+      const waitedMs = Math.min(seen.tickedMs - wait.sinceMs, elapsedMs);
       const isStarved =
         waitedMs > patienceMs(after) && Math.max(0, ...others.values()) >= overtakings;
       const problem = isStarved ? `${text(id)} for ${waitedMs} ms` : undefined;
