@@ -16,7 +16,8 @@ import { afterTuple } from "../typed/tuple.ts";
 import { check, isMigrated } from "./audit.ts";
 import type { IndexLayout } from "./layout.ts";
 import { Maintenance } from "./maintenance.ts";
-import { changedByMigration, type View, viewOf } from "./readiness.ts";
+import { changedByMigration } from "./migration-check.ts";
+import { type View, viewOf } from "./readiness.ts";
 import { BATCH_KEYS, getPairs, isolated, OPTIONS, rangeAfter, readBatch } from "./reads.ts";
 import type { BuildOptions, BuildProgress, IndexCheck, MaintenanceOptions } from "./types.ts";
 

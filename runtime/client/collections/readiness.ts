@@ -1,6 +1,4 @@
 /** Decides whether an index may be read at the timestamp of a reader. */
-import type { Key } from "../../../engine/base/bytes.ts";
-import { MAX_TIMESTAMP } from "../../../engine/base/timestamp.ts";
 import { misuse } from "../../../engine/client/arguments.ts";
 import { connectionOf } from "../../../engine/client/connection.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
@@ -12,7 +10,6 @@ import type {
 import type { Cluster } from "../../../engine/client/routing/cluster.ts";
 import { VIEW } from "../../../engine/client/txn/internals.ts";
 import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
-import { changesEntries } from "./audit.ts";
 import {
   cachedDefinition,
   type Definition,
@@ -22,7 +19,8 @@ import {
   storedOf,
 } from "./definition.ts";
 import type { IndexLayout } from "./layout.ts";
-import { BATCH_KEYS, firstKey, isClient, isolated, readBatch } from "./reads.ts";
+import { checkMigration, remedyFor } from "./migration-check.ts";
+import { firstKey, isClient, isolated } from "./reads.ts";
 import { type Reader, stepOptions } from "./reads.ts";
 import { isTransaction, type Writer, writerOf } from "./writer.ts";
 
@@ -34,14 +32,6 @@ export interface View {
   /** Whether only an earlier version of the collection has built the index. */
   readonly isOfEarlierVersion: boolean;
 }
-
-const remedyFor = ({ name }: IndexLayout): string => `call indexes.${name}.build(client)`;
-
-export const changedByMigration = (index: IndexLayout): ClientError =>
-  new ClientError(
-    "refused",
-    `${index.title} is not ready, because a migration changes its entries: ${remedyFor(index)}`,
-  );
 
 export async function viewOf(
   from: Reader | TxnClient,
@@ -123,21 +113,4 @@ function checkTransaction(
       throw new ClientError("conflict", `${index.title} is no longer ready`);
     },
   });
-}
-
-/** No function can be compared with another, so each connection tries the first records once. */
-async function checkMigration(
-  cluster: Cluster,
-  index: IndexLayout,
-  { id }: StoredIndex,
-  snapshot: Snapshot,
-  options: ReadOptions,
-): Promise<void> {
-  const { schemaLeases } = cluster;
-  const layout = index.collection;
-  const key = `${layout.progressKeyOf(index.name)} ${id} ${layout.version}` as Key;
-  if (schemaLeases.get(key) !== undefined) return;
-  const { pairs } = await readBatch(snapshot, layout.records, { ...options, limit: BATCH_KEYS });
-  if (await changesEntries(index, snapshot, pairs, options)) throw changedByMigration(index);
-  schemaLeases.set(key, { readTs: snapshot.timestamp, until: MAX_TIMESTAMP });
 }

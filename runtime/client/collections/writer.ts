@@ -20,6 +20,7 @@ import { versionOf } from "../typed/version-header.ts";
 import { cachedDefinition, changeIndex, type Definition, mismatchOf } from "./definition.ts";
 import { LEASE_TIMESTAMPS, readDefinition, type StoredIndex, type Waiting } from "./definition.ts";
 import type { IndexLayout, Layout } from "./layout.ts";
+import { checkMigration } from "./migration-check.ts";
 import { stepOptions } from "./reads.ts";
 
 /** The records that a transaction remembers, so that a write need not read them again. */
@@ -166,8 +167,8 @@ export class Writer {
         old?.expiresAtMs === expiresAtMs &&
         bytes !== undefined &&
         versionOf(old.value) === versionOf(bytes);
-      for (const { name } of stored) {
-        const index = layout.indexes.get(name)!;
+      for (const one of stored) {
+        const index = layout.indexes.get(one.name)!;
         const from = old && index.entryOfStored(key, before);
         const to = bytes && index.entryOf(key, after);
         if (from === to && keepsEntries) continue;
@@ -176,7 +177,12 @@ export class Writer {
             from,
             index.isUnique ? await this.#release(index, from, key, options) : "delete",
           ]);
-        if (to !== undefined && index.isUnique) await this.#claim(index, to, key, options);
+        if (to !== undefined && index.isUnique) {
+          // An older record with the same value may have its entry under another key.
+          if (one.state === "ready" && one.version < layout.version)
+            await checkMigration(cluster, index, one, this.#newest(), options);
+          await this.#claim(index, to, key, options);
+        }
         if (to !== undefined) changes.push([to, index.pointerTo(key)]);
       }
     }
