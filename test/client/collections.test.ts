@@ -298,6 +298,7 @@ test("a forged or foreign cursor is refused, or stays within the bounds", () =>
       await failure(list.page(client, { cursor: next }), "misuse", /cursor/);
     for (const cursor of ["x", `${next}A`, `${next}=`, 7 as never, [next] as never])
       await failure(byDepot.page(client, { cursor }), "misuse", /cursor/);
+    await failure(byDepot.page(client, { offset: 1 } as never), "misuse", /offset.*use cursor/);
     await failure(byDepot.page(client, { cursor: next, reverse: true }), "misuse", /direction/);
     await failure(parcels.page(client, { limit: 0 }), "misuse", /limit/);
     await failure(byDepot.get(client, ["a"]), "misuse", /must be unique/);

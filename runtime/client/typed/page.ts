@@ -10,6 +10,8 @@ import type { TupleFormat } from "./tuple.ts";
 
 const DEFAULT_LIMIT = 100;
 const MAX_LIMIT = 10_000;
+/** Other ways to say where a page begins. */
+const POSITIONS = ["after", "startAfter", "offset", "skip"];
 
 export const cursorAt = (last: Key, reverse: boolean | undefined): string =>
   Buffer.from((reverse === true ? "<" : ">") + last, "latin1").toString("base64url");
@@ -25,7 +27,8 @@ export function pageRequestOf<Options extends PageOptions<any>>(
 } {
   if (!isRecord(options)) misuse("options", "an object", options);
   const { cursor, limit: given, ...rest } = options;
-  if (!isAbsent(options["after"])) misuse("after", "left out: use cursor", options["after"]);
+  for (const name of POSITIONS)
+    if (!isAbsent(options[name])) misuse(name, "left out in a page (use cursor)", options[name]);
   const limit = whole("limit", given ?? DEFAULT_LIMIT, 1, MAX_LIMIT);
   if (isAbsent(cursor) || cursor === "") return { limit, last: undefined, rest };
   const text = typeof cursor === "string" ? cursor : "";
