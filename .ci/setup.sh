@@ -49,7 +49,7 @@ fi
 
 # For the scripts that run all of TiKV's clients.
 need_rust_and_java() {
-  PATH=$PATH:$work/conda/bin
+  PATH=$work/conda/bin:$PATH
   command -v cargo >/dev/null || { conda+=(rust=1.90) && debian+=(cc:build-essential); }
   command -v mvn >/dev/null && command -v javac >/dev/null || conda+=(openjdk=17 maven=3.9)
 }
