@@ -44,6 +44,8 @@ export interface Result {
 
 const MAX_LISTED = 30;
 const MAX_OTHERS = 5;
+/** The shell has not found a command. */
+const NOT_FOUND = "exited with status 127";
 /** A program counts as hung only after so long without a fault. Locks live for up to 20 s. */
 const CALM_MS = 30_000;
 
@@ -97,6 +99,8 @@ export async function run(workspace: Workspace, commands: Commands, plan: Plan):
       await resolveLocks(cluster.pd, [...unanswered, ...last.flatMap(({ txn }) => txn ?? [])]);
     }
     const checked = failure === undefined && check !== undefined ? await launch(check) : undefined;
+    if (checked?.problem === NOT_FOUND)
+      throw new RunFailure(`the check ${NOT_FOUND}\n${checked.output}`.trim());
     if (checked?.problem !== undefined) failure = { ...checked, step: "check" };
     const request = { kind: "commit", keys: [], tables: [] } as const;
     const others = unanswered.map((txn) => `  ${describeTarget({ txn, request })}: ${fateOf(txn)}`);

@@ -57,8 +57,9 @@ export async function runProgram(workspace: Workspace, launch: Launch): Promise<
   if (child.pid !== undefined) groups.add(child.pid);
   findGroups();
   const exited = new Promise<string | undefined>((resolve, reject) => {
+    const hint = file.includes(" ") ? ". Put no quotes around a program with its arguments" : "";
     child.once("error", (error) =>
-      reject(new RunFailure(`cannot start ${file}: ${problemOf(error)}`)),
+      reject(new RunFailure(`cannot start ${file}: ${problemOf(error)}${hint}`)),
     );
     child.once("exit", (status, signal) => {
       if (signal !== null) resolve(`was killed by ${signal}`);

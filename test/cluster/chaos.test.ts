@@ -86,6 +86,8 @@ test("a run that cannot be made has status 2", async () => {
   assert.match(await chaos(2, "--check", "", "true"), /--check is empty/);
   assert.match(await chaos(2, "--out", "missing/a.json", "true"), /cannot write missing/);
   assert.match(await chaos(2, "--", "./missing"), /^error: cannot start \.\/missing/);
+  assert.match(await chaos(2, "--", "echo hi"), /Put no quotes/);
+  assert.match(await chaos(2, "--check", "./missing", "true"), /the check exited with status 127/);
   const said = await chaos(2, "--setup", "echo why; exit 3", "true");
   assert.is(said, "error: the setup exited with status 3\nwhy\n");
 });
