@@ -11,13 +11,10 @@ import { arbitraryScenario, shrinkFaults } from "rutile/sim/fast-check";
 const isolation = process.argv[2] ?? "snapshot";
 const RUNS = 10;
 const accounts = subspace("accounts", { key: ["integer"], value: codecs.json() });
+const total = async (t) => (await accounts.get(t, [1])) + (await accounts.get(t, [2]));
 
 async function openAccounts(t) {
   for (const account of [1, 2]) await accounts.put(t, [account], 50);
-}
-
-async function total(t) {
-  return (await accounts.get(t, [1])) + (await accounts.get(t, [2]));
 }
 
 /**
