@@ -289,19 +289,23 @@ test("an index that is declared differently is refused until it is dropped", () 
     assert.equal(await idsOf(byCode.scan(client)), [1, 2]);
   }));
 
+const secondVersion = (
+  prefix: ReturnType<typeof releases>["prefix"],
+  step: (old: Parcel) => Parcel,
+) =>
+  collection(prefix, {
+    key: ["integer"],
+    value: codecs.json<Parcel>(),
+    version: 2,
+    migrations: { 2: step },
+    indexes: { byCode: { key: ["string"], of: (p) => [p.code], unique: true } },
+  });
+
 test("a migration keeps an index ready unless it changes the entries", () =>
   cluster.run(async (client, ports) => {
     const { older, prefix } = releases();
-    const migrated = (step: (old: Parcel) => Parcel) =>
-      collection(prefix, {
-        key: ["integer"],
-        value: codecs.json<Parcel>(),
-        version: 2,
-        migrations: { 2: step },
-        indexes: { byCode: { key: ["string"], of: (p) => [p.code], unique: true } },
-      });
     await older.put(client, [1], { code: "A" });
-    const added = migrated((old) => ({ ...old, depot: "main" }));
+    const added = secondVersion(prefix, (old) => ({ ...old, depot: "main" }));
     const other = cluster.clientOf(ports);
     const found = await added.indexes.byCode.get(other, ["A"]);
     assert.equal(found?.value, { code: "A", depot: "main" });
@@ -309,7 +313,7 @@ test("a migration keeps an index ready unless it changes the entries", () =>
     await added.put(other, [3], { code: "new" });
     assert.equal(await added.indexes.byCode.check(client), EXACT);
     await added.delete(client, [3]);
-    const lowered = migrated((old) => ({ code: old.code.toLowerCase() }));
+    const lowered = secondVersion(prefix, (old) => ({ code: old.code.toLowerCase() }));
     const { byCode } = lowered.indexes;
     const duplicate = () => lowered.put(client, [2], { code: "a" });
     await failure(duplicate(), "refused", /a migration changes its entries.*build/);
@@ -319,6 +323,47 @@ test("a migration keeps an index ready unless it changes the entries", () =>
     await failure(duplicate(), "exists", /the same value/);
     await failure(older.put(client, [2], { code: "B" }), "refused", /for version 2: upgrade/);
     await failure(older.indexes.byCode.get(client, ["A"]), "refused", /for version 2: upgrade/);
+  }));
+
+test("a record that a migration rejects fails no call for other records", () =>
+  cluster.run(async (client, ports) => {
+    const { older, prefix } = releases();
+    await older.put(client, [1], { code: "" });
+    await older.put(client, [2], { code: "b" });
+    const checked = (old: Parcel): Parcel => {
+      if (old.code === "") throw new Error("no code");
+      return old;
+    };
+    const newer = secondVersion(prefix, checked);
+    const other = cluster.clientOf(ports);
+    await newer.put(other, [3], { code: "c" });
+    await failure(newer.put(other, [4], { code: "b" }), "exists", /the same value/);
+    assert.equal((await newer.indexes.byCode.get(other, ["b"]))?.key, [2]);
+    await failure(newer.get(other, [1]), "misuse", /no code/);
+    const raised = secondVersion(prefix, (old) => ({ code: checked(old).code.toUpperCase() }));
+    const write = raised.put(cluster.clientOf(ports), [4], { code: "B" });
+    await failure(write, "refused", /a migration changes its entries.*build.*or drop it/);
+  }));
+
+test("an index that is replaced before a migration lets all writes go on", () =>
+  cluster.run(async (client, ports) => {
+    const { older, prefix } = releases();
+    await older.put(client, [1], { code: "A" });
+    const declared = { key: ["integer"], value: codecs.json<Parcel>() } as const;
+    const unique = { key: ["string"], unique: true } as const;
+    const byLower = { ...unique, of: (p: Parcel) => [p.code.toLowerCase()] as const };
+    const byCode = { ...unique, of: (p: Parcel) => [p.code] as const };
+    const both = collection(prefix, { ...declared, indexes: { byCode, byLower } });
+    await both.indexes.byLower.build(client);
+    await both.indexes.byCode.drop(client);
+    const migrations = { 2: (old: Parcel) => ({ code: old.code.toLowerCase() }) };
+    const newer = collection(prefix, { ...declared, version: 2, migrations, indexes: { byLower } });
+    const other = cluster.clientOf(ports);
+    await newer.put(other, [2], { code: "b" });
+    await both.put(client, [3], { code: "C" });
+    for (const code of ["a", "c"])
+      await failure(newer.put(other, [4], { code }), "exists", /the same value/);
+    assert.equal(await newer.indexes.byLower.check(other), EXACT);
   }));
 
 test("a serializable transaction does not rely on an index that was dropped before its commit", () =>

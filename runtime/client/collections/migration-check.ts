@@ -1,6 +1,7 @@
 /** Refuses to rely on an index of an earlier version whose entries a migration changes. */
 import type { Key } from "../../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP } from "../../../engine/base/timestamp.ts";
+import type { Pair } from "../../../engine/client/bytes.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import type { ReadOptions, Snapshot } from "../../../engine/client/reads/snapshot.ts";
 import type { Cluster } from "../../../engine/client/routing/cluster.ts";
@@ -14,8 +15,19 @@ export const remedyFor = ({ name }: IndexLayout): string => `call indexes.${name
 export const changedByMigration = (index: IndexLayout): ClientError =>
   new ClientError(
     "refused",
-    `${index.title} is not ready, because a migration changes its entries: ${remedyFor(index)}`,
+    `${index.title} is not ready, because a migration changes its entries: ` +
+      `${remedyFor(index)}, or drop it if another index replaces it`,
   );
+
+/** A record that this version rejects fails its own reads, and must not fail those of others. */
+function isReadable(index: IndexLayout, { key, value }: Pair): boolean {
+  try {
+    index.entryOf(key, index.collection.values.decode(key, value));
+    return true;
+  } catch {
+    return false;
+  }
+}
 
 /** No function can be compared with another, so each connection tries the first records once. */
 export async function checkMigration(
@@ -30,6 +42,7 @@ export async function checkMigration(
   const key = `${layout.progressKeyOf(index.name)} ${id} ${layout.version}` as Key;
   if (schemaLeases.get(key) !== undefined) return;
   const { pairs } = await readBatch(snapshot, layout.records, { ...options, limit: BATCH_KEYS });
-  if (await changesEntries(index, snapshot, pairs, options)) throw changedByMigration(index);
+  const readable = pairs.filter((record) => isReadable(index, record));
+  if (await changesEntries(index, snapshot, readable, options)) throw changedByMigration(index);
   schemaLeases.set(key, { readTs: snapshot.timestamp, until: MAX_TIMESTAMP });
 }
