@@ -31,6 +31,14 @@ test("only progress or a fault of the servers that it needs excuses repeated wor
   assert.is(verdict(20, work("c", 1)), "none");
   assert.is(verdict(20, work("d", 0), { type: "pause", machine: machine.name }), "none");
   assert.match(verdict(7, work("e", 0), { type: "pause", machine: "store 3" }), "e 7 times");
+  const needing = (text: string, change: object) => () => {
+    const needs = [{ ...machine, ...change }];
+    countWork(world, { kind: "piece", node: "n", text, needs });
+  };
+  assert.is(verdict(20, needing("f", { status: "down" })), "none");
+  assert.is(verdict(20, needing("g", { status: "paused" })), "none");
+  assert.match(verdict(7, needing("h", { status: "down", starts: 0 })), "h 7 times");
+  assert.match(verdict(7, needing("i", { status: "broken" })), "i 7 times");
 });
 
 test("a client may not resolve the same lock or use an outdated route for ever", () => {

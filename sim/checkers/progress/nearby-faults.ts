@@ -46,6 +46,8 @@ export function hasFault(world: World, servers: readonly Machine[], sinceUs: num
   const isHit = (server: Machine): boolean =>
     leftOutOf(world).has(server) ||
     server.losses.length > 0 ||
+    // A workload crashes and pauses servers without an entry in the log of faults.
+    (server.starts > 0 && (server.status === "down" || server.status === "paused")) ||
     (server.starts > 1 && server.startedUs >= sinceUs) ||
     hasDiskFault(world, server, sinceUs) ||
     servers.some(({ node }) => (links.get(linkOf(world, server.node, node)) ?? -1) >= sinceUs);
