@@ -146,8 +146,8 @@ export const RESOURCE_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/region/snapshot/send.ts",
-        find: "|| isRemoved(replica, to)",
-        replace: "|| (to < 0 && isRemoved(replica, to))",
+        find: "if (isRemoved(replica, to) ||",
+        replace: "if ((sending !== undefined && isRemoved(replica, to)) ||",
       },
     ],
     scenarios: ["late-removals"],

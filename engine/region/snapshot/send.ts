@@ -261,13 +261,12 @@ export function tickSending(turn: Turn, replica: Replica): Sent {
   let current = replica;
   for (const snapshot of replica.outgoing) {
     const { sending, to } = snapshot;
-    if (sending === undefined) {
-      // A follower that still needs a snapshot gets it from the new leader.
-      if (!isLeader(replica.raft) || isRemoved(replica, to)) {
-        current = withOutgoing(current, snapshot, undefined);
-      }
+    // A follower whose transfer has not begun gets its snapshot from the new leader.
+    if (isRemoved(replica, to) || (sending === undefined && !isLeader(replica.raft))) {
+      current = withOutgoing(current, snapshot, undefined);
       continue;
     }
+    if (sending === undefined) continue;
     if (now - sending.cutAt > snapshotGiveUpMs) {
       const hint = sending.sequence === 0 ? ", perhaps because it is busy with others" : "";
       const cause = `store ${storeOf(replica, to)} does not acknowledge it${hint}`;
@@ -287,6 +286,6 @@ export function tickSending(turn: Turn, replica: Replica): Sent {
   return { replica: next.replica, inputs: [...inputs, ...next.inputs] };
 }
 
-/** No snapshot will ever list such a peer, so its request would wait for ever. */
+/** No new snapshot lists such a peer, and it acknowledges no piece once it is destroyed. */
 const isRemoved = ({ region, raft }: Replica, peer: PeerId): boolean =>
   !region.peers.some(({ id }) => id === peer) && !raft.peers.some((other) => other.peer === peer);

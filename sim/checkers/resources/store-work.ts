@@ -91,6 +91,7 @@ function senderProblem(
       const hasEnded =
         own?.status === "done" ||
         own?.status === "refused" ||
+        !after.region.peers.some(({ id }) => id === to) ||
         nowMs - old.cutAt > config.region.snapshotGiveUpMs;
       if (!hasEnded) return `abandons its snapshot for peer ${to}`;
     } else if (own?.status === "writing") {

@@ -10,7 +10,7 @@ import {
   withGenerationTicket,
   type Sent,
 } from "../../../engine/region/snapshot/generation.ts";
-import type { Replica } from "../../../engine/region/replica.ts";
+import { type Replica, withReplica } from "../../../engine/region/replica.ts";
 import { applyStateOf } from "../../../engine/region/snapshot/restore.ts";
 import {
   onAck,
@@ -204,6 +204,24 @@ test("a piece without an answer is sent again, and the transfer given up in the 
   );
   sender.tick(20_000);
   assert.equal(sender.inputs, [`${sender.peer(0)} false`]);
+});
+
+test("a transfer ends at the next tick after its peer is removed", () => {
+  const sender = new Sender();
+  const [removed, kept] = [sender.peer(0), sender.peer(1)];
+  for (const peer of [removed, kept]) sender.start(peer);
+  sender.make(5, 6);
+  const { region, raft } = sender.replica;
+  sender.replica = withReplica(sender.replica, {
+    region: { ...region, peers: region.peers.filter(({ id }) => id !== removed) },
+    raft: { ...raft, peers: raft.peers.filter(({ peer }) => peer !== removed) },
+  });
+  sender.tick(1);
+  assert.equal(
+    sender.replica.outgoing.map(({ to }) => to),
+    [kept],
+  );
+  assert.equal([sender.inputs, sender.turn.problems], [[], []]);
 });
 
 test("time in transit counts towards no timeout, and time without an answer still does", () => {
