@@ -15,6 +15,7 @@ import { storageLife } from "../sim/parts/storage/life.ts";
 import { loadTrials } from "../sim/parts/store-load/trials.ts";
 import { transactionStories } from "../sim/parts/transactions/stories.ts";
 import type { Scenario } from "../sim/runs/scenario.ts";
+import { MAX_STORES } from "../sim/runs/supported-options.ts";
 import { SCHEDULER_EVENTS } from "./scheduler.ts";
 
 export const partScenario = (name: string, summary: string, part: Part): Scenario => ({
@@ -153,5 +154,6 @@ export const PART_SCENARIOS: readonly Scenario[] = [
     cluster: { stores: [3], members: [1], replicas: [3] },
     knobs: { ...transactionStoriesScenario.knobs, memtableBytes: 20_000 },
     checkers: STATE_CHECKERS,
+    supports: { stores: [3, MAX_STORES] },
   },
 ];
