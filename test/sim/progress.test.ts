@@ -3,6 +3,7 @@ import * as assert from "uvu/assert";
 import * as idMap from "../../engine/base/id-map.ts";
 import { countWork } from "../../sim/checkers/progress/repeated-work.ts";
 import { watchStarvation } from "../../sim/checkers/progress/starvation.ts";
+import { checkSnapshotWork } from "../../sim/checkers/resources/store-work.ts";
 import { faultLog } from "../../sim/cluster/fault-log.ts";
 import { CALL_ENDED, STORE_STEPPED } from "../../sim/kernel/events.ts";
 import { emit } from "../../sim/kernel/run-state.ts";
@@ -39,18 +40,48 @@ test("only progress or a fault of the servers that it needs excuses repeated wor
   assert.is(verdict(20, needing("g", { status: "paused" })), "none");
   assert.match(verdict(7, needing("h", { status: "down", starts: 0 })), "h 7 times");
   assert.match(verdict(7, needing("i", { status: "broken" })), "i 7 times");
+  for (const failure of ["syncFailure", "spaceFailure"]) {
+    const disk = { ...machine.disk, model: { ...machine.disk.model, [failure]: 1 } };
+    assert.is(verdict(20, needing(failure, { disk })), "none");
+  }
+});
+
+test("a cut link excuses repeated work only between its ends", () => {
+  const network = { ...world.network, cuts: world.network.cuts.slice() };
+  const own = { ...world, network };
+  const [, second, third] = world.stores;
+  network.cuts[machine.node * network.size + second!.node] = 1;
+  const work = (text: string, other: typeof machine) => () =>
+    countWork(own, { kind: "piece", node: "n", text, needs: [machine, other] });
+  assert.is(verdict(20, work("cut", second!)), "none");
+  assert.match(verdict(7, work("sound", third!)), "sound 7 times");
+});
+
+test("a transfer may end early only if its peer is removed", () => {
+  const abandon = (to: number) => () => {
+    const step = { world, machine, inputs: [{ type: "tick" }], nowMs: 0, after: machine.state };
+    const before = { ...replica, outgoing: [{ to, sending: { attempt: 1, cutAt: 0 } }] };
+    checkSnapshotWork(step as never, before as never, replica!);
+  };
+  assert.is(verdict(1, abandon(9999)), "none");
+  assert.match(verdict(1, abandon(replica!.region.peers[0]!.id)), "abandons its snapshot");
 });
 
 test("a client may not resolve the same lock or use an outdated route for ever", () => {
-  const calls = (response: object, isConcurrent: boolean) => () => {
-    const request = { context: { regionId: 9 }, keys: [], startVersion: 5n };
-    const id = isConcurrent ? 0 : world.nextCall++;
-    const call = { id, from: 99, to: machine, request: { method: "KvResolveLock", request } };
-    emit(world, CALL_ENDED, call as never, { type: "reply", reply: { response } } as never);
-  };
+  const calls =
+    (response: object, isConcurrent: boolean, method = "KvResolveLock") =>
+    () => {
+      const request = { context: { regionId: 9 }, keys: [], startVersion: 5n };
+      const id = isConcurrent ? 0 : world.nextCall++;
+      const call = { id, from: 99, to: machine, request: { method, request } };
+      emit(world, CALL_ENDED, call as never, { type: "reply", reply: { response } } as never);
+    };
   assert.is(verdict(30, calls({}, true)), "none");
   assert.match(verdict(11, calls({}, false)), "resolves [] of 5");
   assert.match(verdict(17, calls({ regionError: { epochNotMatch: {} } }, false)), "is redirected");
+  const redirect = { regionError: { epochNotMatch: {} } };
+  const each = (i: number) => calls(redirect, false, `Method${i}`)();
+  assert.is(verdict(30, each), "none", "calls of different methods are different work");
 });
 
 /** Half a minute of ticks, each with the state that `change` gives. */

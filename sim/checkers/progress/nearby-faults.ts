@@ -8,6 +8,7 @@ import { liveSites } from "../../kernel/buggify.ts";
 import { PACKET_SENT } from "../../kernel/events.ts";
 import { on, perRun } from "../../kernel/run-state.ts";
 import type { Machine, World } from "../../kernel/world.ts";
+import { isCut } from "../../network/network.ts";
 
 /** No packet takes this long on a sound link, also between data centres. */
 const LATE_US = 200_000;
@@ -28,7 +29,8 @@ export function watchLinks(world: World): void {
 
 /** Whether a fault has slowed, filled or damaged the disk, or made it fail. */
 export function hasDiskFault(world: World, { name, disk }: Machine, sinceUs: number): boolean {
-  const { slowdown, sticking, capacityBytes } = disk.model;
+  const { slowdown, sticking, capacityBytes, syncFailure, spaceFailure } = disk.model;
+  if (syncFailure + spaceFailure > 0) return true;
   if (slowdown > 1 || sticking > 0 || capacityBytes < Number.MAX_SAFE_INTEGER) return true;
   if (disk.harmed.size + disk.misread.size > 0 || disk.readFault !== undefined) return true;
   return faultLog(world).some(
@@ -50,6 +52,7 @@ export function hasFault(world: World, servers: readonly Machine[], sinceUs: num
     (server.starts > 0 && (server.status === "down" || server.status === "paused")) ||
     (server.starts > 1 && server.startedUs >= sinceUs) ||
     hasDiskFault(world, server, sinceUs) ||
+    servers.some(({ node }) => isCut(world.network, server.node, node)) ||
     servers.some(({ node }) => (links.get(linkOf(world, server.node, node)) ?? -1) >= sinceUs);
   const mayConcern = (target: unknown): boolean =>
     target === undefined || servers.some(({ name }) => name === target);

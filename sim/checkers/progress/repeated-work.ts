@@ -124,7 +124,7 @@ function onCallEnded(world: World, { id, from, to, request: call }: Call, outcom
   };
   if (regionError === undefined) servedCalls(world).set(from, id);
   if ((regionError?.epochNotMatch ?? regionError?.notLeader?.leader) !== undefined)
-    count("call", "is redirected from", servedCalls(world).get(from));
+    count("call", `is redirected with ${call.method} from`, servedCalls(world).get(from));
   if (call.method !== "KvResolveLock" || (regionError ?? error) !== undefined) return;
   const { keys, startVersion } = call.request;
   if (startVersion > 0n) count("resolution", `resolves ${show(keys)} of ${startVersion} in`);
