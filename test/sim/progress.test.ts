@@ -41,7 +41,7 @@ test("only progress or a fault of the servers that it needs excuses repeated wor
   assert.match(verdict(7, needing("h", { status: "down", starts: 0 })), "h 7 times");
   assert.match(verdict(7, needing("i", { status: "broken" })), "i 7 times");
   for (const failure of ["syncFailure", "spaceFailure"]) {
-    const disk = { ...machine.disk, model: { ...machine.disk.model, [failure]: 1 } };
+    const disk = { model: { ...machine.disk.model, [failure]: 1 } };
     assert.is(verdict(20, needing(failure, { disk })), "none");
   }
 });
