@@ -29,8 +29,8 @@ const root = fileURLToPath(new URL("../../../", import.meta.url));
 
 const EXAMPLE = join(root, "examples", "job-queue");
 const CLI = "node_modules/rutile/dist/runtime/cli.js";
-const MAX_FILES = 800;
-const MAX_BYTES = 14e6;
+const MAX_FILES = 850;
+const MAX_BYTES = 15e6;
 const TSC = "node_modules/typescript/bin/tsc";
 
 const PACKAGES = [
@@ -239,10 +239,9 @@ async function checkFiles(): Promise<void> {
     (file) => !file.startsWith("node_modules") && statSync(pathOf(file)).isFile(),
   );
   const bytes = files.reduce((sum, file) => sum + statSync(pathOf(file)).size, 0);
-  assert.ok(
-    files.length <= MAX_FILES && bytes <= MAX_BYTES,
-    `${files.length} files, ${bytes} bytes`,
-  );
+  const isSmall = (moreFiles: number, moreBytes: number): boolean =>
+    files.length + moreFiles <= MAX_FILES && bytes + moreBytes <= MAX_BYTES;
+  assert.ok(isSmall(0, 0), `${files.length} files, ${bytes} bytes`);
   assert.ok(files.includes("SECURITY.md") && files.includes("examples/job-queue/main.ts"));
   const unwanted = files.filter((file) => /\.map$|^docs\/design|^dist\/(test|bench)/.test(file));
   assert.deepEqual(unwanted, []);
@@ -257,6 +256,10 @@ async function checkFiles(): Promise<void> {
   ]);
   assert.ok(sources.includes("// engine/client/errors.ts"));
   assert.equal(new Set(sources).size, sources.length);
+  const minified = statSync(pathOf("dist/web/live-worker.js")).size;
+  assert.ok(!isSmall(0, minified / 2), "the limit allows another copy of the engine");
+  const client = sources.filter((source) => source.startsWith("// engine/client/"));
+  assert.ok(!isSmall(client.length, 0), "the limit allows modules outside the bundle");
 }
 
 async function checkManifest(tarball: string): Promise<void> {
