@@ -9,6 +9,7 @@ import { checkKeyspace, clusterInfo, GcBarrier } from "../../engine/client/backu
 import type { Run } from "../../engine/client/backup/ports.ts";
 import { commitEntries } from "../../engine/client/backup/transactions.ts";
 import type { KeyValue, Pair } from "../../engine/client/bytes.ts";
+import { TIMEOUT_MS } from "../../engine/client/calls/backoff.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import { withKeyspaceName } from "../../engine/client/keyspaces/keyspace-errors.ts";
 import { RawClient, type RawOptions } from "../../engine/client/raw/raw-client.ts";
@@ -57,9 +58,12 @@ export async function withDataSet<T>(
     return withEmbedded(
       dataDir,
       async (cluster) => {
-        const set = transactional(new TxnClient(cluster), range, {}, true);
+        // A takeover can outlast a call's default timeout, so `--timeout` may extend that.
+        const timeoutMs = Number(flags.timeout);
+        const options = timeoutMs > TIMEOUT_MS ? { timeoutMs } : {};
+        const set = transactional(new TxnClient(cluster), range, options, true);
         const { runOf } = await import("../../runtime/embedded/backup.ts");
-        const run = runOf(() => cluster, { gcTtlMs: GC_TTL_SECONDS * 1000 });
+        const run = runOf(() => cluster, { ...options, gcTtlMs: GC_TTL_SECONDS * 1000 });
         return work({ ...set, keep: keeperOf(run, cluster) });
       },
       flags,
