@@ -52,19 +52,21 @@ test("concurrent transactions conflict or wait, and lose no update", () =>
 test("calls beyond those that run at once wait, and cancelled ones free their place", () =>
   using(scratch(), async ({ client }) => {
     await client.put("key", "value");
-    const snapshot = await client.snapshot();
+    // With a low priority, each read is a request. Others may be answered without one.
+    const t = await client.begin({ priority: "low" });
     const read = (options = {}): Promise<unknown>[] =>
       Array.from({ length: 600 }, () =>
-        snapshot.batchGet(["key"], options).then(([pair]) => text(pair?.value)),
+        t.batchGet(["key"], options).then(([pair]) => text(pair?.value)),
       );
     const stop = new AbortController();
     setMaxListeners(0, stop.signal);
     const cancelled = read({ signal: stop.signal }).map(failureOf);
-    // Once the calls have reached the transport, which takes them fewer microtasks than an answer.
+    // The calls reach the transport in these microtasks. The store's step follows all of them.
     for (let i = 0; i < 30; i++) await Promise.resolve();
     stop.abort();
     assert.equal(new Set(await Promise.all(cancelled)), new Set(["cancelled: cancelled"]));
     assert.equal(new Set(await Promise.all(read())), new Set(["value"]));
+    await t.rollback();
   }));
 
 test("a caller that changes a value that it has read changes nothing in the database", () =>
