@@ -6,6 +6,8 @@ import { type Caller, isClientError, ROUND_TRIPS_MS, textOf } from "./caller.ts"
 import type { Claim, Selection } from "./history.ts";
 
 const LOST_LOCK = /was rolled back|^PessimisticLock(RolledBack|NotFound(?!.*NonLockKeyConflict))/;
+/** A prewrite that finds no pessimistic lock may have met a rival, or may have lost that lock. */
+const RIVAL_OR_LOST_LOCK = /has changed, or the transaction has lost its lock/;
 
 /** The beginning of a claim, or of its next attempt. */
 export const claimedNow = ({ host }: Caller): Pick<Claim, "startMs" | "causes"> => ({
@@ -63,10 +65,13 @@ export function expectRival(
   if (!isClientError(error) || !["conflict", "deadlock"].includes(error.reason)) return;
   const isLost = LOST_LOCK.test(error.message);
   const failure = `fails with ${error.reason}: ${error.message}`;
+  const isExplainedAt = (key: string): boolean =>
+    hasRival(caller, claim, key) ||
+    (RIVAL_OR_LOST_LOCK.test(error.message) && hasCause(caller, claim) && mayHaveLostLock(claim));
   const isExplained =
     isLost || error.key === undefined
       ? hasCause(caller, claim)
-      : asked(textOf(error.key)) && hasRival(caller, claim, textOf(error.key));
+      : asked(textOf(error.key)) && isExplainedAt(textOf(error.key));
   if (isLost)
     caller.expect(mayHaveLostLock(claim), what, `cannot have lost a lock, but ${failure}`);
   caller.expect(isExplained, what, `has no rival, but ${failure}`);

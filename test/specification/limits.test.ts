@@ -2,7 +2,9 @@
 import * as assert from "uvu/assert";
 import { Key, keyToBytes } from "../../engine/base/bytes.ts";
 import { ClientError, type FailureReason } from "../../engine/client/errors.ts";
+import { prewriteFailure } from "../../engine/client/locks/key-errors.ts";
 import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
+import { KeyError } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { Caller, type Host, ignore, type Step } from "../../sim/specification/caller.ts";
 import { begin, deleteRange, end, writeAlone } from "../../sim/specification/client-calls.ts";
 import { History } from "../../sim/specification/history.ts";
@@ -184,6 +186,25 @@ test("a host that knows the causes excuses a conflict only by one during the cal
   const lost = "lock not found: the transaction was rolled back";
   assert.is(await verdict(1000, knowing(true, false), lost), "accepted");
   assert.match(await verdict(0, knowing(false, true), lost), "cannot have lost a lock");
+});
+
+test("a prewrite that finds no lock needs a rival or a lost lock, and one of its keys", async () => {
+  const abort = "PessimisticLockNotFound { start_ts: 1, key: 6b, reason: LockMissingAmendFail }";
+  const { message } = prewriteFailure(KeyError.make({ abort }), (key) => key);
+  const verdict = (known: Partial<Host>, named = "k", isUndisturbed = false): Promise<string> => {
+    const client = { put: () => pass(1), delete: () => failing("conflict", named, message) };
+    const steps: Step[] = [
+      (caller) => writeAlone(caller, "k", 1, {}),
+      () => pass(1000),
+      (caller) => writeAlone(caller, "k", undefined, {}),
+    ];
+    return verdictOf(client, steps, isUndisturbed, known);
+  };
+  assert.is(await verdict(knowing(true, false)), "accepted");
+  assert.is(await verdict(knowing(false, true)), "accepted");
+  assert.match(await verdict(knowing(false, false)), "has no rival");
+  assert.match(await verdict(knowing(true, true), "other"), "has no rival");
+  assert.match(await verdict(knowing(true, false), "k", true), "has no rival");
 });
 
 test("each further run of a transaction needs a cause of its own, and begins in time", async () => {
