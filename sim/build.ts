@@ -215,6 +215,7 @@ const processOf = (world: World, node: number, name: string, scenario: Scenario)
   incarnation: 0,
   starts: 0,
   startedUs: 0,
+  hasStoppedItself: false,
   turnDue: false,
   busyUntilUs: 0,
   busyUs: 0,

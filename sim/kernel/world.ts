@@ -134,6 +134,8 @@ export interface Process {
   incarnation: number;
   starts: number;
   startedUs: number;
+  /** Whether the engine, and no injected crash, has ended its last process. */
+  hasStoppedItself: boolean;
   /** Whether a `turn` is scheduled, and until when the last one keeps the processor busy. */
   turnDue: boolean;
   busyUntilUs: number;

@@ -40,6 +40,11 @@ test("only progress or a fault of the servers that it needs excuses repeated wor
   assert.is(verdict(20, needing("g", { status: "paused" })), "none");
   assert.match(verdict(7, needing("h", { status: "down", starts: 0 })), "h 7 times");
   assert.match(verdict(7, needing("i", { status: "broken" })), "i 7 times");
+  for (const change of [{ status: "down" }, { starts: 2, startedUs: world.timeUs }]) {
+    const text = JSON.stringify(change);
+    assert.is(verdict(20, needing(`crash ${text}`, change)), "none");
+    assert.match(verdict(7, needing(text, { ...change, hasStoppedItself: true })), "7 times");
+  }
   for (const failure of ["syncFailure", "spaceFailure"]) {
     const disk = { model: { ...machine.disk.model, [failure]: 1 } };
     assert.is(verdict(20, needing(failure, { disk })), "none");

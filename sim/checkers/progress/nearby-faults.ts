@@ -39,6 +39,10 @@ export function hasDiskFault(world: World, { name, disk }: Machine, sinceUs: num
   );
 }
 
+const wasCrashed = (server: Machine, sinceUs: number): boolean =>
+  !server.hasStoppedItself &&
+  (server.status === "down" ? server.starts > 0 : server.starts > 1 && server.startedUs >= sinceUs);
+
 /** Whether a fault has concerned one of these servers or a link between them since that time. */
 export function hasFault(world: World, servers: readonly Machine[], sinceUs: number): boolean {
   // A part has only stores or only PD, and does not log its faults.
@@ -49,8 +53,8 @@ export function hasFault(world: World, servers: readonly Machine[], sinceUs: num
     leftOutOf(world).has(server) ||
     server.losses.length > 0 ||
     // A workload crashes and pauses servers without an entry in the log of faults.
-    (server.starts > 0 && (server.status === "down" || server.status === "paused")) ||
-    (server.starts > 1 && server.startedUs >= sinceUs) ||
+    server.status === "paused" ||
+    wasCrashed(server, sinceUs) ||
     hasDiskFault(world, server, sinceUs) ||
     servers.some(({ node }) => isCut(world.network, server.node, node)) ||
     servers.some(({ node }) => (links.get(linkOf(world, server.node, node)) ?? -1) >= sinceUs);

@@ -102,6 +102,7 @@ export function finishWrite(world: World, machine: Machine, track: Lane): void {
 export function crash(world: World, machine: Machine, kind: Crash): void {
   if (machine.status === "down" || machine.status === "broken") return;
   machine.status = "down";
+  machine.hasStoppedItself = false;
   machine.incarnation += 1;
   machine.turnDue = false;
   machine.inbox = [];
@@ -201,6 +202,7 @@ export function resume(world: World, machine: Machine): void {
 export function stopped(world: World, machine: Machine, reason: string): void {
   narrateNow(world, "node", `${machine.name} stops: ${reason}`);
   crash(world, machine, "process");
+  machine.hasStoppedItself = true;
   const random = drawsOf(world.decisions, `operator/${machine.name}/${machine.starts}`);
   startLater(world, machine, 500_000 + below(random, 1_500_000));
 }
