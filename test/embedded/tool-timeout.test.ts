@@ -1,0 +1,42 @@
+/** `--timeout` of `ctl export` and `ctl import` on a database whose owner does not answer. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import * as assert from "uvu/assert";
+import { withDataSet } from "../../admin/export/data-set.ts";
+import { TIMEOUT_MS } from "../../engine/client/calls/backoff.ts";
+import { suite } from "../harness.ts";
+import { needsUnix } from "../systems/needs.ts";
+import { scratch } from "./databases.ts";
+
+const test = suite("embedded: the timeout of tools");
+
+const PROGRAM = fileURLToPath(new URL("starting-process.js", import.meta.url));
+
+test("an export outlasts a pause of the owner that is longer than the default timeout", async () => {
+  needsUnix("Unix sockets");
+  const dataDir = scratch();
+  const owner = spawn(process.execPath, [PROGRAM, dataDir, "key", "Infinity", "close"]);
+  const ended = once(owner, "close");
+  try {
+    await once(owner.stdout, "data");
+    const flags = { dataDir, readOnly: true, timeout: 120_000 };
+    await withDataSet(flags as never, { start: "key/0", end: "key/1" } as never, async (data) => {
+      const at = await data.now();
+      const keys: unknown[] = [];
+      const scan = async () => {
+        for await (const { key } of data.scan(at)) keys.push(key);
+      };
+      owner.kill("SIGSTOP");
+      const resumed = sleep(TIMEOUT_MS + 1000).then(() => owner.kill("SIGCONT"));
+      await Promise.all([data.now(), data.keep(at, scan), scan(), resumed]);
+      assert.equal(keys, ["key/0", "key/0"]);
+    });
+  } finally {
+    owner.kill("SIGKILL");
+    await ended;
+  }
+});
+
+test.run();
