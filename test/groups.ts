@@ -132,6 +132,7 @@ export const RELEASE_ONLY: readonly string[] = [
   // Several processes on an embedded database. `cluster/embedded-starts` runs in CI.
   "cluster/embedded-takeovers",
   "embedded/shared",
+  "embedded/tool-timeout",
   // Pages.
   "cluster/dashboard",
   "live/",
@@ -143,6 +144,7 @@ export const RELEASE_ONLY: readonly string[] = [
   "runtime/campaign-processes",
   "runtime/sim-workers",
   "sim/cli",
+  "sim/cost",
   "sim/debug/",
   "sim/never-run",
   "sim/recorded",
@@ -158,7 +160,11 @@ export const RELEASE_ONLY: readonly string[] = [
   "cluster/application-data",
   "cluster/chaos",
   "cluster/client-input",
+  "cluster/ctl",
+  "cluster/point-in-time",
+  "cluster/recover-pd",
   "cluster/tenants",
+  "cluster/unsafe-recovery",
   "embedded/short-runs",
   "runtime/ctl-serving",
   "runtime/debug-signal",
