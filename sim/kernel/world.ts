@@ -134,7 +134,7 @@ export interface Process {
   incarnation: number;
   starts: number;
   startedUs: number;
-  /** Whether the engine, and no injected crash, has ended its last process. */
+  /** Whether its last process was ended by the engine, not by a fault or an operator. */
   hasStoppedItself: boolean;
   /** Whether a `turn` is scheduled, and until when the last one keeps the processor busy. */
   turnDue: boolean;

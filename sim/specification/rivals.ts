@@ -67,7 +67,9 @@ export function expectRival(
   const failure = `fails with ${error.reason}: ${error.message}`;
   const isExplainedAt = (key: string): boolean =>
     hasRival(caller, claim, key) ||
-    (RIVAL_OR_LOST_LOCK.test(error.message) && hasCause(caller, claim) && mayHaveLostLock(claim));
+    (RIVAL_OR_LOST_LOCK.test(error.message) &&
+      hasCause(caller, claim) &&
+      (claim.causes?.mayHaveLostLock((one) => one === key) ?? true));
   const isExplained =
     isLost || error.key === undefined
       ? hasCause(caller, claim)

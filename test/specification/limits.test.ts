@@ -7,9 +7,10 @@ import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { KeyError } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { Caller, type Host, ignore, type Step } from "../../sim/specification/caller.ts";
 import { begin, deleteRange, end, writeAlone } from "../../sim/specification/client-calls.ts";
-import { History } from "../../sim/specification/history.ts";
+import { History, type Selection } from "../../sim/specification/history.ts";
 import { callPlugin } from "../../sim/specification/plugins.ts";
 import { get, scan, viewOf } from "../../sim/specification/reads.ts";
+import { expectRival } from "../../sim/specification/rivals.ts";
 import { type Open, transaction, write } from "../../sim/specification/transactions.ts";
 import { watch } from "../../sim/specification/watches.ts";
 import { suite } from "../harness.ts";
@@ -205,6 +206,16 @@ test("a prewrite that finds no lock needs a rival or a lost lock, and one of its
   assert.match(await verdict(knowing(false, false)), "has no rival");
   assert.match(await verdict(knowing(true, true), "other"), "has no rival");
   assert.match(await verdict(knowing(true, false), "k", true), "has no rival");
+  const error = prewriteFailure(KeyError.make({ abort }), (key) => key);
+  const isAccepted = (lost: string): boolean => {
+    const causes = { mayHaveLostLock: (has: Selection) => has(lost), hasMetWrite: () => false };
+    const claim = { keys: new Set(["k", "other"]), ranges: [], causes };
+    const results: boolean[] = [];
+    const expect = (holds: boolean) => results.push(holds);
+    expectRival({ history: new History(), host: {}, expect } as never, "", claim as never, error);
+    return results.every(Boolean);
+  };
+  assert.equal(["k", "other"].map(isAccepted), [true, false]);
 });
 
 test("each further run of a transaction needs a cause of its own, and begins in time", async () => {

@@ -46,7 +46,11 @@ export function performEffects<Effect extends ServerEffect>(
     emit(world, EFFECT_STARTING, machine, effect);
     if (machine.kind === "store" && machine.state !== undefined)
       machine.meter?.count(effect as StoreEffect, machine.state);
-    if (effect.type === "stop") return stopped(world, machine, effect.reason);
+    if (effect.type === "stop") {
+      stopped(world, machine, effect.reason);
+      machine.hasStoppedItself = true;
+      return;
+    }
     if (effect.type === "write") {
       machine.disk.submit(effect);
       startWrite(world, machine, effect.lane);
@@ -202,7 +206,6 @@ export function resume(world: World, machine: Machine): void {
 export function stopped(world: World, machine: Machine, reason: string): void {
   narrateNow(world, "node", `${machine.name} stops: ${reason}`);
   crash(world, machine, "process");
-  machine.hasStoppedItself = true;
   const random = drawsOf(world.decisions, `operator/${machine.name}/${machine.starts}`);
   startLater(world, machine, 500_000 + below(random, 1_500_000));
 }
