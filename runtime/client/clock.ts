@@ -3,7 +3,7 @@ import { randomInt } from "node:crypto";
 import type { Clock, Random, Signal } from "../../engine/client/ports.ts";
 
 /** Node fires a longer timer at once. It warns of that, and of a negative delay. */
-const MAX_TIMER_MS = 2 ** 31 - 1;
+export const MAX_TIMER_MS: number = 2 ** 31 - 1;
 
 type Timers = Pick<typeof globalThis, "setTimeout" | "clearTimeout"> & {
   readonly performance: { now(): number };

@@ -21,7 +21,8 @@ test("an export outlasts a pause of the owner that is longer than the default ti
   const ended = once(owner, "close");
   try {
     await once(owner.stdout, "data");
-    const flags = { dataDir, readOnly: true, timeout: 120_000 };
+    // This is also more than one of Node's timers can wait.
+    const flags = { dataDir, readOnly: true, timeout: 2 ** 32 };
     await withDataSet(flags as never, { start: "key/0", end: "key/1" } as never, async (data) => {
       const at = await data.now();
       const keys: unknown[] = [];

@@ -3,6 +3,7 @@ import { randomInt } from "node:crypto";
 import { unreachable } from "../../../engine/base/assert.ts";
 import { timedOutAfter } from "../../../engine/client/calls/error-texts.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
+import { MAX_TIMER_MS } from "../../client/clock.ts";
 import { makeDirectory } from "../../files/directory.ts";
 import { problemOf } from "../../problem.ts";
 import { HAS_UNIX_SOCKETS } from "../../system.ts";
@@ -88,7 +89,8 @@ export class SharedNodes implements Nodes {
   }
 
   async start(): Promise<void> {
-    const timer = setTimeout(() => this.#push({ type: "timed_out" }), this.#sharing.timeoutMs);
+    const timeoutMs = Math.min(this.#sharing.timeoutMs, MAX_TIMER_MS);
+    const timer = setTimeout(() => this.#push({ type: "timed_out" }), timeoutMs);
     this.#apply(ownership.start(this.#sharing.participant));
     await this.#opened.promise.finally(() => clearTimeout(timer));
   }
