@@ -14,6 +14,9 @@ export function diskProblem({ driver, files }: StoreHost, directory: string): st
   }
   const [damage] = store.damage(driver.state);
   if (damage === undefined) return undefined;
+  // If the directory was removed, a read of a table can fail before the periodic check runs.
+  const lost = files.finish();
+  if (lost !== undefined) return lost;
   const place = damage.file && ` in ${join(STORE_DIRECTORY, damage.file)}`;
   const retry = damage.cause === undefined ? "" : "It opens again once that file is readable. ";
   const command = `rutile ctl export FILE --data-dir ${shellWord(directory)} --skip-damaged`;

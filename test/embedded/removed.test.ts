@@ -67,6 +67,8 @@ async function harmed(harm: (typeof HARMS)[string]): Promise<Database> {
   const database = await open(path);
   fs.cpSync(path, copy, TREE);
   await put(database, "key", "value");
+  // Opens the tables. Otherwise a background read could find one missing before the check does.
+  await get(database, "padding 0");
   harm(path, copy);
   return database;
 }
@@ -92,6 +94,18 @@ test("an idle database stops, and says why", async () => {
     await database.close();
   });
   await Promise.all(tries);
+});
+
+test("a read in a removed directory reports the removal, and no corruption", async () => {
+  needsLinux("/proc");
+  const path = await filled();
+  const database = await open(path);
+  fs.rmSync(path, TREE);
+  // The read succeeds if background work has already opened the table.
+  await Promise.allSettled([get(database, "padding 0")]);
+  await stops(database);
+  assert.match(await failureOf(get(database, "key")), /has stopped: .*(store|pd) was removed/);
+  await database.close();
 });
 
 test("a close right after a removal warns of it", async () => {
