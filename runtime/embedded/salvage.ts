@@ -13,6 +13,7 @@ import * as store from "../../engine/store/index.ts";
 import { salvage, type SalvagedPair } from "../../engine/store/recovery/salvage.ts";
 import { openForSalvage, salvageSource } from "../../engine/store/salvage-source.ts";
 import { readClocks } from "../clock.ts";
+import { denialOf } from "../files/denials.ts";
 import { readOnlyStoreConfig } from "./config.ts";
 import { STORE_DIRECTORY } from "./directory.ts";
 import { openReadOnlyDisk } from "./read-only-disk.ts";
@@ -77,6 +78,7 @@ export async function* salvageDatabase(
   } catch (error) {
     const change = disk.change();
     if (change !== undefined) refuse(change);
+    if (denialOf(error) !== undefined) refuse((error as Error).message);
     throw error;
   } finally {
     await disk.close();

@@ -1,7 +1,8 @@
 /** An embedded database whose tables are damaged, for a while or for good. */
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import fs, { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
@@ -112,6 +113,25 @@ test("open names the export, which changes no file, and succeeds when the damage
   for (const path of damaged) flip(path, 0.5);
   await using(directory, readAll, { readOnly: true });
   await using(directory, readAll);
+});
+
+test("an export is refused if it may not read a table, the manifest or the log", async () => {
+  await fill();
+  const { openSync } = fs;
+  for (const kind of ["table-", "manifest-", "log-"]) {
+    // Root may read every file, so `chmod` would not do.
+    fs.openSync = (path, ...rest) => {
+      if (String(path).includes(kind)) throw Object.assign(new Error("denied"), { code: "EACCES" });
+      return openSync(path, ...rest);
+    };
+    syncBuiltinESMExports();
+    try {
+      assert.match(await failureOf(lostKeys()), /^refused: .*permission denied. Run as the owner/);
+    } finally {
+      fs.openSync = openSync;
+      syncBuiltinESMExports();
+    }
+  }
 });
 
 test("without the end of its log or its manifest, a database is neither opened nor exported", async () => {
