@@ -3,8 +3,10 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
+import { ClientError } from "../../engine/client/errors.ts";
+import type { TxnClient } from "../../runtime/client/index.ts";
 import type { Access, Transaction } from "../histories/history.ts";
-import { anomaliesOf } from "../cluster/partitions/lists.ts";
+import { anomaliesOf, Lists } from "../cluster/partitions/lists.ts";
 import { suite } from "../harness.ts";
 import {
   checkBatch,
@@ -54,6 +56,28 @@ const transaction = (
   stale: false,
   accesses,
   ...more,
+});
+
+test("a transaction that only read is judged, although its commit has no known outcome", async () => {
+  const anomalies = async (seen: string): Promise<readonly string[]> => {
+    const reader = {
+      startTs: 1n,
+      get: () => Promise.resolve(new TextEncoder().encode(seen)),
+      commit: () => Promise.reject(new ClientError("undetermined", "the process has ended")),
+      rollback: () => Promise.resolve(),
+    };
+    const client = {
+      begin: () => Promise.resolve(reader),
+      timestamp: () => Promise.resolve(2n),
+      snapshot: () => Promise.resolve({ get: () => Promise.resolve(undefined) }),
+    } as unknown as TxnClient;
+    const lists = new Lists();
+    await lists.transact(client, "client", () => 1);
+    assert.is(lists.history[0]!.outcome, "unknown");
+    return lists.check(client);
+  };
+  assert.equal(await anomalies("[]"), []);
+  finds(await anomalies("[7]"), "7");
 });
 
 test("write skew is a cycle only between serializable transactions", () => {

@@ -114,7 +114,10 @@ export class Lists {
   async findCommits(client: TxnClient): Promise<void> {
     for (const [index, one] of this.#history.entries()) {
       if (one.outcome !== "unknown" || one.commitTs !== undefined) continue;
-      const { key, value } = one.accesses.find((access) => access.type === "append")!;
+      const append = one.accesses.find((access) => access.type === "append");
+      // A process was killed in the commit of a transaction that only read.
+      if (append === undefined) continue;
+      const { key, value } = append;
       const isVisible = async (at: bigint): Promise<boolean> =>
         listOf(await (await client.snapshot(at)).get(key, FINAL_TIMEOUT)).includes(value);
       let [before, commitTs]: [bigint, bigint] = [
