@@ -60,7 +60,8 @@ const withFixture = (
     const facts = JSON.parse(readFileSync(join(nodes.directory, "facts.json"), "utf8")) as Facts;
     const member = await nodes.member("pd", memberToml(kind));
     const store = await nodes.store("store", [member], storeToml(kind));
-    await Promise.all([member.launch(), store.launch()]);
+    // `start` waits for a leader. The level does not show one if the directory has it already.
+    await Promise.all([member.start(), store.launch()]);
     await eventually("the level rises", async () => (await member.level()) === LATEST_LEVEL);
     assert.is((await member.api<{ id: number }>("cluster")).id, facts.clusterId);
     if (release !== "0.1.0") {
