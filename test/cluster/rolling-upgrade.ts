@@ -48,9 +48,9 @@ async function upgradeFrom(release: Release): Promise<void> {
           await Promise.all(some.map((node) => (cli === released ? node.kill() : node.stop())));
           await Promise.all(some.map((node) => node.launch(cli)));
           await audit();
-          for (const { name, running, log } of nodes.all) {
+          for (const { name, running, output } of nodes.all) {
             assert.ok(running, name);
-            assert.not.match(log, /malformed|transport has version/);
+            assert.not.match(output, /malformed|transport has version/);
           }
         };
         await audit();
