@@ -307,7 +307,8 @@ test("only a node may open a peer connection", async () => {
 
 test("an open stream ends when its right is revoked", async () => {
   const { Watch } = ETCD_WATCH_SERVICE.methods;
-  const createRequest = WatchCreateRequest.make({ key: Key("k") });
+  // No test writes this key: a follower that lags would send an earlier write as an event.
+  const createRequest = WatchCreateRequest.make({ key: Key("unwritten") });
   const request = Watch.request.make({
     requestUnion: { case: "createRequest", value: createRequest },
   });
