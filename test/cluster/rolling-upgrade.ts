@@ -1,4 +1,5 @@
 /** Upgrades a cluster of a release node by node, under a bank load. */
+import { readFileSync } from "node:fs";
 import * as assert from "uvu/assert";
 import { type Node, withNodes } from "../../bench/cluster/nodes.ts";
 import { CURRENT_CLI, type Release, releasedCli, RELEASES } from "../../bench/released.ts";
@@ -48,9 +49,9 @@ async function upgradeFrom(release: Release): Promise<void> {
           await Promise.all(some.map((node) => (cli === released ? node.kill() : node.stop())));
           await Promise.all(some.map((node) => node.launch(cli)));
           await audit();
-          for (const { name, running, output } of nodes.all) {
+          for (const { name, running, log } of nodes.all) {
             assert.ok(running, name);
-            assert.not.match(output, /malformed|transport has version/);
+            assert.not.match(readFileSync(log, "utf8"), /malformed|transport has version/);
           }
         };
         await audit();
