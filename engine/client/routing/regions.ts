@@ -112,7 +112,8 @@ export class RegionCache {
   #clear({ startKey, endKey }: Region): void {
     const run = tree.edit(this.#routes);
     const before = tree.seekBefore(this.#routes, startKey);
-    if (before.valid) {
+    // Nothing starts before the empty key, for which `seekBefore` means the last region.
+    if (startKey !== EMPTY_KEY && before.valid) {
       const { region } = before.value;
       if (region.endKey === EMPTY_KEY || region.endKey > startKey) run.remove(before.key);
     }
