@@ -13,6 +13,7 @@ import { replicas, type StoreState } from "../../engine/store/index.ts";
 import { readClock } from "../clock/clock.ts";
 import type { World } from "../kernel/world.ts";
 import { garbageOf } from "./garbage.ts";
+import { tablesOf } from "./named-tables.ts";
 import { passed, violated } from "./verdict.ts";
 import { on } from "../kernel/run-state.ts";
 import { REPLICAS_CHANGED } from "../kernel/events.ts";
@@ -76,12 +77,16 @@ export function excessTables(
   const disk = store.disk.observer();
   const tables = disk.list().filter((file) => tableNumber(file) !== undefined);
   const bytes = tables.reduce((sum, file) => sum + (disk.size(file) ?? 0), 0);
-  const overhead = TABLE_BYTES * tables.length + slackBytes;
+  const overhead = TABLE_BYTES * tables.length + boundBytes(store) + slackBytes;
   if (bytes <= factor * overhead) return undefined;
   const live = liveBytes(world, store, state, safePoint ?? state.gc.safePoint);
   if (bytes <= factor * (1.5 * live + overhead)) return undefined;
   return `${name} has ${bytes} bytes of tables for ${live} bytes of live data`;
 }
+
+/** A table repeats its bounds in its index or in a range tombstone, and a key can have 8 KiB. */
+const boundBytes = (store: Store): number =>
+  tablesOf(store).reduce((sum, { smallest, largest }) => sum + smallest.length + largest.length, 0);
 
 /** One batch may exceed the configured size of a segment. */
 const largestSegment = ({ storage }: StoreState): number =>

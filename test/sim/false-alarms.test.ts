@@ -1,8 +1,10 @@
 /** Situations of a correct engine that a workload or a checker must accept. */
+import { createHash } from "node:crypto";
 import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import { Backoff } from "../../engine/client/calls/backoff.ts";
+import { RawClient } from "../../engine/client/raw/raw-client.ts";
 import { Cluster, REPEATABLE } from "../../engine/client/routing/cluster.ts";
 import {
   Assertion,
@@ -14,10 +16,12 @@ import {
 } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { PART_SCENARIOS } from "../../scenarios/parts.ts";
 import { seededDraws } from "../../sim/base/decisions/decisions.ts";
+import { tablesOf } from "../../sim/checkers/named-tables.ts";
 import { matches } from "../../sim/checkers/protocol/match.ts";
 import { checkRecords } from "../../sim/checkers/record-audit.ts";
 import { excessSpace, LOOSE } from "../../sim/checkers/space.ts";
 import { endpointsOf } from "../../sim/kernel/endpoints.ts";
+import { runUntil } from "../../sim/kernel/loop.ts";
 import { awaitSpaceBound } from "../../sim/liveness/leaks.ts";
 import { withoutGarbage } from "../../sim/parts/storage/model.ts";
 import { runSeed } from "../../sim/run.ts";
@@ -124,6 +128,38 @@ test("the check of disk space waits until an abandoned upload has expired", asyn
   await awaitSpaceBound(world);
   assert.is(violation(world), "none");
   assert.is(excessSpace(world, store, LOOSE), undefined);
+});
+
+/** Text that does not compress. */
+const noise = (seed: string, length: number): string =>
+  createHash("shake256", { outputLength: length }).update(seed).digest("base64").slice(0, length);
+
+test("the check of disk space allows for the long bounds of tables, but not for garbage", async () => {
+  const simulated = new SimulatedCluster("long bounds", 1, { productionTimers: true });
+  const { world } = simulated;
+  const store = world.stores[0]!;
+  const long = (first: string): string => first + noise(first, 8000);
+  await simulated.run(async (_, ports) => {
+    const raw = new RawClient(simulated.rawClusterOf(ports));
+    await raw.put(long("a"), "v");
+    await raw.deleteRange(long("b"), long("c"));
+  });
+  await runUntil(world, world.timeUs + 120_000_000);
+  assert.ok(tablesOf(store).some(({ size }) => size > 30_000));
+  assert.is(excessSpace(world, store), undefined);
+
+  await simulated.run(async (_, ports) => {
+    const pairs = numberedKeys(100).map((key) =>
+      KvPair.make({ key, value: bytes(noise(key, 500)) }),
+    );
+    const upload = { uuid: "0123456789abcdef", offset: 0, last: false };
+    const backoff = new Backoff(ports, Infinity, undefined);
+    await simulated.rawClusterOf(ports).send(backoff, pairs[0]!.key, REPEATABLE, (context) => ({
+      method: "RawBatchPut",
+      request: RawBatchPutRequest.make({ context, pairs, upload }),
+    }));
+  });
+  assert.match(excessSpace(world, store) ?? "none", "bytes of tables");
 });
 
 test("the final log backup of a keyspace is not cancelled because it starts slowly", async () => {
