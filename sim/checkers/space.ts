@@ -26,6 +26,8 @@ const RETAINED_FACTOR = 9;
 const ENTRY_BYTES = 24;
 const TABLE_BYTES = 250;
 const SLACK_BYTES = 8192;
+/** A table with one key repeats it in its index and as both bounds, and a key can have 8 KiB. */
+const BOUND_COPIES = 3;
 /** Multiplies the limits for workloads with few and small values, where overhead dominates. */
 export const LOOSE = 2;
 
@@ -77,27 +79,32 @@ export function excessTables(
   const disk = store.disk.observer();
   const tables = disk.list().filter((file) => tableNumber(file) !== undefined);
   const bytes = tables.reduce((sum, file) => sum + (disk.size(file) ?? 0), 0);
-  const overhead = TABLE_BYTES * tables.length + boundBytes(store) + slackBytes;
+  const overhead = TABLE_BYTES * tables.length + slackBytes;
   if (bytes <= factor * overhead) return undefined;
-  const live = liveBytes(world, store, state, safePoint ?? state.gc.safePoint);
-  if (bytes <= factor * (1.5 * live + overhead)) return undefined;
+  const { live, liveBounds } = liveBytes(world, store, state, safePoint ?? state.gc.safePoint);
+  if (bytes <= factor * (1.5 * live + BOUND_COPIES * liveBounds + overhead)) return undefined;
   return `${name} has ${bytes} bytes of tables for ${live} bytes of live data`;
 }
-
-/** A table repeats its bounds in its index or in a range tombstone, and a key can have 8 KiB. */
-const boundBytes = (store: Store): number =>
-  tablesOf(store).reduce((sum, { smallest, largest }) => sum + smallest.length + largest.length, 0);
 
 /** One batch may exceed the configured size of a segment. */
 const largestSegment = ({ storage }: StoreState): number =>
   storage.log.segments.reduce((most, { size }) => Math.max(most, size), 0);
 
-/** The data of the store's replicas, without expired values and versions below the safe point. */
-function liveBytes(world: World, store: Store, state: StoreState, safePoint: Timestamp): number {
+/**
+ * The data of the store's replicas, without expired values and versions below the safe point.
+ * `liveBounds` is the size of those of its keys that are bounds of a table.
+ */
+function liveBytes(
+  world: World,
+  store: Store,
+  state: StoreState,
+  safePoint: Timestamp,
+): { live: number; liveBounds: number } {
   const view = stackView(stackOf(state.storage), store.watched);
   const nowSeconds = readClock(store.clock, world.timeUs).wallMs / 1000;
   const { ttlEnabled } = state.config.region.raw;
-  let bytes = 0;
+  const bounds = new Set(tablesOf(store).flatMap(({ smallest, largest }) => [smallest, largest]));
+  let [live, liveBounds] = [0, 0];
   for (const { region } of replicas(state)) {
     if (!isInitialized(region)) continue;
     const garbage = garbageOf(view, region.startKey, region.endKey, safePoint);
@@ -105,9 +112,10 @@ function liveBytes(world: World, store: Store, state: StoreState, safePoint: Tim
       const cursor = view.cursor(cf, { lower: region.startKey, upper: region.endKey });
       for (cursor.seek(region.startKey); cursor.valid; cursor.next()) {
         if (garbage[cf].has(cursor.key) || !isLive(cursor.value, ttlEnabled, nowSeconds)) continue;
-        bytes += ENTRY_BYTES + cursor.key.length + cursor.value.length;
+        live += ENTRY_BYTES + cursor.key.length + cursor.value.length;
+        if (bounds.has(cursor.key)) liveBounds += cursor.key.length;
       }
     }
   }
-  return bytes;
+  return { live, liveBounds };
 }

@@ -138,28 +138,17 @@ test("the check of disk space allows for the long bounds of tables, but not for 
   const simulated = new SimulatedCluster("long bounds", 1, { productionTimers: true });
   const { world } = simulated;
   const store = world.stores[0]!;
-  const long = (first: string): string => first + noise(first, 8000);
-  await simulated.run(async (_, ports) => {
-    const raw = new RawClient(simulated.rawClusterOf(ports));
-    await raw.put(long("a"), "v");
-    await raw.deleteRange(long("b"), long("c"));
-  });
-  await runUntil(world, world.timeUs + 120_000_000);
-  assert.ok(tablesOf(store).some(({ size }) => size > 30_000));
-  assert.is(excessSpace(world, store), undefined);
-
-  await simulated.run(async (_, ports) => {
-    const pairs = numberedKeys(100).map((key) =>
-      KvPair.make({ key, value: bytes(noise(key, 500)) }),
+  const write = (act: (raw: RawClient) => Promise<unknown>) =>
+    simulated.run(
+      async (_, ports) => void (await act(new RawClient(simulated.rawClusterOf(ports)))),
     );
-    const upload = { uuid: "0123456789abcdef", offset: 0, last: false };
-    const backoff = new Backoff(ports, Infinity, undefined);
-    await simulated.rawClusterOf(ports).send(backoff, pairs[0]!.key, REPEATABLE, (context) => ({
-      method: "RawBatchPut",
-      request: RawBatchPutRequest.make({ context, pairs, upload }),
-    }));
-  });
-  assert.match(excessSpace(world, store) ?? "none", "bytes of tables");
+  const keys = ["a", "b", "c", "d", "e", "f", "g", "h"].map((first) => first + noise(first, 8000));
+  for (const key of keys) await write((raw) => raw.put(key, "v"));
+  await runUntil(world, world.timeUs + 120_000_000);
+  assert.ok(tablesOf(store).reduce((sum, { size }) => sum + size, 0) > 3 * keys.join("").length);
+  assert.is(excessSpace(world, store), undefined);
+  await write((raw) => raw.batchDelete(keys));
+  assert.match(excessSpace(world, store, LOOSE) ?? "none", "for 0 bytes of live data");
 });
 
 test("the final log backup of a keyspace is not cancelled because it starts slowly", async () => {
