@@ -2,14 +2,9 @@
 import { Cluster, type Size } from "./cluster/cluster.ts";
 import { resolveLocks } from "./cluster/locks.ts";
 import { RunFailure } from "./failure.ts";
-import type { Fault } from "./faults/choices.ts";
-import type { Draw } from "./faults/draws.ts";
-import { type Acted, Injector } from "./faults/injector.ts";
-import type { Kind } from "./faults/kinds.ts";
-import { describeTarget, fateOf, keyText } from "./faults/text.ts";
+import { type Acted, type Draw, type Injected, Injection } from "./faults/injection.ts";
 import { type Ending, type Launch, runProgram } from "./processes/program.ts";
 import type { Workspace } from "./processes/workspace.ts";
-import { MAX_FAULTS } from "./schedule.ts";
 
 export interface Commands {
   /** Empty if the cluster only serves. */
@@ -28,42 +23,24 @@ export interface Plan extends Size {
   readonly serve?: (pd: string) => () => boolean;
 }
 
-export interface Result {
+export interface Result extends Injected {
   /** Undefined if the run has passed. */
   readonly failure: (Ending & { readonly step: "program" | "check" }) | undefined;
-  readonly faults: readonly Fault[];
-  readonly counts: ReadonlyMap<Kind, number>;
-  readonly last: readonly Acted[];
-  /** Lines about commits that have failed without a fault of their own, and about a cycle. */
-  readonly others: readonly string[];
-  readonly anomaly: readonly string[];
   /** Whether a relay was there and has seen no request. */
   readonly wasUnused: boolean;
   readonly ms: number;
 }
 
-const MAX_LISTED = 30;
-const MAX_OTHERS = 5;
 /** The shell has not found a command. */
 const NOT_FOUND = "exited with status 127";
-/** A program counts as hung only after so long without a fault. Locks live for up to 20 s. */
-const CALM_MS = 30_000;
 
 export async function run(workspace: Workspace, commands: Commands, plan: Plan): Promise<Result> {
   const { program, setup, check, timeoutMs } = commands;
-  const { draw, serve, showsOutput } = plan;
+  const { draw, serve, showsOutput, onActed } = plan;
   const startMs = performance.now();
   const cluster = new Cluster(workspace);
-  const faults: Fault[] = [];
-  const last: Acted[] = [];
-  const counts = new Map<Kind, number>();
-  const injector = new Injector(cluster, (acted) => {
-    const { fault } = acted;
-    if (faults.length < MAX_FAULTS) faults.push(fault);
-    if (last.push(acted) > MAX_LISTED) last.shift();
-    counts.set(fault.kind, (counts.get(fault.kind) ?? 0) + 1);
-    plan.onActed?.(acted);
-  });
+  const ownMs = serve ? Infinity : timeoutMs;
+  const injection = new Injection(cluster, { draw, timeoutMs: ownMs, onActed });
   const launch = async (command: Launch["command"], isOverdue?: () => boolean): Promise<Ending> => {
     const endMs = performance.now() + timeoutMs;
     const overdue = `was ended after the timeout of ${timeoutMs / 1000} s, which --timeout sets`;
@@ -74,43 +51,33 @@ export async function run(workspace: Workspace, commands: Commands, plan: Plan):
     return ending;
   };
   try {
-    await cluster.open(plan, draw && injector.intercept);
+    await cluster.open(plan, draw && injection.intercept);
     if (setup !== undefined) {
       const { problem, output } = await launch(setup);
       if (problem !== undefined) throw new RunFailure(`the setup ${problem}\n${output}`.trim());
       await resolveLocks(cluster.pd, []);
     }
-    const calmMs = Math.min(CALM_MS, timeoutMs / 2);
-    const ownMs = (): number => injector.time.elapsedMs - injector.time.spentMs;
-    injector.start((place) => (serve || ownMs() < timeoutMs - calmMs ? draw?.(place) : undefined));
-    const isHung = (): boolean => ownMs() > timeoutMs && injector.time.quietMs > calmMs;
+    injection.start();
     if (serve) await cluster.waitFor(serve(cluster.pd), Infinity);
-    const ending = serve ? undefined : await launch(program, isHung);
+    const ending = serve ? undefined : await launch(program, () => injection.isOverdue());
     let failure: Result["failure"] = ending?.problem ? { ...ending, step: "program" } : undefined;
-    const unanswered = injector.transactions
-      .unanswered()
-      .filter((one) => !last.some(({ txn, commits }) => commits && txn === one))
-      .slice(-MAX_OTHERS);
     const isReported = failure !== undefined || showsOutput;
     // A change of a region is recorded only when it is complete, and its client may not wait.
-    if (check !== undefined || isReported) await injector.heal();
-    if (check !== undefined || (isReported && last.length > 0)) {
+    if (check !== undefined || isReported) await injection.heal();
+    if (check !== undefined || (isReported && injection.acted > 0)) {
       await cluster.ready();
-      await resolveLocks(cluster.pd, [...unanswered, ...last.flatMap(({ txn }) => txn ?? [])]);
+      await resolveLocks(cluster.pd, injection.undecided());
     }
     const checked = failure === undefined && check !== undefined ? await launch(check) : undefined;
     if (checked?.problem === NOT_FOUND)
       throw new RunFailure(`the check ${NOT_FOUND}\n${checked.output}`.trim());
     if (checked?.problem !== undefined) failure = { ...checked, step: "check" };
-    const request = { kind: "commit", keys: [], tables: [] } as const;
-    const others = unanswered.map((txn) => `  ${describeTarget({ txn, request })}: ${fateOf(txn)}`);
-    const anomaly = failure === undefined ? [] : injector.transactions.explain(keyText);
-    const wasUnused = draw !== undefined && injector.requests === 0;
+    const wasUnused = draw !== undefined && injection.requests === 0;
     const ms = performance.now() - startMs;
-    return { failure, faults, counts, last, others, anomaly, wasUnused, ms };
+    return { ...injection.result(failure !== undefined), failure, wasUnused, ms };
   } finally {
     await cluster.close();
-    void injector.heal();
+    void injection.heal();
     workspace.clear();
   }
 }

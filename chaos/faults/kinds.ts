@@ -25,12 +25,38 @@ export type Kind = (typeof GROUPS)[keyof typeof GROUPS][number];
 
 export const KINDS: readonly Kind[] = Object.values(GROUPS).flat();
 
+/** The kinds that all tested clients hide from a program. */
+export const ABSORBED: readonly Kind[] = ["split", "merge", "move", "new-leader", "hold"];
+
 export const FAULT_NAMES: ReadonlyMap<string, readonly Kind[]> = new Map<string, readonly Kind[]>([
   ["all", KINDS],
   ["none", []],
+  ["absorbed", ABSORBED],
   ...Object.entries(GROUPS),
   ...KINDS.map((kind) => [kind, [kind]] as const),
 ]);
+
+export type Selection =
+  | { readonly ok: true; readonly kinds: readonly Kind[] }
+  | { readonly ok: false; readonly unknown: string };
+
+/**
+ * Reads a value of `--faults`, such as `all,-busy`, from left to right. `earlier` is the result of
+ * the flag's previous value. A minus with nothing before it leaves its kinds out of all.
+ */
+export function parseFaults(text: string, earlier?: readonly Kind[]): Selection {
+  const kinds = new Set(earlier ?? (text.startsWith("-") ? KINDS : []));
+  for (const word of text.split(",")) {
+    const isLeftOut = word.startsWith("-");
+    const named = FAULT_NAMES.get(isLeftOut ? word.slice(1) : word);
+    if (named === undefined) return { ok: false, unknown: word };
+    for (const kind of named) {
+      if (isLeftOut) kinds.delete(kind);
+      else kinds.add(kind);
+    }
+  }
+  return { ok: true, kinds: KINDS.filter((kind) => kinds.has(kind)) };
+}
 
 /**
  * Consecutive seeds take these sets in turn. A run has time for few faults, so each has few kinds.

@@ -1,0 +1,130 @@
+/** The faults of one run, as the rest of `rutile chaos` sees them. */
+import type { Cluster } from "../cluster/cluster.ts";
+import type { Undecided } from "../cluster/locks.ts";
+import type { Intercept } from "../relay/exchange.ts";
+import { MAX_FAULTS } from "../schedule.ts";
+import type { Fault } from "./choices.ts";
+import { type Coverage, NO_COVERAGE } from "./coverage.ts";
+import type { Draw } from "./draws.ts";
+import { type Acted, Injector } from "./injector.ts";
+import type { Kind } from "./kinds.ts";
+import { describeTarget, fateOf, keyText } from "./text.ts";
+import type { Transaction } from "./transactions.ts";
+
+export type { Acted, Draw, Fault };
+
+export interface InjectionOptions {
+  /** Without it no fault acts. */
+  readonly draw: Draw | undefined;
+  /** The time that the program has, not counting faults. Infinite if the cluster only serves. */
+  readonly timeoutMs: number;
+  readonly onActed: ((acted: Acted) => void) | undefined;
+}
+
+/** What has happened in a run. */
+export interface Injected {
+  /** The first faults that have acted, as a schedule stores them. */
+  readonly faults: readonly Fault[];
+  readonly counts: ReadonlyMap<Kind, number>;
+  /** The last faults that have acted. */
+  readonly last: readonly Acted[];
+  /** Lines about commits that have failed without a fault of their own. */
+  readonly others: readonly string[];
+  /** After a failure, lines about a cycle among the transactions. */
+  readonly anomaly: readonly string[];
+  /** After a failure, lines about the known defects whose cause a client has met. */
+  readonly defects: readonly string[];
+  readonly coverage: Coverage;
+}
+
+const MAX_LISTED = 30;
+const MAX_OTHERS = 5;
+/** A program counts as hung only after so long without a fault. Locks live for up to 20 s. */
+const CALM_MS = 30_000;
+
+export class Injection {
+  /** For the relays. It passes all calls on unchanged before `start` and after `heal`. */
+  readonly intercept: Intercept;
+  readonly #options: InjectionOptions;
+  readonly #injector: Injector;
+  readonly #faults: Fault[] = [];
+  readonly #last: Acted[] = [];
+  readonly #counts = new Map<Kind, number>();
+
+  constructor(cluster: Cluster, options: InjectionOptions) {
+    this.#options = options;
+    this.#injector = new Injector(cluster, (acted) => this.#record(acted));
+    this.intercept = this.#injector.intercept;
+  }
+
+  /** The number of requests that have reached a relay since `start`. */
+  get requests(): number {
+    return this.#injector.requests;
+  }
+
+  /** The number of faults that have acted. */
+  get acted(): number {
+    return [...this.#counts.values()].reduce((sum, count) => sum + count, 0);
+  }
+
+  /** Called just before the program starts. */
+  start(): void {
+    const { draw, timeoutMs } = this.#options;
+    const lastFaultMs = timeoutMs - this.#calmMs;
+    this.#injector.start((place) => (this.#ownMs < lastFaultMs ? draw?.(place) : undefined));
+  }
+
+  /** Whether the program has used up its time. Faults and suspensions do not count. */
+  isOverdue(): boolean {
+    return this.#ownMs > this.#options.timeoutMs && this.#injector.time.quietMs > this.#calmMs;
+  }
+
+  /** Ends all faults: late writes arrive, and nodes run again. */
+  heal(): Promise<void> {
+    return this.#injector.heal();
+  }
+
+  /** The transactions whose outcome `result` tells. `resolveLocks` must first fill it in. */
+  undecided(): readonly Undecided[] {
+    return [...this.#unanswered(), ...this.#last.flatMap(({ txn }) => txn ?? [])];
+  }
+
+  result(hasFailed: boolean): Injected {
+    const request = { kind: "commit", keys: [], tables: [] } as const;
+    const describe = (txn: Transaction): string =>
+      `  ${describeTarget({ txn, request })}: ${fateOf(txn)}`;
+    return {
+      faults: this.#faults,
+      counts: this.#counts,
+      last: this.#last,
+      others: this.#unanswered().map(describe),
+      anomaly: hasFailed ? this.#injector.transactions.explain(keyText) : [],
+      defects: [],
+      coverage: NO_COVERAGE,
+    };
+  }
+
+  get #calmMs(): number {
+    return Math.min(CALM_MS, this.#options.timeoutMs / 2);
+  }
+
+  get #ownMs(): number {
+    const { elapsedMs, spentMs } = this.#injector.time;
+    return elapsedMs - spentMs;
+  }
+
+  #unanswered(): readonly Transaction[] {
+    return this.#injector.transactions
+      .unanswered()
+      .filter((one) => !this.#last.some(({ txn, commits }) => commits && txn === one))
+      .slice(-MAX_OTHERS);
+  }
+
+  #record(acted: Acted): void {
+    const { fault } = acted;
+    if (this.#faults.length < MAX_FAULTS) this.#faults.push(fault);
+    if (this.#last.push(acted) > MAX_LISTED) this.#last.shift();
+    this.#counts.set(fault.kind, (this.#counts.get(fault.kind) ?? 0) + 1);
+    this.#options.onActed?.(acted);
+  }
+}
