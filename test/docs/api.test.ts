@@ -1,4 +1,4 @@
-/** Makes `docs/reference/api.md` from the types of the package's exports. */
+/** Makes the API reference from the types of the package's exports: a page for each entry point. */
 import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";
 import { type Declaration, declarationOf, exportedNames } from "./declarations.ts";
@@ -6,10 +6,8 @@ import { UPDATING, read, write } from "./pages.ts";
 
 const test = suite("API reference");
 
-const PAGE = "docs/reference/api.md";
-const HEAD = `# API reference
-
-Every export of the package. \`npm run docs\` makes this page from the types and their comments.
+const FOLDER = "docs/reference";
+const HEAD = `\`npm run docs\` makes this page from the types and their comments.
 Optional fields of options generally accept \`undefined\` too, which the page leaves out.`;
 /** A class member that names one of these is for the library's own use. */
 const INTERNAL =
@@ -21,7 +19,13 @@ const { exports } = JSON.parse(read("package.json")) as {
   readonly exports: Readonly<Record<string, { readonly types?: string }>>;
 };
 const MODULES = Object.entries(exports).flatMap(([path, { types }]) =>
-  types === undefined || path === "." ? [] : [{ module: `rutile${path.slice(1)}`, file: types }],
+  types === undefined || path === "."
+    ? []
+    : {
+        module: `rutile${path.slice(1)}`,
+        file: types,
+        page: `api${path.slice(1).replaceAll("/", "-")}.md`,
+      },
 );
 
 function publicCode({ code }: Declaration): string {
@@ -52,51 +56,60 @@ function entryOf(declaration: Declaration): string {
     .join("\n\n");
 }
 
-const linksTo = (all: readonly Declaration[]): string =>
-  all.map((one) => `[${one.name}](#${kindOf(one)}-${one.name.toLowerCase()})`).join(", ");
-
 /** Classes and values come before types. */
 const rankOf = (one: Declaration): number =>
   ["function", "const", "class", "interface", "type"].indexOf(kindOf(one));
 
-function reference(): string {
-  const entries = new Map<string, Declaration>();
-  const add = (all: readonly Declaration[]): readonly string[] =>
-    all.flatMap((one) => {
-      if (entries.has(one.name)) return [];
-      entries.set(one.name, one);
-      return [entryOf(one)];
-    });
-  const sections = MODULES.flatMap(({ module, file }) => {
-    const all = exportedNames(file)
-      .map((name) => {
-        const declaration = declarationOf(file, name);
-        if (declaration === undefined) throw new Error(`${module}: no declaration of ${name}`);
-        return declaration;
-      })
-      .sort((a, b) => rankOf(a) - rankOf(b) || (a.name < b.name ? -1 : 1));
-    return [`## ${module}`, linksTo(all), ...add(all)];
-  });
-  // A schedule is only passed back, so its parts are left out.
-  const named = [...entries.values()].filter(({ name }) => name !== "Schedule");
-  const others = add(named.flatMap(referencesOf));
-  const parts = [HEAD, ...sections, "## Types that are not exported", ...others];
-  return `${parts.join("\n\n")}\n`;
+function exportsOf(module: string, file: string): readonly Declaration[] {
+  return exportedNames(file)
+    .map((name) => {
+      const declaration = declarationOf(file, name);
+      if (declaration === undefined) throw new Error(`${module}: no declaration of ${name}`);
+      return declaration;
+    })
+    .sort((a, b) => rankOf(a) - rankOf(b) || (a.name < b.name ? -1 : 1));
 }
 
-test("the page is what the types give; npm run docs writes it", () => {
-  const made = reference();
-  if (UPDATING) write(PAGE, made);
-  assert.fixture(read(PAGE), made);
+/** The text of each page, by its file name. A name has one entry, on the first page that needs it. */
+function reference(): ReadonlyMap<string, string> {
+  const homes = new Map<string, string>();
+  const claim = (page: string, all: readonly Declaration[]): readonly Declaration[] =>
+    all.filter(({ name }) => !homes.has(name) && homes.set(name, page));
+  // All exports claim their pages first, so that none is listed as a type that is not exported.
+  const modules = MODULES.map(({ module, file, page }) => {
+    const all = exportsOf(module, file);
+    return { module, page, all, own: claim(page, all) };
+  });
+  return new Map(
+    modules.map(({ module, page, all, own }) => {
+      const links = all.map((one) => {
+        const home = homes.get(one.name) === page ? "" : homes.get(one.name);
+        return `[${one.name}](${home}#${kindOf(one)}-${one.name.toLowerCase()})`;
+      });
+      // A schedule is only passed back, so its parts are left out.
+      const named = own.filter(({ name }) => name !== "Schedule");
+      const others = claim(page, named.flatMap(referencesOf)).map(entryOf);
+      const parts = [`# API of \`${module}\``, HEAD, "## Exports", links.join(", ")];
+      parts.push(...own.map(entryOf));
+      if (others.length > 0) parts.push("## Types that are not exported", ...others);
+      return [page, `${parts.join("\n\n")}\n`];
+    }),
+  );
+}
+
+test("the pages are what the types give; npm run docs writes them", () => {
+  for (const [page, made] of reference()) {
+    if (UPDATING) write(`${FOLDER}/${page}`, made);
+    assert.fixture(read(`${FOLDER}/${page}`), made, page);
+  }
 });
 
-test("the page has every value that a module exports", async () => {
-  const page = read(PAGE);
-  for (const { module } of MODULES) {
+test("a module's page links to every value that the module exports", async () => {
+  for (const { module, page } of MODULES) {
+    const text = read(`${FOLDER}/${page}`);
     const values = Object.keys((await import(module)) as object);
     assert.ok(values.length > 0, module);
-    for (const name of values)
-      assert.ok(new RegExp(`^### \\w+ ${name}$`, "m").test(page), `${module}: ${name}`);
+    for (const name of values) assert.ok(text.includes(`[${name}](`), `${module}: ${name}`);
   }
 });
 

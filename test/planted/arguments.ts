@@ -4,7 +4,7 @@ import type { Edit, PlantedBug } from "./bug.ts";
 const bug = (id: string, name: string, edit: Edit): PlantedBug => ({
   id,
   name,
-  source: "docs/reference/api.md",
+  source: "docs/reference/api-client.md",
   tier: 1,
   edits: [edit],
   scenarios: ["extreme-arguments"],
