@@ -83,6 +83,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
     module: "chaos/",
     layers: [
       "failure.ts",
+      "clock.ts",
       "processes/",
       "relay/",
       "cluster/",
