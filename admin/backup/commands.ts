@@ -26,6 +26,7 @@ import {
   type PlacementState,
   readClusterFile,
 } from "../../runtime/backup/cluster-file.ts";
+import { indexClauses, indexFields } from "../../runtime/backup/collection-definitions.ts";
 import type { BackupDirectory } from "../../runtime/backup/directory.ts";
 import { checkLoadOptions, loadBackup } from "../../runtime/backup/load.ts";
 import { newMark, saveBackup, saveClusterFile } from "../../runtime/backup/save.ts";
@@ -173,30 +174,27 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
     resume: flags.resume === true,
     verify: flags.verify === true,
   };
-  const { result, timestamp, inexact, leftOut, restored, problems, access } = await withTarget(
-    flags,
-    { ...options, rereadsFiles: true },
-    async (run, pd) => {
-      const chain = await openChain(directory, bases, run.digest);
-      const check = async (file: ClusterFile | undefined): Promise<void> => {
-        if (file === undefined && flags.placement === true)
-          refuse(`${directory.path} has no ${CLUSTER_FILE}`);
-        if (pd !== undefined && (await wouldBeOpen(pd, file?.permissions)))
-          warn("the backup's cluster enforced permissions, but this one does not on every store");
-      };
-      const request = { ...fields, chain, isEmbedded: pd === undefined, check, warn };
-      const { file, ...loaded } = await loadBackup({ ...run, locate }, request);
-      if (pd === undefined)
-        return { ...loaded, restored: NO_PLACEMENT, access: { users: 0, roles: 0, problems: [] } };
-      const saved = file ?? NO_PLACEMENT;
-      const placement =
-        (flags.placement ?? isWholeCluster(request))
-          ? await restorePlacement(pd, saved)
-          : skippedPlacement(saved);
-      const access = await restorePermissions(pd, file?.permissions, flags.permissions === true);
-      return { ...loaded, ...placement, access };
-    },
-  );
+  const outcome = await withTarget(flags, { ...options, rereadsFiles: true }, async (run, pd) => {
+    const chain = await openChain(directory, bases, run.digest);
+    const check = async (file: ClusterFile | undefined): Promise<void> => {
+      if (file === undefined && flags.placement === true)
+        refuse(`${directory.path} has no ${CLUSTER_FILE}`);
+      if (pd !== undefined && (await wouldBeOpen(pd, file?.permissions)))
+        warn("the backup's cluster enforced permissions, but this one does not on every store");
+    };
+    const request = { ...fields, chain, isEmbedded: pd === undefined, check, warn };
+    const { file, ...loaded } = await loadBackup({ ...run, locate }, request);
+    if (pd === undefined)
+      return { ...loaded, restored: NO_PLACEMENT, access: { users: 0, roles: 0, problems: [] } };
+    const saved = file ?? NO_PLACEMENT;
+    const placement =
+      (flags.placement ?? isWholeCluster(request))
+        ? await restorePlacement(pd, saved)
+        : skippedPlacement(saved);
+    const access = await restorePermissions(pd, file?.permissions, flags.permissions === true);
+    return { ...loaded, ...placement, access };
+  });
+  const { result, timestamp, inexact, leftOut, indexes, restored, problems, access } = outcome;
   if (!flags.json) for (const what of leftOut) warn(notInBackup(what));
   const missing = [...problems, ...access.problems];
   const lacksPlacement = flags.placement === true && problems.length > 0;
@@ -221,6 +219,7 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
   if (fields.verify) clauses.push("verified");
   clauses.push(...ways);
   if (fields.replace) clauses.push(`the replaced data is that of timestamp ${result.commitTs}`);
+  clauses.push(...indexClauses(indexes));
   if (result.keys + result.present + (result.deleted ?? 0) === 0 && flags.prefix !== undefined)
     warn(NOTHING_WRITTEN + subspaceHint(flags));
   const summary = {
@@ -231,6 +230,7 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
     leftOut,
     ...(flags.permissions && { users, roles }),
     notRestored: missing,
+    ...indexFields(indexes),
   };
   console.log(flags.json ? printableJson(summary) : clauses.join("; "));
 }

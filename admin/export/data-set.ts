@@ -17,6 +17,7 @@ import type { ReadOptions } from "../../engine/client/reads/snapshot.ts";
 import type { Cluster } from "../../engine/client/routing/cluster.ts";
 import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { NEEDS_LEVEL } from "../../engine/mvcc/expiry.ts";
+import type { Target } from "../../runtime/backup/collection-definitions.ts";
 import { withRun } from "../backup/host.ts";
 import { connectionOf } from "../cli/connection.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
@@ -34,6 +35,8 @@ export interface DataSet {
   /** Holds back GC at `at` while `work` runs. */
   readonly keep: (at: Timestamp, work: () => Promise<void>) => Promise<void>;
   readonly scan: (at: Timestamp) => AsyncIterable<Pair>;
+  /** Undefined for raw data, which has no collections. */
+  readonly target: Target | undefined;
   /** The pairs whose keys are absent. Refuses a key that has another value. */
   readonly missing: (pairs: readonly NumberedPair[]) => Promise<readonly NumberedPair[]>;
   /** Changes no data, and fails as a write would for its key's size, its expiry or a grant. */
@@ -117,6 +120,7 @@ const transactional = (
     for await (const { key, value, expiresAtMs = 0 } of snapshot.scan({ ...bounds, ...options }))
       yield { key: keyFromBytes(key), value, expiresAtMs };
   },
+  target: { client, options },
   missing: async (pairs) => absent(pairs, await client.batchGet(keysOf(pairs), options)),
   async probe({ key, expiresAtMs }) {
     if (expiresAtMs !== 0 && !hasExpiry) throw new ClientError("refused", NEEDS_LEVEL);
@@ -151,6 +155,7 @@ function raw(data: ClusterData, range: KeyRange, options: RawOptions): DataSet {
           yield { key, value: value!, expiresAtMs: expiresAt * 1000 };
       }
     },
+    target: undefined,
     missing,
     async probe({ key, expiresAtMs }) {
       // No key has this value, so nothing is swapped.

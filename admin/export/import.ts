@@ -6,11 +6,19 @@ import { createReadStream, existsSync, statSync } from "node:fs";
 import { EVERYWHERE } from "../../engine/base/range.ts";
 import { physicalOf } from "../../engine/base/timestamp.ts";
 import { ClientError } from "../../engine/client/errors.ts";
+import {
+  indexClauses,
+  indexFields,
+  indexWarnings,
+  NO_INDEXES,
+} from "../../runtime/backup/collection-definitions.ts";
 import { problemOf } from "../../runtime/problem.ts";
 import { plural } from "../../runtime/text.ts";
+import { warn } from "../backup/progress.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
 import { usage } from "../ctl/live/input.ts";
 import { print } from "../ctl/live/output.ts";
+import { ImportedCollections } from "./collections.ts";
 import { type DataSet, type DataSetFlags, withDataSet } from "./data-set.ts";
 import { type NumberedPair, readBatches, STANDARD_STREAM } from "./reader.ts";
 import { RepeatFinder } from "./repeats.ts";
@@ -25,6 +33,7 @@ type Batches = AsyncIterable<readonly NumberedPair[]>;
 interface Job {
   readonly data: DataSet;
   readonly overwrite: boolean;
+  readonly collections: ImportedCollections;
   readonly read: () => Batches;
   readonly isLive: (pair: NumberedPair) => boolean;
   readonly counts: { keys: number; present: number; expired: number };
@@ -34,26 +43,35 @@ interface Job {
 
 /** Half of the smallest `raftstore.raft-entry-max-size`: every target accepts so much. */
 const SAFE_PAIR_BYTES = 512 << 10;
+const NOTHING_IMPORTED = "nothing was imported";
 
 export async function importKeys(path: string, flags: ImportFlags): Promise<void> {
   const counts = { keys: 0, present: 0, expired: 0 };
-  const status = { progress: "nothing was imported" };
+  const status = { progress: NOTHING_IMPORTED };
   const [copy, digests] = [isPipe(path) ? new Spool() : undefined, new Spool()];
   const isRaw = flags.raw === true;
+  const overwrite = flags.overwrite === true;
+  const collections = new ImportedCollections(overwrite);
+  let indexes = NO_INDEXES;
   try {
-    const syntax = readBatches(chunksOf(path, copy), isRaw);
-    while ((await syntax.next()).done !== true);
+    for await (const batch of readBatches(chunksOf(path, copy), isRaw))
+      if (!isRaw) collections.findDefinitions(batch);
     await withDataSet(flags, EVERYWHERE, async (data) => {
       const nowMs = physicalOf(await data.now());
       const job: Job = {
         data,
-        overwrite: flags.overwrite === true,
+        overwrite,
+        collections,
         read: () => readBatches(copy?.chunks() ?? chunksOf(path), isRaw),
         isLive: ({ expiresAtMs }) => expiresAtMs === 0 || expiresAtMs > nowMs,
         counts,
         status,
       };
-      await write(job, await check(job, new RepeatFinder(digests)));
+      const largest = await check(job, new RepeatFinder(digests));
+      // An import that stops has written only a part of each collection.
+      indexes = collections.indexesToBuild("stopped");
+      await write(job, largest);
+      indexes = collections.indexesToBuild("complete");
     });
   } catch (error) {
     if (error instanceof CommandError || error instanceof ClientError)
@@ -62,11 +80,13 @@ export async function importKeys(path: string, flags: ImportFlags): Promise<void
   } finally {
     copy?.close();
     digests.close();
+    if (status.progress !== NOTHING_IMPORTED) indexWarnings(indexes, "import").forEach(warn);
   }
   const phrases = [`imported ${plural(counts.keys, "key")}`];
   if (counts.present > 0) phrases.push(`${plural(counts.present, "key")} already present`);
   if (counts.expired > 0) phrases.push(`${plural(counts.expired, "key")} had expired`);
-  print(flags, counts, () => [phrases.join("; ")]);
+  phrases.push(...indexClauses(indexes));
+  print(flags, { ...counts, ...indexFields(indexes) }, () => [phrases.join("; ")]);
 }
 
 /** A transactional write stores its key up to three times. */
@@ -83,13 +103,16 @@ const EXTREMES: readonly ((a: NumberedPair, b: NumberedPair) => boolean)[] = [
 
 /** Throws what would stop the writes. Returns the largest pair that is to be written. */
 async function check(job: Job, repeats: RepeatFinder): Promise<NumberedPair | undefined> {
-  const { data, overwrite } = job;
+  const { data, overwrite, collections } = job;
   let extremes: readonly NumberedPair[] = [];
   let largest: NumberedPair | undefined;
   for await (const batch of job.read()) {
     const live = batch.filter(job.isLive);
     if (!overwrite) for (const pair of live) repeats.add(pair);
-    for (const pair of overwrite ? live : await data.missing(live)) {
+    if (data.target !== undefined) await collections.compare(data.target, batch);
+    const written = overwrite ? live : await data.missing(collections.withoutKept(live));
+    collections.noteChanges(overwrite ? batch : written);
+    for (const pair of written) {
       extremes = EXTREMES.map((exceeds, i) =>
         extremes[i] === undefined || exceeds(pair, extremes[i]) ? pair : extremes[i],
       );
@@ -127,7 +150,7 @@ async function write(job: Job, largest: NumberedPair | undefined): Promise<void>
     const [first, last] = [batch[0]!.line, batch.at(-1)!.line];
     const lines = first === last ? `line ${first}` : `lines ${first} to ${last}`;
     status.progress = `the import stopped in ${lines}`;
-    const written = await data.write(live, overwrite);
+    const written = await data.write(job.collections.withoutKept(live), overwrite);
     if (overwrite) await data.remove(expired);
     counts.keys += written;
     counts.present += live.length - written;

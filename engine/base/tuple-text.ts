@@ -41,6 +41,18 @@ export function likelyTupleText(key: Key): string | undefined {
   return tupleText(key) ?? (collection && entry && `${collection} index ${entry}`);
 }
 
+/** The prefixes of `key` that are tuples, from one element up to at most `maxElements`. */
+export function tuplePrefixes(key: Key, maxElements: number): Key[] {
+  const prefixes: Key[] = [];
+  for (let at = 0; at < key.length && prefixes.length < maxElements;) {
+    const end = elementAt(key, at)?.[1];
+    if (end === undefined || end > key.length) break;
+    prefixes.push(key.slice(0, end) as Key);
+    at = end;
+  }
+  return prefixes;
+}
+
 function elementAt(key: Key, at: number): Element | undefined {
   const code = key.charCodeAt(at);
   if (code === BYTES || code === STRING) return stringAt(key, at);

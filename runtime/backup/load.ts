@@ -11,6 +11,8 @@ import {
 } from "../../engine/client/backup/restore.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import { CLUSTER_FILE, type ClusterFile, countsOf, readClusterFile } from "./cluster-file.ts";
+import { type IndexesToBuild, indexWarnings, NO_INDEXES } from "./collection-definitions.ts";
+import { indexesCutBy } from "./cut-collections.ts";
 import { type Point, withPoint } from "./point.ts";
 import { leadOf, leftOutOf } from "./warnings.ts";
 
@@ -34,6 +36,8 @@ export interface Loaded {
   readonly leftOut: readonly string[];
   /** What an embedded database cannot hold. */
   readonly problems: readonly string[];
+  /** Of the collections that were restored in part. `warn` has been told of them. */
+  readonly indexes: IndexesToBuild;
 }
 
 /** The options that depend on each other, as the user gave them. */
@@ -74,7 +78,18 @@ export async function loadBackup(run: Run, given: LoadRequest): Promise<Loaded> 
   }
   const write = async ({ chain, inexact }: Point) => {
     const [{ timestamp }] = chain;
-    return { result: await restoreBackup(run, { ...request, chain }), timestamp, inexact };
+    let indexes = NO_INDEXES;
+    const beforeWrite = async (): Promise<void> => {
+      indexes = await indexesCutBy(run, request, chain);
+    };
+    try {
+      const result = await restoreBackup(run, { ...request, chain, beforeWrite });
+      if (result.keys + result.present + (result.deleted ?? 0) === 0) indexes = NO_INDEXES;
+      return { result, timestamp, inexact, indexes };
+    } finally {
+      // A restore that fails may have written some of its keys.
+      indexWarnings(indexes, "restore").forEach(warn);
+    }
   };
   const written = await (at === undefined
     ? write({ chain: request.chain, inexact: [] })

@@ -62,6 +62,8 @@ export interface RestoreRequest {
   readonly verify: boolean;
   /** Tells how the data files have reached the stores. */
   readonly onWays?: ((ways: RestoreWays) => void) | undefined;
+  /** Awaited between the checks of the target and the first write. */
+  readonly beforeWrite?: (() => Promise<void>) | undefined;
 }
 
 export interface RestoreResult extends Totals {
@@ -159,6 +161,7 @@ class Restore {
       ? data.now()
       : timestampAbove(run, data.cluster, chain[0].timestamp, move));
     const work = async (): Promise<Omit<RestoreResult, "present">> => {
+      await this.#request.beforeWrite?.();
       if (this.#request.replace === true) return this.#replace(commitTs);
       const regions = this.#regions.filter(({ state }) => state !== "complete");
       const borders = regions.slice(1).map(({ start }) => start);

@@ -1,0 +1,218 @@
+/**
+ * What an import does to collections. It keeps a definition of the target that has the same indexes
+ * as the file's, and finds the indexes that the import leaves wrong.
+ *
+ * An index stays right if the file has the whole collection, and changes no record of the target.
+ * No line says that a file is whole. It counts as whole for an index if it has the definition, and
+ * if the index's entries point to records between its first and its last one.
+ */
+import { isDeepStrictEqual } from "node:util";
+import { inRange, type Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
+import type { KeyRange } from "../../engine/base/range.ts";
+import {
+  collectionText,
+  type DefinedIndex,
+  type Definition,
+  definitionKeyOf,
+  DefinitionReader,
+  entriesOf,
+  type IndexesToBuild,
+  parseDefinition,
+  possiblePrefixes,
+  progressKeyOf,
+  type Target,
+  toBuild,
+} from "../../runtime/backup/collection-definitions.ts";
+import { CommandError, EXIT } from "../cli/failure.ts";
+import type { NumberedPair } from "./reader.ts";
+
+/** The least and the greatest of some keys. */
+interface Span {
+  readonly first: Key;
+  readonly last: Key;
+}
+
+/** An index of the file's definition. */
+interface FileIndex {
+  readonly index: DefinedIndex;
+  readonly entries: KeyRange;
+  /** The records to which its entries in the file point. */
+  pointsTo?: Span;
+}
+
+interface Collection {
+  readonly prefix: Key;
+  inFile?: readonly FileIndex[];
+  inTarget?: Definition | undefined;
+  /** Whether the target has records that the file's entries may not describe. */
+  hasOtherRecords?: boolean;
+  /** The records in the file. */
+  records?: Span;
+  /** Whether the import writes or deletes one of its keys. */
+  isChanged?: boolean;
+}
+
+/** Each takes about 1 KiB of memory. */
+const MAX_COLLECTIONS = 100_000;
+/** The prefixes whose definitions are remembered as read. In a sorted file, few of them recur. */
+const MAX_READ_PREFIXES = 10_000;
+
+export class ImportedCollections {
+  readonly #overwrite: boolean;
+  readonly #collections = new Map<Key, Collection>();
+  readonly #reader = new DefinitionReader();
+  readonly #readPrefixes = new Set<Key>();
+  /** The definitions and positions of builds that stay as the target has them. */
+  readonly #keptKeys = new Set<Key>();
+
+  constructor(overwrite: boolean) {
+    this.#overwrite = overwrite;
+  }
+
+  /** The first pass over the file. A definition follows its records, so it is needed in advance. */
+  findDefinitions(batch: readonly NumberedPair[]): void {
+    for (const { key, value } of batch) {
+      const prefix = key.endsWith("\xfe") ? possiblePrefixes(key).at(-1) : undefined;
+      if (prefix === undefined || definitionKeyOf(prefix) !== key) continue;
+      const definition = parseDefinition(value);
+      const collection = definition && this.#collectionOf(prefix);
+      if (definition === undefined || collection === undefined) continue;
+      collection.inFile = definition.map((index) => ({ index, entries: entriesOf(prefix, index) }));
+    }
+  }
+
+  /** The second pass. Refuses a definition that has other indexes than the target's. */
+  async compare(target: Target, batch: readonly NumberedPair[]): Promise<void> {
+    const prefixes = batch.map(({ key }) => possiblePrefixes(key));
+    await this.#readDefinitions(target, new Set(prefixes.flat()));
+    for (const [i, pair] of batch.entries()) {
+      for (const prefix of prefixes[i]!) {
+        const collection = this.#collections.get(prefix);
+        if (collection === undefined) continue;
+        if (pair.key === definitionKeyOf(prefix))
+          await this.#compareDefinitions(target, collection, pair.line);
+        else notePair(collection, pair);
+      }
+    }
+  }
+
+  withoutKept(pairs: readonly NumberedPair[]): readonly NumberedPair[] {
+    return pairs.filter(({ key }) => !this.#keptKeys.has(key));
+  }
+
+  /** Follows `compare` of the batch that has these pairs. */
+  noteChanges(pairs: readonly NumberedPair[]): void {
+    if (this.#collections.size === 0) return;
+    for (const prefix of new Set(pairs.flatMap(({ key }) => possiblePrefixes(key)))) {
+      const collection = this.#collections.get(prefix);
+      if (collection !== undefined) collection.isChanged = true;
+    }
+  }
+
+  indexesToBuild(after: "complete" | "stopped"): IndexesToBuild {
+    const changed = [...this.#collections.values()].filter(({ isChanged }) => isChanged);
+    const affected = changed.map((collection) => ({
+      prefix: collection.prefix,
+      indexes: this.#indexesOf(collection).filter(
+        ({ name }) => after === "stopped" || !staysRight(collection, name),
+      ),
+    }));
+    return toBuild(affected, this.#reader.unchecked);
+  }
+
+  /** The indexes of both definitions, each in the state that it has after the import. */
+  #indexesOf({ inFile = [], inTarget = [] }: Collection): Definition {
+    const saved = inFile.map(({ index }) => index);
+    const all = this.#overwrite ? [...inTarget, ...saved] : [...saved, ...inTarget];
+    return [...new Map(all.map((index) => [index.name, index])).values()];
+  }
+
+  async #readDefinitions(target: Target, prefixes: ReadonlySet<Key>): Promise<void> {
+    if (this.#readPrefixes.size > MAX_READ_PREFIXES) this.#readPrefixes.clear();
+    const unread = [...prefixes].filter((prefix) => !this.#readPrefixes.has(prefix));
+    for (const prefix of unread) this.#readPrefixes.add(prefix);
+    for (const [prefix, definition] of await this.#reader.read(target, unread)) {
+      const collection = this.#collectionOf(prefix);
+      if (collection !== undefined) collection.inTarget = definition;
+    }
+  }
+
+  async #compareDefinitions(target: Target, collection: Collection, line: number): Promise<void> {
+    const { prefix, inFile, inTarget } = collection;
+    if (inFile === undefined) return;
+    if (this.#overwrite || inTarget === undefined) {
+      collection.hasOtherRecords =
+        (await this.#reader.ifGranted(hasRecords(target, prefix))) ?? true;
+      return;
+    }
+    const saved = inFile.map(({ index }) => index);
+    if (!isDeepStrictEqual(declarationsOf(saved), declarationsOf(inTarget))) {
+      throw new CommandError(
+        EXIT.refused,
+        `line ${line}: collection ${collectionText(prefix)} has ${describe(saved)} in the file, but ${describe(inTarget)} in the target (build or drop indexes until they agree, or replace the definition with --overwrite)`,
+      );
+    }
+    this.#keptKeys.add(definitionKeyOf(prefix));
+    for (const index of saved) this.#keptKeys.add(progressKeyOf(prefix, index));
+  }
+
+  #collectionOf(prefix: Key): Collection | undefined {
+    if (!this.#collections.has(prefix)) {
+      if (this.#collections.size < MAX_COLLECTIONS) this.#collections.set(prefix, { prefix });
+      else this.#reader.unchecked ??= `the file has keys of over ${MAX_COLLECTIONS} collections`;
+    }
+    return this.#collections.get(prefix);
+  }
+}
+
+function notePair(collection: Collection, { key, value }: NumberedPair): void {
+  const { prefix, inFile = [] } = collection;
+  if (key < definitionKeyOf(prefix)) collection.records = extended(collection.records, key);
+  const owner = inFile.find(({ entries }) => inRange(key, entries.start, entries.end));
+  if (owner !== undefined)
+    owner.pointsTo = extended(owner.pointsTo, (prefix + keyFromBytes(value)) as Key);
+}
+
+const extended = (span: Span | undefined, key: Key): Span => ({
+  first: span === undefined || key < span.first ? key : span.first,
+  last: span === undefined || key > span.last ? key : span.last,
+});
+
+/** Whether the index is as right after a complete import as it was in the file's database. */
+function staysRight(collection: Collection, name: string): boolean {
+  const { inFile, inTarget, hasOtherRecords, records } = collection;
+  const saved = inFile?.find(({ index }) => index.name === name);
+  if (saved === undefined || hasOtherRecords === true) return false;
+  const present = inTarget?.find((index) => index.name === name);
+  // The entries of an unfinished build are incomplete, and another version may compute others.
+  if (present !== undefined && !isDeepStrictEqual({ ...present, id: 0 }, { ...saved.index, id: 0 }))
+    return false;
+  if (present !== undefined && present.state !== "ready") return false;
+  const { pointsTo } = saved;
+  if (records === undefined || pointsTo === undefined) return records === pointsTo;
+  return records.first <= pointsTo.first && pointsTo.last <= records.last;
+}
+
+async function hasRecords({ client, options }: Target, prefix: Key): Promise<boolean> {
+  const [start, end] = [keyToBytes(prefix), keyToBytes(definitionKeyOf(prefix))];
+  const scan = client.scan({ ...options, start, end, limit: 1, keysOnly: true });
+  return (await scan.next().finally(() => scan.return())).done !== true;
+}
+
+/** What programs declare, without the fields that record the history of one database. */
+const declarationsOf = (definition: Definition): ReadonlyMap<string, object> =>
+  new Map(
+    definition.map((index) => [
+      index.name,
+      { ...index, id: 0, state: 0, version: 0, minVersion: 0 },
+    ]),
+  );
+
+function describe(definition: Definition): string {
+  const texts = definition.map(
+    ({ name, key, unique }) =>
+      `${name} (${unique === true ? "unique, " : ""}${JSON.stringify(key)})`,
+  );
+  if (texts.length === 0) return "no index";
+  return `the ${texts.length === 1 ? "index" : "indexes"} ${texts.join(", ")}`;
+}

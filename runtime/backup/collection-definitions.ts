@@ -1,0 +1,184 @@
+/**
+ * What a restore and an import know of collections (docs/design/formats.md). Both write records and
+ * entries as plain keys, and cannot compute an entry, because only the application has the
+ * functions of its indexes. So they read the definitions, and name the indexes that need a `build`.
+ */
+import { type Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
+import type { KeyRange } from "../../engine/base/range.ts";
+import { tuplePrefixes, tupleText } from "../../engine/base/tuple-text.ts";
+import { isPermissionDenied } from "../../engine/client/calls/error-texts.ts";
+import { ClientError } from "../../engine/client/errors.ts";
+import { isRecord } from "../../engine/client/options.ts";
+import type { ReadOptions } from "../../engine/client/reads/snapshot.ts";
+import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
+import { isText } from "../client/typed/codecs.ts";
+import { afterRecords } from "../client/typed/subspace-range.ts";
+import { afterTuple, TupleFormat } from "../client/typed/tuple.ts";
+import { plural } from "../text.ts";
+
+/** The database that is written to. */
+export interface Target {
+  readonly client: TxnClient;
+  readonly options: ReadOptions;
+}
+
+/** An index of a stored definition. Later formats may have more fields. */
+export interface DefinedIndex extends Readonly<Record<string, unknown>> {
+  readonly name: string;
+  readonly state: string;
+}
+
+export type Definition = readonly DefinedIndex[];
+
+/** The indexes of the collection with `prefix` that need a build. */
+export interface AffectedCollection {
+  readonly prefix: Key;
+  readonly indexes: Definition;
+}
+
+export interface IndexesToBuild {
+  readonly collections: readonly AffectedCollection[];
+  /** Why more indexes may need a build, if not all definitions were read. */
+  readonly unchecked?: string | undefined;
+}
+
+export const NO_INDEXES: IndexesToBuild = { collections: [] };
+
+/** Each element of a key costs one read, so a collection with a longer prefix is not looked for. */
+const MAX_PREFIX_ELEMENTS = 32;
+/** An entry has at most 7,000 bytes, so a collection with a longer prefix has no entries. */
+const MAX_PREFIX_BYTES = 7000;
+/** A user who may read nothing would otherwise be refused once for each key. */
+const MAX_REFUSALS = 64;
+/** The warnings name so many collections. The JSON output has all. */
+const MAX_NAMED_COLLECTIONS = 20;
+
+/** The prefixes of the collections to which `key` may belong. */
+export const possiblePrefixes = (key: Key): Key[] =>
+  tuplePrefixes(key, MAX_PREFIX_ELEMENTS).filter(({ length }) => length < MAX_PREFIX_BYTES);
+
+export const definitionKeyOf = (prefix: Key): Key => afterRecords(prefix);
+
+export function entriesOf(prefix: Key, index: DefinedIndex): KeyRange {
+  const start = new TupleFormat([index.name], [], definitionKeyOf(prefix)).packKey([]);
+  return { start, end: afterTuple(start) };
+}
+
+export const progressKeyOf = (prefix: Key, index: DefinedIndex): Key =>
+  new TupleFormat([0, index.name], [], definitionKeyOf(prefix)).packKey([]);
+
+export const collectionText = (prefix: Key): string => tupleText(prefix)!;
+
+/** Undefined unless `value` is a definition: any program may have written the key. */
+export function parseDefinition(value: Uint8Array | undefined): Definition | undefined {
+  if (value === undefined) return undefined;
+  let parsed: unknown;
+  try {
+    parsed = JSON.parse(Buffer.from(value).toString());
+  } catch {
+    return undefined;
+  }
+  if (!isRecord(parsed) || !("format" in parsed)) return undefined;
+  const { indexes } = parsed;
+  return Array.isArray(indexes) && indexes.every(isIndex) ? indexes : undefined;
+}
+
+/** Reads definitions. Grants may cover the written keys and not these, which is no failure. */
+export class DefinitionReader {
+  /** Set once a grant has hidden a key. */
+  unchecked: string | undefined;
+  #refusals = 0;
+
+  /** The definitions that exist, by their collections' prefixes. */
+  async read(target: Target, prefixes: readonly Key[]): Promise<Map<Key, Definition>> {
+    if (prefixes.length === 0 || this.#refusals >= MAX_REFUSALS) return new Map();
+    const keys = prefixes.map((prefix) => keyToBytes(definitionKeyOf(prefix)));
+    const pairs = await this.ifGranted(target.client.batchGet(keys, target.options));
+    if (pairs === undefined) return await this.#readHalves(target, prefixes);
+    const found = new Map<Key, Definition>();
+    for (const { key, value } of pairs) {
+      const definition = parseDefinition(value);
+      if (definition !== undefined) found.set(keyFromBytes(key.subarray(0, -1)), definition);
+    }
+    return found;
+  }
+
+  async ifGranted<T>(reading: Promise<T>): Promise<T | undefined> {
+    try {
+      return await reading;
+    } catch (error) {
+      if (!(error instanceof ClientError) || !isPermissionDenied(error.message)) throw error;
+      this.#refusals += 1;
+      this.unchecked ??= `a definition cannot be read (${error.message})`;
+      return undefined;
+    }
+  }
+
+  /** A store refuses a whole batch because of one key. */
+  async #readHalves(target: Target, prefixes: readonly Key[]): Promise<Map<Key, Definition>> {
+    if (prefixes.length === 1) return new Map();
+    const middle = prefixes.length >> 1;
+    const first = await this.read(target, prefixes.slice(0, middle));
+    return new Map([...first, ...(await this.read(target, prefixes.slice(middle)))]);
+  }
+}
+
+/** Leaves out the indexes that are being dropped, and collections that then have none. */
+export const toBuild = (
+  collections: readonly AffectedCollection[],
+  unchecked: string | undefined,
+): IndexesToBuild => ({
+  collections: collections
+    .map(({ prefix, indexes }) => ({
+      prefix,
+      indexes: indexes.filter(({ state }) => state !== "dropping"),
+    }))
+    .filter(({ indexes }) => indexes.length > 0),
+  unchecked,
+});
+
+export function indexWarnings(
+  { collections, unchecked }: IndexesToBuild,
+  command: "restore" | "import",
+): string[] {
+  const warnings = collections.slice(0, MAX_NAMED_COLLECTIONS).map(({ prefix, indexes }) => {
+    const calls = indexes.map(({ name, state }) => {
+      // The first call continues at the stored position, which may lie after the written records.
+      const twice = state === "ready" ? "" : " twice (its last build is unfinished)";
+      return `indexes.${name}.build(client)${twice}`;
+    });
+    return `after this ${command}, indexes of collection ${collectionText(prefix)} may miss records and accept duplicates: call ${calls.join(", ")}`;
+  });
+  const more = collections.length - warnings.length;
+  if (more > 0)
+    warnings.push(`indexes of ${plural(more, "more collection")} need a build: --json lists all`);
+  if (unchecked !== undefined)
+    warnings.push(
+      `if this ${command} wrote a part of a collection, build its indexes. They were not checked, because ${unchecked}`,
+    );
+  return warnings;
+}
+
+/** For the summary line. */
+export function indexClauses({ collections }: IndexesToBuild): string[] {
+  const count = collections.reduce((sum, { indexes }) => sum + indexes.length, 0);
+  if (count === 0) return [];
+  return [count === 1 ? "1 index needs a build" : `${count} indexes need a build`];
+}
+
+/** For the JSON output, which has each field only if there is something to report. */
+export const indexFields = ({ collections, unchecked }: IndexesToBuild): object => ({
+  ...(collections.length > 0 && {
+    indexesToBuild: collections.flatMap(({ prefix, indexes }) =>
+      indexes.map(({ name, state }) => ({
+        collection: collectionText(prefix),
+        index: name,
+        state,
+      })),
+    ),
+  }),
+  ...(unchecked !== undefined && { indexesUnchecked: unchecked }),
+});
+
+const isIndex = (index: unknown): index is DefinedIndex =>
+  isRecord(index) && isText(index["name"]) && isText(index["state"]);
