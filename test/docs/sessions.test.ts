@@ -10,7 +10,7 @@ import { ROOT, UPDATING, read, write } from "./pages.ts";
 
 const test = suite("sessions of the documentation");
 
-const PAGES = ["README.md"];
+const PAGES = ["README.md", "docs/simulate/tour.md"];
 const { scripts } = JSON.parse(read("package.json")) as {
   readonly scripts: Readonly<Record<string, string>>;
 };
