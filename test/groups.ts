@@ -54,6 +54,7 @@ export const PATHS: Readonly<Record<Group, readonly string[]>> = {
     "bench/",
     "client/",
     "docs/programs",
+    "docs/service",
     "docs/sessions",
     "embedded/",
     "live/",

@@ -8,6 +8,9 @@ import { join } from "node:path";
 import { afterRun } from "../harness.ts";
 import { ROOT, read } from "./pages.ts";
 
+const COMPILE = ["--ignoreConfig", "--strict", "--skipLibCheck", "--lib", "es2023"];
+const TARGET = ["--target", "es2023", "--module", "nodenext", "--types", "node"];
+
 export function blocksOf(page: string, language: string): readonly string[] {
   const fence = new RegExp(`^\`\`\`${language}\\n([^]*?)^\`\`\`$`, "gm");
   return [...read(page).matchAll(fence)].map(([, block]) => block ?? "");
@@ -49,4 +52,13 @@ export function runNode(
     child.on("error", reject);
     child.on("close", (status) => resolve({ status, output: output.trimEnd() }));
   });
+}
+
+/** Compiles TypeScript files in strict mode, and writes the JavaScript of each beside it. */
+export function compileFiles(
+  files: readonly string[],
+  options: readonly string[] = [],
+): Promise<Outcome> {
+  const tsc = join(ROOT, "node_modules/typescript/bin/tsc");
+  return runNode(ROOT, [tsc, ...COMPILE, ...TARGET, ...options, ...files]);
 }
