@@ -5,22 +5,22 @@ import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";
 import { makeCertificates } from "../runtime/certificates.ts";
 import { startSmallCluster } from "../runtime/small-cluster.ts";
-import { blocksOf, makeFolder, promisedBy, runNode } from "./examples.ts";
-import { ROOT } from "./pages.ts";
+import { blocksOf, compileFiles, makeFolder, promisedBy, runNode } from "./examples.ts";
 
 const test = suite("programs of the documentation");
 
 /** Their programs run embedded. */
 const PAGES = [
   "docs/reference/schemas.md",
-  "README.md",
+  "docs/start/install.md",
   "docs/build/recipes.md",
   "docs/build/isolation.md",
+  "docs/build/watch.md",
   "docs/build/typed-data.md",
   "docs/build/embedded.md",
 ];
-const COMPILE = ["--ignoreConfig", "--strict", "--skipLibCheck", "--lib", "es2023"];
-const TARGET = ["--target", "es2023", "--module", "nodenext", "--types", "node"];
+/** Their programs connect to a cluster. */
+const CLUSTER_PAGES = ["docs/build/client.md", "docs/build/raw.md", "docs/build/connections.md"];
 const STRICTER = ["--exactOptionalPropertyTypes", "--noUncheckedIndexedAccess", "--noUnusedLocals"];
 /** Where a cluster of `npm start` is found. */
 const USUAL_PD = "127.0.0.1:2379";
@@ -43,15 +43,13 @@ async function compile(pages: readonly string[], options: readonly string[]): Pr
       return { name: `${page}, program ${index + 1}`, text, folder };
     });
   });
-  const tsc = join(ROOT, "node_modules/typescript/bin/tsc");
   const files = programs.map(({ folder }) => join(folder, "example.ts"));
-  const compiled = await runNode(ROOT, [tsc, ...COMPILE, ...TARGET, ...options, ...files]);
-  assert.equal(compiled, { status: 0, output: "" });
+  assert.equal(await compileFiles(files, options), { status: 0, output: "" });
   return programs;
 }
 
-test("each program of the client's page prints what it says on a cluster, and ends", async () => {
-  const programs = await compile(["docs/build/client.md"], STRICTER);
+test("each program of the client's pages prints what it says on a cluster, and ends", async () => {
+  const programs = await compile(CLUSTER_PAGES, STRICTER);
   const certificates = await makeCertificates();
   const { ca, cert, key, directory } = certificates;
   const own = { "security.cert-path": cert, "security.key-path": key };
