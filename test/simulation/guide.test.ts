@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
 import fc from "fast-check";
-import { blocksOf, runNode } from "../docs/examples.ts";
+import { blocksOf, promisedBy, runNode } from "../docs/examples.ts";
 import { suite } from "../harness.ts";
 import { neverOversold } from "./guide/oversell.ts";
 
@@ -46,14 +46,15 @@ test("the corrected service sells nothing twice", async () => {
 });
 
 test("the programs in JavaScript pass", async () => {
-  const programs = blocksOf("docs/simulate/testing.md", "js").map((text) =>
-    text.replace("./app.js", "./test/simulation/guide/app.js"),
-  );
-  assert.is(programs.length, 3);
+  const programs = ["testing", "coverage", "faults", "rules"]
+    .flatMap((page) => blocksOf(`docs/simulate/${page}.md`, "js"))
+    .map((text) => text.replace("./app.js", "./test/simulation/guide/app.js"));
+  assert.is(programs.length, 5);
   const seeded = '(await import("fast-check")).configureGlobal({ seed: 1, numRuns: 40 });';
   for (const program of programs.map((text) => seeded + text)) {
     const { status, output } = await runNode(root, ["--input-type=module", "--eval", program]);
     assert.is(status, 0, output);
+    for (const line of promisedBy(program)) assert.ok(output.split("\n").includes(line), output);
   }
 });
 
