@@ -3,8 +3,8 @@ import { type Command, Option } from "commander";
 import { refuse, time, whole } from "../runtime/cli/numbers.ts";
 import type { Seeds } from "../sim/frontends/campaign/plan.ts";
 import { seeds } from "../simhost/cli/flags.ts";
-import { FAULT_NAMES, GROUPS, type Kind, KINDS } from "./faults/kinds.ts";
-import type { Options } from "./session.ts";
+import { ABSORBED, FAULT_NAMES, GROUPS, type Kind, KINDS, parseFaults } from "./faults/kinds.ts";
+import type { Options } from "./session/options.ts";
 
 interface Flags extends Omit<Options, "program" | "seeds" | "kinds" | "timeoutMs"> {
   readonly seed?: number;
@@ -14,6 +14,21 @@ interface Flags extends Omit<Options, "program" | "seeds" | "kinds" | "timeoutMs
 }
 
 const DEFAULT_SEEDS: Seeds = { first: 1, last: 20 };
+const DEFAULT_TIMEOUT_SECONDS = 60;
+/** Each job has up to seven nodes and a block of ports. */
+const MAX_JOBS = 64;
+const TEXT_FLAGS = ["setup", "check", "out", "config"] as const;
+/** The flags that mean nothing while the cluster only serves. */
+const PROGRAM_FLAGS = {
+  seeds: "--seeds",
+  keepGoing: "--keep-going",
+  jobs: "--jobs",
+  replay: "--replay",
+  shrink: "--shrink",
+  repeats: "--repeats",
+  out: "--out",
+} as const;
+
 const GROUP_LINES = Object.entries(GROUPS).map(
   ([group, kinds]) => `  ${group.padEnd(14)} ${kinds.join(", ")}`,
 );
@@ -22,13 +37,17 @@ const HELP = `
 The program gets PD's address in RUTILE_PD and PD_ADDRS, and in place of {pd}.
 Without a program, the cluster serves until Ctrl-C.
 The status is 0 if all runs pass, 1 if the program or the check fails, and 2 if
-a run could not be made.
+a run could not be made or has tested nothing.
 
---faults takes "none", or these groups and their kinds:
+--faults takes "all", "none", or these groups and their kinds:
 ${GROUP_LINES.join("\n")}
+For tests that expect no error, "absorbed" has the kinds that clients hide:
+  ${ABSORBED.join(", ")}
+A minus leaves a group or a kind out, as in: --faults all,-busy
 
 Examples:
-  rutile chaos --seeds 1..20 -- go test ./...
+  rutile chaos --faults absorbed --keep-going --pd-port 2379 -- go test ./...
+  rutile chaos --jobs 4 --env 'STORE=tikv://{pd}' -- npm test
   rutile chaos --seed 7 --setup 'python load.py' --check 'python audit.py' -- python app.py {pd}`;
 
 export function addChaos(parent: Command): void {
@@ -42,10 +61,16 @@ export function addChaos(parent: Command): void {
     .addOption(new Option("--seed <n>", "run one seed").argParser(whole(0)).conflicts("seeds"))
     .option("--seeds <a..b>", "run these seeds until one fails (default: 1..20)", seeds)
     .addOption(faults.choices([...FAULT_NAMES.keys()]).argParser(kindsOf))
+    .option("--keep-going", "run all seeds, and group the failures by their faults")
+    .option("--jobs <n>", "run so many seeds at once (default: 1)", whole(1, MAX_JOBS))
+    .option("--env <name=value>", "set a variable, in which {pd} is PD's address", assignmentsOf)
+    .option("--pd-port <port>", "give PD this port on 127.0.0.1", whole(1, 65535))
+    .option("--config <file>", "a TOML file with TiKV's keys, for the stores")
+    .option("--keyspace <names>", "use API version 2, and create these keyspaces", namesOf)
     .option("--setup <command>", "a shell command that runs before the faults")
     .option("--check <command>", "a shell command that runs after them, when no lock is left")
     .option("--timeout <seconds>", "a command's time, not counting faults (default: 60)", time(1))
-    .addOption(replay.conflicts(["seed", "seeds", "faults"]))
+    .addOption(replay.conflicts(["seed", "seeds", "faults", "keepGoing", "jobs"]))
     .option("--shrink", "after a failure, rerun the program with fewer faults")
     .option("--repeats <n>", "how often a schedule is replayed (default: 3)", whole(1, 1000))
     .option("--out <file>", "where a schedule is saved (default: chaos-SEED.json)")
@@ -57,22 +82,41 @@ export function addChaos(parent: Command): void {
     .action(start);
 }
 
-function kindsOf(text: string, earlier: readonly Kind[] = []): readonly Kind[] {
-  const expected = `a list of ${[...FAULT_NAMES.keys()].join(", ")}`;
-  const named = text.split(",").flatMap((name) => FAULT_NAMES.get(name) ?? refuse(expected));
-  return [...earlier, ...named];
-}
-
 async function start(program: readonly string[], flags: Flags, command: Command): Promise<void> {
-  const { faults: kinds = KINDS, timeout = 60 } = flags;
-  if (program[0] === "") command.error("error: the program's name is empty");
-  const empty = (["setup", "check", "out"] as const).find((name) => flags[name]?.trim() === "");
-  if (empty !== undefined) command.error(`error: --${empty} is empty`);
-  const needsProgram = ["seeds", "replay", "shrink", "repeats", "out"].find((one) => one in flags);
-  if (program.length === 0 && needsProgram !== undefined)
-    command.error(`error: --${needsProgram} needs a program, as in: rutile chaos -- python app.py`);
+  const problem = usageProblem(program, flags);
+  if (problem !== undefined) command.error(`error: ${problem}`);
+  const { faults: kinds = KINDS, timeout = DEFAULT_TIMEOUT_SECONDS } = flags;
   const seed = flags.seed ?? (kinds.length === 0 ? 1 : undefined);
   const chosen = flags.seeds ?? (seed === undefined ? DEFAULT_SEEDS : { first: seed, last: seed });
   const options = { ...flags, program, kinds, seeds: chosen, timeoutMs: timeout * 1000 };
-  process.exitCode = await (await import("./session.ts")).runSession(options);
+  process.exitCode = await (await import("./session/session.ts")).runSession(options);
 }
+
+function usageProblem(program: readonly string[], flags: Flags): string | undefined {
+  if (program[0] === "") return "the program's name is empty";
+  const empty = TEXT_FLAGS.find((name) => flags[name]?.trim() === "");
+  if (empty !== undefined) return `--${empty} is empty`;
+  const [, flag] = Object.entries(PROGRAM_FLAGS).find(([name]) => name in flags) ?? [];
+  if (program.length === 0 && flag !== undefined)
+    return `${flag} needs a program, as in: rutile chaos -- python app.py`;
+  if ((flags.jobs ?? 1) > 1 && flags.pdPort !== undefined)
+    return "--jobs cannot be used with --pd-port, because each run needs a port of its own. Leave out --jobs, or pass the address with --env NAME={pd}";
+  return undefined;
+}
+
+function kindsOf(text: string, earlier: readonly Kind[] | undefined): readonly Kind[] {
+  const selection = parseFaults(text, earlier);
+  if (!selection.ok) return refuse(`a list of ${[...FAULT_NAMES.keys()].join(", ")}`);
+  // A run without faults must be asked for by name, because it passes without a request.
+  if (selection.kinds.length === 0 && text.split(",").some((name) => name !== "none"))
+    return refuse('a list that leaves at least one kind, or "none"');
+  return selection.kinds;
+}
+
+const assignmentsOf = (text: string, earlier: readonly string[] = []): readonly string[] =>
+  /^[^=\s]+=/.test(text) ? [...earlier, text] : refuse("NAME=VALUE, like STORE=tikv://{pd}");
+
+const namesOf = (text: string, earlier: readonly string[] = []): readonly string[] => [
+  ...earlier,
+  ...text.split(","),
+];

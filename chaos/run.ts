@@ -1,83 +1,194 @@
 /** One run: a new cluster, the setup, the program under faults, and the check. */
+import { awakeMs, suspendedMs } from "./clock.ts";
 import { Cluster, type Size } from "./cluster/cluster.ts";
 import { resolveLocks } from "./cluster/locks.ts";
+import type { Settings } from "./cluster/settings.ts";
 import { RunFailure } from "./failure.ts";
 import { type Acted, type Draw, type Injected, Injection } from "./faults/injection.ts";
-import { type Ending, type Launch, runProgram } from "./processes/program.ts";
-import type { Workspace } from "./processes/workspace.ts";
+import type { Variables } from "./processes/environment.ts";
+import { lastLines } from "./processes/output.ts";
+import { type Launch, type OutputMode, runProgram } from "./processes/program.ts";
+import { Workspace } from "./processes/workspace.ts";
 
-export interface Commands {
+/** What all runs of one command have in common. */
+export interface Subject {
   /** Empty if the cluster only serves. */
   readonly program: readonly string[];
-  readonly setup?: string | undefined;
-  readonly check?: string | undefined;
+  readonly setup: string | undefined;
+  readonly check: string | undefined;
   readonly timeoutMs: number;
+  readonly variables: Variables;
+  readonly settings: Settings;
 }
 
-export interface Plan extends Size {
+export interface Plan {
+  readonly size: Size;
   /** Without it the run has no relay. */
   readonly draw: Draw | undefined;
-  readonly showsOutput: boolean;
+  readonly outputMode: OutputMode;
   readonly onActed: ((acted: Acted) => void) | undefined;
   /** Takes the place of the program. Returns a test of whether the cluster is to stop. */
-  readonly serve?: (pd: string) => () => boolean;
+  readonly serve?: ((pd: string) => () => boolean) | undefined;
+}
+
+export type Step = "setup" | "program" | "check";
+
+export interface Failure {
+  readonly step: Step;
+  /** Such as `exited with status 1`. */
+  readonly problem: string;
+  readonly isTimeout: boolean;
 }
 
 export interface Result extends Injected {
   /** Undefined if the run has passed. */
-  readonly failure: (Ending & { readonly step: "program" | "check" }) | undefined;
-  /** Whether a relay was there and has seen no request. */
+  readonly failure: Failure | undefined;
+  /** What each step has printed, in order, unless the output was only shown. */
+  readonly outputs: ReadonlyMap<Step, Buffer>;
+  /** Whether a relay was there and has seen no request of the program. */
   readonly wasUnused: boolean;
+  /** For how long this process has stood still during the run. */
+  readonly suspendedMs: number;
   readonly ms: number;
+}
+
+export interface Progress {
+  readonly stage: Step | "starting" | "recovering";
+  readonly ms: number;
+  readonly requests: number;
+  readonly faults: number;
 }
 
 /** The shell has not found a command. */
 const NOT_FOUND = "exited with status 127";
 
-export async function run(workspace: Workspace, commands: Commands, plan: Plan): Promise<Result> {
-  const { program, setup, check, timeoutMs } = commands;
-  const { draw, serve, showsOutput, onActed } = plan;
-  const startMs = performance.now();
-  const cluster = new Cluster(workspace);
-  const ownMs = serve ? Infinity : timeoutMs;
-  const injection = new Injection(cluster, { draw, timeoutMs: ownMs, onActed });
-  const launch = async (command: Launch["command"], isOverdue?: () => boolean): Promise<Ending> => {
-    const endMs = performance.now() + timeoutMs;
-    const overdue = `was ended after the timeout of ${timeoutMs / 1000} s, which --timeout sets`;
-    const mustEnd = (): string | undefined =>
-      cluster.problem ?? ((isOverdue?.() ?? performance.now() > endMs) ? overdue : undefined);
-    const ending = await runProgram(workspace, { command, pd: cluster.pd, showsOutput, mustEnd });
-    if (cluster.problem !== undefined) throw new RunFailure(cluster.problem);
-    return ending;
-  };
-  try {
-    await cluster.open(plan, draw && injection.intercept);
-    if (setup !== undefined) {
-      const { problem, output } = await launch(setup);
-      if (problem !== undefined) throw new RunFailure(`the setup ${problem}\n${output}`.trim());
-      await resolveLocks(cluster.pd, []);
+export class Run {
+  readonly #subject: Subject;
+  readonly #plan: Plan;
+  readonly #workspace = new Workspace();
+  readonly #cluster: Cluster;
+  readonly #injection: Injection;
+  readonly #outputs = new Map<Step, Buffer>();
+  readonly #startMs = awakeMs();
+  #stage: Progress["stage"] = "starting";
+
+  constructor(subject: Subject, plan: Plan) {
+    const { draw, onActed, serve } = plan;
+    const timeoutMs = serve ? Infinity : subject.timeoutMs;
+    this.#subject = subject;
+    this.#plan = plan;
+    this.#cluster = new Cluster(this.#workspace, subject.settings);
+    this.#injection = new Injection(this.#cluster, { draw, timeoutMs, onActed });
+  }
+
+  get progress(): Progress {
+    const { requests, acted: faults } = this.#injection;
+    return { stage: this.#stage, ms: awakeMs() - this.#startMs, requests, faults };
+  }
+
+  /** Rejects with a `RunFailure` if the run says nothing about the program. */
+  async perform(): Promise<Result> {
+    const { size, draw } = this.#plan;
+    const suspendedBeforeMs = suspendedMs();
+    try {
+      await this.#cluster.open(size, draw && this.#injection.intercept);
+      await this.#setUp();
+      let failure = await this.#runProgram();
+      const wasUnused = draw !== undefined && this.#injection.requests === 0;
+      await this.#recover(failure);
+      failure ??= await this.#check();
+      if (failure !== undefined) await this.#cluster.verifyFitness();
+      return {
+        ...this.#injection.result(failure !== undefined),
+        failure,
+        wasUnused,
+        outputs: this.#outputs,
+        suspendedMs: suspendedMs() - suspendedBeforeMs,
+        ms: this.progress.ms,
+      };
+    } finally {
+      await this.#cluster.close();
+      void this.#injection.heal();
+      this.#workspace.clear();
     }
-    injection.start();
-    if (serve) await cluster.waitFor(serve(cluster.pd), Infinity);
-    const ending = serve ? undefined : await launch(program, () => injection.isOverdue());
-    let failure: Result["failure"] = ending?.problem ? { ...ending, step: "program" } : undefined;
-    const isReported = failure !== undefined || showsOutput;
+  }
+
+  /** Makes `perform` end its processes and reject. */
+  cancel(): void {
+    this.#cluster.problem ??= "the run was cancelled";
+  }
+
+  async #setUp(): Promise<void> {
+    const { setup } = this.#subject;
+    if (setup === undefined) return;
+    const failure = await this.#launch("setup", setup, this.#newDeadline());
+    if (failure !== undefined) {
+      await this.#cluster.verifyFitness();
+      throw this.#unusable(failure);
+    }
+    await resolveLocks(this.#cluster.pd, []);
+  }
+
+  async #runProgram(): Promise<Failure | undefined> {
+    const { serve } = this.#plan;
+    this.#injection.start();
+    if (serve === undefined)
+      return this.#launch("program", this.#subject.program, () => this.#injection.isOverdue());
+    await this.#cluster.waitFor(serve(this.#cluster.pd), Infinity);
+    return undefined;
+  }
+
+  /** Ends the faults and resolves the locks, if the check or a report needs that. */
+  async #recover(failure: Failure | undefined): Promise<void> {
+    const hasCheck = this.#subject.check !== undefined;
+    const isReported = failure !== undefined || this.#plan.outputMode !== "kept";
+    if (!hasCheck && !isReported) return;
+    this.#stage = "recovering";
     // A change of a region is recorded only when it is complete, and its client may not wait.
-    if (check !== undefined || isReported) await injection.heal();
-    if (check !== undefined || (isReported && injection.acted > 0)) {
-      await cluster.ready();
-      await resolveLocks(cluster.pd, injection.undecided());
-    }
-    const checked = failure === undefined && check !== undefined ? await launch(check) : undefined;
-    if (checked?.problem === NOT_FOUND)
-      throw new RunFailure(`the check ${NOT_FOUND}\n${checked.output}`.trim());
-    if (checked?.problem !== undefined) failure = { ...checked, step: "check" };
-    const wasUnused = draw !== undefined && injection.requests === 0;
-    const ms = performance.now() - startMs;
-    return { ...injection.result(failure !== undefined), failure, wasUnused, ms };
-  } finally {
-    await cluster.close();
-    void injection.heal();
-    workspace.clear();
+    await this.#injection.heal();
+    if (!hasCheck && this.#injection.acted === 0) return;
+    await this.#cluster.ready();
+    await resolveLocks(this.#cluster.pd, this.#injection.undecided());
+  }
+
+  async #check(): Promise<Failure | undefined> {
+    const { check } = this.#subject;
+    if (check === undefined) return undefined;
+    const failure = await this.#launch("check", check, this.#newDeadline());
+    if (failure?.problem === NOT_FOUND) throw this.#unusable(failure);
+    return failure;
+  }
+
+  async #launch(
+    step: Step,
+    command: Launch["command"],
+    isOverdue: () => boolean,
+  ): Promise<Failure | undefined> {
+    const cluster = this.#cluster;
+    const { variables, timeoutMs } = this.#subject;
+    const overdue = `was ended after the timeout of ${timeoutMs / 1000} s, which --timeout sets`;
+    this.#stage = step;
+    const { problem, output } = await runProgram(this.#workspace, {
+      command,
+      variables,
+      pd: cluster.pd,
+      outputMode: this.#plan.outputMode,
+      mustEnd: () => cluster.problem ?? (isOverdue() ? overdue : undefined),
+    });
+    if (cluster.problem !== undefined) throw new RunFailure(cluster.problem);
+    this.#outputs.set(step, output);
+    return problem === undefined ? undefined : { step, problem, isTimeout: problem === overdue };
+  }
+
+  /** Returns a test of whether the timeout has passed since this call. */
+  #newDeadline(): () => boolean {
+    const endMs = awakeMs() + this.#subject.timeoutMs;
+    return () => awakeMs() > endMs;
+  }
+
+  /** The error for a setup or a check that does not work. */
+  #unusable({ step, problem }: Failure): RunFailure {
+    const lines = lastLines(this.#outputs.get(step));
+    return new RunFailure([`the ${step} ${problem}`, ...lines].join("\n"));
   }
 }

@@ -3,13 +3,22 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type NodeProcess, startNode } from "../../admin/playground/node-process.ts";
-import { isReplicated, memorySetting, readRegions } from "../../admin/playground/playground.ts";
+import { isReplicated, readRegions } from "../../admin/playground/playground.ts";
 import { fetchText } from "../../runtime/http/client.ts";
+import { problemOf } from "../../runtime/problem.ts";
+import { awakeMs } from "../clock.ts";
 import { RunFailure } from "../failure.ts";
 import type { Workspace } from "../processes/workspace.ts";
 import type { Intercept } from "../relay/exchange.ts";
 import { HOST, Relay } from "../relay/relay.ts";
 import { type Ports, reservePorts } from "./ports.ts";
+import {
+  DEFAULT_SETTINGS,
+  memberConfig,
+  type Settings,
+  spaceProblem,
+  storeConfig,
+} from "./settings.ts";
 
 export interface Size {
   readonly stores: number;
@@ -20,6 +29,8 @@ export interface Size {
 export interface Node {
   readonly name: string;
   readonly args: readonly string[];
+  /** Where it serves HTTP. For a member of PD, that is also the address for clients. */
+  readonly statusAddress: string;
   readonly relay?: Relay | undefined;
   /** Undefined while it is stopped on purpose. */
   process?: NodeProcess | undefined;
@@ -27,6 +38,7 @@ export interface Node {
 
 const READY_WITHIN_MS = 60_000;
 const LOOK_EVERY_MS = 20;
+const SPACE_EVERY_MS = 200;
 const HTTP_CALL = { tls: undefined, timeoutMs: 2000, maxBytes: 64 << 20 };
 
 export class Cluster {
@@ -35,59 +47,32 @@ export class Cluster {
   /** Set once the cluster has failed in a way that no fault explains. */
   problem: string | undefined;
   readonly #workspace: Workspace;
+  readonly #settings: Settings;
   readonly #running = new Set<NodeProcess>();
-  #endpoints: readonly string[] = [];
   #ports: Ports | undefined;
+  #spaceTimer: NodeJS.Timeout | undefined;
+  /** Set once the disk has been too full for writes. */
+  #spaceProblem: string | undefined;
   #isClosed = false;
 
-  constructor(workspace: Workspace) {
+  constructor(workspace: Workspace, settings: Settings = DEFAULT_SETTINGS) {
     this.#workspace = workspace;
+    this.#settings = settings;
   }
 
   /** Clients learn the other members from this one. */
   get pd(): string {
-    return this.#endpoints[0]!;
+    return this.members[0]!.statusAddress;
   }
 
   /** Without `intercept` there are no relays. */
   async open(size: Size, intercept: Intercept | undefined): Promise<void> {
-    const ports = (this.#ports = await reservePorts());
-    const { directory } = this.#workspace;
-    const filesOf = (name: string): readonly string[] => [
-      `--data-dir=${join(directory, name)}`,
-      `--log-file=${join(directory, name)}.log`,
-    ];
-    const peers = Array.from({ length: size.members }, () => `http://${HOST}:${ports.next()}`);
-    this.#endpoints = peers.map(() => `${HOST}:${ports.next()}`);
-    const initial = peers.map((url, i) => `pd-${i + 1}=${url}`).join(",");
-    for (const [i, url] of peers.entries()) {
-      const name = `pd-${i + 1}`;
-      const address = this.#endpoints[i]!;
-      const urls = [`--client-urls=http://${address}`, `--peer-urls=${url}`];
-      const args = ["pd-server", `--name=${name}`, `--initial-cluster=${initial}`, ...urls];
-      this.members.push({ name, args: [...args, ...filesOf(name)] });
-    }
-    const config = join(directory, "store.toml");
-    writeFileSync(config, `${memorySetting(size.stores)}\n`);
-    for (let i = 0; i < size.stores; i++) {
-      const name = `store-${i + 1}`;
-      const port = ports.next();
-      const relay = intercept && new Relay(i, port, intercept);
-      const advertised = relay ? ports.next() : port;
-      const args = [
-        "tikv-server",
-        `--config=${config}`,
-        `--pd-endpoints=${this.#endpoints.join(",")}`,
-        `--addr=${HOST}:${port}`,
-        `--advertise-addr=${HOST}:${advertised}`,
-        `--status-addr=${HOST}:${ports.next()}`,
-        ...filesOf(name),
-      ];
-      this.stores.push({ name, args, relay });
-      await relay?.listen(advertised);
-    }
+    const ports = (this.#ports = await reservePorts(this.#settings.pdPort));
+    this.#addMembers(size.members, ports);
+    await this.#addStores(size.stores, ports, intercept);
     await this.start([...this.members, ...this.stores]);
     await this.ready();
+    this.#spaceTimer = setInterval(() => this.#noteFreeSpace(), SPACE_EVERY_MS).unref();
   }
 
   /** Resolves when the nodes listen. */
@@ -122,6 +107,25 @@ export class Cluster {
     return this.#until("every region has its replicas", holds);
   }
 
+  /**
+   * Throws a `RunFailure` if the cluster itself may have made a command fail: its disk was full, or
+   * a node has ended or does not answer. All faults must have ended.
+   */
+  async verifyFitness(): Promise<void> {
+    this.#noteFreeSpace();
+    if (this.#spaceProblem !== undefined) throw new RunFailure(this.#spaceProblem);
+    for (const { name, statusAddress } of [...this.members, ...this.stores]) {
+      const call = { ...HTTP_CALL, path: "/status" };
+      const answers = (): Promise<boolean> =>
+        fetchText(`http://${statusAddress}`, call).then(
+          () => true,
+          () => false,
+        );
+      await this.#until(`${name} answers`, answers);
+    }
+    await this.ready();
+  }
+
   async storeIds(): Promise<readonly number[]> {
     const page = await this.api<{ stores: readonly { store: { id: number } }[] }>("stores");
     return page?.stores.map(({ store }) => store.id) ?? [];
@@ -140,6 +144,7 @@ export class Cluster {
 
   async close(): Promise<void> {
     this.#isClosed = true;
+    clearInterval(this.#spaceTimer);
     for (const { relay } of this.stores) relay?.close();
     await Promise.all([...this.#running].map((one) => one.kill()));
     this.#ports?.release();
@@ -147,15 +152,84 @@ export class Cluster {
 
   /** False if the condition does not come to hold in time. */
   async waitFor(holds: () => boolean | Promise<boolean>, withinMs: number): Promise<boolean> {
-    for (const endMs = performance.now() + withinMs; !(await holds()); await sleep(LOOK_EVERY_MS)) {
+    for (const endMs = awakeMs() + withinMs; !(await holds()); await sleep(LOOK_EVERY_MS)) {
       if (this.#isClosed || this.problem !== undefined) throw new RunFailure(this.problem);
-      if (performance.now() > endMs) return false;
+      if (awakeMs() > endMs) return false;
     }
     return true;
   }
 
   async #until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
     if (await this.waitFor(holds, READY_WITHIN_MS)) return;
-    throw new RunFailure(`timed out after ${READY_WITHIN_MS / 1000} s waiting until ${what}`);
+    this.#noteFreeSpace();
+    const timedOut = `timed out after ${READY_WITHIN_MS / 1000} s waiting until ${what}`;
+    throw new RunFailure(this.#spaceProblem ?? timedOut);
+  }
+
+  #addMembers(count: number, ports: Ports): void {
+    const { pdPort } = this.#settings;
+    const config = this.#writeConfig("pd", memberConfig(this.#settings));
+    const peerUrls = Array.from({ length: count }, () => `http://${HOST}:${ports.next()}`);
+    const initial = peerUrls.map((url, i) => `pd-${i + 1}=${url}`).join(",");
+    for (const [i, peerUrl] of peerUrls.entries()) {
+      const name = `pd-${i + 1}`;
+      const address = `${HOST}:${i === 0 && pdPort !== undefined ? pdPort : ports.next()}`;
+      const args = [
+        "pd-server",
+        `--config=${config}`,
+        `--name=${name}`,
+        `--initial-cluster=${initial}`,
+        `--client-urls=http://${address}`,
+        `--peer-urls=${peerUrl}`,
+        ...this.#fileFlags(name),
+      ];
+      this.members.push({ name, args, statusAddress: address });
+    }
+  }
+
+  /** The flags override any address or path in the user's configuration. */
+  async #addStores(count: number, ports: Ports, intercept: Intercept | undefined): Promise<void> {
+    const config = this.#writeConfig("store", storeConfig(this.#settings, count));
+    const endpoints = this.members.map(({ statusAddress }) => statusAddress).join(",");
+    for (let i = 0; i < count; i++) {
+      const name = `store-${i + 1}`;
+      const port = ports.next();
+      const relay = intercept && new Relay(i, port, intercept);
+      const advertised = relay ? ports.next() : port;
+      const statusAddress = `${HOST}:${ports.next()}`;
+      const args = [
+        "tikv-server",
+        `--config=${config}`,
+        `--pd-endpoints=${endpoints}`,
+        `--addr=${HOST}:${port}`,
+        `--advertise-addr=${HOST}:${advertised}`,
+        `--status-addr=${statusAddress}`,
+        `--advertise-status-addr=${statusAddress}`,
+        ...this.#fileFlags(name),
+      ];
+      this.stores.push({ name, args, statusAddress, relay });
+      await relay?.listen(advertised);
+    }
+  }
+
+  #fileFlags(name: string): readonly string[] {
+    const path = join(this.#workspace.directory, name);
+    return [`--data-dir=${path}`, `--log-file=${path}.log`];
+  }
+
+  /** Returns the file's path. */
+  #writeConfig(name: string, text: string): string {
+    const path = join(this.#workspace.directory, `${name}.toml`);
+    try {
+      writeFileSync(path, text);
+    } catch (error) {
+      throw new RunFailure(`cannot write ${path}: ${problemOf(error)}`);
+    }
+    return path;
+  }
+
+  /** The problem is kept, because the stores free some space when the disk is full. */
+  #noteFreeSpace(): void {
+    this.#spaceProblem ??= spaceProblem(this.#workspace.directory, this.#settings);
   }
 }

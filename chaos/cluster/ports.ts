@@ -17,10 +17,15 @@ export interface Ports {
   release(): void;
 }
 
-/** The first port of a block stays bound, so that another `rutile chaos` takes another block. */
-export async function reservePorts(): Promise<Ports> {
+/**
+ * The first port of a block stays bound, so that another run takes another block. `fixed` is the
+ * user's port for PD, which must be free and which the block does not include.
+ */
+export async function reservePorts(fixed?: number): Promise<Ports> {
+  if (fixed !== undefined) await checkFree(fixed);
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     let port = FIRST + BLOCK * randomInt(BLOCKS);
+    if (fixed !== undefined && fixed >= port && fixed < port + BLOCK) continue;
     const first = await bind(port);
     if (first === undefined) continue;
     const rest = await Promise.all(Array.from({ length: BLOCK - 1 }, (_, i) => bind(port + 1 + i)));
@@ -29,6 +34,16 @@ export async function reservePorts(): Promise<Ports> {
     first.close();
   }
   throw new RunFailure(`found no ${BLOCK} free ports on ${HOST} from ${FIRST} on`);
+}
+
+/** Another cluster at that port would answer the program, and might lose its data to the tests. */
+async function checkFree(port: number): Promise<void> {
+  const server = await bind(port);
+  if (server === undefined)
+    throw new RunFailure(
+      `cannot listen at ${HOST}:${port}. Stop the server that has this port, or choose another --pd-port`,
+    );
+  await new Promise((resolve) => server.close(resolve));
 }
 
 const bind = (port: number): Promise<Server | undefined> =>

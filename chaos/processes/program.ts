@@ -1,18 +1,23 @@
 /** Runs one of the user's commands, and ends all that it has started. */
-import { spawn } from "node:child_process";
-import { closeSync, fstatSync, ftruncateSync, openSync, readSync, unlinkSync } from "node:fs";
-import { join } from "node:path";
+import { type ChildProcess, spawn } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { problemOf } from "../../runtime/problem.ts";
 import { RunFailure } from "../failure.ts";
+import type { Variables } from "./environment.ts";
 import { groupsBelow, isGroupAlive, killHeirs, signalGroup } from "./leftovers.ts";
+import { OutputFile } from "./output.ts";
 import type { Workspace } from "./workspace.ts";
+
+/** Where a command's output goes: into `Ending.output`, to the user's terminal, or to both. */
+export type OutputMode = "kept" | "shown" | "both";
 
 export interface Launch {
   /** A program with its arguments, which no shell reads; or one line for the shell. */
   readonly command: readonly string[] | string;
+  readonly variables: Variables;
+  /** Replaces `{pd}` in the command and the variables. */
   readonly pd: string;
-  readonly showsOutput: boolean;
+  readonly outputMode: OutputMode;
   /** Asked again and again. An answer ends the command, and says why. */
   readonly mustEnd: () => string | undefined;
 }
@@ -20,43 +25,88 @@ export interface Launch {
 export interface Ending {
   /** Such as `exited with status 1`. Undefined after status 0. */
   readonly problem: string | undefined;
-  /** The end of what it has printed, unless that was shown. */
-  readonly output: string;
+  readonly output: Buffer;
 }
 
 const LOOK_EVERY_MS = 100;
-/** The time between SIGTERM and SIGKILL. */
+/** The time between SIGTERM and SIGKILL, and that for which the last output is awaited. */
 const GRACE_MS = 1000;
-const KEPT_BYTES = 8 << 10;
-const MAX_FILE_BYTES = 4 << 20;
 
 export async function runProgram(workspace: Workspace, launch: Launch): Promise<Ending> {
-  const { command, pd, showsOutput, mustEnd } = launch;
+  const output = new OutputFile(workspace.directory);
+  try {
+    const child = start(launch, output);
+    const closed = new Promise((resolve) => child.once("close", resolve));
+    const problem = await supervise(child, workspace, () => {
+      output.limit();
+      return launch.mustEnd();
+    });
+    await Promise.race([closed, sleep(GRACE_MS, undefined, { ref: false })]);
+    // A daemon that has escaped may still hold the pipes.
+    child.stdout?.destroy();
+    child.stderr?.destroy();
+    return { problem, output: output.content() };
+  } finally {
+    output.close();
+  }
+}
+
+function start({ command, variables, pd, outputMode }: Launch, output: OutputFile): ChildProcess {
+  const withPd = (text: string): string => text.replaceAll("{pd}", pd);
   const shell = typeof command === "string";
-  const [file = "", ...args] = (shell ? [command] : command).map((one) =>
-    one.replaceAll("{pd}", pd),
-  );
-  const { directory } = workspace;
-  const output = new OutputFile(join(directory, "output"));
-  const shown = showsOutput ? "inherit" : output.fd;
+  const [file = "", ...args] = (shell ? [command] : command).map(withPd);
+  const env = { ...process.env };
+  for (const [name, value] of Object.entries(variables)) env[name] = withPd(value);
+  const target = ({ kept: output.fd, shown: "inherit", both: "pipe" } as const)[outputMode];
+  // By the last descriptor, `killHeirs` also finds a process that has redirected its output.
   const child = spawn(file, args, {
     shell,
+    env,
     detached: true,
-    env: { ...process.env, RUTILE_PD: pd, PD_ADDRS: pd },
-    // By the last descriptor, `killHeirs` also finds a process that has redirected its output.
-    stdio: ["ignore", shown, shown, output.fd],
+    stdio: ["ignore", target, target, output.fd],
   });
-  const groups = new Set<number>();
-  const findGroups = (): void => {
-    for (const group of [...groups].flatMap(groupsBelow)) groups.add(group);
-    for (const group of groups) {
-      if (group === child.pid || isGroupAlive(group)) workspace.add(group);
-      else if (groups.delete(group)) workspace.forget(group);
+  for (const name of ["stdout", "stderr"] as const) {
+    child[name]?.on("data", (bytes: Buffer) => {
+      process[name].write(bytes);
+      output.append(bytes);
+    });
+  }
+  return child;
+}
+
+/** Waits until the child exits or must end, and then kills all its processes. */
+async function supervise(
+  child: ChildProcess,
+  workspace: Workspace,
+  mustEnd: Launch["mustEnd"],
+): Promise<Ending["problem"]> {
+  const groups = new ProcessGroups(child.pid, workspace);
+  const exited = exitOf(child);
+  let timer: NodeJS.Timeout | undefined;
+  const ended = new Promise<string>((resolve) => {
+    timer = setInterval(() => {
+      groups.update();
+      const reason = mustEnd();
+      if (reason !== undefined) resolve(reason);
+    }, LOOK_EVERY_MS);
+  });
+  try {
+    const problem = await Promise.race([exited, ended]);
+    if (child.exitCode === null && child.signalCode === null) {
+      groups.terminate();
+      await Promise.race([exited, sleep(GRACE_MS)]);
     }
-  };
-  if (child.pid !== undefined) groups.add(child.pid);
-  findGroups();
-  const exited = new Promise<string | undefined>((resolve, reject) => {
+    return problem;
+  } finally {
+    clearInterval(timer);
+    groups.kill();
+    killHeirs(workspace.directory);
+  }
+}
+
+const exitOf = (child: ChildProcess): Promise<Ending["problem"]> =>
+  new Promise((resolve, reject) => {
+    const file = child.spawnfile;
     const hint = file.includes(" ") ? ". Put no quotes around a program with its arguments" : "";
     child.once("error", (error) =>
       reject(new RunFailure(`cannot start ${file}: ${problemOf(error)}${hint}`)),
@@ -66,54 +116,37 @@ export async function runProgram(workspace: Workspace, launch: Launch): Promise<
       else resolve(status === 0 ? undefined : `exited with status ${status}`);
     });
   });
-  let timer: NodeJS.Timeout | undefined;
-  const ended = new Promise<string>((resolve) => {
-    timer = setInterval(() => {
-      findGroups();
-      output.shorten();
-      const reason = mustEnd();
-      if (reason !== undefined) resolve(reason);
-    }, LOOK_EVERY_MS);
-  });
-  try {
-    const problem = await Promise.race([exited, ended]);
-    if (child.exitCode === null && child.signalCode === null) {
-      for (const group of groups) signalGroup(group, "SIGTERM");
-      await Promise.race([exited, sleep(GRACE_MS)]);
+
+/** A command's process group and those of its descendants. The workspace is told of each. */
+class ProcessGroups {
+  readonly #first: number | undefined;
+  readonly #workspace: Workspace;
+  readonly #groups = new Set<number>();
+
+  constructor(first: number | undefined, workspace: Workspace) {
+    this.#first = first;
+    this.#workspace = workspace;
+    if (first !== undefined) this.#groups.add(first);
+    this.update();
+  }
+
+  update(): void {
+    for (const group of [...this.#groups].flatMap(groupsBelow)) this.#groups.add(group);
+    for (const group of this.#groups) {
+      if (group === this.#first || isGroupAlive(group)) this.#workspace.add(group);
+      else if (this.#groups.delete(group)) this.#workspace.forget(group);
     }
-    return { problem, output: output.tail() };
-  } finally {
-    clearInterval(timer);
-    findGroups();
-    for (const group of groups) {
+  }
+
+  terminate(): void {
+    for (const group of this.#groups) signalGroup(group, "SIGTERM");
+  }
+
+  kill(): void {
+    this.update();
+    for (const group of this.#groups) {
       signalGroup(group, "SIGKILL");
-      workspace.forget(group);
+      this.#workspace.forget(group);
     }
-    killHeirs(directory);
-    closeSync(output.fd);
-  }
-}
-
-/** A file without a name, of which only the end is kept. */
-class OutputFile {
-  readonly fd: number;
-  #earlier = "";
-
-  constructor(path: string) {
-    this.fd = openSync(path, "a+");
-    unlinkSync(path);
-  }
-
-  tail(): string {
-    const bytes = Buffer.alloc(KEPT_BYTES);
-    const from = Math.max(0, fstatSync(this.fd).size - KEPT_BYTES);
-    const length = readSync(this.fd, bytes, 0, KEPT_BYTES, from);
-    return (this.#earlier + bytes.toString("utf8", 0, length)).slice(-KEPT_BYTES);
-  }
-
-  shorten(): void {
-    if (fstatSync(this.fd).size < MAX_FILE_BYTES) return;
-    this.#earlier = this.tail();
-    ftruncateSync(this.fd);
   }
 }

@@ -9,4 +9,4 @@ import { type Leftovers, removeLeftovers } from "./leftovers.ts";
 ignoreDebugSignal();
 let last: string | undefined;
 for await (const line of createInterface({ input: process.stdin })) last = line;
-if (last !== undefined) removeLeftovers(JSON.parse(last) as Leftovers);
+for (const one of JSON.parse(last ?? "[]") as readonly Leftovers[]) removeLeftovers(one);

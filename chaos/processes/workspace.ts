@@ -1,8 +1,9 @@
-/** Owns the directory and the processes of the current run, so that none outlives the command. */
+/** Owns the directory and the processes of a run, so that none outlives the command. */
 import { spawn } from "node:child_process";
 import { mkdtempSync, realpathSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { Writable } from "node:stream";
 import { fileURLToPath } from "node:url";
 import { problemOf } from "../../runtime/problem.ts";
 import { RunFailure } from "../failure.ts";
@@ -10,24 +11,15 @@ import { type Leftovers, removeLeftovers } from "./leftovers.ts";
 
 const REAPER = fileURLToPath(new URL("./reaper.js", import.meta.url));
 
+/** What each workspace has to remove. One reaper serves all workspaces of this process. */
+const leftovers = new Map<Workspace, Leftovers>();
+let reaperInput: Writable | undefined;
+
 export class Workspace {
-  readonly #reaper = spawn(process.execPath, [REAPER], {
-    detached: true,
-    stdio: ["pipe", "ignore", "ignore"],
-  });
   readonly #groups = new Set<number>();
   #directory: string | undefined;
 
-  constructor() {
-    this.#reaper.stdin.on("error", () => undefined);
-    this.#reaper.unref();
-    process.once("exit", () => {
-      this.clear();
-      this.#reaper.kill("SIGKILL");
-    });
-  }
-
-  /** A new directory for each run. */
+  /** The directory is created at the first use, and again after `clear`. */
   get directory(): string {
     if (this.#directory !== undefined) return this.#directory;
     try {
@@ -51,17 +43,29 @@ export class Workspace {
   }
 
   clear(): void {
-    removeLeftovers(this.#leftovers());
+    removeLeftovers({ groups: [...this.#groups], directory: this.#directory });
     this.#groups.clear();
     this.#directory = undefined;
     this.#tellReaper();
   }
 
-  #leftovers(): Leftovers {
-    return { groups: [...this.#groups], directory: this.#directory };
-  }
-
   #tellReaper(): void {
-    this.#reaper.stdin.write(`${JSON.stringify(this.#leftovers())}\n`);
+    if (this.#groups.size === 0 && this.#directory === undefined) leftovers.delete(this);
+    else leftovers.set(this, { groups: [...this.#groups], directory: this.#directory });
+    reaperInput ??= startReaper();
+    reaperInput.write(`${JSON.stringify([...leftovers.values()])}\n`);
   }
+}
+
+function startReaper(): Writable {
+  const reaper = spawn(process.execPath, [REAPER], {
+    detached: true,
+    stdio: ["pipe", "ignore", "ignore"],
+  });
+  reaper.unref();
+  process.once("exit", () => {
+    for (const one of leftovers.values()) removeLeftovers(one);
+    reaper.kill("SIGKILL");
+  });
+  return reaper.stdin.on("error", () => undefined);
 }

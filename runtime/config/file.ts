@@ -46,17 +46,23 @@ export function loadFile<const S extends Schema>(
   } catch (error) {
     return { ok: false, detail: `cannot read the configuration: ${(error as Error).message}` };
   }
-  // Windows PowerShell writes UTF-16. The decoder drops the byte order mark.
-  const encoding = bytes[0] === 0xff ? "utf-16le" : bytes[0] === 0xfe ? "utf-16be" : "utf-8";
-  const text = new TextDecoder(encoding).decode(bytes);
+  const text = decodeConfig(bytes);
   const loaded = parseConfig(text, file, schema, upstream);
-  if (!loaded.ok || encoding !== "utf-8" || isUtf8(bytes)) return loaded;
+  if (!loaded.ok || encodingOf(bytes) !== "utf-8" || isUtf8(bytes)) return loaded;
   // The decoder has replaced the invalid bytes. In comments and unused keys they do no harm.
   const lines = Object.entries(loaded.values)
     .filter(([, value]) => typeof value !== "bigint" && JSON.stringify(value).includes("\ufffd"))
     .map(([path]) => `${file}:${lineOf(text, path)}: ${path} is not UTF-8; save the file as UTF-8`);
   return lines.length === 0 ? loaded : { ok: false, detail: lines.join("\n") };
 }
+
+/** The decoder drops a byte order mark. */
+export const decodeConfig = (bytes: Buffer): string =>
+  new TextDecoder(encodingOf(bytes)).decode(bytes);
+
+/** Windows PowerShell writes UTF-16. */
+const encodingOf = (bytes: Buffer): string =>
+  bytes[0] === 0xff ? "utf-16le" : bytes[0] === 0xfe ? "utf-16be" : "utf-8";
 
 /** `file` is only for the messages. */
 export function parseConfig<const S extends Schema>(

@@ -118,7 +118,8 @@ test("a program that fails anyway is reported as that", async () => {
 test("a failure keeps its status if a rerun cannot be made", async () => {
   save(1, 1, []);
   const flags = ["--replay", "faults.json", "--setup", "mkdir once"];
-  assert.match(await chaos(1, ...flags, "false"), /replay 1: FAILED[^]*error: the setup exited/);
+  const said = await chaos(1, ...flags, "--", "sh", "-c", `${inShell("write", "one")}; exit 4`);
+  assert.match(said, /replay 1: FAILED[^]*error: the setup exited/);
 });
 
 /** Each fault strikes the writes of one key, and all that was acknowledged must be there. */

@@ -91,7 +91,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "schedule.ts",
       "run.ts",
       "report.ts",
-      "session.ts",
+      "session/",
       "command.ts",
     ],
   },

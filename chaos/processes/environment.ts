@@ -1,0 +1,27 @@
+/** The variables that the user's commands get in addition to those of `rutile chaos`. */
+import { spawnSync } from "node:child_process";
+
+export type Variables = Readonly<Record<string, string>>;
+
+/** `assignments` have the form `NAME=VALUE`. Each run replaces `{pd}` in the values. */
+export function variablesOf(assignments: readonly string[]): Variables {
+  const given = new Map(
+    assignments.map((text) => {
+      const at = text.indexOf("=");
+      return [text.slice(0, at), text.slice(at + 1)];
+    }),
+  );
+  // Without `-count`, `go test` answers from its cache. A count of the user's comes later, and wins.
+  const GOFLAGS = `-count=1 ${given.get("GOFLAGS") ?? usersGoFlags()}`.trim();
+  return { RUTILE_PD: "{pd}", PD_ADDRS: "{pd}", ...Object.fromEntries(given), GOFLAGS };
+}
+
+/** The variable hides the flags that `go env -w` has stored, so those must be carried over. */
+function usersGoFlags(): string {
+  const { GOFLAGS = "" } = process.env;
+  if (GOFLAGS !== "") return GOFLAGS;
+  // The question must not make Go download the toolchain that a module names.
+  const env = { ...process.env, GOTOOLCHAIN: "local" };
+  const answer = spawnSync("go", ["env", "GOFLAGS"], { env, encoding: "utf8", timeout: 10_000 });
+  return answer.status === 0 ? answer.stdout.trim() : "";
+}

@@ -1,0 +1,45 @@
+/** What the user can do about a run that has tested nothing, or that has failed. */
+import { ABSORBED } from "../faults/kinds.ts";
+import type { Result } from "../run.ts";
+import type { Options } from "./options.ts";
+
+const list = (heading: string, causes: readonly string[]): string =>
+  [heading, ...causes.map((cause) => `  - ${cause}`)].join("\n");
+
+export const noRequestAdvice = ({ failure }: Result): string =>
+  list("no request of the program reached a store, so nothing was tested. Likely causes:", [
+    ...(failure?.isTimeout === true
+      ? ["It was still compiling. Build it first, or raise --timeout."]
+      : []),
+    ...(failure?.isTimeout === false ? ["It failed before its first request."] : []),
+    "It reads PD's address from neither RUTILE_PD nor PD_ADDRS. Use --env NAME={pd}.",
+    "It connects to a fixed port. Use --pd-port, as in --pd-port 2379.",
+    "Its tests were skipped, use a mock, or were answered from a cache.",
+  ]);
+
+export const NO_FAULT_ADVICE: string = list(
+  "no fault of the schedule acted, so the replay tested nothing. Likely causes:",
+  [
+    "The schedule was saved for another program, other tests or other options.",
+    "The program has changed, and no longer makes the requests that the faults name.",
+    "Its keys have random names. Run the failed seed again, with --seed.",
+  ],
+);
+
+/** Remarks on failed runs of a program that passes without faults. */
+export function failureAdvice(options: Options, results: readonly Result[]): readonly string[] {
+  const hasOtherFaults = ({ counts }: Result): boolean =>
+    [...counts.keys()].some((kind) => !ABSORBED.includes(kind));
+  const lines: string[] = [];
+  if (results.some(hasOtherFaults))
+    lines.push(
+      "These faults can give the program an error. If its tests expect none, use --faults absorbed.",
+    );
+  if ((options.jobs ?? 1) > 1)
+    lines.push(
+      results.some(({ failure }) => failure?.isTimeout === true)
+        ? "With --jobs each run is slower, so it may need a longer --timeout."
+        : "With --jobs, runs that share a file or a port can fail each other.",
+    );
+  return lines;
+}
