@@ -11,7 +11,7 @@ export function variablesOf(assignments: readonly string[]): Variables {
       return [text.slice(0, at), text.slice(at + 1)];
     }),
   );
-  // Without `-count`, `go test` answers from its cache. A count of the user's comes later, and wins.
+  // Without `-count`, `go test` answers from its cache. A later count of the user overrides this.
   const GOFLAGS = `-count=1 ${given.get("GOFLAGS") ?? usersGoFlags()}`.trim();
   return { RUTILE_PD: "{pd}", PD_ADDRS: "{pd}", ...Object.fromEntries(given), GOFLAGS };
 }
