@@ -56,6 +56,15 @@ const oracleOutage = (kind: OracleOutage, members: readonly number[]): Partial<S
   safetyMs: 38_000,
 });
 
+/** The stores return before or after the 20 s in which a new leader of PD waits for them. */
+const STORES_AFTER_PD: Partial<Scenario> = {
+  ...OUTAGE,
+  cluster: { stores: [3], members: [1, 3], replicas: [3] },
+  workload: { inserts: 1, rustLookups: 2, splits: 1, thinkMs: 400 },
+  faults: [{ type: "late_stores", chance: CHANCE, every: [5000, 6000], lasts: [5000, 26_000] }],
+  safetyMs: 33_000,
+};
+
 const variant = (name: string, weight: number, outage: Partial<Scenario>): Variant => ({
   name,
   weight,
@@ -69,6 +78,7 @@ export const OUTAGES: readonly Variant[] = [
   variant("slow disks of the members", 1, oracleOutage("slow disks", [1, 3])),
   variant("changed tso-save-interval", 1, oracleOutage("changed interval", [1, 3])),
   variant("wrong clock beside a stopped member", 1, oracleOutage("wrong clock", [3])),
+  variant("stores that return after PD", 4, STORES_AFTER_PD),
 ];
 
 export const outages: Scenario = {

@@ -13,6 +13,8 @@ import { UNAVAILABLE } from "../protocol/status.ts";
 import { applied, leaseReadIndex } from "../raft/query.ts";
 import { NOBODY } from "../raft/roles.ts";
 import type { RaftEffect, Role } from "../raft/types.ts";
+import type { Answer } from "./answer.ts";
+import { answerAnywhere, isAnsweredAnywhere } from "./calls/anywhere.ts";
 import { answer, answerApplied, checkCluster } from "./calls/calls.ts";
 import { memberOf } from "./catalog/peers.ts";
 import { clusterIdFrom } from "./catalog/catalog.ts";
@@ -29,7 +31,7 @@ import type { Proposal, Turn } from "./turn.ts";
 import { refusalOf } from "./schedule/jobs/bulk-jobs.ts";
 import { awaitRemoval } from "./admin/removals.ts";
 import { deliver } from "./deliver.ts";
-import { awaitsRoute } from "./waiting-lookups.ts";
+import { awaitsReport, longestHoldMs } from "./waiting-lookups.ts";
 
 /** Clients ask another member when an error contains this text. */
 export const NOT_LEADER = "not leader";
@@ -230,7 +232,7 @@ function conclude(turn: Turn, purpose: Purpose, outcome: Outcome): void {
 
 /**
  * Answers every call that can be answered now, in order; calls of one method never overtake each
- * other, except for a lookup that waits for its route. A call sees all that was committed when it
+ * other, except for those that wait for a report. A call sees all that was committed when it
  * arrived, as followers may have sent that to watches.
  */
 export function serve(turn: Turn): void {
@@ -245,7 +247,7 @@ export function serve(turn: Turn): void {
   const lookups: Held[] = [];
   for (const waiting of itemsOf(leadership.held)) {
     const { ticket, call } = waiting;
-    if (awaitsRoute(turn, waiting)) {
+    if (awaitsReport(turn, waiting)) {
       lookups.push(waiting);
       held.push(waiting.readIndex === undefined ? { ...waiting, readIndex } : waiting);
       continue;
@@ -255,7 +257,7 @@ export function serve(turn: Turn): void {
     const given =
       isBehind || blocked?.has(call.method) === true
         ? ({ type: "later" } as const)
-        : (checkCluster(catalog, call) ?? withContext(turn, (context) => answer(context, call)));
+        : answerHeld(turn, call);
     if (deliver(turn, ticket, call, given)) continue;
     blocked ??= new Set();
     blocked.add(call.method);
@@ -263,26 +265,28 @@ export function serve(turn: Turn): void {
   }
   keepHeld(turn, queueOf(held));
   // A heartbeat behind a lookup may have brought its route.
-  if (lookups.some((waiting) => !awaitsRoute(turn, waiting))) serve(turn);
+  if (lookups.some((waiting) => !awaitsReport(turn, waiting))) serve(turn);
+}
+
+function answerHeld(turn: Turn, call: Held["call"]): Answer {
+  if (isAnsweredAnywhere(call.method)) return answerAnywhere(turn.draft, call.method);
+  const refusal = checkCluster(turn.draft.catalog, call);
+  return refusal ?? withContext(turn, (context) => answer(context, call));
 }
 
 /** Refuses calls that have waited too long for this leader to become able to answer. */
 export function expireHeld(turn: Turn): void {
   const { leadership, config } = turn.draft;
   if (leadership === undefined) return;
+  const nowMs = turn.now.monotonicMs;
   const [oldest] = itemsOf(leadership.held);
-  const sinceMs = turn.now.monotonicMs - config.holdMs;
-  if (oldest === undefined || oldest.sinceMs > sinceMs) return;
+  if (oldest === undefined || nowMs < oldest.sinceMs + config.holdMs) return;
   const held: Held[] = [];
+  const message = `${NOT_LEADER}: leadership is not confirmed`;
   for (const waiting of itemsOf(leadership.held)) {
-    if (waiting.sinceMs > sinceMs) held.push(waiting);
-    else {
-      const message = awaitsRoute(turn, waiting)
-        ? `${NOT_LEADER} for long enough: no store of the region has reported yet`
-        : `${NOT_LEADER}: leadership is not confirmed`;
-      const { ticket } = waiting;
-      turn.effects.push({ type: "refuse", ticket, code: UNAVAILABLE, message });
-    }
+    const { ticket, call, sinceMs } = waiting;
+    if (nowMs < sinceMs + longestHoldMs(config, call)) held.push(waiting);
+    else turn.effects.push({ type: "refuse", ticket, code: UNAVAILABLE, message });
   }
   keepHeld(turn, queueOf(held));
 }

@@ -7,15 +7,12 @@ import type { Ticket } from "../base/ids.ts";
 import type { Now } from "../base/time.ts";
 import { UNAVAILABLE } from "../protocol/status.ts";
 import { withReachability } from "../raft/delays.ts";
-import { leader, term } from "../raft/query.ts";
 import { refuse } from "./answer.ts";
-import type { Answer } from "./answer.ts";
-import { getClusterInfo, getMembers } from "./calls/cluster.ts";
-import { memberList, status } from "./calls/etcd.ts";
+import { answerAnywhere, isAnsweredAnywhere } from "./calls/anywhere.ts";
 import { onScheduleOrder, onScheduleTick } from "./admin/commands.ts";
 import { orderRearrangement, orderTransfer } from "./admin/operators.ts";
 import { onStoreStateOrder } from "./admin/stores.ts";
-import { findPeer, presentMembers, memberOf } from "./catalog/peers.ts";
+import { findPeer } from "./catalog/peers.ts";
 import { tickRaft } from "./grace.ts";
 import { announcePeers, continueJoining, seekPeer } from "./joining.ts";
 import { attend, buryDrained, expireHeld, NOT_LEADER, propose, serve } from "./leader.ts";
@@ -49,6 +46,7 @@ import { followClock, reportClocks } from "./clock.ts";
 import { sendClock } from "./member-clocks.ts";
 import { accessProblem } from "./calls/access.ts";
 import { deliver } from "./deliver.ts";
+import { awaitsReport, noteLookup } from "./waiting-lookups.ts";
 
 export interface Step {
   readonly state: PlacementState;
@@ -139,49 +137,21 @@ function settle(turn: Turn): void {
 
 function onRequest(turn: Turn, ticket: Ticket, call: PlacementCall): void {
   const { catalog, leadership } = turn.draft;
-  if (
-    call.method === "GetMembers" ||
-    call.method === "GetClusterInfo" ||
-    call.method === "MemberList" ||
-    call.method === "Status"
-  ) {
-    if (catalog.clusterId === undefined) {
-      deliver(turn, ticket, call, refuse(UNAVAILABLE, "server not started"));
-      return;
-    }
-    deliver(turn, ticket, call, answerAnywhere(turn.draft, call.method));
+  const waiting = { ticket, call, sinceMs: turn.now.monotonicMs };
+  if (isAnsweredAnywhere(call.method) && !awaitsReport(turn, waiting)) {
+    const answer =
+      catalog.clusterId === undefined
+        ? refuse(UNAVAILABLE, "server not started")
+        : answerAnywhere(turn.draft, call.method);
+    deliver(turn, ticket, call, answer);
     return;
   }
   if (leadership === undefined) {
     deliver(turn, ticket, call, refuse(UNAVAILABLE, NOT_LEADER));
     return;
   }
-  keepHeld(turn, enqueue(leadership.held, { ticket, call, sinceMs: turn.now.monotonicMs }));
-}
-
-/** The calls that followers answer too. */
-function answerAnywhere(
-  { catalog, config, raft }: PlacementState,
-  method: "GetMembers" | "GetClusterInfo" | "MemberList" | "Status",
-): Answer {
-  switch (method) {
-    case "GetMembers": {
-      const id = leader(raft);
-      const leading = id === undefined ? undefined : memberOf(id);
-      const found = presentMembers(config.members, catalog.peers).find(
-        (member) => member.id === leading,
-      );
-      return getMembers(catalog, config, found);
-    }
-    case "GetClusterInfo":
-      return getClusterInfo(catalog);
-    case "Status":
-      return status(catalog, config, raft);
-    case "MemberList":
-      return memberList(catalog, config, term(raft));
-    default:
-      return unreachable(method);
-  }
+  keepHeld(turn, enqueue(leadership.held, waiting));
+  noteLookup(turn, call);
 }
 
 function onCancelled(turn: Turn, ticket: Ticket): void {

@@ -16,7 +16,8 @@ import { RecentMap } from "../recent-map.ts";
  */
 export interface Asker {
   readonly admission?: Admission;
-  readonly request: (ticket: Ticket, method: string, request: unknown) => void;
+  /** `call` is the call that has carried the request, if there is one. */
+  readonly request: (ticket: Ticket, method: string, request: unknown, call?: object) => void;
   readonly cancelled: (ticket: Ticket) => void;
 }
 
@@ -49,7 +50,7 @@ export class Requests implements Server {
     const preparation = this.prepare?.(method, request);
     if (preparation === undefined) {
       this.#add(ticket, method, request, waiter);
-      this.#asker.request(ticket, method, request);
+      this.#asker.request(ticket, method, request, waiter.call);
     } else {
       const ended = new Ending();
       this.#add(ticket, method, request, signalling(waiter, ended));

@@ -47,6 +47,7 @@ export const MECHANISM_CHECKS: readonly string[] = [
   "heartbeats",
   "malformed messages",
   "members",
+  "lookups",
   "monotone state",
   "one change at a time",
   "operators",

@@ -26,6 +26,7 @@ export { BAD_READS } from "./read-faults.ts";
 export { REARRANGE_REGION } from "./rearrangements.ts";
 export { RECONFIGURE } from "./reconfigure.ts";
 export { OVERLAP } from "./overlaps.ts";
+export { LATE_STORES } from "./late-stores.ts";
 export { AT_REQUEST } from "./requests.ts";
 export { RETRY } from "./retries.ts";
 export { DAMAGE } from "./rot.ts";

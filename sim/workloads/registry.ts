@@ -49,3 +49,4 @@ export { SPIKES as W43 } from "./spikes/workload.ts";
 export { COLD_DATA as W44 } from "./cold-data.ts";
 export { CRASHED_WORKERS as W45 } from "./crashed-workers.ts";
 export { ORDERED_WRITES as W46 } from "./ordered-writes.ts";
+export { RUST_LOOKUPS as W47 } from "./rust-lookups.ts";

@@ -1,6 +1,7 @@
 import * as assert from "uvu/assert";
 import { SURVEY_PAGE_REGIONS } from "../../engine/placement/calls/region.ts";
 import { regions } from "../../engine/placement/index.ts";
+import type { Caller } from "../../engine/placement/types.ts";
 import type { Peer } from "../../engine/protocol/gen/metapb.ts";
 import { StoreStats } from "../../engine/protocol/gen/pdpb.ts";
 import type { GetMembersResponse, GetRegionResponse } from "../../engine/protocol/gen/pdpb.ts";
@@ -15,6 +16,8 @@ const test = suite("placement/routes");
 const peersOf = (id: number): Peer[] => [learner(id, 4), voter(id + 1, 1), voter(id + 2, 2)];
 const LEFT = regionOf({ id: 10, end: "m", version: 2, confVer: 3, peers: peersOf(11) });
 const RIGHT = regionOf({ id: 2, start: "m", version: 2, confVer: 3, peers: peersOf(21) });
+const RUST: Caller = { userAgent: "tonic/0.10.2", timeoutMs: 2000 };
+const RECONNECTING: Caller = { ...RUST, timeoutMs: Infinity };
 const ALL_KEYS = { startKey: key(""), endKey: key("") };
 
 /** Both regions are recorded in the catalog, and were led from store 1. */
@@ -52,15 +55,26 @@ function namedStores(cluster: Cluster): (number | undefined)[] {
 }
 
 /** Sends a `GetRegion`. The result returns its answer, if there is one yet. */
-function lookUp(cluster: Cluster, at: string): () => GetRegionResponse | undefined {
+function lookUp(
+  cluster: Cluster,
+  at: string,
+  caller?: Caller,
+): () => GetRegionResponse | undefined {
   const request = { header: cluster.header(), regionKey: key(at), needBuckets: false };
-  const ticket = cluster.send(cluster.leader(), "GetRegion", request);
+  const ticket = cluster.send(cluster.leader(), "GetRegion", request, caller);
   return () => {
     const answer = cluster.answers.get(ticket);
     if (answer === undefined) return undefined;
     assert.ok(answer.type === "reply" && answer.reply.method === "GetRegion");
     return answer.reply.response;
   };
+}
+
+/** Sends a `GetMembers`. The result returns the type of its answer, if there is one yet. */
+function reconnect(cluster: Cluster, caller: Caller, id = 1): () => string | undefined {
+  const ticket = cluster.send(id, "GetMembers", { header: undefined }, caller);
+  cluster.run(10);
+  return () => cluster.answers.get(ticket)?.type;
 }
 
 function storeReports(cluster: Cluster, storeId: number): void {
@@ -93,10 +107,10 @@ for (const [event, [members, restarted]] of Object.entries(EVENTS))
     assert.ok(survey.regions.every(({ leader }) => leader?.storeId === 1));
   });
 
-test("GetRegion waits until a voter's store is known to run, and names that one", () => {
+test("Rust's lookup waits until a voter's store is known to run, and names that one", () => {
   const cluster = withTwoRegions(1);
   restart(cluster, [1]);
-  const answer = lookUp(cluster, "x");
+  const answer = lookUp(cluster, "x", RUST);
   storeReports(cluster, 4);
   cluster.run(100);
   assert.is(answer(), undefined, "a learner cannot lead");
@@ -107,17 +121,58 @@ test("GetRegion waits until a voter's store is known to run, and names that one"
   assert.equal(namedStores(cluster), [1]);
 });
 
-test("a new leader refuses GetRegion rather than guess among silent stores, but not for good", () => {
+test("a lookup among silent stores is never refused, and gets a voter after 20 s", () => {
   const cluster = withTwoRegions(1);
   restart(cluster, [1]);
-  const request = { header: cluster.header(), regionKey: key("x"), needBuckets: false };
-  const ticket = cluster.send(1, "GetRegion", request);
-  cluster.run(1500);
-  const refusal = cluster.answers.get(ticket);
-  assert.ok(refusal?.type === "refuse");
-  assert.match(refusal.message, "no store of the region has reported yet");
-  cluster.run(cluster.config(1).storeDisconnectedMs);
-  assert.equal(namedStores(cluster), [1]);
+  const answer = lookUp(cluster, "x", { ...RUST, timeoutMs: 60_000 });
+  cluster.run(19_000);
+  assert.is(answer(), undefined);
+  cluster.run(1100);
+  assert.is(answer()?.leader?.storeId, 1);
+});
+
+test("Rust's reconnection waits as long as its lookup would, so that no more attempts fail", () => {
+  for (const end of ["a report", "the time"]) {
+    const cluster = withTwoRegions(1);
+    restart(cluster, [1]);
+    assert.is(reconnect(cluster, RECONNECTING)(), "reply", "no lookup has waited yet");
+    lookUp(cluster, "x", RUST);
+    cluster.run(2000);
+    const answer = reconnect(cluster, RECONNECTING);
+    cluster.run(15_000);
+    assert.is(answer(), undefined);
+    for (const other of [RUST, { userAgent: "grpc-go/1.54.0", timeoutMs: Infinity }])
+      assert.is(reconnect(cluster, other)(), "reply", JSON.stringify(other));
+    if (end === "a report") storeReports(cluster, 2);
+    else cluster.run(3100);
+    assert.is(answer(), "reply", end);
+  }
+});
+
+test("only a client that needs the wait for a store has it", () => {
+  const cluster = withTwoRegions(1);
+  restart(cluster, [1]);
+  const agents = ["rutile", "grpc-go/1.54.0", "grpc-java-netty/1.48.0", ""];
+  const others = agents.map((userAgent) => ({ userAgent, timeoutMs: 2000 }));
+  // Ten attempts of the last one could fail before it reconnects.
+  for (const caller of [undefined, ...others, { ...RUST, timeoutMs: 100 }]) {
+    const answer = lookUp(cluster, "x", caller);
+    cluster.run(10);
+    assert.is(answer()?.leader?.storeId, 1, JSON.stringify(caller));
+  }
+  assert.is(reconnect(cluster, RECONNECTING)(), "reply");
+});
+
+test("a leader that steps down refuses the calls that wait, so that they ask its successor", () => {
+  const cluster = withTwoRegions(3);
+  restart(cluster, [1, 2, 3]);
+  const leader = cluster.leader();
+  lookUp(cluster, "x", RUST);
+  const answer = reconnect(cluster, RECONNECTING, leader);
+  assert.is(answer(), undefined);
+  for (const id of [1, 2, 3]) if (id !== leader) cluster.crash(id);
+  cluster.run(4000);
+  assert.is(answer(), "refuse");
 });
 
 test("GetRegion waits for the new region of a split, and delays no other lookup", () => {
@@ -139,6 +194,16 @@ test("a region that stays missing is answered as not found", () => {
   cluster.run(700);
   assert.is(answer()?.header?.error, undefined);
   assert.ok(answer() !== undefined && answer()?.region === undefined);
+});
+
+test("Rust's lookup of a missing region waits until its deadline, as a failure costs an attempt", () => {
+  const cluster = bootstrapped();
+  heartbeat(cluster, { region: RIGHT, leader: RIGHT.peers[1]! });
+  const answer = lookUp(cluster, "a", RUST);
+  cluster.run(1900);
+  assert.is(answer(), undefined);
+  heartbeat(cluster, { region: LEFT, leader: LEFT.peers[2]! });
+  assert.equal(answer()?.leader, LEFT.peers[2]);
 });
 
 test("the parts of a reported split have a leader although their parent had none", () => {

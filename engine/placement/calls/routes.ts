@@ -1,13 +1,13 @@
 /**
- * The leader that a lookup names. Every route has one: the Python and Rust clients drop the keys of
- * a commit whose lookup fails, and report success. A peer that does not lead redirects the client.
+ * The leader that a lookup names. Every route has one: the Python client keeps a route without a
+ * leader, and drops that region's keys from its commits. A peer that does not lead redirects it.
  */
+import type { Key } from "../../base/bytes.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { Peer } from "../../protocol/gen/metapb.ts";
 import { isLearner } from "../catalog/peer.ts";
 import { byKey, loadOf, type RegionInfo } from "../catalog/registry.ts";
 import type { Reports } from "../schedule/cluster/health.ts";
-import type { PlacementCall } from "../types.ts";
 
 const NEVER = Number.NEGATIVE_INFINITY;
 
@@ -23,17 +23,12 @@ export function likelyLeader(reports: Reports, { region, leader }: RegionInfo): 
 }
 
 /**
- * What a `GetRegion` should wait for: the report of a region that is missing after a split, or that
- * of any voter's store, because the one to be named may be stopped although others run. The Python
- * and Rust clients repeat a failed lookup without a pause, and keep a route whose store they cannot
- * connect to.
+ * The report that the leader lacks for a safe route to `key`: that of a region which is missing
+ * after a split, or that of any voter's store. Without the latter, the voter to be named may be
+ * stopped although others run. `waiting-lookups.ts` decides who waits for it.
  */
-export function missingReport(
-  reports: Reports,
-  call: PlacementCall,
-): "region" | "store" | undefined {
-  if (call.method !== "GetRegion") return undefined;
-  const info = byKey(reports.registry, call.request.regionKey);
+export function missingReport(reports: Reports, key: Key): "region" | "store" | undefined {
+  const info = byKey(reports.registry, key);
   if (info === undefined) return "region";
   if (info.leader !== undefined) return undefined;
   const voters = info.region.peers.filter((peer) => !isLearner(peer));

@@ -23,7 +23,7 @@ interface Put {
   /** The position of its latest start among all starts; 0 before the first. */
   startedAt: number;
   isAcknowledged: boolean;
-  /** False once an attempt has failed, or has gone alone. */
+  /** False once an attempt has failed for another reason than an overload, or has gone alone. */
   isOrdered: boolean;
 }
 
@@ -63,7 +63,7 @@ export class RawWriteChecker {
     put.isOrdered &&= isBatched;
     void answering.then((answer) => {
       if (overloadOf(answer) !== undefined) put.attempts -= 1;
-      if (answer.ok && (answer.reply.response as RawPutResponse).regionError === undefined)
+      else if (answer.ok && (answer.reply.response as RawPutResponse).regionError === undefined)
         put.isAcknowledged = true;
       else put.isOrdered = false;
     });

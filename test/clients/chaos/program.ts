@@ -6,6 +6,8 @@
  *     NUMBER put VALUE KEY | batch-put VALUE KEY... | delete KEY | swap VALUE KEY [EXPECTED]
  *     NUMBER append MODE SUFFIX KEY...    one transaction that appends to the value of each key
  *
+ * In the mode `blind`, which Rust and Python have, `append` sets the keys without reading them.
+ *
  * It answers `NUMBER ok KEY=VALUE...` with what it has read, `NUMBER failed ERROR` if a transaction
  * certainly has no effect, and `NUMBER unknown ERROR` after any other error. A swap that is refused
  * answers with what it has found. `0 ok` says that the client has connected.

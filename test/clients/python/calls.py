@@ -39,7 +39,8 @@ async def transactional(client, verb, *args):
     txn = await client.begin(pessimistic)
     try:
         for key in keys:
-            value = await (txn.get_for_update(key) if pessimistic else txn.get(key))
+            read_value = txn.get_for_update if pessimistic else txn.get
+            value = None if how == b"blind" else await read_value(key)
             await txn.put(key, (value or b"") + suffix)
     except Exception as error:
         try:

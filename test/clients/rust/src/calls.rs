@@ -85,7 +85,11 @@ async fn append(
         one_phase: how.contains("one-phase"),
     };
     let mut txn = begin(client, mode).await?;
-    if let Err(error) = fill(&mut txn, mode, suffix, keys).await {
+    if how == "blind" {
+        for key in keys {
+            txn.put(key.clone(), suffix.to_owned()).await?;
+        }
+    } else if let Err(error) = fill(&mut txn, mode, suffix, keys).await {
         let _ = txn.rollback().await;
         return Ok(format!("failed {error:?}"));
     }

@@ -1,0 +1,18 @@
+import { setImmediate as drain } from "node:timers/promises";
+import * as assert from "uvu/assert";
+import { OUTAGES, outages } from "../../scenarios/outages.ts";
+import { runSeed } from "../../sim/run.ts";
+import { suite } from "../harness.ts";
+import { QUICK } from "./running.ts";
+
+const test = suite("sim: lookups");
+
+test("the Rust client's lookups wait for stores that return after PD, and pass their check", async () => {
+  const variants = OUTAGES.filter(({ name }) => name === "stores that return after PD");
+  const { violation, checks, marks } = await runSeed({ ...outages, variants }, "1", drain, QUICK);
+  assert.is(violation?.text, undefined);
+  assert.ok(marks.has("lookup waited for a store"));
+  assert.ok(checks.has("lookups"));
+});
+
+test.run();
