@@ -70,7 +70,9 @@ function exportsOf(module: string, file: string): readonly Declaration[] {
     .sort((a, b) => rankOf(a) - rankOf(b) || (a.name < b.name ? -1 : 1));
 }
 
-/** The text of each page, by its file name. A name has one entry, on the first page that needs it. */
+/**
+ * The text of each page, by its file name. A name has one entry, on the first page that needs it.
+ */
 function reference(): ReadonlyMap<string, string> {
   const homes = new Map<string, string>();
   const claim = (page: string, all: readonly Declaration[]): readonly Declaration[] =>

@@ -1,4 +1,6 @@
-/** The service of `docs/start/service.md` compiles, and its tests pass and fail as the page says. */
+/**
+ * The service of `docs/start/service.md` compiles, and its tests pass and fail as the page says.
+ */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
