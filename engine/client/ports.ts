@@ -73,6 +73,8 @@ export interface Observer {
     key: BytesLike | undefined,
     run: () => Promise<T>,
   ) => Promise<T>;
+  /** Whether anybody gets the results of traced operations. */
+  readonly isTraced?: () => boolean;
   /** Called with a caller's signal before the library listens to it. */
   readonly useSignal: (signal: Signal) => void;
   /** Returns an equivalent signal whose listeners stay cheap when thousands of calls share it. */

@@ -57,11 +57,10 @@ export type { Index } from "./collections/collection-index.ts";
 export type {
   BuildOptions,
   BuildProgress,
-  CollectionOptions,
   IndexCheck,
-  IndexOptions,
   MaintenanceOptions,
-} from "./collections/types.ts";
+} from "../../engine/client/collections/types.ts";
+export type { CollectionOptions, IndexOptions } from "./collections/types.ts";
 export { codecs } from "./typed/codecs.ts";
 export type { Codec, Codecs } from "./typed/codecs.ts";
 export type { StandardSchema } from "./typed/schema.ts";

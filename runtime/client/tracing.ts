@@ -24,7 +24,7 @@ export interface TraceMessage {
 
 const channel = tracingChannel<unknown, TraceMessage>("rutile");
 const { start, end, asyncStart, asyncEnd, error: failure } = channel;
-export const isTraced = (): boolean =>
+const isTraced = (): boolean =>
   start.hasSubscribers ||
   end.hasSubscribers ||
   asyncStart.hasSubscribers ||
@@ -64,6 +64,7 @@ async function trace<T>(
 
 export const observer: Observer = {
   trace,
+  isTraced,
   bodies,
   relaySignal,
   // Each watch has a listener of its own, which Node would report as a leak.

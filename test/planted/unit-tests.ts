@@ -37,7 +37,7 @@ export const GROUPS: readonly Group[] = [
     "passed-lock": ["sim/false-alarms", "whose secondary is still locked"],
     "staged-uploads": ["sim/false-alarms", "an abandoned upload has expired"],
   }),
-  outside("Collections are in `runtime/`, which no scenario runs.", {
+  unreached("No scenario runs collections, so their own tests show these bugs.", {
     IX1: ["simulation/collection-laws", "the three laws hold"],
     IX2: ["simulation/collection-laws", "the three laws hold"],
     IX3: ["simulation/collection-laws", "the three laws hold"],

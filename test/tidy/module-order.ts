@@ -121,6 +121,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "commit/",
       "feed/",
       "txn/",
+      "collections/",
       "backup/",
     ],
   },

@@ -29,7 +29,7 @@ import type { Signal } from "../ports.ts";
 import { splitBatches, mapBatches, itself, sizeOfKey } from "../routing/batches.ts";
 import { readFromOf, type ReplicaOptions } from "../routing/reading.ts";
 import { readInPages, TARGET_BYTES } from "../routing/reply-size.ts";
-import { resultFor, uniqueKeys } from "./key-batch.ts";
+import { batchGetThrough, defineInternals, markAsIgnoringLocks } from "./internals.ts";
 import type { LockResolver } from "../locks/resolver.ts";
 
 /** The options of one operation. */
@@ -45,9 +45,6 @@ export interface ScanOptions extends ReadOptions, RangeOptions {}
 
 /** The isolation levels. See `TransactionOptions.isolation`. */
 export type Isolation = "snapshot" | "read_committed" | "serializable";
-
-/** The property of a snapshot with the isolation `read_committed`. */
-export const IGNORES_LOCKS: unique symbol = Symbol.for("rutile.Snapshot.ignoresLocks");
 
 /** How a snapshot reads. */
 export interface SnapshotOptions extends ReplicaOptions {
@@ -103,6 +100,14 @@ export class Snapshot {
   #onExpiry: ((key: Key, expiresAtMs: number) => void) | undefined;
   #lockHolder: (() => Timestamp | undefined) | undefined;
 
+  static {
+    defineInternals(this.prototype, (it) => ({
+      cluster: it.#cluster,
+      getPairs: (keys, options, needCommitTs) =>
+        it.getKeys(it.backoff(options), keys, needCommitTs),
+    }));
+  }
+
   constructor(
     cluster: Cluster,
     resolver: LockResolver,
@@ -115,7 +120,7 @@ export class Snapshot {
     this.#cluster = cluster;
     this.#resolver = resolver;
     this.#isolation = options.isolation ?? "snapshot";
-    if (this.#isolation === "read_committed") Reflect.set(this, IGNORES_LOCKS, true);
+    if (this.#isolation === "read_committed") markAsIgnoringLocks(this);
     const readFrom = readFromOf(options);
     this.#first = readFrom === undefined ? REPEATABLE : { ...REPEATABLE, readFrom };
   }
@@ -149,12 +154,7 @@ export class Snapshot {
 
   /** The pairs that there are of these keys, in no particular order. */
   batchGet(keys: readonly BytesLike[], options: ReadOptions = {}): Promise<readonly KeyValue[]> {
-    return this.#cluster.trace("batchGet", undefined, async () => {
-      return resultFor(
-        keys,
-        await this.getKeys(this.backoff(options), uniqueKeys(keys, this.#cluster.options.key)),
-      );
-    });
+    return batchGetThrough(this.#cluster, keys, (all) => this.getKeys(this.backoff(options), all));
   }
 
   /** The pairs of a range: `for await (const { key, value } of snapshot.scan(…))`. */

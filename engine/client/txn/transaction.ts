@@ -7,7 +7,7 @@ import { type Key, keyToBytes } from "../../base/bytes.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import { isObject, listOf, whole } from "../arguments.ts";
 import { Backoff, TIMEOUT_MS } from "../calls/backoff.ts";
-import { Buffer, coveredBy, expiryOf, valueOf, type Write } from "../writes/buffer.ts";
+import { Buffer, expiryOf, valueOf, type Write } from "../writes/buffer.ts";
 import { type Bytes, type BytesLike, ValueCopies, type KeyValue, withExpiry } from "../bytes.ts";
 import type { Cluster } from "../routing/cluster.ts";
 import { setConnection } from "../connection.ts";
@@ -15,14 +15,16 @@ import { refuseIgnored } from "../delete-options.ts";
 import { ClientError } from "../errors.ts";
 import { correctExpiry, expiring } from "./expiry.ts";
 import type { Footprint } from "./footprint.ts";
-import { INTERNALS, internalOf, type TransactionInternals, VIEW } from "./internals.ts";
+import type { TransactionInternals } from "./internals.ts";
+import { serveRelease012 } from "./release-0-12.ts";
+import { overlaidPage } from "./transaction-view.ts";
 import { Heartbeat } from "../writes/heartbeat.ts";
 import { existsError } from "../locks/key-errors.ts";
 import { isKnownToExist, lockAll } from "./lock-keys.ts";
 import { PessimisticLocks } from "../writes/locking.ts";
 import { CALL_RULES, PUT_RULES, RETRY_RULES, SCAN_RULES } from "../options.ts";
 import { isSignal, priorityOf } from "../options.ts";
-import { PAGE, type Page, type PageRequest, scan } from "../routing/paging.ts";
+import { type Page, type PageRequest, scan } from "../routing/paging.ts";
 import type { Signal } from "../ports.ts";
 import { ReadValidation } from "../commit/read-validation.ts";
 import type { ReplicaOptions } from "../routing/reading.ts";
@@ -37,7 +39,7 @@ import {
   type Versioned,
   versionedOf,
 } from "../reads/snapshot.ts";
-import { resultFor, uniqueKeys } from "../reads/key-batch.ts";
+import { batchGetThrough, defineInternals, type Pairs } from "../reads/internals.ts";
 import { COMMIT_TIMEOUT_MS, HAS_ENDED, TransactionEnd } from "./transaction-end.ts";
 import type { PutOptions, TransactionOptions } from "../writes/transaction-options.ts";
 import { WriteLocks } from "../writes/write-locks.ts";
@@ -75,11 +77,9 @@ export class Transaction {
   #internals: TransactionInternals | undefined;
 
   static {
-    function value(this: Transaction): TransactionInternals {
-      this.#check();
-      return this.#parts();
-    }
-    Object.defineProperty(this.prototype, INTERNALS, { value });
+    const internalsOf = (t: Transaction): TransactionInternals => (t.#check(), t.#parts());
+    defineInternals(this.prototype, internalsOf);
+    serveRelease012(this.prototype, internalsOf);
   }
 
   constructor(
@@ -143,7 +143,7 @@ export class Transaction {
       const own = this.#buffer.get(at);
       if (own !== undefined && own.type !== "lock") return valueOf(own);
       const backoff = this.#backoff(options);
-      const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff, options);
+      const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff);
       this.#noteRead(at);
       return await snapshot.getKey(backoff, at);
     }) as Promise<Bytes | undefined>;
@@ -160,7 +160,7 @@ export class Transaction {
         return value && withExpiry({ value, commitTs: 0n }, expiryOf(own));
       }
       const backoff = this.#backoff(options);
-      const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff, options);
+      const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff);
       this.#noteRead(at);
       return versionedOf(await snapshot.getVersion(backoff, at, true));
     });
@@ -186,16 +186,7 @@ export class Transaction {
 
   /** The pairs that there are of these keys, as the transaction sees them, in no order. */
   batchGet(keys: readonly BytesLike[], options: ReadOptions = {}): Promise<readonly KeyValue[]> {
-    return this.#cluster.trace("batchGet", undefined, async () => {
-      this.#check();
-      const backoff = this.#backoff(options);
-      const own = internalOf(options)[VIEW]?.writes ?? this.#buffer;
-      const { found, rest } = own.lookUp(uniqueKeys(keys, this.#cluster.options.key));
-      const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff, options);
-      for (const key of rest) this.#noteRead(key);
-      const read = await snapshot.getKeys(backoff, rest);
-      return resultFor(keys, found.size === 0 ? read : new Map([...found, ...read]));
-    });
+    return batchGetThrough(this.#cluster, keys, (unique) => this.#getPairs(unique, options));
   }
 
   /** The pairs of a range, with the writes that the transaction made before the loop began. */
@@ -204,16 +195,10 @@ export class Transaction {
     let writes: Buffer | undefined;
     const ask = async (request: PageRequest): Promise<Page> => {
       this.#check();
-      writes ??= internalOf(options)[VIEW]?.writes;
       writes ??= this.#buffer.copy();
       const backoff = this.#backoff(options);
-      snapshot ??= await this.#snapshotNow(backoff, options);
-      // So many of the pairs may be deleted here.
-      const limit = Math.min(request.limit + writes.size, options.pageSize ?? PAGE);
-      const page = await snapshot.page(backoff, { ...request, limit });
-      const merged = writes.over(page, request, options.limit ?? Infinity);
-      this.#reads?.addRange(coveredBy(request, merged.next), writes);
-      return merged;
+      snapshot ??= await this.#snapshotNow(backoff);
+      return await overlaidPage(this.#parts(), { snapshot, writes }, backoff, request, options);
     };
     return scan(this.#cluster, SCAN_RULES, options, ask, this.#serializable?.addRange);
   }
@@ -293,6 +278,16 @@ export class Transaction {
     if (this.#end !== undefined) throw new ClientError("misuse", HAS_ENDED);
   }
 
+  async #getPairs(keys: readonly Key[], options: ReadOptions, withTs?: boolean): Promise<Pairs> {
+    this.#check();
+    const backoff = this.#backoff(options);
+    const { found, rest } = this.#buffer.lookUp(keys);
+    const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff);
+    for (const key of rest) this.#noteRead(key);
+    const read = await snapshot.getKeys(backoff, rest, withTs);
+    return found.size === 0 ? read : new Map([...found, ...read]);
+  }
+
   #noteRead(key: Key): void {
     this.#reads?.addKey(key);
     this.#serializable?.addKey(key);
@@ -363,6 +358,7 @@ export class Transaction {
       beforeCommit: [],
       checkOpen: () => this.#check(),
       backoff: (options) => this.#backoff(options),
+      getPairs: (...given) => this.#getPairs(...given),
       snapshotAt: (timestamp) => this.#snapshotAt(timestamp),
     });
   }
@@ -380,9 +376,8 @@ export class Transaction {
     return this.#options.isolation !== "read_committed";
   }
 
-  async #snapshotNow(backoff: Backoff, options: ReadOptions): Promise<Snapshot> {
-    const fixed = internalOf(options)[VIEW]?.timestamp;
-    return this.#snapshotAt(fixed ?? (await this.#cluster.placement.timestamp(backoff)));
+  async #snapshotNow(backoff: Backoff): Promise<Snapshot> {
+    return this.#snapshotAt(await this.#cluster.placement.timestamp(backoff));
   }
 
   #snapshotAt(timestamp: Timestamp): Snapshot {

@@ -37,7 +37,7 @@ import {
   type Versioned,
   versionedOf,
 } from "../reads/snapshot.ts";
-import { resultFor, uniqueKeys } from "../reads/key-batch.ts";
+import { batchGetThrough, defineInternals, type Pairs } from "../reads/internals.ts";
 import { Transaction } from "./transaction.ts";
 import type { PutOptions, TransactionOptions } from "../writes/transaction-options.ts";
 
@@ -66,6 +66,13 @@ export class TxnClient {
   readonly #resolver: LockResolver;
   readonly #watches: Watches;
   readonly #retrier: Retrier;
+
+  static {
+    defineInternals(this.prototype, (client) => ({
+      cluster: client.#cluster,
+      getPairs: (...given) => client.#getPairs(...given),
+    }));
+  }
 
   /** `cluster` must be one of transactional keys. */
   constructor(cluster: Cluster, watches: Watches = new Watches(cluster)) {
@@ -134,15 +141,7 @@ export class TxnClient {
     keys: readonly BytesLike[],
     options: ReadOptions & SnapshotOptions = {},
   ): Promise<readonly KeyValue[]> {
-    this.#warnIfNested("batchGet");
-    return this.#cluster.trace("batchGet", undefined, async () => {
-      const unique = uniqueKeys(keys, this.#cluster.options.key);
-      const backoff = this.#readBackoff(options);
-      const found = await this.#readNow(backoff, options, (snapshot) =>
-        snapshot.getKeys(backoff, unique),
-      );
-      return resultFor(keys, found);
-    });
+    return batchGetThrough(this.#cluster, keys, (unique) => this.#getPairs(unique, options));
   }
 
   /** The pairs of a range, from one snapshot that is taken when the loop begins. */
@@ -259,6 +258,16 @@ export class TxnClient {
     // A stale read needs no PD: a replica serves it only up to its safe timestamp.
     const isUnconfirmed = options.staleRead !== true && mayBeFuture(this.#cluster, at);
     return new Snapshot(this.#cluster, this.#resolver, at, options, isUnconfirmed);
+  }
+
+  #getPairs(
+    keys: readonly Key[],
+    options: ReadOptions & SnapshotOptions,
+    needCommitTs?: boolean,
+  ): Promise<Pairs> {
+    this.#warnIfNested("batchGet");
+    const backoff = this.#readBackoff(options);
+    return this.#readNow(backoff, options, (now) => now.getKeys(backoff, keys, needCommitTs));
   }
 
   #getNow(

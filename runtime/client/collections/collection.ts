@@ -1,26 +1,23 @@
 /** Records under one prefix, whose writes keep their indexes right. */
-import { keyToBytes } from "../../../engine/base/bytes.ts";
 import { misuse } from "../../../engine/client/arguments.ts";
-import type { Pair } from "../../../engine/client/bytes.ts";
+import { dropIndex } from "../../../engine/client/collections/maintenance.ts";
+import * as records from "../../../engine/client/collections/records.ts";
+import type { MaintenanceOptions } from "../../../engine/client/collections/types.ts";
 import { refuseIgnored } from "../../../engine/client/delete-options.ts";
 import { DELETE_RANGE_RULES, RETRY_RULES } from "../../../engine/client/options.ts";
 import type { Transaction } from "../../../engine/client/txn/transaction.ts";
 import type { RetryOptions, TxnClient } from "../../../engine/client/txn/txn-client.ts";
-import { withoutExpiry } from "../../../engine/client/txn/txn-client.ts";
 import type { PutOptions } from "../../../engine/client/writes/transaction-options.ts";
-import type { Codec } from "../typed/codecs.ts";
+import { type Codec, isText } from "../typed/codecs.ts";
 import type { StandardSchema } from "../typed/schema.ts";
 import { checked, warnOfUndefinedBounds } from "../typed/subspace-mistakes.ts";
 import { boundsOf } from "../typed/subspace-range.ts";
 import type { SubspaceClearOptions } from "../typed/subspace-types.ts";
 import { SubspaceReads } from "../typed/subspace-reads.ts";
 import type { KeyOf, KeyPart } from "../typed/tuple.ts";
-import { Index } from "./collection-index.ts";
-import { Layout } from "./layout.ts";
-import { Maintenance } from "./maintenance.ts";
-import { inBatches, isClient, stepOptions } from "./reads.ts";
-import type { CollectionOptions, IndexOptions, KeyTypes, MaintenanceOptions } from "./types.ts";
-import { isTransaction, type Write, writerOf } from "./writer.ts";
+import { checkMaintenance, Index } from "./collection-index.ts";
+import { Declaration } from "./declaration.ts";
+import type { CollectionOptions, IndexOptions, KeyTypes } from "./types.ts";
 
 /**
  * As a subspace, with indexes: `collection("users", { key: ["integer"], value: User, indexes: {
@@ -44,23 +41,22 @@ export function collection<
     readonly indexes?: { readonly [Name in keyof Indexes]: IndexOptions<Indexes[Name], Value> };
   },
 ): Collection<KeyOf<Types>, Value, Input, { [Name in keyof Indexes]: KeyOf<Indexes[Name]> }> {
-  return new Collection(new Layout(prefix, declaration));
+  return new Collection(new Declaration(prefix, declaration));
 }
 
 /** Typed records with indexes. Made by `collection`. */
 export class Collection<Key, Value, Input = Value, Indexes = {}> extends SubspaceReads<Key, Value> {
   /** The declared indexes. */
   readonly indexes: { readonly [Name in keyof Indexes]: Index<Indexes[Name], Key, Value> };
-  readonly #layout: Layout;
+  readonly #declaration: Declaration;
   readonly #warnedBounds = new Set<string>();
 
-  constructor(layout: Layout) {
-    super(layout.format, layout.values as never, (reader) =>
-      isTransaction(reader) ? writerOf(reader).remember : undefined,
-    );
-    this.#layout = layout;
+  constructor(declaration: Declaration) {
+    const { format, values, layout } = declaration;
+    super(format, values as never, (reader) => records.observerOf(reader, layout));
+    this.#declaration = declaration;
     this.indexes = Object.fromEntries(
-      [...layout.indexes].map(([name, index]) => [name, new Index(index)]),
+      [...layout.indexes].map(([name, index]) => [name, new Index(declaration, index)]),
     ) as never;
   }
 
@@ -75,7 +71,8 @@ export class Collection<Key, Value, Input = Value, Indexes = {}> extends Subspac
     value: Input | Value,
     options: RetryOptions & PutOptions = {},
   ): Promise<void> {
-    await this.#write(checked(to, "put"), this.#encode(key, value, false), options);
+    const { layout, format } = this.#declaration;
+    await records.putRecord(checked(to, "put"), layout, format.packKey(key), value, options);
   }
 
   /** As `put`. An existing key fails with `exists`, at the latest in the commit. */
@@ -85,13 +82,15 @@ export class Collection<Key, Value, Input = Value, Indexes = {}> extends Subspac
     value: Input | Value,
     options: RetryOptions & PutOptions = {},
   ): Promise<void> {
-    await this.#write(checked(to, "put"), this.#encode(key, value, true), options);
+    const { layout, format } = this.#declaration;
+    await records.insertRecord(checked(to, "put"), layout, format.packKey(key), value, options);
   }
 
   /** Deletes the record and its entries. A key that does not exist is no error. */
   async delete(to: Transaction | TxnClient, key: Key, options: RetryOptions = {}): Promise<void> {
     refuseIgnored("delete", options, RETRY_RULES);
-    await this.#write(checked(to, "delete"), { key: this.#layout.format.packKey(key) }, options);
+    const { layout, format } = this.#declaration;
+    await records.deleteRecord(checked(to, "delete"), layout, format.packKey(key), options);
   }
 
   /**
@@ -103,22 +102,11 @@ export class Collection<Key, Value, Input = Value, Indexes = {}> extends Subspac
     options: SubspaceClearOptions<Key> = {},
   ): Promise<number> {
     refuseIgnored("clear", options, DELETE_RANGE_RULES);
-    const layout = this.#layout;
-    const { start, end } = boundsOf(layout.format, options, DELETE_RANGE_RULES);
+    const { layout, format } = this.#declaration;
+    const range = boundsOf(format, options, DELETE_RANGE_RULES);
     warnOfUndefinedBounds(options, this.#warnedBounds);
     const { prefix: _prefix, start: _start, end: _end, ...retry } = options;
-    const remove = async (t: Transaction, records: readonly Pair[]): Promise<number> => {
-      const writer = writerOf(t);
-      for (const record of records) {
-        writer.remember(record.key, record);
-        await writer.write(layout, { key: record.key }, stepOptions(retry));
-      }
-      return records.length;
-    };
-    let deleted = 0;
-    for await (const count of inBatches(checked(to, "delete"), { start, end }, retry, remove))
-      deleted += count;
-    return deleted;
+    return await records.clearRecords(checked(to, "delete"), layout, range, retry);
   }
 
   /** As `drop` of an index, also for one that this program does not declare. */
@@ -127,19 +115,8 @@ export class Collection<Key, Value, Input = Value, Indexes = {}> extends Subspac
     name: string,
     options: MaintenanceOptions = {},
   ): Promise<void> {
-    if (typeof name !== "string") misuse("the name of an index", "a string", name);
-    await new Maintenance(client, this.#layout, name, options).drop();
-  }
-
-  /** The bytes are a copy, because the caller may change its own before they are written. */
-  #encode(key: Key, value: Input | Value, isInsert: boolean): Write {
-    const packed = this.#layout.format.packKey(key);
-    const bytes = this.#layout.values.encode(keyToBytes(packed), value, undefined);
-    return { key: packed, bytes: new Uint8Array(bytes), isInsert };
-  }
-
-  #write(to: Transaction | TxnClient, write: Write, options: PutOptions): Promise<void> {
-    const body = (t: Transaction): Promise<void> => writerOf(t).write(this.#layout, write, options);
-    return isClient(to) ? to.transaction(body, withoutExpiry(options)) : body(to);
+    if (!isText(name)) misuse("the name of an index", "a string", name);
+    checkMaintenance(client, options);
+    await dropIndex(client, this.#declaration.layout, name, options);
   }
 }

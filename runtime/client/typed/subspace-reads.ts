@@ -1,7 +1,9 @@
 /** The reads that subspaces and collections share. */
 import { type Key as Packed, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
 import { isAbsent, listOf, misuse } from "../../../engine/client/arguments.ts";
-import { type KeyValue, withExpiry } from "../../../engine/client/bytes.ts";
+import { withExpiry } from "../../../engine/client/bytes.ts";
+import { keyMisuse } from "../../../engine/client/collections/errors.ts";
+import type { ReadObserver } from "../../../engine/client/collections/records.ts";
 import { interruptible } from "../../../engine/client/feed/interruptible.ts";
 import type { WatchEvent } from "../../../engine/client/feed/watch.ts";
 import { SCAN_RULES, WATCH_RULES } from "../../../engine/client/options.ts";
@@ -12,10 +14,9 @@ import type {
   SnapshotOptions,
   Versioned,
 } from "../../../engine/client/reads/snapshot.ts";
-import { batchGetKeys, scanPages } from "./unconverted-reads.ts";
 import type { Transaction } from "../../../engine/client/txn/transaction.ts";
 import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
-import { isTraced } from "../tracing.ts";
+import { getPairs, scanPages } from "../../../engine/client/txn/unconverted-reads.ts";
 import { tagOf } from "./fields.ts";
 import { cursorAt, pageRequestOf } from "./page.ts";
 import { checked } from "./subspace-mistakes.ts";
@@ -28,25 +29,19 @@ import type {
   SubspaceScanOptions,
   SubspaceWatchOptions,
 } from "./subspace-types.ts";
-import { keyMisuse, type SubspaceValues } from "./subspace-values.ts";
+import type { SubspaceValues } from "./subspace-values.ts";
 import { afterTuple, type KeyPrefix, type TupleFormat } from "./tuple.ts";
-
-/** Gets the stored value of each key that `reader` reads, or undefined if it has none. */
-type OnRead = (
-  key: Packed,
-  found: { readonly value: Uint8Array; readonly expiresAtMs?: number } | undefined,
-) => void;
 
 /** The reads of a `Subspace` or a `Collection`. */
 export class SubspaceReads<Key, Value> {
   readonly #format: TupleFormat;
   readonly #values: SubspaceValues<Value, any>;
-  readonly #observerOf: ((reader: object) => OnRead | undefined) | undefined;
+  readonly #observerOf: ((reader: object) => ReadObserver | undefined) | undefined;
 
   constructor(
     format: TupleFormat,
     values: SubspaceValues<Value, any>,
-    observerOf?: (reader: object) => OnRead | undefined,
+    observerOf?: (reader: object) => ReadObserver | undefined,
   ) {
     this.#observerOf = observerOf;
     Object.defineProperty(this, SUBSPACE_FORMAT, { value: format });
@@ -88,9 +83,9 @@ export class SubspaceReads<Key, Value> {
   ): Promise<Versioned<Value> | undefined> {
     const reader = checked(from, "getWithCommitTs");
     const packed = this.pack(key);
-    const onRead = this.#observerOf?.(reader);
+    const observer = this.#observerOf?.(reader);
     const found = await reader.getWithCommitTs(packed, options);
-    onRead?.(keyFromBytes(packed), found);
+    observer?.remember(keyFromBytes(packed), found);
     return found && { ...found, value: this.#values.decode(packed, found.value) };
   }
 
@@ -122,14 +117,9 @@ export class SubspaceReads<Key, Value> {
   ): Promise<(Value | undefined)[]> {
     const reader = checked(from, "batchGet");
     const packed = listOf("keys", keys).map((key) => this.#format.packKey(key));
-    const onRead = this.#observerOf?.(reader);
-    // The subscribers of the tracing channel get the usual result.
-    const direct = isTraced() ? undefined : batchGetKeys(reader, packed, options);
-    const found =
-      direct === undefined
-        ? byKey(await reader.batchGet(packed.map(keyToBytes), options))
-        : await direct;
-    if (onRead) for (const key of packed) onRead(key, found.get(key));
+    const observer = this.#observerOf?.(reader);
+    const found = await getPairs(reader, packed, options);
+    if (observer) for (const key of packed) observer.remember(key, found.get(key));
     return packed.map((key) => this.#decodeIfAny(key, found.get(key)?.value));
   }
 
@@ -148,12 +138,12 @@ export class SubspaceReads<Key, Value> {
     const after =
       last === undefined ? last : keyToBytes(options.reverse === true ? last : afterTuple(last));
     const range = { ...options, prefix, start, end, after };
-    const onRead = this.#observerOf?.(reader);
+    const observer = this.#observerOf?.(reader);
     const pages = scanPages(reader, range);
     if (pages === undefined) {
       for await (const pair of reader.scan(range)) {
         const key = keyFromBytes(pair.key);
-        onRead?.(key, pair);
+        observer?.remember(key, pair);
         yield this.#entryOf(key, pair.value, pair.expiresAtMs);
       }
       return;
@@ -161,7 +151,7 @@ export class SubspaceReads<Key, Value> {
     for (let page; (page = pages.next()) !== undefined;) {
       for (const pair of await page) {
         pages.observeUpTo(pair.key);
-        onRead?.(pair.key, pair);
+        observer?.remember(pair.key, pair);
         yield this.#entryOf(pair.key, pair.value, pair.expiresAtMs);
       }
     }
@@ -238,6 +228,3 @@ export class SubspaceReads<Key, Value> {
     }
   }
 }
-
-const byKey = (pairs: readonly KeyValue[]): ReadonlyMap<Packed, KeyValue> =>
-  new Map(pairs.map((pair) => [keyFromBytes(pair.key), pair]));

@@ -7,6 +7,7 @@
 import { type Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
 import { isAbsent, misuse } from "../../../engine/client/arguments.ts";
 import { keyText } from "../../../engine/client/bytes.ts";
+import { keyMisuse } from "../../../engine/client/collections/errors.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import { type CodecCall, during, type Side } from "./codec-call.ts";
 import { type Codec, codecs } from "./codecs.ts";
@@ -187,15 +188,4 @@ class Call implements CodecCall {
   get key(): Uint8Array {
     return typeof this.#key === "string" ? keyToBytes(this.#key) : this.#key;
   }
-}
-
-export function keyMisuse(key: Uint8Array, problem: string, cause?: unknown): ClientError {
-  const detail = cause instanceof Error ? `: ${cause.message}` : "";
-  const error = new ClientError(
-    "misuse",
-    `key ${keyText(keyFromBytes(key))} ${problem}${detail}`,
-    key,
-  );
-  if (cause !== undefined) error.cause = cause;
-  return error;
 }

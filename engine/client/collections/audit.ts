@@ -1,13 +1,14 @@
 /** Compares the records of a collection with the entries of an index. */
-import type { Key } from "../../../engine/base/bytes.ts";
-import type { Pair } from "../../../engine/client/bytes.ts";
-import type { ReadOptions, Snapshot } from "../../../engine/client/reads/snapshot.ts";
-import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
-import { versionOf } from "../typed/version-header.ts";
+import type { Key } from "../../base/bytes.ts";
+import type { Pair } from "../bytes.ts";
+import type { Pairs } from "../reads/internals.ts";
+import type { ReadOptions, Snapshot } from "../reads/snapshot.ts";
+import type { TxnClient } from "../txn/txn-client.ts";
+import { getPairs } from "../txn/unconverted-reads.ts";
+import { inBatches, isolated, type Reader } from "./batches.ts";
+import type { Duplicate } from "./errors.ts";
 import type { IndexLayout } from "./layout.ts";
-import { getPairs, inBatches, type Reader } from "./reads.ts";
 import type { IndexCheck, MaintenanceOptions } from "./types.ts";
-import type { Duplicate } from "./writer.ts";
 
 export interface RecordAudit {
   /** By the key of each missing entry, its record. */
@@ -24,27 +25,23 @@ export async function auditRecords(
   records: readonly Pair[],
   options: ReadOptions,
 ): Promise<RecordAudit> {
-  const { collection } = index;
+  const { codec } = index.collection;
   const wanted = records.flatMap((record) => {
-    collection.keyOf(record.key);
-    const entry = index.entryOf(record.key, collection.values.decode(record.key, record.value));
-    return entry === undefined ? [] : [{ entry, record }];
+    codec.checkKey(record.key);
+    const entries = index.entriesOf(record.key, codec.decode(record.key, record.value));
+    return Array.from(entries, (entry) => ({ entry, record }));
   });
-  const found = await getPairs(
-    reader,
-    wanted.map(({ entry }) => entry),
-    options,
-  );
+  const read = async (keys: readonly Key[]): Promise<Pairs> =>
+    keys.length === 0 ? new Map() : await getPairs(reader, keys, options);
+  const found = await read(wanted.map(({ entry }) => entry));
   const missing = new Map<Key, Pair>();
   const duplicates: Duplicate[] = [];
   for (const { entry, record } of wanted) {
     const pair = found.get(entry);
     let owner = pair && index.recordOf(pair);
     if (owner === record.key && pair?.expiresAtMs === record.expiresAtMs) continue;
-    if (
-      owner !== undefined &&
-      !index.belongsTo(entry, (await getPairs(reader, [owner], options)).get(owner))
-    )
+    // A stale entry does not make its value taken.
+    if (owner !== undefined && !index.entriesOfPair((await read([owner])).get(owner)).has(entry))
       owner = undefined;
     owner ??= missing.get(entry)?.key;
     if (owner === undefined || owner === record.key) missing.set(entry, record);
@@ -68,14 +65,15 @@ export async function staleEntries(
       part.map((entry) => index.recordOf(entry)),
       options,
     );
+    const wanted = new Map([...records].map(([key, pair]) => [key, index.entriesOfPair(pair)]));
     for (const entry of part)
-      if (!index.belongsTo(entry.key, records.get(index.recordOf(entry)))) stale.push(entry.key);
+      if (wanted.get(index.recordOf(entry))?.has(entry.key) !== true) stale.push(entry.key);
   }
   return stale;
 }
 
 export const isMigrated = ({ collection }: IndexLayout, record: Pair): boolean =>
-  Math.max(1, versionOf(record.value)) < collection.version;
+  Math.max(1, collection.codec.versionOf(record.value)) < collection.version;
 
 /** Whether a migration seems to change the entry of one of `records`. */
 export async function changesEntries(
@@ -90,12 +88,13 @@ export async function changesEntries(
 }
 
 /** Each batch reads one snapshot, so concurrent writes through the collection count as nothing. */
-export async function check(
+export async function checkIndex(
+  given: Snapshot | TxnClient,
   index: IndexLayout,
-  from: Snapshot | TxnClient,
-  { timeoutMs, signal, priority }: MaintenanceOptions,
+  { timeoutMs, signal, priority }: MaintenanceOptions = {},
 ): Promise<IndexCheck> {
-  const { collection, name } = index;
+  const { collection } = index;
+  const from = isolated(given);
   const options = { timeoutMs, signal, priority };
   const counts = { missing: 0, stale: 0, duplicates: 0 };
   const audit = (reader: Reader, batch: readonly Pair[]) =>
@@ -106,7 +105,7 @@ export async function check(
   }
   const stale = (reader: Reader, batch: readonly Pair[]) =>
     staleEntries(index, reader, batch, options);
-  for await (const keys of inBatches(from, collection.entriesOf(name), options, stale))
+  for await (const keys of inBatches(from, { ...index.entries }, options, stale))
     counts.stale += keys.length;
   return counts;
 }

@@ -1,31 +1,37 @@
-/** Reads in the engine's keys, and work on a range in bounded transactions. */
-import { type Key, keyAfter, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
-import { type KeyRange, within } from "../../../engine/base/range.ts";
-import type { KeyValue, Pair } from "../../../engine/client/bytes.ts";
-import { MessageTooLarge } from "../../../engine/client/calls/call-errors.ts";
-import { afterEffects } from "../../../engine/client/errors.ts";
-import { OptionChecker, TXN_CLIENT_RULES } from "../../../engine/client/options.ts";
-import { IGNORES_LOCKS } from "../../../engine/client/reads/snapshot.ts";
-import type { ReadOptions, ScanOptions, Snapshot } from "../../../engine/client/reads/snapshot.ts";
-import { mayPass } from "../../../engine/client/txn/retries.ts";
-import type { Transaction } from "../../../engine/client/txn/transaction.ts";
-import type { RetryOptions, TxnClient } from "../../../engine/client/txn/txn-client.ts";
-import { isTraced } from "../tracing.ts";
-import { batchGetKeys, scanPages } from "../typed/unconverted-reads.ts";
+/** Reads of ranges in bounded batches, and work on a range in bounded transactions. */
+import { type Key, keyAfter, keyToBytes } from "../../base/bytes.ts";
+import { type KeyRange, within } from "../../base/range.ts";
+import type { Pair } from "../bytes.ts";
+import { MessageTooLarge } from "../calls/call-errors.ts";
+import { afterEffects } from "../errors.ts";
+import { ignoresLocks } from "../reads/internals.ts";
+import type { ReadOptions, ScanOptions, Snapshot } from "../reads/snapshot.ts";
+import { mayPass } from "../txn/retries.ts";
+import type { TransactionView } from "../txn/transaction-view.ts";
+import type { Transaction } from "../txn/transaction.ts";
+import type { RetryOptions, TxnClient } from "../txn/txn-client.ts";
+import { pairOf, scanPages } from "../txn/unconverted-reads.ts";
 
 export type Reader = Transaction | Snapshot;
 
+export interface Batch {
+  readonly pairs: readonly Pair[];
+  /** Whether more pairs may follow. */
+  readonly isFull: boolean;
+}
+
 export const BATCH_KEYS = 256;
+/** A count decodes nothing, so larger pages save round trips without blocking the process. */
+export const COUNT_KEYS = 4096;
 const BATCH_BYTES = 1 << 20;
 
-const warn = (message: string): void => process.emitWarning(message, "RutileWarning");
-export const OPTIONS: OptionChecker = new OptionChecker(TXN_CLIENT_RULES, warn);
-
+// Programs pass wrappers, and objects from other copies of the package, so `instanceof` would fail.
 export const isClient = (from: Reader | TxnClient): from is TxnClient => "transaction" in from;
+export const isTransaction = (from: object): from is Transaction => "lockKeys" in from;
 
 /** A snapshot that ignores locks may see a record without its entries. */
 export const isolated = <From extends Reader | TxnClient>(from: From): From | Snapshot =>
-  IGNORES_LOCKS in from && "at" in from ? from.at(from.timestamp) : from;
+  ignoresLocks(from) && "at" in from ? from.at(from.timestamp) : from;
 
 /** The options for the single steps of a call. */
 export const stepOptions = (all: ReadOptions): ReadOptions => ({
@@ -33,30 +39,16 @@ export const stepOptions = (all: ReadOptions): ReadOptions => ({
   signal: all.signal,
 });
 
-const pairOf = (pair: KeyValue): Pair => ({ expiresAtMs: 0, ...pair, key: keyFromBytes(pair.key) });
-
 /** The part of `range` that follows `key` in the direction of a scan. */
 export const rangeAfter = (range: KeyRange, key: Key, reverse: boolean | undefined): KeyRange =>
   within(range, reverse === true ? { ...range, end: key } : { ...range, start: keyAfter(key) });
 
-export async function getPairs(
-  reader: Reader,
-  keys: readonly Key[],
-  options: ReadOptions,
-): Promise<ReadonlyMap<Key, Pair>> {
-  if (keys.length === 0) return new Map();
-  const direct = isTraced() ? undefined : batchGetKeys(reader, keys, options);
-  if (direct !== undefined) return await direct;
-  const pairs = (await reader.batchGet(keys.map(keyToBytes), options)).map(pairOf);
-  return new Map(pairs.map((pair) => [pair.key, pair]));
-}
-
-/** The first `limit` pairs of a range, or fewer if they are large. `isFull` if more may follow. */
+/** The first `limit` pairs of a range, or fewer if they are large. */
 export async function readBatch(
-  reader: Reader,
+  reader: Reader | TransactionView,
   { start, end }: KeyRange,
   options: ScanOptions,
-): Promise<{ readonly pairs: readonly Pair[]; readonly isFull: boolean }> {
+): Promise<Batch> {
   const scan = { ...options, start: keyToBytes(start), end: keyToBytes(end) };
   const pairs: Pair[] = [];
   let bytes = 0;

@@ -1,37 +1,61 @@
 /**
- * Builds and drops an index under traffic. A build locks no record: whoever changes the entry of a
- * record also writes the key of its old entry, and so conflicts with the build there.
+ * Builds and drops an index under traffic. `definition.ts` explains the states and the leases.
+ *
+ * **A build**
+ * 1. registers the index as `building`, and waits for the leases, so that all writers maintain it;
+ * 2. deletes stale entries;
+ * 3. writes the missing entries in batches, each of which also stores its position;
+ * 4. makes the index `ready`, unless it has found duplicates in a unique index.
+ *
+ * A batch locks no record. Whoever changes the entries of a record also writes the keys of its old
+ * entries, and so conflicts with the batch that writes them.
+ *
+ * **A drop**
+ * 1. makes the index `dropping`, and waits for the leases, so that nobody reads it;
+ * 2. removes it from the definition, and waits again, so that nobody writes it;
+ * 3. deletes the entries.
  */
-import { type Key, keyToBytes } from "../../../engine/base/bytes.ts";
-import { physicalOf, type Timestamp } from "../../../engine/base/timestamp.ts";
-import type { Pair } from "../../../engine/client/bytes.ts";
-import { relayOf } from "../../../engine/client/calls/signals.ts";
-import { connectionOf } from "../../../engine/client/connection.ts";
-import { ClientError } from "../../../engine/client/errors.ts";
-import { CALL_RULES, PRIORITY_RULE, rule } from "../../../engine/client/options.ts";
-import type { Cluster } from "../../../engine/client/routing/cluster.ts";
-import type { Transaction } from "../../../engine/client/txn/transaction.ts";
-import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
-import { checked } from "../typed/subspace-mistakes.ts";
+import { type Key, keyToBytes } from "../../base/bytes.ts";
+import { physicalOf, type Timestamp } from "../../base/timestamp.ts";
+import type { Pair } from "../bytes.ts";
+import { relayOf } from "../calls/signals.ts";
+import { connectionOf } from "../connection.ts";
+import { ClientError } from "../errors.ts";
+import type { Cluster } from "../routing/cluster.ts";
+import type { Transaction } from "../txn/transaction.ts";
+import type { TxnClient } from "../txn/txn-client.ts";
 import { auditRecords, changesEntries, staleEntries } from "./audit.ts";
-import { type Change, changeIndex, LEASE_MS, mismatchOf, newIndex } from "./definition.ts";
-import { parseJson, type StoredIndex, storedOf } from "./definition.ts";
+import { inBatches } from "./batches.ts";
+import { changeIndex, type IndexChange, LEASE_MS } from "./definition.ts";
+import { type Duplicate, duplicateError } from "./errors.ts";
 import type { IndexLayout, Layout } from "./layout.ts";
-import { inBatches, isClient, OPTIONS } from "./reads.ts";
-import type { BuildOptions, BuildProgress } from "./types.ts";
-import { type Duplicate, duplicateError, expiringAt, writerOf } from "./writer.ts";
+import { mismatchOf, newIndex, parseJson, type StoredIndex, storedOf } from "./stored-index.ts";
+import type { BuildOptions, BuildProgress, MaintenanceOptions } from "./types.ts";
+import { writerOf } from "./writer.ts";
 
 /** A build that follows another one of the same index takes over once that stands still so long. */
 const FOLLOW_MS = 250;
 
-const onProgress = rule("a function", (value) => typeof value === "function", "progress");
-const RULES = { ...CALL_RULES, priority: PRIORITY_RULE, onProgress };
-
 /** All records before the key `next`, which lacks the prefix, have their entries in index `id`. */
 type Progress = { readonly id: string; readonly next: string; readonly records: number };
 
+export const buildIndex = (
+  client: TxnClient,
+  index: IndexLayout,
+  options: BuildOptions = {},
+): Promise<BuildProgress> =>
+  new Maintenance(client, index.collection, index.name, options).build(index);
+
+/** The program need not declare the index `name`. */
+export const dropIndex = (
+  client: TxnClient,
+  layout: Layout,
+  name: string,
+  options: MaintenanceOptions = {},
+): Promise<void> => new Maintenance(client, layout, name, options).drop();
+
 /** One call of `build` or `drop`. */
-export class Maintenance {
+class Maintenance {
   readonly #client: TxnClient;
   readonly #layout: Layout;
   readonly #name: string;
@@ -41,12 +65,6 @@ export class Maintenance {
   readonly #counts = { records: 0, added: 0, removed: 0 };
 
   constructor(client: TxnClient, layout: Layout, name: string, options: BuildOptions) {
-    if (!isClient(checked(client, "get")))
-      throw new ClientError(
-        "misuse",
-        "an index is built or dropped with a client, not within a transaction",
-      );
-    OPTIONS.check(options, RULES);
     const { timeoutMs, signal, priority } = options;
     this.#client = client;
     this.#layout = layout;
@@ -73,7 +91,6 @@ export class Maintenance {
     throw duplicateError(index, duplicate, remedy);
   }
 
-  /** First all readers stop, then all writers, and then the entries go. */
   async drop(): Promise<void> {
     const dropping = await this.#change((old) => old && { ...old, state: "dropping" });
     if (dropping !== undefined) await this.#waitForLeases();
@@ -90,7 +107,7 @@ export class Maintenance {
   async #register(index: IndexLayout, dropped?: string): Promise<StoredIndex> {
     const { version, records } = this.#layout;
     const stored = (await this.#change((old, t) => {
-      if (old === undefined || old.id === dropped) return newIndex(t, index, "building");
+      if (old === undefined || old.id === dropped) return newIndex(index, t.startTs, "building");
       if (old.state === "dropping") return old;
       const mismatch = mismatchOf(this.#layout, old);
       if (mismatch !== undefined) throw new ClientError("refused", mismatch);
@@ -109,7 +126,7 @@ export class Maintenance {
       if (!isChanged) continue;
       return (await this.#change((old, t) => {
         if (old?.id !== stored.id) throw this.#overtaken();
-        return { ...newIndex(t, index, "building"), minVersion: version };
+        return { ...newIndex(index, t.startTs, "building"), minVersion: version };
       }))!;
     }
     return stored;
@@ -126,8 +143,7 @@ export class Maintenance {
     const fill = async (t: Transaction, batch: readonly Pair[]) => {
       await this.#requireId(t, id);
       const { missing, duplicates } = await auditRecords(index, t, batch, this.#options);
-      for (const [entry, { key, expiresAtMs }] of missing)
-        await t.put(keyToBytes(entry), index.pointerTo(key), expiringAt(expiresAtMs));
+      for (const [entry, record] of missing) await writerOf(t).putEntry(index, entry, record);
       const records = counts.records + batch.length;
       const last = batch.at(-1)?.key.slice(this.#layout.records.start.length);
       if (state === "building" && last !== undefined && found.count + duplicates.length === 0)
@@ -176,14 +192,14 @@ export class Maintenance {
       for (const key of keys) await t.delete(keyToBytes(key));
       return keys.length;
     };
-    const range = this.#layout.entriesOf(this.#name);
+    const range = { ...this.#layout.entriesOf(this.#name) };
     for await (const count of inBatches(this.#client, range, this.#options, remove))
       this.#counts.removed += count;
   }
 
   /** Lets `t` commit only while the index has this id, or with undefined while it is absent. */
   async #requireId(t: Transaction, id: string | undefined): Promise<void> {
-    await writerOf(t).indexesOf(this.#layout, this.#options, (indexes) =>
+    await writerOf(t).definitions.forWrite(this.#layout, this.#options, (indexes) =>
       storedOf(indexes, this.#name)?.id === id ? undefined : this.#overtaken().message,
     );
   }
@@ -208,7 +224,7 @@ export class Maintenance {
     return ports.clock.sleep(ms, relayOf(ports, this.#options.signal));
   }
 
-  #change(change: Change): Promise<StoredIndex | undefined> {
+  #change(change: IndexChange): Promise<StoredIndex | undefined> {
     return changeIndex(this.#client, this.#layout, this.#options, { name: this.#name, change });
   }
 

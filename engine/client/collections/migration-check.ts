@@ -1,28 +1,27 @@
 /** Refuses to rely on an index of an earlier version whose entries a migration changes. */
-import type { Key } from "../../../engine/base/bytes.ts";
-import { MAX_TIMESTAMP } from "../../../engine/base/timestamp.ts";
-import type { Pair } from "../../../engine/client/bytes.ts";
-import { ClientError } from "../../../engine/client/errors.ts";
-import type { ReadOptions, Snapshot } from "../../../engine/client/reads/snapshot.ts";
-import type { Cluster } from "../../../engine/client/routing/cluster.ts";
+import type { Key } from "../../base/bytes.ts";
+import { MAX_TIMESTAMP } from "../../base/timestamp.ts";
+import type { Pair } from "../bytes.ts";
+import { ClientError } from "../errors.ts";
+import type { ReadOptions, Snapshot } from "../reads/snapshot.ts";
+import type { Cluster } from "../routing/cluster.ts";
 import { changesEntries } from "./audit.ts";
-import type { StoredIndex } from "./definition.ts";
+import { BATCH_KEYS, readBatch } from "./batches.ts";
+import { callBuild } from "./errors.ts";
 import type { IndexLayout } from "./layout.ts";
-import { BATCH_KEYS, readBatch } from "./reads.ts";
-
-export const remedyFor = ({ name }: IndexLayout): string => `call indexes.${name}.build(client)`;
+import type { StoredIndex } from "./stored-index.ts";
 
 export const changedByMigration = (index: IndexLayout): ClientError =>
   new ClientError(
     "refused",
     `${index.title} is not ready, because a migration changes its entries: ` +
-      `${remedyFor(index)}, or drop it if another index replaces it`,
+      `${callBuild(index)}, or drop it if another index replaces it`,
   );
 
 /** A record that this version rejects fails its own reads, and must not fail those of others. */
 function isReadable(index: IndexLayout, { key, value }: Pair): boolean {
   try {
-    index.entryOf(key, index.collection.values.decode(key, value));
+    index.entriesOf(key, index.collection.codec.decode(key, value));
     return true;
   } catch {
     return false;

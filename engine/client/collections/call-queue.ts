@@ -1,0 +1,79 @@
+/** Runs the calls of one transaction to its collections in the order in which they were made. */
+import { assert } from "../../base/assert.ts";
+import type { Key } from "../../base/bytes.ts";
+
+interface Waiting<Write> {
+  readonly start: () => void;
+  /** The next call starts as soon as a read has started, but only when a write has ended. */
+  readonly isRead: boolean;
+  readonly write: Write | undefined;
+  next: Waiting<Write> | undefined;
+}
+
+/** A collection is named by its prefix. `Write` describes a write to those that run before it. */
+export class CallQueue<Write> {
+  /** For each collection, the number of its writes that run or wait. It has no zeros. */
+  readonly #writes = new Map<Key, number>();
+  #first: Waiting<Write> | undefined;
+  #last: Waiting<Write> | undefined;
+  #isRunning = false;
+
+  get hasWrites(): boolean {
+    return this.#writes.size > 0;
+  }
+
+  /** Runs `work` alone, after all earlier writes have ended. */
+  write<T>(collection: Key, write: Write | undefined, work: () => Promise<T>): Promise<T> {
+    this.#writes.set(collection, (this.#writes.get(collection) ?? 0) + 1);
+    if (!this.#isRunning) return this.#run(collection, work);
+    return new Promise((resolve) =>
+      this.#add(() => resolve(this.#run(collection, work)), false, write),
+    );
+  }
+
+  /**
+   * Calls `start` after the earlier writes to the collection, and before the later ones. The read
+   * must look at the transaction's buffer before it first waits.
+   */
+  read<T>(collection: Key, start: () => Promise<T>): Promise<T> {
+    if (!this.#writes.has(collection)) return start();
+    const startSafely = async (): Promise<T> => await start();
+    return new Promise((resolve) => this.#add(() => resolve(startSafely()), true, undefined));
+  }
+
+  /** The writes that have not started, in their order. */
+  *waitingWrites(): Generator<Write, void> {
+    for (let call = this.#first; call !== undefined; call = call.next)
+      if (call.write !== undefined) yield call.write;
+  }
+
+  #add(start: () => void, isRead: boolean, write: Write | undefined): void {
+    assert(this.#isRunning, "a call waits only behind a running write");
+    const call = { start, isRead, write, next: undefined };
+    if (this.#first === undefined) this.#first = call;
+    else this.#last!.next = call;
+    this.#last = call;
+  }
+
+  async #run<T>(collection: Key, work: () => Promise<T>): Promise<T> {
+    this.#isRunning = true;
+    try {
+      return await work();
+    } finally {
+      const left = this.#writes.get(collection)! - 1;
+      if (left === 0) this.#writes.delete(collection);
+      else this.#writes.set(collection, left);
+      this.#startNext();
+    }
+  }
+
+  #startNext(): void {
+    for (let call; (call = this.#first) !== undefined;) {
+      this.#first = call.next;
+      call.start();
+      if (!call.isRead) return;
+    }
+    this.#last = undefined;
+    this.#isRunning = false;
+  }
+}

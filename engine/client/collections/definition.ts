@@ -1,0 +1,134 @@
+/**
+ * Reads and changes the stored definition of a collection, which lists its indexes.
+ *
+ * **The problem.** An index is exact only if every writer maintains it, but processes of different
+ * releases declare different indexes. If each write locked the definition, all writes would
+ * conflict there.
+ *
+ * **The lease.** A client that has read the definition at the timestamp R relies on it up to R plus
+ * `LEASE_MS`, as with TiDB's schema lease. A later commit reads the definition again at its commit
+ * timestamp (`relied-definitions.ts`). Whoever changes the state of an index waits for all earlier
+ * leases to end before the next step (`maintenance.ts`).
+ *
+ * **Invariants.**
+ * 1. An index goes from absent to `building` to `ready`, and through `dropping` back to absent.
+ *    Clients with valid leases differ at most in whether a step of that path has happened.
+ * 2. A transaction that writes a record maintains every index of its definition, in any state. If
+ *    its program cannot, the write is refused.
+ * 3. Therefore a ready index has exactly the entries of the live records at every timestamp, and a
+ *    ready unique index has at most one record for each value.
+ */
+import { assert } from "../../base/assert.ts";
+import { keyToBytes } from "../../base/bytes.ts";
+import { LOGICAL_COUNT, Timestamp } from "../../base/timestamp.ts";
+import type { Backoff } from "../calls/backoff.ts";
+import type { SchemaLease } from "../calls/schema-leases.ts";
+import type { ReadOptions, Snapshot } from "../reads/snapshot.ts";
+import type { Cluster } from "../routing/cluster.ts";
+import type { Transaction } from "../txn/transaction.ts";
+import type { RetryOptions, TxnClient } from "../txn/txn-client.ts";
+import { firstKey, type Reader } from "./batches.ts";
+import type { IndexLayout, Layout } from "./layout.ts";
+import { decodeDefinition, encodeDefinition, newIndex } from "./stored-index.ts";
+import { type StoredIndex, storedOf } from "./stored-index.ts";
+
+/** Part of the stored format, because all releases that share a collection must agree on it. */
+export const LEASE_MS = 1000;
+export const LEASE_TIMESTAMPS: bigint = BigInt(LEASE_MS * LOGICAL_COUNT);
+
+export interface Definition extends SchemaLease {
+  /** Undefined before the first write. */
+  readonly indexes: readonly StoredIndex[] | undefined;
+  /** The definition is known to hold from this timestamp to `readTs`. */
+  readonly from: bigint;
+}
+
+/** Returns the new state of an index, or undefined to remove it. */
+export type IndexChange = (old: StoredIndex | undefined, t: Transaction) => StoredIndex | undefined;
+
+export const cachedDefinition = (cluster: Cluster, layout: Layout): Definition | undefined =>
+  cluster.schemaLeases.get(layout.definitionKey) as Definition | undefined;
+
+/** Reads the definition at the timestamp of `snapshot`, and caches it. */
+export async function readDefinition(
+  cluster: Cluster,
+  layout: Layout,
+  snapshot: Snapshot,
+  backoff: Backoff,
+): Promise<Definition> {
+  const key = layout.definitionKey;
+  const readTs = snapshot.timestamp;
+  const { notFound, value, commitTs } = await snapshot.getVersion(backoff, key, true);
+  // Nobody waits for a client that has found no definition, or has read at the greatest timestamp.
+  const isLeased = !notFound && readTs <= cluster.placement.latest;
+  const until = Timestamp(isLeased ? readTs + LEASE_TIMESTAMPS : 1n);
+  const indexes = notFound ? undefined : decodeDefinition(layout.title, value);
+  const definition = { indexes, from: commitTs > 0n ? commitTs : readTs, readTs, until };
+  if (isLeased) cluster.schemaLeases.set(key, definition);
+  return definition;
+}
+
+/** Stores a definition unless there is one. It has only initial indexes that `accepts` allows. */
+export function createDefinition(
+  client: TxnClient,
+  layout: Layout,
+  options: RetryOptions,
+  accepts: (index: StoredIndex) => boolean,
+): Promise<void> {
+  const key = keyToBytes(layout.definitionKey);
+  return client.transaction(async (t) => {
+    if ((await t.get(key, options)) !== undefined) return;
+    await t.put(key, encodeDefinition((await initialIndexes(t, layout, options)).filter(accepts)));
+  }, options);
+}
+
+/**
+ * Applies `change` to the index `name`, and returns the result. It creates a missing definition.
+ */
+export function changeIndex(
+  client: TxnClient,
+  layout: Layout,
+  options: RetryOptions,
+  { name, change }: { readonly name: string; readonly change: IndexChange },
+): Promise<StoredIndex | undefined> {
+  const key = keyToBytes(layout.definitionKey);
+  return client.transaction(async (t) => {
+    const bytes = await t.get(key, options);
+    const before = bytes
+      ? decodeDefinition(layout.title, bytes)
+      : await initialIndexes(t, layout, options);
+    const old = storedOf(before, name);
+    const changed = change(old, t);
+    assert(isStep(old, changed), "an index changes its state by one step");
+    if (bytes !== undefined && JSON.stringify(changed) === JSON.stringify(old)) return old;
+    const others = before.filter((one) => one !== old);
+    await t.put(key, encodeDefinition(changed ? [...others, changed] : others));
+    return changed;
+  }, options);
+}
+
+/** The declared indexes that are exact although no definition is stored. */
+export async function exactWithoutDefinition(
+  reader: Reader,
+  layout: Layout,
+  options: ReadOptions,
+): Promise<readonly IndexLayout[]> {
+  const isEmpty = (await firstKey(reader, layout.records, options)) === undefined;
+  return isEmpty ? [...layout.indexes.values()] : [];
+}
+
+async function initialIndexes(
+  t: Transaction,
+  layout: Layout,
+  options: ReadOptions,
+): Promise<readonly StoredIndex[]> {
+  const exact = await exactWithoutDefinition(t, layout, options);
+  return exact.map((index) => newIndex(index, t.startTs, "ready"));
+}
+
+/** Invariant 1. A build that begins anew registers a new id in the state `building`. */
+function isStep(old: StoredIndex | undefined, next: StoredIndex | undefined): boolean {
+  if (next === undefined) return old === undefined || old.state === "dropping";
+  if (next.id !== old?.id) return next.state === "building";
+  return next.state === old.state || next.state === "dropping" || old.state === "building";
+}

@@ -1,0 +1,127 @@
+/** The calls of a collection on its records. With a client, a write is a transaction of its own. */
+import { type Key, keyToBytes } from "../../base/bytes.ts";
+import type { KeyRange } from "../../base/range.ts";
+import type { Pair } from "../bytes.ts";
+import type { ReadOptions, ScanOptions, SnapshotOptions, Versioned } from "../reads/snapshot.ts";
+import type { Transaction } from "../txn/transaction.ts";
+import { type RetryOptions, type TxnClient, withoutExpiry } from "../txn/txn-client.ts";
+import { scanPages } from "../txn/unconverted-reads.ts";
+import type { PutOptions } from "../writes/transaction-options.ts";
+import { COUNT_KEYS, inBatches, isClient, isTransaction, type Reader } from "./batches.ts";
+import { stepOptions } from "./batches.ts";
+import { encodeRecord } from "./changes.ts";
+import type { Layout } from "./layout.ts";
+import type { Found } from "./replaced-pairs.ts";
+import { findWriter, type RecordWrite, writerOf } from "./writer.ts";
+
+type Target = Transaction | TxnClient;
+type WriteOptions = RetryOptions & PutOptions;
+
+/** How the reads of records take part in a transaction. */
+export interface ReadObserver {
+  /** Calls `read` in the order of the transaction's calls (`CallQueue.read`). */
+  inTurn<T>(read: () => Promise<T>): Promise<T>;
+  /** Gets the result for each key, so that a later write need not read the record again. */
+  remember(key: Key, found: Found | undefined): void;
+}
+
+export function putRecord<Value>(
+  to: Target,
+  layout: Layout<Value>,
+  key: Key,
+  value: Value,
+  options: WriteOptions = {},
+): Promise<void> {
+  return write(to, { type: "put", layout, key, bytes: encodeRecord(layout, key, value), options });
+}
+
+export function insertRecord<Value>(
+  to: Target,
+  layout: Layout<Value>,
+  key: Key,
+  value: Value,
+  options: WriteOptions = {},
+): Promise<void> {
+  const bytes = encodeRecord(layout, key, value);
+  return write(to, { type: "insert", layout, key, bytes, options });
+}
+
+export function deleteRecord(
+  to: Target,
+  layout: Layout,
+  key: Key,
+  options: RetryOptions = {},
+): Promise<void> {
+  return write(to, { type: "delete", layout, key, bytes: undefined, options });
+}
+
+/** Deletes the records of a range, and returns their number. A client uses several transactions. */
+export async function clearRecords(
+  to: Target,
+  layout: Layout,
+  range: KeyRange,
+  options: RetryOptions = {},
+): Promise<number> {
+  const remove = async (t: Transaction, records: readonly Pair[]): Promise<number> => {
+    for (const record of records) {
+      writerOf(t).replaced.remember(record.key, record);
+      await deleteRecord(t, layout, record.key, stepOptions(options));
+    }
+    return records.length;
+  };
+  let deleted = 0;
+  for await (const count of inBatches(to, { ...range }, options, remove)) deleted += count;
+  return deleted;
+}
+
+/** Undefined unless `from` is a transaction. */
+export function observerOf(from: object, _layout: Layout): ReadObserver | undefined {
+  const writer = isTransaction(from) ? findWriter(from) : undefined;
+  if (writer === undefined) return undefined;
+  return {
+    inTurn: (read) => read(),
+    remember: (key, found) => writer.replaced.remember(key, found),
+  };
+}
+
+/** The stored bytes of a record. */
+export async function readRecord(
+  from: Reader | TxnClient,
+  layout: Layout,
+  key: Key,
+  options: ReadOptions & SnapshotOptions = {},
+): Promise<Versioned | undefined> {
+  const observer = observerOf(from, layout);
+  const read = (): Promise<Versioned | undefined> => from.getWithCommitTs(keyToBytes(key), options);
+  const found = await (observer?.inTurn(read) ?? read());
+  observer?.remember(key, found);
+  return found;
+}
+
+/** The number of records that a scan of the range would return. It fetches only their keys. */
+export function countRecords(
+  from: Reader | TxnClient,
+  layout: Layout,
+  { start, end }: KeyRange,
+  options: ScanOptions & SnapshotOptions = {},
+): Promise<number> {
+  const bounds = { start: keyToBytes(start), end: keyToBytes(start < end ? end : start) };
+  const scan = { ...options, ...bounds, keysOnly: true, pageSize: options.pageSize ?? COUNT_KEYS };
+  const read = async (): Promise<number> => {
+    let count = 0;
+    const pages = scanPages(from, scan);
+    if (pages === undefined) for await (const _ of from.scan(scan)) count += 1;
+    for (let page; (page = pages?.next()) !== undefined;) {
+      const pairs = await page;
+      if (pairs.length > 0) pages!.observeUpTo(pairs.at(-1)!.key);
+      count += pairs.length;
+    }
+    return count;
+  };
+  return observerOf(from, layout)?.inTurn(read) ?? read();
+}
+
+function write(to: Target, given: RecordWrite & { readonly options: WriteOptions }): Promise<void> {
+  const body = async (t: Transaction): Promise<void> => await writerOf(t).write(given);
+  return isClient(to) ? to.transaction(body, withoutExpiry(given.options)) : body(to);
+}

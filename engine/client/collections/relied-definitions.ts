@@ -1,0 +1,149 @@
+/**
+ * The definitions on which one transaction relies. Each becomes a condition of its commit: within
+ * the lease the commit needs no check, and beyond it the definition is read again.
+ */
+import { assert } from "../../base/assert.ts";
+import type { Key } from "../../base/bytes.ts";
+import { Timestamp } from "../../base/timestamp.ts";
+import { causedBy, ClientError } from "../errors.ts";
+import type { ReadOptions, Snapshot } from "../reads/snapshot.ts";
+import type { TransactionParts } from "../txn/internals.ts";
+import { TxnClient } from "../txn/txn-client.ts";
+import { stateOf } from "./connection-state.ts";
+import { cachedDefinition, createDefinition, type Definition } from "./definition.ts";
+import { LEASE_TIMESTAMPS, readDefinition } from "./definition.ts";
+import type { IndexLayout, Layout } from "./layout.ts";
+import { mismatchOf, type StoredIndex } from "./stored-index.ts";
+
+/** Says why a caller cannot work with these indexes, if it cannot. */
+type ProblemOf = (indexes: readonly StoredIndex[]) => string | undefined;
+
+export class ReliedDefinitions {
+  readonly #parts: TransactionParts;
+  /** The indexes that the transaction's writes maintain, by the key of their definition. */
+  readonly #written = new Map<Key, readonly StoredIndex[]>();
+  #read: Set<IndexLayout> | undefined;
+
+  constructor(parts: TransactionParts) {
+    this.#parts = parts;
+  }
+
+  /** Undefined unless the transaction has written to the collection. */
+  maintainedIn(layout: Layout): readonly StoredIndex[] | undefined {
+    return this.#written.get(layout.definitionKey);
+  }
+
+  /**
+   * The stored indexes, which must be the same at the commit. `problemOf` refuses them, but never
+   * those of the cache: a change that has ended before the transaction began counts.
+   */
+  async forWrite(
+    layout: Layout,
+    options: ReadOptions,
+    problemOf: ProblemOf,
+  ): Promise<readonly StoredIndex[]> {
+    const earlier = this.maintainedIn(layout);
+    if (earlier !== undefined) return accepted(earlier, problemOf);
+    const cached = this.freshInCache(layout);
+    const isUsable = cached !== undefined && problemOf(cached.indexes!) === undefined;
+    const definition = isUsable ? cached : await this.#load(layout, options);
+    const indexes = accepted(definition.indexes!, problemOf);
+    assert(this.maintainedIn(layout) === undefined, "a transaction's writes run one at a time");
+    this.#written.set(layout.definitionKey, indexes);
+    this.#require(layout, definition, (current) =>
+      idsOf(current.indexes) === idsOf(indexes)
+        ? undefined
+        : `the indexes of ${layout.title} have changed during the transaction`,
+    );
+    return indexes;
+  }
+
+  /**
+   * Makes a serializable commit fail unless the index is still ready. The validation of the entries
+   * finds a new record only if its writer has maintained the index.
+   */
+  forRead(index: IndexLayout, lease: Definition, isReady: (current: Definition) => boolean): void {
+    if (this.#parts.serializable === undefined || this.#read?.has(index) === true) return;
+    (this.#read ??= new Set()).add(index);
+    this.#require(index.collection, lease, (current) =>
+      current.indexes === undefined || isReady(current)
+        ? undefined
+        : `${index.title} is no longer ready`,
+    );
+  }
+
+  /** The cached definition, if half of its lease is left for the commit. */
+  freshInCache(layout: Layout): Definition | undefined {
+    const { cluster } = this.#parts;
+    const cached = cachedDefinition(cluster, layout);
+    return cached && cluster.placement.latest - cached.readTs < LEASE_TIMESTAMPS / 2n
+      ? cached
+      : undefined;
+  }
+
+  #require(
+    layout: Layout,
+    lease: Definition,
+    conflictOf: (current: Definition) => string | undefined,
+  ): void {
+    const { cluster, conditions, snapshotAt } = this.#parts;
+    conditions.push({
+      lease,
+      async validate(backoff, commitTs) {
+        const current = await readDefinition(cluster, layout, snapshotAt(commitTs), backoff);
+        const conflict = conflictOf(current);
+        if (conflict !== undefined) throw new ClientError("conflict", conflict);
+        return current;
+      },
+    });
+  }
+
+  /**
+   * Creates a missing definition in another transaction, so that first writers do not conflict. It
+   * gets the indexes that all waiting calls of the connection can maintain.
+   */
+  async #load(layout: Layout, options: ReadOptions): Promise<Definition> {
+    const { cluster, backoff } = this.#parts;
+    const signal = options.signal ?? this.#parts.signal;
+    const { waiting } = stateOf(cluster);
+    const isCommon = (index: StoredIndex): boolean =>
+      [...waiting].every(
+        ({ layout: other }) =>
+          other.definitionKey !== layout.definitionKey || !mismatchOf(other, index),
+      );
+    const call = { layout };
+    waiting.add(call);
+    try {
+      for (;;) {
+        const snapshot = newestSnapshot(this.#parts);
+        const definition = await readDefinition(cluster, layout, snapshot, backoff(options));
+        if (definition.indexes !== undefined) return definition;
+        await createDefinition(new TxnClient(cluster), layout, { ...options, signal }, isCommon);
+        await cluster.placement.timestamp(backoff(options));
+      }
+    } catch (error) {
+      if (!(error instanceof ClientError) || error.reason !== "undetermined") throw error;
+      // The caller's transaction has certainly not committed.
+      const text = `the definition of ${layout.title} could not be stored in time`;
+      throw causedBy(signal, new ClientError(signal?.aborted ? "cancelled" : "timeout", text));
+    } finally {
+      waiting.delete(call);
+    }
+  }
+}
+
+/** A snapshot that follows the transaction's start and all its locks, and needs no call to PD. */
+export const newestSnapshot = ({ cluster, snapshotAt }: TransactionParts): Snapshot =>
+  snapshotAt(Timestamp(cluster.placement.latest));
+
+function accepted(indexes: readonly StoredIndex[], problemOf: ProblemOf): readonly StoredIndex[] {
+  const problem = problemOf(indexes);
+  if (problem !== undefined) throw new ClientError("refused", problem);
+  return indexes;
+}
+
+const idsOf = (indexes: Definition["indexes"]): string | undefined =>
+  indexes
+    ?.map(({ id, name }) => `${id} ${name}`)
+    .toSorted((a, b) => (a < b ? -1 : 1))
+    .join();

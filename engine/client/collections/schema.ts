@@ -1,0 +1,44 @@
+/**
+ * What the index protocol needs to know of a collection's types. The runtime implements it with
+ * tuples and the application's codec, and the simulator with formats of its own. All functions
+ * must be pure. `record` is always the whole stored key of a record.
+ */
+import type { Key } from "../../base/bytes.ts";
+
+export interface CollectionSchema<Value = unknown> {
+  /** All keys of the collection begin with it. A record's key continues with a byte below 0xfe. */
+  readonly prefix: Key;
+  readonly codec: RecordCodec<Value>;
+  readonly indexes: readonly IndexSchema<Value>[];
+}
+
+export interface RecordCodec<Value = unknown> {
+  /** The version of the values that `decode` returns. */
+  readonly version: number;
+  /** Throws unless the key has the collection's types. */
+  checkKey(record: Key): void;
+  /** Returns bytes that nobody else holds, with the version `version`. */
+  encode(record: Key, value: Value): Uint8Array;
+  /** Migrates a value of an earlier version, and throws for one of a later version. */
+  decode(record: Key, bytes: Uint8Array): Value;
+  /** 0 if the value was stored without a version. */
+  versionOf(bytes: Uint8Array): number;
+  /** For `writeAs`: converts a result of `decode` to an earlier version, and encodes that. */
+  encodeOlder?(this: void, record: Key, value: Value): Uint8Array;
+}
+
+/** The function that a program has declared. `ofKey` is an `of` that takes the record's key. */
+export type IndexKind = "of" | "ofKey" | "ofEach";
+
+export interface IndexSchema<Value = unknown> {
+  readonly name: string;
+  /** The names of the types of the elements. They are only stored and compared. */
+  readonly types: readonly string[];
+  readonly isUnique: boolean;
+  readonly kind: IndexKind;
+  /**
+   * The packed elements of each entry of a record, which may repeat. No result may be a prefix of a
+   * different one. Only the kind `ofEach` may return several.
+   */
+  elementsOf(record: Key, value: Value): readonly string[];
+}

@@ -1,0 +1,169 @@
+/**
+ * One state of the database in which an index is ready. All reads of a call to the index use one
+ * view, so that the entries and their records agree.
+ */
+import type { Key } from "../../base/bytes.ts";
+import type { KeyRange } from "../../base/range.ts";
+import type { Timestamp } from "../../base/timestamp.ts";
+import { misuse } from "../arguments.ts";
+import { connectionOf } from "../connection.ts";
+import { ClientError } from "../errors.ts";
+import type { Pairs } from "../reads/internals.ts";
+import type { ReadOptions, ScanOptions, Snapshot, SnapshotOptions } from "../reads/snapshot.ts";
+import type { Cluster } from "../routing/cluster.ts";
+import { TransactionView } from "../txn/transaction-view.ts";
+import type { TxnClient } from "../txn/txn-client.ts";
+import { getPairs } from "../txn/unconverted-reads.ts";
+import type { Buffer } from "../writes/buffer.ts";
+import { type Batch, isClient, isolated, isTransaction, readBatch } from "./batches.ts";
+import { type Reader, stepOptions } from "./batches.ts";
+import { cachedDefinition, type Definition, exactWithoutDefinition } from "./definition.ts";
+import { readDefinition } from "./definition.ts";
+import { callBuild } from "./errors.ts";
+import type { IndexLayout } from "./layout.ts";
+import { checkMigration } from "./migration-check.ts";
+import { mismatchOf, storedOf } from "./stored-index.ts";
+import { type Writer, writerOf } from "./writer.ts";
+
+/** A transaction at the moment of the call. */
+interface OwnState {
+  readonly writer: Writer;
+  /** A copy of the transaction's buffer. */
+  readonly writes: Buffer;
+  /** The value of `writer.buffered`. */
+  readonly buffered: number;
+}
+
+/** Throws `refused` unless the index is ready at the timestamp of `from`. */
+export async function viewOf(
+  from: Reader | TxnClient,
+  index: IndexLayout,
+  given: ReadOptions & SnapshotOptions,
+): Promise<View> {
+  const options = stepOptions(given);
+  const reader = isolated(isClient(from) ? await from.snapshot(undefined, given) : from);
+  if (!isTransaction(reader)) {
+    const cluster = connectionOf(reader) as Cluster | undefined;
+    if (cluster?.schemaLeases === undefined || typeof reader.timestamp !== "bigint")
+      misuse("the first argument", "a reader of a release that has collections", from);
+    return await new View(index, reader, cluster, reader.timestamp, options, undefined).open();
+  }
+  const writer = writerOf(reader);
+  const { cluster, buffer, backoff, startTs } = writer.parts;
+  const own = await writer.queue.read(index.collection.records.start, () =>
+    Promise.resolve({ writer, writes: buffer.copy(), buffered: writer.buffered }),
+  );
+  const timestamp = isFixed(writer) ? startTs : await cluster.placement.timestamp(backoff(options));
+  return await new View(index, reader, cluster, timestamp, options, own).open();
+}
+
+export class View {
+  readonly index: IndexLayout;
+  readonly cluster: Cluster;
+  /** Undefined unless the reader is a transaction. */
+  readonly own: OwnState | undefined;
+  /** Whether only an earlier version of the collection has built the index. */
+  isOfEarlierVersion = false;
+  readonly #reader: Reader;
+  readonly #timestamp: Timestamp;
+  readonly #options: ReadOptions;
+  #past: TransactionView | undefined;
+
+  constructor(
+    index: IndexLayout,
+    reader: Reader,
+    cluster: Cluster,
+    timestamp: Timestamp,
+    options: ReadOptions,
+    own: OwnState | undefined,
+  ) {
+    this.index = index;
+    this.cluster = cluster;
+    this.own = own;
+    this.#reader = reader;
+    this.#timestamp = timestamp;
+    this.#options = options;
+  }
+
+  /** A cached definition can allow the read, but never refuses it. */
+  async open(): Promise<this> {
+    const cached = cachedDefinition(this.cluster, this.index.collection);
+    const covers = cached && cached.from <= this.#timestamp && this.#timestamp <= cached.until;
+    const isUsable = covers === true && problemOf(this.index, cached!) === undefined;
+    await this.#accept(isUsable ? cached! : await this.#readDefinition());
+    return this;
+  }
+
+  getPairs(keys: readonly Key[]): Promise<Pairs> {
+    return this.#read((reader) => getPairs(reader, keys, this.#options));
+  }
+
+  readBatch(range: KeyRange, options: ScanOptions): Promise<Batch> {
+    return this.#read((reader) => readBatch(reader, range, { ...this.#options, ...options }));
+  }
+
+  /**
+   * Uses the program's own reader while that has the view's state, so that a wrapper sees reads.
+   */
+  async #read<T>(read: (reader: Reader | TransactionView) => Promise<T>): Promise<T> {
+    if (this.own === undefined) return await read(this.#reader);
+    const { writer, writes, buffered } = this.own;
+    if (isFixed(writer) && writer.buffered === buffered) {
+      const result = await read(this.#reader);
+      if (writer.buffered === buffered) return result;
+    }
+    return await read((this.#past ??= new TransactionView(writer.parts, this.#timestamp, writes)));
+  }
+
+  async #accept(definition: Definition): Promise<void> {
+    const { index, cluster } = this;
+    const layout = index.collection;
+    const isNew =
+      definition.indexes === undefined &&
+      (await exactWithoutDefinition(this.#plain(), layout, this.#plainOptions())).includes(index);
+    const problem = isNew ? undefined : problemOf(index, definition);
+    if (problem !== undefined) throw new ClientError("refused", problem);
+    if (this.own !== undefined) checkTransaction(this.own.writer, index, definition);
+    const stored = storedOf(definition.indexes, index.name);
+    this.isOfEarlierVersion = stored !== undefined && stored.version < layout.version;
+    if (this.isOfEarlierVersion)
+      await checkMigration(cluster, index, stored!, this.#plain(), this.#plainOptions());
+  }
+
+  #readDefinition(): Promise<Definition> {
+    const backoff = (this.own?.writer.parts ?? (this.#reader as Snapshot)).backoff(this.#options);
+    return readDefinition(this.cluster, this.index.collection, this.#plain(), backoff);
+  }
+
+  /** A snapshot without the transaction's writes, whose reads the commit does not validate. */
+  #plain(): Snapshot {
+    const at = this.#timestamp;
+    return this.own?.writer.parts.snapshotAt(at) ?? (this.#reader as Snapshot).at(at);
+  }
+
+  #plainOptions(): ReadOptions {
+    return { ...this.#options, signal: this.#options.signal ?? this.own?.writer.parts.signal };
+  }
+}
+
+const isFixed = ({ parts }: Writer): boolean => parts.options.isolation !== "read_committed";
+
+function problemOf(index: IndexLayout, { indexes }: Definition): string | undefined {
+  const stored = storedOf(indexes, index.name);
+  const mismatch = stored && mismatchOf(index.collection, stored);
+  if (mismatch !== undefined || stored?.state === "ready") return mismatch;
+  return `${index.title} is not ready: ${callBuild(index)}, or wait for the build that is running`;
+}
+
+/** The transaction's own writes must have maintained the index that it reads. */
+function checkTransaction({ definitions }: Writer, index: IndexLayout, lease: Definition): void {
+  const maintained = definitions.maintainedIn(index.collection);
+  const own = storedOf(maintained, index.name);
+  const stored = storedOf(lease.indexes, index.name) ?? own;
+  const isSame = own !== undefined && own.id === stored?.id && !mismatchOf(index.collection, own);
+  if (maintained !== undefined && !isSame) {
+    const text = `${index.title} was not ready for this transaction's writes: ${callBuild(index)}`;
+    throw new ClientError("refused", text);
+  }
+  definitions.forRead(index, lease, (current) => problemOf(index, current) === undefined);
+}

@@ -1,0 +1,209 @@
+/**
+ * The writes of one transaction to collections.
+ *
+ * **Invariants.**
+ * 1. A record and the changes of its entries are in the buffer together, or the commit is refused.
+ * 2. Whoever changes the entries of a record also writes or locks the key of each old entry. A
+ *    build relies on the conflict there (`maintenance.ts`).
+ * 3. Whoever gives a unique value to a record writes the value's entry, so two claims conflict.
+ *
+ * **Steps.** Writes run one at a time, in the order of their calls. Only the last step changes the
+ * buffer, so a write that fails leaves nothing behind.
+ * 1. Get the stored indexes, which must stay the same until the commit.
+ * 2. Read the old record, and compute the changes of its entries (`changes.ts`).
+ * 3. Read the unique entries among them, to see which record has each value.
+ * 4. In a pessimistic transaction, lock all keys.
+ * 5. Buffer the record and the changes.
+ */
+import { assert } from "../../base/assert.ts";
+import { hasPrefix, type Key, keyToBytes } from "../../base/bytes.ts";
+import { isAbsent, misuse } from "../arguments.ts";
+import type { Pair } from "../bytes.ts";
+import { ClientError } from "../errors.ts";
+import { PUT_RULES } from "../options.ts";
+import { INTERNALS } from "../reads/internals.ts";
+import type { ReadOptions } from "../reads/snapshot.ts";
+import { commonExpiry, setExpiry } from "../txn/expiry.ts";
+import type { TransactionParts } from "../txn/internals.ts";
+import { PARTS_OF_0_12 } from "../txn/release-0-12.ts";
+import type { Transaction } from "../txn/transaction.ts";
+import type { PutOptions } from "../writes/transaction-options.ts";
+import { stepOptions } from "./batches.ts";
+import { CallQueue } from "./call-queue.ts";
+import { changesOf, type EntryChange } from "./changes.ts";
+import { duplicateError } from "./errors.ts";
+import type { IndexLayout, Layout } from "./layout.ts";
+import { checkMigration } from "./migration-check.ts";
+import { newestSnapshot, ReliedDefinitions } from "./relied-definitions.ts";
+import { ReplacedPairs } from "./replaced-pairs.ts";
+import { mismatchOf, type StoredIndex, storedOf } from "./stored-index.ts";
+
+export interface RecordWrite {
+  readonly type: "put" | "insert" | "delete";
+  readonly layout: Layout;
+  readonly key: Key;
+  /** Undefined for a deletion. */
+  readonly bytes: Uint8Array | undefined;
+  readonly options: PutOptions;
+}
+
+/** A lock stands for the deletion of an entry that must stay, and conflicts as that would. */
+type EntryWrite = Omit<EntryChange, "type"> & { readonly type: EntryChange["type"] | "lock" };
+
+/** Each copy of the package attaches its own writer to a transaction. */
+const WRITER = Symbol("writer");
+
+/**
+ * Undefined if the transaction is of a release without collections, or a wrapper hides its parts.
+ */
+export function findWriter(t: Transaction): Writer | undefined {
+  const method: unknown = Reflect.get(t, INTERNALS in t ? INTERNALS : PARTS_OF_0_12);
+  if (typeof method !== "function") return undefined;
+  const parts = method.call(t) as TransactionParts & { [WRITER]?: Writer };
+  return (parts[WRITER] ??= new Writer(t, parts));
+}
+
+export const writerOf = (t: Transaction): Writer =>
+  findWriter(t) ??
+  misuse("the first argument", "a transaction or client of a release that has collections", t);
+
+export class Writer {
+  readonly parts: TransactionParts;
+  readonly definitions: ReliedDefinitions;
+  readonly replaced: ReplacedPairs;
+  readonly queue: CallQueue<RecordWrite> = new CallQueue();
+  /** The number of writes that have reached the buffer. */
+  buffered = 0;
+  /** The writes go through its public methods, so that a program's wrapper sees them. */
+  readonly #t: Transaction;
+  readonly #isPessimistic: boolean;
+  #isHalfWritten = false;
+
+  constructor(t: Transaction, parts: TransactionParts) {
+    this.#t = t;
+    this.parts = parts;
+    this.#isPessimistic = parts.options.pessimistic === true;
+    this.definitions = new ReliedDefinitions(parts);
+    this.replaced = new ReplacedPairs(t, parts);
+    parts.beforeCommit.push(() => {
+      if (!this.queue.hasWrites && !this.#isHalfWritten) return;
+      const state = this.#isHalfWritten ? "has failed halfway" : "is still running: await it";
+      throw new ClientError("misuse", `a write to a collection ${state}`);
+    });
+  }
+
+  write(write: RecordWrite): Promise<void> {
+    this.parts.cluster.options.check(write.options, PUT_RULES);
+    return this.queue.write(write.layout.records.start, write, () => this.#write(write));
+  }
+
+  /** Puts an entry of `record`, which expires with it. */
+  async putEntry(index: IndexLayout, entry: Key, record: Pair): Promise<void> {
+    assert(hasPrefix(entry, index.entries.start), "an entry lies in the range of its index");
+    await this.#t.put(keyToBytes(entry), index.pointerTo(record.key));
+    if (record.expiresAtMs !== 0) setExpiry(this.parts.buffer, entry, record.expiresAtMs);
+  }
+
+  async #write(write: RecordWrite): Promise<void> {
+    const { type, layout, key, bytes } = write;
+    assert(layout.records.start <= key && key < layout.records.end, "a write is of a record");
+    assert((type === "delete") === (bytes === undefined), "only a deletion has no value");
+    const options = stepOptions(write.options);
+    const stored = await this.definitions.forWrite(layout, options, (all) =>
+      firstMismatch(layout, all),
+    );
+    const needsOld = stored.length > 0 && this.#mayReplace(write);
+    const old = needsOld ? await this.replaced.read(key, options) : undefined;
+    const ms = write.options.expireInMs;
+    const { cluster, backoff } = this.parts;
+    const expires = bytes !== undefined && !isAbsent(ms);
+    const expiresAtMs = expires ? await commonExpiry(cluster.placement, backoff(options), ms!) : 0;
+    const next = bytes && { key, value: bytes, expiresAtMs };
+    const changes = this.#changesOf(write, stored, old, next);
+    const entries: EntryWrite[] = [];
+    for (const change of changes)
+      entries.push(change.index.isUnique ? await this.#decide(change, key, options) : change);
+    if (this.#isPessimistic)
+      await this.#t.lockKeys([key, ...entries.map(({ entry }) => entry)].map(keyToBytes), options);
+    await this.#buffer(write, next, entries);
+  }
+
+  /** An optimistic insert need not read the old record: its commit fails if there is one. */
+  #mayReplace({ type, key }: RecordWrite): boolean {
+    return type !== "insert" || this.#isPessimistic || this.parts.buffer.overrides(key);
+  }
+
+  #changesOf(
+    { type, layout }: RecordWrite,
+    stored: readonly StoredIndex[],
+    old: Pair | undefined,
+    next: Pair | undefined,
+  ): readonly EntryChange[] {
+    // The transaction's own `insert` will fail with `exists`.
+    if (type === "insert" && old !== undefined) return [];
+    const indexes = stored.map(({ name }) => layout.indexes.get(name)!);
+    // A pessimistic transaction's snapshot may lack the entries of the value that it has locked.
+    return changesOf(layout, indexes, { old, next, rewritesAll: this.parts.reads !== undefined });
+  }
+
+  /** Checks the change of a unique entry against the record that has the entry now. */
+  async #decide(change: EntryChange, record: Key, options: ReadOptions): Promise<EntryWrite> {
+    const { type, index, entry } = change;
+    const stored = storedOf(this.definitions.maintainedIn(index.collection), index.name)!;
+    // An older record with the same value may have its entry under another key.
+    if (type === "put" && stored.state === "ready" && stored.version < index.collection.version)
+      await checkMigration(this.parts.cluster, index, stored, newestSnapshot(this.parts), options);
+    const found = await this.replaced.read(entry, options);
+    const owner = found && index.recordOf(found);
+    if (owner === undefined || owner === record) return change;
+    if (type === "delete") return { ...change, type: "lock" };
+    if (await this.#hasEntry(change, owner, options))
+      throw duplicateError(index, { entry, record, owner });
+    return change;
+  }
+
+  /** False if the entry is stale, which only a write that has bypassed the collection causes. */
+  async #hasEntry({ index, entry }: EntryChange, key: Key, options: ReadOptions): Promise<boolean> {
+    const { buffer, backoff } = this.parts;
+    // The lock of the entry is enough: the owner cannot gain or lose the value without it.
+    const owner =
+      this.#isPessimistic && !buffer.overrides(key)
+        ? (await newestSnapshot(this.parts).getKeys(backoff(options), [key])).get(key)
+        : await this.replaced.read(key, options);
+    try {
+      return index.entriesOfPair(owner).has(entry);
+    } catch {
+      // A later version has written the owner, with its entry.
+      return true;
+    }
+  }
+
+  async #buffer(
+    { type, key, options }: RecordWrite,
+    next: Pair | undefined,
+    entries: readonly EntryWrite[],
+  ): Promise<void> {
+    const t = this.#t;
+    this.buffered += 1;
+    if (next === undefined) await t.delete(keyToBytes(key), options);
+    else await t[type === "insert" ? "insert" : "put"](keyToBytes(key), next.value, options);
+    if (next !== undefined && next.expiresAtMs !== 0)
+      setExpiry(this.parts.buffer, key, next.expiresAtMs);
+    try {
+      for (const { type: action, index, entry } of entries) {
+        if (action === "lock") await t.lockKeys([keyToBytes(entry)]);
+        else if (action === "delete") await t.delete(keyToBytes(entry));
+        else await this.putEntry(index, entry, next!);
+      }
+    } catch (error) {
+      this.#isHalfWritten = true;
+      throw error;
+    }
+  }
+}
+
+function firstMismatch(layout: Layout, indexes: readonly StoredIndex[]): string | undefined {
+  let problem: string | undefined;
+  for (const stored of indexes) problem ??= mismatchOf(layout, stored);
+  return problem;
+}

@@ -1,0 +1,66 @@
+/**
+ * `batchGet` and `scan` for a caller that uses the engine's keys, and would only convert them to
+ * bytes and back. A program's wrapper, or a reader from another copy of the package, is called
+ * through its public methods instead.
+ */
+import { type Key, keyFromBytes, keyToBytes } from "../../base/bytes.ts";
+import { checkKeySize, type KeyValue, type Pair } from "../bytes.ts";
+import { INTERNALS, type Pairs, type ReaderInternals, userPairs } from "../reads/internals.ts";
+import { type ReadOptions, type ScanOptions, Snapshot } from "../reads/snapshot.ts";
+import type { SnapshotOptions } from "../reads/snapshot.ts";
+import { type Pages, pagesOf } from "../routing/paging.ts";
+import { TransactionView } from "./transaction-view.ts";
+import { Transaction } from "./transaction.ts";
+import { TxnClient } from "./txn-client.ts";
+
+type AnyReader = Snapshot | Transaction | TxnClient | TransactionView;
+type Options = ReadOptions & SnapshotOptions;
+
+const methodsOf = (name: string): readonly unknown[] =>
+  [Snapshot, Transaction, TxnClient].map(({ prototype }) => Reflect.get(prototype, name));
+
+// The methods as they were before an application could replace them.
+const BATCH_GETS = methodsOf("batchGet");
+const SCANS = methodsOf("scan");
+
+/** The pairs of those keys that exist. A wrapper gives no commit timestamps. */
+export async function getPairs(
+  reader: AnyReader,
+  keys: readonly Key[],
+  options: Options,
+  needCommitTs: boolean = false,
+): Promise<Pairs> {
+  const isView = reader instanceof TransactionView;
+  if (!isView && !BATCH_GETS.includes(Reflect.get(reader, "batchGet"))) {
+    const pairs = (await reader.batchGet(keys.map(keyToBytes), options)).map(pairOf);
+    return new Map(pairs.map((pair) => [pair.key, pair]));
+  }
+  const source = isView ? reader : internalsOf(reader);
+  const cluster = "parts" in source ? source.parts.cluster : source.cluster;
+  let found: Pairs | undefined;
+  await cluster.trace("batchGet", undefined, async () => {
+    for (const key of keys) checkKeySize(key.length);
+    found = await source.getPairs([...new Set(keys)], options, needCommitTs);
+    // The subscribers of the tracing channel get the result of the public method.
+    return cluster.ports.observer?.isTraced?.() === true ? userPairs(found) : undefined;
+  });
+  return found!;
+}
+
+/** Returns undefined if `reader` is a wrapper, which may keep the iterator and use it too. */
+export function scanPages(
+  reader: AnyReader,
+  options: ScanOptions & SnapshotOptions,
+): Pages | undefined {
+  const isOwn = reader instanceof TransactionView || SCANS.includes(Reflect.get(reader, "scan"));
+  return isOwn ? pagesOf(reader.scan(options)) : undefined;
+}
+
+export const pairOf = (pair: KeyValue): Pair => ({
+  expiresAtMs: 0,
+  ...pair,
+  key: keyFromBytes(pair.key),
+});
+
+const internalsOf = (reader: object): ReaderInternals<Options> =>
+  (reader as { [INTERNALS](): ReaderInternals<Options> })[INTERNALS]();
