@@ -127,6 +127,7 @@ export const RELEASE_ONLY: readonly string[] = [
   "cluster/h2spec",
   "cluster/juicefs",
   "cluster/pd-ctl",
+  "cluster/upgrade-chaos",
   "cluster/upgrade-others",
   "cluster/zones",
   "systems/uses",

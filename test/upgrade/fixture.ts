@@ -1,4 +1,6 @@
 /** What the directories named after releases hold. `make-fixtures.ts` wrote them. */
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type Release, RELEASES } from "../../bench/released.ts";
 
@@ -20,17 +22,35 @@ export const KINDS: Readonly<Record<Release, readonly Kind[]>> = {
   "0.9.0": ["txn", "ttl", "keyspaces", "encrypted"],
   "0.10.0": ["txn", "ttl", "keyspaces", "encrypted"],
   "0.11.0": ["txn", "ttl", "keyspaces", "encrypted"],
+  "0.12.0": ["txn", "ttl", "keyspaces", "encrypted"],
 };
 
 /**
  * `backups` are those of the cluster `txn`: `full` before its deletes, `incremental` after them,
  * and since 0.3.0 `followed` across them. `embedded` has the databases `closed` and `killed`.
- * Since 0.4.0, `export.jsonl` is an export of `txn` after its deletes.
+ * Since 0.4.0, `export.jsonl` is an export of `txn` after its deletes. Since 0.12.0, `collections`
+ * is the database of `collections.ts`.
  */
 export const fixtureOf = (
   release: Release,
-  name: Kind | "backups" | "campaign" | "embedded" | "export.jsonl",
+  name: Kind | "backups" | "campaign" | "chaos" | "collections" | "embedded" | "export.jsonl",
 ): string => fileURLToPath(new URL(`../../../test/upgrade/${release}/${name}`, import.meta.url));
+
+/** `first` and all later releases. */
+export function releasesSince(first: Release): Release[] {
+  const releases = Object.keys(RELEASES) as Release[];
+  return releases.slice(releases.indexOf(first));
+}
+
+/** The schedules that `rutile chaos` saved for `chaos-program.ts`, since 0.12.0. */
+export const chaosSchedules = (): { name: string; path: string }[] =>
+  releasesSince("0.12.0").flatMap((release) => {
+    const folder = fixtureOf(release, "chaos");
+    return readdirSync(folder).map((file) => ({
+      name: `${release}/${file}`,
+      path: join(folder, file),
+    }));
+  });
 
 const STORAGE: Readonly<Record<Kind, string>> = {
   txn: "enable-ttl = false",

@@ -20,6 +20,7 @@ import { RequestHeader } from "../../engine/protocol/gen/pdpb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { chance, GrpcTransport, MonotonicClock } from "../../runtime/client/transport.ts";
 import { addPlacement, api, placementOf } from "../backup/placement.ts";
+import { librariesOf, writeCollections } from "./collections.ts";
 import {
   DELETED,
   expiryOf,
@@ -29,6 +30,7 @@ import {
   KINDS,
   memberToml,
   PAIRS,
+  releasesSince,
   storeToml,
   TTL_SECONDS,
 } from "./fixture.ts";
@@ -144,8 +146,9 @@ async function rewrite(txn: TxnClient): Promise<void> {
   }
 }
 
+/** A data directory's `.gitignore` would keep its files out of the repository. */
 const isKept = (path: string): boolean =>
-  !/^lock\.|^space_placeholder|\.(toml|log)$/.test(basename(path));
+  !/^lock\.|^space_placeholder|^\.gitignore$|\.(toml|log)$/.test(basename(path));
 
 function writeEmbedded(name: "closed" | "killed", scratch: string): void {
   const entry = new URL("embedded/index.js", pathToFileURL(cli));
@@ -171,6 +174,17 @@ function writeEmbedded(name: "closed" | "killed", scratch: string): void {
 if (RELEASES[release].level >= 3) {
   await withNodes(async ({ directory }) => {
     for (const name of ["closed", "killed"] as const) writeEmbedded(name, directory);
+  });
+}
+
+if (releasesSince("0.12.0").includes(release)) {
+  await withNodes(async ({ directory }) => {
+    const source = join(directory, "collections");
+    const facts = await writeCollections(await librariesOf(pathToFileURL(cli)), source);
+    const target = fixtureOf(release, "collections");
+    rmSync(target, { recursive: true, force: true });
+    cpSync(source, join(target, "data"), { recursive: true, filter: isKept });
+    writeFileSync(join(target, "facts.json"), `${JSON.stringify(facts, undefined, 2)}\n`);
   });
 }
 

@@ -1,0 +1,41 @@
+/** Each fault that a release's `rutile chaos` saved acts again under this build. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import * as assert from "uvu/assert";
+import { withNodes } from "../../bench/cluster/nodes.ts";
+import { waitFor } from "../../bench/cluster/processes.ts";
+import { CURRENT_CLI } from "../../bench/released.ts";
+import { suite } from "../harness.ts";
+import { chaosSchedules } from "../upgrade/fixture.ts";
+
+const test = suite("cluster/upgrade-chaos");
+
+const PROGRAM = fileURLToPath(new URL("../upgrade/chaos-program.js", import.meta.url));
+
+for (const { name, path } of chaosSchedules()) {
+  test(`all faults of ${name} act, and lose nothing that was acknowledged`, () =>
+    withNodes(async ({ directory: cwd }) => {
+      const { faults } = JSON.parse(readFileSync(path, "utf8")) as { faults: { kind: string }[] };
+      const flags = ["--replay", path, "--repeats", "1", "--timeout", "600", "--verbose"];
+      const program = [process.execPath, PROGRAM, CURRENT_CLI, "stop"];
+      const args = [CURRENT_CLI, "chaos", ...flags, "--", ...program];
+      const child = spawn(process.execPath, args, { cwd });
+      const ended = once(child, "close");
+      let said = "";
+      for (const stream of [child.stdout, child.stderr])
+        stream.on("data", (data) => (said += data));
+      const acted = (): string[] => [...said.matchAll(/ s {2}(\S+) at /g)].map(([, kind]) => kind!);
+      const isDone = async () => acted().length >= faults.length || child.exitCode !== null;
+      // After a timeout, the comparison below names the missing faults.
+      await waitFor("all faults act", 280_000, isDone).catch(() => undefined);
+      const kinds = acted().slice(0, faults.length);
+      writeFileSync(join(cwd, "stop"), "");
+      assert.is((await ended)[0], 0, said);
+      assert.equal(kinds.sort(), faults.map(({ kind }) => kind).sort());
+    }));
+}
+
+test.run();
