@@ -1,7 +1,11 @@
-/** `rutile chaos` against the playground: the start of a cluster, and a program's time on it. */
+/**
+ * `rutile chaos` against the playground: the start of a cluster, and a program's time on it. With
+ * `--suite`, the default seeds of a short test suite against as many runs without faults.
+ */
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { join } from "node:path";
+import { join, resolve as resolvePath } from "node:path";
+import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { whole } from "../runtime/cli/numbers.ts";
 import { connectTxn } from "../runtime/client/index.ts";
@@ -15,9 +19,11 @@ interface Options {
   readonly rounds: number;
   readonly transactions: number;
   readonly directory: string;
+  readonly suite?: true;
 }
 
 const exec = promisify(execFile);
+const SUITE = fileURLToPath(new URL("chaos-suite.js", import.meta.url));
 const PLAYGROUND_PORTS = 8;
 const CALLERS = [1, 16];
 const STARTS: Readonly<Record<string, readonly string[]>> = {
@@ -34,7 +40,26 @@ export const declare: Declare = (program) =>
     .option("--rounds <n>", "the table has the medians", whole(1), 5)
     .option("--transactions <n>", "of the program, for each number of callers", whole(1), 2000)
     .option("--directory <dir>", "where servers keep their data while they run", "rutile-data")
-    .action(run);
+    .option("--suite", "time the 20 default seeds of a suite of 1.5 s instead, once")
+    .action((options: Options) => (options.suite ? runSuite(options) : run(options)));
+
+async function runSuite({ directory }: Options): Promise<void> {
+  const scratch = scratchDirectory(directory, "bench-chaos-");
+  const times = new Map<string, number>();
+  try {
+    const where = { env: { ...process.env, TMPDIR: resolvePath(scratch.path) }, cwd: scratch.path };
+    for (const faults of ["none", "absorbed", "all"]) {
+      const flags = ["chaos", `--faults=${faults}`, "--seeds=1..20", "--jobs=4"];
+      const args = [CURRENT_CLI, ...flags, "--", process.execPath, SUITE];
+      times.set(faults, await timed(() => exec(process.execPath, args, where)));
+    }
+  } finally {
+    scratch.remove();
+  }
+  const ratioOf = (ms: number): string => (ms / times.get("none")!).toFixed(2);
+  const rows = [...times].map(([faults, ms]) => [faults, (ms / 1000).toFixed(1), ratioOf(ms)]);
+  printTable(["--faults", "s", "against none"], rows);
+}
 
 async function run({ rounds, transactions, directory }: Options): Promise<void> {
   const samples = new Map<string, number[]>();
@@ -50,7 +75,7 @@ async function run({ rounds, transactions, directory }: Options): Promise<void> 
       `--port-base=${await freePortRange(PLAYGROUND_PORTS)}`,
     ];
     const timeOf = (args: readonly string[]): Promise<number> =>
-      timed(() => exec(process.execPath, [CURRENT_CLI, ...args], { env }));
+      timed(() => exec(process.execPath, [CURRENT_CLI, ...args], { env }).catch(allowUntested));
     try {
       add("start: playground --once", await timeOf([...(await playground("once")), "--once"]));
       for (const [name, flags] of Object.entries(STARTS))
@@ -72,6 +97,11 @@ async function run({ rounds, transactions, directory }: Options): Promise<void> 
     return [name, median(all).toFixed(0), (median(all) / median(peer[1])).toFixed(2)];
   });
   printTable(["", "ms", "against the playground"], rows);
+}
+
+/** The program `true` sends no request, so the command ends with status 2. */
+function allowUntested(error: Error & { readonly stdout: string }): void {
+  if (!error.stdout.includes("NOT TESTED")) throw error;
 }
 
 async function timed(work: () => Promise<unknown>): Promise<number> {

@@ -5,8 +5,9 @@ import { connectRaw, connectTxn } from "rutile/client";
 
 const [name = "", ...keys] = process.argv.slice(2);
 const pd = process.env["RUTILE_PD"] ?? "";
-const { client: txn } = connectTxn(pd);
-const { client: raw } = connectRaw(pd);
+const keyspace = process.env["KEYSPACE"];
+const { client: txn } = connectTxn(pd, { keyspace });
+const { client: raw } = connectRaw(pd, { keyspace });
 const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString();
 
 async function retried(body: () => Promise<unknown>): Promise<void> {
@@ -45,6 +46,9 @@ const PROGRAMS: Readonly<Record<string, () => Promise<unknown>>> = {
     for (const key of keys.flatMap((one) => [`${one}/1`, `${one}/2`]))
       if (text(await (key.startsWith("raw") ? raw : txn).get(key)) !== "1")
         throw new Error(`${key} is lost`);
+  },
+  async expiring() {
+    for (const key of keys) await retried(() => raw.put(key, "1", { ttlSeconds: 600 }));
   },
   /** Repeats a deposit whose outcome is unknown. */
   async deposit() {

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
+import { freePortRange } from "../../bench/cluster/ports.ts";
 import { waitFor } from "../../bench/cluster/processes.ts";
 import { CURRENT_CLI } from "../../bench/released.ts";
 import type { Fault } from "../../chaos/faults/choices.ts";
@@ -92,13 +93,46 @@ test("a run that cannot be made has status 2", async () => {
   assert.is(said, "error: the setup exited with status 3\nwhy\n");
 });
 
+test("wrong options are refused before a cluster starts", async () => {
+  const fixed = ["--pd-port", "2379", "--jobs", "2", "true"];
+  assert.match(await chaos(2, ...fixed), /--jobs cannot be used with --pd-port/);
+  assert.match(await chaos(2, "--env", "NAME", "true"), /must be NAME=VALUE/);
+  assert.match(await chaos(2, "--faults", "hold,-hold", "true"), /leaves at least one kind/);
+});
+
+test("a program without requests has no verdict, and its output is shown", async () => {
+  const said = await chaos(2, "--jobs", "2", "--seeds", "1..2", "--", "echo", "3 skipped");
+  assert.match(said, /NOT TESTED[^]*3 skipped[^]*error: no request .*\n.*--env NAME=\{pd\}/);
+});
+
+test("a disk with too little space is not blamed on the program", async () => {
+  writeFileSync(join(folder, "tikv.toml"), '[storage]\nreserve-space = "1000TiB"\n');
+  const said = await chaos(2, "--faults", "none", "--config", "tikv.toml", "false");
+  assert.match(said, /^error: the stores lacked space/);
+});
+
+test("PD gets a fixed port, the stores a configuration, and the program variables", async () => {
+  const port = await freePortRange(1);
+  writeFileSync(join(folder, "tikv.toml"), "[storage]\nenable-ttl = true\n");
+  const flags = ["--pd-port", String(port), "--config", "tikv.toml", "--env", "AT=tikv://{pd}"];
+  const steps = ["--check", 'echo "$AT"', "--", ...PROGRAM, "expiring", "a", "b", "c"];
+  save(1, 1, [{ kind: "split", site: "write b" }]);
+  const replay = ["--replay", "faults.json", "--repeats", "1", "--verbose"];
+  const said = await chaos(0, ...replay, ...flags, ...steps);
+  assert.match(said, `tikv://127.0.0.1:${port}\n`);
+});
+
 test("a repeated deposit is found, explained, saved, replayed and shrunk", async () => {
-  const steps = ["--setup", inShell("load"), "--check", inShell("audit"), "--repeats", "1"];
+  // The setup's lock and the unanswered commit must be resolved in a keyspace too.
+  const keyspace = ["--keyspace", "shop", "--env", "KEYSPACE=shop", "--repeats", "1"];
+  const steps = ["--setup", inShell("load"), "--check", inShell("audit"), ...keyspace];
   const program = ["--", ...PROGRAM, "deposit"];
   const said = await chaos(1, "--faults", "lost-answer", ...steps, ...program);
   assert.match(said, /FAILED .*: the check exited with status 1\n[^]*the balance is setup\+\+/);
   assert.match(said, /of balance: this commit took effect, and its client got an error/);
   assert.match(said, "A run without faults passed.\nThe schedule failed in 1 of 1 replay.");
+  const output = readFileSync(join(folder, /chaos-\d+\.log/.exec(said)![0]), "utf8");
+  assert.match(output, /--- the program ---[^]*--- the check ---[^]*the balance is setup\+\+/);
   const [lost] = loadSchedule(join(folder, /chaos-\d+\.json/.exec(said)![0])).faults;
   save(1, 1, [
     { kind: "busy", site: "read balance" },
