@@ -115,8 +115,8 @@ test("PD gets a fixed port, the stores a configuration, and the program variable
   const port = await freePortRange(1);
   writeFileSync(join(folder, "tikv.toml"), "[storage]\nenable-ttl = true\n");
   const flags = ["--pd-port", String(port), "--config", "tikv.toml", "--env", "AT=tikv://{pd}"];
-  const steps = ["--check", 'echo "$AT"', "--", ...PROGRAM, "expiring", "a", "b", "c"];
-  save(1, 1, [{ kind: "split", site: "write b" }]);
+  const steps = ["--check", 'echo "$AT"', "--", ...PROGRAM, "expiring", "ttl"];
+  save(1, 1, [{ kind: "busy", site: "write ttl" }]);
   const replay = ["--replay", "faults.json", "--repeats", "1", "--verbose"];
   const said = await chaos(0, ...replay, ...flags, ...steps);
   assert.match(said, `tikv://127.0.0.1:${port}\n`);
