@@ -1,4 +1,10 @@
-/** The fields of a step's context that replicas use. It does not outlive the step. */
+/**
+ * A turn is the mutable working copy of a store's state during one step, and does not outlive the
+ * step. `Turn` is the part of that copy which the code of replicas may use.
+ *
+ * Some fields are outputs: replicas append to them, and the store acts on them before the step
+ * ends.
+ */
 import type { PeerId, RegionId, StoreId, Ticket } from "../base/ids.ts";
 import type { Now } from "../base/time.ts";
 import type { Timestamp } from "../base/timestamp.ts";
@@ -29,74 +35,106 @@ import type { RawCommand } from "../raw/command.ts";
 
 export interface Turn {
   readonly now: Now;
-  /** True during log replay at startup. */
+  /** Whether the store is replaying its log at a start. */
   readonly replaying: boolean;
   /**
-   * The cluster's feature level as far as this store knows. Apply must not depend on it. Only
-   * `store/disk/feature-level.ts` changes it.
+   * The cluster's feature level as far as this store knows. Applying an entry must not depend on
+   * the level, because replicas learn a new one at different times. Only
+   * `store/disk/feature-level.ts` assigns this field.
    */
   readonly level: FeatureLevel;
-  /** Only `store/leases/promises.ts` changes it. */
+  /**
+   * How long this store's followers refuse votes after hearing from a leader, which leases rely on.
+   * Only `store/leases/promises.ts` assigns this field.
+   */
   readonly promises: Promises;
   readonly store: StoreId;
   readonly regionConfig: RegionConfig;
   /**
-   * At or above every safe point at which local data was collected. Reads below it are rejected.
-   * Undefined while unknown, as after a restart. Only `safe-point.ts` changes it.
+   * The store's GC safe point, below which reads are rejected. It is at or above every safe point
+   * at which local data was collected, and undefined while unknown, as after a restart. Only
+   * `safe-point.ts` assigns this field.
    */
   readonly safePoint: Timestamp | undefined;
-  /** They replace `safePoint` for their keyspaces, once that is known. */
+  /**
+   * The safe points of the keyspaces that have their own. Each applies to its keyspace in place of
+   * `safePoint`, but only once `safePoint` is known.
+   */
   readonly keyspaceSafePoints: KeyspaceSafePoints;
-  /** Mixed into the seed of each Raft group. */
+  /** The store's random seed, which is mixed into the seed of each Raft group. */
   readonly seed: number;
   readonly wire: Wire;
-  /** Out: performed in this order at the end of the step. */
+  /** Output: the effects, which the driver performs in this order after the step. */
   readonly effects: { readonly length: number; push(effect: RegionEffect): unknown };
-  /** Out: goes to the shared log, in this order, as one batch. Only `records.ts` changes it. */
+  /**
+   * Output: the records that go to the shared log, in this order and as one batch. Only
+   * `records.ts` adds to them.
+   */
   readonly records: readonly LogRecord[];
-  /** Out: which Raft tickets `records` make durable. */
+  /** Output: the Raft writes that are complete once the batch of `records` is durable. */
   readonly persisting: Persisting[];
-  /** The applied data. Ingestion replaces it. */
+  /** The applied data of all regions. `tree.ingest` replaces this object. */
   data: Omit<Workspace, "get" | "snapshot">;
-  /** They must follow each change of `data`. */
+  /**
+   * The key ranges that scans skip because they hold no value. Code that changes `data` must update
+   * these ranges too, or scans would miss the new keys.
+   */
   emptyRanges: EmptyRanges;
-  /** In the order of their entries (`deferred-swaps.ts`). */
+  /**
+   * The compare-and-swaps that wait until their keys are readable, in the order of their log
+   * entries (`deferred-swaps.ts`).
+   */
   deferredSwaps: readonly DeferredSwap[];
-  /** A swap whose key is unreadable is deferred, instead of stopping its replica. */
+  /**
+   * If true, a compare-and-swap whose key is unreadable is deferred, and its replica goes on
+   * applying entries. If false, the replica stops at that entry.
+   */
   defersSwaps: boolean;
-  /** Read them with `tryRead`. */
+  /** The state of the table cache and the disk. To read the tables' data, call `tryRead`. */
   readonly tables: Pick<TableCache, "usedBytes"> & {
     readonly disk: Pick<DiskReader, "free" | "capacity" | "xxh32" | "isDenied">;
   };
-  /** Starts a read of what the replica has applied. It may be answered in a later step. */
+  /** Starts a read of the replica's applied data. The reply may come in a later step. */
   readonly startRead: (replica: Replica, ticket: Ticket, call: RawRead | MvccRead) => void;
-  /** Gives a new region version the least safe ts of the replicas that held its keys until now. */
+  /**
+   * Gives `successor`, a new version of a region, the lowest safe ts of the replicas that held its
+   * keys until now.
+   */
   readonly inheritSafeTs: (successor: Replica, from: readonly Replica[]) => void;
   readonly tree: TreePort;
   readonly replicas: Registry;
-  /** Out: for the subsystems of the store. */
+  /** Output: the changes of replicas to which other subsystems of the store react. */
   readonly events: RegionEvent[];
+  /** The rate limit that snapshots and backups share while the store serves clients. */
   bulk: BulkLimit;
+  /** What currently keeps the store from making progress. Add to it with `noteProblem`. */
   problems: Problems;
+  /** The counts that limit how many refused votes and rejected Raft messages the store logs. */
   rejections: RejectionLog;
-  /** Out: requests a flush. */
+  /** Output: set to true to have the memtable frozen and flushed. */
   wantsFreeze: boolean;
-  /** Out: corruption found by reads. The affected replicas are quarantined. */
+  /** Output: the corruption that reads have found. The store quarantines the affected replicas. */
   readonly damage: TableDamage[];
-  /** Out: transactional writes whose data is up to date, ready to be evaluated. */
+  /**
+   * Output: the transactional writes that can now be evaluated, because their replica's data is up
+   * to date.
+   */
   readonly readyWrites: Ticket[];
-  /** Out: the results of transactional writes. */
+  /** Output: the results of the transactional writes that were applied or have failed. */
   readonly applyResults: ApplyResult[];
 }
 
+/** A committed compare-and-swap that waits until its key is readable or overwritten. */
 export interface DeferredSwap {
   readonly swap: Extract<RawCommand, { readonly type: "compare_and_swap" }>;
   readonly nowSeconds: number;
-  /** It can never be applied, so its replica needs a snapshot. */
+  /** Set if the swap can never be applied, so that its replica needs a snapshot. */
   readonly isLost?: true;
 }
 
-/** The right to assign fields that are read-only in `Turn`. One file owns each field. */
+/**
+ * Makes read-only fields of `Turn` assignable. For each such field, only one file uses this type.
+ */
 export type Owns<Field extends keyof Turn> = { -readonly [F in Field]: Turn[F] };
 
 /** A transactional write was applied, or has failed with `error`. */
@@ -105,44 +143,63 @@ export interface ApplyResult {
   readonly error: RegionError | undefined;
 }
 
-/** Storage operations for snapshots and quarantine. */
+/** The operations of the LSM tree that replicas need for snapshots, ingestion and quarantine. */
 export interface TreePort {
-  /** Prepares the tree for these tables of a snapshot, until they are ingested or discarded. */
+  /**
+   * Announces the tables of a snapshot that is being received. Until they are ingested or
+   * discarded, the tree divides its own tables at the region's borders (`lsm/excise.ts`).
+   */
   expect(tables: readonly TableMeta[], region: Region): void;
-  /** Whether that preparation is still under way. */
+  /**
+   * Whether the tree is still dividing its own tables for the expected snapshot with these tables.
+   */
   isDividing(tables: readonly TableMeta[]): boolean;
-  /** See `store/disk/latent-damage.ts`. */
+  /** Whether the region has damage that no request has met yet (`store/disk/latent-damage.ts`). */
   hasLatentDamage(region: Region): boolean;
   noteLatentDamage(damage: TableDamage): void;
-  /** A number for a table that will be received. */
+  /** Reserves a file number for a table that will be received. */
   reserve(): number;
   /**
-   * Performs these on received tables, for `region`; `onFilesWritten` or `onFilesFailed` follows.
+   * Queues disk operations on the tables that `region` is receiving. The store later calls
+   * `onFilesWritten` or `onFilesFailed` with the returned ticket.
    */
   files(region: RegionId, operations: readonly DiskOperation[]): Ticket;
-  /** Received tables that are not wanted any more. */
+  /** Deletes received tables that will not be ingested. */
   discard(numbers: readonly number[]): void;
   /**
-   * Puts these tables on top of everything applied so far. `records` up to now are logged first,
-   * the one that names the tables among them, and `data` is another one afterwards.
+   * Adds tables to the tree as newer than everything applied so far. The turn's `records` are
+   * logged first, and must include the record that names these tables. The call replaces
+   * `turn.data`, so the caller must not keep a reference to the old one.
    */
   ingest(tables: readonly TableMeta[], applyState: ApplyState, staged?: StagedTables): void;
-  /** The durable tables that wait for this ingestion. */
+  /** Returns the durable tables that wait for the log entry of this ingestion, if there are any. */
   staged(ingestion: IngestionId): StagedTables | undefined;
-  /** The next flush records that the region's data may be incomplete, until it has a snapshot. */
+  /**
+   * Has the next flush record that the region's data may be incomplete. That record stays until the
+   * replica has ingested a snapshot.
+   */
   quarantine(region: Region): void;
-  /** Tables that were made for followers are not needed any more. */
+  /**
+   * Tells the tree that the tables which it made for a snapshot under `ticket` are no longer
+   * needed.
+   */
   release(ticket: Ticket): void;
 }
 
-/** Includes the peer, because a later replica of the region reuses ticket numbers. */
+/**
+ * A write of a Raft peer that waits to become durable. The record names the peer, because a later
+ * replica of the same region reuses the ticket numbers.
+ */
 export interface Persisting {
   readonly region: RegionId;
   readonly peer: PeerId;
   readonly ticket: Ticket;
 }
 
-/** Logs the problem if that is due, and keeps it for the store's heartbeat. */
+/**
+ * Keeps the problem for the store's heartbeat, and logs it unless it is still within its grace
+ * period or was logged recently.
+ */
 export function noteProblem(turn: Turn, problem: Problem): void {
   turn.problems = withProblem(turn.problems, problem, turn);
 }

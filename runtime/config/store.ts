@@ -1,4 +1,7 @@
-/** The engine's `StoreConfig` from a configuration file, and the file's bounds and consistency. */
+/**
+ * Turns the configuration file of `tikv-server` into the engine's settings for a store, and checks
+ * that the file's values are within their bounds and agree with each other.
+ */
 import { LEASE_PERCENT } from "../../engine/raft/promise.ts";
 import {
   DEFAULT_STORE,
@@ -12,17 +15,23 @@ import { splitProblem, splitSettings } from "./split.ts";
 import { defaultsOf, withFields } from "./setting.ts";
 import { TIKV_SETTINGS, type TikvFile } from "./tikv-schema.ts";
 
-/** The version reported to PD, and to clients that check for features. */
+/**
+ * The version of TiKV that a store reports to PD. Clients choose the features that they use by it.
+ */
 export const TIKV_VERSION: string = DEFAULT_STORE.version;
 
 const DEFAULTS = defaultsOf(TIKV_SETTINGS);
 
-/** The unit in which the file states Raft's timeouts. */
+/** The default length of a Raft tick. The file gives Raft's timeouts in ticks, as TiKV's does. */
 export const DEFAULT_TICK_MS: number = DEFAULTS["raftstore.raft-base-tick-interval"];
 const DEFAULT_HEARTBEAT_TICKS = DEFAULT_STORE.region.raft.heartbeatMs / DEFAULT_TICK_MS;
 const DEFAULT_ELECTION_TICKS = DEFAULT_STORE.region.raft.electionMs / DEFAULT_TICK_MS;
 
-/** These prefixes only give the lines of a message their order. A new key needs none. */
+/**
+ * `BASIC_KEYS`, `LSM_KEYS` and `OTHER_KEYS` are prefixes of keys. They decide the order in which an
+ * error message lists the keys that are out of bounds. The last prefix is empty and matches every
+ * key, so a new key needs no entry.
+ */
 const BASIC_KEYS = [
   "storage.api-version",
   "memory-usage-limit",
@@ -37,12 +46,16 @@ const BASIC_KEYS = [
 const LSM_KEYS = ["rocksdb.max-background-jobs", "rocksdb.defaultcf.", "rocksdb."];
 const OTHER_KEYS = ["split.", "raftstore.", "coprocessor-v2.", "backup.num-threads", "import.", ""];
 
-/** A line for each problem, if there is any. */
+/**
+ * Returns an error message with one line for each problem of the file, or undefined if it has none.
+ */
 export function storeProblem(file: TikvFile): string | undefined {
   const groups = [CHECKED_WHEN_ON, BASIC_KEYS, LSM_KEYS, OTHER_KEYS];
+  // The first group is left out, because the modules of permissions and encryption check its keys.
   const [, basic, lsm, others] = boundsProblems(file, TIKV_SETTINGS, groups);
   const settings = storeSettings(file);
   return allProblems([
+    // Settings are compared with each other only if all basic keys are within their bounds.
     basic ?? consistencyProblem(file, settings),
     lsmProblem(file, lsm),
     splitProblem(settings.split),
@@ -50,6 +63,7 @@ export function storeProblem(file: TikvFile): string | undefined {
   ]);
 }
 
+/** Returns a message about the first settings that conflict with each other, if any do. */
 function consistencyProblem(file: TikvFile, settings: StoreSettings): string | undefined {
   const { region, throttle, maxTs } = settings;
   if (file["storage.api-version"] === 2 && file["storage.enable-ttl"] === false) {
@@ -80,7 +94,11 @@ function consistencyProblem(file: TikvFile, settings: StoreSettings): string | u
   return undefined;
 }
 
-/** Sets the declared fields, and then those that follow from several keys or from another unit. */
+/**
+ * Computes a store's settings from the file. A key whose declaration names a `field` sets that
+ * field directly. The fields that depend on several keys, or that have another unit than their key,
+ * are set here.
+ */
 export function storeSettings(file: TikvFile): StoreSettings {
   const tickMs = file["raftstore.raft-base-tick-interval"] ?? DEFAULT_TICK_MS;
   const { limit: memoryBytes, cache: cacheBytes, memtable: memtableBytes } = memoryShares(file);
@@ -95,6 +113,8 @@ export function storeSettings(file: TikvFile): StoreSettings {
   const { load, throttle, pessimistic, region, storage } = settings;
   const values = { ...DEFAULTS, ...file };
   const heartbeatTicks = file["raftstore.raft-heartbeat-ticks"] ?? DEFAULT_HEARTBEAT_TICKS;
+  // The file sets only the number of tables in level 0 at which writes slow down. The number at
+  // which they stop keeps its default ratio to that one.
   const hardRatio = defaults.throttle.hardTables / defaults.throttle.softTables;
   return {
     ...settings,
@@ -103,7 +123,7 @@ export function storeSettings(file: TikvFile): StoreSettings {
     split: splitSettings(file, settings.split),
     load: { ...load, detectMs: (file["split.detect-times"] ?? load.detectMs / 1000) * 1000 },
     throttle: { ...throttle, hardTables: throttle.softTables * hardRatio },
-    // As in TiKV, `pipelined = false` alone makes locks durable.
+    // As in TiKV, in-memory locks need pipelining, so `pipelined = false` makes locks durable.
     pessimistic: { ...pessimistic, inMemory: pessimistic.pipelined && pessimistic.inMemory },
     hibernation: values["raftstore.hibernate-regions"] ? settings.hibernation : undefined,
     region: {

@@ -1,7 +1,16 @@
 /**
- * Finds the data blocks of a table whose index, partition or footer is damaged. Blocks are
- * contiguous, the content of each gives its size, and its checksum confirms that size. The search
- * ends at a damaged block, which then stands for all later keys.
+ * Rebuilds the index of a table whose index, index partition or footer is damaged, so that a rescue
+ * of data (`lsm/reading/skipping.ts`) can still read the intact data blocks.
+ *
+ * Only the index records where a block ends. But the data blocks are contiguous, so a scan can find
+ * them one after another:
+ *
+ * 1. It computes the size of the next block from the block's own bytes. The codec is stored behind
+ *    the block, so the scan computes one size for a stored block and one for a compressed block.
+ * 2. It accepts the size at which the block's checksum matches.
+ * 3. If neither matches, the block is damaged, and the start of the next block is unknown. The scan
+ *    ends. Its index maps all later keys to the damaged block, so that a read of such a key reports
+ *    damage instead of finding nothing.
  */
 import { readSafeU64, readU32 } from "../../base/big-endian.ts";
 import { EMPTY_BYTES, type Key, keyAfter, keyFromRange } from "../../base/bytes.ts";
@@ -19,15 +28,20 @@ import type { Checked, TableReader, TableSections } from "./open-table.ts";
 import { SEAL_BYTES, unseal } from "./seal.ts";
 import type { TableMeta } from "./types.ts";
 
+/** The size of the first read of a block. `blockAt` reads more if the block is larger. */
 const FIRST_READ_BYTES = 16 << 10;
 
-/** Each fails as its original in `open-table.ts` does if not even the first block is intact. */
+/**
+ * Replacements for `readSectionsOf` and `readPartition` of `open-table.ts`. If one of those fails,
+ * its replacement scans the data blocks. If even the first block is damaged, the replacement
+ * returns the original failure.
+ */
 export interface RebuiltIndexes {
   readonly sections: (disk: DiskReader, meta: TableMeta) => Checked<Sections>;
   readonly partition: typeof readPartition;
 }
 
-/** The result keeps each index that it has rebuilt. */
+/** Creates the replacements. They cache the result of each scan, so no span is scanned twice. */
 export function rebuiltIndexes(): RebuiltIndexes {
   const found = new Map<string, Sections | undefined>();
   const scan = (disk: TableReader, span: Span): Sections | undefined => {
@@ -39,10 +53,13 @@ export function rebuiltIndexes(): RebuiltIndexes {
     sections(disk, meta) {
       const read = readSectionsOf(disk, meta);
       if (read.ok) return read;
-      // A longer file, or intact sections that do not match the manifest, show another table.
+      // If the file is longer than the manifest says, or its sections are intact but do not match
+      // the manifest, it holds another table. Its blocks must not be taken for this table's.
       const size = disk.size(tableFile(meta.number)) ?? 0;
       if (size > meta.size || readSections(disk, meta.number, size).ok) return read;
-      // Below feature level 9, only the footer has the first number of a received table.
+      // Checksums are seeded with the number under which a table was written, and a table from
+      // another store was written under another number. From feature level 9, the manifest has that
+      // number as `writtenAs`. Below that level, only the first eight bytes of the footer have it.
       const footer = readPrefix(disk, meta, meta.size - FOOTER_BYTES, 8);
       const written = footer.length === 8 ? readSafeU64(footer, 0) : undefined;
       const under = (number: number): Sections | undefined =>
@@ -64,7 +81,10 @@ export function rebuiltIndexes(): RebuiltIndexes {
 
 type Sections = Omit<TableSections, "properties">;
 
-/** Data blocks that begin at the offset `from` and end by `to`, with keys from `start` on. */
+/**
+ * The part of a table to scan. Its data blocks begin at the file offset `from`, end at or before
+ * `to`, and hold keys from `start` on. `seed` is the seed of their checksums.
+ */
 interface Span {
   readonly meta: TableMeta;
   readonly seed: number;
@@ -73,6 +93,7 @@ interface Span {
   readonly to: number;
 }
 
+/** Indexes the blocks of a span. Returns undefined if the first is damaged or of another table. */
 function scanBlocks(disk: TableReader, span: Span): Sections | undefined {
   const { meta, seed, from, to } = span;
   const builder = new IndexBuilder();
@@ -81,10 +102,12 @@ function scanBlocks(disk: TableReader, span: Span): Sections | undefined {
   for (let count = 0; offset < to && count < meta.entries;) {
     const entries = blockAt(disk, span, offset);
     if (entries === undefined && offset === from) return undefined;
-    // Another directory may have had a table of the same number.
+    // A table of the same number from another directory passes the checksums, so the first key is
+    // compared with the manifest. That is possible only for a table without range tombstones,
+    // because `smallest` may be the start of one.
     if (offset === 0 && meta.rangeTombstones.length === 0 && keyOf(entries!) !== meta.smallest)
       return undefined;
-    // No block has one byte, so every read of it reports damage.
+    // A damaged block gets the size 1, which no valid block has, so every read of it fails.
     const size = entries?.sealed.length ?? 1;
     builder.add(entries === undefined || offset === from ? start : keyOf(entries), size);
     offset += size;
@@ -98,14 +121,21 @@ function scanBlocks(disk: TableReader, span: Span): Sections | undefined {
   return index && { seed, xxh32, index, filter: undefined, filterSize: 0, directory: undefined };
 }
 
+/** The key of the block's current entry. */
 const keyOf = ({ keys, keyStart, keyEnd }: BlockEntries): Key =>
   keyFromRange(keys, keyStart, keyEnd);
 
+/**
+ * Reads the block at `offset` without knowing its size. Returns undefined if the block is damaged.
+ * Each attempt reads four times as many bytes as the last, until the span or its readable bytes
+ * end.
+ */
 function blockAt(disk: TableReader, span: Span, offset: number): BlockEntries | undefined {
   const [head, entries] = [new EntryHead(), new BlockEntries()];
   for (let length = FIRST_READ_BYTES; ; length *= 4) {
     const bytes = readPrefix(disk, span.meta, offset, Math.min(length, span.to - offset));
     if (bytes.length < RESTARTS_AT + SEAL_BYTES) return undefined;
+    // A compressed block begins with its uncompressed size, in four bytes (`seal.ts`).
     for (const size of [storedSize(bytes, head), lz4End(bytes, 4, readU32(bytes, 0))]) {
       if (size === undefined || size + SEAL_BYTES > bytes.length) continue;
       const sealed = bytes.subarray(0, size + SEAL_BYTES);
@@ -117,10 +147,15 @@ function blockAt(disk: TableReader, span: Span, offset: number): BlockEntries | 
   }
 }
 
-/** Where the values of the last group end, if `bytes` begins with an uncompressed block. */
+/**
+ * The size of the uncompressed block with which `bytes` begins, or undefined if no such block fits.
+ * Values come last in a block (`block.ts`), so the size is the offset of the last restart point's
+ * first value, plus the sizes of the values from there on.
+ */
 function storedSize(bytes: Uint8Array, head: EntryHead): number | undefined {
   const last = RESTARTS_AT + RESTART_BYTES * (readU32(bytes, 0) - 1);
   if (last < RESTARTS_AT || last + RESTART_BYTES > bytes.length) return undefined;
+  // The heads of the entries end where the first value begins.
   const headsEnd = readU32(bytes, RESTARTS_AT + 4);
   if (headsEnd > bytes.length) return undefined;
   let end = readU32(bytes, last + 4);
@@ -131,7 +166,10 @@ function storedSize(bytes: Uint8Array, head: EntryHead): number | undefined {
   return end;
 }
 
-/** As many of these bytes as precede the first unreadable one. */
+/**
+ * Reads `length` bytes at `offset`, or as many of them as precede the first unreadable byte. A read
+ * fails as a whole, so the longest readable prefix is found by binary search.
+ */
 function readPrefix(
   disk: TableReader,
   { number }: TableMeta,
