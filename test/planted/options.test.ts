@@ -47,6 +47,17 @@ test("without arguments all bugs are hunted five times, by random seeds", async 
   assert.equal([options?.cpu, status], [Infinity, 1]);
 });
 
+test("list prints a line for each planted and each found bug, and hunts none", async () => {
+  const all = await asked("list");
+  assert.equal([all.act, all.status], ["", 0]);
+  assert.equal(
+    all.told.match(/^[^:]+/gm),
+    [...BUGS, ...FOUND_BUGS].map(({ id }) => id),
+  );
+  const one = await asked("list only-voter");
+  assert.is(one.told, "only-voter: a restarted only voter elects itself at once (Rutile)\n");
+});
+
 test("bugs are hunted in the order of the list, each once", async () => {
   const got = await asked("T01 --seeds 30 --keep R01 T01");
   assert.equal(ids(got), ["R01", "T01"]);

@@ -67,6 +67,16 @@ export async function run(argv: readonly string[], acts: Acts, output?: Output):
     .action(async (bug: PlantedBug, rest: readonly string[]) => {
       status = await acts.simulate(bug, rest);
     });
+  program
+    .command("list")
+    .description("print what each bug breaks, and its source")
+    .argument("[bugs...]", "as R01 T09 (default: all)", eachBug)
+    .action((named: readonly PlantedBug[]) => {
+      const lines = (named.length > 0 ? named : ALL_BUGS).map(
+        ({ id, name, source }) => `${id}: ${name} (${source})\n`,
+      );
+      program.configureOutput().writeOut?.(lines.join(""));
+    });
   const wrong = await statusOf(program.parseAsync(argv, { from: "user" }));
   return wrong === 0 ? status : wrong;
 }
