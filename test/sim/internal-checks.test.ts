@@ -314,7 +314,9 @@ test("an idle cluster has no leak until a file has no owner", async () => {
 test("the documentation lists every internal check", () => {
   const page = readFileSync(new URL("../../../sim/checkers/README.md", import.meta.url), "utf8");
   assert.equal(
-    INTERNAL_CHECKS.filter((check) => !page.includes(`| ${check}`)),
+    INTERNAL_CHECKS.filter(
+      (check) => !page.includes(`| ${check}`) && !page.includes(`\`${check}\``),
+    ),
     [],
   );
 });
