@@ -7,7 +7,7 @@ import { Action } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { suite } from "../../harness.ts";
 import { appends } from "./appends.ts";
 import { DEFECTS } from "./defects.ts";
-import type { Attempt, History, Workload } from "./history.ts";
+import type { Attempt, History, Observed, Outage, Workload } from "./history.ts";
 import type { Call } from "./program.ts";
 import { registers } from "./registers.ts";
 
@@ -70,17 +70,44 @@ test("a refused swap can have taken effect only if it was repeated", () => {
   assert.is(judged(attempt("success")), "wrong");
 });
 
-test("a skipped key needs its client, an outage of PD, and no success at a store", () => {
-  const outages = [{ kind: "pd-kill", fromMs: 0, toMs: 9 }] as const;
+const during = (kind: Outage["kind"], seen: keyof Observed, ...more: (keyof Observed)[]) => {
+  const span = { fromMs: 0, toMs: 9 };
+  const observed: Observed = { withoutPd: [], refusedLookups: [], unconnectedStores: [] };
+  for (const name of [seen, ...more]) observed[name].push(span);
+  return { outages: [{ kind, ...span }], observed };
+};
+
+test("a skipped key needs its client, a fault that left PD without a leader, and no success", () => {
+  const cause = during("pd-kill", "withoutPd");
   const judged = (rest: Partial<History>) =>
-    judge(registers, ["batch-put v0 a/0/0: ok"], {}, { language: "Rust", outages, ...rest });
+    judge(registers, ["batch-put v0 a/0/0: ok"], {}, { language: "Rust", ...cause, ...rest });
   assert.is(judged({}), DEFECTS.skippedKeys);
+  assert.is(judged(during("blackout", "withoutPd")), DEFECTS.skippedKeys);
   for (const rest of [
     { language: "Go" as const },
     { outages: [] },
     { attempts: [attempt("success")] },
+    // A follower was killed, and the leader served on.
+    { observed: { ...cause.observed, withoutPd: [] } },
+    { observed: { ...cause.observed, withoutPd: [{ fromMs: 5, toMs: 9 }] } },
+    during("blackout", "withoutPd", "refusedLookups"),
+    during("store-kill", "withoutPd"),
+    during("store-kill", "unconnectedStores"),
   ])
-    assert.is(judged(rest), "wrong");
+    assert.is(judged(rest), "wrong", JSON.stringify(rest));
+});
+
+test("a store's fault excuses Python's skipped key only before its first connection", () => {
+  const judged = (rest: Partial<History>) =>
+    judge(registers, ["batch-put v0 a/0/0: ok"], {}, { language: "Python", ...rest });
+  const cause = during("store-kill", "unconnectedStores");
+  assert.is(judged(cause), DEFECTS.skippedKeys);
+  for (const rest of [
+    { ...cause, observed: { ...cause.observed, unconnectedStores: [] } },
+    during("store-pause", "unconnectedStores"),
+    during("blackout", "unconnectedStores", "refusedLookups"),
+  ])
+    assert.is(judged(rest), "wrong", JSON.stringify(rest));
 });
 
 test("a partial commit is excused only by Rust's rollback after an undecided status", () => {
@@ -122,7 +149,7 @@ test("neither a skipped key nor a rollback excuses the loss of a committed key",
     served("KvResolveLock", 7n, [], 1),
   ];
   const causes: [string, Partial<History>][] = [
-    [DEFECTS.skippedKeys, { outages: [{ kind: "pd-kill", fromMs: 0, toMs: 9 }] }],
+    [DEFECTS.skippedKeys, during("pd-kill", "withoutPd")],
     [DEFECTS.resolvedLock, { attempts: [...committed, ...rollback] }],
   ];
   for (const [defect, cause] of causes) {

@@ -2,8 +2,9 @@
  * Recognizes the defects of docs/reference/client-defects.md. Each needs its client, and evidence
  * from the relays or from the error that it is this defect and no other failure.
  */
+import type { Kind } from "../../../chaos/faults/kinds.ts";
 import { Action, type CheckTxnStatusResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
-import { type Attempt, attemptsOf, type History, overlap } from "./history.ts";
+import { type Attempt, attemptsOf, type History, overlap, type Span } from "./history.ts";
 import type { Call } from "./program.ts";
 
 /** Words from the defect's row in the list. */
@@ -17,14 +18,26 @@ export const DEFECTS = {
   asynchronousCommit: "an asynchronous commit whose client died",
 } as const;
 
+const PD_FAULTS: readonly Kind[] = ["pd-kill", "pd-restart", "pd-pause"];
+const STORE_STOPS: readonly Kind[] = ["store-kill", "store-restart"];
+
 const isRustOrPython = ({ language }: History): boolean => /Rust|Python/.test(language);
 const succeeded = ({ answer }: Attempt): boolean => answer === "success";
 
-/** PD was down during the call, or for Python a store. */
+/**
+ * Whether the client would have failed to find or reach a store on TiKV too. That needs an injected
+ * fault, and its observed effect during the call: PD had no leader, or a store was down that Python
+ * had yet to connect to. A lookup that a serving PD has refused is Rutile's own failure.
+ */
 function maySkip(history: History, call: Call): boolean {
-  const causes = history.language === "Python" ? /^pd-|^store-|blackout/ : /^pd-|blackout/;
-  const isCause = history.outages.some((one) => causes.test(one.kind) && overlap(one, call));
-  return isRustOrPython(history) && isCause;
+  const { language, outages, observed } = history;
+  const occurs = (spans: readonly Span[]): boolean => spans.some((span) => overlap(span, call));
+  const isInjected = (group: readonly Kind[]): boolean =>
+    occurs(outages.filter(({ kind }) => kind === "blackout" || group.includes(kind)));
+  if (!isRustOrPython(history) || observed === undefined) return false;
+  if (occurs(observed.refusedLookups)) return false;
+  if (isInjected(PD_FAULTS) && occurs(observed.withoutPd)) return true;
+  return language === "Python" && isInjected(STORE_STOPS) && occurs(observed.unconnectedStores);
 }
 
 /** The client has reported a key as absent, although no store has answered a read of it. */

@@ -24,6 +24,18 @@ export interface Outage {
   toMs: number;
 }
 
+export type Span = Pick<Call, "fromMs" | "toMs">;
+
+/** What `OutageProbe` has seen. Mutable. */
+export interface Observed {
+  /** No member of PD has served as the leader. */
+  readonly withoutPd: Span[];
+  /** A leader that served other calls has refused a lookup, which TiKV's PD never does. */
+  readonly refusedLookups: Span[];
+  /** A store was down, and the Python client had never been connected to it. */
+  readonly unconnectedStores: Span[];
+}
+
 export interface History {
   readonly language: RealClient["language"];
   readonly mode: string;
@@ -32,6 +44,8 @@ export interface History {
   readonly calls: Call[];
   readonly attempts: Attempt[];
   readonly outages: readonly Outage[];
+  /** Without it, no outage excuses a skipped key. */
+  readonly observed?: Observed;
 }
 
 export interface Verdict {
@@ -57,8 +71,6 @@ export const keysRead = ({ words }: Call, keys: readonly string[]): readonly str
   keys.filter((key) =>
     words[0] === "scan" ? key >= words[1]! && key < words[2]! : words.includes(key),
   );
-
-type Span = Pick<Call, "fromMs" | "toMs">;
 
 export const overlap = (a: Span, b: Span): boolean => a.fromMs <= b.toMs && b.fromMs <= a.toMs;
 
