@@ -4,6 +4,7 @@
  */
 import * as fs from "node:fs";
 import { dirname, join, parse } from "node:path";
+import { WRITE_WITHOUT_WAITING, writeSome } from "./nonblocking.ts";
 
 export interface Rotation {
   readonly maxBytes: number;
@@ -19,28 +20,32 @@ const DAY_MS = 86_400_000;
 export class LogFile {
   readonly #path: string;
   readonly #rotation: Rotation;
-  #fd: number;
-  #bytes: number;
+  /** Undefined while the file is a FIFO that no reader has opened. */
+  #fd: number | undefined;
+  #bytes = 0;
   #rotatedAtMs = 0;
 
   /** Creates the directory. Throws if the file cannot be opened. */
   constructor(path: string, rotation: Rotation) {
     this.#path = path;
     this.#rotation = rotation;
-    this.#fd = openAppending(path);
-    this.#bytes = fs.fstatSync(this.#fd).size;
+    this.reopen();
   }
 
-  write(line: string): void {
-    this.#bytes += fs.writeSync(this.#fd, line);
+  /** Returns the number of bytes written. A pipe or a terminal may take only some, or none. */
+  writeSome(bytes: Uint8Array): number {
+    if (this.#fd === undefined) this.reopen();
+    const written = this.#fd === undefined ? 0 : writeSome(this.#fd, bytes);
+    this.#bytes += written;
+    return written;
   }
 
   /** If the path cannot be opened, this throws and the old file stays in use. */
   reopen(): void {
     const old = this.#fd;
     this.#fd = openAppending(this.#path);
-    this.#bytes = fs.fstatSync(this.#fd).size;
-    fs.closeSync(old);
+    this.#bytes = this.#fd === undefined ? 0 : fs.fstatSync(this.#fd).size;
+    if (old !== undefined) fs.closeSync(old);
   }
 
   /** After a failure, which is thrown, the next attempt comes `maxBytes` later. */
@@ -62,7 +67,7 @@ export class LogFile {
   }
 
   close(): void {
-    fs.closeSync(this.#fd);
+    if (this.#fd !== undefined) fs.closeSync(this.#fd);
   }
 
   #deleteOldFiles(): void {
@@ -81,9 +86,17 @@ export class LogFile {
   }
 }
 
-function openAppending(path: string): number {
+/** Returns undefined for a FIFO without a reader. */
+function openAppending(path: string): number | undefined {
   fs.mkdirSync(dirname(path), { recursive: true });
-  const fd = fs.openSync(path, "a");
+  let fd: number;
+  try {
+    fd = fs.openSync(path, WRITE_WITHOUT_WAITING | fs.constants.O_APPEND | fs.constants.O_CREAT);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === "ENXIO" && fs.statSync(path).isFIFO()) return undefined;
+    throw error;
+  }
   if (!fs.fstatSync(fd).isDirectory()) return fd;
   // Windows opens a directory too, and refuses only the writes.
   fs.closeSync(fd);

@@ -2,10 +2,11 @@
  * The node's log in TiKV's format: `[time] [LEVEL] [message] [key=value] ...`, one line an event.
  * A message or value that is not a plain word is quoted as JSON, so a line is always one line.
  */
-import { writeSync } from "node:fs";
 import { AssertionError } from "../engine/base/assert.ts";
 import { LogFile } from "./log-file.ts";
 import type { Rotation } from "./log-file.ts";
+import { LogQueue } from "./log-queue.ts";
+import { writeStandardError } from "./nonblocking.ts";
 import { printableJson } from "./printable.ts";
 
 export type LogFormat = "text" | "json";
@@ -44,7 +45,8 @@ export const SILENT: Logger = { log: () => undefined, close: () => undefined };
 
 /**
  * Logs events of at least `level` to `file`, or to standard error without one. Lines are written at
- * once: the last one before a crash is the one that matters.
+ * once: the last one before a crash is the one that matters. Only a pipe, socket or terminal
+ * that is full makes them wait in a queue.
  */
 export function openLog(
   level: Level,
@@ -55,15 +57,13 @@ export function openLog(
 ): NodeLogger {
   const file = path === undefined ? undefined : new LogFile(path, rotation);
   let least = level;
-  const write: Logger["log"] = (at, message, fields) => {
-    const line = (format === "json" ? formatJson : formatLine)(new Date(), at, message, fields);
-    try {
-      if (file === undefined) writeSync(2, line);
-      else file.write(line);
-    } catch {
-      // A full disk or a closed pipe must not stop the node, and cannot be logged.
-    }
-  };
+  const lineOf = (at: Level, message: string, fields?: Fields): string =>
+    (format === "json" ? formatJson : formatLine)(new Date(), at, message, fields);
+  const queue = new LogQueue(
+    file === undefined ? writeStandardError : (bytes) => file.writeSome(bytes),
+    (count) => lineOf("warn", "lines were dropped, because the log did not accept them", { count }),
+  );
+  const write: Logger["log"] = (at, message, fields) => queue.write(lineOf(at, message, fields));
   const attempt = (failure: string, action: () => void): void => {
     try {
       action();
@@ -79,7 +79,10 @@ export function openLog(
     },
     setLevel: (next) => void (least = next),
     reopen: () => attempt("cannot reopen the log file", () => file?.reopen()),
-    close: () => file?.close(),
+    close() {
+      queue.drain();
+      file?.close();
+    },
   };
 }
 

@@ -1,10 +1,10 @@
 /** Runs one node as a process: its log, signals and exit status. */
-import { writeSync } from "node:fs";
 import { parentPort } from "node:worker_threads";
 import type { LogSettings } from "../config/log.ts";
 import { openLog } from "../log.ts";
 import type { Logger, NodeLogger } from "../log.ts";
 import type { Failed, PageReply, PageRequest, Started } from "../node/node.ts";
+import { printError } from "../nonblocking.ts";
 import { waitForFileCalls } from "../objects/file-threads.ts";
 import { RUTILE_VERSION } from "../version.ts";
 import { printable, printableJson } from "../printable.ts";
@@ -16,15 +16,6 @@ export const FAILED_STATUS = 1;
 export const USAGE_STATUS = 2;
 /** How long an exit waits for calls on the files of backups. */
 const EXIT_WAIT_MS = 5000;
-
-/** On a worker thread, `process.stderr` is asynchronous and would lose the text at an exit. */
-function printError(text: string): void {
-  try {
-    writeSync(2, text);
-  } catch {
-    // Standard error is closed or full.
-  }
-}
 
 /** Sends to the process that started this one with a channel, if there is one. */
 function notifyParent(message: unknown): void {

@@ -9,6 +9,7 @@ import { Worker, type ResourceLimits } from "node:worker_threads";
 import { currentHeap, heapShortage, memoryShares, storeHeap } from "../config/memory.ts";
 import { tikvSettings } from "../config/tikv.ts";
 import { describeError } from "../log.ts";
+import { printError } from "../nonblocking.ts";
 import type { StoreLaunch } from "../supervisor/store-process.ts";
 import { FAILED_STATUS, refuseUsage, serve } from "./serve.ts";
 import { limitGarbage } from "./v8-flags.ts";
@@ -63,7 +64,7 @@ function serveOnThread(launch: StoreLaunch, resourceLimits: ResourceLimits): voi
     process.send?.(message);
   });
   worker.on("error", (error) => {
-    process.stderr.write(`error: ${describeError(error)}\n`);
+    printError(`error: ${describeError(error)}\n`);
     process.exit(FAILED_STATUS);
   });
   worker.on("exit", (status) => process.exit(status));

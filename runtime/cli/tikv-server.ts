@@ -11,6 +11,7 @@ import {
   missingStoresProblem,
   type StoreCount,
 } from "../supervisor/layout.ts";
+import { printError } from "../nonblocking.ts";
 import { RUTILE_VERSION } from "../version.ts";
 import { configInfo, sampleConfig } from "./config-output.ts";
 import { as, loadConfig, reportCheck, withoutEmpty } from "./flags.ts";
@@ -94,7 +95,7 @@ function withAliases(options: Options): Options {
 /** Earlier releases started with any label, so one that PD's HTTP API refuses is still used. */
 function warnOfLabels(labels: NonNullable<TikvFlags["labels"]>): void {
   for (const problem of labels.flatMap((label) => storeLabelProblem(label) ?? [])) {
-    process.stderr.write(
+    printError(
       `warning: ${problem} is used as it is, but PD's HTTP API accepts only letters, digits and -_./\n`,
     );
   }

@@ -28,6 +28,8 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "clock.ts",
       "timers.ts",
       "periodic.ts",
+      "log-queue.ts",
+      "nonblocking.ts",
       "log-file.ts",
       "log.ts",
       "driver.ts",
