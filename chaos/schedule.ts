@@ -4,7 +4,9 @@ import { dirname } from "node:path";
 import { problemOf } from "../runtime/problem.ts";
 import type { Size } from "./cluster/cluster.ts";
 import { RunFailure } from "./failure.ts";
-import { choicesFor, type Fault } from "./faults/choices.ts";
+import { CATALOG } from "./faults/catalog.ts";
+import type { Fault } from "./faults/choices.ts";
+import { KINDS } from "./faults/kinds.ts";
 
 export interface Schedule extends Size {
   readonly faults: readonly Fault[];
@@ -37,26 +39,39 @@ export function loadSchedule(path: string): Schedule {
   try {
     const stats = statSync(path);
     if (!stats.isFile() || stats.size > MAX_FILE_BYTES) throw new Error("it is no schedule");
-    const read = JSON.parse(readFileSync(path, "utf8")) as (Schedule & { format: unknown }) | null;
+    // Some editors begin a file with a byte order mark.
+    const text = readFileSync(path, "utf8").replace(/^\uFEFF/, "");
+    const read = JSON.parse(text) as (Schedule & { format: unknown }) | null;
     if (read?.format !== FORMAT) throw new Error("it is no schedule of rutile chaos");
     const { stores, members, faults } = read;
     if (![1, 3, 4].includes(stores) || ![1, 3].includes(members))
       throw new Error("stores must be 1, 3 or 4, and members 1 or 3");
     if (!Array.isArray(faults) || faults.length > MAX_FAULTS)
       throw new Error(`faults must be a list of at most ${MAX_FAULTS}`);
-    const wrong = faults.findIndex((fault: Fault | null) => !isFault(fault));
-    if (wrong >= 0) throw new Error(`fault ${wrong + 1} is not valid`);
+    for (const [i, fault] of (faults as readonly (Fault | null)[]).entries()) {
+      const problem = problemOfFault(fault);
+      if (problem !== undefined) throw new Error(`fault ${i + 1} is not valid: ${problem}`);
+    }
     return { stores, members, faults };
   } catch (error) {
     throw new RunFailure(`cannot read ${path}: ${problemOf(error)}`);
   }
 }
 
-const isFault = (fault: Fault | null): boolean =>
-  fault !== null &&
-  choicesFor(fault).length > 0 &&
-  typeof fault.site === "string" &&
-  Number.isInteger(fault.number) &&
-  typeof fault.seconds === "number" &&
-  fault.seconds >= 0 &&
-  fault.seconds <= MAX_SECONDS;
+function problemOfFault(fault: Fault | null): string | undefined {
+  if (fault === null || typeof fault !== "object") return "it must be an object";
+  const { kind, moment, variant, site, number, seconds } = fault;
+  const oneOf = (field: string, values: readonly string[]): string =>
+    `"${field}" must be one of ${[...new Set(values)].join(", ")}`;
+  if (!KINDS.includes(kind)) return oneOf("kind", KINDS);
+  const { choices } = CATALOG[kind];
+  const moments = choices.map((one) => one.moment);
+  if (!moments.includes(moment)) return `${oneOf("moment", moments)} for ${kind}`;
+  const variants = choices.filter((one) => one.moment === moment).map((one) => one.variant);
+  if (!variants.includes(variant)) return `${oneOf("variant", variants)} for ${kind}`;
+  if (typeof site !== "string") return '"site" must be a string';
+  if (!Number.isInteger(number)) return '"number" must be a whole number';
+  if (typeof seconds !== "number" || seconds < 0 || seconds > MAX_SECONDS)
+    return `"seconds" must be a number from 0 to ${MAX_SECONDS}`;
+  return undefined;
+}

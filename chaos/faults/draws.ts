@@ -1,59 +1,115 @@
-/** Decides which requests have a fault: by a seed or a schedule (docs/design/046-chaos.md). */
+/**
+ * Decides which requests have a fault: by a seed or by a schedule.
+ *
+ * A fault costs real time, from 50 ms for a rollback to seconds for a killed store, and the relay
+ * does not know how many requests are still to come. A budget for the run would be used up by
+ * whatever comes first. So each request has an allowance of its own, in milliseconds, and no fault
+ * takes anything from a later request. The allowance is the sum of four parts:
+ *
+ * - A steady part, which is equal for the first hundred requests. It then falls, so that the
+ *   time of all faults grows only with the logarithm of the number of requests.
+ * - A share of the time that the program has spent since its previous request, for long runs.
+ * - An opening for the first few requests, so that a short program meets costly faults too.
+ * - A bonus for the first requests of a new sort (`traffic/sorts.ts`). It is the steady parts of all
+ *   requests since the previous new sort. So a refund after a hundred orders gets a large bonus,
+ *   while a fixture in which every key looks new gets small ones.
+ *
+ * A draw first picks one of the choices that the request can have. It accepts that with the chance
+ * `allowance / cost`, so that the expected delay is the allowance. A retry has a much lower chance,
+ * so that retry loops end.
+ */
+import { assert } from "../../engine/base/assert.ts";
 import { baseOf, decisionsOf, seededDraws } from "../../sim/base/decisions/decisions.ts";
-import { CERTAIN, chance, pick, pickWeighted, quickRandom } from "../../sim/base/random.ts";
-import { FREQUENT, retryDivisor } from "../../sim/frontends/simulation/calls/rates.ts";
-import { type Choice, CHOICES, choicesFor, type Fault, type Target, weightOf } from "./choices.ts";
-import type { FaultTime } from "./fault-time.ts";
-import type { Kind, Mix } from "./kinds.ts";
+import * as randoms from "../../sim/base/random.ts";
+import { retryDivisor } from "../../sim/frontends/simulation/calls/rates.ts";
+import { cutCostMs } from "./acts/repeats.ts";
+import { CATALOG, type Choice, type Kind } from "./catalog.ts";
+import { choiceOf, type Fault, weightAt } from "./choices.ts";
+import type { Mix } from "./kinds.ts";
+import { remember } from "./traffic/bounded.ts";
+import type { Overlaps } from "./traffic/overlaps.ts";
+import { sortsOf } from "./traffic/sorts.ts";
+import type { Position, Target } from "./traffic/targets.ts";
 
-export interface Place extends Pick<Fault, "site" | "number"> {
+/** A request of the program, and the state of the run when it arrives. */
+export interface Place extends Position {
   readonly target: Target;
-  readonly time: FaultTime;
-  /** The faults so far. */
-  readonly count: number;
-  /** The number of faults that this request may be a retry after, if it gets one of this kind. */
-  readonly earlier: (kind: Kind) => number;
+  /** The time that the program has had without faults. */
+  readonly ownMs: number;
+  /** The number of faults that this request may be a retry after. */
+  readonly earlier: number;
+  readonly overlaps: Pick<Overlaps, "isConcurrent" | "holdMs">;
   /** False while another fault excludes this kind. */
   readonly allows: (kind: Kind) => boolean;
 }
 
+/** Has state, so each run needs its own. */
 export type Draw = (place: Place) => Fault | undefined;
 
-/** Faults may take this time, and a share of the run's. Each counts as a little time at least. */
-const FIRST_MS = 8000;
-const SHARE = 1 / 3;
-const LEAST_MS = 50;
-/** After so long without a fault, a site's requests have the chance of its first ones again. */
-const QUIET_MS = 2000;
+interface Option {
+  readonly kind: Kind;
+  readonly choice: Choice;
+  readonly weight: number;
+  readonly costMs: number;
+}
 
-export function drawing(seed: number, { kinds, round }: Mix): Draw {
+const STEADY_MS = 30;
+const STEADY_REQUESTS = 100;
+const TIME_SHARE = 1 / 4;
+/** The opening of the first request, and the factor from each request to the next. */
+const OPENING_MS = 1200;
+const OPENING_DECAY = 0.75;
+/** So many requests of a new sort get its bonus: the first in full, the second half, and so on. */
+const NEW_REQUESTS = 3;
+/** Even the cheapest fault spares some requests, because a bug may need one call to succeed. */
+const MAX_CHANCE = 0.5;
+const MAX_CHANCE_IF_NEW = 0.9;
+/** A run has one fault that costs more than this, and another after each `SLOW_EVERY_MS`. */
+const SLOW_MS = 10_000;
+const SLOW_EVERY_MS = 120_000;
+/** In so many rounds, which are the default seeds, `store-error` replaces the slow faults. */
+const QUICK_ROUNDS = 2;
+/**
+ * After the first round, a seed may spare so many requests. Its opening then lies later, and a
+ * suite that ends at its first error gets further.
+ */
+const SPARED = [0, 0, 0, 0, 0, 3, 10, 25, 50, 80];
+
+export function drawing(seed: number, mix: Mix): Draw {
   const decisions = decisionsOf(`chaos/${seed}`);
-  // The first seeds have faults at every site.
-  const [share, rate] = round === 0 ? FREQUENT[0]! : pick(seededDraws(decisions, "rate"), FREQUENT);
-  const choices = CHOICES.filter(([kind]) => kinds.includes(kind));
-  const random = quickRandom();
-  return ({ site, number, target, time, count, earlier, allows }) => {
-    if (time.spentMs + count * LEAST_MS > FIRST_MS + SHARE * time.elapsedMs) return undefined;
-    const base = baseOf(decisions, `fault/${site}`);
-    if (!chance(random.reseed(base, 0), CERTAIN * share)) return undefined;
-    // A loop must leave time for the requests that follow it.
-    const decay = 5 / (2 + (count === 0 || time.quietMs > QUIET_MS ? 1 : number));
-    const weighted = choices.flatMap((one) => {
-      const [kind] = one;
-      const weight = allows(kind) ? weightOf(one, target) / retryDivisor(earlier(kind)) : 0;
-      // A hold that another transaction ends takes little time.
-      const factor = kind === "hold" ? Math.max(decay, Math.sqrt(decay)) : decay;
-      return weight > 0 ? [[Math.ceil(CERTAIN * rate * weight * factor), one] as const] : [];
-    });
-    random.reseed(base, number);
-    if (!chance(random, Math.max(0, ...weighted.map(([weight]) => weight)))) return undefined;
-    // A kind with many variants is no more likely than another.
-    const variants = ([kind]: Choice): number =>
-      weighted.filter(([, [one]]) => one === kind).length;
-    const even = weighted.map(([weight, one]) => [Math.ceil(weight / variants(one)), one] as const);
-    const [kind, moment, variant, , , times = [0]] = pickWeighted(random, even);
-    const seconds = pick(random, typeof times === "function" ? times(target) : times);
-    return { kind, site, number, moment, variant, seconds };
+  const spared = mix.round === 0 ? 0 : randoms.pick(seededDraws(decisions, "spared"), SPARED);
+  const allowances = new Allowances(spared);
+  const random = randoms.quickRandom();
+  const hasSlow = mix.round >= QUICK_ROUNDS || !mix.kinds.includes("store-error");
+  let nextSlowMs = 0;
+  let hasDrawn = false;
+  return (place) => {
+    const { site, number, ownMs, earlier, allows } = place;
+    const options = optionsAt(place, mix.kinds).filter(
+      ({ costMs }) =>
+        costMs <= SLOW_MS ||
+        (ownMs >= nextSlowMs && (hasSlow || place.target.exchange.client !== "go")),
+    );
+    if (options.length === 0) return undefined;
+    const { ms, isNew } = allowances.next(place);
+    random.reseed(baseOf(decisions, `fault/${site}`), number);
+    const option = pickOption(
+      random,
+      options.filter(({ kind }) => allows(kind)),
+    );
+    if (option === undefined) return undefined;
+    const { kind, choice, costMs } = option;
+    // A run without any fault tests nothing, so its first fault counts as affordable.
+    const affordable = ms / (hasDrawn ? costMs : Math.min(costMs, OPENING_MS));
+    const best = Math.max(...options.map(({ weight }) => weight));
+    const full = best * Math.min(affordable, isNew ? MAX_CHANCE_IF_NEW : MAX_CHANCE);
+    const chance = full / (CATALOG[kind].isHarmless === true ? 1 : retryDivisor(earlier));
+    assert(chance >= 0 && chance < 1, "every request has a chance to pass");
+    if (random() >= chance) return undefined;
+    hasDrawn = true;
+    if (costMs > SLOW_MS) nextSlowMs = ownMs + SLOW_EVERY_MS;
+    const { moment, variant, seconds = [0] } = choice;
+    return { kind, site, number, moment, variant, seconds: randoms.pick(random, seconds) };
   };
 }
 
@@ -66,8 +122,85 @@ export function replaying(faults: readonly Fault[]): Draw {
         one.site === site &&
         one.number <= number &&
         allows(one.kind) &&
-        choicesFor(one).some((choice) => weightOf(choice, target) > 0),
+        choiceOf(one, target) !== undefined,
     );
     return index < 0 ? undefined : { ...left.splice(index, 1)[0]!, number };
   };
+}
+
+/** The choices that a request can have. */
+function optionsAt({ target, overlaps }: Place, kinds: readonly Kind[]): readonly Option[] {
+  const costOf = ({ costMs, variant }: Choice): number => {
+    if (costMs === "cut") return cutCostMs(target);
+    if (costMs === "hold") return overlaps.holdMs(variant);
+    return typeof costMs === "number" ? costMs : costMs[target.exchange.client];
+  };
+  return kinds.flatMap((kind) => {
+    // Beside some of the kinds that it replaces, a kind keeps to the calls that those would fail.
+    const { choices } = CATALOG[kind];
+    const replacing = choices.filter(({ replaces }) => kinds.some((one) => one === replaces));
+    return (replacing.length > 0 ? replacing : choices)
+      .map((choice) => ({ kind, choice, weight: weightAt(choice, target), costMs: costOf(choice) }))
+      .filter(({ weight }) => weight > 0);
+  });
+}
+
+/** A kind with many choices is no more likely than another. */
+function pickOption(random: randoms.Random, options: readonly Option[]): Option | undefined {
+  if (options.length === 0) return undefined;
+  const weighted = options.map((option) => {
+    const choices = options.filter(({ kind }) => kind === option.kind).length;
+    return [Math.ceil((randoms.CERTAIN * option.weight) / choices), option] as const;
+  });
+  return randoms.pickWeighted(random, weighted);
+}
+
+/** Mutable. The sorts of one level, and the steady parts since the last of them was new. */
+interface Level {
+  readonly sorts: Map<string, { readonly bonusMs: number; requests: number }>;
+  savedMs: number;
+}
+
+/** Gives an allowance to each request that can have a fault. */
+class Allowances {
+  readonly #spared: number;
+  readonly #levels: Level[] = [];
+  #requests = 0;
+  #lastMs: number | undefined;
+
+  constructor(spared: number) {
+    this.#spared = spared;
+  }
+
+  next({ target, overlaps, ownMs }: Place): { readonly ms: number; readonly isNew: boolean } {
+    this.#requests += 1;
+    const steadyMs = STEADY_MS * Math.min(1, STEADY_REQUESTS / this.#requests);
+    const shareMs = TIME_SHARE * Math.max(0, ownMs - (this.#lastMs ?? ownMs));
+    this.#lastMs = ownMs;
+    const bonuses = sortsOf(target, overlaps.isConcurrent).map((sorts, i) =>
+      bonusOf((this.#levels[i] ??= { sorts: new Map(), savedMs: 0 }), sorts, steadyMs),
+    );
+    const bonusMs = Math.max(...bonuses);
+    const position = this.#requests - this.#spared;
+    if (position <= 0) return { ms: 0, isNew: false };
+    const openingMs = OPENING_MS * OPENING_DECAY ** (position - 1);
+    // In a fixture whose keys all look new, the bonus is only the request's own steady part.
+    const isNew = bonusMs > steadyMs;
+    return { ms: steadyMs + shareMs + openingMs + bonusMs, isNew };
+  }
+}
+
+function bonusOf(level: Level, sorts: readonly string[], steadyMs: number): number {
+  level.savedMs += steadyMs;
+  const { savedMs } = level;
+  const bonuses = sorts.map((name) => {
+    let sort = level.sorts.get(name);
+    if (sort === undefined) {
+      sort = remember(level.sorts, name, { bonusMs: savedMs, requests: 0 });
+      level.savedMs = 0;
+    }
+    sort.requests += 1;
+    return sort.requests <= NEW_REQUESTS ? sort.bonusMs / sort.requests : 0;
+  });
+  return Math.max(...bonuses);
 }

@@ -1,18 +1,41 @@
-/** Measures for how long faults have disturbed a run. Overlapping faults count once. */
+/**
+ * The clock of a run, and for how long faults have disturbed the run. Overlapping faults count
+ * once. The clock leaves out the time in which the command stood still, as after Ctrl-Z.
+ */
+
+const TICK_MS = 250;
+/** A longer time between two looks at the clock is a suspension, and counts as only this long. */
+const MAX_STEP_MS = 2000;
+
 export class FaultTime {
-  readonly #startMs = performance.now();
+  #ticker: NodeJS.Timeout | undefined;
+  #lookedAtMs = performance.now();
+  #elapsedMs = 0;
   #spentMs = 0;
   #countedToMs = 0;
   #untilMs = 0;
   #active = 0;
 
-  get elapsedMs(): number {
-    return performance.now() - this.#startMs;
+  start(): void {
+    this.#lookedAtMs = performance.now();
+    this.#ticker ??= setInterval(() => this.#count(), TICK_MS).unref();
   }
 
-  get spentMs(): number {
+  stop(): void {
+    clearInterval(this.#ticker);
+  }
+
+  get elapsedMs(): number {
+    const nowMs = performance.now();
+    this.#elapsedMs += Math.min(MAX_STEP_MS, nowMs - this.#lookedAtMs);
+    this.#lookedAtMs = nowMs;
+    return this.#elapsedMs;
+  }
+
+  /** The time in which no fault has disturbed the program. */
+  get ownMs(): number {
     this.#count();
-    return this.#spentMs;
+    return this.#countedToMs - this.#spentMs;
   }
 
   /** The time since the last fault has ended. */

@@ -4,12 +4,12 @@ import type { Undecided } from "../cluster/locks.ts";
 import type { Intercept } from "../relay/exchange.ts";
 import { MAX_FAULTS } from "../schedule.ts";
 import type { Fault } from "./choices.ts";
-import { type Coverage, NO_COVERAGE } from "./coverage.ts";
+import type { Coverage } from "./coverage.ts";
 import type { Draw } from "./draws.ts";
 import { type Acted, Injector } from "./injector.ts";
 import type { Kind } from "./kinds.ts";
 import { describeTarget, fateOf, keyText } from "./text.ts";
-import type { Transaction } from "./transactions.ts";
+import type { Transaction } from "./traffic/transactions.ts";
 
 export type { Acted, Draw, Fault };
 
@@ -59,7 +59,7 @@ export class Injection {
 
   /** The number of requests that have reached a relay since `start`. */
   get requests(): number {
-    return this.#injector.requests;
+    return this.#injector.traffic.requests;
   }
 
   /** The number of faults that have acted. */
@@ -71,12 +71,13 @@ export class Injection {
   start(): void {
     const { draw, timeoutMs } = this.#options;
     const lastFaultMs = timeoutMs - this.#calmMs;
-    this.#injector.start((place) => (this.#ownMs < lastFaultMs ? draw?.(place) : undefined));
+    this.#injector.start((place) => (place.ownMs < lastFaultMs ? draw?.(place) : undefined));
   }
 
   /** Whether the program has used up its time. Faults and suspensions do not count. */
   isOverdue(): boolean {
-    return this.#ownMs > this.#options.timeoutMs && this.#injector.time.quietMs > this.#calmMs;
+    const { ownMs, quietMs } = this.#injector.time;
+    return ownMs > this.#options.timeoutMs && quietMs > this.#calmMs;
   }
 
   /** Ends all faults: late writes arrive, and nodes run again. */
@@ -90,17 +91,23 @@ export class Injection {
   }
 
   result(hasFailed: boolean): Injected {
-    const request = { kind: "commit", keys: [], tables: [] } as const;
-    const describe = (txn: Transaction): string =>
-      `  ${describeTarget({ txn, request })}: ${fateOf(txn)}`;
+    const describe = (txn: Transaction): string => {
+      const request = {
+        kind: "commit",
+        keys: [],
+        tables: [],
+        prefixBytes: txn.prefixBytes,
+      } as const;
+      return `  ${describeTarget({ txn, request })}: ${fateOf(txn)}`;
+    };
     return {
       faults: this.#faults,
       counts: this.#counts,
       last: this.#last,
       others: this.#unanswered().map(describe),
-      anomaly: hasFailed ? this.#injector.transactions.explain(keyText) : [],
-      defects: [],
-      coverage: NO_COVERAGE,
+      anomaly: hasFailed ? this.#injector.traffic.transactions.explain(keyText) : [],
+      defects: hasFailed ? this.#injector.traffic.defects.describe() : [],
+      coverage: this.#injector.traffic.tallies.coverage,
     };
   }
 
@@ -108,13 +115,8 @@ export class Injection {
     return Math.min(CALM_MS, this.#options.timeoutMs / 2);
   }
 
-  get #ownMs(): number {
-    const { elapsedMs, spentMs } = this.#injector.time;
-    return elapsedMs - spentMs;
-  }
-
   #unanswered(): readonly Transaction[] {
-    return this.#injector.transactions
+    return this.#injector.traffic.transactions
       .unanswered()
       .filter((one) => !this.#last.some(({ txn, commits }) => commits && txn === one))
       .slice(-MAX_OTHERS);

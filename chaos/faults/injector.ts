@@ -1,20 +1,28 @@
-/** Sees every call that passes a relay, names it, and starts the fault that is drawn for it. */
-import { createHash } from "node:crypto";
-import { RECOVERY } from "../../sim/frontends/simulation/calls/rates.ts";
-import * as requests from "../../sim/frontends/simulation/calls/requests.ts";
+/**
+ * Sees every call that passes a relay. A call takes these steps:
+ *
+ * 1. It is named (`traffic/targets.ts`).
+ * 2. If a cut matches it, it fails without reaching the store (`acts/cuts.ts`).
+ * 3. If it is a new request of the program, a fault may be drawn for it (`draws.ts`).
+ * 4. That fault acts (`acts/running.ts`), or the call is passed on.
+ * 5. Its success ends the waits of the faults that wait for such a call (`acts/waits.ts`).
+ */
+import type { ResponseFields } from "../../sim/frontends/simulation/calls/requests.ts";
 import type { Cluster } from "../cluster/cluster.ts";
-import { type Exchange, type Intercept, isSuccess, LOST, type Outcome } from "../relay/exchange.ts";
-import type { Act, Action, Cut } from "./action.ts";
-import * as calls from "./call-faults.ts";
-import type { Fault, Target } from "./choices.ts";
+import { type Intercept, isSuccess, LOST, type Outcome } from "../relay/exchange.ts";
+import type { Action } from "./acts/action.ts";
+import { Cut, Cuts } from "./acts/cuts.ts";
+import { ExpiredLocks } from "./acts/expired-locks.ts";
+import { Running } from "./acts/running.ts";
+import { Waits } from "./acts/waits.ts";
+import { CATALOG, type Kind } from "./catalog.ts";
+import type { Fault } from "./choices.ts";
 import type { Draw } from "./draws.ts";
 import { FaultTime } from "./fault-time.ts";
-import type { Kind } from "./kinds.ts";
-import { nodeFault } from "./node-faults.ts";
-import * as regions from "./region-faults.ts";
-import { describeTarget, fateOf } from "./text.ts";
-import { remember, type Transaction, Transactions } from "./transactions.ts";
-import { Waits } from "./waits.ts";
+import { describeEffect, describeTarget } from "./text.ts";
+import { type Position, type Target } from "./traffic/targets.ts";
+import { Traffic } from "./traffic/traffic.ts";
+import type { Transaction } from "./traffic/transactions.ts";
 
 /** A fault that has acted. */
 export interface Acted {
@@ -26,61 +34,17 @@ export interface Acted {
   readonly effect: () => string;
 }
 
-/** The other kinds stop nodes. */
-const ACTS: Readonly<Partial<Record<Kind, Act>>> = {
-  "lost-answer": calls.lostAnswer,
-  "lost-request": calls.lostRequest,
-  "late-commit": calls.late,
-  "cut-off": calls.lostAnswer,
-  "failed-read": calls.lostRequest,
-  "repeated-write": calls.repeatedWrite,
-  "late-write": calls.late,
-  "partial-batch": calls.partialBatch,
-  hold: calls.hold,
-  rollback: calls.rollback,
-  "lost-lock": calls.lostLock,
-  busy: calls.busy,
-  split: regions.split,
-  merge: regions.merge,
-  move: regions.move,
-  "new-leader": regions.newLeader,
-  "new-pd-leader": regions.newPdLeader,
-};
-
-const CHANGES_REGION = /split|merge|move|leader/;
-/** One request is held at a time, and one fault changes the cluster. */
-const resourceOf = (kind: Kind): string | undefined =>
-  kind === "hold" ? kind : !(kind in ACTS) || CHANGES_REGION.test(kind) ? "cluster" : undefined;
-
-/** The bound of each table of requests. */
-const MAX_ENTRIES = 4096;
-/** A request that is no target, but that a cut may fail, such as a heartbeat. */
-const OTHER: requests.Request = { kind: "status check", keys: [], tables: [] };
-
 export class Injector {
-  readonly transactions: Transactions = new Transactions();
-  time: FaultTime = new FaultTime();
-  /** The program's requests, without repeats. */
-  requests = 0;
+  readonly traffic: Traffic = new Traffic();
+  readonly time: FaultTime = new FaultTime();
   readonly #cluster: Cluster;
   readonly #onActed: (acted: Acted) => void;
-  #draw: Draw | undefined;
-  #count = 0;
-  #hasTransactions = false;
-  #cuts: Cut[] = [];
+  readonly #cuts = new Cuts();
   readonly #waits = new Waits();
-  /** The faults in progress, with their resources. */
-  readonly #work = new Map<Promise<unknown>, string | undefined>();
-  /** By identity, the holds in progress. A repeat must not overtake its request. */
-  readonly #held = new Map<string, Promise<unknown>>();
-  readonly #seen = new Map<string, true>();
-  readonly #numbers = new Map<string, number>();
-  /** By key, the faults since it was written. By site, the holds that no write has overtaken. */
-  readonly #byKey = new Map<string, number>();
-  readonly #idleHolds = new Map<string, number>();
-  /** The faults from which the program has not recovered, and its requests since the last. */
-  #recent = { faults: 0, requests: 0 };
-  #writes = 0;
+  readonly #expiredLocks = new ExpiredLocks();
+  readonly #running = new Running((error) => this.#fail(error));
+  /** Defined while the program runs. */
+  #draw: Draw | undefined;
 
   constructor(cluster: Cluster, onActed: (acted: Acted) => void) {
     this.#cluster = cluster;
@@ -88,155 +52,108 @@ export class Injector {
   }
 
   start(draw: Draw): void {
-    this.time = new FaultTime();
+    this.time.start();
     this.#draw = draw;
   }
 
   /** Ends all faults: late writes arrive, and nodes run again. */
   async heal(): Promise<void> {
     this.#draw = undefined;
-    this.#cuts = [];
+    this.#cuts.clear();
     this.#waits.close();
-    while (this.#work.size > 0) await Promise.all(this.#work.keys());
+    this.time.stop();
+    await this.#running.ended();
   }
 
   readonly intercept: Intercept = async (exchange) => {
-    this.#hasTransactions ||= exchange.call.method === "KvPrewrite";
+    this.traffic.hasTransactions ||= exchange.call.method === "KvPrewrite";
     if (this.#draw === undefined) return exchange.forward();
-    const target = this.#targetOf(exchange);
+    const target = this.traffic.targets.of(exchange);
     const txn = target.commits ? target.txn : undefined;
     const attempt = txn && ++txn.attempts;
     const outcome = await this.#handle(target).catch((error: unknown) => this.#fail(error));
-    const isFinal = outcome.ok && !(outcome.response as requests.ResponseFields).regionError;
+    const isFinal = outcome.ok && !(outcome.response as ResponseFields).regionError;
     // A delayed attempt may end after its repeat.
     if (txn && txn.attempts === attempt) txn.isAnswered = isFinal && exchange.isOpen();
+    this.traffic.defects.noteAnswer(target, outcome);
     return outcome;
   };
 
-  #targetOf(exchange: Exchange): Target {
-    const { call } = exchange;
-    const request = requests.requestOf(call) ?? OTHER;
-    const txn = this.transactions.of(call);
-    const { kind, keys, checksum } = request;
-    const text = `${call.method} ${txn?.startTs} ${checksum} ${keys.join()}`;
-    const identity = text.length > 200 ? createHash("sha256").update(text).digest("base64") : text;
-    const isPrimary = kind === "commit" && keys.some((key) => key === txn?.primary);
-    const commits = txn?.commitsByPrewrite === true ? kind === "prewrite" : isPrimary;
-    return { exchange, request, txn, identity, commits };
-  }
-
   async #handle(target: Target): Promise<Outcome> {
-    const { txn, identity, request, commits } = target;
-    this.#cuts = this.#cuts.filter(({ untilMs }) => untilMs > this.time.elapsedMs);
-    const cut = this.#cuts.find(({ matches }) => matches(target));
-    if (cut !== undefined) {
-      // client-go waits for up to 2 s between its repeats, and cleans up in the background.
-      if (!target.exchange.isBatched) this.time.extend(1000);
-      else if (request !== OTHER) this.time.extend(2000);
-      return calls.refuse(cut, target);
+    const refusal = this.#cuts.refuse(target);
+    if (refusal !== undefined) return refusal;
+    const hold = target.txn && this.#running.holdOf(target.identity);
+    if (hold !== undefined) await hold;
+    const position = this.traffic.begin(target);
+    if (position === undefined) return this.#send(target, "forward");
+    try {
+      const fault = this.#faultAt(target, position);
+      if (fault !== undefined) return await this.#act(fault, target);
+      const outcome = await this.#send(target, "forward");
+      if (isSuccess(outcome)) this.traffic.retries.noteSuccess(target);
+      return outcome;
+    } finally {
+      this.traffic.overlaps.end(target);
     }
-    if (txn !== undefined && this.#held.has(identity)) await this.#held.get(identity);
-    // No result depends on the commit of a secondary key.
-    const isTarget = request.kind !== "status check" && (request.kind !== "commit" || commits);
-    const fault = isTarget && !this.#seen.has(identity) ? this.#faultAt(target) : undefined;
-    const outcome = await (fault ? this.#act(fault, target) : this.#send(target, "forward"));
-    if (fault !== undefined || !isTarget || !isSuccess(outcome)) return outcome;
-    const hasWritten = commits || request.kind === "write";
-    if (hasWritten) this.#byKey.delete(seriesOf(target));
-    if (hasWritten || ++this.#recent.requests === RECOVERY) this.#recent.faults = 0;
-    return outcome;
   }
 
-  #faultAt(target: Target): Fault | undefined {
-    const { request, txn, identity } = target;
-    this.requests += 1;
-    // The repeat of a raw request cannot be told from a new one.
-    if (txn !== undefined) remember(this.#seen, identity, true, MAX_ENTRIES);
-    const named = requests.maskedSiteOf(request) ?? requests.siteOf(request);
-    const hasRoom = this.#numbers.has(named) || this.#numbers.size < MAX_ENTRIES;
-    const site = hasRoom ? named : request.kind;
-    const number = (this.#numbers.get(site) ?? 0) + 1;
-    this.#numbers.set(site, number);
-    const failures = Math.max(this.#recent.faults, this.#byKey.get(seriesOf(target)) ?? 0);
-    const earlier = (kind: Kind): number =>
-      kind === "hold" ? (this.#idleHolds.get(site) ?? 0) : failures;
-    const used = new Set(this.#work.values());
+  #faultAt(target: Target, position: Position): Fault | undefined {
+    const { retries, overlaps } = this.traffic;
     // A second hold adds no overlap, and may only make the transaction time out.
-    if (txn?.wasHeld === true) used.add("hold");
-    const allows = (kind: Kind): boolean => !used.has(resourceOf(kind) ?? "");
-    const { time } = this;
-    return this.#draw?.({ site, number, target, time, count: this.#count, earlier, allows });
+    const allows = (kind: Kind): boolean =>
+      this.#running.allows(kind) && !(kind === "hold" && target.txn?.wasHeld === true);
+    const earlier = retries.faultsBefore(target);
+    return this.#draw?.({ ...position, target, ownMs: this.time.ownMs, earlier, overlaps, allows });
   }
 
   async #act(fault: Fault, target: Target): Promise<Outcome> {
-    const { kind, site, seconds } = fault;
-    const writes = this.#writes;
     const atMs = this.time.elapsedMs;
-    const action: Action = {
+    const isHold = fault.kind === "hold";
+    const onHeld = isHold ? this.traffic.overlaps.measureHold(fault.variant) : undefined;
+    const outcome = await this.#running.act(this.#actionOf(fault, target, atMs));
+    onHeld?.(this.time.elapsedMs - atMs);
+    return outcome;
+  }
+
+  #actionOf(fault: Fault, target: Target, atMs: number): Action {
+    const onSeen = (isSeen: boolean): void => this.traffic.tallies.noteSeen(target, isSeen);
+    return {
       fault,
       target,
       time: this.time,
       cluster: this.#cluster,
-      hasTransactions: this.#hasTransactions,
+      hasTransactions: this.traffic.hasTransactions,
       hasEnded: () => this.#draw === undefined,
       forward: () => this.#send(target, "forward"),
       deliver: () => this.#send(target, "deliver"),
-      cut: (matches) => {
-        const untilMs = this.time.elapsedMs + seconds * 1000;
-        this.#cuts.push({ matches, untilMs, broken: new Set(), failures: 0 });
-        return this.#cuts.at(-1)!;
-      },
+      cut: (options) => this.#cuts.add(new Cut({ ...options, onSeen }, this.time)),
+      expireLocks: () => this.#expiredLocks.add(target.txn!.startTs),
       wait: (next) => this.#waits.begin(fault, target, next),
-      background: (work) => this.#track(work, kind),
+      background: (work) => void this.#running.track(work, fault.kind),
       record: (effect) => this.#record(fault, target, atMs, effect),
+      noteSeen: () => onSeen(true),
     };
-    const acting = Promise.resolve((ACTS[kind] ?? nodeFault)(action));
-    this.#track(acting, kind);
-    if (kind !== "hold") return acting;
-    this.#held.set(target.identity, acting);
-    const outcome = await acting;
-    this.#held.delete(target.identity);
-    const own = Number(target.request.kind === "write" || target.commits);
-    const idle = this.#writes - writes > own ? 0 : (this.#idleHolds.get(site) ?? 0) + 1;
-    remember(this.#idleHolds, site, idle, MAX_ENTRIES);
-    return outcome;
   }
 
   #record(fault: Fault, target: Target, atMs: number, own: () => string): void {
     const { txn, commits } = target;
-    this.#count += 1;
     if (txn !== undefined && fault.kind === "hold") txn.wasHeld = true;
-    if (fault.kind !== "hold" && !CHANGES_REGION.test(fault.kind)) {
-      const series = seriesOf(target);
-      remember(this.#byKey, series, (this.#byKey.get(series) ?? 0) + 1, MAX_ENTRIES);
-      this.#recent = { faults: this.#recent.faults + 1, requests: 0 };
-    }
-    const effect = (): string => {
-      const text = own();
-      if (!commits || (txn!.isAnswered === true && text !== "")) return text;
-      return text === "" ? fateOf(txn!) : `${text}: ${fateOf(txn!)}`;
-    };
-    const request = describeTarget(target);
-    this.#onActed({ fault, atMs, request, txn, commits, effect });
+    if (CATALOG[fault.kind].isHarmless !== true) this.traffic.retries.noteFault(target);
+    this.traffic.tallies.noteFault(target);
+    this.traffic.defects.noteFault(fault, target);
+    const effect = (): string => describeEffect(target, own());
+    this.#onActed({ fault, atMs, request: describeTarget(target), txn, commits, effect });
   }
 
   async #send(target: Target, how: "forward" | "deliver"): Promise<Outcome> {
-    const { exchange, request, txn, commits } = target;
+    const { exchange, request, txn } = target;
     const { call } = exchange;
-    const outcome = await (how === "forward" ? exchange.forward() : exchange.send(call));
+    const forward = how === "forward" ? exchange.forward : () => exchange.send(call);
+    const outcome = await this.#expiredLocks.forward({ ...exchange, forward });
     if (!outcome.ok || !isSuccess(outcome)) return outcome;
-    if (txn !== undefined) this.transactions.noteSuccess(txn, call, request, outcome.response);
-    const hasWritten = commits || request.kind === "write";
-    if (hasWritten) this.#writes += 1;
-    await this.#waits.notify(target, hasWritten);
+    if (txn) this.traffic.transactions.noteSuccess(txn, call, request, outcome.response);
+    await this.#waits.notify(target);
     return outcome;
-  }
-
-  #track(work: Promise<unknown>, kind: Kind): void {
-    const tracked: Promise<unknown> = work
-      .catch((error: unknown) => this.#fail(error))
-      .finally(() => this.#work.delete(tracked));
-    this.#work.set(tracked, resourceOf(kind));
   }
 
   #fail(error: unknown): Outcome {
@@ -244,6 +161,3 @@ export class Injector {
     return LOST;
   }
 }
-
-/** Equal for a program's retries of a write. */
-const seriesOf = ({ txn, request }: Target): string => txn?.primary ?? request.keys[0] ?? "";

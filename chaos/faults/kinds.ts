@@ -1,29 +1,14 @@
 /** The names of the faults, and the choice of those that a seed tries. */
+import { CATALOG, type Group, type Kind } from "./catalog.ts";
 
-/** `--faults` takes kinds and groups. A group has the simulator's name if that has the fault. */
-export const GROUPS = {
-  "call-failures": [
-    "lost-answer",
-    "lost-request",
-    "late-commit",
-    "cut-off",
-    "failed-read",
-    "repeated-write",
-    "late-write",
-    "partial-batch",
-  ],
-  interleavings: ["hold"],
-  rollbacks: ["rollback", "lost-lock"],
-  regions: ["split", "merge", "move", "busy"],
-  elections: ["new-leader", "new-pd-leader"],
-  crashes: ["store-kill", "store-restart", "pd-kill", "pd-restart"],
-  pauses: ["store-pause", "pd-pause"],
-  blackouts: ["blackout"],
-} as const;
+export type { Kind };
 
-export type Kind = (typeof GROUPS)[keyof typeof GROUPS][number];
+type Groups = Readonly<Record<Group, readonly Kind[]>>;
 
-export const KINDS: readonly Kind[] = Object.values(GROUPS).flat();
+export const KINDS: readonly Kind[] = Object.keys(CATALOG) as Kind[];
+
+/** `--faults` takes kinds and groups. */
+export const GROUPS = Object.groupBy(KINDS, (kind) => CATALOG[kind].group) as Groups;
 
 /** The kinds that all tested clients hide from a program. */
 export const ABSORBED: readonly Kind[] = ["split", "merge", "move", "new-leader", "hold"];
@@ -64,7 +49,7 @@ export function parseFaults(text: string, earlier?: readonly Kind[]): Selection 
  */
 const MIXES: readonly (readonly Kind[])[] = [
   ["hold"],
-  ["rollback", "lost-lock", "busy", "repeated-write", "late-write", "partial-batch"],
+  ["rollback", "lost-lock", "repeated-write", "late-write", "partial-batch"],
   ["lost-answer"],
   ["lost-request", "late-commit", "partial-batch"],
   ["split", "merge", "move", "new-leader", "busy"],
@@ -82,17 +67,25 @@ export interface Mix {
 }
 
 export function mixOf(seed: number, selected: readonly Kind[]): Mix {
-  const narrowed = MIXES.map((mix) => mix.filter((kind) => selected.includes(kind)));
+  const narrowed = MIXES.map((mix) => narrow(mix, selected));
   const mixes = narrowed.filter((mix) => mix.length > 0);
   const index = Math.abs(seed - 1);
   return { kinds: mixes[index % mixes.length] ?? [], round: Math.floor(index / mixes.length) };
 }
 
-/** The smallest cluster in which these faults can act. A move needs a store without a replica. */
+/** The smallest cluster in which these faults can act. */
 export function sizeFor(kinds: readonly Kind[]): { stores: number; members: number } {
-  const has = (pattern: RegExp): boolean => kinds.some((kind) => pattern.test(kind));
   return {
-    stores: has(/^move/) ? 4 : has(/^store-|^new-leader|^blackout/) ? 3 : 1,
-    members: has(/pd-/) ? 3 : 1,
+    stores: Math.max(1, ...kinds.map((kind) => CATALOG[kind].stores ?? 1)),
+    members: Math.max(1, ...kinds.map((kind) => CATALOG[kind].members ?? 1)),
   };
+}
+
+/** The selected kinds of a set, and the selected kinds that can replace one of those. */
+function narrow(mix: readonly Kind[], selected: readonly Kind[]): readonly Kind[] {
+  const own: readonly (string | undefined)[] = mix.filter((kind) => selected.includes(kind));
+  return selected.filter(
+    (kind) =>
+      own.includes(kind) || CATALOG[kind].choices.some(({ replaces }) => own.includes(replaces)),
+  );
 }

@@ -5,7 +5,7 @@ import { TIKV_SERVICE, type TikvReply } from "../../engine/protocol/services.ts"
 import type { ClientStream, GrpcClient } from "../../runtime/grpc/client.ts";
 import type { ServerCall } from "../../runtime/grpc/server-call.ts";
 import { OK, UNAVAILABLE } from "../../runtime/grpc/status.ts";
-import { LOST, type Outcome, type Pass } from "./exchange.ts";
+import { clientOf, type Failure, LOST, type Outcome, type Pass, SEND_ALONE } from "./exchange.ts";
 
 /** A stream fails beyond these, and its client repeats its calls. */
 const MAX_CALLS = 65_536;
@@ -20,7 +20,7 @@ export class BatchStream {
   /** By id, the calls that the client waits for, and those that the store has. */
   readonly #open = new Set<number>();
   readonly #forwarded = new Map<number, (outcome: Outcome) => void>();
-  #failure: Extract<Outcome, { ok: false }> | undefined;
+  #failure: Failure | undefined;
   #isHalfClosed = false;
   #hasStoreEnded = false;
 
@@ -77,11 +77,15 @@ export class BatchStream {
         this.#forwarded.set(id, resolve);
         return this.#store.send(message);
       });
-    const outcome = await this.#pass({ call, isBatched: true, isOpen, forward });
+    const client = clientOf(this.#client.headers["user-agent"]);
+    const outcome = await this.#pass({ call, client, isBatched: true, isOpen, forward });
     const wasOpen = this.#open.delete(id);
     if (wasOpen && outcome.ok) {
       const reply = { method: call.method, response: outcome.response } as TikvReply;
       const responses = [batchResponseOf(reply)];
+      this.#client.send(pb.BatchCommandsResponse.make({ responses, requestIds }));
+    } else if (wasOpen && outcome === SEND_ALONE) {
+      const responses = [pb.BatchCommandsResponse_Response.make()];
       this.#client.send(pb.BatchCommandsResponse.make({ responses, requestIds }));
     } else if (wasOpen && !outcome.ok && this.#failure === undefined) {
       this.#failure = outcome;

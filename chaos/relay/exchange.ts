@@ -6,11 +6,16 @@ import { hasSucceeded } from "../../sim/frontends/simulation/calls/requests.ts";
 
 /** A failure of a batched call breaks its stream, because a batch has no status for one call. */
 export type Outcome = UnaryResult<unknown>;
+export type Failure = Extract<Outcome, { ok: false }>;
+
+/** The clients that repeat calls in different ways. Python's client wraps Rust's. */
+export type Client = "go" | "rust" | "rutile" | "other";
 
 export interface Exchange {
   readonly call: TikvCall;
   /** The index of the store that it was sent to. */
   readonly store: number;
+  readonly client: Client;
   readonly isBatched: boolean;
   /** Whether its client still waits for the answer. */
   readonly isOpen: () => boolean;
@@ -25,11 +30,24 @@ export type Intercept = (exchange: Exchange) => Promise<Outcome>;
 
 export type Pass = (part: Omit<Exchange, "store" | "send">) => Promise<Outcome>;
 
+/** By the header `user-agent`, which the client's library for gRPC sets. */
+const AGENTS: readonly { readonly pattern: RegExp; readonly client: Client }[] = [
+  { pattern: /\bgrpc-go\//, client: "go" },
+  { pattern: /\btonic\//, client: "rust" },
+  { pattern: /^rutile\b/, client: "rutile" },
+];
+
+export const clientOf = (agent = ""): Client =>
+  AGENTS.find(({ pattern }) => pattern.test(agent))?.client ?? "other";
+
 export const isSuccess = (outcome: Outcome): boolean =>
   outcome.ok && hasSucceeded(outcome.response as object);
 
-export const LOST: Outcome = {
+export const LOST: Failure = {
   ok: false,
   code: UNAVAILABLE,
   message: "the connection to the store was lost (a fault of rutile chaos)",
 };
+
+/** Gives a batched call an empty answer, after which `rutile/client` sends the call alone. */
+export const SEND_ALONE: Failure = { ...LOST };

@@ -3,17 +3,25 @@
  * Other streams, and the traffic between stores, pass unchanged.
  */
 import { connect, type Socket } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { BatchCommandsRequest } from "../../engine/protocol/gen/tikvpb.ts";
 import * as services from "../../engine/protocol/services.ts";
 import { forwarding, type ForwardingPorts } from "../../engine/service/forwarding.ts";
 import { type CallOptions, createGrpcClient, type GrpcClient } from "../../runtime/grpc/client.ts";
 import { choosing, type Handler, type ServerCall } from "../../runtime/grpc/server-call.ts";
 import { createGrpcServer, type GrpcServer } from "../../runtime/grpc/server.ts";
-import { listen, type Listener } from "../../runtime/network/demux.ts";
+import { listen, type Listener, type Listening } from "../../runtime/network/demux.ts";
 import { methodName } from "../../runtime/service/handler.ts";
 import { RunFailure } from "../failure.ts";
 import { BatchStream } from "./batch-stream.ts";
-import { type Exchange, type Intercept, LOST, type Outcome, type Pass } from "./exchange.ts";
+import {
+  clientOf,
+  type Exchange,
+  type Intercept,
+  LOST,
+  type Outcome,
+  type Pass,
+} from "./exchange.ts";
 
 const { TIKV_SERVICE, CHANGE_DATA_SERVICE, HEALTH_SERVICE } = services;
 const OTHERS = [
@@ -29,6 +37,7 @@ const FORWARD_HEADER = "tikv-forwarded-host";
 const HEADERS = [FORWARD_HEADER, "features", "rutile-hops"];
 const MAX_MESSAGE_BYTES = 256 << 20;
 const OWN_CALL: CallOptions = { timeoutMs: 10_000 };
+const LOOK_EVERY_MS = 20;
 
 export class Relay {
   readonly #storePort: number;
@@ -36,7 +45,10 @@ export class Relay {
   readonly #server: GrpcServer;
   readonly #sockets = new Set<Socket>();
   #listener: Listener | undefined;
+  #port: number | undefined;
   #isDown = false;
+  #isClosed = false;
+  #isReopening = false;
 
   constructor(index: number, storePort: number, intercept: Intercept) {
     const store = (this.#store = createGrpcClient(`${HOST}:${storePort}`));
@@ -60,25 +72,47 @@ export class Relay {
   }
 
   async listen(port: number): Promise<void> {
-    const http2 = (socket: Socket): unknown => this.#admit(socket) && this.#server.accept(socket);
-    const peer = (socket: Socket): unknown => this.#admit(socket) && this.#pipe(socket);
-    const listening = await listen({ host: HOST, port }, { http2, peer });
+    this.#port = port;
+    const listening = await this.#bind(port);
     if (!listening.ok) throw new RunFailure(listening.detail);
-    this.#listener = listening.listener;
   }
 
-  /** While the store is down, its clients have no connection. */
+  /**
+   * While the store is down, its address refuses connections. After `setDown(false)` that lasts
+   * until the store listens again.
+   */
   setDown(isDown: boolean): void {
-    this.#isDown = isDown;
-    if (!isDown) return;
+    this.#isDown = isDown || this.#isClosed;
+    if (!this.#isDown) return void this.#reopen();
+    this.#listener?.stop();
+    this.#listener = undefined;
     for (const socket of this.#sockets) socket.destroy();
-    this.#store.close();
+    return this.#store.close();
   }
 
   close(): void {
-    this.#listener?.stop();
+    this.#isClosed = true;
     this.setDown(true);
     void this.#server.close(0);
+  }
+
+  async #bind(port: number): Promise<Listening> {
+    const http2 = (socket: Socket): unknown => this.#admit(socket) && this.#server.accept(socket);
+    const peer = (socket: Socket): unknown => this.#admit(socket) && this.#pipe(socket);
+    const listening = await listen({ host: HOST, port }, { http2, peer });
+    if (listening.ok && this.#isDown) listening.listener.stop();
+    else if (listening.ok) this.#listener = listening.listener;
+    return listening;
+  }
+
+  async #reopen(): Promise<void> {
+    if (this.#isReopening || this.#port === undefined) return;
+    this.#isReopening = true;
+    while (!this.#isDown && this.#listener === undefined) {
+      if (await accepts(this.#storePort)) await this.#bind(this.#port);
+      if (this.#listener === undefined) await sleep(LOOK_EVERY_MS);
+    }
+    this.#isReopening = false;
   }
 
   #admit(socket: Socket): boolean {
@@ -96,6 +130,12 @@ export class Relay {
   }
 }
 
+const accepts = (port: number): Promise<boolean> =>
+  new Promise((resolve) => {
+    const socket = connect({ host: HOST, port }, () => socket.destroy());
+    socket.on("error", () => undefined).once("close", (hadError) => resolve(!hadError));
+  });
+
 function passingHandler(store: GrpcClient): Handler {
   const dial: ForwardingPorts<ServerCall>["dial"] = (call, _, events) =>
     store.stream(call.method, events, optionsOf(call));
@@ -110,7 +150,9 @@ function unaryHandler(store: GrpcClient, pass: Pass): Handler {
     const call = { method: methodName(method.path), request } as services.TikvCall;
     const forward = async (): Promise<Outcome> =>
       client.ended ? LOST : store.unary(method, request, { ...optionsOf(client), signal });
-    const outcome = await pass({ call, isBatched: false, isOpen: () => !client.ended, forward });
+    const sender = clientOf(client.headers["user-agent"]);
+    const isOpen = (): boolean => !client.ended;
+    const outcome = await pass({ call, client: sender, isBatched: false, isOpen, forward });
     if (outcome.ok) client.reply(outcome.response);
     else client.end(outcome.code, outcome.message);
   };

@@ -11,7 +11,7 @@ import { type Acted, Injector } from "../../chaos/faults/injector.ts";
 import { GROUPS, type Kind, KINDS, mixOf, sizeFor } from "../../chaos/faults/kinds.ts";
 import { keyText } from "../../chaos/faults/text.ts";
 import { BatchStream } from "../../chaos/relay/batch-stream.ts";
-import { type Exchange, isSuccess, LOST, type Outcome } from "../../chaos/relay/exchange.ts";
+import { type Client, type Exchange, isSuccess, LOST, type Outcome } from "../../chaos/relay/exchange.ts";
 import { loadSchedule, saveSchedule } from "../../chaos/schedule.ts";
 import { BatchCommandsRequest } from "../../engine/protocol/gen/tikvpb.ts";
 import { TIKV_SERVICE, type TikvCall } from "../../engine/protocol/services.ts";
@@ -22,7 +22,8 @@ const test = suite("chaos/faults");
 
 type Mode = "two-phase" | "async" | "one-phase";
 
-function relayOf(draw: Draw, isBatched = false) {
+function relayOf(draw: Draw, client: Client = "rust") {
+  const isBatched = client === "go";
   const acted: Acted[] = [];
   /** The calls that have reached the store. */
   const arrived: TikvCall[] = [];
@@ -43,6 +44,7 @@ function relayOf(draw: Draw, isBatched = false) {
     return injector.intercept({
       call: made,
       store: 0,
+      client,
       isBatched,
       isOpen: () => true,
       forward,
@@ -131,7 +133,7 @@ test("others can remove the pessimistic locks of a transaction that is cut off",
 test("a batched call that is passed on just after the store's stream has ended fails", async () => {
   let endStream = (): void => undefined;
   let forward: Exchange["forward"] | undefined;
-  const client = { ended: false, connection: { outbox: { unsentBytes: 0 } }, end: () => undefined };
+  const client = { ended: false, headers: {}, connection: { outbox: { unsentBytes: 0 } }, end: () => undefined };
   const store = {
     stream(_: unknown, { ended }: { ended: (status: Outcome) => void }) {
       endStream = () => ended(LOST);
@@ -150,7 +152,7 @@ test("a batched call that is passed on just after the store's stream has ended f
 
 test("a batched commit first loses its stream, and its repeats are undetermined", async () => {
   const lost = fault("lost-answer", "prewrite balance", { moment: "answer" });
-  const { begin, acted } = relayOf(replaying([lost]), true);
+  const { begin, acted } = relayOf(replaying([lost]), "go");
   const txn = begin("one-phase");
   assert.not.ok((await txn.commit("balance")).ok);
   const repeat = await txn.commit("balance");
@@ -173,15 +175,16 @@ test("an attempt that its client has given up does not hide the answer to the re
     injector.intercept({
       call,
       store: 0,
+      client: "other",
       isBatched: false,
       isOpen: () => isOpen,
       forward: () => outcome,
       send: () => outcome,
     });
   await Promise.all([attempt(false, sleep(1, answer)), attempt(true, Promise.resolve(answer))]);
-  assert.is(injector.transactions.unanswered().length, 0);
+  assert.is(injector.traffic.transactions.unanswered().length, 0);
   await attempt(false, Promise.resolve(answer));
-  assert.is(injector.transactions.unanswered().length, 1);
+  assert.is(injector.traffic.transactions.unanswered().length, 1);
 });
 
 test("a late raw write arrives after the next write of its key, and not after its repeat", async () => {
@@ -218,7 +221,7 @@ test("a held prewrite waits for another commit, and the cycle is named write ske
   await second.commit("doctor/bob");
   assert.ok(isSuccess(await held));
   assert.is(acted[0]!.effect(), "it was held until after T2's commit of doctor/bob");
-  assert.equal(injector.transactions.explain(keyText).slice(0, 3), [
+  assert.equal(injector.traffic.transactions.explain(keyText).slice(0, 3), [
     "Possible cause: write skew. T1 and T2 form a cycle, so no serial order explains them:",
     "  T1 read doctor/bob, and did not see that T2 wrote it",
     "  T2 read doctor/ann, and did not see that T1 wrote it",
@@ -242,7 +245,7 @@ test("transactions that do not overlap form no cycle", async () => {
     await txn.scan("doctor/", "doctor0");
     await txn.commit(key);
   }
-  assert.equal(injector.transactions.explain(keyText), []);
+  assert.equal(injector.traffic.transactions.explain(keyText), []);
 });
 
 test("one transaction meets a fault in most seeds, and its retries end", async () => {
@@ -265,7 +268,7 @@ test("the relay remembers a bounded number of transactions", async () => {
     fault("lost-request", site, { number, seconds: 0 }),
   );
   for (let i = 0; i < 5000; i++) await begin("one-phase").commit(`key/${i}`);
-  assert.is(injector.transactions.unanswered().length, 4096);
+  assert.is(injector.traffic.transactions.unanswered().length, 4096);
 });
 
 test("a saved schedule loads, and a damaged one is refused", () => {

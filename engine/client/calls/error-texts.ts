@@ -40,6 +40,14 @@ export function keyOfLostLock(text: string): Key | undefined {
   return key as Key | undefined;
 }
 
+/**
+ * Only the relay of `rutile chaos` sends this, with the status of a lost connection. It would fail
+ * every repeat of the call, so the client need not wait for its timeout.
+ */
+export const OUTAGE_OUTLASTS_CALL =
+  "the connection to the store was lost until the call's timeout (a fault of rutile chaos)";
+export const outlastsCall: Test = (text) => text === OUTAGE_OUTLASTS_CALL;
+
 // The texts of PD.
 export const isNotPdLeader: Test = (text) => /not? leader/.test(text);
 /** Stores have their own text for it. */

@@ -7,6 +7,7 @@ import { isOverloadReason } from "../../protocol/overload.ts";
 import type { TikvReply } from "../../protocol/services.ts";
 import type { Backoff, BackoffClass } from "../calls/backoff.ts";
 import { finalFailure, isFinal, tooLargeFailure } from "../calls/call-errors.ts";
+import { outlastsCall } from "../calls/error-texts.ts";
 import { causedBy, ClientError } from "../errors.ts";
 import type { LeaderSearches } from "./leader-searches.ts";
 import type { Answer, CallFailure } from "../ports.ts";
@@ -69,6 +70,10 @@ export class RouteErrors {
     }
     if (reason === "lost") backoff.sent.uncertain = true;
     const because = `${this.#nameOf(route)}: ${message}`;
+    if (outlastsCall(message) && backoff.deadlineMs < Infinity) {
+      backoff.noteFailure(because);
+      backoff.giveUp();
+    }
     if (isAbandoned) await backoff.wait("store_rpc", because);
     else await this.#awaitLeader(backoff, route, options, "store_rpc", because);
   }

@@ -1,11 +1,19 @@
 /** What the relay has seen of the latest transactions, and the cycles among them. */
-import { inRange, type Key, keyAfter } from "../../engine/base/bytes.ts";
-import { MAX_TIMESTAMP } from "../../engine/base/timestamp.ts";
-import type { KeyRange } from "../../engine/base/range.ts";
-import { Op, type ScanResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
-import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
-import type { Request } from "../../sim/frontends/simulation/calls/requests.ts";
-import * as graphs from "../../simhost/simulation/report/dependencies.ts";
+import { inRange, type Key, keyAfter } from "../../../engine/base/bytes.ts";
+import { PREFIX_BYTES } from "../../../engine/base/keyspace.ts";
+import { MAX_TIMESTAMP } from "../../../engine/base/timestamp.ts";
+import type { KeyRange } from "../../../engine/base/range.ts";
+import {
+  APIVersion,
+  type Context,
+  Op,
+  type ScanResponse,
+} from "../../../engine/protocol/gen/kvrpcpb.ts";
+import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
+import type { Request } from "../../../sim/frontends/simulation/calls/requests.ts";
+import * as graphs from "../../../simhost/simulation/report/dependencies.ts";
+import { remember } from "./bounded.ts";
+import { valueOf } from "./sorts.ts";
 
 /** Mutable. */
 export interface Transaction {
@@ -20,6 +28,11 @@ export interface Transaction {
   /** The number of requests by which it may have committed. */
   attempts: number;
   hasRead?: boolean;
+  hasDeleted?: boolean;
+  /** The beginning of the first value that it writes. */
+  firstValue?: string;
+  /** The length of the keyspace's prefix in each key. */
+  readonly prefixBytes: number;
   /** Whether another client has asked for its status, and so may remove its locks. */
   wasChecked?: boolean;
   wasHeld?: boolean;
@@ -27,17 +40,16 @@ export interface Transaction {
   readonly writes: Set<Key>;
 }
 
-const MAX_TRANSACTIONS = 4096;
+/** Clients send these calls about a transaction that is not theirs. */
+const ABOUT_OTHERS = new Set<TikvCall["method"]>([
+  "KvResolveLock",
+  "KvCleanup",
+  "KvCheckTxnStatus",
+  "KvCheckSecondaryLocks",
+]);
 const MAX_COMMITTED = 500;
 /** Further reads and writes of a transaction are not recorded. */
 const MAX_KEYS = 64;
-
-/** Sets an entry, and drops the oldest one beyond `limit`. */
-export function remember<K, V>(map: Map<K, V>, key: K, value: V, limit: number): V {
-  map.set(key, value);
-  if (map.size > limit) map.delete(map.keys().next().value as K);
-  return value;
-}
 
 export class Transactions {
   readonly #recent = new Map<bigint, Transaction>();
@@ -48,16 +60,17 @@ export class Transactions {
   of(call: TikvCall): Transaction | undefined {
     const checked = call.method === "KvCheckTxnStatus" && this.#recent.get(call.request.lockTs);
     if (checked) checked.wasChecked = true;
-    // Other clients send these about a transaction that is not theirs.
-    if (/Resolve|Cleanup|Check/.test(call.method)) return undefined;
-    const fields = call.request as { startVersion?: bigint; version?: bigint };
+    if (ABOUT_OTHERS.has(call.method)) return undefined;
+    const fields = call.request as { startVersion?: bigint; version?: bigint; context?: Context };
     const startTs = fields.startVersion ?? fields.version;
     if (typeof startTs !== "bigint" || startTs === MAX_TIMESTAMP) return undefined;
-    const txn = this.#recent.get(startTs) ?? this.#begin(startTs);
+    const txn = this.#recent.get(startTs) ?? this.#begin(startTs, fields.context);
     if (call.method === "KVPessimisticRollback" && txn.wasChecked === true) return undefined;
     if (call.method !== "KvPrewrite") return txn;
     const { primaryLock, tryOnePc, useAsyncCommit, mutations } = call.request;
     txn.primary = primaryLock;
+    txn.firstValue ??= valueOf(call.request);
+    txn.hasDeleted ||= mutations.some(({ op }) => op === Op.Del);
     txn.commitsByPrewrite = tryOnePc || useAsyncCommit;
     const written = mutations.filter(({ op }) => op !== Op.Lock && op !== Op.CheckNotExists);
     for (const { key } of written) if (txn.writes.size < MAX_KEYS) txn.writes.add(key);
@@ -67,7 +80,7 @@ export class Transactions {
   /** For a request that the store has carried out. */
   noteSuccess(txn: Transaction, call: TikvCall, request: Request, response: unknown): void {
     const reply = { method: call.method, response } as TikvReply;
-    txn.hasRead ||= /read|scan|lock/.test(request.kind);
+    txn.hasRead ||= ["read", "scan", "lock"].includes(request.kind);
     if (call.method === "KvCommit") this.#commit(txn, call.request.commitVersion);
     else if (reply.method === "KvPrewrite") {
       const { onePcCommitTs, minCommitTs } = reply.response;
@@ -96,17 +109,26 @@ export class Transactions {
       .filter((one) => one !== undefined)
       .sort((a, b) => a.length - b.length);
     if (cycle === undefined) return [];
+    const withoutPrefix = (key: Key): string => keyText(key.slice(all[0]!.prefixBytes) as Key);
     const hasWritten = ({ writes }: Transaction, key: Key): boolean => writes.has(key);
     return [
-      ...graphs.explainCycle(cycle, ({ name }) => name, keyText, hasWritten),
+      ...graphs.explainCycle(cycle, ({ name }) => name, withoutPrefix, hasWritten),
       "  To prevent this, lock the keys that a decision depends on, or write a common key.",
     ];
   }
 
-  #begin(startTs: bigint): Transaction {
+  #begin(startTs: bigint, context: Context | undefined): Transaction {
+    const prefixBytes = context?.apiVersion === APIVersion.V2 ? PREFIX_BYTES : 0;
     const name = `T${++this.#count}`;
-    const txn: Transaction = { name, startTs, attempts: 0, reads: [], writes: new Set() };
-    return remember(this.#recent, startTs, txn, MAX_TRANSACTIONS);
+    const txn: Transaction = {
+      name,
+      startTs,
+      prefixBytes,
+      attempts: 0,
+      reads: [],
+      writes: new Set(),
+    };
+    return remember(this.#recent, startTs, txn);
   }
 
   #commit(txn: Transaction, commitTs: bigint): void {

@@ -1,6 +1,7 @@
 /** Kills, restarts and pauses nodes, just before a request arrives or before its answer leaves. */
-import type { Node } from "../cluster/cluster.ts";
-import { isSuccess, LOST } from "../relay/exchange.ts";
+import type { Node } from "../../cluster/cluster.ts";
+import { isSuccess, LOST } from "../../relay/exchange.ts";
+import { CATALOG } from "../catalog.ts";
 import type { Act, Action } from "./action.ts";
 
 /** Elections and the clients' back-off go on for about this long after a node is back. */
@@ -9,8 +10,9 @@ const RECOVERY_MS = 2000;
 /** The nodes, and their name in a report. */
 async function chooseNodes({ fault, target, cluster }: Action): Promise<[readonly Node[], string]> {
   const { stores, members } = cluster;
-  if (fault.kind === "blackout") return [[...members, ...stores], "all nodes were"];
-  const isPd = fault.kind.startsWith("pd-");
+  const which = CATALOG[fault.kind].stops!.nodes;
+  if (which === "both") return [[...members, ...stores], "all nodes were"];
+  const isPd = which === "members";
   const nodes = isPd ? members : stores;
   if (fault.variant === "all") return [nodes, isPd ? "all members of PD were" : "all stores were"];
   const leader = isPd
@@ -24,13 +26,14 @@ async function chooseNodes({ fault, target, cluster }: Action): Promise<[readonl
   return [[next], isPd ? "a follower of PD was" : "another store was"];
 }
 
-export const nodeFault: Act = async (action) => {
+export const stopNodes: Act = async (action) => {
   const { fault, target, cluster, time, forward, deliver, wait, record, background } = action;
   const answer = fault.moment === "answer" ? await deliver() : undefined;
   const [nodes, who] = await chooseNodes(action);
   if (nodes.length === 0) return answer ?? forward();
-  const isPause = fault.kind.endsWith("-pause");
-  const isKill = !isPause && !fault.kind.endsWith("-restart");
+  const { how } = CATALOG[fault.kind].stops!;
+  const isPause = how === "pause";
+  const isKill = how === "kill";
   const hasItsStore = nodes.includes(cluster.stores[target.exchange.store]!);
   const verb = isPause ? "paused" : isKill ? "killed, and down" : "shut down, and down";
   const result = answer && (isSuccess(answer) ? "had carried it out" : "had not carried it out");
@@ -40,7 +43,7 @@ export const nodeFault: Act = async (action) => {
     for (const { process } of nodes) process?.setPaused(isPaused);
   };
   if (isPause) setPaused(true);
-  const stopped = isPause ? Promise.resolve() : cluster.stop(nodes, isKill ? "kill" : "stop");
+  const stopped = isPause ? Promise.resolve() : cluster.stop(nodes, how);
   const back = stopped.then(() => wait(() => (isPause ? setPaused(false) : cluster.start(nodes))));
   background(time.during(back, RECOVERY_MS));
   // A store that shuts down still answers.

@@ -1,11 +1,13 @@
 /** The faults that wait for their time to end, or for another request. */
-import { inRange, type Key } from "../../engine/base/bytes.ts";
-import { type Fault, isRead, type Target, type Variant } from "./choices.ts";
+import { inRange, type Key } from "../../../engine/base/bytes.ts";
+import type { Variant } from "../catalog.ts";
+import type { Fault } from "../choices.ts";
+import { isRead, isWrite, type Target } from "../traffic/targets.ts";
 
 type End = (other?: Target) => Promise<unknown>;
 
 export class Waits {
-  readonly #all = new Map<End, readonly [Variant, Target]>();
+  readonly #all = new Map<End, { readonly variant: Variant; readonly target: Target }>();
   #isClosed = false;
 
   begin<T>(fault: Fault, target: Target, next: (other?: Target) => T | Promise<T>): Promise<T> {
@@ -18,15 +20,15 @@ export class Waits {
         return result.catch(() => undefined);
       };
       const timer = setTimeout(() => void end(), this.#isClosed ? 0 : fault.seconds * 1000);
-      this.#all.set(end, [fault.variant, target]);
+      this.#all.set(end, { variant: fault.variant, target });
     });
   }
 
   /** For a request that the store has carried out. */
-  async notify(other: Target, hasWritten: boolean): Promise<void> {
-    for (const [end, [variant, target]] of this.#all) {
+  async notify(other: Target): Promise<void> {
+    for (const [end, { variant, target }] of this.#all) {
       if (other.identity === target.identity || (other.txn && other.txn === target.txn)) continue;
-      if (!hasWritten && !(variant === "access" && isRead(other))) continue;
+      if (!isWrite(other) && !(variant === "access" && isRead(other))) continue;
       const needsKey = variant === "key" || variant === "access";
       if (needsKey ? covers(target, other) || covers(other, target) : variant === "write")
         await end(other);

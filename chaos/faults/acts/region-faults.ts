@@ -1,10 +1,10 @@
 /** Changes the region of a request while the request waits. The store then answers it as usual. */
-import type { Key } from "../../engine/base/bytes.ts";
-import { ceilMemcomparable } from "../../engine/base/memcomparable.ts";
-import * as rpc from "../../engine/protocol/gen/kvrpcpb.ts";
+import type { Key } from "../../../engine/base/bytes.ts";
+import { ceilMemcomparable } from "../../../engine/base/memcomparable.ts";
+import * as rpc from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { borderText } from "../text.ts";
+import { contextOf } from "../traffic/targets.ts";
 import type { Act, Action } from "./action.ts";
-import type { Target } from "./choices.ts";
-import { keyText } from "./text.ts";
 
 /** A part of PD's page of a region. */
 interface Region {
@@ -19,9 +19,6 @@ type Change = (action: Action) => Promise<string | undefined>;
 
 const WITHIN_MS = 5000;
 
-export const contextOf = ({ exchange }: Target): rpc.Context | undefined =>
-  (exchange.call.request as { readonly context?: rpc.Context }).context;
-
 export const sortedKeys = (keys: readonly Key[]): readonly Key[] =>
   [...new Set(keys)].sort((a, b) => (a < b ? -1 : 1));
 
@@ -31,7 +28,9 @@ export async function splitAt(action: Action, keys: readonly Key[]): Promise<Key
   const isRawKv = call.method.startsWith("Raw");
   const middle = keys[keys.length >> 1];
   if (!middle) return undefined;
-  const key = isRawKv && action.hasTransactions ? ceilMemcomparable(middle) : middle;
+  // Under API version 2 the store encodes every border.
+  const mustEncode = isRawKv && action.hasTransactions && !action.target.request.prefixBytes;
+  const key = mustEncode ? ceilMemcomparable(middle) : middle;
   const fields = { context: contextOf(action.target), splitKeys: [key], isRawKv };
   const sent = await send({ method: "SplitRegion", request: rpc.SplitRegionRequest.make(fields) });
   return sent.ok && (sent.response as rpc.SplitRegionResponse).regions.length > 1 ? key : undefined;
@@ -44,7 +43,7 @@ const splitWithin: Change = async (action) => {
   const { pairs, kvs } = (scan?.ok ? scan.response : {}) as Record<string, readonly rpc.KvPair[]>;
   const found = (pairs ?? kvs ?? []).map(({ key }) => key);
   const border = await splitAt(action, sortedKeys([...request.keys, ...found]));
-  return border && `its region split at ${keyText(border)}`;
+  return border && `its region split at ${borderText(action.target, border)}`;
 };
 
 const regionOf = ({ cluster, target }: Action): Promise<Region | undefined> =>

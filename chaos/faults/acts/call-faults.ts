@@ -2,49 +2,42 @@
  * The faults that lose, delay or refuse a request, or act as another client would. Every success
  * and all data that a client gets come from a store.
  */
-import { MAX_TIMESTAMP } from "../../engine/base/timestamp.ts";
-import * as errors from "../../engine/protocol/gen/errorpb.ts";
-import * as rpc from "../../engine/protocol/gen/kvrpcpb.ts";
-import { TIKV_SERVICE } from "../../engine/protocol/services.ts";
-import { isSuccess, LOST, type Outcome } from "../relay/exchange.ts";
-import type { Act, Action, Cut } from "./action.ts";
-import { isRead, lockedKeys, type Target } from "./choices.ts";
-import { contextOf, sortedKeys, splitAt } from "./region-faults.ts";
-import { describeTarget, keyText } from "./text.ts";
+import { MAX_TIMESTAMP } from "../../../engine/base/timestamp.ts";
+import * as errors from "../../../engine/protocol/gen/errorpb.ts";
+import * as rpc from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { isSuccess, LOST, type Outcome } from "../../relay/exchange.ts";
+import { borderText, describeTarget } from "../text.ts";
+import { contextOf, isRead, type Target } from "../traffic/targets.ts";
+import type { Act, Action } from "./action.ts";
+import type { CutOptions } from "./cuts.ts";
+import { sortedKeys, splitAt } from "./region-faults.ts";
+import { regionError, storeError } from "./repeats.ts";
 
 /** The usual life of a lock that nobody releases. */
 const LOCK_MS = 3000;
 
-function regionError({ exchange }: Target, fields: Partial<errors.Error>): Outcome {
-  const { make } = TIKV_SERVICE.methods[exchange.call.method].response;
-  const error = errors.Error.make({ message: "a fault of rutile chaos", ...fields });
-  return { ok: true, response: { ...make(), regionError: error } };
-}
+const policyOf = ({ fault }: Action): CutOptions["policy"] =>
+  fault.kind === "store-error" ? storeError : undefined;
+
+/** How the client's repeats have ended. */
+const repeatsOf = ({ fault }: Action): string =>
+  fault.kind === "store-error" ? "its repeat got an error of the store" : "its repeats failed";
 
 /**
- * The answer to a request that `cut` matches. A broken stream would fail other calls too, so the
- * repeats of a batched write get `UndeterminedResult`, which claims nothing.
+ * Fails the request and its repeats, and returns the answer to the request. If a transaction writes
+ * in an outage, all its later requests fail too.
  */
-export function refuse(cut: Cut, target: Target): Outcome {
-  const isRepeat = cut.broken.has(target.identity);
-  cut.broken.add(target.identity);
-  cut.failures += 1;
-  if (!isRepeat || !target.exchange.isBatched || isRead(target)) return LOST;
-  return regionError(target, { undeterminedResult: errors.UndeterminedResult.make() });
+function cutOff(action: Action): Outcome {
+  const { target, cut, expireLocks, time } = action;
+  const { txn, identity, commits } = target;
+  const policy = policyOf(action);
+  const isWhole = txn !== undefined && !isRead(target) && policy === undefined;
+  const matches = (other: Target): boolean =>
+    isWhole ? other.txn === txn : other.identity === identity;
+  if (commits) expireLocks();
+  else if (isWhole) time.extend(LOCK_MS);
+  return cut({ matches, isWhole, policy }).refuse(target)!;
 }
-
-/** Fails the request and its repeats. If a transaction writes, all its later requests fail too. */
-function cutOff({ target, cut, time }: Action): Cut {
-  const { txn, identity } = target;
-  const isWhole = txn !== undefined && !isRead(target);
-  const made = cut((other) => (isWhole ? other.txn === txn : other.identity === identity));
-  refuse(made, target);
-  if (isWhole) time.extend(LOCK_MS);
-  return made;
-}
-
-const attempts = ({ failures }: Cut): string =>
-  failures === 1 ? "1 attempt failed" : `${failures} attempts failed`;
 
 const endOf = ({ txn }: Target): string =>
   txn!.commitTs === undefined ? "it did not commit" : "it committed";
@@ -56,22 +49,19 @@ export const lostAnswer: Act = async (action) => {
   const { target, deliver, record } = action;
   const outcome = await deliver();
   if (!isSuccess(outcome)) return outcome;
-  const cut = cutOff(action);
   if (target.commits) record(() => "");
   else if (target.txn) record(() => `it was cut off with its locks in place, and ${endOf(target)}`);
-  else record(() => `this write took effect, but its answer was lost, and ${attempts(cut)}`);
-  return LOST;
+  else record(() => `this write took effect, but its answer was lost, and ${repeatsOf(action)}`);
+  return cutOff(action);
 };
 
 export const lostRequest: Act = (action) => {
-  const cut = cutOff(action);
-  action.record(() => `it did not reach the store, and ${attempts(cut)}`);
-  return LOST;
+  action.record(() => `it did not reach the store, and ${repeatsOf(action)}`);
+  return cutOff(action);
 };
 
 export const late: Act = (action) => {
   const { fault, wait, deliver, record, background } = action;
-  if (fault.variant === "access") cutOff(action);
   let arrival = "was still on its way at the end";
   record(() => `this attempt failed for the client, and ${arrival}`);
   const arrive = async (other: Target | undefined): Promise<void> => {
@@ -81,7 +71,7 @@ export const late: Act = (action) => {
     arrival = `arrived ${when}; the store ${outcome.ok ? effect : "gave no answer"}`;
   };
   background(wait(arrive));
-  return LOST;
+  return fault.variant === "access" ? cutOff(action) : LOST;
 };
 
 export const repeatedWrite: Act = async ({ deliver, wait, record, time }) => {
@@ -98,13 +88,13 @@ export const partialBatch: Act = async (action) => {
   const keys = sortedKeys(target.request.keys);
   const border = await time.during(splitAt(action, keys));
   if (border === undefined) return forward();
-  const made = cut(
-    ({ exchange: { call }, request }) =>
-      call.method === target.exchange.call.method &&
-      request.keys.includes(keys.at(-1)!) &&
-      request.keys.every((key) => key >= border),
-  );
-  record(() => `a split divided it at ${keyText(border)}, and ${attempts(made)} for the last part`);
+  const matches = ({ exchange: { call }, request }: Target): boolean =>
+    call.method === target.exchange.call.method &&
+    request.keys.includes(keys.at(-1)!) &&
+    request.keys.every((key) => key >= border);
+  const made = cut({ matches, isWhole: false, policy: policyOf(action) });
+  const part = (): string => (made.failures > 0 ? ", and the last part failed" : "");
+  record(() => `a split divided it at ${borderText(target, border)}${part()}`);
   return forward();
 };
 
@@ -119,7 +109,7 @@ export const hold: Act = async ({ fault, forward, wait, record, time }) => {
 };
 
 /** Does what a client does that has met one of the transaction's locks and finds it expired. */
-export const rollback: Act = async ({ target, forward, record, time }) => {
+export const rollback: Act = async ({ target, forward, record, noteSeen }) => {
   const { exchange, txn } = target;
   const context = contextOf(target);
   const { startTs, primary } = txn!;
@@ -129,27 +119,31 @@ export const rollback: Act = async ({ target, forward, record, time }) => {
   const action = status.ok && (status.response as rpc.CheckTxnStatusResponse).action;
   if (action !== rpc.Action.TTLExpireRollback) return forward();
   record(() => `another client took its locks for expired, and rolled it back: ${endOf(target)}`);
-  time.extend(500);
+  noteSeen();
   const request = rpc.ResolveLockRequest.make({ context, startVersion: startTs });
   await exchange.send({ method: "KvResolveLock", request });
   return forward();
 };
 
 /** A leader keeps pessimistic locks in memory, and its successor may lack them. */
-export const lostLock: Act = async ({ target, forward, wait, record, time }) => {
+export const lostLock: Act = async ({ target, forward, wait, record, noteSeen, time }) => {
   const { call, send } = target.exchange;
   const { context, startVersion, forUpdateTs } = call.request as rpc.PrewriteRequest;
-  const keys = lockedKeys(target);
+  const keys = target.lockedKeys;
   const request = rpc.PessimisticRollbackRequest.make({ context, startVersion, forUpdateTs, keys });
   if (!isSuccess(await send({ method: "KVPessimisticRollback", request }))) return forward();
   let when = "";
   record(() => `it arrived${when} with its pessimistic locks lost, and ${endOf(target)}`);
   when = await time.during(wait(after));
-  return forward();
+  const outcome = await forward();
+  if (outcome.ok && (outcome.response as rpc.PrewriteResponse).errors.length > 0) noteSeen();
+  return outcome;
 };
 
-export const busy: Act = ({ target, record, time }) => {
+export const busy: Act = ({ target, record, noteSeen, time }) => {
   record(() => "the store was busy, and refused it");
-  time.extend(target.exchange.isBatched || target.request.kind === "commit" ? 2000 : 200);
+  // Rust's client passes the refusal on to the program. The others pause, and repeat the call.
+  if (target.exchange.client === "rust") noteSeen();
+  else time.extend(2000);
   return regionError(target, { serverIsBusy: errors.ServerIsBusy.make({ reason: "busy" }) });
 };

@@ -1,17 +1,10 @@
 /** What a fault can do while it acts on a request. */
-import type { Cluster } from "../cluster/cluster.ts";
-import type { Outcome } from "../relay/exchange.ts";
-import type { Fault, Target } from "./choices.ts";
-import type { FaultTime } from "./fault-time.ts";
-
-/** Mutable. Requests that fail without reaching the store. */
-export interface Cut {
-  readonly matches: (target: Target) => boolean;
-  readonly untilMs: number;
-  /** The identities of those that have had a broken connection. */
-  readonly broken: Set<string>;
-  failures: number;
-}
+import type { Cluster } from "../../cluster/cluster.ts";
+import type { Outcome } from "../../relay/exchange.ts";
+import type { Fault } from "../choices.ts";
+import type { FaultTime } from "../fault-time.ts";
+import type { Target } from "../traffic/targets.ts";
+import type { Cut, CutOptions } from "./cuts.ts";
 
 export interface Action {
   readonly fault: Fault;
@@ -24,10 +17,12 @@ export interface Action {
   readonly hasEnded: () => boolean;
   /** Passes the request on as usual. */
   readonly forward: () => Promise<Outcome>;
-  /** Passes it on even if its client has given up. */
+  /** Passes the request on even if its client has given up. */
   readonly deliver: () => Promise<Outcome>;
-  /** Fails the matching requests for the fault's duration. */
-  readonly cut: (matches: Cut["matches"]) => Cut;
+  /** Fails the matching requests until their client has given up. */
+  readonly cut: (options: Omit<CutOptions, "onSeen">) => Cut;
+  /** Lets the locks of the request's transaction expire at once. */
+  readonly expireLocks: () => void;
   /**
    * Waits for the fault's duration, or until the condition in its variant holds. Gives the request
    * that has met the condition. The answer to that request waits for `next`.
@@ -37,6 +32,8 @@ export interface Action {
   readonly background: (work: Promise<unknown>) => void;
   /** Lists the fault as one that has acted. `effect` is asked when the report is written. */
   readonly record: (effect: () => string) => void;
+  /** Counts the call as one that fails for the program. A cut does that itself. */
+  readonly noteSeen: () => void;
 }
 
 export type Act = (action: Action) => Outcome | Promise<Outcome>;

@@ -1,0 +1,90 @@
+/** Names the calls that pass a relay, and tells the program's requests from their repeats. */
+import { createHash } from "node:crypto";
+import type { Key } from "../../../engine/base/bytes.ts";
+import * as rpc from "../../../engine/protocol/gen/kvrpcpb.ts";
+import type { TikvCall } from "../../../engine/protocol/services.ts";
+import * as requests from "../../../sim/frontends/simulation/calls/requests.ts";
+import type { Exchange } from "../../relay/exchange.ts";
+import { MAX_ENTRIES, remember } from "./bounded.ts";
+import type { Transaction, Transactions } from "./transactions.ts";
+
+/** A call that has reached a relay. */
+export interface Target {
+  readonly exchange: Exchange;
+  readonly request: requests.Request;
+  readonly txn: Transaction | undefined;
+  /** Equal for a request and its repeats. */
+  readonly identity: string;
+  /** Whether a transaction commits by this request. */
+  readonly commits: boolean;
+  /** The keys of a prewrite on which its transaction has pessimistic locks. */
+  readonly lockedKeys: readonly Key[];
+}
+
+/** How a schedule names a request. */
+export interface Position {
+  readonly site: string;
+  readonly number: number;
+}
+
+const { DO_PESSIMISTIC_CHECK } = rpc.PrewriteRequest_PessimisticAction;
+/** A request at which no fault begins, but that a cut may fail, such as a heartbeat. */
+const OTHER: requests.Request = { kind: "status check", keys: [], tables: [] };
+
+export const isRead = ({ request }: Target): boolean =>
+  request.kind === "read" || request.kind === "scan";
+
+/** Whether the success of this request changes what others read. */
+export const isWrite = ({ request, commits }: Target): boolean =>
+  commits || request.kind === "write";
+
+/** Whether a result of the program depends on it. None depends on the commit of a secondary key. */
+export const isAwaited = ({ request, commits }: Target): boolean =>
+  request.kind !== "status check" && (request.kind !== "commit" || commits);
+
+export const contextOf = ({ exchange }: Target): rpc.Context | undefined =>
+  (exchange.call.request as { readonly context?: rpc.Context }).context;
+
+export class Targets {
+  readonly #transactions: Transactions;
+  /** The identities of the transactions' latest requests. */
+  readonly #seen = new Map<string, true>();
+  /** By site, the number of its requests. */
+  readonly #numbers = new Map<string, number>();
+
+  constructor(transactions: Transactions) {
+    this.#transactions = transactions;
+  }
+
+  of(exchange: Exchange): Target {
+    const { call } = exchange;
+    const request = requests.requestOf(call) ?? OTHER;
+    const txn = this.#transactions.of(call);
+    const { kind, keys, checksum } = request;
+    const text = `${call.method} ${txn?.startTs} ${checksum} ${keys.join()}`;
+    const identity = text.length > 200 ? createHash("sha256").update(text).digest("base64") : text;
+    const isPrimary = kind === "commit" && keys.some((key) => key === txn?.primary);
+    const commits = txn?.commitsByPrewrite === true ? kind === "prewrite" : isPrimary;
+    return { exchange, request, txn, identity, commits, lockedKeys: lockedKeysOf(call) };
+  }
+
+  /** Counts a request of the program. Undefined for a repeat, or if nothing depends on it. */
+  count(target: Target): Position | undefined {
+    const { request, txn, identity } = target;
+    if (!isAwaited(target) || this.#seen.has(identity)) return undefined;
+    // The repeat of a raw request cannot be told from a new one.
+    if (txn !== undefined) remember(this.#seen, identity, true);
+    const named = requests.maskedSiteOf(request) ?? requests.siteOf(request);
+    const hasRoom = this.#numbers.has(named) || this.#numbers.size < MAX_ENTRIES;
+    const site = hasRoom ? named : request.kind;
+    const number = (this.#numbers.get(site) ?? 0) + 1;
+    this.#numbers.set(site, number);
+    return { site, number };
+  }
+}
+
+function lockedKeysOf(call: TikvCall): readonly Key[] {
+  if (call.method !== "KvPrewrite") return [];
+  const { mutations, pessimisticActions: actions } = call.request;
+  return mutations.filter((_, i) => actions[i] === DO_PESSIMISTIC_CHECK).map(({ key }) => key);
+}

@@ -1,0 +1,30 @@
+/** All that the relays have learned about the program from its requests. */
+import { Defects } from "../defects.ts";
+import { Overlaps } from "./overlaps.ts";
+import { Retries } from "./retries.ts";
+import { Tallies } from "./tallies.ts";
+import { type Position, type Target, Targets } from "./targets.ts";
+import { Transactions } from "./transactions.ts";
+
+export class Traffic {
+  readonly transactions: Transactions = new Transactions();
+  readonly targets: Targets = new Targets(this.transactions);
+  readonly retries: Retries = new Retries();
+  readonly overlaps: Overlaps = new Overlaps();
+  readonly tallies: Tallies = new Tallies();
+  readonly defects: Defects = new Defects();
+  /** The number of the program's requests, without repeats. */
+  requests = 0;
+  /** Whether the program or its setup has made a transaction. */
+  hasTransactions = false;
+
+  /** Counts a new request of the program, which `overlaps.end` must follow. Else undefined. */
+  begin(target: Target): Position | undefined {
+    const position = this.targets.count(target);
+    if (position === undefined) return undefined;
+    this.requests += 1;
+    this.overlaps.begin(target);
+    this.tallies.noteRequest(target);
+    return position;
+  }
+}
