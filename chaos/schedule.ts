@@ -5,7 +5,7 @@ import { problemOf } from "../runtime/problem.ts";
 import type { Size } from "./cluster/cluster.ts";
 import { RunFailure } from "./failure.ts";
 import { CATALOG } from "./faults/catalog.ts";
-import type { Fault } from "./faults/choices.ts";
+import { type Fault, MAX_FAULTS } from "./faults/choices.ts";
 import { KINDS } from "./faults/kinds.ts";
 
 export interface Schedule extends Size {
@@ -13,8 +13,6 @@ export interface Schedule extends Size {
 }
 
 const FORMAT = "rutile chaos 1";
-/** Later faults of a run are counted, but not saved. */
-export const MAX_FAULTS = 10_000;
 const MAX_FILE_BYTES = 16 << 20;
 const MAX_SECONDS = 600;
 

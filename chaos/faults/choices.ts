@@ -1,6 +1,5 @@
 /** A fault as a schedule stores it, and the choice in the catalog that it names. */
 import { CATALOG, type Choice, type Kind, type Moment, type Variant } from "./catalog.ts";
-import { KINDS } from "./kinds.ts";
 import type { Target } from "./traffic/targets.ts";
 
 export interface Fault {
@@ -15,6 +14,9 @@ export interface Fault {
   readonly seconds: number;
 }
 
+/** Later faults of a run are counted, but not saved. */
+export const MAX_FAULTS = 10_000;
+
 /** 0 if the choice is impossible at this request. */
 export const weightAt = ({ weight, at }: Choice, target: Target): number =>
   weight * Number(at(target));
@@ -24,23 +26,3 @@ export const choiceOf = ({ kind, moment, variant }: Fault, target: Target): Choi
   CATALOG[kind].choices.find(
     (one) => one.moment === moment && one.variant === variant && weightAt(one, target) > 0,
   );
-
-type Row = readonly [
-  Kind,
-  Moment,
-  Variant,
-  number,
-  Choice,
-  (readonly number[] | ((target: Target) => number[]))?,
-];
-export const CHOICES: readonly Row[] = KINDS.flatMap((kind) =>
-  CATALOG[kind].choices.map((one): Row => [
-    kind,
-    one.moment,
-    one.variant,
-    one.weight,
-    one,
-    one.seconds ?? [0],
-  ]),
-);
-export const weightOf = (row: Row, target: Target): number => weightAt(row[4], target);

@@ -1,6 +1,7 @@
 /**
  * Notices when a client meets the cause of a defect in docs/reference/client-defects.md. The relay
- * cannot see what the client then tells the program, so a report only says that it may be the cause.
+ * cannot see what the client then tells the program, so a report only says that it may be the
+ * cause.
  */
 import * as rpc from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { ResponseFields } from "../../sim/frontends/simulation/calls/requests.ts";
@@ -65,7 +66,7 @@ export class Defects {
   noteAnswer(target: Target, outcome: Outcome): void {
     const { client, call } = target.exchange;
     this.#clients.add(client);
-    if (!outcome.ok || client === "go" || client === "rutile") return;
+    if (!outcome.ok || (client !== "rust" && client !== "java")) return;
     const status = outcome.response as Partial<rpc.CheckTxnStatusResponse>;
     if (this.#hasCutAsynchronous && status.lockInfo?.useAsyncCommit === true)
       this.#met.add("asynchronousCommit");

@@ -10,7 +10,8 @@
  *   time of all faults grows only with the logarithm of the number of requests.
  * - A share of the time that the program has spent since its previous request, for long runs.
  * - An opening for the first few requests, so that a short program meets costly faults too.
- * - A bonus for the first requests of a new sort (`traffic/sorts.ts`). It is the steady parts of all
+ * - A bonus for the first requests of a new sort (`traffic/sorts.ts`). It is the steady parts of
+ * all
  *   requests since the previous new sort. So a refund after a hundred orders gets a large bonus,
  *   while a fixture in which every key looks new gets small ones.
  *
@@ -185,7 +186,7 @@ class Allowances {
     if (position <= 0) return { ms: 0, isNew: false };
     const openingMs = OPENING_MS * OPENING_DECAY ** (position - 1);
     // In a fixture whose keys all look new, the bonus is only the request's own steady part.
-    const isNew = bonusMs > steadyMs;
+    const isNew = bonusMs > steadyMs || position <= NEW_REQUESTS;
     return { ms: steadyMs + shareMs + openingMs + bonusMs, isNew };
   }
 }

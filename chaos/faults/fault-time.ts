@@ -2,34 +2,22 @@
  * The clock of a run, and for how long faults have disturbed the run. Overlapping faults count
  * once. The clock leaves out the time in which the command stood still, as after Ctrl-Z.
  */
-
-const TICK_MS = 250;
-/** A longer time between two looks at the clock is a suspension, and counts as only this long. */
-const MAX_STEP_MS = 2000;
+import { awakeMs } from "../clock.ts";
 
 export class FaultTime {
-  #ticker: NodeJS.Timeout | undefined;
-  #lookedAtMs = performance.now();
-  #elapsedMs = 0;
+  #startMs = awakeMs();
   #spentMs = 0;
   #countedToMs = 0;
   #untilMs = 0;
   #active = 0;
 
+  /** Called before the first fault. */
   start(): void {
-    this.#lookedAtMs = performance.now();
-    this.#ticker ??= setInterval(() => this.#count(), TICK_MS).unref();
-  }
-
-  stop(): void {
-    clearInterval(this.#ticker);
+    this.#startMs = awakeMs();
   }
 
   get elapsedMs(): number {
-    const nowMs = performance.now();
-    this.#elapsedMs += Math.min(MAX_STEP_MS, nowMs - this.#lookedAtMs);
-    this.#lookedAtMs = nowMs;
-    return this.#elapsedMs;
+    return awakeMs() - this.#startMs;
   }
 
   /** The time in which no fault has disturbed the program. */

@@ -2,8 +2,7 @@
 import type { Cluster } from "../cluster/cluster.ts";
 import type { Undecided } from "../cluster/locks.ts";
 import type { Intercept } from "../relay/exchange.ts";
-import { MAX_FAULTS } from "../schedule.ts";
-import type { Fault } from "./choices.ts";
+import { type Fault, MAX_FAULTS } from "./choices.ts";
 import type { Coverage } from "./coverage.ts";
 import type { Draw } from "./draws.ts";
 import { type Acted, Injector } from "./injector.ts";
@@ -45,13 +44,16 @@ const CALM_MS = 30_000;
 export class Injection {
   /** For the relays. It passes all calls on unchanged before `start` and after `heal`. */
   readonly intercept: Intercept;
+  readonly #cluster: Cluster;
   readonly #options: InjectionOptions;
   readonly #injector: Injector;
   readonly #faults: Fault[] = [];
   readonly #last: Acted[] = [];
   readonly #counts = new Map<Kind, number>();
+  #callsAtStart = 0;
 
   constructor(cluster: Cluster, options: InjectionOptions) {
+    this.#cluster = cluster;
     this.#options = options;
     this.#injector = new Injector(cluster, (acted) => this.#record(acted));
     this.intercept = this.#injector.intercept;
@@ -59,7 +61,7 @@ export class Injection {
 
   /** The number of requests that have reached a relay since `start`. */
   get requests(): number {
-    return this.#injector.traffic.requests;
+    return this.#calls - this.#callsAtStart;
   }
 
   /** The number of faults that have acted. */
@@ -70,6 +72,7 @@ export class Injection {
   /** Called just before the program starts. */
   start(): void {
     const { draw, timeoutMs } = this.#options;
+    this.#callsAtStart = this.#calls;
     const lastFaultMs = timeoutMs - this.#calmMs;
     this.#injector.start((place) => (place.ownMs < lastFaultMs ? draw?.(place) : undefined));
   }
@@ -109,6 +112,10 @@ export class Injection {
       defects: hasFailed ? this.#injector.traffic.defects.describe() : [],
       coverage: this.#injector.traffic.tallies.coverage,
     };
+  }
+
+  get #calls(): number {
+    return this.#cluster.stores.reduce((sum, { relay }) => sum + (relay?.calls ?? 0), 0);
   }
 
   get #calmMs(): number {

@@ -20,7 +20,7 @@ import type { Fault } from "./choices.ts";
 import type { Draw } from "./draws.ts";
 import { FaultTime } from "./fault-time.ts";
 import { describeEffect, describeTarget } from "./text.ts";
-import { type Position, type Target } from "./traffic/targets.ts";
+import type { Position, Target } from "./traffic/targets.ts";
 import { Traffic } from "./traffic/traffic.ts";
 import type { Transaction } from "./traffic/transactions.ts";
 
@@ -59,9 +59,7 @@ export class Injector {
   /** Ends all faults: late writes arrive, and nodes run again. */
   async heal(): Promise<void> {
     this.#draw = undefined;
-    this.#cuts.clear();
     this.#waits.close();
-    this.time.stop();
     await this.#running.ended();
   }
 
@@ -80,7 +78,7 @@ export class Injector {
   };
 
   async #handle(target: Target): Promise<Outcome> {
-    const refusal = this.#cuts.refuse(target);
+    const refusal = this.#cuts.refuse(target, this.time.elapsedMs);
     if (refusal !== undefined) return refusal;
     const hold = target.txn && this.#running.holdOf(target.identity);
     if (hold !== undefined) await hold;

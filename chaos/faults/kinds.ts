@@ -8,7 +8,12 @@ type Groups = Readonly<Record<Group, readonly Kind[]>>;
 export const KINDS: readonly Kind[] = Object.keys(CATALOG) as Kind[];
 
 /** `--faults` takes kinds and groups. */
-export const GROUPS = Object.groupBy(KINDS, (kind) => CATALOG[kind].group) as Groups;
+export const GROUPS = Object.fromEntries(
+  KINDS.map((kind) => CATALOG[kind].group).map((group) => [
+    group,
+    KINDS.filter((kind) => CATALOG[kind].group === group),
+  ]),
+) as unknown as Groups;
 
 /** The kinds that all tested clients hide from a program. */
 export const ABSORBED: readonly Kind[] = ["split", "merge", "move", "new-leader", "hold"];

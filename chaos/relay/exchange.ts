@@ -9,7 +9,7 @@ export type Outcome = UnaryResult<unknown>;
 export type Failure = Extract<Outcome, { ok: false }>;
 
 /** The clients that repeat calls in different ways. Python's client wraps Rust's. */
-export type Client = "go" | "rust" | "rutile" | "other";
+export type Client = "go" | "rust" | "java" | "rutile" | "other";
 
 export interface Exchange {
   readonly call: TikvCall;
@@ -34,6 +34,7 @@ export type Pass = (part: Omit<Exchange, "store" | "send">) => Promise<Outcome>;
 const AGENTS: readonly { readonly pattern: RegExp; readonly client: Client }[] = [
   { pattern: /\bgrpc-go\//, client: "go" },
   { pattern: /\btonic\//, client: "rust" },
+  { pattern: /\bgrpc-java\b/, client: "java" },
   { pattern: /^rutile\b/, client: "rutile" },
 ];
 

@@ -40,6 +40,8 @@ const OWN_CALL: CallOptions = { timeoutMs: 10_000 };
 const LOOK_EVERY_MS = 20;
 
 export class Relay {
+  /** The calls that clients have made, without checks of health. */
+  calls = 0;
   readonly #storePort: number;
   readonly #store: GrpcClient;
   readonly #server: GrpcServer;
@@ -57,8 +59,11 @@ export class Relay {
       this.#isDown
         ? LOST
         : store.unary<unknown, unknown>(TIKV_SERVICE.methods[method], request, OWN_CALL);
-    const pass: Pass = (part) => intercept({ ...part, store: index, send });
-    const unchanged = passingHandler(store);
+    const pass: Pass = (part) => {
+      this.calls += 1;
+      return intercept({ ...part, store: index, send });
+    };
+    const unchanged = passingHandler(store, () => (this.calls += 1));
     const unary = unaryHandler(store, pass);
     const batches = batchHandler(store, pass);
     const tikv = choosing(({ method, headers }) => {
@@ -66,7 +71,10 @@ export class Relay {
       if (method === TIKV_SERVICE.methods.BatchCommands) return batches;
       return method.clientStreaming || method.serverStreaming ? unchanged : unary;
     });
-    const others = OTHERS.map((service) => ({ service, handler: unchanged }));
+    const others = OTHERS.map((service) => ({
+      service,
+      handler: service === HEALTH_SERVICE ? passingHandler(store) : unchanged,
+    }));
     const served = [{ service: TIKV_SERVICE, handler: tikv }, ...others];
     this.#server = createGrpcServer({ services: served, maxMessageBytes: MAX_MESSAGE_BYTES });
   }
@@ -136,9 +144,11 @@ const accepts = (port: number): Promise<boolean> =>
     socket.on("error", () => undefined).once("close", (hadError) => resolve(!hadError));
   });
 
-function passingHandler(store: GrpcClient): Handler {
-  const dial: ForwardingPorts<ServerCall>["dial"] = (call, _, events) =>
-    store.stream(call.method, events, optionsOf(call));
+function passingHandler(store: GrpcClient, onCall?: () => void): Handler {
+  const dial: ForwardingPorts<ServerCall>["dial"] = (call, _, events) => {
+    onCall?.();
+    return store.stream(call.method, events, optionsOf(call));
+  };
   const ports = { header: FORWARD_HEADER, isMember: () => true, refresh: () => undefined, dial };
   return forwarding(ports, () => HOST);
 }

@@ -1,88 +1,23 @@
 /** The faults of `rutile chaos` against a store that answers every call, without processes. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as assert from "uvu/assert";
-import type { Cluster } from "../../chaos/cluster/cluster.ts";
 import type { Fault } from "../../chaos/faults/choices.ts";
-import { type Draw, drawing, replaying } from "../../chaos/faults/draws.ts";
-import { type Acted, Injector } from "../../chaos/faults/injector.ts";
-import { GROUPS, type Kind, KINDS, mixOf, sizeFor } from "../../chaos/faults/kinds.ts";
+import { replaying } from "../../chaos/faults/draws.ts";
+import { ABSORBED, GROUPS, KINDS, mixOf, parseFaults, sizeFor } from "../../chaos/faults/kinds.ts";
 import { keyText } from "../../chaos/faults/text.ts";
 import { BatchStream } from "../../chaos/relay/batch-stream.ts";
-import { type Client, type Exchange, isSuccess, LOST, type Outcome } from "../../chaos/relay/exchange.ts";
+import { type Exchange, isSuccess, LOST, type Outcome } from "../../chaos/relay/exchange.ts";
 import { loadSchedule, saveSchedule } from "../../chaos/schedule.ts";
 import { BatchCommandsRequest } from "../../engine/protocol/gen/tikvpb.ts";
-import { TIKV_SERVICE, type TikvCall } from "../../engine/protocol/services.ts";
+import { TIKV_SERVICE } from "../../engine/protocol/services.ts";
 import { CALL_FAULT_NAMES, FAULT_NAMES } from "../../sim/frontends/simulation/faults.ts";
 import { suite } from "../harness.ts";
+import { fault, relayOf } from "./mock-relay.ts";
 
 const test = suite("chaos/faults");
-
-type Mode = "two-phase" | "async" | "one-phase";
-
-function relayOf(draw: Draw, client: Client = "rust") {
-  const isBatched = client === "go";
-  const acted: Acted[] = [];
-  /** The calls that have reached the store. */
-  const arrived: TikvCall[] = [];
-  const injector = new Injector({} as Cluster, (one) => acted.push(one));
-  injector.start(draw);
-  let now = 0n;
-  const send = (call: TikvCall): Promise<Outcome> => {
-    arrived.push(call);
-    const response = TIKV_SERVICE.methods[call.method].response.make();
-    if (call.method !== "KvPrewrite") return Promise.resolve({ ok: true, response });
-    const onePcCommitTs = call.request.tryOnePc ? ++now : 0n;
-    const minCommitTs = call.request.useAsyncCommit ? ++now : 0n;
-    return Promise.resolve({ ok: true, response: { ...response, onePcCommitTs, minCommitTs } });
-  };
-  const call = (method: TikvCall["method"], fields: object): Promise<Outcome> => {
-    const made = { method, request: TIKV_SERVICE.methods[method].request.make(fields) } as TikvCall;
-    const forward = (): Promise<Outcome> => send(made);
-    return injector.intercept({
-      call: made,
-      store: 0,
-      client,
-      isBatched,
-      isOpen: () => true,
-      forward,
-      send,
-    });
-  };
-  const begin = (mode: Mode = "two-phase") => {
-    const startVersion = ++now;
-    return {
-      get: (key: string) => call("KvGet", { key, version: startVersion }),
-      scan: (startKey: string, endKey: string) =>
-        call("KvScan", { startKey, endKey, limit: 10, version: startVersion }),
-      rollback: (key: string) => call("KvBatchRollback", { startVersion, keys: [key] }),
-      async commit(key: string): Promise<Outcome> {
-        const prewritten = await call("KvPrewrite", {
-          startVersion,
-          primaryLock: key,
-          mutations: [{ op: 0, key, value: new Uint8Array(1) }],
-          tryOnePc: mode === "one-phase",
-          useAsyncCommit: mode === "async",
-        });
-        if (mode !== "two-phase" || !isSuccess(prewritten)) return prewritten;
-        return call("KvCommit", { startVersion, keys: [key], commitVersion: ++now });
-      },
-    };
-  };
-  return { injector, acted, arrived, call, begin };
-}
-
-const fault = (kind: Kind, site: string, rest: Partial<Fault> = {}): Fault => ({
-  kind,
-  site,
-  number: 1,
-  moment: "request",
-  variant: "time",
-  seconds: 60,
-  ...rest,
-});
 
 test("groups have the simulator's names, except for the faults that it lacks", () => {
   const known: readonly string[] = [...CALL_FAULT_NAMES, ...FAULT_NAMES];
@@ -133,7 +68,12 @@ test("others can remove the pessimistic locks of a transaction that is cut off",
 test("a batched call that is passed on just after the store's stream has ended fails", async () => {
   let endStream = (): void => undefined;
   let forward: Exchange["forward"] | undefined;
-  const client = { ended: false, headers: {}, connection: { outbox: { unsentBytes: 0 } }, end: () => undefined };
+  const client = {
+    ended: false,
+    headers: {},
+    connection: { outbox: { unsentBytes: 0 } },
+    end: () => undefined,
+  };
   const store = {
     stream(_: unknown, { ended }: { ended: (status: Outcome) => void }) {
       endStream = () => ended(LOST);
@@ -148,19 +88,6 @@ test("a batched call that is passed on just after the store's stream has ended f
   stream.receive(BatchCommandsRequest.make({ requests: requests as never, requestIds: [1] }));
   endStream();
   assert.is(await Promise.race([forward!(), sleep(0, "no answer")]), LOST);
-});
-
-test("a batched commit first loses its stream, and its repeats are undetermined", async () => {
-  const lost = fault("lost-answer", "prewrite balance", { moment: "answer" });
-  const { begin, acted } = relayOf(replaying([lost]), "go");
-  const txn = begin("one-phase");
-  assert.not.ok((await txn.commit("balance")).ok);
-  const repeat = await txn.commit("balance");
-  assert.ok(
-    repeat.ok &&
-      JSON.stringify(Object.values(repeat.response as object)[0]).includes("undeterminedResult"),
-  );
-  assert.is(acted[0]!.effect(), "this commit took effect, and its client got an error");
 });
 
 test("an attempt that its client has given up does not hide the answer to the repeat", async () => {
@@ -248,27 +175,72 @@ test("transactions that do not overlap form no cycle", async () => {
   assert.equal(injector.traffic.transactions.explain(keyText), []);
 });
 
-test("one transaction meets a fault in most seeds, and its retries end", async () => {
-  const kinds = ["lost-answer", "lost-request", "cut-off", "busy"] as const;
-  const attempts: number[] = [];
-  for (let seed = 1; seed <= 200; seed++) {
-    const { begin } = relayOf(drawing(seed, { kinds, round: 0 }));
-    for (let attempt = 1; attempts.length < seed; attempt++) {
-      const txn = begin();
-      if (isSuccess(await txn.get("balance")) && isSuccess(await txn.commit("balance")))
-        attempts.push(attempt);
-    }
-  }
-  assert.ok(attempts.filter((count) => count > 1).length > 160);
-  assert.ok(Math.max(...attempts) <= 5, String(Math.max(...attempts)));
-});
-
 test("the relay remembers a bounded number of transactions", async () => {
   const { begin, injector } = relayOf(({ site, number }) =>
     fault("lost-request", site, { number, seconds: 0 }),
   );
   for (let i = 0; i < 5000; i++) await begin("one-phase").commit(`key/${i}`);
   assert.is(injector.traffic.transactions.unanswered().length, 4096);
+});
+
+test("a minus leaves kinds out, from left to right", () => {
+  const kindsOf = (text: string, earlier?: typeof KINDS) => {
+    const selection = parseFaults(text, earlier);
+    return selection.ok ? selection.kinds : selection.unknown;
+  };
+  const others = KINDS.filter((kind) => kind !== "busy");
+  assert.equal(kindsOf("all,-busy"), others);
+  assert.equal(kindsOf("-busy"), others);
+  assert.equal(kindsOf("regions,-regions,split"), ["split"]);
+  assert.equal(kindsOf("-hold", ["hold", "split"]), ["split"]);
+  assert.equal(new Set(kindsOf("absorbed")), new Set(ABSORBED));
+  for (const word of ["", "-", "--busy", "-bussy"]) assert.is(kindsOf(`hold,${word}`), word);
+});
+
+test("every fault that release 0.12.0 could save still loads", () => {
+  const nodes = [...GROUPS.crashes, ...GROUPS.pauses];
+  const saved = {
+    "request time": [
+      "lost-request",
+      "failed-read",
+      "partial-batch",
+      "hold",
+      "rollback",
+      "busy",
+      "split",
+      "merge",
+      "move",
+      "new-leader",
+      "new-pd-leader",
+    ],
+    "answer time": ["lost-answer", "cut-off", "hold"],
+    "request access": ["late-commit", "late-write"],
+    "request key": ["late-write", "hold", "lost-lock"],
+    "answer key": ["repeated-write", "hold"],
+    "request write": ["hold"],
+    "answer write": ["hold"],
+    "request leader": nodes,
+    "answer leader": nodes,
+    "request follower": nodes,
+    "answer follower": nodes,
+    "request all": [...nodes, "blackout"],
+    "answer all": [...nodes, "blackout"],
+  };
+  const faults = Object.entries(saved).flatMap(([words, kinds]) => {
+    const [moment, variant] = words.split(" ");
+    return kinds.map((kind) => fault(kind as never, "read key", { moment, variant } as never));
+  });
+  const directory = mkdtempSync(join(tmpdir(), "rutile-schedule-"));
+  try {
+    const path = join(directory, "schedule.json");
+    writeFileSync(
+      path,
+      JSON.stringify({ format: "rutile chaos 1", stores: 4, members: 3, faults }),
+    );
+    assert.equal(loadSchedule(path).faults, faults);
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
 });
 
 test("a saved schedule loads, and a damaged one is refused", () => {
@@ -278,9 +250,21 @@ test("a saved schedule loads, and a damaged one is refused", () => {
     const schedule = { stores: 3, members: 1, faults: [fault("busy", "read key")] };
     saveSchedule(path, schedule);
     assert.equal(loadSchedule(path), schedule);
-    for (const wrong of [{ kind: "other" }, { variant: "all" }, { seconds: -1 }, { site: 1 }]) {
+    writeFileSync(path, `\uFEFF${readFileSync(path, "utf8")}`);
+    assert.equal(loadSchedule(path), schedule);
+    for (const wrong of [
+      { kind: "toString" },
+      { moment: "answer" },
+      { variant: "all" },
+      { seconds: -1 },
+      { site: 1 },
+      { number: 0.5 },
+    ]) {
       saveSchedule(path, { ...schedule, faults: [fault("busy", "read", wrong as Partial<Fault>)] });
-      assert.throws(() => loadSchedule(path), /fault 1 is not valid/);
+      assert.throws(
+        () => loadSchedule(path),
+        new RegExp(`fault 1 is not valid: "${Object.keys(wrong)[0]}" must`),
+      );
     }
     saveSchedule(path, { ...schedule, stores: 1000 });
     assert.throws(() => loadSchedule(path), /stores must be/);

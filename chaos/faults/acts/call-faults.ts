@@ -32,11 +32,10 @@ function cutOff(action: Action): Outcome {
   const { txn, identity, commits } = target;
   const policy = policyOf(action);
   const isWhole = txn !== undefined && !isRead(target) && policy === undefined;
-  const matches = (other: Target): boolean =>
-    isWhole ? other.txn === txn : other.identity === identity;
+  const scope = isWhole ? txn : (other: Target): boolean => other.identity === identity;
   if (commits) expireLocks();
   else if (isWhole) time.extend(LOCK_MS);
-  return cut({ matches, isWhole, policy }).refuse(target)!;
+  return cut({ scope, policy }).refuse(target)!;
 }
 
 const endOf = ({ txn }: Target): string =>
@@ -88,11 +87,11 @@ export const partialBatch: Act = async (action) => {
   const keys = sortedKeys(target.request.keys);
   const border = await time.during(splitAt(action, keys));
   if (border === undefined) return forward();
-  const matches = ({ exchange: { call }, request }: Target): boolean =>
+  const scope = ({ exchange: { call }, request }: Target): boolean =>
     call.method === target.exchange.call.method &&
     request.keys.includes(keys.at(-1)!) &&
     request.keys.every((key) => key >= border);
-  const made = cut({ matches, isWhole: false, policy: policyOf(action) });
+  const made = cut({ scope, policy: policyOf(action) });
   const part = (): string => (made.failures > 0 ? ", and the last part failed" : "");
   record(() => `a split divided it at ${borderText(target, border)}${part()}`);
   return forward();

@@ -9,13 +9,13 @@
 import { assert } from "../../../engine/base/assert.ts";
 import type { Outcome } from "../../relay/exchange.ts";
 import type { FaultTime } from "../fault-time.ts";
-import { contextOf, isAwaited, type Target } from "../traffic/targets.ts";
+import { isAwaited, type Target } from "../traffic/targets.ts";
+import type { Transaction } from "../traffic/transactions.ts";
 import { type Attempts, outagePolicy, type Policy } from "./repeats.ts";
 
 export interface CutOptions {
-  readonly matches: (target: Target) => boolean;
-  /** Whether it covers a whole transaction. */
-  readonly isWhole: boolean;
+  /** A whole transaction, or the requests that pass a test. */
+  readonly scope: Transaction | ((target: Target) => boolean);
   /** Without it, each call gets the answers of an outage. */
   readonly policy: Policy | undefined;
   /** Called with true at the first failure, and with false if the client outlasts the cut. */
@@ -26,98 +26,102 @@ export interface CutOptions {
 const IDLE_MS = 12_000;
 /** A client that repeats a call for longer than this gets its answer. client-go takes 82 s. */
 const LONGEST_MS = 120_000;
-/** Clients pause for about this long before the next attempt, which is time of the fault. */
+/** After its client has given up, a transaction stays cut off while the client cleans up. */
+const CLEAN_UP_MS = 10_000;
+/** Clients pause for up to this long before the next attempt, which is time of the fault. */
 const PAUSE_MS = 2000;
 
 export class Cut {
   /** The number of attempts that have failed. */
   failures = 0;
+  readonly scope: CutOptions["scope"];
   readonly #options: CutOptions;
   readonly #time: FaultTime;
-  readonly #firstMs: number;
   #lastMs: number;
-  #isOver = false;
+  #endMs: number;
   /** By identity, the calls that their client still repeats. */
   readonly #calls = new Map<string, Attempts>();
 
   constructor(options: CutOptions, time: FaultTime) {
+    this.scope = options.scope;
     this.#options = options;
     this.#time = time;
-    this.#firstMs = this.#lastMs = time.elapsedMs;
+    this.#lastMs = time.elapsedMs;
+    this.#endMs = this.#lastMs + LONGEST_MS;
   }
 
-  get isOver(): boolean {
-    return this.#isOver || this.#time.elapsedMs - this.#lastMs > IDLE_MS;
+  isIdle(nowMs: number): boolean {
+    return nowMs - this.#lastMs > IDLE_MS || (nowMs >= this.#endMs && this.#calls.size === 0);
   }
 
-  /** Undefined if the request is to pass. */
+  /** For a request in its scope. Undefined if the request is to pass. */
   refuse(target: Target): Outcome | undefined {
-    const { matches, isWhole, policy, onSeen } = this.#options;
-    if (this.#isOver || !matches(target)) return undefined;
+    const { policy = outagePolicy(target), onSeen } = this.#options;
     const nowMs = this.#time.elapsedMs;
-    if (nowMs - this.#firstMs > LONGEST_MS) {
-      if (isAwaited(target) && this.#calls.has(target.identity)) onSeen(false);
-      this.#isOver = true;
+    if (nowMs >= this.#endMs) {
+      if (this.#calls.delete(target.identity) && isAwaited(target)) onSeen(false);
       return undefined;
     }
-    const attempts = this.#calls.get(target.identity) ?? firstAttempt(nowMs);
-    const step = (policy ?? outagePolicy(target))(target, attempts, nowMs);
-    if (step.type === "new call" && !isWhole) return undefined;
+    let attempts = this.#calls.get(target.identity) ?? firstAttempt(nowMs);
+    let step = policy(target, attempts, nowMs);
+    if (step.type === "new call") {
+      // Only client-go tells the repeats of two equal calls apart, so its first call fails on.
+      if (!this.#isWhole && target.exchange.client !== "go") this.#giveUp(target, nowMs);
+      if (!this.#isWhole) return undefined;
+      attempts = firstAttempt(nowMs);
+      step = policy(target, attempts, nowMs);
+    }
+    assert(step.type === "fail", "the first attempt of a call fails");
     if (this.failures === 0) onSeen(true);
-    const { outcome, isLast } = step.type === "fail" ? step : this.#restart(target, nowMs);
     this.#count(target, attempts, nowMs);
-    if (isLast) this.#giveUp(target);
+    if (step.isLast) this.#giveUp(target, nowMs);
+    // The pauses of a client double, so the next is about as long as all before it.
     else if (isAwaited(target))
       this.#time.extend(Math.min(PAUSE_MS, 50 + nowMs - attempts.firstMs));
-    return outcome;
+    return step.outcome;
   }
 
-  /** A new call in a transaction that is cut off fails like the first. */
-  #restart(target: Target, nowMs: number): { outcome: Outcome; isLast: boolean } {
-    const step = outagePolicy(target)(target, firstAttempt(nowMs), nowMs);
-    assert(step.type === "fail", "the first attempt of a call fails");
-    return step;
+  get #isWhole(): boolean {
+    return typeof this.scope !== "function";
   }
 
   #count(target: Target, attempts: Attempts, nowMs: number): void {
     attempts.count += 1;
     attempts.longestPauseMs = Math.max(attempts.longestPauseMs, nowMs - attempts.lastMs);
     attempts.lastMs = this.#lastMs = nowMs;
-    if (contextOf(target)?.isRetryRequest !== true) attempts.unmarkedMs = nowMs;
     this.#calls.set(target.identity, attempts);
     this.failures += 1;
   }
 
-  #giveUp(target: Target): void {
+  #giveUp(target: Target, nowMs: number): void {
     this.#calls.delete(target.identity);
+    if (!isAwaited(target)) return;
     // `rutile/client` rolls back nothing that may have committed, and `outcome()` needs the store.
-    const isDecided = target.commits && target.exchange.client === "rutile";
-    this.#isOver = !this.#options.isWhole || (isDecided && this.#calls.size === 0);
+    const isDone = target.commits && target.exchange.client === "rutile" && this.#calls.size === 0;
+    this.#endMs = Math.min(this.#endMs, nowMs + (this.#isWhole && !isDone ? CLEAN_UP_MS : 0));
   }
 }
 
 /** The cuts of a run. */
 export class Cuts {
-  #all: Cut[] = [];
+  readonly #ofTransactions = new WeakMap<Transaction, Cut>();
+  readonly #ofCalls = new Map<Cut, (target: Target) => boolean>();
 
   add(cut: Cut): Cut {
-    this.#all.push(cut);
+    const { scope } = cut;
+    if (typeof scope === "function") this.#ofCalls.set(cut, scope);
+    else this.#ofTransactions.set(scope, cut);
     return cut;
   }
 
   /** Undefined if no cut fails the request. */
-  refuse(target: Target): Outcome | undefined {
-    if (this.#all.length === 0) return undefined;
-    this.#all = this.#all.filter(({ isOver }) => !isOver);
-    for (const cut of this.#all) {
-      const outcome = cut.refuse(target);
+  refuse(target: Target, nowMs: number): Outcome | undefined {
+    for (const [cut, matches] of this.#ofCalls) {
+      if (cut.isIdle(nowMs)) this.#ofCalls.delete(cut);
+      const outcome = this.#ofCalls.has(cut) && matches(target) ? cut.refuse(target) : undefined;
       if (outcome !== undefined) return outcome;
     }
-    return undefined;
-  }
-
-  clear(): void {
-    this.#all = [];
+    return target.txn && this.#ofTransactions.get(target.txn)?.refuse(target);
   }
 }
 
@@ -126,5 +130,4 @@ const firstAttempt = (nowMs: number): Attempts => ({
   firstMs: nowMs,
   lastMs: nowMs,
   longestPauseMs: 0,
-  unmarkedMs: nowMs,
 });

@@ -17,7 +17,7 @@ interface WithLocks {
 }
 
 /** For client-go, a time to live of 0 has another meaning. */
-const EXPIRED = 1n;
+const EXPIRED = 1;
 
 export class ExpiredLocks {
   /** The start timestamps of the transactions. */

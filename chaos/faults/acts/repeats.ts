@@ -9,7 +9,7 @@
 import { OUTAGE_OUTLASTS_CALL } from "../../../engine/client/calls/error-texts.ts";
 import * as errors from "../../../engine/protocol/gen/errorpb.ts";
 import * as rpc from "../../../engine/protocol/gen/kvrpcpb.ts";
-import { TIKV_SERVICE } from "../../../engine/protocol/services.ts";
+import { TIKV_SERVICE, type TikvCall } from "../../../engine/protocol/services.ts";
 import { LOST, type Outcome, SEND_ALONE } from "../../relay/exchange.ts";
 import { contextOf, type Target } from "../traffic/targets.ts";
 
@@ -20,8 +20,6 @@ export interface Attempts {
   lastMs: number;
   /** The longest pause between two attempts. */
   longestPauseMs: number;
-  /** When the last attempt arrived that was not marked as a repeat. */
-  unmarkedMs: number;
 }
 
 export type Step =
@@ -40,12 +38,22 @@ const last = (outcome: Outcome): Step => ({ type: "fail", outcome, isLast: true 
 const RUST_ATTEMPTS = 11;
 /** The pauses after so many attempts take 30 ms together. The later ones would take 1.5 s. */
 const RUST_QUICK_ATTEMPTS = 4;
-/** client-go pauses for at least this long in ten attempts, after which it may drop its mark. */
-const GO_TEN_ATTEMPTS_MS = 6000;
 /** client-go gives up a read or raw write at its first failure after 40 s of pauses. */
 const GO_GIVES_UP_MS = 40_000;
-/** No tested client gives up sooner, unless the relay makes it. */
-const LEAST_REPEATS_MS = 1400;
+/** The attempts themselves take time too, and much of it on a busy machine. */
+const GO_HAS_GIVEN_UP_MS = 70_000;
+/** client-go marks its repeats, but builds these requests anew after each lookup of the region. */
+const GO_UNMARKED: readonly TikvCall["method"][] = [
+  "KvBatchGet",
+  "KvScan",
+  "RawBatchGet",
+  "RawBatchPut",
+  "RawBatchDelete",
+];
+/**
+ * Java's default timeout for a raw call. A client that the relay does not know gets this time too.
+ */
+const JAVA_GIVES_UP_MS = 2000;
 
 export function regionError({ exchange }: Target, fields: Partial<errors.Error>): Outcome {
   const { make } = TIKV_SERVICE.methods[exchange.call.method].response;
@@ -56,17 +64,28 @@ export function regionError({ exchange }: Target, fields: Partial<errors.Error>)
 /** The policy for the call at which a cut begins, and for the later calls that it fails. */
 export function outagePolicy(target: Target): Policy {
   const { client, call } = target.exchange;
-  if (client === "rutile") return rutileCall;
-  if (client === "go") return target.commits ? goCommit : goCall;
-  // Python's raw scan takes a region error for an empty region.
-  return client === "rust" && call.method !== "RawScan" ? rustCall : anyCall;
+  switch (client) {
+    case "rutile":
+      return rutileCall;
+    case "go":
+      return target.commits ? goCommit : goCall;
+    case "rust":
+      // Its raw scans do not repeat a lost request.
+      return call.method === "RawScan" ? () => last(LOST) : rustCall;
+    case "java":
+      return javaCall;
+    case "other":
+      return unknownCall;
+  }
 }
 
 /** For how long a cut that begins at this request delays its program. */
 export function cutCostMs(target: Target): number {
   const policy = outagePolicy(target);
   if (policy === goCall) return GO_GIVES_UP_MS;
-  if (policy === anyCall) return target.txn && !target.commits ? GO_GIVES_UP_MS : 2000;
+  // Java repeats a transaction's get for as long as client-go does.
+  if (policy === javaCall && target.exchange.call.method === "KvGet") return GO_GIVES_UP_MS;
+  if (policy === javaCall || policy === unknownCall) return JAVA_GIVES_UP_MS;
   // Others wait for the locks of a transaction that is cut off before its commit.
   const leavesLocks = !target.commits && ["prewrite", "lock"].includes(target.request.kind);
   return leavesLocks ? 3000 : 60;
@@ -107,12 +126,11 @@ const goCommit: Policy = (target, { count }) =>
     ? AGAIN
     : last(regionError(target, { raftEntryTooLarge: errors.RaftEntryTooLarge.make() }));
 
-/** No answer makes client-go return its errors of a timeout early. It marks most of its repeats. */
-const goCall: Policy = (target, { count, firstMs, unmarkedMs }, nowMs) => {
+/** No answer makes client-go return the errors of its timeouts early. */
+const goCall: Policy = (target, { count, firstMs }, nowMs) => {
   if (count === 0 || contextOf(target)?.isRetryRequest === true) return AGAIN;
-  const mayLackMark = nowMs - unmarkedMs > GO_TEN_ATTEMPTS_MS;
-  // Its last pause takes up to 2 s, and a busy machine adds to each attempt.
-  return mayLackMark && nowMs - firstMs < GO_GIVES_UP_MS + 5000 ? AGAIN : NEW_CALL;
+  const mayLackMark = GO_UNMARKED.includes(target.exchange.call.method);
+  return mayLackMark && nowMs - firstMs < GO_HAS_GIVEN_UP_MS ? AGAIN : NEW_CALL;
 };
 
 /** Rust's client, which Python's wraps, counts attempts. It follows a hint without a pause. */
@@ -124,6 +142,12 @@ const rustCall: Policy = (target, { count }) => {
   return { type: "fail", outcome: regionError(target, { notLeader }), isLast: false };
 };
 
-/** The pauses of a client grow until it gives up. So a short one after long ones is a new call. */
-const anyCall: Policy = (_, { firstMs, lastMs, longestPauseMs }, nowMs) =>
-  nowMs - firstMs > LEAST_REPEATS_MS && nowMs - lastMs < longestPauseMs / 4 ? NEW_CALL : AGAIN;
+/**
+ * A program sets the timeouts of Java's client. Its pauses grow until it gives up, so a short one
+ * after long ones belongs to a new call.
+ */
+const javaCall: Policy = (_, { firstMs, lastMs, longestPauseMs }, nowMs) =>
+  nowMs - firstMs > JAVA_GIVES_UP_MS && nowMs - lastMs < longestPauseMs / 4 ? NEW_CALL : AGAIN;
+
+const unknownCall: Policy = (_, { firstMs }, nowMs) =>
+  nowMs - firstMs > JAVA_GIVES_UP_MS ? NEW_CALL : AGAIN;

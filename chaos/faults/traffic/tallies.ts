@@ -85,7 +85,12 @@ interface Entry {
 
 /** Adds the entries to `sorts`. Many rare words after one prefix become one sort, as `user/*`. */
 function mergeNames(prefix: string, entries: readonly Entry[], sorts: Map<string, boolean>): void {
-  const byWord = Map.groupBy(entries, ({ words }) => words[0]);
+  const byWord = new Map<string | undefined, Entry[]>();
+  for (const entry of entries) {
+    const [word] = entry.words;
+    if (!byWord.has(word)) byWord.set(word, []);
+    byWord.get(word)!.push(entry);
+  }
   const hasFault = (some: readonly Entry[]): boolean => some.some(({ isFaulted }) => isFaulted);
   for (const [word, group] of byWord) {
     if (word === undefined) sorts.set(prefix, hasFault(group));

@@ -13,8 +13,6 @@ export class Traffic {
   readonly overlaps: Overlaps = new Overlaps();
   readonly tallies: Tallies = new Tallies();
   readonly defects: Defects = new Defects();
-  /** The number of the program's requests, without repeats. */
-  requests = 0;
   /** Whether the program or its setup has made a transaction. */
   hasTransactions = false;
 
@@ -22,7 +20,6 @@ export class Traffic {
   begin(target: Target): Position | undefined {
     const position = this.targets.count(target);
     if (position === undefined) return undefined;
-    this.requests += 1;
     this.overlaps.begin(target);
     this.tallies.noteRequest(target);
     return position;

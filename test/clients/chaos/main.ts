@@ -54,7 +54,9 @@ async function test(sort: string): Promise<void> {
     for (const client of clients) {
       const own = [...verdicts].filter(([{ program }]) => program.client === client);
       const modes = isRaw ? client.rawModes : client.commitModes;
-      const applied = kinds.filter((kind) => modes.some((mode) => applies(kind, mode, isRaw)));
+      const applied = kinds.filter((kind) =>
+        modes.some((mode) => applies(kind, client, mode, isRaw)),
+      );
       for (const kind of [...applied, undefined]) {
         const title = `${client.name}, ${sort}: ${kind ?? "after all faults"}`;
         report(

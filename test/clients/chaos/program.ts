@@ -28,6 +28,7 @@ export interface Call {
 
 /** A call that takes longer counts as one with an unknown outcome. */
 const CALL_MS = 60_000;
+const PATIENT_CALL_MS = 150_000;
 
 export class Program {
   readonly client: RealClient;
@@ -36,12 +37,16 @@ export class Program {
   readonly connected: Promise<Call>;
   readonly #child: ChildProcessWithoutNullStreams;
   readonly #pending = new Map<string, (answer: readonly string[]) => void>();
+  readonly #callMs: number;
   #count = 0;
 
-  constructor(client: RealClient, isRaw: boolean, pd: string) {
+  /** With `isPatient`, a call lasts until its client gives up. */
+  constructor(client: RealClient, isRaw: boolean, pd: string, isPatient = false) {
     this.client = client;
+    this.#callMs = isPatient ? PATIENT_CALL_MS : CALL_MS;
+    const env = { ...process.env, ...(isPatient && { NO_CALL_TIMEOUT: "1" }) };
     const subcommand = isRaw ? "raw-calls" : "transaction-calls";
-    this.#child = spawn(client.file, [...client.args, subcommand, "--pd", pd]);
+    this.#child = spawn(client.file, [...client.args, subcommand, "--pd", pd], { env });
     let errors = "";
     this.#child.stdin.on("error", () => undefined);
     this.#child.stderr.on("data", (chunk) => (errors = `${errors}${chunk}`.slice(-2000)));
@@ -78,7 +83,7 @@ export class Program {
         );
         resolve({ words, fromMs, toMs: performance.now(), outcome, text: rest.join(" "), pairs });
       };
-      const timer = setTimeout(() => answer(["unknown", "no answer"]), CALL_MS).unref();
+      const timer = setTimeout(() => answer(["unknown", "no answer"]), this.#callMs).unref();
       this.#pending.set(number, answer);
     });
   }

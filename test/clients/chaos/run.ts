@@ -5,7 +5,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { splitAt } from "../../../bench/cluster/split.ts";
 import { Cluster } from "../../../chaos/cluster/cluster.ts";
-import { CHOICES, weightOf } from "../../../chaos/faults/choices.ts";
+import { CATALOG } from "../../../chaos/faults/catalog.ts";
+import { weightAt } from "../../../chaos/faults/choices.ts";
 import type { Draw } from "../../../chaos/faults/draws.ts";
 import { type Acted, Injector } from "../../../chaos/faults/injector.ts";
 import { GROUPS, type Kind, KINDS, sizeFor } from "../../../chaos/faults/kinds.ts";
@@ -47,7 +48,8 @@ const MAX_AIMED = 6;
 const MAX_RUNNING = 24;
 const ACTS_WITHIN_MS = 60_000;
 
-export function applies(kind: Kind, mode: string, isRaw: boolean): boolean {
+export function applies(kind: Kind, client: RealClient, mode: string, isRaw: boolean): boolean {
+  if (kind === "store-error") return client.language === "Go";
   if (kind === "partial-batch") return mode === "batch-put";
   if (kind === "late-write") return isRaw;
   if (kind === "late-commit") return !isRaw;
@@ -147,7 +149,7 @@ export class Run {
     const { isRaw, isShort } = this.#plan;
     const all = isRaw ? client.rawModes : client.commitModes;
     if (kind === undefined) return all;
-    const modes = all.filter((mode) => applies(kind, mode, isRaw));
+    const modes = all.filter((mode) => applies(kind, client, mode, isRaw));
     return isShort && modes.length > 0 ? [pick(this.#random, modes)] : modes;
   }
 
@@ -192,14 +194,14 @@ export class Run {
     if (trial === undefined || !this.#aimed.has(trial) || trial.isAudited) return undefined;
     const kind = trial.round.kind!;
     const needsAll = this.#plan.isShort && NODE_FAULTS.includes(kind);
-    const choices = CHOICES.filter((one) => one[0] === kind && (!needsAll || one[2] === "all"))
-      .map((one) => [Math.ceil(1000 * weightOf(one, target)), one] as const)
+    const choices = CATALOG[kind].choices
+      .filter(({ variant }) => !needsAll || variant === "all")
+      .map((one) => [Math.ceil(1000 * weightAt(one, target)), one] as const)
       .filter(([weight]) => weight > 0);
     // Not always the first request that can have the fault.
     if (!allows(kind) || choices.every(([weight]) => weight < 1200 * this.#random()))
       return undefined;
-    const [, moment, variant, , , times = [0]] = pickWeighted(this.#random, choices);
-    const all = typeof times === "function" ? times(target) : times;
+    const { moment, variant, seconds: all = [0] } = pickWeighted(this.#random, choices);
     const seconds = this.#plan.isShort ? Math.min(...all) : pick(this.#random, all);
     const fault = { kind, site, number, moment, variant, seconds };
     this.#drawn.set(fault, trial);

@@ -29,7 +29,9 @@ func serveCalls(call func(ctx context.Context, verb string, args [][]byte) (map[
 			// An expired context would make the client avoid the store in all other calls.
 			ctx, cancel := context.WithCancel(context.Background())
 			defer cancel()
-			defer time.AfterFunc(callTimeout, cancel).Stop()
+			if os.Getenv("NO_CALL_TIMEOUT") == "" {
+				defer time.AfterFunc(callTimeout, cancel).Stop()
+			}
 			var args [][]byte
 			for _, word := range words[2:] {
 				args = append(args, []byte(word))

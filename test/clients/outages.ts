@@ -1,0 +1,184 @@
+/**
+ * Compares, for each client and call, the error after a cut of `rutile chaos` with the error after
+ * a real outage, in which every repeat loses its connection until the client gives up. The real
+ * outages take up to 90 s, and all run at once. Arguments select clients by part of their name.
+ */
+import { Cluster } from "../../chaos/cluster/cluster.ts";
+import { choiceOf, type Fault } from "../../chaos/faults/choices.ts";
+import type { Draw } from "../../chaos/faults/draws.ts";
+import { Injector } from "../../chaos/faults/injector.ts";
+import { Targets } from "../../chaos/faults/traffic/targets.ts";
+import { Transactions } from "../../chaos/faults/traffic/transactions.ts";
+import { Workspace } from "../../chaos/processes/workspace.ts";
+import { type Intercept, LOST } from "../../chaos/relay/exchange.ts";
+import { type ClientError, connectRaw, connectTxn } from "../../runtime/client/index.ts";
+import { Program } from "./chaos/program.ts";
+import { findClients, type RealClient } from "./real-client.ts";
+import { createTally } from "./tally.ts";
+
+/** Makes a call on a key, and returns what the program is told. */
+type Call = (key: string) => Promise<string>;
+
+interface Caller {
+  readonly calls: Readonly<Record<string, Call>>;
+  readonly end: () => unknown;
+}
+
+const RUTILE = "rutile/client";
+/** The calls that a cut ends early. The others wait out a real outage, whose errors vary. */
+const SHORTENED: Readonly<Record<string, RegExp>> = {
+  Go: /^commit/,
+  Rust: /^(?!raw scan)/,
+  Python: /^(?!raw scan)/,
+  [RUTILE]: /^(?!raw swap)/,
+};
+
+const wanted = process.argv.slice(2);
+const isWanted = (name: string): boolean =>
+  wanted.length === 0 || wanted.some((part) => name.includes(part));
+const tally = createTally();
+const workspace = new Workspace();
+const cluster = new Cluster(workspace);
+const injector = new Injector(cluster, () => undefined);
+const targets = new Targets(new Transactions());
+/** The keys whose call has had its fault, and the transactions that are in a real outage. */
+const faulted = new Set<string>();
+const cutOff = new Set<object>();
+let keys = 0;
+
+/** A key that begins with `cut` gets one fault of the injector. */
+const draw: Draw = ({ site, number, target }) => {
+  const key = target.request.keys.find((one) => one.startsWith("cut/"));
+  if (key === undefined || faulted.has(key)) return undefined;
+  const isRead = key.endsWith("/read");
+  const fault: Fault = isRead
+    ? { kind: "failed-read", site, number, moment: "request", variant: "time", seconds: 0 }
+    : { kind: "lost-answer", site, number, moment: "answer", variant: "time", seconds: 0 };
+  if (choiceOf(fault, target) === undefined) return undefined;
+  faulted.add(key);
+  return fault;
+};
+
+/** A key that begins with `real` has an outage that never ends. */
+const intercept: Intercept = async (exchange) => {
+  const { request, txn, commits } = targets.of(exchange);
+  if (txn !== undefined && cutOff.has(txn)) return LOST;
+  const key = request.keys.find((one) => one.startsWith("real/"));
+  if (key === undefined) return injector.intercept(exchange);
+  if (key.endsWith("/read") || faulted.has(key)) return LOST;
+  if (!commits && request.kind !== "write") return exchange.forward();
+  const { response } = (await exchange.forward()) as { response?: { regionError?: object } };
+  if (response?.regionError !== undefined) return { ok: true, response };
+  faulted.add(key);
+  if (txn !== undefined) cutOff.add(txn);
+  return LOST;
+};
+
+try {
+  const found = await findClients(isWanted);
+  await cluster.open({ stores: 1, members: 1 }, intercept);
+  injector.start(draw);
+  const comparisons = isWanted(RUTILE) ? [compare(RUTILE, RUTILE, rutileCaller)] : [];
+  for (const one of found) {
+    if ("missing" in one) tally.skipped(one.name, one.missing);
+    else comparisons.push(compare(one.name, one.client.language, () => callerOf(one.client)));
+  }
+  await Promise.all(comparisons);
+} finally {
+  await cluster.close();
+  workspace.clear();
+}
+tally.end();
+
+/** A broken stream fails all its calls, so the outages have a client of their own. */
+async function compare(name: string, language: string, open: () => Promise<Caller>): Promise<void> {
+  const [cut, real] = await Promise.all([open(), open()]);
+  const timed = async (call: Call, prefix: string, title: string) => {
+    const startMs = performance.now();
+    const text = await call(`${prefix}/${++keys}/${/get|scan/.test(title) ? "read" : "write"}`);
+    return { text, ms: Math.round(performance.now() - startMs) };
+  };
+  // A first call also connects, which can take longer than a client waits.
+  for (const [title, call] of [cut, real].flatMap(({ calls }) => Object.entries(calls)))
+    if (title === "get" || title === "raw get") await timed(call, "plain", title);
+  const results = [];
+  for (const [title, call] of Object.entries(cut.calls)) {
+    const isShortened = SHORTENED[language]?.test(title) === true;
+    const afterCut = timed(call, "cut", title);
+    results.push({ title, isShortened, afterCut, after: timed(real.calls[title]!, "real", title) });
+    if (isShortened) await afterCut;
+  }
+  for (const { title, isShortened, afterCut, after } of results) {
+    const [short, long] = await Promise.all([afterCut, after]);
+    const line = `${name}, ${title}: ${short.ms} ms instead of ${long.ms} ms`;
+    if (!isError(long.text)) tally.failed(line, `the outage gave: ${long.text}`);
+    else if (!isError(short.text)) tally.failed(line, `the cut gave: ${short.text}`);
+    else if (isShortened && errorOf(short.text) !== errorOf(long.text))
+      tally.failed(line, `the cut gave:    ${short.text}\nthe outage gave: ${long.text}`);
+    else if (isShortened && short.ms > long.ms) tally.failed(line, "the cut was no shorter");
+    else tally.passed(line);
+  }
+  await Promise.all([cut.end(), real.end()]);
+}
+
+function isError(text: string): boolean {
+  return !/^ok|^unknown no answer$/.test(text);
+}
+
+/** An error without what differs between any two outages. */
+function errorOf(text: string): string {
+  return text
+    .replace(/timed out after [\d.]+ m?s: .*/, "timed out")
+    .replace(/\b(cut|real)\b/g, "")
+    .replaceAll(/\d+/g, "#");
+}
+
+async function callerOf(client: RealClient): Promise<Caller> {
+  const [txn, raw] = [false, true].map((isRaw) => new Program(client, isRaw, cluster.pd, true));
+  await Promise.all([txn!.connected, raw!.connected]);
+  const call =
+    (program: Program, words: (key: string) => readonly string[]): Call =>
+    async (key) => {
+      const { outcome, text } = await program.call(words(key));
+      return `${outcome} ${text}`;
+    };
+  const calls: Record<string, Call> = {};
+  for (const mode of client.commitModes)
+    calls[`commit, ${mode}`] = call(txn!, (key) => ["append", mode, "x", key]);
+  for (const mode of client.rawModes) calls[`raw ${mode}`] = call(raw!, (key) => [mode, "x", key]);
+  for (const program of [txn!, raw!]) {
+    const sort = program === raw ? "raw " : "";
+    calls[`${sort}get`] = call(program, (key) => ["get", key]);
+    calls[`${sort}batch-get`] = call(program, (key) => ["batch-get", key]);
+    calls[`${sort}scan`] = call(program, (key) => ["scan", key, `${key}z`]);
+  }
+  return { calls, end: () => [txn!.end(), raw!.end()] };
+}
+
+function rutileCaller(): Promise<Caller> {
+  const [txn, raw] = [connectTxn(cluster.pd), connectRaw(cluster.pd)];
+  const call =
+    (make: (key: string) => Promise<unknown>): Call =>
+    (key) =>
+      make(key).then(
+        () => "ok",
+        (error: ClientError) => `${error.name} ${error.reason}: ${error.message}`,
+      );
+  const commit = (options: object): Call =>
+    call((key) => txn.client.transaction((t) => t.put(key, "x"), options));
+  const calls = {
+    "commit, one phase": commit({ onePC: true }),
+    "commit, asynchronous": commit({ onePC: false, asyncCommit: true }),
+    "commit, two phases": commit({ onePC: false, asyncCommit: false }),
+    "commit, pessimistic": commit({ pessimistic: true }),
+    get: call((key) => txn.client.get(key)),
+    "batch-get": call((key) => txn.client.batchGet([key])),
+    scan: call((key) => txn.client.scan({ start: key, end: `${key}z` }).next()),
+    "raw put": call((key) => raw.client.put(key, "x")),
+    "raw batch-put": call((key) => raw.client.batchPut([[key, "x"]])),
+    "raw swap": call((key) => raw.client.compareAndSwap(key, undefined, "x")),
+    "raw get": call((key) => raw.client.get(key)),
+    "raw scan": call((key) => raw.client.scan({ start: key, end: `${key}z` }).next()),
+  };
+  return Promise.resolve({ calls, end: () => Promise.all([txn.close(), raw.close()]) });
+}
