@@ -129,7 +129,7 @@ test("a repeated deposit is found, explained, saved, replayed and shrunk", async
   const program = ["--", ...PROGRAM, "deposit"];
   const said = await chaos(1, "--faults", "lost-answer", ...steps, ...program);
   assert.match(said, /FAILED .*: the check exited with status 1\n[^]*the balance is setup\+\+/);
-  assert.match(said, /of balance: this commit took effect, and its client got an error/);
+  assert.match(said, /of balance: this commit took effect, and its client got no answer/);
   assert.match(said, "A run without faults passed.\nThe schedule failed in 1 of 1 replay.");
   const output = readFileSync(join(folder, /chaos-\d+\.log/.exec(said)![0]), "utf8");
   assert.match(output, /--- the program ---[^]*--- the check ---[^]*the balance is setup\+\+/);
