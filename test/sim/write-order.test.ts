@@ -11,7 +11,7 @@ const test = suite("sim: the check of write order");
 const put = (value: number) =>
   ({ method: "RawPut", request: { key: "k", value: Uint8Array.of(value) } }) as never;
 
-/** Put 1 is refused as overloaded. Then it and put 2 are started in this order, and acknowledged. */
+/** Put 1 is refused as overloaded. Then it and put 2 are started in `order`, and succeed. */
 async function verdictOf(order: number[]): Promise<string | undefined> {
   // Without the listeners of the other checks, which need whole steps.
   const world = { ...(await running(undefined, false)), moduleStates: new Map() };
