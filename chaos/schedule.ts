@@ -58,7 +58,7 @@ export function loadSchedule(path: string): Schedule {
 
 function problemOfFault(fault: Fault | null): string | undefined {
   if (fault === null || typeof fault !== "object") return "it must be an object";
-  const { kind, moment, variant, site, number, seconds } = fault;
+  const { kind, moment, variant, site, number, key = "", keyNumber = 1, seconds } = fault;
   const oneOf = (field: string, values: readonly string[]): string =>
     `"${field}" must be one of ${[...new Set(values)].join(", ")}`;
   if (!KINDS.includes(kind)) return oneOf("kind", KINDS);
@@ -69,6 +69,8 @@ function problemOfFault(fault: Fault | null): string | undefined {
   if (!variants.includes(variant)) return `${oneOf("variant", variants)} for ${kind}`;
   if (typeof site !== "string") return '"site" must be a string';
   if (!Number.isInteger(number)) return '"number" must be a whole number';
+  if (typeof key !== "string") return '"key" must be a string';
+  if (!Number.isInteger(keyNumber)) return '"keyNumber" must be a whole number';
   if (typeof seconds !== "number" || seconds < 0 || seconds > MAX_SECONDS)
     return `"seconds" must be a number from 0 to ${MAX_SECONDS}`;
   return undefined;

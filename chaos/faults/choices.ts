@@ -8,6 +8,12 @@ export interface Fault {
   readonly site: string;
   /** Counts the requests of this site, from 1. */
   readonly number: number;
+  /**
+   * The request's first key, and which request of this site and key it is, without those that a
+   * fault has failed. Schedules up to release 0.12.0 lack both.
+   */
+  readonly key?: string;
+  readonly keyNumber?: number;
   readonly moment: Moment;
   readonly variant: Variant;
   /** The longest wait or stop. It does not limit a cut, which lasts until its client gives up. */

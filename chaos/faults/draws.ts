@@ -26,7 +26,7 @@ import { retryDivisor } from "../../sim/frontends/simulation/calls/rates.ts";
 import { cutCostMs } from "./acts/repeats.ts";
 import { CATALOG, type Choice, type Kind } from "./catalog.ts";
 import { choiceOf, type Fault, weightAt } from "./choices.ts";
-import type { Mix } from "./kinds.ts";
+import { ABSORBED_SECONDS, type Mix } from "./kinds.ts";
 import { remember } from "./traffic/bounded.ts";
 import type { Overlaps } from "./traffic/overlaps.ts";
 import { sortsOf } from "./traffic/sorts.ts";
@@ -85,7 +85,7 @@ export function drawing(seed: number, mix: Mix): Draw {
   let nextSlowMs = 0;
   let hasDrawn = false;
   return (place) => {
-    const { site, number, ownMs, earlier, allows } = place;
+    const { site, number, key, keyNumber, ownMs, earlier, allows } = place;
     const options = optionsAt(place, mix.kinds).filter(
       ({ costMs }) =>
         costMs <= SLOW_MS ||
@@ -110,24 +110,46 @@ export function drawing(seed: number, mix: Mix): Draw {
     hasDrawn = true;
     if (costMs > SLOW_MS) nextSlowMs = ownMs + SLOW_EVERY_MS;
     const { moment, variant, seconds = [0] } = choice;
-    return { kind, site, number, moment, variant, seconds: randoms.pick(random, seconds) };
+    const longest = mix.isAbsorbed === true ? ABSORBED_SECONDS : Infinity;
+    return {
+      kind,
+      site,
+      number,
+      key,
+      keyNumber,
+      moment,
+      variant,
+      seconds: Math.min(longest, randoms.pick(random, seconds)),
+    };
   };
 }
 
-/** Timing may change the order of requests, so a fault waits for the next one that can have it. */
+/**
+ * Retries and timing change the counts of a site, and so does shrinking. So a fault acts at its key
+ * if that recurs, and else at its count. It waits for the next request that can have it.
+ */
 export function replaying(faults: readonly Fault[]): Draw {
   const left = [...faults];
-  return ({ site, number, target, allows }) => {
-    const index = left.findIndex(
-      (one) =>
-        one.site === site &&
-        one.number <= number &&
-        allows(one.kind) &&
-        choiceOf(one, target) !== undefined,
+  /** The sites at which a saved key has recurred. */
+  const recurring = new Set<string>();
+  return ({ site, number, key, keyNumber, target, allows }) => {
+    const canAct = (one: Fault): boolean =>
+      one.site === site && allows(one.kind) && choiceOf(one, target) !== undefined;
+    if (left.some((one) => one.site === site && one.key === key)) recurring.add(site);
+    const isDue = (one: Fault): boolean =>
+      number >= (recurring.has(site) && one.key !== undefined ? overdueAt(one) : one.number);
+    const atKey = left.findIndex(
+      (one) => one.key === key && (one.keyNumber ?? 1) <= keyNumber && canAct(one),
     );
-    return index < 0 ? undefined : { ...left.splice(index, 1)[0]!, number };
+    const index = atKey >= 0 ? atKey : left.findIndex((one) => isDue(one) && canAct(one));
+    return index < 0 ? undefined : { ...left.splice(index, 1)[0]!, number, key, keyNumber };
   };
 }
+
+/**
+ * Where other keys recur, a fault waits for its own key for a quarter longer, and a few requests.
+ */
+const overdueAt = ({ number }: Fault): number => 1.25 * number + 3;
 
 /** The choices that a request can have. */
 function optionsAt({ target, overlaps }: Place, kinds: readonly Kind[]): readonly Option[] {

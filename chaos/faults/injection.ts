@@ -34,6 +34,8 @@ export interface Injected {
   /** After a failure, lines about the known defects whose cause a client has met. */
   readonly defects: readonly string[];
   readonly coverage: Coverage;
+  /** The requests that could have no fault, because the timeout was too near. */
+  readonly lateRequests: number;
 }
 
 const MAX_LISTED = 30;
@@ -51,6 +53,7 @@ export class Injection {
   readonly #last: Acted[] = [];
   readonly #counts = new Map<Kind, number>();
   #callsAtStart = 0;
+  #lateRequests = 0;
 
   constructor(cluster: Cluster, options: InjectionOptions) {
     this.#cluster = cluster;
@@ -74,7 +77,11 @@ export class Injection {
     const { draw, timeoutMs } = this.#options;
     this.#callsAtStart = this.#calls;
     const lastFaultMs = timeoutMs - this.#calmMs;
-    this.#injector.start((place) => (place.ownMs < lastFaultMs ? draw?.(place) : undefined));
+    this.#injector.start((place) => {
+      if (place.ownMs < lastFaultMs) return draw?.(place);
+      this.#lateRequests += 1;
+      return undefined;
+    });
   }
 
   /** Whether the program has used up its time. Faults and suspensions do not count. */
@@ -111,6 +118,7 @@ export class Injection {
       anomaly: hasFailed ? this.#injector.traffic.transactions.explain(keyText) : [],
       defects: hasFailed ? this.#injector.traffic.defects.describe() : [],
       coverage: this.#injector.traffic.tallies.coverage,
+      lateRequests: this.#lateRequests,
     };
   }
 
@@ -125,6 +133,7 @@ export class Injection {
   #unanswered(): readonly Transaction[] {
     return this.#injector.traffic.transactions
       .unanswered()
+      .filter((one) => one.hasFaultAtCommit !== true)
       .filter((one) => !this.#last.some(({ txn, commits }) => commits && txn === one))
       .slice(-MAX_OTHERS);
   }

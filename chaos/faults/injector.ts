@@ -86,7 +86,7 @@ export class Injector {
     if (position === undefined) return this.#send(target, "forward");
     try {
       const fault = this.#faultAt(target, position);
-      if (fault !== undefined) return await this.#act(fault, target);
+      if (fault !== undefined) return await this.#act(fault, target, position);
       const outcome = await this.#send(target, "forward");
       if (isSuccess(outcome)) this.traffic.retries.noteSuccess(target);
       return outcome;
@@ -104,8 +104,9 @@ export class Injector {
     return this.#draw?.({ ...position, target, ownMs: this.time.ownMs, earlier, overlaps, allows });
   }
 
-  async #act(fault: Fault, target: Target): Promise<Outcome> {
+  async #act(fault: Fault, target: Target, position: Position): Promise<Outcome> {
     const atMs = this.time.elapsedMs;
+    if (CATALOG[fault.kind].isHarmless !== true) this.traffic.targets.noteFailed(position);
     const isHold = fault.kind === "hold";
     const onHeld = isHold ? this.traffic.overlaps.measureHold(fault.variant) : undefined;
     const outcome = await this.#running.act(this.#actionOf(fault, target, atMs));
@@ -136,6 +137,7 @@ export class Injector {
   #record(fault: Fault, target: Target, atMs: number, own: () => string): void {
     const { txn, commits } = target;
     if (txn !== undefined && fault.kind === "hold") txn.wasHeld = true;
+    if (commits && CATALOG[fault.kind].isHarmless !== true) txn!.hasFaultAtCommit = true;
     if (CATALOG[fault.kind].isHarmless !== true) this.traffic.retries.noteFault(target);
     this.traffic.tallies.noteFault(target);
     this.traffic.defects.noteFault(fault, target);

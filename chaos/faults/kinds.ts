@@ -15,7 +15,10 @@ export const GROUPS = Object.fromEntries(
   ]),
 ) as unknown as Groups;
 
-/** The kinds that all tested clients hide from a program. */
+/** The clients for Rust and Python give up an attempt after 2 s, and repeat it. */
+export const ABSORBED_SECONDS = 1.5;
+
+/** The kinds that all tested clients hide from a program, as `test/clients/absorbed.ts` shows. */
 export const ABSORBED: readonly Kind[] = ["split", "merge", "move", "new-leader", "hold"];
 
 export const FAULT_NAMES: ReadonlyMap<string, readonly Kind[]> = new Map<string, readonly Kind[]>([
@@ -69,13 +72,20 @@ export interface Mix {
   readonly kinds: readonly Kind[];
   /** How often the seeds from 1 have passed through all sets before this one. */
   readonly round: number;
+  /** Whether all selected kinds are absorbed. A hold then ends before a client's timeout. */
+  readonly isAbsorbed?: boolean;
 }
 
 export function mixOf(seed: number, selected: readonly Kind[]): Mix {
   const narrowed = MIXES.map((mix) => narrow(mix, selected));
   const mixes = narrowed.filter((mix) => mix.length > 0);
   const index = Math.abs(seed - 1);
-  return { kinds: mixes[index % mixes.length] ?? [], round: Math.floor(index / mixes.length) };
+  const isAbsorbed = selected.every((kind) => ABSORBED.includes(kind));
+  return {
+    kinds: mixes[index % mixes.length] ?? [],
+    round: Math.floor(index / mixes.length),
+    isAbsorbed,
+  };
 }
 
 /** The smallest cluster in which these faults can act. */

@@ -1,11 +1,11 @@
 /** Where the seeds of `rutile chaos` put their faults. The faults are counted, but do not act. */
 import * as assert from "uvu/assert";
-import { drawing } from "../../chaos/faults/draws.ts";
+import { drawing, replaying } from "../../chaos/faults/draws.ts";
 import { type Kind, KINDS, type Mix, mixOf } from "../../chaos/faults/kinds.ts";
 import { shapeOf } from "../../chaos/faults/traffic/sorts.ts";
 import { type Client, isSuccess } from "../../chaos/relay/exchange.ts";
 import { suite } from "../harness.ts";
-import { relayOf } from "./mock-relay.ts";
+import { fault, relayOf } from "./mock-relay.ts";
 
 const test = suite("chaos/draws");
 
@@ -97,6 +97,23 @@ test("one transaction meets a fault in most seeds, and its retries end", async (
   }
   assert.ok(attempts.filter((count) => count > 1).length > 160);
   assert.ok(Math.max(...attempts) <= 5, String(Math.max(...attempts)));
+});
+
+test("a saved fault finds its key without the faults before it, or else its count", async () => {
+  const run = async (draw: Parameters<typeof relayOf>[0], keyOf: (i: number) => string) => {
+    const { begin, acted } = relayOf(draw);
+    for (const i of range(100)) while (!isSuccess(await begin("one-phase").commit(keyOf(i % 50))));
+    return acted;
+  };
+  const row = (i: number): string => `row/${i}`;
+  const acted = await run(drawing(1, { kinds: ["lost-answer"], round: 0 }), row);
+  const { fault: last, request } = acted.at(-1)!;
+  assert.ok(last.number > 110 && last.keyNumber === 2, JSON.stringify(last));
+  const [alone] = await run(replaying([last]), row);
+  assert.is(alone!.request.replace(/^T\d+/, ""), request.replace(/^T\d+/, ""));
+  assert.ok(alone!.fault.number > 50);
+  const other = fault("lost-request", "prewrite row", { number: 7, key: "row/x", keyNumber: 1 });
+  assert.match((await run(replaying([other]), row))[0]!.request, /row\/6$/);
 });
 
 test.run();

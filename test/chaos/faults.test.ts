@@ -259,6 +259,8 @@ test("a saved schedule loads, and a damaged one is refused", () => {
       { seconds: -1 },
       { site: 1 },
       { number: 0.5 },
+      { key: 1 },
+      { keyNumber: "2" },
     ]) {
       saveSchedule(path, { ...schedule, faults: [fault("busy", "read", wrong as Partial<Fault>)] });
       assert.throws(

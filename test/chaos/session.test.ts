@@ -30,6 +30,7 @@ const passed = (...kinds: Kind[]): Result => ({
   others: [],
   anomaly: [],
   defects: [],
+  lateRequests: 0,
   coverage: NO_COVERAGE,
   outputs: new Map([["program", Buffer.from(`first line\n${"later line\n".repeat(5000)}`)]]),
   wasUnused: false,

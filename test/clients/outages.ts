@@ -11,31 +11,17 @@ import { Targets } from "../../chaos/faults/traffic/targets.ts";
 import { Transactions } from "../../chaos/faults/traffic/transactions.ts";
 import { Workspace } from "../../chaos/processes/workspace.ts";
 import { type Intercept, LOST } from "../../chaos/relay/exchange.ts";
-import { type ClientError, connectRaw, connectTxn } from "../../runtime/client/index.ts";
-import { Program } from "./chaos/program.ts";
-import { findClients, type RealClient } from "./real-client.ts";
+import { type Call, type Tested, testedClients } from "./callers.ts";
 import { createTally } from "./tally.ts";
 
-/** Makes a call on a key, and returns what the program is told. */
-type Call = (key: string) => Promise<string>;
-
-interface Caller {
-  readonly calls: Readonly<Record<string, Call>>;
-  readonly end: () => unknown;
-}
-
-const RUTILE = "rutile/client";
 /** The calls that a cut ends early. The others wait out a real outage, whose errors vary. */
 const SHORTENED: Readonly<Record<string, RegExp>> = {
   Go: /^commit/,
   Rust: /^(?!raw scan)/,
   Python: /^(?!raw scan)/,
-  [RUTILE]: /^(?!raw swap)/,
+  JavaScript: /^(?!raw swap)/,
 };
 
-const wanted = process.argv.slice(2);
-const isWanted = (name: string): boolean =>
-  wanted.length === 0 || wanted.some((part) => name.includes(part));
 const tally = createTally();
 const workspace = new Workspace();
 const cluster = new Cluster(workspace);
@@ -75,15 +61,10 @@ const intercept: Intercept = async (exchange) => {
 };
 
 try {
-  const found = await findClients(isWanted);
+  const clients = await testedClients(process.argv.slice(2), tally);
   await cluster.open({ stores: 1, members: 1 }, intercept);
   injector.start(draw);
-  const comparisons = isWanted(RUTILE) ? [compare(RUTILE, RUTILE, rutileCaller)] : [];
-  for (const one of found) {
-    if ("missing" in one) tally.skipped(one.name, one.missing);
-    else comparisons.push(compare(one.name, one.client.language, () => callerOf(one.client)));
-  }
-  await Promise.all(comparisons);
+  await Promise.all(clients.map(compare));
 } finally {
   await cluster.close();
   workspace.clear();
@@ -91,8 +72,8 @@ try {
 tally.end();
 
 /** A broken stream fails all its calls, so the outages have a client of their own. */
-async function compare(name: string, language: string, open: () => Promise<Caller>): Promise<void> {
-  const [cut, real] = await Promise.all([open(), open()]);
+async function compare({ name, language, connect }: Tested): Promise<void> {
+  const [cut, real] = await Promise.all([connect(cluster.pd), connect(cluster.pd)]);
   const timed = async (call: Call, prefix: string, title: string) => {
     const startMs = performance.now();
     const text = await call(`${prefix}/${++keys}/${/get|scan/.test(title) ? "read" : "write"}`);
@@ -131,54 +112,4 @@ function errorOf(text: string): string {
     .replace(/timed out after [\d.]+ m?s: .*/, "timed out")
     .replace(/\b(cut|real)\b/g, "")
     .replaceAll(/\d+/g, "#");
-}
-
-async function callerOf(client: RealClient): Promise<Caller> {
-  const [txn, raw] = [false, true].map((isRaw) => new Program(client, isRaw, cluster.pd, true));
-  await Promise.all([txn!.connected, raw!.connected]);
-  const call =
-    (program: Program, words: (key: string) => readonly string[]): Call =>
-    async (key) => {
-      const { outcome, text } = await program.call(words(key));
-      return `${outcome} ${text}`;
-    };
-  const calls: Record<string, Call> = {};
-  for (const mode of client.commitModes)
-    calls[`commit, ${mode}`] = call(txn!, (key) => ["append", mode, "x", key]);
-  for (const mode of client.rawModes) calls[`raw ${mode}`] = call(raw!, (key) => [mode, "x", key]);
-  for (const program of [txn!, raw!]) {
-    const sort = program === raw ? "raw " : "";
-    calls[`${sort}get`] = call(program, (key) => ["get", key]);
-    calls[`${sort}batch-get`] = call(program, (key) => ["batch-get", key]);
-    calls[`${sort}scan`] = call(program, (key) => ["scan", key, `${key}z`]);
-  }
-  return { calls, end: () => [txn!.end(), raw!.end()] };
-}
-
-function rutileCaller(): Promise<Caller> {
-  const [txn, raw] = [connectTxn(cluster.pd), connectRaw(cluster.pd)];
-  const call =
-    (make: (key: string) => Promise<unknown>): Call =>
-    (key) =>
-      make(key).then(
-        () => "ok",
-        (error: ClientError) => `${error.name} ${error.reason}: ${error.message}`,
-      );
-  const commit = (options: object): Call =>
-    call((key) => txn.client.transaction((t) => t.put(key, "x"), options));
-  const calls = {
-    "commit, one phase": commit({ onePC: true }),
-    "commit, asynchronous": commit({ onePC: false, asyncCommit: true }),
-    "commit, two phases": commit({ onePC: false, asyncCommit: false }),
-    "commit, pessimistic": commit({ pessimistic: true }),
-    get: call((key) => txn.client.get(key)),
-    "batch-get": call((key) => txn.client.batchGet([key])),
-    scan: call((key) => txn.client.scan({ start: key, end: `${key}z` }).next()),
-    "raw put": call((key) => raw.client.put(key, "x")),
-    "raw batch-put": call((key) => raw.client.batchPut([[key, "x"]])),
-    "raw swap": call((key) => raw.client.compareAndSwap(key, undefined, "x")),
-    "raw get": call((key) => raw.client.get(key)),
-    "raw scan": call((key) => raw.client.scan({ start: key, end: `${key}z` }).next()),
-  };
-  return Promise.resolve({ calls, end: () => Promise.all([txn.close(), raw.close()]) });
 }

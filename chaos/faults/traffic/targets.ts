@@ -21,12 +21,15 @@ export interface Target {
   readonly lockedKeys: readonly Key[];
 }
 
-/** How a schedule names a request. */
+/** How a schedule names a request. `Fault` explains the fields. */
 export interface Position {
   readonly site: string;
   readonly number: number;
+  readonly key: string;
+  readonly keyNumber: number;
 }
 
+const MAX_KEY_BYTES = 100;
 const { DO_PESSIMISTIC_CHECK } = rpc.PrewriteRequest_PessimisticAction;
 /** A request at which no fault begins, but that a cut may fail, such as a heartbeat. */
 const OTHER: requests.Request = { kind: "status check", keys: [], tables: [] };
@@ -51,6 +54,8 @@ export class Targets {
   readonly #seen = new Map<string, true>();
   /** By site, the number of its requests. */
   readonly #numbers = new Map<string, number>();
+  /** By site and key, the number of the requests that no fault has failed. */
+  readonly #keyNumbers = new Map<string, number>();
 
   constructor(transactions: Transactions) {
     this.#transactions = transactions;
@@ -79,7 +84,16 @@ export class Targets {
     const site = hasRoom ? named : request.kind;
     const number = (this.#numbers.get(site) ?? 0) + 1;
     this.#numbers.set(site, number);
-    return { site, number };
+    const key = request.keys[0]?.slice(request.prefixBytes).slice(0, MAX_KEY_BYTES) ?? "";
+    const keyNumber = (this.#keyNumbers.get(`${site} ${key}`) ?? 0) + 1;
+    remember(this.#keyNumbers, `${site} ${key}`, keyNumber);
+    return { site, number, key, keyNumber };
+  }
+
+  /** The retry of this request gets its `keyNumber`, which then does not depend on the fault. */
+  noteFailed({ site, key }: Position): void {
+    const keyNumber = this.#keyNumbers.get(`${site} ${key}`);
+    if (keyNumber !== undefined) this.#keyNumbers.set(`${site} ${key}`, keyNumber - 1);
   }
 }
 

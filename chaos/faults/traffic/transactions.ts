@@ -36,6 +36,7 @@ export interface Transaction {
   /** Whether another client has asked for its status, and so may remove its locks. */
   wasChecked?: boolean;
   wasHeld?: boolean;
+  hasFaultAtCommit?: boolean;
   readonly reads: KeyRange[];
   readonly writes: Set<Key>;
 }
