@@ -60,7 +60,12 @@ export type {
   IndexCheck,
   MaintenanceOptions,
 } from "../../engine/client/collections/types.ts";
-export type { CollectionOptions, IndexOptions } from "./collections/types.ts";
+export type {
+  CollectionOptions,
+  EachIndexOptions,
+  IndexOptions,
+  WriteAs,
+} from "./collections/types.ts";
 export { codecs } from "./typed/codecs.ts";
 export type { Codec, Codecs } from "./typed/codecs.ts";
 export type { StandardSchema } from "./typed/schema.ts";

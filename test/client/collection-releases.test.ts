@@ -67,9 +67,11 @@ test("a writer within its lease commits before the build reads", () =>
     const { older, parcels } = releases();
     const old = cluster.clientOf(ports);
     await older.put(old, [0], { code: "first" });
+    const t = await old.begin();
+    await older.put(t, [1], { code: "late", depot: "x" });
     const build = parcels.indexes.byDepot.build(client);
     await ports.clock.sleep(300, undefined);
-    await older.put(old, [1], { code: "late", depot: "x" });
+    await t.commit();
     await build;
     assert.equal(await idsOf(parcels.indexes.byDepot.scan(client)), [1]);
   }));
@@ -123,6 +125,8 @@ test("a build that follows an interrupted drop waits for the readers of the old 
     });
     const [reader, writer] = [cluster.clientOf(ports), cluster.clientOf(ports)];
     await older.put(reader, [1], { code: "a" });
+    // The reader takes a lease that is later than the record, and so relies on it.
+    await older.indexes.byCode.count(reader);
     const ending = new AbortController();
     const drop = older.dropIndex(client, "byCode", { signal: ending.signal });
     await ports.clock.sleep(200, undefined);

@@ -1,5 +1,7 @@
 /** The declarations that the tests of collections share. Each test takes a prefix of its own. */
 import * as assert from "uvu/assert";
+import type { Ports } from "../../engine/client/ports.ts";
+import type { TikvCall } from "../../engine/protocol/services.ts";
 import {
   ClientError,
   codecs,
@@ -66,6 +68,36 @@ export async function failure(
   assert.match(error.message, text);
   return error;
 }
+
+/** Ports that note a client's warnings, its requests to stores, and how many follow each other. */
+export function observed(ports: Ports): {
+  ports: Ports;
+  seen: { warnings: string[]; calls: TikvCall[]; roundTrips: number };
+} {
+  const seen = { warnings: [] as string[], calls: [] as TikvCall[], roundTrips: 0 };
+  const tikv: typeof ports.transport.tikv = async (address, call, options) => {
+    const before = seen.roundTrips;
+    seen.calls.push(call);
+    const answer = await ports.transport.tikv(address, call, options);
+    seen.roundTrips = Math.max(seen.roundTrips, before + 1);
+    return answer;
+  };
+  const warn = (message: string): void => void seen.warnings.push(message);
+  return { ports: { ...ports, warn, transport: { ...ports.transport, tikv } }, seen };
+}
+
+/** A proxy, as a program may put around a transaction. It notes the names of the called methods. */
+export const wrapped = <T extends object>(target: T, calls: string[] = []): T =>
+  new Proxy(target, {
+    get(_, name) {
+      const found: unknown = Reflect.get(target, name);
+      if (typeof found !== "function") return found;
+      return (...given: unknown[]): unknown => {
+        if (typeof name === "string") calls.push(name);
+        return found.apply(target, given);
+      };
+    },
+  });
 
 export const MODES: TransactionOptions[] = [false, true].flatMap((pessimistic) =>
   (["snapshot", "serializable", "read_committed"] as const).map((isolation) => ({

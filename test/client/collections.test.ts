@@ -176,7 +176,7 @@ test("entries expire with their record, and each put renews them", () =>
     for (const index of [byCode, byDepot]) assert.equal(await index.check(client), EXACT);
   }));
 
-test("a write needs no request for a record that its transaction has read, nor does an insert", () =>
+test("a write reads no record twice, and the definition only if no old record shows that it exists", () =>
   cluster.run(async (_, ports) => {
     const methods: string[] = [];
     const tikv: typeof ports.transport.tikv = (address, call, options) => {
@@ -195,18 +195,27 @@ test("a write needs no request for a record that its transaction has read, nor d
       await client.transaction(body);
       return methods.join(" ");
     };
-    assert.is(await requestsOf((t) => items.insert(t, [2], 2)), "KvPrewrite");
+    assert.is(await requestsOf((t) => items.insert(t, [2], 2)), "KvGet KvPrewrite");
     const reads: [string, (t: Transaction) => Promise<unknown>][] = [
+      ["KvGet", () => Promise.resolve()],
       ["KvGet", (t) => items.get(t, [1])],
       ["KvBatchGet", (t) => items.batchGet(t, [[1]])],
-      ["KvScan", (t) => items.page(t)],
+      // A scan does not tell when a record was committed.
+      ["KvScan KvGet", (t) => items.page(t)],
       ["KvScan KvBatchGet", (t) => items.indexes.byValue.page(t)],
     ];
-    for (const [i, [expected, read]] of reads.entries())
+    for (const [i, [expected, read]] of reads.entries()) {
+      // The lease becomes later than the record.
+      await items.indexes.byValue.count(client);
       assert.is(
         await requestsOf((t) => read(t).then(() => items.put(t, [1], i))),
         `${expected} KvPrewrite`,
       );
+    }
+    const inserts = Array.from({ length: 20 }, (_, i) => () => items.insert(client, [10 + i], i));
+    methods.length = 0;
+    await Promise.all(inserts.map((insert) => insert()));
+    assert.ok(methods.filter((method) => method === "KvGet").length <= 2, methods.join());
     assert.equal(await items.indexes.byValue.check(client), EXACT);
   }));
 

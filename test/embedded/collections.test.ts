@@ -35,6 +35,29 @@ test("a build under a stopped clock ends, and misses no transaction that is open
     }
   }));
 
+test("a build or a drop in a shared database fails under a stopped clock, and can be repeated", () =>
+  using(
+    scratch(),
+    async ({ client }) => {
+      const { older, parcels } = releases();
+      const { byDepot } = parcels.indexes;
+      await older.put(client, [1], { code: "a", depot: "x" });
+      const realNow = Date.now;
+      const nowMs = realNow();
+      Date.now = () => nowMs;
+      try {
+        const stopped = /byDepot .* clock has advanced .* stopped Date.now/;
+        await failure(byDepot.build(client, { timeoutMs: 2000 }), "timeout", stopped);
+        await failure(byDepot.drop(client, { timeoutMs: 2000 }), "timeout", stopped);
+      } finally {
+        Date.now = realNow;
+      }
+      await byDepot.build(client);
+      assert.equal(await idsOf(byDepot.scan(client)), [1]);
+    },
+    { shared: true },
+  ));
+
 test("a read from before a build or a drop does not bring the old definition back", () =>
   using(":memory:", async ({ client }) => {
     const { older, parcels } = releases();

@@ -7,15 +7,15 @@ const bug = (
   file: string,
   find: string,
   replace: string,
-  ...others: readonly { readonly find: string; readonly replace: string }[]
+  ...others: readonly Readonly<Record<"file" | "find" | "replace", string>>[]
 ): PlantedBug => ({
   id,
   name,
   source: "design note 045",
   tier: 1,
-  edits: [{ find, replace }, ...others].map((edit) => ({
-    file: file.includes("/") ? file : `engine/client/collections/${file}`,
+  edits: [{ file, find, replace }, ...others].map((edit) => ({
     ...edit,
+    file: edit.file.includes("/") ? edit.file : `engine/client/collections/${edit.file}`,
   })),
   scenarios: [],
 });
@@ -53,8 +53,8 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
     "IX5",
     "a build or a drop does not wait for the leases",
     "maintenance.ts",
-    "leftMs > 0;",
-    "leftMs < 0;",
+    "passedMs <= LEASE_MS;",
+    "passedMs < 0;",
   ),
   bug(
     "IX6",
@@ -84,6 +84,7 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
     "problem ??= mismatchOf(layout, stored);",
     "if (layout.indexes.has(stored.name)) problem ??= mismatchOf(layout, stored);",
     {
+      file: "record-write.ts",
       find: "stored.map(({ name }) => layout.indexes.get(name)!)",
       replace: "stored.flatMap(({ name }) => layout.indexes.get(name) ?? [])",
     },

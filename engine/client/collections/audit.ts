@@ -1,12 +1,16 @@
 /** Compares the records of a collection with the entries of an index. */
 import type { Key } from "../../base/bytes.ts";
 import type { Pair } from "../bytes.ts";
+import { connectionOf } from "../connection.ts";
+import { ClientError } from "../errors.ts";
 import type { Pairs } from "../reads/internals.ts";
 import type { ReadOptions, Snapshot } from "../reads/snapshot.ts";
+import type { Cluster } from "../routing/cluster.ts";
 import type { TxnClient } from "../txn/txn-client.ts";
 import { getPairs } from "../txn/unconverted-reads.ts";
-import { inBatches, isolated, type Reader } from "./batches.ts";
+import { BATCH_KEYS, inBatches, isolated, readBatch, type Reader, stepOptions } from "./batches.ts";
 import type { Duplicate } from "./errors.ts";
+import { FetchSize } from "./fetch-size.ts";
 import type { IndexLayout } from "./layout.ts";
 import type { IndexCheck, MaintenanceOptions } from "./types.ts";
 
@@ -15,9 +19,6 @@ export interface RecordAudit {
   readonly missing: ReadonlyMap<Key, Pair>;
   readonly duplicates: readonly Duplicate[];
 }
-
-/** The records of one read. Their size is not known in advance. */
-const RECORDS_AT_ONCE = 64;
 
 export async function auditRecords(
   index: IndexLayout,
@@ -58,13 +59,12 @@ export async function staleEntries(
   options: ReadOptions,
 ): Promise<Key[]> {
   const stale: Key[] = [];
-  for (let at = 0; at < entries.length; at += RECORDS_AT_ONCE) {
-    const part = entries.slice(at, at + RECORDS_AT_ONCE);
-    const records = await getPairs(
-      reader,
-      part.map((entry) => index.recordOf(entry)),
-      options,
-    );
+  const size = new FetchSize(connectionOf(reader) as Cluster | undefined, index.collection);
+  for (let at = 0; at < entries.length;) {
+    const part = entries.slice(at, (at += size.records));
+    const keys = part.map((entry) => index.recordOf(entry));
+    const records = await getPairs(reader, keys, options);
+    size.observe(records.values());
     const wanted = new Map([...records].map(([key, pair]) => [key, index.entriesOfPair(pair)]));
     for (const entry of part)
       if (wanted.get(index.recordOf(entry))?.has(entry.key) !== true) stale.push(entry.key);
@@ -87,6 +87,27 @@ export async function changesEntries(
   return missing.size + duplicates.length > 0;
 }
 
+/** False also if the records or the entries need more than one batch. */
+export async function isExact(
+  index: IndexLayout,
+  reader: Reader,
+  given: ReadOptions,
+): Promise<boolean> {
+  const options = stepOptions(given);
+  const scan = { ...options, limit: BATCH_KEYS };
+  const records = await readBatch(reader, index.collection.records, scan);
+  const entries = await readBatch(reader, index.entries, scan);
+  if (records.isFull || entries.isFull) return false;
+  try {
+    const { missing, duplicates } = await auditRecords(index, reader, records.pairs, options);
+    const stale = await staleEntries(index, reader, entries.pairs, options);
+    return missing.size + duplicates.length + stale.length === 0;
+  } catch (error) {
+    if (error instanceof ClientError && error.reason === "misuse") return false;
+    throw error;
+  }
+}
+
 /** Each batch reads one snapshot, so concurrent writes through the collection count as nothing. */
 export async function checkIndex(
   given: Snapshot | TxnClient,
@@ -99,7 +120,7 @@ export async function checkIndex(
   const counts = { missing: 0, stale: 0, duplicates: 0 };
   const audit = (reader: Reader, batch: readonly Pair[]) =>
     auditRecords(index, reader, batch, options);
-  for await (const found of inBatches(from, { ...collection.records }, options, audit)) {
+  for await (const found of inBatches(from, { ...collection.records }, options, audit, [index])) {
     counts.missing += found.missing.size;
     counts.duplicates += found.duplicates.length;
   }

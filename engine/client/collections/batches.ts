@@ -11,6 +11,7 @@ import type { TransactionView } from "../txn/transaction-view.ts";
 import type { Transaction } from "../txn/transaction.ts";
 import type { RetryOptions, TxnClient } from "../txn/txn-client.ts";
 import { pairOf, scanPages } from "../txn/unconverted-reads.ts";
+import type { IndexLayout } from "./layout.ts";
 
 export type Reader = Transaction | Snapshot;
 
@@ -24,6 +25,8 @@ export const BATCH_KEYS = 256;
 /** A count decodes nothing, so larger pages save round trips without blocking the process. */
 export const COUNT_KEYS = 4096;
 const BATCH_BYTES = 1 << 20;
+/** A batch of records ends once they have this many entries from `ofEach`. */
+const BATCH_ENTRIES = 2048;
 
 // Programs pass wrappers, and objects from other copies of the package, so `instanceof` would fail.
 export const isClient = (from: Reader | TxnClient): from is TxnClient => "transaction" in from;
@@ -78,13 +81,15 @@ export async function firstKey(
 /**
  * Yields the result of `work` for each batch of a range, up to the key that is its last now. With a
  * client, each batch is a transaction, and a conflict halves it. Between two batches, the caller
- * may advance `range.start`.
+ * may advance `range.start`. If the range has records, `indexes` are those whose entries `work`
+ * handles, so that the number of these has a bound too.
  */
 export async function* inBatches<Given extends Reader, Result>(
   from: Given | TxnClient,
   range: { start: Key; readonly end: Key },
   options: RetryOptions,
   work: (reader: Given | Transaction, pairs: readonly Pair[]) => Promise<Result>,
+  indexes: readonly IndexLayout[] = [],
 ): AsyncGenerator<Result, void, undefined> {
   const run = <T>(retry: RetryOptions, body: (reader: Given | Transaction) => Promise<T>) =>
     isClient(from) ? from.transaction(body, retry) : body(from);
@@ -94,7 +99,8 @@ export async function* inBatches<Given extends Reader, Result>(
   for (let limit = BATCH_KEYS, hasCommitted = false; range.start < end;) {
     const retry = limit > 1 ? { ...options, attempts: 1 } : options;
     const done = await run(retry, async (reader) => {
-      const { pairs, isFull } = await readBatch(reader, { ...range, end }, { ...step, limit });
+      const batch = await readBatch(reader, { ...range, end }, { ...step, limit });
+      const { pairs, isFull } = withFewEntries(batch, indexes);
       return {
         result: await work(reader, pairs),
         next: isFull ? keyAfter(pairs.at(-1)!.key) : end,
@@ -110,4 +116,18 @@ export async function* inBatches<Given extends Reader, Result>(
     range.start = done.next;
     yield done.result;
   }
+}
+
+function withFewEntries(batch: Batch, indexes: readonly IndexLayout[]): Batch {
+  const several = indexes.filter(({ kind }) => kind === "ofEach");
+  let entries = 0;
+  for (const [i, record] of several.length === 0 ? [] : batch.pairs.entries()) {
+    if (entries >= BATCH_ENTRIES) return { pairs: batch.pairs.slice(0, i), isFull: true };
+    try {
+      for (const index of several) entries += index.entriesOfPair(record).size;
+    } catch {
+      // The work on the batch reports a record that the codec rejects.
+    }
+  }
+  return batch;
 }

@@ -22,6 +22,10 @@ export class CallQueue<Write> {
     return this.#writes.size > 0;
   }
 
+  get hasWaitingCalls(): boolean {
+    return this.#first !== undefined;
+  }
+
   /** Runs `work` alone, after all earlier writes have ended. */
   write<T>(collection: Key, write: Write | undefined, work: () => Promise<T>): Promise<T> {
     this.#writes.set(collection, (this.#writes.get(collection) ?? 0) + 1);

@@ -2,16 +2,32 @@
  * What collections keep for one connection, beside its leases. Each copy of the package attaches
  * its own state, because the connection may come from a copy of another release.
  */
+import type { Key } from "../../base/bytes.ts";
+import { SharedLookups } from "../calls/shared-lookups.ts";
 import type { Cluster } from "../routing/cluster.ts";
+import type { Definition } from "./definition.ts";
 import type { Layout } from "./layout.ts";
 
 const STATE: unique symbol = Symbol("collections");
+/** A program may have a collection for each tenant. Forgetting one costs only a further read. */
+const MAX_NOTES = 4096;
 
 export class ConnectionState {
   /** The calls that wait for a definition to be read or created. */
   readonly waiting: Set<{ readonly layout: Layout }> = new Set();
+  /** The running reads of definitions, by their key and timestamp. */
+  readonly definitionReads: SharedLookups<string, Definition> = new SharedLookups();
+  /** The size of the largest recent record, by the prefix of its collection. */
+  readonly recordBytes: Map<Key, number> = new Map();
+  /** The unique indexes of which a write has warned, by the start of their entries. */
+  readonly warned: Map<Key, true> = new Map();
 }
 
 export function stateOf(cluster: Cluster & { [STATE]?: ConnectionState }): ConnectionState {
   return (cluster[STATE] ??= new ConnectionState());
+}
+
+/** Sets an element of one of the state's maps, and keeps that map bounded. */
+export function note<T>(notes: Map<Key, T>, key: Key, value: T): void {
+  if (notes.set(key, value).size > MAX_NOTES) notes.delete(notes.keys().next().value!);
 }

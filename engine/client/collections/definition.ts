@@ -17,16 +17,23 @@
  *    its program cannot, the write is refused.
  * 3. Therefore a ready index has exactly the entries of the live records at every timestamp, and a
  *    ready unique index has at most one record for each value.
+ *
+ * **A deleted definition.** Whoever deletes all keys, as tests do, waits for no lease, and the next
+ * writer may define other indexes at once. So a call relies on a lease from before its own
+ * timestamp only if it meets a record that is at least as old as the lease: the deletion would
+ * have removed that record. Otherwise it reads the definition again.
  */
 import { assert } from "../../base/assert.ts";
-import { keyToBytes } from "../../base/bytes.ts";
+import { type Key, keyAfter, keyToBytes } from "../../base/bytes.ts";
 import { LOGICAL_COUNT, Timestamp } from "../../base/timestamp.ts";
 import type { Backoff } from "../calls/backoff.ts";
 import type { SchemaLease } from "../calls/schema-leases.ts";
+import type { StoredPair } from "../reads/internals.ts";
 import type { ReadOptions, Snapshot } from "../reads/snapshot.ts";
 import type { Cluster } from "../routing/cluster.ts";
 import type { Transaction } from "../txn/transaction.ts";
 import type { RetryOptions, TxnClient } from "../txn/txn-client.ts";
+import { isExact } from "./audit.ts";
 import { firstKey, type Reader } from "./batches.ts";
 import type { IndexLayout, Layout } from "./layout.ts";
 import { decodeDefinition, encodeDefinition, newIndex } from "./stored-index.ts";
@@ -48,6 +55,16 @@ export type IndexChange = (old: StoredIndex | undefined, t: Transaction) => Stor
 
 export const cachedDefinition = (cluster: Cluster, layout: Layout): Definition | undefined =>
   cluster.schemaLeases.get(layout.definitionKey) as Definition | undefined;
+
+/** Whether another client may have deleted the definition between its read and `timestamp`. */
+export const mayBeDeleted = ({ ports }: Cluster, lease: Definition, timestamp: bigint): boolean =>
+  ports.isOnlyClient !== true && lease.readTs < timestamp;
+
+/** Whether `record` shows that the collection has not been deleted since `lease` was read. */
+export function predates(record: StoredPair | undefined, lease: Definition): boolean {
+  const commitTs = record?.commitTs ?? 0n;
+  return commitTs > 0n && commitTs <= lease.readTs;
+}
 
 /** Reads the definition at the timestamp of `snapshot`, and caches it. */
 export async function readDefinition(
@@ -107,14 +124,27 @@ export function changeIndex(
   }, options);
 }
 
-/** The declared indexes that are exact although no definition is stored. */
+/**
+ * The declared indexes that are exact although no definition is stored. Records without entries
+ * are those of a subspace. Records with entries come from writes that have overlapped a deletion
+ * of all keys, so they are few.
+ */
 export async function exactWithoutDefinition(
   reader: Reader,
   layout: Layout,
   options: ReadOptions,
 ): Promise<readonly IndexLayout[]> {
   const isEmpty = (await firstKey(reader, layout.records, options)) === undefined;
-  return isEmpty ? [...layout.indexes.values()] : [];
+  if (isEmpty) return [...layout.indexes.values()];
+  const entries = {
+    start: keyAfter(layout.definitionKey),
+    end: `${layout.records.start}\xff` as Key,
+  };
+  if ((await firstKey(reader, entries, options)) === undefined) return [];
+  const exact: IndexLayout[] = [];
+  for (const index of layout.indexes.values())
+    if (await isExact(index, reader, options)) exact.push(index);
+  return exact;
 }
 
 async function initialIndexes(

@@ -6,6 +6,7 @@ import type { ReadOptions, ScanOptions, SnapshotOptions } from "../reads/snapsho
 import type { TxnClient } from "../txn/txn-client.ts";
 import { isMigrated } from "./audit.ts";
 import { BATCH_KEYS, COUNT_KEYS, rangeAfter, type Reader } from "./batches.ts";
+import { FetchSize } from "./fetch-size.ts";
 import type { IndexLayout } from "./layout.ts";
 import { changedByMigration } from "./migration-check.ts";
 import { type View, viewOf } from "./view.ts";
@@ -31,10 +32,10 @@ export async function getByIndex<Value>(
 ): Promise<Row<Value> | undefined> {
   const view = await viewOf(from, index, options);
   const entries = [...(await view.getPairs([key])).values()];
-  return (await rowsOf(view, entries))[0] as Row<Value> | undefined;
+  return (await rowsOf(view, entries, undefined))[0] as Row<Value> | undefined;
 }
 
-/** Yields the records of a range of entries, in batches. */
+/** Yields the records of a range of entries, in batches of a few MiB. */
 export async function* scanIndex<Value>(
   from: Reader | TxnClient,
   index: IndexLayout<Value>,
@@ -43,12 +44,15 @@ export async function* scanIndex<Value>(
 ): AsyncGenerator<readonly Row<Value>[], void, undefined> {
   const { reverse, pageSize = BATCH_KEYS } = options;
   const view = await viewOf(from, index, options);
+  const size = new FetchSize(view.cluster, index.collection);
   for (let rest = range, left = options.limit ?? Infinity; left > 0;) {
     const limit = Math.min(left, pageSize);
     const { pairs, isFull } = await view.readBatch(rest, { reverse, limit });
-    const rows = await rowsOf(view, pairs);
-    left -= rows.length;
-    yield rows as Row<Value>[];
+    for (const part of partsOf(pairs, size)) {
+      const rows = await rowsOf(view, part, size);
+      left -= rows.length;
+      yield rows as Row<Value>[];
+    }
     if (!isFull) return;
     rest = rangeAfter(rest, pairs.at(-1)!.key, reverse);
   }
@@ -63,6 +67,7 @@ export async function pageOfIndex<Value>(
 ): Promise<{ readonly rows: readonly Row<Value>[]; readonly last: Key | undefined }> {
   const { reverse, limit } = options;
   const view = await viewOf(from, index, options);
+  const size = new FetchSize(view.cluster, index.collection, limit);
   const rows: Row<Value>[] = [];
   for (let last: Key | undefined; ;) {
     const left = limit - rows.length;
@@ -70,7 +75,8 @@ export async function pageOfIndex<Value>(
     // One more entry shows whether there is a next page.
     const { pairs, isFull } = await view.readBatch(rest, { reverse, limit: left + 1 });
     const used = pairs.slice(0, left);
-    rows.push(...((await rowsOf(view, used)) as Row<Value>[]));
+    for (const part of partsOf(used, size))
+      rows.push(...((await rowsOf(view, part, size)) as Row<Value>[]));
     last = used.at(-1)?.key ?? last;
     if (!isFull) return { rows, last: undefined };
     if (pairs.length > left && rows.length === limit) return { rows, last };
@@ -86,6 +92,7 @@ export async function countEntries(
 ): Promise<number> {
   const { reverse, limit = Infinity, pageSize = COUNT_KEYS } = options;
   const view = await viewOf(from, index, options);
+  await view.confirm();
   let count = 0;
   for (let rest = range; count < limit;) {
     const step = { reverse, pageSize, limit: Math.min(limit - count, pageSize) };
@@ -108,21 +115,38 @@ function isOutdated({ own, index }: View, entry: Pair): boolean {
   return rest.length === 0 && !index.entriesOfPair(found.get(record)).has(entry.key);
 }
 
+/** Divides entries as `size` says at each moment. No entries give one empty part. */
+function* partsOf(entries: readonly Pair[], size: FetchSize): Generator<readonly Pair[], void> {
+  let at = 0;
+  do yield entries.slice(at, (at += size.records));
+  while (at < entries.length);
+}
+
 /** Skips entries that disagree with their record, which only a bypassing write leaves. */
-async function rowsOf(view: View, entries: readonly Pair[]): Promise<Row[]> {
+async function rowsOf(
+  view: View,
+  entries: readonly Pair[],
+  size: FetchSize | undefined,
+): Promise<Row[]> {
   const { index } = view;
   const keys = entries.map((entry) => index.recordOf(entry));
-  if (keys.length === 0) return [];
-  const records = await view.getPairs(keys);
+  const records = keys.length === 0 ? undefined : await view.getPairs(keys);
+  await view.confirm(records);
+  if (records === undefined) return [];
+  size?.observe(records.values());
   const rows: Row[] = [];
   for (const [i, key] of keys.entries()) {
     const record = records.get(key);
     if (record === undefined) continue;
     view.own?.writer.replaced.remember(key, record);
     const value = index.collection.codec.decode(key, record.value);
-    if (index.entriesOfStored(key, value).has(entries[i]!.key))
+    if (index.entriesOfStored(key, value).has(entries[i]!.key)) {
       rows.push({ key, value, expiresAtMs: record.expiresAtMs });
-    else if (view.isOfEarlierVersion && isMigrated(index, record)) throw changedByMigration(index);
+      continue;
+    }
+    // The index's function also fails for a key of other types, whose entry may be right.
+    index.collection.codec.checkKey(key);
+    if (view.isOfEarlierVersion && isMigrated(index, record)) throw changedByMigration(index);
   }
   return rows;
 }

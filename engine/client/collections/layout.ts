@@ -32,6 +32,7 @@ export class Layout<Value = unknown> {
   readonly records: KeyRange;
   readonly definitionKey: Key;
   readonly indexes: ReadonlyMap<string, IndexLayout<Value>>;
+  readonly uniqueIndexes: readonly IndexLayout<Value>[];
 
   constructor({ prefix, codec, indexes }: CollectionSchema<Value>) {
     this.title = `collection ${keyText(prefix)}`;
@@ -40,6 +41,7 @@ export class Layout<Value = unknown> {
     this.definitionKey = `${prefix}\xfe` as Key;
     this.records = { start: prefix, end: this.definitionKey };
     this.indexes = new Map(indexes.map((index) => [index.name, new IndexLayout(this, index)]));
+    this.uniqueIndexes = [...this.indexes.values()].filter(({ isUnique }) => isUnique);
     assert(this.indexes.size === indexes.length, "the names of indexes differ");
   }
 
@@ -117,7 +119,9 @@ export class IndexLayout<Value = unknown> {
    */
   entriesOfPair(record: Pair | undefined): ReadonlySet<Key> {
     if (record === undefined) return NO_ENTRIES;
-    return this.entriesOfStored(record.key, this.collection.codec.decode(record.key, record.value));
+    const { codec } = this.collection;
+    codec.checkKey(record.key);
+    return this.entriesOfStored(record.key, codec.decode(record.key, record.value));
   }
 
   /** The value of the record's entries. */

@@ -18,6 +18,7 @@
 import { type Key, keyToBytes } from "../../base/bytes.ts";
 import { physicalOf, type Timestamp } from "../../base/timestamp.ts";
 import type { Pair } from "../bytes.ts";
+import { TIMEOUT_MS } from "../calls/backoff.ts";
 import { relayOf } from "../calls/signals.ts";
 import { connectionOf } from "../connection.ts";
 import { ClientError } from "../errors.ts";
@@ -35,6 +36,9 @@ import { writerOf } from "./writer.ts";
 
 /** A build that follows another one of the same index takes over once that stands still so long. */
 const FOLLOW_MS = 250;
+/** The oracle advances in steps, so a shorter lag does not show that its clock stands still. */
+const MIN_LAG_MS = 200;
+const MIN_SLEEP_MS = 20;
 
 /** All records before the key `next`, which lacks the prefix, have their entries in index `id`. */
 type Progress = { readonly id: string; readonly next: string; readonly records: number };
@@ -122,7 +126,9 @@ class Maintenance {
     if (stored.version >= version) return stored;
     const test = (t: Transaction, batch: readonly Pair[]) =>
       changesEntries(index, t, batch, this.#options);
-    for await (const isChanged of inBatches(this.#client, { ...records }, this.#options, test)) {
+    for await (const isChanged of inBatches(this.#client, { ...records }, this.#options, test, [
+      index,
+    ])) {
       if (!isChanged) continue;
       return (await this.#change((old, t) => {
         if (old?.id !== stored.id) throw this.#overtaken();
@@ -151,7 +157,7 @@ class Maintenance {
       return { records, added: missing.size, duplicates };
     };
     await this.#follow(stored, range);
-    for await (const batch of inBatches(this.#client, range, this.#options, fill)) {
+    for await (const batch of inBatches(this.#client, range, this.#options, fill, [index])) {
       counts.records = batch.records;
       counts.added += batch.added;
       found.duplicate ??= batch.duplicates[0];
@@ -210,9 +216,20 @@ class Maintenance {
     const now = (): Promise<Timestamp> => this.#client.timestamp(this.#options);
     if (cluster.ports.isOnlyClient === true) return cluster.schemaLeases.revoke(await now());
     const nowMs = async (): Promise<number> => physicalOf(await now());
-    const endMs = (await nowMs()) + LEASE_MS + 1;
-    for (let leftMs = LEASE_MS + 1; leftMs > 0; leftMs = endMs - (await nowMs()))
-      await this.#sleep(cluster, Math.max(leftMs, 20));
+    // With these shares of the timeout, a call under a stopped clock fails before its end.
+    const timeoutMs = this.#options.timeoutMs ?? TIMEOUT_MS;
+    const [maxLagMs, maxSleepMs] = [Math.max(MIN_LAG_MS, 0.75 * timeoutMs), timeoutMs / 8];
+    const firstMs = await nowMs();
+    for (
+      let passedMs = 0, sleptMs = 0;
+      passedMs <= LEASE_MS;
+      passedMs = (await nowMs()) - firstMs
+    ) {
+      if (sleptMs - passedMs >= maxLagMs) throw this.#stoppedClock(passedMs, sleptMs);
+      const ms = Math.max(MIN_SLEEP_MS, Math.min(LEASE_MS + 1 - passedMs, maxSleepMs));
+      await this.#sleep(cluster, ms);
+      sleptMs += ms;
+    }
   }
 
   /** A simulation gives each process its own connection, which only a snapshot reveals. */
@@ -230,6 +247,16 @@ class Maintenance {
 
   get #progressKey(): Uint8Array {
     return keyToBytes(this.#layout.progressKeyOf(this.#name));
+  }
+
+  #stoppedClock(passedMs: number, sleptMs: number): ClientError {
+    return new ClientError(
+      "timeout",
+      `the change of index ${this.#name} of ${this.#layout.title} must wait ${LEASE_MS} ms for ` +
+        `other clients, but the database's clock has advanced ${passedMs} ms in ` +
+        `${Math.round(sleptMs)} ms. If a test has stopped Date.now(), let it run or open the ` +
+        "database without `shared`. Then repeat the call",
+    );
   }
 
   #overtaken(): ClientError {

@@ -11,8 +11,9 @@ import { COUNT_KEYS, inBatches, isClient, isTransaction, type Reader } from "./b
 import { stepOptions } from "./batches.ts";
 import { encodeRecord } from "./changes.ts";
 import type { Layout } from "./layout.ts";
+import type { RecordWrite } from "./record-write.ts";
 import type { Found } from "./replaced-pairs.ts";
-import { findWriter, type RecordWrite, writerOf } from "./writer.ts";
+import { findWriter, writerOf } from "./writer.ts";
 
 type Target = Transaction | TxnClient;
 type WriteOptions = RetryOptions & PutOptions;
@@ -63,23 +64,28 @@ export async function clearRecords(
   options: RetryOptions = {},
 ): Promise<number> {
   const remove = async (t: Transaction, records: readonly Pair[]): Promise<number> => {
-    for (const record of records) {
-      writerOf(t).replaced.remember(record.key, record);
-      await deleteRecord(t, layout, record.key, stepOptions(options));
-    }
+    await writerOf(t).deleteAll(layout, records, stepOptions(options));
     return records.length;
   };
-  let deleted = 0;
-  for await (const count of inBatches(to, { ...range }, options, remove)) deleted += count;
-  return deleted;
+  const clear = async (): Promise<number> => {
+    const indexes = [...layout.indexes.values()];
+    let deleted = 0;
+    for await (const count of inBatches(to, { ...range }, options, remove, indexes))
+      deleted += count;
+    return deleted;
+  };
+  // In a transaction, the scan and its deletions are one call in the order of the writes.
+  return await (isClient(to)
+    ? clear()
+    : writerOf(to).queue.write(layout.records.start, undefined, clear));
 }
 
 /** Undefined unless `from` is a transaction. */
-export function observerOf(from: object, _layout: Layout): ReadObserver | undefined {
+export function observerOf(from: object, layout: Layout): ReadObserver | undefined {
   const writer = isTransaction(from) ? findWriter(from) : undefined;
   if (writer === undefined) return undefined;
   return {
-    inTurn: (read) => read(),
+    inTurn: (read) => writer.queue.read(layout.records.start, read),
     remember: (key, found) => writer.replaced.remember(key, found),
   };
 }

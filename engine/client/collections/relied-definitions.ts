@@ -34,17 +34,18 @@ export class ReliedDefinitions {
   }
 
   /**
-   * The stored indexes, which must be the same at the commit. `problemOf` refuses them, but never
-   * those of the cache: a change that has ended before the transaction began counts.
+   * The stored indexes, which must be the same at the commit. Without a `cached` definition, it
+   * reads the stored one. `problemOf` refuses the indexes, but never those of the cache: a change
+   * that has ended before the transaction began counts.
    */
   async forWrite(
     layout: Layout,
     options: ReadOptions,
     problemOf: ProblemOf,
+    cached?: Definition,
   ): Promise<readonly StoredIndex[]> {
     const earlier = this.maintainedIn(layout);
     if (earlier !== undefined) return accepted(earlier, problemOf);
-    const cached = this.freshInCache(layout);
     const isUsable = cached !== undefined && problemOf(cached.indexes!) === undefined;
     const definition = isUsable ? cached : await this.#load(layout, options);
     const indexes = accepted(definition.indexes!, problemOf);
@@ -105,7 +106,7 @@ export class ReliedDefinitions {
   async #load(layout: Layout, options: ReadOptions): Promise<Definition> {
     const { cluster, backoff } = this.#parts;
     const signal = options.signal ?? this.#parts.signal;
-    const { waiting } = stateOf(cluster);
+    const { waiting, definitionReads } = stateOf(cluster);
     const isCommon = (index: StoredIndex): boolean =>
       [...waiting].every(
         ({ layout: other }) =>
@@ -116,7 +117,11 @@ export class ReliedDefinitions {
     try {
       for (;;) {
         const snapshot = newestSnapshot(this.#parts);
-        const definition = await readDefinition(cluster, layout, snapshot, backoff(options));
+        // Transactions that have got their timestamps together share one read.
+        const name = `${layout.definitionKey} ${snapshot.timestamp}`;
+        const definition = await definitionReads.run(backoff(options), name, (shared) =>
+          readDefinition(cluster, layout, snapshot, shared),
+        );
         if (definition.indexes !== undefined) return definition;
         await createDefinition(new TxnClient(cluster), layout, { ...options, signal }, isCommon);
         await cluster.placement.timestamp(backoff(options));

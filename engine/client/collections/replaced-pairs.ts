@@ -4,24 +4,35 @@
  * pessimistic one must read them under their locks.
  */
 import { type Key, keyToBytes } from "../../base/bytes.ts";
+import { ClientError, type FailureReason } from "../errors.ts";
 import type { StoredPair } from "../reads/internals.ts";
 import type { ReadOptions } from "../reads/snapshot.ts";
 import type { TransactionParts } from "../txn/internals.ts";
 import type { Transaction } from "../txn/transaction.ts";
+import { getPairs } from "../txn/unconverted-reads.ts";
 import { expiryOf } from "../writes/buffer.ts";
+import type { EntryChange } from "./changes.ts";
 
 /** What a read of one key has returned. */
 export type Found = Pick<StoredPair, "value" | "commitTs"> & { readonly expiresAtMs?: number };
+
+/** Pairs of the transaction's snapshot. A key that does not exist has `undefined`. */
+export type Fetched = Map<Key, StoredPair | undefined>;
+
+/** Such a failure of a shared read concerns one of its keys, and so perhaps another write. */
+const OF_ONE_KEY: ReadonlySet<FailureReason> = new Set(["refused", "conflict"]);
 
 /** The records that a transaction remembers, so that a write need not read them again. */
 const MAX_REMEMBERED = 1024;
 const MAX_REMEMBERED_BYTES = 4 << 20;
 
 export class ReplacedPairs {
+  /** What has been fetched for the running write, and for the others of its batch. */
+  fetched: Fetched | undefined;
   readonly #t: Transaction;
   readonly #parts: TransactionParts;
   readonly #isPessimistic: boolean;
-  readonly #remembered = new Map<Key, StoredPair | undefined>();
+  readonly #remembered: Fetched = new Map();
   #rememberedBytes = 0;
 
   constructor(t: Transaction, parts: TransactionParts) {
@@ -41,21 +52,68 @@ export class ReplacedPairs {
     this.#remembered.set(key, found && pairOf(key, new Uint8Array(found.value), found));
   }
 
-  /** The pair that a write of `key` replaces. */
-  async read(key: Key, options: ReadOptions): Promise<StoredPair | undefined> {
+  /** Whether `peek` has the pair that a write of `key` replaces. */
+  knows(key: Key): boolean {
+    const { buffer, locks } = this.#parts;
+    if (buffer.overrides(key)) return true;
+    if (this.#isPessimistic) return locks.has(key) && !locks.lacksValue(key);
+    return this.#remembered.has(key) || this.fetched?.has(key) === true;
+  }
+
+  /** Undefined if the key does not exist, or is not known. */
+  peek(key: Key): StoredPair | undefined {
     const { buffer, locks } = this.#parts;
     const own = buffer.get(key);
     if (own !== undefined && own.type !== "lock")
       return "value" in own
         ? { key, value: own.value.slice(), expiresAtMs: expiryOf(own) }
         : undefined;
+    if (!this.#isPessimistic) return this.#remembered.get(key) ?? this.fetched?.get(key);
+    const value = locks.lockedValue(key)?.slice();
+    return value && { key, value, expiresAtMs: locks.lockedExpiry(key) };
+  }
+
+  /** The pair that a write of `key` replaces. */
+  async read(key: Key, options: ReadOptions): Promise<StoredPair | undefined> {
     if (this.#isPessimistic) {
-      const value = await this.#t.getForUpdate(keyToBytes(key), options);
-      return value && { key, value, expiresAtMs: locks.lockedExpiry(key) };
+      // Also for a key that is locked already, a serializable commit must learn the expiry.
+      if (!this.#parts.buffer.overrides(key)) await this.#t.getForUpdate(keyToBytes(key), options);
+    } else if (!this.knows(key)) {
+      const found = await this.#t.getWithCommitTs(keyToBytes(key), options);
+      (this.fetched ??= new Map()).set(key, found && pairOf(key, found.value, found));
     }
-    if (this.#remembered.has(key)) return this.#remembered.get(key);
-    const found = await this.#t.getWithCommitTs(keyToBytes(key), options);
-    return found && pairOf(key, found.value, found);
+    return this.peek(key);
+  }
+
+  /**
+   * Makes the keys of `read` known with few round trips. A pessimistic transaction first locks the
+   * keys of `locked`, which include them, in their order.
+   */
+  async fetch(
+    { locked, read }: Readonly<Record<"locked" | "read", readonly Key[]>>,
+    options: ReadOptions,
+  ): Promise<void> {
+    const t = this.#t;
+    const unknown = (): Key[] => [...new Set(read)].filter((key) => !this.knows(key));
+    try {
+      if (this.#isPessimistic) {
+        await t.lockKeys(locked.map(keyToBytes), options);
+        await Promise.all(unknown().map((key) => t.getForUpdate(keyToBytes(key), options)));
+        return;
+      }
+      const keys = unknown();
+      if (keys.length < 2) return;
+      const found = await getPairs(t, keys, options);
+      for (const key of keys) (this.fetched ??= new Map()).set(key, found.get(key));
+    } catch (error) {
+      if (!(error instanceof ClientError) || !OF_ONE_KEY.has(error.reason)) throw error;
+    }
+  }
+
+  /** Only the entries of unique indexes are read before they are written. */
+  fetchEntries(changes: readonly EntryChange[], options: ReadOptions): Promise<void> {
+    const read = changes.filter(({ index }) => index.isUnique).map(({ entry }) => entry);
+    return this.fetch({ locked: changes.map(({ entry }) => entry), read }, options);
   }
 }
 

@@ -18,7 +18,7 @@ import type { Buffer } from "../writes/buffer.ts";
 import { type Batch, isClient, isolated, isTransaction, readBatch } from "./batches.ts";
 import { type Reader, stepOptions } from "./batches.ts";
 import { cachedDefinition, type Definition, exactWithoutDefinition } from "./definition.ts";
-import { readDefinition } from "./definition.ts";
+import { mayBeDeleted, predates, readDefinition } from "./definition.ts";
 import { callBuild } from "./errors.ts";
 import type { IndexLayout } from "./layout.ts";
 import { checkMigration } from "./migration-check.ts";
@@ -68,6 +68,8 @@ export class View {
   readonly #timestamp: Timestamp;
   readonly #options: ReadOptions;
   #past: TransactionView | undefined;
+  /** The cached definition that has allowed the read, until `confirm`. */
+  #unconfirmed: Definition | undefined;
 
   constructor(
     index: IndexLayout,
@@ -91,11 +93,26 @@ export class View {
     const covers = cached && cached.from <= this.#timestamp && this.#timestamp <= cached.until;
     const isUsable = covers === true && problemOf(this.index, cached!) === undefined;
     await this.#accept(isUsable ? cached! : await this.#readDefinition());
+    if (isUsable && mayBeDeleted(this.cluster, cached!, this.#timestamp))
+      this.#unconfirmed = cached;
     return this;
   }
 
+  /**
+   * A call must do this before it gives its first result, with the records that it has fetched.
+   * Throws if the collection has been deleted, and the new one lacks the index.
+   */
+  async confirm(records?: Pairs): Promise<void> {
+    const cached = this.#unconfirmed;
+    this.#unconfirmed = undefined;
+    if (cached === undefined) return;
+    for (const record of records?.values() ?? []) if (predates(record, cached)) return;
+    await this.#accept(await this.#readDefinition());
+  }
+
   getPairs(keys: readonly Key[]): Promise<Pairs> {
-    return this.#read((reader) => getPairs(reader, keys, this.#options));
+    const needCommitTs = this.#unconfirmed !== undefined;
+    return this.#read((reader) => getPairs(reader, keys, this.#options, needCommitTs));
   }
 
   readBatch(range: KeyRange, options: ScanOptions): Promise<Batch> {

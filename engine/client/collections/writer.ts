@@ -14,6 +14,8 @@
  * 3. Read the unique entries among them, to see which record has each value.
  * 4. In a pessimistic transaction, lock all keys.
  * 5. Buffer the record and the changes.
+ *
+ * Writes that wait for their turn share the round trips of steps 2 to 4 (`read-ahead.ts`).
  */
 import { assert } from "../../base/assert.ts";
 import { hasPrefix, type Key, keyToBytes } from "../../base/bytes.ts";
@@ -27,28 +29,25 @@ import { commonExpiry, setExpiry } from "../txn/expiry.ts";
 import type { TransactionParts } from "../txn/internals.ts";
 import { PARTS_OF_0_12 } from "../txn/release-0-12.ts";
 import type { Transaction } from "../txn/transaction.ts";
-import type { PutOptions } from "../writes/transaction-options.ts";
 import { stepOptions } from "./batches.ts";
 import { CallQueue } from "./call-queue.ts";
-import { changesOf, type EntryChange } from "./changes.ts";
-import { duplicateError } from "./errors.ts";
+import type { EntryChange } from "./changes.ts";
+import { note, stateOf } from "./connection-state.ts";
+import { mayBeDeleted, predates } from "./definition.ts";
+import { callBuild, duplicateError } from "./errors.ts";
 import type { IndexLayout, Layout } from "./layout.ts";
 import { checkMigration } from "./migration-check.ts";
+import { ReadAhead } from "./read-ahead.ts";
+import { changesOfWrite, needsOldRecord, type RecordWrite } from "./record-write.ts";
 import { newestSnapshot, ReliedDefinitions } from "./relied-definitions.ts";
 import { ReplacedPairs } from "./replaced-pairs.ts";
 import { mismatchOf, type StoredIndex, storedOf } from "./stored-index.ts";
 
-export interface RecordWrite {
-  readonly type: "put" | "insert" | "delete";
-  readonly layout: Layout;
-  readonly key: Key;
-  /** Undefined for a deletion. */
-  readonly bytes: Uint8Array | undefined;
-  readonly options: PutOptions;
-}
-
 /** A lock stands for the deletion of an entry that must stay, and conflicts as that would. */
 type EntryWrite = Omit<EntryChange, "type"> & { readonly type: EntryChange["type"] | "lock" };
+
+/** From this number on, a write fetches its unique entries together. */
+const MIN_SHARED_READS = 2;
 
 /** Each copy of the package attaches its own writer to a transaction. */
 const WRITER = Symbol("writer");
@@ -77,6 +76,7 @@ export class Writer {
   /** The writes go through its public methods, so that a program's wrapper sees them. */
   readonly #t: Transaction;
   readonly #isPessimistic: boolean;
+  #readAhead: ReadAhead | undefined;
   #isHalfWritten = false;
 
   constructor(t: Transaction, parts: TransactionParts) {
@@ -94,7 +94,20 @@ export class Writer {
 
   write(write: RecordWrite): Promise<void> {
     this.parts.cluster.options.check(write.options, PUT_RULES);
-    return this.queue.write(write.layout.records.start, write, () => this.#write(write));
+    return this.queue.write(write.layout.records.start, write, () =>
+      this.#write(write, () =>
+        this.queue.hasWaitingCalls ? this.queue.waitingWrites() : undefined,
+      ),
+    );
+  }
+
+  /** Deletes records that the transaction has just read. The caller must have its turn. */
+  async deleteAll(layout: Layout, records: readonly Pair[], options: ReadOptions): Promise<void> {
+    const writes = records.map((record): RecordWrite => {
+      this.replaced.remember(record.key, record);
+      return { type: "delete", layout, key: record.key, bytes: undefined, options };
+    });
+    for (const [i, write] of writes.entries()) await this.#write(write, () => writes.slice(i + 1));
   }
 
   /** Puts an entry of `record`, which expires with it. */
@@ -104,22 +117,31 @@ export class Writer {
     if (record.expiresAtMs !== 0) setExpiry(this.parts.buffer, entry, record.expiresAtMs);
   }
 
-  async #write(write: RecordWrite): Promise<void> {
+  async #write(
+    write: RecordWrite,
+    following: () => Iterable<RecordWrite> | undefined,
+  ): Promise<void> {
     const { type, layout, key, bytes } = write;
     assert(layout.records.start <= key && key < layout.records.end, "a write is of a record");
     assert((type === "delete") === (bytes === undefined), "only a deletion has no value");
     const options = stepOptions(write.options);
-    const stored = await this.definitions.forWrite(layout, options, (all) =>
-      firstMismatch(layout, all),
-    );
-    const needsOld = stored.length > 0 && this.#mayReplace(write);
+    const fetched = (this.replaced.fetched = this.#readAhead?.take(write));
+    const stored = await this.#indexesFor(write, options);
+    const others = fetched === undefined ? following() : undefined;
+    if (others !== undefined && (stored.length > 0 || this.#isPessimistic)) {
+      this.#readAhead ??= new ReadAhead(this.parts, this.replaced);
+      await this.#readAhead.fetch(write, others, stored, options);
+    }
+    const needsOld = needsOldRecord(this.parts, write, stored);
     const old = needsOld ? await this.replaced.read(key, options) : undefined;
     const ms = write.options.expireInMs;
     const { cluster, backoff } = this.parts;
     const expires = bytes !== undefined && !isAbsent(ms);
     const expiresAtMs = expires ? await commonExpiry(cluster.placement, backoff(options), ms!) : 0;
     const next = bytes && { key, value: bytes, expiresAtMs };
-    const changes = this.#changesOf(write, stored, old, next);
+    const changes = changesOfWrite(this.parts, write, stored, { old, next });
+    if (changes.filter(({ index }) => index.isUnique).length >= MIN_SHARED_READS)
+      await this.replaced.fetchEntries(changes, options);
     const entries: EntryWrite[] = [];
     for (const change of changes)
       entries.push(change.index.isUnique ? await this.#decide(change, key, options) : change);
@@ -128,22 +150,42 @@ export class Writer {
     await this.#buffer(write, next, entries);
   }
 
-  /** An optimistic insert need not read the old record: its commit fails if there is one. */
-  #mayReplace({ type, key }: RecordWrite): boolean {
-    return type !== "insert" || this.#isPessimistic || this.parts.buffer.overrides(key);
+  /** Step 1. It warns once for each unique index that the program declares in vain. */
+  async #indexesFor(write: RecordWrite, options: ReadOptions): Promise<readonly StoredIndex[]> {
+    const { layout } = write;
+    const { cluster } = this.parts;
+    const isFirst = this.definitions.maintainedIn(layout) === undefined;
+    const cached = isFirst ? this.definitions.freshInCache(layout) : undefined;
+    // A warning must not rest on the cache, because a build may have ended since.
+    let isCurrent = cached !== undefined && this.#toWarnOf(layout, cached.indexes!).length === 0;
+    if (isCurrent && mayBeDeleted(cluster, cached!, this.parts.startTs)) {
+      // Only an optimistic write gets a commit timestamp with the old record that it reads anyway.
+      const reads = !this.#isPessimistic && needsOldRecord(this.parts, write, cached!.indexes!);
+      const old = reads ? await this.replaced.read(write.key, options) : undefined;
+      isCurrent = predates(old, cached!);
+    }
+    const problemOf = (all: readonly StoredIndex[]) => firstMismatch(layout, all);
+    const known = isCurrent ? cached : undefined;
+    const stored = await this.definitions.forWrite(layout, options, problemOf, known);
+    for (const index of this.#toWarnOf(layout, stored)) {
+      note(stateOf(cluster).warned, index.entries.start, true);
+      cluster.options.warnOnce(
+        `may store duplicates, because the unique ${index.title} is not ready: ` +
+          `${callBuild(index)} once all processes declare it, or remove its declaration`,
+      );
+    }
+    return stored;
   }
 
-  #changesOf(
-    { type, layout }: RecordWrite,
-    stored: readonly StoredIndex[],
-    old: Pair | undefined,
-    next: Pair | undefined,
-  ): readonly EntryChange[] {
-    // The transaction's own `insert` will fail with `exists`.
-    if (type === "insert" && old !== undefined) return [];
-    const indexes = stored.map(({ name }) => layout.indexes.get(name)!);
-    // A pessimistic transaction's snapshot may lack the entries of the value that it has locked.
-    return changesOf(layout, indexes, { old, next, rewritesAll: this.parts.reads !== undefined });
+  /**
+   * An index that is being built does not know the values of the records that it has not reached.
+   */
+  #toWarnOf(layout: Layout, stored: readonly StoredIndex[]): readonly IndexLayout[] {
+    return layout.uniqueIndexes.filter(
+      ({ name, entries }) =>
+        storedOf(stored, name)?.state !== "ready" &&
+        !stateOf(this.parts.cluster).warned.has(entries.start),
+    );
   }
 
   /** Checks the change of a unique entry against the record that has the entry now. */

@@ -92,6 +92,18 @@ export class Index<Elements, Key, Value> {
   }
 
   /**
+   * The number of entries that `scan` would list with these options. It fetches no records, so it
+   * also counts the stale entries that a bypassing write has left.
+   */
+  async count(
+    from: Transaction | Snapshot | TxnClient,
+    options: SubspaceScanOptions<Elements> & SnapshotOptions = {},
+  ): Promise<number> {
+    const { range, rest } = scanOf(this.#format, options);
+    return await reads.countEntries(checked(from, "scan"), this.#index, range, rest);
+  }
+
+  /**
    * Registers the index, and fills it under traffic, or repairs it. Writers that lack the index are
    * refused from then on. A repeated call continues an interrupted one. With duplicates in a unique
    * index, it fails with `exists`, and the index is not ready.
@@ -133,7 +145,7 @@ export function scanOf(
   OPTIONS.check(rest, SCAN_RULES);
   if (limit !== Infinity) whole("limit", limit, 0);
   if (pageSize !== undefined) whole("pageSize", pageSize, 1);
-  if (Reflect.get(rest, "keysOnly") === true) misuse("keysOnly", "left out in an index", true);
+  if (Reflect.get(rest, "keysOnly") === true) misuse("keysOnly", "left out in a collection", true);
   if (isAbsent(after)) return { range, rest };
   const last = format.packLeading(after, "after");
   return { range: rangeAfter(range, reverse === true ? last : afterTuple(last), reverse), rest };

@@ -5,6 +5,7 @@ import * as records from "../../../engine/client/collections/records.ts";
 import type { MaintenanceOptions } from "../../../engine/client/collections/types.ts";
 import { refuseIgnored } from "../../../engine/client/delete-options.ts";
 import { DELETE_RANGE_RULES, RETRY_RULES } from "../../../engine/client/options.ts";
+import type { Snapshot, SnapshotOptions } from "../../../engine/client/reads/snapshot.ts";
 import type { Transaction } from "../../../engine/client/txn/transaction.ts";
 import type { RetryOptions, TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import type { PutOptions } from "../../../engine/client/writes/transaction-options.ts";
@@ -12,12 +13,18 @@ import { type Codec, isText } from "../typed/codecs.ts";
 import type { StandardSchema } from "../typed/schema.ts";
 import { checked, warnOfUndefinedBounds } from "../typed/subspace-mistakes.ts";
 import { boundsOf } from "../typed/subspace-range.ts";
-import type { SubspaceClearOptions } from "../typed/subspace-types.ts";
+import type { SubspaceClearOptions, SubspaceScanOptions } from "../typed/subspace-types.ts";
 import { SubspaceReads } from "../typed/subspace-reads.ts";
 import type { KeyOf, KeyPart } from "../typed/tuple.ts";
-import { checkMaintenance, Index } from "./collection-index.ts";
+import { checkMaintenance, Index, scanOf } from "./collection-index.ts";
 import { Declaration } from "./declaration.ts";
-import type { CollectionOptions, IndexOptions, KeyTypes } from "./types.ts";
+import type {
+  CollectionOptions,
+  EachIndexOptions,
+  IndexOptions,
+  KeyTypes,
+  WriteAs,
+} from "./types.ts";
 
 /**
  * As a subspace, with indexes: `collection("users", { key: ["integer"], value: User, indexes: {
@@ -38,7 +45,12 @@ export function collection<
     readonly value:
       | StandardSchema<Input, Value>
       | (Codec<Value, CodecInput> & { readonly "~standard"?: undefined });
-    readonly indexes?: { readonly [Name in keyof Indexes]: IndexOptions<Indexes[Name], Value> };
+    readonly writeAs?: WriteAs<Value> | undefined;
+    readonly indexes?: {
+      readonly [Name in keyof Indexes]:
+        | (IndexOptions<Indexes[Name], Value, KeyOf<Types>> & { readonly ofEach?: undefined })
+        | (EachIndexOptions<Indexes[Name], Value, KeyOf<Types>> & { readonly of?: undefined });
+    };
   },
 ): Collection<KeyOf<Types>, Value, Input, { [Name in keyof Indexes]: KeyOf<Indexes[Name]> }> {
   return new Collection(new Declaration(prefix, declaration));
@@ -58,6 +70,16 @@ export class Collection<Key, Value, Input = Value, Indexes = {}> extends Subspac
     this.indexes = Object.fromEntries(
       [...layout.indexes].map(([name, index]) => [name, new Index(declaration, index)]),
     ) as never;
+  }
+
+  /** The number of records that `scan` would return with these options. It fetches only keys. */
+  async count(
+    from: Transaction | Snapshot | TxnClient,
+    options: SubspaceScanOptions<Key> & SnapshotOptions = {},
+  ): Promise<number> {
+    const { layout, format } = this.#declaration;
+    const { range, rest } = scanOf(format, options);
+    return await records.countRecords(checked(from, "scan"), layout, range, rest);
   }
 
   /**

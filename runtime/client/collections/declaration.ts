@@ -5,20 +5,21 @@ import { keyMisuse } from "../../../engine/client/collections/errors.ts";
 import { Layout } from "../../../engine/client/collections/layout.ts";
 import type { IndexSchema } from "../../../engine/client/collections/schema.ts";
 import { isRecord, OptionChecker, TXN_CLIENT_RULES } from "../../../engine/client/options.ts";
-import { type Codec, codecs } from "../typed/codecs.ts";
-import { migrationsOf } from "../typed/migrations.ts";
-import { isBytesCodec, isSchema, type StandardSchema } from "../typed/schema.ts";
-import { SubspaceValues } from "../typed/subspace-values.ts";
+import type { SubspaceValues } from "../typed/subspace-values.ts";
 import { type KeyPart, TupleFormat } from "../typed/tuple.ts";
 import { versionOf } from "../typed/version-header.ts";
-import { formatCodecOf, MOVE_TRANSFORMS } from "../typed/versioned-codec.ts";
-import type { CollectionOptions, IndexOptions, KeyTypes } from "./types.ts";
+import type { EachIndexOptions, IndexOptions, KeyTypes } from "./types.ts";
+import { checkFields, type DeclaredValues, olderEncoderOf, valuesOf } from "./values.ts";
 
-interface Declared extends CollectionOptions {
+interface Declared extends DeclaredValues {
   readonly key: KeyTypes;
-  readonly value: Codec<any, any> | StandardSchema;
-  readonly indexes?: Readonly<Record<string, IndexOptions<KeyTypes, any>>> | undefined;
+  readonly indexes?: Readonly<Record<string, DeclaredIndex>> | undefined;
 }
+
+type DeclaredIndex = Omit<IndexOptions<KeyTypes, any>, "of"> & {
+  readonly of?: IndexOptions<KeyTypes, any>["of"] | undefined;
+  readonly ofEach?: EachIndexOptions<KeyTypes, any>["ofEach"] | undefined;
+};
 
 const warn = (message: string): void => process.emitWarning(message, "RutileWarning");
 export const OPTIONS: OptionChecker = new OptionChecker(TXN_CLIENT_RULES, warn);
@@ -32,7 +33,14 @@ export class Declaration {
   readonly entryFormats: Map<string, TupleFormat> = new Map();
 
   constructor(given: string | readonly KeyPart[], declared: Declared) {
-    checkFields("a collection", declared, ["key", "value", "indexes", "version", "migrations"]);
+    checkFields("a collection", declared, [
+      "key",
+      "value",
+      "indexes",
+      "version",
+      "migrations",
+      "writeAs",
+    ]);
     const elements = typeof given === "string" ? [given] : listOf("prefix", given);
     if (elements.length === 0)
       misuse("prefix", "a string or an array with at least one element", given);
@@ -50,6 +58,9 @@ export class Declaration {
         // The bytes are a copy, because the caller may change its own before they are written.
         encode: (key, value) => new Uint8Array(values.encode(keyToBytes(key), value, undefined)),
         decode: (key, bytes) => values.decode(key, bytes),
+        ...(!isAbsent(declared.writeAs) && {
+          encodeOlder: olderEncoderOf(declared, version, values),
+        }),
       },
       indexes: Object.entries(indexes).map(([name, index]) => this.#schemaOf(name, index)),
     });
@@ -65,55 +76,43 @@ export class Declaration {
     throw keyMisuse(keyToBytes(record), "does not have the collection's key types");
   }
 
-  #schemaOf(name: string, declared: IndexOptions<KeyTypes, unknown>): IndexSchema {
-    checkFields(`index ${name}`, declared, ["key", "of", "unique"]);
-    const { key, of, unique } = declared;
-    if (typeof of !== "function") misuse(`\`of\` of index ${name}`, "a function", of);
+  #schemaOf(name: string, declared: DeclaredIndex): IndexSchema {
+    checkFields(`index ${name}`, declared, ["key", "of", "ofEach", "unique"]);
+    const { key, of, ofEach, unique } = declared;
+    const isEach = !isAbsent(ofEach);
+    const select = isEach ? ofEach : of;
+    if (isEach && !isAbsent(of)) misuse(`\`of\` of index ${name}`, "left out beside `ofEach`", of);
+    if (typeof select !== "function")
+      misuse(`\`${isEach ? "ofEach" : "of"}\` of index ${name}`, "a function", select);
     if (typeof (unique ?? false) !== "boolean") misuse("unique", "true or false", unique);
     const format = new TupleFormat([], key);
+    const pack = isEach ? packEach : packOne;
     return {
       name,
       // Both types have one encoding.
       types: key.map((type) => (type === "bigint" ? "integer" : type)),
       isUnique: unique === true,
-      kind: "of",
-      elementsOf(_, value) {
-        const elements = of(value);
-        return isAbsent(elements) ? [] : [format.packKey(elements)];
+      kind: isEach ? "ofEach" : select.length > 1 ? "ofKey" : "of",
+      elementsOf: (record, value) => {
+        const result = select(value, this.keyOf(record));
+        return isAbsent(result) ? [] : pack(format, key, result);
       },
     };
   }
 }
 
-function checkFields(what: string, declared: unknown, fields: readonly string[]): void {
-  if (!isRecord(declared)) misuse(what, `declared as { ${fields.join(", ")} }`, declared);
-  const unknown = Object.keys(declared).find((name) => !fields.includes(name));
-  if (unknown !== undefined) misuse(`a field of ${what}`, `one of ${fields.join(", ")}`, unknown);
-}
-
-/** The schema is that of the stored value, so it is also `output`, and nothing is inferred. */
-function valuesOf(declared: Declared, version: number): SubspaceValues<unknown, unknown> {
-  const { value, migrations } = declared;
-  const codec =
-    isSchema(value) && !isBytesCodec(value) ? codecs.json(value) : (value as Codec<unknown>);
-  const format = formatCodecOf(codec);
-  // Only JSON and MessagePack can store a version. Values without one count as version 1 later.
-  if (format === undefined && isAbsent(declared.version) && isAbsent(migrations))
-    return new SubspaceValues(codec, {});
-  const options = { output: format?.schema, version, migrations: migrations ?? {} };
-  migrationsOf(options);
-  return new CollectionValues(codec, options);
-}
-
-/** A collection has no `output`, so a schema that transforms needs another remedy. */
-class CollectionValues extends SubspaceValues<unknown, unknown> {
-  override encode(...given: Parameters<SubspaceValues<unknown, unknown>["encode"]>): Uint8Array {
-    try {
-      return super.encode(...given);
-    } catch (error) {
-      if (error instanceof Error)
-        error.message = error.message.replace(MOVE_TRANSFORMS, "apply transforms before the put");
-      throw error;
-    }
+function packOne(format: TupleFormat, types: KeyTypes, result: unknown): readonly string[] {
+  if (Array.isArray(result) && (result.length !== types.length || result.some(Array.isArray))) {
+    const expected = `one array [${types.join(", ")}] (for several entries, declare \`ofEach\`)`;
+    misuse("its result", expected, result);
   }
+  return [format.packKey(result)];
+}
+
+function packEach(format: TupleFormat, types: KeyTypes, result: unknown): readonly string[] {
+  return listOf("its result", result as unknown[]).map((elements) => {
+    if (!Array.isArray(elements) || elements.length !== types.length)
+      misuse("each item of its result", `an array [${types.join(", ")}]`, elements);
+    return format.packKey(elements);
+  });
 }

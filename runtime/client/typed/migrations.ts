@@ -112,7 +112,7 @@ export function migrate({ version, steps }: Migrations, from: number, stored: un
   return value;
 }
 
-function runStep(name: string, step: (old: unknown) => unknown, old: unknown): unknown {
+export function runStep(name: string, step: (old: unknown) => unknown, old: unknown): unknown {
   let value: unknown;
   try {
     value = step(old);

@@ -84,7 +84,7 @@ export class SubspaceReads<Key, Value> {
     const reader = checked(from, "getWithCommitTs");
     const packed = this.pack(key);
     const observer = this.#observerOf?.(reader);
-    const found = await reader.getWithCommitTs(packed, options);
+    const found = await inTurn(observer, () => reader.getWithCommitTs(packed, options));
     observer?.remember(keyFromBytes(packed), found);
     return found && { ...found, value: this.#values.decode(packed, found.value) };
   }
@@ -95,7 +95,10 @@ export class SubspaceReads<Key, Value> {
     key: Key,
     options: ReadOptions & SnapshotOptions = {},
   ): Promise<boolean> {
-    return (await checked(from, "get").get(this.pack(key), options)) !== undefined;
+    const reader = checked(from, "get");
+    const packed = this.pack(key);
+    const observer = this.#observerOf?.(reader);
+    return (await inTurn(observer, () => reader.get(packed, options))) !== undefined;
   }
 
   /** Locks the key and returns its newest value. Only in a pessimistic transaction. */
@@ -106,7 +109,11 @@ export class SubspaceReads<Key, Value> {
   ): Promise<Value | undefined> {
     const reader = checked(from, "getForUpdate");
     const packed = this.pack(key);
-    return this.#decodeIfAny(packed, await reader.getForUpdate(packed, options));
+    const observer = this.#observerOf?.(reader);
+    return this.#decodeIfAny(
+      packed,
+      await inTurn(observer, () => reader.getForUpdate(packed, options)),
+    );
   }
 
   /** The values in the order of `keys`, with undefined for those that do not exist. */
@@ -118,7 +125,8 @@ export class SubspaceReads<Key, Value> {
     const reader = checked(from, "batchGet");
     const packed = listOf("keys", keys).map((key) => this.#format.packKey(key));
     const observer = this.#observerOf?.(reader);
-    const found = await getPairs(reader, packed, options);
+    const needCommitTs = observer !== undefined;
+    const found = await inTurn(observer, () => getPairs(reader, packed, options, needCommitTs));
     if (observer) for (const key of packed) observer.remember(key, found.get(key));
     return packed.map((key) => this.#decodeIfAny(key, found.get(key)?.value));
   }
@@ -141,15 +149,17 @@ export class SubspaceReads<Key, Value> {
     const observer = this.#observerOf?.(reader);
     const pages = scanPages(reader, range);
     if (pages === undefined) {
-      for await (const pair of reader.scan(range)) {
+      const pairs = reader.scan(range);
+      for await (const pair of observer ? begunInTurn(observer, pairs) : pairs) {
         const key = keyFromBytes(pair.key);
         observer?.remember(key, pair);
         yield this.#entryOf(key, pair.value, pair.expiresAtMs);
       }
       return;
     }
-    for (let page; (page = pages.next()) !== undefined;) {
-      for (const pair of await page) {
+    const first = inTurn(observer, async () => await pages.next());
+    for (let page = await first; page !== undefined; page = await pages.next()) {
+      for (const pair of page) {
         pages.observeUpTo(pair.key);
         observer?.remember(pair.key, pair);
         yield this.#entryOf(pair.key, pair.value, pair.expiresAtMs);
@@ -227,4 +237,22 @@ export class SubspaceReads<Key, Value> {
       return undefined;
     }
   }
+}
+
+const inTurn = <T>(observer: ReadObserver | undefined, read: () => Promise<T>): Promise<T> =>
+  observer === undefined ? read() : observer.inTurn(read);
+
+/** A scan sees the writes that its transaction has made when it is asked for its first pair. */
+function begunInTurn<T>(observer: ReadObserver, scan: AsyncIterable<T>): AsyncIterable<T> {
+  const pairs = scan[Symbol.asyncIterator]();
+  let hasBegun = false;
+  const iterator: AsyncIterator<T> = {
+    next() {
+      if (hasBegun) return pairs.next();
+      hasBegun = true;
+      return observer.inTurn(() => pairs.next());
+    },
+    return: async () => (await pairs.return?.()) ?? { done: true, value: undefined },
+  };
+  return { [Symbol.asyncIterator]: () => iterator };
 }

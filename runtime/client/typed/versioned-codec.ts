@@ -29,6 +29,7 @@ import { traitsOf } from "./schema-traits.ts";
 import { bodyOf, headerOf, versionOf, withHeader } from "./version-header.ts";
 
 export const MOVE_TRANSFORMS = "move the transforms of `output` to `value`";
+export const UPGRADE = "upgrade this program";
 
 type FormatCodec = { readonly schema: StandardSchema | undefined };
 
@@ -215,6 +216,5 @@ const storedValue = (format: Format, body: Uint8Array): unknown =>
 
 const laterVersion = (stored: number, declared: number): Error =>
   new Error(
-    `it has version ${stored}, but the subspace declares ${versionText(declared)}: ` +
-      "upgrade this program",
+    `it has version ${stored}, but the subspace declares ${versionText(declared)}: ` + UPGRADE,
   );

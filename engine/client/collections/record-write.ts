@@ -1,0 +1,39 @@
+/** One write of a record, and what it needs in a given transaction. */
+import type { Key } from "../../base/bytes.ts";
+import type { Pair } from "../bytes.ts";
+import type { TransactionParts } from "../txn/internals.ts";
+import type { PutOptions } from "../writes/transaction-options.ts";
+import { changesOf, type EntryChange } from "./changes.ts";
+import type { Layout } from "./layout.ts";
+import type { StoredIndex } from "./stored-index.ts";
+
+export interface RecordWrite {
+  readonly type: "put" | "insert" | "delete";
+  readonly layout: Layout;
+  readonly key: Key;
+  /** Undefined for a deletion. */
+  readonly bytes: Uint8Array | undefined;
+  readonly options: PutOptions;
+}
+
+/** An optimistic insert need not read the old record: its commit fails if there is one. */
+export const needsOldRecord = (
+  { options, buffer }: TransactionParts,
+  { type, key }: RecordWrite,
+  stored: readonly StoredIndex[],
+): boolean =>
+  stored.length > 0 && (type !== "insert" || options.pessimistic === true || buffer.overrides(key));
+
+/** The layout of `write` must declare all indexes of `stored`. */
+export function changesOfWrite(
+  { reads }: TransactionParts,
+  { type, layout }: RecordWrite,
+  stored: readonly StoredIndex[],
+  { old, next }: { readonly old: Pair | undefined; readonly next: Pair | undefined },
+): readonly EntryChange[] {
+  // The transaction's own `insert` will fail with `exists`.
+  if (type === "insert" && old !== undefined) return [];
+  const indexes = stored.map(({ name }) => layout.indexes.get(name)!);
+  // A pessimistic transaction's snapshot may lack the entries of the value that it has locked.
+  return changesOf(layout, indexes, { old, next, rewritesAll: reads !== undefined });
+}

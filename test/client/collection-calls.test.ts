@@ -1,0 +1,227 @@
+/** The order and the cost of concurrent calls to a collection, and deletions of all its keys. */
+import fc from "fast-check";
+import * as assert from "uvu/assert";
+import { codecs, collection, type Transaction } from "../../runtime/client/index.ts";
+import { suite } from "../harness.ts";
+import { EXACT, failure, idsOf, MODES, observed, releases, wrapped } from "./collection-support.ts";
+import { SimulatedCluster } from "./simulated.ts";
+
+const test = suite("client: calls of a collection");
+const cluster = new SimulatedCluster("collection-calls", 1);
+
+const WRITES = ["put", "put", "put", "delete", "clear"] as const;
+const READS = ["get", "has", "batchGet", "scan", "count", "byCode", "byDepot", "entries"] as const;
+
+test("concurrent calls in a transaction give the results of the same calls in turn", async () => {
+  const call = fc.record({
+    name: fc.constantFrom(...WRITES, ...READS),
+    id: fc.nat(3),
+    code: fc.constantFrom("a", "b", "c", "d"),
+    depot: fc.constantFrom("x", "y"),
+  });
+  const property = fc.asyncProperty(
+    fc.array(call, { minLength: 8, maxLength: 20 }),
+    fc.constantFrom(...MODES),
+    fc.boolean(),
+    (calls, mode, isWrapped) =>
+      cluster.run(async (client) => {
+        const outcomes = [];
+        for (const isConcurrent of [false, true]) {
+          const { parcels } = releases();
+          const { byCode, byDepot } = parcels.indexes;
+          await parcels.put(client, [0], { code: "a", depot: "x" });
+          const run = (t: Transaction, { name, id, code, depot }: (typeof calls)[0]) =>
+            ({
+              put: () => parcels.put(t, [id], { code, depot }),
+              delete: () => parcels.delete(t, [id]),
+              clear: () => parcels.clear(t, { start: [id] }),
+              get: () => parcels.get(t, [id]),
+              has: () => parcels.has(t, [id]),
+              batchGet: () => parcels.batchGet(t, [[0], [id]]),
+              scan: () => idsOf(parcels.scan(t)),
+              count: () => parcels.count(t),
+              byCode: () => byCode.get(t, [code]),
+              byDepot: () => idsOf(byDepot.scan(t, { prefix: [depot], pageSize: 1 })),
+              entries: () => byDepot.count(t, { prefix: [depot] }),
+            })
+              [name]()
+              .catch((error) => error.reason);
+          const results = await client.transaction(async (own) => {
+            const t = isWrapped ? wrapped(own) : own;
+            if (isConcurrent) return await Promise.all(calls.map((one) => run(t, one)));
+            const inTurn = [];
+            for (const one of calls) inTurn.push(await run(t, one));
+            return inTurn;
+          }, mode);
+          outcomes.push([results, (await parcels.page(client)).entries]);
+          for (const index of [byCode, byDepot]) assert.equal(await index.check(client), EXACT);
+        }
+        assert.equal(outcomes[1], outcomes[0]);
+      }),
+  );
+  await fc.assert(property, { numRuns: 20, includeErrorInReport: true });
+});
+
+test("getForUpdate sees a put that was called before it", () =>
+  cluster.run(async (client) => {
+    const { parcels } = releases();
+    const [, found] = await client.transaction(
+      (t) => Promise.all([parcels.put(t, [1], { code: "a" }), parcels.getForUpdate(t, [1])]),
+      { pessimistic: true },
+    );
+    assert.equal(found, { code: "a" });
+  }));
+
+test("a wrapper sees the writes of records and entries, and the reads of an index", () =>
+  cluster.run(async (client) => {
+    const { parcels } = releases();
+    const calls: string[] = [];
+    await client.transaction(async (own) => {
+      const t = wrapped(own, calls);
+      await parcels.put(t, [1], { code: "a", depot: "x" });
+      assert.equal(await idsOf(parcels.indexes.byDepot.scan(t)), [1]);
+    });
+    assert.match(calls.join(), /put,put,put,scan,batchGet$/);
+  }));
+
+test("concurrent writes of a transaction and `clear` share their round trips", async () => {
+  const ids = Array.from({ length: 120 }, (_, id) => id);
+  for (const pessimistic of [false, true])
+    await cluster.run(async (_, given) => {
+      const { ports, seen } = observed(given);
+      const client = cluster.clientOf(ports);
+      const [{ parcels }, { plain }] = [releases(), releases()];
+      for (const one of [parcels, plain]) await one.put(client, [-1], { code: "first" });
+      const each = (write: (t: Transaction, id: number) => Promise<unknown>) => () =>
+        client.transaction((t) => Promise.all(ids.map((id) => write(t, id))), { pessimistic });
+      const steps = {
+        new: each((t, id) => parcels.put(t, [id], { code: `a${id}`, depot: "x" })),
+        replaced: each((t, id) =>
+          Promise.all([
+            parcels.put(t, [id], { code: `b${id}`, depot: "y" }),
+            plain.put(t, [id], { code: "" }),
+            parcels.get(t, [id]),
+          ]),
+        ),
+        clear: () => parcels.clear(client, { pessimistic }),
+      };
+      for (const [name, step] of Object.entries(steps)) {
+        seen.roundTrips = 0;
+        await step();
+        assert.ok(seen.roundTrips <= (pessimistic ? 30 : 10), `${name}: ${seen.roundTrips}`);
+        for (const index of Object.values(parcels.indexes))
+          assert.equal(await index.check(client), EXACT);
+      }
+    });
+});
+
+test("a scan of an index and waiting writes fetch a few MiB of records at a time", () =>
+  cluster.run(async (writer, given) => {
+    const files = collection("files", {
+      key: ["integer"],
+      value: codecs.bytes,
+      indexes: { bySize: { key: ["integer"], of: (bytes) => [bytes.length] } },
+    });
+    const ids = Array.from({ length: 9 }, (_, id) => id);
+    for (const id of ids) await files.put(writer, [id], new Uint8Array(1 << 20));
+    const { ports, seen } = observed(given);
+    const client = cluster.clientOf(ports);
+    const fetched = () =>
+      seen.calls
+        .splice(0)
+        .flatMap((one) => (one.method === "KvBatchGet" ? [one.request.keys.length] : []));
+    for await (const _ of files.indexes.bySize.scan(client)) break;
+    assert.equal(fetched(), [4]);
+    assert.equal(await idsOf(files.indexes.bySize.scan(client)), ids);
+    assert.equal(fetched(), [4, 4, 1]);
+    await client.transaction((t) => Promise.all(ids.map((id) => files.delete(t, [id]))));
+    assert.ok(Math.max(...fetched()) <= 4);
+  }));
+
+test("a write warns once of a unique index that is not ready, and names the remedy", () =>
+  cluster.run(async (other, given) => {
+    const { plain, parcels } = releases();
+    const { byCode } = parcels.indexes;
+    const warningsOf = async (write: (client: typeof other) => Promise<unknown>) => {
+      const { ports, seen } = observed(given);
+      await write(cluster.clientOf(ports));
+      return seen.warnings.join("\n");
+    };
+    const once =
+      /^[^\n]*duplicates.*unique index byCode .* call indexes.byCode.build\(client\)[^\n]*$/;
+    await plain.put(other, [0], { code: "a" });
+    const twice = async (client: typeof other) => {
+      for (const id of [1, 2]) await parcels.put(client, [id], { code: `b${id}` });
+    };
+    assert.match(await warningsOf(twice), once);
+    await parcels.put(other, [3], { code: "a" });
+    await failure(byCode.build(other), "exists", /Duplicates/);
+    assert.match(await warningsOf(twice), once);
+    await parcels.delete(other, [3]);
+    const afterBuild = await warningsOf(async (client) => {
+      // This caches the definition from before the end of the build.
+      await failure(byCode.get(client, ["a"]), "refused", /not ready/);
+      await byCode.build(other);
+      await twice(client);
+    });
+    assert.is(afterBuild, "");
+  }));
+
+test("right after another connection has deleted all keys, any releases find a new collection", async () => {
+  const release = fc.constantFrom("plain", "older", "parcels");
+  const step = fc.record({
+    release,
+    connection: fc.nat(1),
+    name: fc.constantFrom("put", "put", "insert", "get", "count"),
+    id: fc.nat(2),
+    code: fc.constantFrom("a", "b"),
+  });
+  const property = fc.asyncProperty(
+    release,
+    fc.array(step, { minLength: 3, maxLength: 6 }),
+    fc.constantFrom(...MODES),
+    (first, steps, mode) =>
+      cluster.run(async (client, ports) => {
+        const outcomes = [];
+        for (const isWiped of [false, true]) {
+          const all = releases();
+          const connections = [cluster.clientOf(ports), cluster.clientOf(ports)];
+          if (isWiped) {
+            for (const own of connections) await all[first].put(own, [0], { code: "a" });
+            await all.bypass.clear(client);
+          }
+          const results = [];
+          for (const { release: name, connection, id, code, name: call } of steps) {
+            const own = connections[connection]!;
+            const { byCode, byDepot } = all.parcels.indexes;
+            const result =
+              call === "get"
+                ? byCode.get(own, [code])
+                : call === "count"
+                  ? byDepot.count(own)
+                  : all[name][call](own, [id], { code, depot: "x" }, mode);
+            results.push(await result.catch((error) => error.reason));
+          }
+          outcomes.push(results);
+        }
+        assert.equal(outcomes[1], outcomes[0]);
+      }),
+  );
+  await fc.assert(property, { numRuns: 30, includeErrorInReport: true });
+});
+
+test("a transaction that spans a deletion of all keys leaves only its own indexes ready", () =>
+  cluster.run(async (client, ports) => {
+    const { older, parcels, bypass } = releases();
+    await older.put(client, [0], { code: "first" });
+    const t = await client.begin();
+    await older.put(t, [1], { code: "a", depot: "x" });
+    await bypass.clear(cluster.clientOf(ports));
+    await t.commit();
+    const other = cluster.clientOf(ports);
+    assert.equal((await parcels.indexes.byCode.get(other, ["a"]))?.key, [1]);
+    await failure(parcels.put(other, [2], { code: "a" }), "exists", /the same value/);
+    await failure(parcels.indexes.byDepot.page(other), "refused", /not ready/);
+  }));
+
+test.run();
