@@ -1,6 +1,7 @@
 /** Collections in embedded databases, whose only client revokes its leases instead of waiting. */
 import { join } from "node:path";
 import * as assert from "uvu/assert";
+import type * as Client from "../../runtime/client/index.ts";
 import { restore } from "../../runtime/embedded/index.ts";
 import { EXACT, failure, idsOf, releases } from "../client/collection-support.ts";
 import { suite } from "../harness.ts";
@@ -81,6 +82,43 @@ test("a read from before a build or a drop does not bring the old definition bac
     } finally {
       Date.now = realNow;
     }
+  }));
+
+test("a collection from another copy of the package creates its definition, and builds", () =>
+  using(":memory:", async ({ client }) => {
+    const bundle = new URL("../../runtime/bundle/client.js", import.meta.url);
+    const { codecs, collection } = (await import(bundle.href)) as typeof Client;
+    const words = collection("words", {
+      key: ["integer"],
+      value: codecs.text,
+      indexes: {
+        byLetter: { key: ["string"], ofEach: (word) => word.split("").map((one) => [one]) },
+      },
+    });
+    await client.transaction((t) => Promise.all([words.put(t, [1], "ab"), words.put(t, [2], "b")]));
+    assert.equal(await words.indexes.byLetter.build(client), { records: 2, added: 0, removed: 0 });
+    assert.equal(await idsOf(words.indexes.byLetter.scan(client)), [1, 1, 2]);
+  }));
+
+test("a transaction and a snapshot understand a collection of release 0.12.0", () =>
+  using(":memory:", async ({ client }) => {
+    const t = await client.begin();
+    const parts = Reflect.get(t, Symbol.for("rutile.Transaction.internals")).call(t);
+    const expiresAtMs = Date.now() + 3_600_000;
+    await t.put("a", "first", { expireInMs: 1, [Symbol.for("rutile.expiresAtMs")]: expiresAtMs });
+    const state = { timestamp: t.startTs, writes: parts.buffer.copy() };
+    const view = { [Symbol.for("rutile.view")]: state };
+    await t.delete("a");
+    await t.put("b", "later");
+    const pairs = [...(await t.batchGet(["a", "b"], view))];
+    for await (const pair of t.scan(view)) pairs.push(pair);
+    assert.equal(
+      pairs.map((pair) => pair.expiresAtMs),
+      [expiresAtMs, expiresAtMs],
+    );
+    await t.rollback();
+    const loose = await client.snapshot(undefined, { isolation: "read_committed" });
+    assert.ok(Symbol.for("rutile.Snapshot.ignoresLocks") in loose);
   }));
 
 test("one declaration serves databases with different indexes", () =>

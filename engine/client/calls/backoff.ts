@@ -34,7 +34,8 @@ export class Backoff extends Budget {
    */
   callers: readonly Caller[] | undefined;
   readonly sent: SentCalls;
-  #attempts: Attempts | undefined;
+  /** It is no private field, because a backoff may come from another copy of the package. */
+  protected attempts: Attempts | undefined;
 
   constructor(
     ports: Ports,
@@ -88,9 +89,9 @@ export class Backoff extends Budget {
    */
   join(other: Backoff): void {
     for (const kind of ROUTING_CLASSES) {
-      const attempts = other.#attempts?.get(kind) ?? 0;
-      if (attempts > (this.#attempts?.get(kind) ?? 0))
-        (this.#attempts ??= new Map()).set(kind, attempts);
+      const attempts = other.attempts?.get(kind) ?? 0;
+      if (attempts > (this.attempts?.get(kind) ?? 0))
+        (this.attempts ??= new Map()).set(kind, attempts);
     }
   }
 
@@ -101,9 +102,9 @@ export class Backoff extends Budget {
   async wait(kind: BackoffClass, because: string, atLeastMs = 0): Promise<void> {
     this.noteFailure(because);
     this.check();
-    this.#attempts ??= new Map();
-    const attempt = this.#attempts.get(kind) ?? 0;
-    this.#attempts.set(kind, attempt + 1);
+    this.attempts ??= new Map();
+    const attempt = this.attempts.get(kind) ?? 0;
+    this.attempts.set(kind, attempt + 1);
     let ms = Math.max(atLeastMs, drawPauseMs(kind, attempt, this.ports.random));
     if (kind === "store_rpc") ms = Math.min(ms, this.maxStorePauseMs);
     const { leftMs } = this;
@@ -124,7 +125,7 @@ export class Backoff extends Budget {
 
   /** The pauses of this backoff and of `other` grow together from now on. */
   protected sharePauses(other: Backoff): void {
-    this.#attempts = other.#attempts ??= new Map();
+    this.attempts = other.attempts ??= new Map();
     this.maxStorePauseMs = other.maxStorePauseMs;
   }
 

@@ -5,6 +5,7 @@
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/bytes.ts";
 import { Timestamp } from "../../base/timestamp.ts";
+import { Backoff } from "../calls/backoff.ts";
 import { causedBy, ClientError } from "../errors.ts";
 import type { ReadOptions, Snapshot } from "../reads/snapshot.ts";
 import type { TransactionParts } from "../txn/internals.ts";
@@ -99,6 +100,19 @@ export class ReliedDefinitions {
     });
   }
 
+  /** Transactions that have got their timestamps together share one read. */
+  #readNewest(layout: Layout, backoff: Backoff): Promise<Definition> {
+    const { cluster } = this.#parts;
+    const snapshot = newestSnapshot(this.#parts);
+    const read = (own: Backoff): Promise<Definition> =>
+      readDefinition(cluster, layout, snapshot, own);
+    // A client of release 0.12.0 accepts only the backoffs of its own copy of the package.
+    const isOwn: boolean = backoff instanceof Backoff;
+    if (!isOwn) return read(backoff);
+    const name = `${layout.definitionKey} ${snapshot.timestamp}`;
+    return stateOf(cluster).definitionReads.run(backoff, name, read);
+  }
+
   /**
    * Creates a missing definition in another transaction, so that first writers do not conflict. It
    * gets the indexes that all waiting calls of the connection can maintain.
@@ -106,7 +120,7 @@ export class ReliedDefinitions {
   async #load(layout: Layout, options: ReadOptions): Promise<Definition> {
     const { cluster, backoff } = this.#parts;
     const signal = options.signal ?? this.#parts.signal;
-    const { waiting, definitionReads } = stateOf(cluster);
+    const { waiting } = stateOf(cluster);
     const isCommon = (index: StoredIndex): boolean =>
       [...waiting].every(
         ({ layout: other }) =>
@@ -116,12 +130,7 @@ export class ReliedDefinitions {
     waiting.add(call);
     try {
       for (;;) {
-        const snapshot = newestSnapshot(this.#parts);
-        // Transactions that have got their timestamps together share one read.
-        const name = `${layout.definitionKey} ${snapshot.timestamp}`;
-        const definition = await definitionReads.run(backoff(options), name, (shared) =>
-          readDefinition(cluster, layout, snapshot, shared),
-        );
+        const definition = await this.#readNewest(layout, backoff(options));
         if (definition.indexes !== undefined) return definition;
         await createDefinition(new TxnClient(cluster), layout, { ...options, signal }, isCommon);
         await cluster.placement.timestamp(backoff(options));
