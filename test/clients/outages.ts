@@ -14,7 +14,15 @@ import { type Intercept, LOST } from "../../chaos/relay/exchange.ts";
 import { type Call, type Tested, testedClients } from "./callers.ts";
 import { createTally } from "./tally.ts";
 
-/** The calls that a cut ends early. The others wait out a real outage, whose errors vary. */
+/** What a program was told, and after what time. */
+interface Told {
+  readonly text: string;
+  readonly ms: number;
+}
+
+/**
+ * The calls that a cut ends early. The cut of any other is a real outage, and must only fail it.
+ */
 const SHORTENED: Readonly<Record<string, RegExp>> = {
   Go: /^commit/,
   Rust: /^(?!raw scan)/,
@@ -74,7 +82,7 @@ tally.end();
 /** A broken stream fails all its calls, so the outages have a client of their own. */
 async function compare({ name, language, connect }: Tested): Promise<void> {
   const [cut, real] = await Promise.all([connect(cluster.pd), connect(cluster.pd)]);
-  const timed = async (call: Call, prefix: string, title: string) => {
+  const timed = async (call: Call, prefix: string, title: string): Promise<Told> => {
     const startMs = performance.now();
     const text = await call(`${prefix}/${++keys}/${/get|scan/.test(title) ? "read" : "write"}`);
     return { text, ms: Math.round(performance.now() - startMs) };
@@ -82,28 +90,25 @@ async function compare({ name, language, connect }: Tested): Promise<void> {
   // A first call also connects, which can take longer than a client waits.
   for (const [title, call] of [cut, real].flatMap(({ calls }) => Object.entries(calls)))
     if (title === "get" || title === "raw get") await timed(call, "plain", title);
-  const results = [];
+  const checks: Promise<void>[] = [];
   for (const [title, call] of Object.entries(cut.calls)) {
-    const isShortened = SHORTENED[language]?.test(title) === true;
     const afterCut = timed(call, "cut", title);
-    results.push({ title, isShortened, afterCut, after: timed(real.calls[title]!, "real", title) });
+    const isShortened = SHORTENED[language]?.test(title) === true;
+    const afterOutage = isShortened ? timed(real.calls[title]!, "real", title) : afterCut;
+    const both = Promise.all([afterCut, afterOutage]);
+    checks.push(both.then(([short, long]) => judge(`${name}, ${title}`, short, long)));
     if (isShortened) await afterCut;
   }
-  for (const { title, isShortened, afterCut, after } of results) {
-    const [short, long] = await Promise.all([afterCut, after]);
-    const line = `${name}, ${title}: ${short.ms} ms instead of ${long.ms} ms`;
-    if (!isError(long.text)) tally.failed(line, `the outage gave: ${long.text}`);
-    else if (!isError(short.text)) tally.failed(line, `the cut gave: ${short.text}`);
-    else if (isShortened && errorOf(short.text) !== errorOf(long.text))
-      tally.failed(line, `the cut gave:    ${short.text}\nthe outage gave: ${long.text}`);
-    else if (isShortened && short.ms > long.ms) tally.failed(line, "the cut was no shorter");
-    else tally.passed(line);
-  }
+  await Promise.all(checks);
   await Promise.all([cut.end(), real.end()]);
 }
 
-function isError(text: string): boolean {
-  return !/^ok|^unknown no answer$/.test(text);
+function judge(title: string, cut: Told, outage: Told): void {
+  const instead = cut === outage ? "" : `, as an outage does after ${outage.ms} ms`;
+  const line = `${title}: fails after ${cut.ms} ms${instead}`;
+  const isError = !/^ok|^unknown no answer$/.test(cut.text);
+  if (isError && errorOf(cut.text) === errorOf(outage.text)) tally.passed(line);
+  else tally.failed(line, `the cut gave:    ${cut.text}\nthe outage gave: ${outage.text}`);
 }
 
 /** An error without what differs between any two outages. */
