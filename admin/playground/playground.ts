@@ -196,10 +196,11 @@ export class Playground {
     const { directory } = this.plan;
     const store = join(directory, STORE_DIRECTORY);
     if (!hasLog(store) || hasLog(join(directory, "store-1")) || useOf(store) !== undefined) return;
-    const page = await this.#until("the placement driver lists its stores", () =>
-      this.#get("/pd/api/v1/stores"),
+    // PD's own route would wait for reports of the store, which does not run.
+    const rows = await this.#until("the placement driver lists its stores", () =>
+      this.#get("/dashboard/api/stores"),
     );
-    if ((page as { readonly stores: readonly unknown[] }).stores.length !== 1) return;
+    if ((rows as readonly unknown[]).length !== 1) return;
     throw new PlaygroundFailure(
       `${directory} holds an embedded database or a cluster of one store: use another directory, or start pd-server and tikv-server on its folders "pd" and "store"`,
     );

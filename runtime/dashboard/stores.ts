@@ -25,7 +25,7 @@ export function isStoreLive(context: CallContext, id: number): boolean {
 export function storeRows(context: CallContext): StoreRow[] {
   const present = storeStatuses(context).filter(({ stateName }) => stateName !== "Tombstone");
   const silent = silentStores(context);
-  return present.map(({ store, stateName, stats, lastHeartbeatMs, load, flow, isLowSpace }) => ({
+  return present.map(({ store, stateName, stats, lastHeartbeatMs, load, flow, ...status }) => ({
     id: store.id,
     address: store.address,
     state: stateName,
@@ -36,13 +36,13 @@ export function storeRows(context: CallContext): StoreRow[] {
       "does not answer other stores": silent.has(`store ${store.id}`),
       // A store reports no available space once it has reached its reserve.
       "disk full": stats !== undefined && stats.capacity > 0 && stats.available === 0,
-      "low space": isLowSpace,
+      "low space": status.isLowSpace,
       slow: context.scheduling.slowStore === store.id,
       "damaged replicas": (stats?.damagedRegionsId.length ?? 0) > 0,
     }).flatMap(([warning, holds]) => (holds ? [warning] : [])),
     labels: store.labels,
     heartbeatAgeMs: lastHeartbeatMs && Math.round(context.now.wallMs - lastHeartbeatMs),
-    leaders: load.leaders,
+    leaders: status.isLoadKnown ? load.leaders : null,
     replicas: load.peers,
     sizeBytes: UncompressedBytes(load.size * MIB),
     capacityBytes: StoredBytes(stats?.capacity ?? 0),

@@ -54,9 +54,11 @@ async function statsOf(regions: AsyncIterable<RegionInfo>): Promise<object> {
     store_peer_size: {},
     store_peer_keys: {},
   };
+  /** The stores that may lead a region which has not reported. */
+  const unknown = new Set<number>();
   for await (const { region, leader, approximateSize, approximateKeys } of regions) {
     stats.count += 1;
-    if (approximateSize <= EMPTY_REGION_MIB) stats.empty_count += 1;
+    if (leader !== undefined && approximateSize <= EMPTY_REGION_MIB) stats.empty_count += 1;
     stats.storage_size += approximateSize;
     stats.storage_keys += approximateKeys;
     const count = (role: "leader" | "peer", store: number): void => {
@@ -65,8 +67,11 @@ async function statsOf(regions: AsyncIterable<RegionInfo>): Promise<object> {
       add(stats[`store_${role}_keys`], store, approximateKeys);
     };
     if (leader !== undefined) count("leader", leader.storeId);
+    else for (const { storeId } of region.peers) unknown.add(storeId);
     for (const { storeId } of region.peers) count("peer", storeId);
   }
+  for (const counts of [stats.store_leader_count, stats.store_leader_size, stats.store_leader_keys])
+    for (const store of unknown) Object.assign(counts, { [store]: null });
   return { ...stats, user_storage_size: stats.storage_size };
 }
 

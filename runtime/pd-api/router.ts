@@ -11,6 +11,7 @@ import { memberRoutes } from "./members.ts";
 import { recoveryRoutes } from "./recovery.ts";
 import { regionStatsRoutes } from "./region-stats.ts";
 import { regionRoutes } from "./regions.ts";
+import { afterReports } from "./reports.ts";
 import { hotspotRoutes } from "./hotspot.ts";
 import { operatorRoutes } from "./operators.ts";
 import { regionLabelRoutes } from "./region-labels.ts";
@@ -53,6 +54,24 @@ const ON_LEADER: Resources = [
 /** A follower reads these resources from its own state if the request allows it. */
 const FOLLOWER_READS: Resources = [configRoutes, regionRoutes];
 
+/**
+ * These count, select or rank regions by their reports, so a new leader delays them. A plain list of
+ * regions is not delayed, because it shows which ones have no known leader.
+ */
+const NEED_REPORTS: ReadonlySet<string> = new Set([
+  "GET /stores",
+  "GET /stores/check",
+  "GET /store/*",
+  "GET /labels/stores",
+  "GET /stats/region",
+  "GET /regions/size",
+  "GET /regions/keys",
+  "GET /regions/replicated",
+  "GET /regions/check/*",
+  "GET /regions/check/hist-size",
+  "GET /regions/check/hist-keys",
+]);
+
 export function pdApiRoutes(api: ApiContext): Routes {
   const routes = new Map<string, Answer>([
     ["/health", () => healthPage(api.driver.state)],
@@ -61,7 +80,8 @@ export function pdApiRoutes(api: ApiContext): Routes {
     ["/pd/api/v2/readyz", () => readyPage(api.driver.state, false)],
   ]);
   for (const resource of [...LOCAL, ...ON_LEADER]) {
-    for (const [route, answer] of Object.entries(resource(api))) {
+    for (const [route, atOnce] of Object.entries(resource(api))) {
+      const answer = NEED_REPORTS.has(route) ? afterReports(api, atOnce) : atOnce;
       const version = resource === affinityRoutes || resource === keyspaceRoutes ? "v2" : "v1";
       const key = route.replace(" /", ` /pd/api/${version}/`).replace(/^GET /, "");
       const isFollowerRead = route.startsWith("GET") && FOLLOWER_READS.includes(resource);

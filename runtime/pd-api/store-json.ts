@@ -5,6 +5,7 @@ import { byteSize, duration, time } from "./format.ts";
 export function storeJson(status: StoreStatus): object {
   const { store, load, stats, lastHeartbeatMs: heartbeatMs } = status;
   const startMs = store.startTimestamp * 1000;
+  const ifKnown = (value: number): number | null => (status.isLoadKnown ? value : null);
   return {
     store: {
       id: store.id,
@@ -24,15 +25,15 @@ export function storeJson(status: StoreStatus): object {
       capacity: byteSize(stats?.capacity ?? 0),
       available: byteSize(stats?.available ?? 0),
       used_size: byteSize(stats?.usedSize ?? 0),
-      leader_count: load.leaders,
+      leader_count: ifKnown(load.leaders),
       leader_weight: status.leaderWeight,
-      leader_score: status.leaderScore,
-      leader_size: load.leaderSize,
+      leader_score: ifKnown(status.leaderScore),
+      leader_size: ifKnown(load.leaderSize),
       region_count: load.peers,
       region_weight: status.regionWeight,
       region_score: status.regionScore,
       region_size: load.size,
-      pending_peer_count: load.pendingPeers,
+      pending_peer_count: ifKnown(load.pendingPeers),
       slow_score: stats?.slowScore,
       sending_snap_count: stats?.sendingSnapCount,
       receiving_snap_count: stats?.receivingSnapCount,

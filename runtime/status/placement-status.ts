@@ -1,7 +1,12 @@
 /** What a placement member serves over HTTP: its metrics, `pd-api/` and `dashboard/`. */
 import * as engine from "../../engine/placement/index.ts";
 import type { PlacementState } from "../../engine/placement/index.ts";
-import { inspect, operatorTotals, storeStatuses } from "../../engine/placement/admin/queries.ts";
+import {
+  inspect,
+  isCollectingReports,
+  operatorTotals,
+  storeStatuses,
+} from "../../engine/placement/admin/queries.ts";
 import { size } from "../../engine/placement/catalog/registry.ts";
 import { leadMs } from "../../engine/placement/oracle/oracle.ts";
 import { readClocks } from "../clock.ts";
@@ -44,7 +49,10 @@ export function placementRoutes(observed: Observed): Routes {
   ]);
 }
 
-/** Only the leader gets heartbeats, so followers report no store states. */
+/**
+ * Only the leader gets heartbeats, so followers report no store states. A new leader counts the
+ * leaders of regions once these have reported, or once their silent stores count as disconnected.
+ */
 function clusterSamples(state: PlacementState): readonly Sample[] {
   const regions = size(registryOf(state));
   const context = inspect(state, readClocks());
@@ -60,7 +68,9 @@ function clusterSamples(state: PlacementState): readonly Sample[] {
     store_tombstone_count: count("Tombstone"),
     store_low_space_count: stores.filter(({ isLowSpace }) => isLowSpace).length,
     region_count: regions,
-    leader_count: stores.reduce((sum, { load }) => sum + load.leaders, 0),
+    ...(!isCollectingReports(context, context.config.storeDisconnectedMs) && {
+      leader_count: stores.reduce((sum, { load }) => sum + load.leaders, 0),
+    }),
   }).map(([type, value]) => ({ labels: { type }, value }));
 }
 

@@ -1,5 +1,5 @@
 /** PD's `pd_regions_status`: how many regions fail each replica check. */
-import { inspect } from "../../engine/placement/admin/queries.ts";
+import { inspect, isCollectingReports } from "../../engine/placement/admin/queries.ts";
 import { matchesCheck } from "../../engine/placement/admin/region-queries.ts";
 import type { PlacementState } from "../../engine/placement/index.ts";
 import { readClocks } from "../clock.ts";
@@ -7,7 +7,9 @@ import type { Answer } from "../http/server.ts";
 import type { Metrics, Sample } from "../metrics/registry.ts";
 import { scanRegions } from "../pd-api/region-json.ts";
 
-const CHECKS = ["miss-peer", "extra-peer", "down-peer", "pending-peer", "offline-peer"] as const;
+const CATALOG_CHECKS = ["miss-peer", "extra-peer", "offline-peer"] as const;
+/** A new leader leaves these out while it waits for the regions' reports. */
+const REPORTED_CHECKS = ["down-peer", "pending-peer"] as const;
 
 /** The route `/metrics`. It scans the regions between steps; concurrent scrapes share a scan. */
 export function metricsWithRegionStatus(metrics: Metrics, state: () => PlacementState): Answer {
@@ -29,7 +31,9 @@ export function metricsWithRegionStatus(metrics: Metrics, state: () => Placement
 async function countRegions(state: PlacementState): Promise<readonly Sample[]> {
   const context = inspect(state, readClocks());
   if (context === undefined) return [];
-  const counts = CHECKS.map((check) => ({ check, value: 0 }));
+  const isEarly = isCollectingReports(context, context.config.storeDisconnectedMs);
+  const checks = isEarly ? CATALOG_CHECKS : [...CATALOG_CHECKS, ...REPORTED_CHECKS];
+  const counts = checks.map((check) => ({ check, value: 0 }));
   for await (const info of scanRegions(state)) {
     for (const count of counts) if (matchesCheck(context, info, count.check)) count.value += 1;
   }

@@ -87,12 +87,14 @@ export function balanceSection({ stores: { rows } }: Overview): SectionContent {
     field: "leaders" | "replicas" | "sizeBytes" | "reads" | "writes",
     format: (value: number) => string,
   ): ((store: StoreRow) => Content) => {
-    const max = 1.1 * Math.max(1, ...rows.map((store) => store[field]));
-    const mean = up.reduce((sum, store) => sum + store[field] / up.length, 0);
+    const max = 1.1 * Math.max(1, ...rows.map((store) => store[field] ?? 0));
+    const mean = up.reduce((sum, store) => sum + (store[field] ?? 0) / up.length, 0);
     return (store) => {
+      const value = store[field];
+      if (value === null) return soft("unknown");
       const tone = store.state === "Up" ? "plain" : STORE_TONES[store.state];
       const mark = mean > 0 ? mean / max : undefined;
-      return box("measure", bar(store[field] / max, tone, mark), format(store[field]));
+      return box("measure", bar(value / max, tone, mark), format(value));
     };
   };
   return {

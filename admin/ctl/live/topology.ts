@@ -1,4 +1,5 @@
 /** `stores` and `regions`, as the placement leader knows them. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { keyFromBytes } from "../../../engine/base/bytes.ts";
 import type {
   BorderKeyspace,
@@ -24,11 +25,30 @@ export interface RegionFlags extends KeyFlags, PageFlags {
   readonly unhealthy?: true;
 }
 
+const POLL_MS = 100;
+const MAX_WAIT_MS = 8000;
+
 export const fetchStores = ({ connection }: Session): Promise<readonly StoreRow[]> =>
   pdRequest(connection, "/dashboard/api/stores");
 
+/**
+ * A new leader of PD counts the leaders of a store only when that store's regions have reported.
+ */
+async function fetchCountedStores(session: Session): Promise<readonly StoreRow[]> {
+  const untilMs = performance.now() + Math.min(session.connection.timeoutMs / 2, MAX_WAIT_MS);
+  for (;;) {
+    const rows = await fetchStores(session);
+    const isAwaited = rows.some(({ leaders }) => leaders === null) && !rows.some(isSilent);
+    if (!isAwaited || performance.now() > untilMs) return rows;
+    await sleep(POLL_MS);
+  }
+}
+
+const isSilent = ({ state, warnings }: StoreRow): boolean =>
+  state === "Disconnected" || state === "Down" || warnings.includes("no heartbeat");
+
 export async function stores(flags: SessionFlags): Promise<void> {
-  const rows = await withSession(flags, fetchStores);
+  const rows = await withSession(flags, fetchCountedStores);
   print(flags, { stores: rows }, () =>
     table(rows, {
       ID: ({ id }) => id,
@@ -36,7 +56,7 @@ export async function stores(flags: SessionFlags): Promise<void> {
       STATE: ({ state, warnings }) => [state, ...warnings].join(", "),
       HEARTBEAT: ({ heartbeatAgeMs: ms }) =>
         ms === undefined ? "-" : `${Math.round(ms / 1000)}s ago`,
-      LEADERS: ({ leaders }) => leaders,
+      LEADERS: ({ leaders }) => leaders ?? "-",
       REPLICAS: ({ replicas }) => replicas,
       SIZE: ({ sizeBytes }) => sizeText(sizeBytes),
       FREE: (store) => (store.capacityBytes === 0 ? "-" : sizeText(store.availableBytes)),

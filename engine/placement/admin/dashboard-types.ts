@@ -52,7 +52,8 @@ export interface StoreRow extends Traffic {
   readonly labels: readonly { readonly key: string; readonly value: string }[];
   /** Absent until the store has reported to this leader. */
   readonly heartbeatAgeMs: number | undefined;
-  readonly leaders: number;
+  /** Null until each of its regions has reported to this leader. */
+  readonly leaders: number | null;
   readonly replicas: number;
   readonly sizeBytes: UncompressedBytes;
   readonly capacityBytes: StoredBytes;

@@ -5,7 +5,8 @@ import * as tree from "../../base/tree.ts";
 import type { Store } from "../../protocol/gen/metapb.ts";
 import type { StoreStats } from "../../protocol/gen/pdpb.ts";
 import type { CallContext } from "../answer.ts";
-import { loadOf, type StoreLoad } from "../catalog/registry.ts";
+import { allReported, byId, loadOf, regionsOn, reportedCount, size } from "../catalog/registry.ts";
+import type { Registry, StoreLoad } from "../catalog/registry.ts";
 import { SCHEDULER_NAMES, type SchedulerName } from "../policy/policy.ts";
 import { compareText } from "../policy/range-index.ts";
 import { type Bundle, isDefaultRule, type Rule } from "../policy/rules.ts";
@@ -33,6 +34,20 @@ export function inspect(
   return { config, catalog, leadership, now, problems, scheduling, effects: [], memberLevels };
 }
 
+/**
+ * Whether the leader was elected less than `withinMs` ago, and some region has not reported yet.
+ */
+export const isCollectingReports = ({ leadership, now }: CallContext, withinMs: number): boolean =>
+  now.monotonicMs - leadership.sinceMs < withinMs && !allReported(leadership.registry);
+
+/** Whether each region with a peer on the store has reported to this leader. */
+function haveRegionsReported(registry: Registry, store: number): boolean {
+  if (reportedCount(registry) === size(registry)) return true;
+  for (const [, region] of idMap.entries(regionsOn(registry, store)))
+    if (byId(registry, region)?.leader === undefined) return false;
+  return true;
+}
+
 export interface StoreStatus {
   readonly store: Store;
   readonly stateName: StateName;
@@ -40,6 +55,8 @@ export interface StoreStatus {
   readonly stats: StoreStats | undefined;
   readonly lastHeartbeatMs: number | undefined;
   readonly load: StoreLoad;
+  /** If false, the store may have more leaders and pending peers than `load` counts. */
+  readonly isLoadKnown: boolean;
   readonly flow: Flow | undefined;
   readonly leaderWeight: number;
   readonly regionWeight: number;
@@ -62,6 +79,7 @@ export function storeStatuses(context: CallContext): readonly StoreStatus[] {
       stats: contact?.stats,
       lastHeartbeatMs: contact && now.wallMs - (now.monotonicMs - contact.atMs),
       load: loadOf(leadership.registry, store.id),
+      isLoadKnown: haveRegionsReported(leadership.registry, store.id),
       flow: flow !== undefined && flow.expiresMs > now.monotonicMs ? flow : undefined,
       leaderWeight: store.policy.leaderWeight,
       regionWeight: store.policy.regionWeight,

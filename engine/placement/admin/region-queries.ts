@@ -32,6 +32,8 @@ export function matchesCheck(context: CallContext, info: RegionInfo, check: Regi
   const wanted = (): number => rulesAt(view, startKey).reduce((sum, { count }) => sum + count, 0);
   const hasStore = (health: string): boolean =>
     peers.some(({ storeId }) => view.stores.get(storeId)?.health === health);
+  // The size of a region is unknown until its leader has reported.
+  const isReported = info.leader !== undefined;
   switch (check) {
     case "miss-peer":
       return peers.length < wanted();
@@ -46,9 +48,10 @@ export function matchesCheck(context: CallContext, info: RegionInfo, check: Regi
     case "learner-peer":
       return peers.some(isLearner);
     case "empty-region":
-      return info.approximateSize <= 1;
+      return isReported && info.approximateSize <= 1;
     case "undersized-region":
       return (
+        isReported &&
         info.approximateSize <= view.settings["max-merge-region-size"] &&
         info.approximateKeys <= view.settings["max-merge-region-keys"]
       );
