@@ -23,6 +23,8 @@ for (const { name, path } of chaosSchedules()) {
       const program = [process.execPath, PROGRAM, CURRENT_CLI, "stop"];
       const args = [CURRENT_CLI, "chaos", ...flags, "--", ...program];
       const child = spawn(process.execPath, args, { cwd });
+      // The runner ends this process if the file takes too long.
+      process.once("exit", () => child.kill());
       const ended = once(child, "close");
       let said = "";
       for (const stream of [child.stdout, child.stderr])

@@ -47,7 +47,7 @@ for (let round = 0; !existsSync(stopFile); round++) {
       () => undefined,
     );
   }
-  await sleep(100);
+  await sleep(10);
 }
 
 for (const key of acknowledged) {
