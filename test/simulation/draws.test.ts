@@ -57,6 +57,28 @@ test("a key that is set and deleted in turn has holds until the end", async () =
   assert.ok(Math.min(...counts) > 0.5 * Math.max(...counts), String(counts));
 });
 
+test("the operations after many fixtures meet the same faults with a common key prefix", async () => {
+  const fixtures = Array.from({ length: 100 }, (_, i) => `fixture/${i}`);
+  const late = ["account", "cart", "order", "stock", "user"];
+  const failedWith = async (prefix: string): Promise<string[]> => {
+    const failed: string[] = [];
+    for (let seed = 1; seed <= 6; seed++) {
+      await simulate(
+        async ({ txn }) => {
+          // As in a library, all writes have one source.
+          for (const key of [...fixtures, ...late])
+            await txn.put(prefix + key, "x", { timeoutMs: 500 }).catch(() => failed.push(key));
+        },
+        { ...SMALL, seed, faults: ["call-failures"] },
+      );
+    }
+    return failed;
+  };
+  const prefixed = await failedWith("jfs/");
+  assert.equal(prefixed, await failedWith(""));
+  assert.ok(late.filter((key) => prefixed.includes(key)).length >= 3, String(prefixed));
+});
+
 const programOf = (prefix: string, filename: string, lineOffset: number) =>
   runInThisContext(
     `async ({ process }) => {
