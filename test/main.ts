@@ -95,7 +95,8 @@ let running = "the tests";
 
 /** Measures each file. A shard runs those that no other has taken. */
 async function runInTurn(): Promise<void> {
-  const setTimeoutOf = await startTimeouts();
+  // The parent of a shard shows the progress.
+  const setTimeoutOf = await startTimeouts(claims === undefined);
   // A shard's warnings belong to the output of their file, which is printed only if it fails.
   if (claims !== undefined) process.stderr.write = process.stdout.write.bind(process.stdout);
   for (const name of claims === undefined ? selected : longestFirst(selected, times)) {

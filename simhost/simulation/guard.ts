@@ -66,6 +66,7 @@ routeCalls();
 /** Watches one simulation until `end`. */
 export class Guard implements Watch {
   readonly #ambient: Ambient;
+  readonly #onTurn: (() => void) | undefined;
   readonly #turns = new Turns((call) => this.#catch(whyNot(call)));
   readonly #restoreProcess = keepRealProcess(this.#turns);
   readonly #removeListeners = watchListeners(this.#turns);
@@ -77,8 +78,9 @@ export class Guard implements Watch {
   /** The world runs a few milliseconds beyond the program. Errors of that time do not count. */
   #phase: "running" | "last turn" | "over" = "running";
 
-  constructor(ambient: Ambient) {
+  constructor(ambient: Ambient, onTurn?: () => void) {
     this.#ambient = ambient;
+    this.#onTurn = onTurn;
     trapNamedImports(asked);
     if (guards.size === 0) undo.push(trapAmbience(asked));
     guards.add(this);
@@ -110,6 +112,7 @@ export class Guard implements Watch {
 
   drain(steps: Steps): Promise<void> {
     if (this.#phase === "last turn") this.#phase = "over";
+    this.#onTurn?.();
     return this.#turns.next(steps);
   }
 

@@ -25,6 +25,7 @@ import { writePicture } from "../pages/picture.ts";
 import { type Ambient, Guard } from "./guard.ts";
 import type { Target } from "../../sim/frontends/simulation/calls/choices.ts";
 import { addRun, Coverage } from "./coverage.ts";
+import { beginRun } from "./progress.ts";
 import { noteRun } from "./unreached.ts";
 import { problemOfInvariant } from "./report/invariant.ts";
 import { Review } from "./report/review.ts";
@@ -129,7 +130,8 @@ export async function simulateOnce<T>(
   const loaded = new Map(
     Object.entries(plugins).map(([name, one]) => [name, validatePlugin(`plugins.${name}`, one)]),
   );
-  const guard = new Guard(ambient);
+  const series = beginRun(body);
+  const guard = new Guard(ambient, () => series.showIfDue());
   const reviewer = new Review(guard, invariant);
   let run: SimulationRun<T>;
   try {
@@ -166,6 +168,7 @@ export async function simulateOnce<T>(
     else if (needsReport && options.schedule === undefined) noteRun(options.faults, run.reached);
     return { value: end.value, trace, events, virtualMs, story: storyOf(run.lines) };
   }
+  series.noteFailure();
   if (needsReport && options.schedule === undefined) noteRun(options.faults, "failed");
   const cause = failure?.cause ?? thrown;
   correctStacks(cause);
