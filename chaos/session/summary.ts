@@ -13,6 +13,7 @@ export const groupOf = ({ counts }: Result): string =>
 
 export class Summary {
   #passed = 0;
+  #lateRequests = 0;
   #coverage = NO_COVERAGE;
   readonly #counts = new Map<Kind, number>();
   readonly #failedSeeds = new Map<string, number[]>();
@@ -29,6 +30,7 @@ export class Summary {
 
   add(seed: number, result: Result): void {
     this.#coverage = addCoverage(this.#coverage, result.coverage);
+    this.#lateRequests += result.lateRequests;
     for (const [kind, count] of result.counts)
       this.#counts.set(kind, (this.#counts.get(kind) ?? 0) + count);
     if (result.failure === undefined) this.#passed += 1;
@@ -43,7 +45,12 @@ export class Summary {
   }
 
   lines(): readonly string[] {
-    return [...describeCoverage(this.#coverage), ...this.#verdictLines()];
+    const late = `${counted(this.#lateRequests, "request")} came too close to the timeout to get a fault. Raise --timeout.`;
+    return [
+      ...describeCoverage(this.#coverage),
+      ...(this.#lateRequests > 0 ? [late] : []),
+      ...this.#verdictLines(),
+    ];
   }
 
   get #failed(): number {

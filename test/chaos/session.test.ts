@@ -143,6 +143,15 @@ test("--jobs bounds the runs at once, and a failure is examined alone", async ()
   assert.match(seen.said, "runs that share a file or a port");
 });
 
+test("the summary adds up the coverage, and counts requests that came too late for a fault", async () => {
+  const commit = { total: 10, faulted: 3, seen: 2 };
+  const coverage = { ...NO_COVERAGE, operations: { ...NO_COVERAGE.operations, commit } };
+  const covered = { ...passed("split"), coverage, lateRequests: 4 };
+  const { search, seen } = scripted({ "seed 1": [covered], "seed 3": [covered] });
+  assert.is(await search(), 0);
+  assert.match(seen.said, /commits: 6 of 20 [^]*\n8 requests came too close.*\nAll 4 runs passed/);
+});
+
 test("a run without requests is neither a pass nor a failure", async () => {
   assert.match(await refusalOf(scripted({ "seed 3": [UNUSED] }).search()), /^no request .*/);
   const failure = { step: "program", problem: "was ended", isTimeout: true } as const;
