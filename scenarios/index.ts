@@ -10,6 +10,7 @@ import { calm } from "./calm.ts";
 import { changeFeed, feedRestarts, watchDelay } from "./change-feed.ts";
 import { churn, churnTransactions } from "./churn.ts";
 import { clockTrouble } from "./clock-trouble.ts";
+import { collections } from "./collections.ts";
 import { COST_SCENARIOS } from "./cost.ts";
 import { crashStorm } from "./crash-storm.ts";
 import { damagedExports } from "./damaged-exports.ts";
@@ -159,6 +160,7 @@ export const SCENARIOS: readonly Scenario[] = [
   { ...applications, features: COMMON_FEATURES },
   hotKeys,
   sharedKeys,
+  collections,
   lastingLocks,
   lateAnswers,
   lateCalls,
@@ -219,6 +221,7 @@ export const DEFAULT_BATCH: readonly Scenario[] = [
   crashedWorkers,
   lostTimestamps,
   directCalls,
+  collections,
   outages,
   connections,
   specification,

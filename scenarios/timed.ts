@@ -26,9 +26,10 @@ const LEAST_YIELDS: Readonly<Record<string, number>> = {
 export const NEW_SCENARIOS: Readonly<Record<string, number>> = {
   "arrival-order": 26,
   overload: 26,
+  collections: 24,
   "extreme-arguments": 20,
   "lost-timestamps": 20,
-  "load-splits": 24,
+  "load-splits": 28,
   "latent-damage": 18,
   admission: 18,
   "store-load": 16,

@@ -50,3 +50,4 @@ export { COLD_DATA as W44 } from "./cold-data.ts";
 export { CRASHED_WORKERS as W45 } from "./crashed-workers.ts";
 export { ORDERED_WRITES as W46 } from "./ordered-writes.ts";
 export { RUST_LOOKUPS as W47 } from "./rust-lookups.ts";
+export { COLLECTIONS as W48 } from "./collections/workload.ts";

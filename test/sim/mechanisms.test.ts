@@ -49,6 +49,7 @@ const MECHANISMS: readonly (readonly [string, number, (run: Built) => boolean])[
   ["verification", 6, ({ world }) => world.knobs.verifyMs !== undefined],
   ["direct calls", 2, ({ scenario }) => scenario.workload.directCalls === true],
   ["dead clients' locks", 1, ({ scenario }) => scenario.workload.crashedWorkers !== undefined],
+  ["collections", 2, ({ scenario }) => scenario.workload.collections !== undefined],
   ["lost timestamps", 1, ({ scenario }) => scenario.disaster === "lost-timestamps"],
 ];
 
