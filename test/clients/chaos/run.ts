@@ -20,6 +20,7 @@ import { appends } from "./appends.ts";
 import { type Auditor, connectAuditor } from "./audit.ts";
 import { startTsOf } from "./defects.ts";
 import type { Attempt, Outage } from "./history.ts";
+import { OutageProbe } from "./outage-probe.ts";
 import { Program } from "./program.ts";
 import { registers } from "./registers.ts";
 import { type Round, Trial } from "./trial.ts";
@@ -67,6 +68,7 @@ export class Run {
   readonly #cluster = new Cluster(this.#workspace);
   readonly #injector = new Injector(this.#cluster, (acted) => this.#onActed(acted));
   readonly #outages: Outage[] = [];
+  readonly #probe = new OutageProbe(this.#cluster);
   /** The trials that the fault of their round is aimed at. */
   readonly #aimed = new Set<Trial>();
   /** By the request of a drawn fault, its trial. */
@@ -87,6 +89,7 @@ export class Run {
   async inject(): Promise<void> {
     const { kinds, isShort } = this.#plan;
     await this.#open();
+    this.#probe.start();
     this.#injector.start(this.#draw);
     for (const kind of kinds.filter((one) => !SLOW.includes(one))) {
       const trials = this.#programs.flatMap((program) =>
@@ -115,6 +118,7 @@ export class Run {
   }
 
   async close(): Promise<void> {
+    this.#probe.stop();
     for (const program of this.#programs) program.end();
     await this.#auditor?.close();
     await this.#cluster.close();
@@ -156,7 +160,8 @@ export class Run {
   #start(program: Program, mode: string, round: Round): Trial {
     const { language } = program.client;
     const id = this.trials.length;
-    const history = { language, mode, id, calls: [], attempts: [], outages: this.#outages };
+    const [outages, { observed }] = [this.#outages, this.#probe];
+    const history = { language, mode, id, calls: [], attempts: [], outages, observed };
     const workload = this.#plan.isRaw ? registers : appends;
     const trial = new Trial(program, round, history, workload, this.#auditor!);
     this.trials.push(trial);
@@ -226,6 +231,7 @@ export class Run {
     const trial = this.#trialOf(keys) ?? this.#owners.get(startTs);
     if (trial !== undefined && startTs !== undefined) this.#owners.set(startTs, trial);
     trial?.history.attempts.push(attempt);
+    if (trial?.history.language === "Python") this.#probe.notePythonRequest(exchange.store);
     const outcome = await this.#injector.intercept(exchange);
     attempt.toMs = performance.now();
     if (outcome.ok && exchange.isOpen()) {
