@@ -94,7 +94,7 @@ async function compare(mode: Mode, rows: number, bytes: number, options: Options
       sides.set(isCluster(mode) ? "PostgreSQL" : "SQLite", await startPeer(site()));
     else if (options.build !== true) sides.set("by hand", await startRutile(THIS_CHECKOUT, site()));
     if (options.against !== undefined)
-      sides.set("other build", await startRutile(resolve(options.against), site()));
+      sides.set("other build", await startRutile(resolve(options.against), site(isCollection)));
     const callers = options.callers ?? (isCluster(mode) ? CLUSTER_CALLERS : 1);
     console.log(`\n${mode}, ${rows} rows of ${bytes} bytes, ${options.codec}, callers: ${callers}`);
     const order = { callers, loadTo: rows, ms: options.ms };

@@ -30,8 +30,8 @@ test("concurrent calls in a transaction give the results of the same calls in tu
           const { parcels } = releases();
           const { byCode, byDepot } = parcels.indexes;
           await parcels.put(client, [0], { code: "a", depot: "x" });
-          const run = (t: Transaction, { name, id, code, depot }: (typeof calls)[0]) =>
-            ({
+          const run = (t: Transaction, { name, id, code, depot }: (typeof calls)[0]) => {
+            const byName = {
               put: () => parcels.put(t, [id], { code, depot }),
               delete: () => parcels.delete(t, [id]),
               clear: () => parcels.clear(t, { start: [id] }),
@@ -43,9 +43,9 @@ test("concurrent calls in a transaction give the results of the same calls in tu
               byCode: () => byCode.get(t, [code]),
               byDepot: () => idsOf(byDepot.scan(t, { prefix: [depot], pageSize: 1 })),
               entries: () => byDepot.count(t, { prefix: [depot] }),
-            })
-              [name]()
-              .catch((error) => error.reason);
+            };
+            return byName[name]().catch((error) => error.reason);
+          };
           const results = await client.transaction(async (own) => {
             const t = isWrapped ? wrapped(own) : own;
             if (isConcurrent) return await Promise.all(calls.map((one) => run(t, one)));

@@ -91,10 +91,9 @@ export class View {
   async open(): Promise<this> {
     const cached = cachedDefinition(this.cluster, this.index.collection);
     const covers = cached && cached.from <= this.#timestamp && this.#timestamp <= cached.until;
-    const isUsable = covers === true && problemOf(this.index, cached!) === undefined;
-    await this.#accept(isUsable ? cached! : await this.#readDefinition());
-    if (isUsable && mayBeDeleted(this.cluster, cached!, this.#timestamp))
-      this.#unconfirmed = cached;
+    const isUsable = covers === true && problemOf(this.index, cached) === undefined;
+    await this.#accept(isUsable ? cached : await this.#readDefinition());
+    if (isUsable && mayBeDeleted(this.cluster, cached, this.#timestamp)) this.#unconfirmed = cached;
     return this;
   }
 
