@@ -33,7 +33,8 @@ export async function passesWithoutFaults(runner: Runner, finding: Finding): Pro
   if (result.wasUnused) terminal.say(headline("without faults", result) + runner.explain(result));
   else if (failure === undefined) terminal.say("A run without faults passed.");
   else {
-    const verdict = `The ${failure.step} also fails without faults: it ${failure.problem}.`;
+    const how = symptomOf(result) === symptomOf(finding.result) ? "" : ", but in another way";
+    const verdict = `The ${failure.step} also fails without faults${how}: it ${failure.problem}.`;
     terminal.say(verdict + runner.explain(result));
     keepOutput(runner, beside(finding.path, ".no-faults.log"), result);
   }

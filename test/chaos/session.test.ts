@@ -109,6 +109,14 @@ test("a report points to absorbed only if other faults have acted and are needed
   assert.not.match(await saidAfter(always), "absorbed");
 });
 
+test("a run without faults that fails in another way is not taken for the same failure", async () => {
+  const failure = { step: "program", problem: "was ended", isTimeout: true } as const;
+  const script = { "seed 1": [failed("split")], "without faults": [{ ...passed(), failure }] };
+  const { search, seen } = scripted(script);
+  assert.is(await search(), 1);
+  assert.match(seen.said, "also fails without faults, but in another way: it was ended.");
+});
+
 test("--keep-going runs all seeds, saves each failure, and groups them by faults", async () => {
   const script = {
     "seed 1": [failed("split")],
