@@ -62,10 +62,11 @@ export function recordRead({ collection, layout }: User, id: string): Read {
   return { query: { bounds: [id, id] }, run };
 }
 
-export function drawRead(user: User): Read {
+/** `isOneCall` rules out pages, because each sees the writes that were called before it. */
+export function drawRead(user: User, isOneCall: boolean = false): Read {
   const { random, release, layout, collection } = user;
   if (release.indexes.length > 0 && below(random, 5) > 0) {
-    const { query, run } = indexRead(user, pick(random, release.indexes));
+    const { query, run } = indexRead(user, pick(random, release.indexes), isOneCall);
     const refusal = (error: unknown): Answer => {
       if (failsWith(error, "refused", /not ready/)) return "not ready";
       throw error;
@@ -78,7 +79,11 @@ export function drawRead(user: User): Read {
   return { query: { bounds }, run: (reader) => countRecords(reader, layout, range, TIMEOUT) };
 }
 
-function indexRead({ random, layout, collection }: User, name: IndexName): Read {
+function indexRead(
+  { random, layout, collection }: User,
+  name: IndexName,
+  isOneCall: boolean,
+): Read {
   const index = layout.indexes.get(name)!;
   const prefix = entryPrefix(collection, name);
   const textOf = ({ key, value }: { key: Key; value: unknown }): string =>
@@ -132,5 +137,8 @@ function indexRead({ random, layout, collection }: User, name: IndexName): Read 
     }
     return texts;
   };
-  return { query: { index: name, bounds, reverse, limit }, run: kind === "scan" ? scan : pages };
+  return {
+    query: { index: name, bounds, reverse, limit },
+    run: kind === "scan" || isOneCall ? scan : pages,
+  };
 }

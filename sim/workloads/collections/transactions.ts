@@ -63,7 +63,7 @@ export async function transact(user: User): Promise<void> {
     const id = pick(random, ids);
     if (below(random, 4) === 0) steps.push(recordRead(user, id));
     steps.push(drawWrite(user, id, `${user.operation}.${left}`));
-    if (below(random, 3) === 0) steps.push(drawRead(user));
+    if (below(random, 3) === 0) steps.push(drawRead(user, isConcurrent));
   }
   await inTransaction(user, async (t) => {
     const results = await runSteps(t, steps, isConcurrent);
