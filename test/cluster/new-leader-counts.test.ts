@@ -57,7 +57,7 @@ test("a request for counts waits for the reports of regions", () =>
     if (sinceStartMs() < 20_000) assert.not.match(metrics, /"leader_count"|"(down|pending)-peer/);
     const [counts] = await Promise.all([leaderCounts(member, id), sleep(300).then(thaw)]);
     for (const count of counts)
-      assert.ok(count === 1 || (count === null && sinceStartMs() > 5000), `${String(count)}`);
+      assert.ok(count === 1 || (count === null && sinceStartMs() > 5000), String(count));
     const isCounted = async () => (await metricsOf(member)).includes('"leader_count"} 1');
     await eventually("the metric returns", isCounted);
   }));
