@@ -16,6 +16,7 @@ import { compileQuickly } from "./compiler-flags.ts";
 import { COVERAGE_FLAG, PATIENT, startWorkers, WORKER } from "./workers.ts";
 import { tinted, wantsColour } from "../../runtime/cli/tint.ts";
 import { hostFor, loadScenario } from "../scenarios/load.ts";
+import { noteWrite, showActivity } from "./silence.ts";
 import { withInvocation } from "./invocation.ts";
 
 const HOST: Host = {
@@ -23,7 +24,9 @@ const HOST: Host = {
     // A progress line begins with a carriage return, and may end with one.
     const said = withInvocation(text).replace(/[^\r](?:.*[^\r])?/s, printableLines);
     process.stdout.write(wantsColour(process.stdout) ? tinted(said) : said);
+    noteWrite();
   },
+  showActivity,
   writeError: (text) => void process.stderr.write(printableLines(withInvocation(text))),
   isTerminal: process.stdout.isTTY,
   columns: process.stdout.columns || 80,

@@ -1,9 +1,8 @@
 /** A failure that is being shrunk shows progress on standard error. */
-import { spawnSync } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import * as assert from "uvu/assert";
-import { withoutSilence } from "../../sim/frontends/batch/progress.ts";
-import type { Host } from "../../sim/frontends/cli.ts";
 import { suite } from "../harness.ts";
+import { eventually } from "../runtime/eventually.ts";
 import { SMALL } from "./programs.ts";
 
 const test = suite("the progress of shrinking");
@@ -48,24 +47,16 @@ test("runs that pass print nothing", () => {
   assert.equal([stdout, stderr], ["20\n", ""]);
 });
 
-test("the command writes to standard error when it has been silent for 10 s", async () => {
-  const said: string[] = [];
-  let [nowMs, tick] = [0, (): void => undefined];
-  const every = (_: number, act: () => void) => ((tick = act), () => said.push("stopped"));
-  const host = {
-    elapsedMs: () => nowMs,
-    write: (text: string) => void said.push(text),
-    writeError: (text: string) => void said.push(`error ${text}`),
-    campaigns: { every },
-  } as unknown as Host;
-  await withoutSilence(host, "shrinking", async (watched) => {
-    for (; nowMs <= 28_000; nowMs += 1000) {
-      if (nowMs === 5000) watched.write("a step");
-      tick();
-    }
-  });
-  const lines = [15, 25].map((seconds) => `error sim: shrinking, ${seconds} s so far\n`);
-  assert.equal(said, ["a step", ...lines, "stopped"]);
+test("the command shows its activity although a run never returns to the event loop", async () => {
+  const script = `
+    const { showActivity } = await ${importOf("../../simhost/cli/silence.js")};
+    showActivity("shrinking", 50);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);`;
+  const child = spawn(process.execPath, ["--input-type=module", "-e", script]);
+  let said = "";
+  child.stderr.on("data", (data) => (said += data));
+  const hasTwoLines = () => /^(sim: shrinking, \d+ s so far\n){2}/.test(said);
+  await eventually("two lines appear", hasTwoLines).finally(() => child.kill("SIGKILL"));
 });
 
 test.run();

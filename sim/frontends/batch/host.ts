@@ -11,6 +11,8 @@ export type PictureWritten = Attempted<{ bytes: number }>;
 export interface Host {
   write(text: string): void;
   writeError(text: string): void;
+  /** Names `activity` on standard error after each long silence, until the result is called. */
+  showActivity?(activity: string): () => void;
   /** Whether what is written is seen as it comes, and may be written over. */
   readonly isTerminal: boolean;
   /** Characters in a line of the terminal. */

@@ -47,32 +47,6 @@ export function drawBar(host: Host, done: number, total: number, text: string): 
   host.write(`\r${bar.slice(0, room).padEnd(room)}`);
 }
 
-const MAX_SILENCE_MS = 10_000;
-const SILENCE_CHECK_MS = 1000;
-
-/**
- * Runs `work`, and says on standard error what it does whenever it has written nothing for long.
- */
-export async function withoutSilence<T>(
-  host: Host,
-  activity: string,
-  work: (host: Host) => Promise<T>,
-): Promise<T> {
-  const startMs = host.elapsedMs();
-  let writtenMs = startMs;
-  const stop = host.campaigns.every(SILENCE_CHECK_MS, () => {
-    if (host.elapsedMs() - writtenMs < MAX_SILENCE_MS) return;
-    writtenMs = host.elapsedMs();
-    clearLine(host);
-    host.writeError(`sim: ${activity}, ${Math.round((writtenMs - startMs) / 1000)} s so far\n`);
-  });
-  const write = (text: string): void => {
-    writtenMs = host.elapsedMs();
-    host.write(text);
-  };
-  return work({ ...host, write }).finally(stop);
-}
-
 /** Returns what to call for each finished run of a batch. */
 export function progressOf(host: Host, total: number): (summary: Summary) => void {
   let done = 0;

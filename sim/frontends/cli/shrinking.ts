@@ -17,7 +17,7 @@ import { type Failure, signatureOf } from "../shrink/signature.ts";
 import { Trials } from "../shrink/trials.ts";
 import { shellWord } from "./shell.ts";
 import { type Host, refuse } from "../batch/host.ts";
-import { clearLine, drawBar, isLineDue, withoutSilence } from "../batch/progress.ts";
+import { clearLine, drawBar, isLineDue } from "../batch/progress.ts";
 import { runOf, type Subject, tellSchedule } from "./schedules.ts";
 import { formatNumber } from "../batch/table.ts";
 import { runsText } from "../campaign/duration.ts";
@@ -46,12 +46,14 @@ interface Failed {
   readonly explicit: Schedule;
 }
 
-export const runShrink = (
+export function runShrink(
   command: Shrinking,
   scenarios: readonly Scenario[],
   host: Host,
-): Promise<number> =>
-  withoutSilence(host, "shrinking", (watched) => shrinkAndReport(command, scenarios, watched));
+): Promise<number> {
+  const stop = host.showActivity?.("shrinking");
+  return shrinkAndReport(command, scenarios, host).finally(stop);
+}
 
 async function shrinkAndReport(
   command: Shrinking,
