@@ -111,7 +111,7 @@ const HELD_ANSWER = { ...HELD_REQUEST, moment: "answer" } as const;
 /** Only client-go needs `store-error`: nothing else ends its repeats of these calls before 40 s. */
 const forGo = (at: At): Pick<Choice, "at" | "costMs"> => ({
   at: (target) => target.exchange.client === "go" && at(target),
-  costMs: 100,
+  costMs: 50,
 });
 
 const regionChange = (act: ActName, weight: number, costMs: number): Omit<KindRecord, "group"> => ({
@@ -240,8 +240,8 @@ export const CATALOG: Readonly<Record<Kind, KindRecord>> = {
   rollback: {
     group: "rollbacks",
     choices: [
-      { ...BEFORE, act: "rollback", at: (one) => one.commits && !isPrewrite(one), costMs: 50 },
-      { ...BEFORE, act: "rollback", weight: 0.7, at: locksPrimary, costMs: 50 },
+      { ...BEFORE, act: "rollback", at: (one) => one.commits && !isPrewrite(one), costMs: 40 },
+      { ...BEFORE, act: "rollback", weight: 0.7, at: locksPrimary, costMs: 40 },
     ],
   },
   "lost-lock": {

@@ -1,7 +1,7 @@
 /**
  * Decides which requests have a fault: by a seed or by a schedule.
  *
- * A fault costs real time, from 50 ms for a rollback to seconds for a killed store, and the relay
+ * A fault costs real time, from 40 ms for a rollback to seconds for a killed store, and the relay
  * does not know how many requests are still to come. A budget for the run would be used up by
  * whatever comes first. So each request has an allowance of its own, in milliseconds, and no fault
  * takes anything from a later request. The allowance is the sum of four parts:
@@ -10,10 +10,10 @@
  *   time of all faults grows only with the logarithm of the number of requests.
  * - A share of the time that the program has spent since its previous request, for long runs.
  * - An opening for the first few requests, so that a short program meets costly faults too.
- * - A bonus for the first requests of a new sort (`traffic/sorts.ts`). It is the steady parts of
- * all
- *   requests since the previous new sort. So a refund after a hundred orders gets a large bonus,
- *   while a fixture in which every key looks new gets small ones.
+ * - A bonus for the first requests of a new sort (`traffic/sorts.ts`). Every request saves as much
+ *   as its steady part. A new sort gets the savings, and half of that stays for the next new sort,
+ *   because a new part of a program has several. So a refund after a hundred orders gets a large
+ *   bonus, while a fixture in which every key looks new gets small ones.
  *
  * A draw first picks one of the choices that the request can have. It accepts that with the chance
  * `allowance / cost`, so that the expected delay is the allowance. A retry has a much lower chance,
@@ -54,13 +54,15 @@ interface Option {
   readonly costMs: number;
 }
 
-const STEADY_MS = 30;
+const STEADY_MS = 20;
 const STEADY_REQUESTS = 100;
 const TIME_SHARE = 1 / 4;
 /** The opening of the first request, and the factor from each request to the next. */
 const OPENING_MS = 1200;
-const OPENING_DECAY = 0.75;
-/** So many requests of a new sort get its bonus: the first in full, the second half, and so on. */
+const OPENING_DECAY = 0.7;
+/** The bonus pays for a whole hold at most. */
+const MAX_BONUS_MS = 1500;
+/** So many requests of a new sort get its bonus: the first all, the second a quarter, and so on. */
 const NEW_REQUESTS = 3;
 /** Even the cheapest fault spares some requests, because a bug may need one call to succeed. */
 const MAX_CHANCE = 0.5;
@@ -178,7 +180,7 @@ function pickOption(random: randoms.Random, options: readonly Option[]): Option 
   return randoms.pickWeighted(random, weighted);
 }
 
-/** Mutable. The sorts of one level, and the steady parts since the last of them was new. */
+/** Mutable. The sorts of one level, and the savings for its next new sort. */
 interface Level {
   readonly sorts: Map<string, { readonly bonusMs: number; requests: number }>;
   savedMs: number;
@@ -195,35 +197,42 @@ class Allowances {
     this.#spared = spared;
   }
 
-  next({ target, overlaps, ownMs }: Place): { readonly ms: number; readonly isNew: boolean } {
+  next({ target, keyNumber, overlaps, ownMs }: Place): {
+    readonly ms: number;
+    readonly isNew: boolean;
+  } {
     this.#requests += 1;
     const steadyMs = STEADY_MS * Math.min(1, STEADY_REQUESTS / this.#requests);
     const shareMs = TIME_SHARE * Math.max(0, ownMs - (this.#lastMs ?? ownMs));
     this.#lastMs = ownMs;
-    const bonuses = sortsOf(target, overlaps.isConcurrent).map((sorts, i) =>
+    const bonuses = sortsOf(target, {
+      isConcurrent: overlaps.isConcurrent,
+      isKnownKey: keyNumber > 1,
+    }).map((sorts, i) =>
       bonusOf((this.#levels[i] ??= { sorts: new Map(), savedMs: 0 }), sorts, steadyMs),
     );
     const bonusMs = Math.max(...bonuses);
     const position = this.#requests - this.#spared;
     if (position <= 0) return { ms: 0, isNew: false };
     const openingMs = OPENING_MS * OPENING_DECAY ** (position - 1);
-    // In a fixture whose keys all look new, the bonus is only the request's own steady part.
-    const isNew = bonusMs > steadyMs || position <= NEW_REQUESTS;
+    // In a fixture whose keys all look new, the bonus approaches twice the steady part.
+    const isNew = bonusMs > 2 * steadyMs || position <= NEW_REQUESTS;
     return { ms: steadyMs + shareMs + openingMs + bonusMs, isNew };
   }
 }
 
 function bonusOf(level: Level, sorts: readonly string[], steadyMs: number): number {
   level.savedMs += steadyMs;
-  const { savedMs } = level;
+  const savedMs = level.savedMs;
+  const bonusMs = Math.min(savedMs, MAX_BONUS_MS);
   const bonuses = sorts.map((name) => {
     let sort = level.sorts.get(name);
     if (sort === undefined) {
-      sort = remember(level.sorts, name, { bonusMs: savedMs, requests: 0 });
-      level.savedMs = 0;
+      sort = remember(level.sorts, name, { bonusMs, requests: 0 });
+      level.savedMs = savedMs - bonusMs / 2;
     }
     sort.requests += 1;
-    return sort.requests <= NEW_REQUESTS ? sort.bonusMs / sort.requests : 0;
+    return sort.requests <= NEW_REQUESTS ? sort.bonusMs / sort.requests ** 2 : 0;
   });
   return Math.max(...bonuses);
 }

@@ -60,6 +60,26 @@ test("a costly fault reaches a late write of a new sort, whatever comes first", 
   }
 });
 
+test("a late transaction is told from a fixture with the same keys by its reads", async () => {
+  let held = 0;
+  for (const seed of range(SEEDS)) {
+    const draw = drawing(seed, { kinds: ["hold"], round: 0 });
+    let isHeld = false;
+    const { begin } = relayOf((place) => {
+      isHeld ||= draw({ ...place, ownMs: 0 }) !== undefined;
+      return undefined;
+    });
+    for (const keys of [...range(100).map((i) => [`k/${i}`]), ["k/1", "k/2"]]) {
+      isHeld = false;
+      const txn = begin("one-phase");
+      for (const key of keys) await txn.get(key);
+      await txn.commit(keys[0]!);
+    }
+    held += Number(isHeld);
+  }
+  assert.ok(held > SEEDS * 0.8, String(held));
+});
+
 test("ten times the requests have less than twice the costly faults", async () => {
   const faultsOf = async (length: number): Promise<number> => {
     let faults = 0;

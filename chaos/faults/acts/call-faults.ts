@@ -35,7 +35,7 @@ function cutOff(action: Action): Outcome {
   const scope = isWhole ? txn : (other: Target): boolean => other.identity === identity;
   if (commits) expireLocks();
   else if (isWhole) time.extend(LOCK_MS);
-  return cut({ scope, policy }).refuse(target)!;
+  return cut({ scope, policy, isLate: action.fault.variant === "access" }).refuse(target)!;
 }
 
 const endOf = ({ txn }: Target): string =>

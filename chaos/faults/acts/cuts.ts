@@ -16,6 +16,8 @@ import { type Attempts, outagePolicy, type Policy } from "./repeats.ts";
 export interface CutOptions {
   /** A whole transaction, or the requests that pass a test. */
   readonly scope: Transaction | ((target: Target) => boolean);
+  /** Whether the first attempt is still to arrive at the store. */
+  readonly isLate?: boolean;
   /** Without it, each call gets the answers of an outage. */
   readonly policy: Policy | undefined;
   /** Called with true at the first failure, and with false if the client outlasts the cut. */
@@ -28,6 +30,8 @@ const IDLE_MS = 12_000;
 const LONGEST_MS = 120_000;
 /** After its client has given up, a transaction stays cut off while the client cleans up. */
 const CLEAN_UP_MS = 10_000;
+/** A late commit gets this long to arrive before its own client can roll it back. */
+const LATE_MS = 1000;
 /** Clients pause for up to this long before the next attempt, which is time of the fault. */
 const PAUSE_MS = 2000;
 
@@ -96,9 +100,15 @@ export class Cut {
   #giveUp(target: Target, nowMs: number): void {
     this.#calls.delete(target.identity);
     if (!isAwaited(target)) return;
-    // `rutile/client` rolls back nothing that may have committed, and `outcome()` needs the store.
-    const isDone = target.commits && target.exchange.client === "rutile" && this.#calls.size === 0;
-    this.#endMs = Math.min(this.#endMs, nowMs + (this.#isWhole && !isDone ? CLEAN_UP_MS : 0));
+    this.#endMs = Math.min(this.#endMs, nowMs + this.#remainingMs(target));
+  }
+
+  /** For how long the cut lasts after the client has given this call up. */
+  #remainingMs({ commits, exchange }: Target): number {
+    if (!this.#isWhole) return 0;
+    if (!commits || exchange.client !== "rutile" || this.#calls.size > 0) return CLEAN_UP_MS;
+    // `rutile/client` now settles the commit, which `outcome()` waits for.
+    return this.#options.isLate === true ? LATE_MS : 0;
   }
 }
 

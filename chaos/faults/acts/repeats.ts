@@ -86,9 +86,11 @@ export function cutCostMs(target: Target): number {
   // Java repeats a transaction's get for as long as client-go does.
   if (policy === javaCall && target.exchange.call.method === "KvGet") return GO_GIVES_UP_MS;
   if (policy === javaCall || policy === unknownCall) return JAVA_GIVES_UP_MS;
+  // client-go pauses once, for 50 to 100 ms.
+  if (policy === goCommit) return 70;
   // Others wait for the locks of a transaction that is cut off before its commit.
   const leavesLocks = !target.commits && ["prewrite", "lock"].includes(target.request.kind);
-  return leavesLocks ? 3000 : 60;
+  return leavesLocks ? 3000 : 40;
 }
 
 /**

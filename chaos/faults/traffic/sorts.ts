@@ -5,6 +5,13 @@
 import type { Key } from "../../../engine/base/bytes.ts";
 import type { Target } from "./targets.ts";
 
+/** What the earlier requests say about a request. */
+export interface Setting {
+  readonly isConcurrent: boolean;
+  /** Whether such a request had its first key before. A fixture mostly has new keys. */
+  readonly isKnownKey: boolean;
+}
+
 /** Of a request, only so many keys and so many bytes of a key or value are looked at. */
 const MAX_KEYS = 16;
 const MAX_KEY_BYTES = 96;
@@ -34,7 +41,10 @@ export function shapesOf({ request, txn, commits }: Target): readonly string[] {
  * programs: a common prefix makes all keys alike in their first word, and random names make them
  * all differ in their last.
  */
-export function sortsOf(target: Target, isConcurrent: boolean): readonly (readonly string[])[] {
+export function sortsOf(
+  target: Target,
+  { isConcurrent, isKnownKey }: Setting,
+): readonly (readonly string[])[] {
   const { exchange, request, txn } = target;
   const { method } = exchange.call;
   const shapes = shapesOf(target);
@@ -42,8 +52,8 @@ export function sortsOf(target: Target, isConcurrent: boolean): readonly (readon
     shapes.map((shape) => `${method} ${wordsOf(shape).slice(0, count).join("")}`),
   );
   const reads = txn?.reads.map(({ start }) => start) ?? [];
-  const size = Math.ceil(Math.log2(1 + Math.max(request.keys.length, txn?.writes.size ?? 0)));
-  const outline = `${method} ${size} ${reads.length > 0} ${txn?.hasDeleted} ${isConcurrent}`;
+  const sizes = [request.keys.length, txn?.writes.size ?? 0, reads.length].map(magnitudeOf);
+  const outline = [method, ...sizes, txn?.hasDeleted, isConcurrent, isKnownKey].join();
   const keys = `${outline} ${shapes.join()} ${shapesOfKeys(reads, request.prefixBytes).join()}`;
   const value = txn?.firstValue ?? valueOf(exchange.call.request);
   return [[outline], ...byWords, [keys], [`${method} ${shapeOf(value)}`]];
@@ -55,6 +65,9 @@ export function valueOf(request: object): string {
   const { value } = (pairs?.[0] ?? mutations?.[0] ?? request) as { value?: Uint8Array };
   return String.fromCharCode(...(value?.subarray(0, MAX_VALUE_BYTES) ?? []));
 }
+
+/** Tells none, one, two and a few apart, but not ten from eleven. */
+const magnitudeOf = (count: number): number => Math.ceil(Math.log2(1 + count));
 
 function shapesOfKeys(keys: readonly Key[], prefixBytes = 0): readonly string[] {
   const shapes = keys
