@@ -1,6 +1,10 @@
 /**
  * Compares the raw puts that a client sends with those that the stores start. The values of a key
  * must differ in their first four bytes.
+ *
+ * A store must start the puts of one stream and key in the order in which they were sent. Each put
+ * has a raw client of its own, so one that was refused as overloaded takes the place of its repeat.
+ * The scenario `raw-writes` judges the order of one raw client's calls through such refusals.
  */
 import type { Key } from "../../../engine/base/bytes.ts";
 import type { Answer } from "../../../engine/client/ports.ts";
@@ -33,7 +37,7 @@ const textOf = ({ key, value }: RawPutRequest): string =>
 export class RawWriteChecker {
   readonly #world: World;
   readonly #name: string;
-  /** By `textOf`, in the order of their first attempts. */
+  /** By `textOf`, in the order of their latest attempts. */
   readonly #puts = new Map<string, Put>();
   #starts = 0;
 
@@ -52,13 +56,16 @@ export class RawWriteChecker {
   observe(call: TikvCall, isBatched: boolean, answering: Promise<Answer<TikvReply>>): void {
     if (call.method !== "RawPut") return;
     const { key } = call.request;
-    const put = ensure(this.#puts, textOf(call.request), () => ({
+    const text = textOf(call.request);
+    const put = ensure(this.#puts, text, () => ({
       key,
       attempts: 0,
       startedAt: 0,
       isAcknowledged: false,
       isOrdered: true,
     }));
+    this.#puts.delete(text);
+    this.#puts.set(text, put);
     put.attempts += 1;
     put.isOrdered &&= isBatched;
     void answering.then((answer) => {
