@@ -89,5 +89,5 @@ function rutileCaller(pd: string): Promise<Caller> {
     "raw get": call((key) => raw.client.get(key)),
     "raw scan": call((key) => raw.client.scan({ start: key, end: `${key}z` }).next()),
   };
-  return Promise.resolve({ calls, end: () => Promise.all([txn.close(), raw.close()]) });
+  return Promise.resolve({ calls, end: () => [txn.close(), raw.close()] });
 }

@@ -1,4 +1,5 @@
 /** Changes the region of a request while the request waits. The store then answers it as usual. */
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Key } from "../../../engine/base/bytes.ts";
 import { ceilMemcomparable } from "../../../engine/base/memcomparable.ts";
 import * as rpc from "../../../engine/protocol/gen/kvrpcpb.ts";
@@ -18,6 +19,8 @@ interface Region {
 type Change = (action: Action) => Promise<string | undefined>;
 
 const WITHIN_MS = 5000;
+/** Rust's client gives up an attempt after 2 s, and does not repeat a raw scan. */
+const RUST_WAITS_MS = 1000;
 
 export const sortedKeys = (keys: readonly Key[]): readonly Key[] =>
   [...new Set(keys)].sort((a, b) => (a < b ? -1 : 1));
@@ -62,9 +65,17 @@ const operate =
 const before =
   (change: Change): Act =>
   async (action) => {
-    const effect = await action.time.during(change(action), 300);
-    if (effect !== undefined) action.record(() => `before it arrived, ${effect}`);
-    return action.forward();
+    const { target, time, record, background, forward } = action;
+    let when = "before it arrived";
+    const changing = time.during(change(action), 300).then((effect) => {
+      const text = `${when}, ${effect}`;
+      return effect === undefined ? undefined : record(() => text);
+    });
+    background(changing);
+    const isRust = target.exchange.client === "rust";
+    await (isRust ? Promise.race([changing, sleep(RUST_WAITS_MS)]) : changing);
+    when = "around its arrival";
+    return forward();
   };
 
 export const split: Act = before(splitWithin);

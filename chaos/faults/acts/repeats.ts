@@ -64,19 +64,11 @@ export function regionError({ exchange }: Target, fields: Partial<errors.Error>)
 /** The policy for the call at which a cut begins, and for the later calls that it fails. */
 export function outagePolicy(target: Target): Policy {
   const { client, call } = target.exchange;
-  switch (client) {
-    case "rutile":
-      return rutileCall;
-    case "go":
-      return target.commits ? goCommit : goCall;
-    case "rust":
-      // Its raw scans do not repeat a lost request.
-      return call.method === "RawScan" ? () => last(LOST) : rustCall;
-    case "java":
-      return javaCall;
-    case "other":
-      return unknownCall;
-  }
+  if (client === "rutile") return rutileCall;
+  if (client === "go") return target.commits ? goCommit : goCall;
+  // The raw scans of Rust's client do not repeat a lost request.
+  if (client === "rust") return call.method === "RawScan" ? () => last(LOST) : rustCall;
+  return client === "java" ? javaCall : unknownCall;
 }
 
 /** For how long a cut that begins at this request delays its program. */
