@@ -1,5 +1,6 @@
-/** Planted bugs of collections. Their tests are listed in `unit-tests.ts`. */
+/** Planted bugs of collections. Those without a kept schedule are listed in `unit-tests.ts`. */
 import type { PlantedBug } from "./bug.ts";
+import { UNIT_TESTS } from "./unit-tests.ts";
 
 const bug = (
   id: string,
@@ -17,7 +18,7 @@ const bug = (
     ...edit,
     file: edit.file.includes("/") ? edit.file : `engine/client/collections/${edit.file}`,
   })),
-  scenarios: [],
+  scenarios: UNIT_TESTS.has(id) ? [] : ["collections"],
 });
 
 export const COLLECTION_BUGS: readonly PlantedBug[] = [
@@ -109,5 +110,45 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
     "maintenance.ts",
     "next: `${last}\\0`",
     'next: "\\xfd"',
+  ),
+  bug(
+    "IX13",
+    "with writeAs, the entries are those of the value before its conversion",
+    "changes.ts",
+    "  return older;",
+    "  return Object.assign(older, { given: bytes });",
+    {
+      file: "changes.ts",
+      find: "codec.decode(next.key, next.value)",
+      replace: 'codec.decode(next.key, Reflect.get(next.value, "given") ?? next.value)',
+    },
+  ),
+  bug(
+    "IX14",
+    "a put deletes only one of the old entries of an index with ofEach",
+    "changes.ts",
+    "of from ?? [])",
+    "of [...(from ?? [])].slice(0, 1))",
+  ),
+  bug(
+    "IX15",
+    "the count of an index ends after its first page",
+    "index-reads.ts",
+    "if (!isFull) break;",
+    "if (!isFull || count > 0) break;",
+  ),
+  bug(
+    "IX16",
+    "a write relies on its lease after the collection has been deleted",
+    "definition.ts",
+    "ports.isOnlyClient !== true &&",
+    "ports.isOnlyClient === true &&",
+  ),
+  bug(
+    "IX17",
+    "a read of a record passes an earlier write of its transaction",
+    "records.ts",
+    "writer.queue.read(layout.records.start, read)",
+    "writer.queue.read(layout.records.end, read)",
   ),
 ];

@@ -37,17 +37,8 @@ export const GROUPS: readonly Group[] = [
     "passed-lock": ["sim/false-alarms", "whose secondary is still locked"],
     "staged-uploads": ["sim/false-alarms", "an abandoned upload has expired"],
   }),
-  unreached("No scenario runs collections, so their own tests show these bugs.", {
-    IX1: ["simulation/collection-laws", "the three laws hold"],
-    IX2: ["simulation/collection-laws", "the three laws hold"],
-    IX3: ["simulation/collection-laws", "the three laws hold"],
-    IX5: ["client/collection-releases", "a writer within its lease"],
-    IX6: ["client/collection-releases", "stays unfinished on duplicates"],
-    IX7: ["client/collections", "entries expire with their record"],
+  unkept("The scenario `collections` makes these calls, but no failing seed is kept.", {
     IX8: ["client/collection-releases", "check counts the writes that bypass"],
-    IX9: ["client/collection-releases", "an added index refuses reads"],
-    IX10: ["client/collection-releases", "a collection adopts a subspace"],
-    IX11: ["client/collection-releases", "a migration keeps an index ready"],
     IX12: ["client/collection-releases", "an interrupted build is continued"],
   }),
   simulated("The test runs seeds of a changed scenario, which a schedule cannot name.", {

@@ -46,6 +46,10 @@ function judgeCollection(world: World, history: CollectionHistory, calls: readon
   };
   for (const ts of history.commits) {
     const state = history.at(ts);
+    // The first write after a deletion of all keys must define the indexes, as in a new collection.
+    const isUndefined = state.definition === undefined && state.records.size > 0;
+    const problem = isUndefined ? "it has records, but no definition" : undefined;
+    report(INDEX_ENTRIES, problem, `${history.name} at ${ts}`);
     for (const [index, phase] of state.definition ?? []) {
       if (phase !== "ready") continue;
       const where = `ready index ${index} of ${history.name} at ${ts}`;
