@@ -12,8 +12,8 @@
  * 1. A missing report never makes the leader refuse a lookup.
  * 2. Until silent stores count as disconnected, such a client gets no route to a region whose
  *    voters are all silent.
- * 3. That wait uses up only a few of the client's ten attempts, whatever its timeout is, so that
- *    the next leader can make it wait again.
+ * 3. That wait uses up at most three of the client's ten attempts, so that the next leader can make
+ *    it wait again. A client whose timeout is too short for that does not wait.
  * 4. No other client waits for a store.
  *
  * The steps. The leader holds the lookup until a voter's store reports, or until the client gives
@@ -34,10 +34,10 @@ import type { Caller, PlacementCall } from "./types.ts";
 const RUST_USER_AGENT = /\b(tonic|grpc-rust)\//;
 
 /**
- * The client reconnects at most once a second. With a shorter timeout than this, more than half of
- * its attempts could fail before it does.
+ * The client reconnects at most once a second. With this timeout three attempts fail before it
+ * does, so ten attempts outlast two elections. A shorter timeout would not.
  */
-const LEAST_TIMEOUT_MS = 200;
+const LEAST_TIMEOUT_MS = 400;
 
 /** Whether `call` is a lookup, or the reconnection after one, that must wait for a report. */
 export function awaitsReport({ draft, now }: Turn, waiting: Held): boolean {

@@ -24,7 +24,7 @@ export const LOOKUPS: CheckName = checkName("lookups");
 export const RUST_USER_AGENT = "tonic/0.10.2";
 
 /** The other attempts are left for an outage of PD and for the next leader. */
-const MAX_FAILED_ATTEMPTS = 6;
+const MAX_FAILED_ATTEMPTS = 4;
 
 interface Lookup {
   readonly key: Key;

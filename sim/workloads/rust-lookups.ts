@@ -21,7 +21,7 @@ import { type Script, ScriptClient } from "./script-client.ts";
 const ATTEMPTS = 10;
 const RECONNECTION_INTERVAL_US = 1_000_000;
 /** The client's default, and two that a program may choose. */
-const TIMEOUTS_MS = [2000, 500, 250];
+const TIMEOUTS_MS = [2000, 500, 400];
 /** A reconnection has no deadline. Its connection breaks after this time in place of one. */
 const CONNECTION_US = 25_000_000;
 

@@ -155,7 +155,7 @@ test("only a client that needs the wait for a store has it", () => {
   const agents = ["rutile", "grpc-go/1.54.0", "grpc-java-netty/1.48.0", ""];
   const others = agents.map((userAgent) => ({ userAgent, timeoutMs: 2000 }));
   // Ten attempts of the last one could fail before it reconnects.
-  for (const caller of [undefined, ...others, { ...RUST, timeoutMs: 100 }]) {
+  for (const caller of [undefined, ...others, { ...RUST, timeoutMs: 399 }]) {
     const answer = lookUp(cluster, "x", caller);
     cluster.run(10);
     assert.is(answer()?.leader?.storeId, 1, JSON.stringify(caller));

@@ -6,7 +6,7 @@ import * as assert from "uvu/assert";
 import { Action } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { suite } from "../../harness.ts";
 import { appends } from "./appends.ts";
-import { DEFECTS } from "./defects.ts";
+import { DEFECTS, hasSkippedWrite } from "./defects.ts";
 import type { Attempt, History, Observed, Outage, Workload } from "./history.ts";
 import type { Call } from "./program.ts";
 import { registers } from "./registers.ts";
@@ -95,6 +95,13 @@ test("a skipped key needs its client, a fault that left PD without a leader, and
     during("store-kill", "unconnectedStores"),
   ])
     assert.is(judged(rest), "wrong", JSON.stringify(rest));
+});
+
+test("an outage of PD does not excuse a call that has gone on for long after it", () => {
+  const history = { language: "Rust", attempts: [], ...during("pd-kill", "withoutPd") } as never;
+  const isExcused = (toMs: number) =>
+    hasSkippedWrite(history, { words: ["batch-put"], fromMs: 0, toMs } as never, "a/0/0");
+  assert.equal([isExcused(2000), isExcused(20_000)], [true, false]);
 });
 
 test("a store's fault excuses Python's skipped key only before its first connection", () => {

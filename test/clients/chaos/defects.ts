@@ -21,6 +21,12 @@ export const DEFECTS = {
 const PD_FAULTS: readonly Kind[] = ["pd-kill", "pd-restart", "pd-pause"];
 const STORE_STOPS: readonly Kind[] = ["store-kill", "store-restart"];
 
+/**
+ * A call that has skipped keys for want of PD ends soon after PD is back. Ten attempts that a
+ * serving PD holds or refuses take longer than this.
+ */
+const MAX_ENDING_MS = 8000;
+
 const isRustOrPython = ({ language }: History): boolean => /Rust|Python/.test(language);
 const succeeded = ({ answer }: Attempt): boolean => answer === "success";
 
@@ -36,7 +42,8 @@ function maySkip(history: History, call: Call): boolean {
     occurs(outages.filter(({ kind }) => kind === "blackout" || group.includes(kind)));
   if (!isRustOrPython(history) || observed === undefined) return false;
   if (occurs(observed.refusedLookups)) return false;
-  if (isInjected(PD_FAULTS) && occurs(observed.withoutPd)) return true;
+  const ending = { fromMs: Math.max(call.fromMs, call.toMs - MAX_ENDING_MS), toMs: call.toMs };
+  if (isInjected(PD_FAULTS) && observed.withoutPd.some((gap) => overlap(gap, ending))) return true;
   return language === "Python" && isInjected(STORE_STOPS) && occurs(observed.unconnectedStores);
 }
 

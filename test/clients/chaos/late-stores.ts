@@ -107,21 +107,20 @@ function test(nodeCli: string, seconds: number, isRaw: boolean): Promise<void> {
       for (const writer of writers) writer.isPaused = true;
       await eventually("a pause", () => !writers.some(({ isWriting }) => isWriting), RECOVERY_MS);
       await Promise.all(nodes.all.map((node) => node.kill()));
-      await startLeader(pd, nodeCli);
-      const ledSinceMs = performance.now();
+      let startedMs = await startLeader(pd, nodeCli);
       for (const writer of writers) writer.isPaused = false;
       connect("after");
       await sleep(seconds * 500);
-      if (values.twice) await pd.kill().then(() => startLeader(pd, nodeCli));
+      if (values.twice) startedMs = await pd.kill().then(() => startLeader(pd, nodeCli));
       await sleep(seconds * 500);
       const returning = stores.slice(values["without-first"] ? 1 : 0);
       await Promise.all(returning.map((store) => store.start(nodeCli)));
-      const isLate = performance.now() - ledSinceMs > DEFAULT_CONFIG.storeDisconnectedMs;
+      const waitEndMs = startedMs + DEFAULT_CONFIG.storeDisconnectedMs;
       const backMs = performance.now();
       // A client that does not recover is reported below.
       await allWrite(backMs).catch(() => undefined);
       for (const writer of writers) writer.end();
-      for (const writer of writers) await judge(writer, auditor, { isLate, backMs });
+      for (const writer of writers) await judge(writer, auditor, { waitEndMs, backMs });
     } finally {
       for (const writer of writers) writer.end();
       await auditor.close();
@@ -135,18 +134,21 @@ async function hasThreeVoters(pd: Node): Promise<boolean> {
   return peers.filter(({ role, role_name }) => !role && role_name !== "Learner").length === 3;
 }
 
-async function startLeader(pd: Node, nodeCli: string): Promise<void> {
+/** Returns a time before the election. */
+async function startLeader(pd: Node, nodeCli: string): Promise<number> {
+  const startedMs = performance.now();
   await pd.start(nodeCli);
   const hasLeader = async (): Promise<boolean> =>
     (await pd.api<{ name?: string }>("leader").catch(() => undefined))?.name !== undefined;
   await eventually("a leader of PD", hasLeader, RECOVERY_MS);
+  return startedMs;
 }
 
-/** `isLate` says that the stores have returned after PD's wait for them, at the time `backMs`. */
+/** PD waits for the stores at least until `waitEndMs`. They have returned at `backMs`. */
 async function judge(
   writer: Writer,
   auditor: Auditor,
-  { isLate, backMs }: { readonly isLate: boolean; readonly backMs: number },
+  { waitEndMs, backMs }: { readonly waitEndMs: number; readonly backMs: number },
 ): Promise<void> {
   const keysOf = ({ words }: Call): readonly string[] => words.slice(-2);
   const acknowledged = writer.writes.filter(({ outcome }) => outcome === "ok");
@@ -156,7 +158,8 @@ async function judge(
   const title = `${writer.title}: ${lost.length} of ${acknowledged.length} lost, ${errors} errors`;
   // Python skips the keys of a store to which its first connection fails, also on TiKV.
   const isPython = writer.program.client.language === "Python";
-  const isDefect = isPython && isLate && lost.every(({ fromMs }) => fromMs < backMs);
+  const isDefect =
+    isPython && lost.every(({ fromMs, toMs }) => toMs >= waitEndMs && fromMs < backMs);
   if (!writer.hasWrittenSince(backMs)) tally.failed(title, "the client has not recovered");
   else if (lost.length === 0) tally.passed(title);
   else if (isDefect) tally.passed(`${title} (known defect: a failed first connection)`);

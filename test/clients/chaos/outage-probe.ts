@@ -17,7 +17,7 @@ import type { Observed } from "./history.ts";
 const PAUSE_MS = 100;
 /** A shorter time between two answers of a leader is the probe's own pause and delay. */
 const LEAST_GAP_MS = 500;
-const AS_RUST = { timeoutMs: 2000, metadata: { "user-agent": "tonic/0.10.2" } };
+const LOOKUP = { timeoutMs: 2000 };
 const { GetMembers, GetRegion, IsBootstrapped } = PD_SERVICE.methods;
 
 export class OutageProbe {
@@ -72,7 +72,7 @@ export class OutageProbe {
 
   async #lookUp(client: GrpcClient, header: RequestHeader): Promise<void> {
     const fromMs = performance.now();
-    const answer = await client.unary(GetRegion, GetRegionRequest.make({ header }), AS_RUST);
+    const answer = await client.unary(GetRegion, GetRegionRequest.make({ header }), LOOKUP);
     if (answer.ok || answer.code === DEADLINE_EXCEEDED) return;
     const gaps = this.observed.withoutPd.length;
     const stillServes = (await this.#serves(client, header)) && !this.#isStopped;
