@@ -39,8 +39,11 @@ export interface Query {
   readonly limit?: number | undefined;
 }
 
-/** A count, or each row as its id and stamp. */
-export type Answer = number | readonly string[] | "not ready";
+/**
+ * A count, each row as its id and stamp, or a refusal. A transaction's writes have not maintained
+ * an index if they rely on another definition than its snapshot has.
+ */
+export type Answer = number | readonly string[] | "not ready" | "not maintained";
 
 export type Observation =
   | {
@@ -102,19 +105,24 @@ export function judgeCall(history: CollectionHistory, call: Call): Verdict[] {
         `a build of ${call.index} finds duplicates that never existed`,
         ({ records }) => duplicateIn(records, call.index) !== undefined,
       );
-    case "dropped":
-      return ever(
-        MAINTENANCE,
-        `${call.index} is dropped, but was never absent and without entries`,
-        ({ definition, entries }) =>
-          definition?.has(call.index) !== true &&
-          ![...entries.keys()].some((key) => key.startsWith(entryPrefix(history.name, call.index))),
-      );
+    case "dropped": {
+      // The two need not hold at once, because a build may register the index again.
+      const prefix = entryPrefix(history.name, call.index);
+      const isAbsent = ({ definition }: State): boolean => definition?.has(call.index) !== true;
+      const isEmpty = ({ entries }: State): boolean =>
+        ![...entries.keys()].some((key) => key.startsWith(prefix));
+      return [
+        ...ever(MAINTENANCE, `${call.index} is dropped, but was never absent`, isAbsent),
+        ...ever(MAINTENANCE, `${call.index} is dropped, but always had entries`, isEmpty),
+      ];
+    }
     case "checked": {
       const isWrong = !call.isExact && isReady(history.at(call.ts), call.index);
       const problem = `a check finds differences in the ready index ${call.index}`;
       return [{ check: MAINTENANCE, problem: isWrong ? problem : undefined }];
     }
+    default:
+      return call satisfies never;
   }
 }
 
@@ -127,9 +135,9 @@ function judgeRead(history: CollectionHistory, call: CallOf<"read">): Verdict[] 
   const { index } = query;
   const state = history.at(ts);
   const verdicts: Verdict[] = [];
+  if (answer === "not maintained") return verdicts;
   if (index !== undefined && answer === "not ready") {
-    // A transaction writes under a definition that may be later than its snapshot.
-    const isWrong = writes.length === 0 && isReady(state, index);
+    const isWrong = isReady(state, index);
     return [
       { check: READINESS, problem: isWrong ? `the ready ${index} refuses a read` : undefined },
     ];

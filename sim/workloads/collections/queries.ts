@@ -68,6 +68,7 @@ export function drawRead(user: User, isOneCall: boolean = false): Read {
   if (release.indexes.length > 0 && below(random, 5) > 0) {
     const { query, run } = indexRead(user, pick(random, release.indexes), isOneCall);
     const refusal = (error: unknown): Answer => {
+      if (failsWith(error, "refused", /transaction's writes/)) return "not maintained";
       if (failsWith(error, "refused", /not ready/)) return "not ready";
       throw error;
     };

@@ -6,6 +6,7 @@ import {
   insertRecord,
   putRecord,
 } from "../../../engine/client/collections/records.ts";
+import { ClientError } from "../../../engine/client/errors.ts";
 import type { Transaction } from "../../../engine/client/txn/transaction.ts";
 import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import { pickNamed } from "../../base/decisions/choices.ts";
@@ -160,7 +161,7 @@ async function runSteps(
 }
 
 function failedWrite(error: unknown): Result {
-  if (!failsWith(error, "exists")) throw error;
+  if (!(error instanceof ClientError) || error.reason !== "exists") throw error;
   return keyFromBytes(error.key!).includes("\xfe") ? "duplicate" : "record exists";
 }
 

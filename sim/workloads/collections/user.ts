@@ -73,5 +73,5 @@ export async function reportUntilNow(user: User, ts: bigint, seen: Observation):
   report(user, ts, [seen], await user.txn.timestamp(TIMEOUT));
 }
 
-export const failsWith = (error: unknown, reason: string, text?: RegExp): error is ClientError =>
+export const failsWith = (error: unknown, reason: string, text?: RegExp): boolean =>
   error instanceof ClientError && error.reason === reason && text?.test(error.message) !== false;
