@@ -84,6 +84,22 @@ test("a wrapper sees the writes of records and entries, and the reads of an inde
     assert.match(calls.join(), /put,put,put,scan,batchGet$/);
   }));
 
+test("a scan of an index ignores its loop's writes, also those of other code than the collection", () =>
+  cluster.run(async (client) => {
+    for (const mode of MODES) {
+      const { parcels, bypass } = releases();
+      for (const id of [1, 2, 3]) await parcels.put(client, [id], { code: `c${id}`, depot: "x" });
+      const t = await client.begin(mode);
+      const ids = [];
+      for await (const { key } of parcels.indexes.byDepot.scan(t, { pageSize: 1 })) {
+        ids.push(key[0]);
+        await bypass.delete(t, [3]);
+      }
+      await t.rollback();
+      assert.equal(ids, [1, 2, 3]);
+    }
+  }));
+
 test("concurrent writes of a transaction and `clear` share their round trips", async () => {
   const ids = Array.from({ length: 120 }, (_, id) => id);
   for (const pessimistic of [false, true])

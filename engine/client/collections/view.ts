@@ -30,8 +30,8 @@ interface OwnState {
   readonly writer: Writer;
   /** A copy of the transaction's buffer. */
   readonly writes: Buffer;
-  /** The value of `writer.buffered`. */
-  readonly buffered: number;
+  /** The `changes` of the buffer. A client of release 0.12.0 does not count them. */
+  readonly changes: number | undefined;
 }
 
 /** Throws `refused` unless the index is ready at the timestamp of `from`. */
@@ -51,7 +51,7 @@ export async function viewOf(
   const writer = writerOf(reader);
   const { cluster, buffer, backoff, startTs } = writer.parts;
   const own = await writer.queue.read(index.collection.records.start, () =>
-    Promise.resolve({ writer, writes: buffer.copy(), buffered: writer.buffered }),
+    Promise.resolve({ writer, writes: buffer.copy(), changes: buffer.changes }),
   );
   const timestamp = isFixed(writer) ? startTs : await cluster.placement.timestamp(backoff(options));
   return await new View(index, reader, cluster, timestamp, options, own).open();
@@ -123,10 +123,11 @@ export class View {
    */
   async #read<T>(read: (reader: Reader | TransactionView) => Promise<T>): Promise<T> {
     if (this.own === undefined) return await read(this.#reader);
-    const { writer, writes, buffered } = this.own;
-    if (isFixed(writer) && writer.buffered === buffered) {
+    const { writer, writes, changes } = this.own;
+    const { buffer } = writer.parts;
+    if (isFixed(writer) && changes !== undefined && buffer.changes === changes) {
       const result = await read(this.#reader);
-      if (writer.buffered === buffered) return result;
+      if (buffer.changes === changes) return result;
     }
     return await read((this.#past ??= new TransactionView(writer.parts, this.#timestamp, writes)));
   }

@@ -71,8 +71,6 @@ export class Writer {
   readonly definitions: ReliedDefinitions;
   readonly replaced: ReplacedPairs;
   readonly queue: CallQueue<RecordWrite> = new CallQueue();
-  /** The number of writes that have reached the buffer. */
-  buffered = 0;
   /** The writes go through its public methods, so that a program's wrapper sees them. */
   readonly #t: Transaction;
   readonly #isPessimistic: boolean;
@@ -226,7 +224,6 @@ export class Writer {
     entries: readonly EntryWrite[],
   ): Promise<void> {
     const t = this.#t;
-    this.buffered += 1;
     if (next === undefined) await t.delete(keyToBytes(key), options);
     else await t[type === "insert" ? "insert" : "put"](keyToBytes(key), next.value, options);
     if (next !== undefined && next.expiresAtMs !== 0)
