@@ -1,7 +1,12 @@
 /** The order and the cost of concurrent calls to a collection, and deletions of all its keys. */
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import { codecs, collection, type Transaction } from "../../runtime/client/index.ts";
+import {
+  type ClientError,
+  codecs,
+  collection,
+  type Transaction,
+} from "../../runtime/client/index.ts";
 import { suite } from "../harness.ts";
 import { EXACT, failure, idsOf, MODES, observed, releases, wrapped } from "./collection-support.ts";
 import { SimulatedCluster } from "./simulated.ts";
@@ -97,6 +102,30 @@ test("a scan of an index ignores its loop's writes, also those of other code tha
       }
       await t.rollback();
       assert.equal(ids, [1, 2, 3]);
+    }
+  }));
+
+test("of concurrent pessimistic writes, only the one whose record or entry is locked times out", () =>
+  cluster.run(async (client) => {
+    const locks = [
+      { id: 2, code: "other", outcomes: ["ok", "timeout", "ok"] },
+      { id: 9, code: "c2", outcomes: ["ok", "timeout", "ok"] },
+      { id: 1, code: "other", outcomes: ["timeout", "ok", "ok"] },
+      { id: 9, code: "c1", outcomes: ["timeout", "ok", "ok"] },
+    ];
+    for (const { id, code, outcomes } of locks) {
+      const { parcels } = releases();
+      const holder = await client.begin({ pessimistic: true });
+      await parcels.put(holder, [id], { code });
+      const t = await client.begin({ pessimistic: true });
+      const puts = [1, 2, 3].map((n) =>
+        parcels.put(t, [n], { code: `c${n}` }, { timeoutMs: 1000 }).then(
+          () => "ok",
+          (error: ClientError) => error.reason,
+        ),
+      );
+      assert.equal(await Promise.all(puts), outcomes);
+      await Promise.all([holder.rollback(), t.rollback()]);
     }
   }));
 

@@ -7,6 +7,7 @@
 import type { Key } from "../../base/bytes.ts";
 import { isAbsent } from "../arguments.ts";
 import type { Pair } from "../bytes.ts";
+import { ClientError } from "../errors.ts";
 import type { ReadOptions } from "../reads/snapshot.ts";
 import type { TransactionParts } from "../txn/internals.ts";
 import type { EntryChange } from "./changes.ts";
@@ -56,27 +57,45 @@ export class ReadAhead {
 
     const keys = batch.map(({ key }) => key);
     const records = keys.filter((_, i) => needsOldRecord(this.#parts, batch[i]!, stored));
-    await replaced.fetch({ locked: keys, read: records }, options);
+    const reading = replaced.fetch({ locked: keys, read: records }, options);
+    if (await this.#timesOutForOthers(reading, [first.key])) return;
     if (records.length > 0) size.observe(records.map((key) => replaced.peek(key)));
 
     const planned = batch.flatMap((write) =>
-      this.#expectedChanges(write, stored).map((change) => ({ change, record: write.key })),
+      this.#expectedChanges(write, stored).map((change) => ({ change, write })),
     );
-    await replaced.fetchEntries(
-      planned.map(({ change }) => change),
-      options,
-    );
+    const changes = planned.map(({ change }) => change);
+    const own = planned.filter(({ write }) => write === first).map(({ change }) => change.entry);
+    if (await this.#timesOutForOthers(replaced.fetchEntries(changes, options), own)) return;
 
     // A pessimistic transaction does not lock the owners, so it has no place for them.
     if (this.#parts.options.pessimistic === true) return;
-    const owners = planned.flatMap(({ change: { type, index, entry }, record }) => {
+    const owners = planned.flatMap(({ change: { type, index, entry }, write }) => {
       const found = type === "put" && index.isUnique ? replaced.peek(entry) : undefined;
-      return found === undefined || index.recordOf(found) === record ? [] : [index.recordOf(found)];
+      const owner = found && index.recordOf(found);
+      return owner === undefined || owner === write.key ? [] : [owner];
     });
     if (owners.length === 0) return;
     const some = owners.slice(0, size.records);
     await replaced.fetch({ locked: [], read: some }, options);
     size.observe(some.map((key) => replaced.peek(key)));
+  }
+
+  /**
+   * Awaits `fetching`. A pessimistic transaction locks the keys `own` of the running write first.
+   * Once it has those, a timeout concerns the lock of a later write, and must fail only that write.
+   */
+  async #timesOutForOthers(fetching: Promise<void>, own: readonly Key[]): Promise<boolean> {
+    const { options, locks } = this.#parts;
+    try {
+      await fetching;
+      return false;
+    } catch (error) {
+      const isTimeout = error instanceof ClientError && error.reason === "timeout";
+      if (isTimeout && options.pessimistic === true && own.every((key) => locks.has(key)))
+        return true;
+      throw error;
+    }
   }
 
   /** The first write fetches with its own options, which must not prolong the wait of another. */
