@@ -76,6 +76,25 @@ test("a record may have 1,000 entries, and a build or a `clear` bounds those of 
     assert.equal([new Set(starts).size, await tickets.indexes.byTag.count(client)], [2, 0]);
   }));
 
+test("a scan and a count compute the entries of a record once, however many it has", () =>
+  cluster.run(async (client) => {
+    let computed = 0;
+    const ofEach = (tags: string[]) => ((computed += 1), tags.map((tag) => [tag] as const));
+    const tagged = collection("computed", {
+      key: ["integer"],
+      value: codecs.json<string[]>(),
+      indexes: { byTag: { key: ["string"], ofEach } },
+    });
+    const tags = Array.from({ length: 100 }, (_, i) => `${i}`);
+    for (const id of [1, 2, 3]) await tagged.put(client, [id], tags);
+    await client.transaction(async (t) => {
+      await tagged.put(t, [1], tags);
+      computed = 0;
+      assert.equal([(await idsOf(tagged.indexes.byTag.scan(t))).length, computed], [300, 3]);
+      assert.equal([await tagged.indexes.byTag.count(t), computed], [300, 4]);
+    });
+  }));
+
 test("the definition marks the indexes that release 0.12.0 cannot maintain", () =>
   cluster.run(async (client) => {
     const tickets = ticketsOf("marked");

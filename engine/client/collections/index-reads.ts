@@ -108,11 +108,13 @@ export async function countEntries(
  * Whether the transaction has replaced the record of an entry in its snapshot by one without that
  * entry. The write could not delete the entry if it has read a newer record than the snapshot's.
  */
-function isOutdated({ own, index }: View, entry: Pair): boolean {
+function isOutdated(view: View, entry: Pair): boolean {
+  const { own, index } = view;
   if (own === undefined || own.writes.size === 0 || own.writes.overrides(entry.key)) return false;
   const record = index.recordOf(entry);
   const { found, rest } = own.writes.lookUp([record]);
-  return rest.length === 0 && !index.entriesOfPair(found.get(record)).has(entry.key);
+  if (rest.length > 0) return false;
+  return !view.entriesOf(record, () => index.entriesOfPair(found.get(record))).has(entry.key);
 }
 
 /** Divides entries as `size` says at each moment. No entries give one empty part. */
@@ -140,7 +142,7 @@ async function rowsOf(
     if (record === undefined) continue;
     view.own?.writer.replaced.remember(key, record);
     const value = index.collection.codec.decode(key, record.value);
-    if (index.entriesOfStored(key, value).has(entries[i]!.key)) {
+    if (view.entriesOf(key, () => index.entriesOfStored(key, value)).has(entries[i]!.key)) {
       rows.push({ key, value, expiresAtMs: record.expiresAtMs });
       continue;
     }

@@ -25,6 +25,9 @@ import { checkMigration } from "./migration-check.ts";
 import { mismatchOf, storedOf } from "./stored-index.ts";
 import { type Writer, writerOf } from "./writer.ts";
 
+/** Bounds the keys of the entries that a view remembers. */
+const MAX_REMEMBERED_BYTES = 4 << 20;
+
 /** A transaction at the moment of the call. */
 interface OwnState {
   readonly writer: Writer;
@@ -67,6 +70,9 @@ export class View {
   readonly #reader: Reader;
   readonly #timestamp: Timestamp;
   readonly #options: ReadOptions;
+  /** By the key of their record. */
+  readonly #entries = new Map<Key, ReadonlySet<Key>>();
+  #entryBytes = 0;
   #past: TransactionView | undefined;
   /** The cached definition that has allowed the read, until `confirm`. */
   #unconfirmed: Definition | undefined;
@@ -107,6 +113,22 @@ export class View {
     if (cached === undefined) return;
     for (const record of records?.values() ?? []) if (predates(record, cached)) return;
     await this.#accept(await this.#readDefinition());
+  }
+
+  /**
+   * The entries of `record`, which `compute` returns. A read meets a record once for each of its
+   * entries, so computing them each time would take the square of their number.
+   */
+  entriesOf(record: Key, compute: () => ReadonlySet<Key>): ReadonlySet<Key> {
+    const known = this.#entries.get(record);
+    if (known !== undefined) return known;
+    const entries = compute();
+    if (entries.size > 1 && this.#entryBytes < MAX_REMEMBERED_BYTES) {
+      this.#entries.set(record, entries);
+      this.#entryBytes += record.length;
+      for (const entry of entries) this.#entryBytes += entry.length;
+    }
+    return entries;
   }
 
   getPairs(keys: readonly Key[]): Promise<Pairs> {
