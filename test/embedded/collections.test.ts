@@ -36,6 +36,27 @@ test("a build under a stopped clock ends, and misses no transaction that is open
     }
   }));
 
+test("a wrapper of a transaction may read the collection whose write it is given", () =>
+  using(":memory:", async ({ client }) => {
+    const { parcels } = releases();
+    await parcels.put(client, [1], { code: "old" });
+    const seen: unknown[] = [];
+    await client.transaction(async (t) => {
+      const put = t.put.bind(t);
+      t.put = async (key, value, options) => {
+        const id = parcels.unpack(key as Uint8Array);
+        if (id) seen.push((await parcels.get(t, id))?.code);
+        await put(key, value, options);
+        if (id) seen.push((await parcels.get(t, id))?.code);
+      };
+      const [, read] = await Promise.all([
+        parcels.put(t, [1], { code: "new" }),
+        parcels.get(t, [1]),
+      ]);
+      assert.equal([seen, read], [["old", "new"], { code: "new" }]);
+    });
+  }));
+
 test("a build or a drop in a shared database fails under a stopped clock, and can be repeated", () =>
   using(
     scratch(),

@@ -85,7 +85,7 @@ export function observerOf(from: object, layout: Layout): ReadObserver | undefin
   const writer = isTransaction(from) ? findWriter(from) : undefined;
   if (writer === undefined) return undefined;
   return {
-    inTurn: (read) => writer.queue.read(layout.records.start, read),
+    inTurn: (read) => writer.read(layout, read),
     remember: (key, found) => writer.replaced.remember(key, found),
   };
 }

@@ -29,6 +29,7 @@ import { commonExpiry, setExpiry } from "../txn/expiry.ts";
 import type { TransactionParts } from "../txn/internals.ts";
 import { PARTS_OF_0_12 } from "../txn/release-0-12.ts";
 import type { Transaction } from "../txn/transaction.ts";
+import { wrapsWrites } from "../txn/unconverted-reads.ts";
 import { stepOptions } from "./batches.ts";
 import { CallQueue } from "./call-queue.ts";
 import type { EntryChange } from "./changes.ts";
@@ -75,6 +76,8 @@ export class Writer {
   readonly #t: Transaction;
   readonly #isPessimistic: boolean;
   #readAhead: ReadAhead | undefined;
+  /** The latest write that went to a wrapper of the transaction. */
+  #wrappedWrite: RecordWrite | undefined;
   #isHalfWritten = false;
 
   constructor(t: Transaction, parts: TransactionParts) {
@@ -97,6 +100,16 @@ export class Writer {
         this.queue.hasWaitingCalls ? this.queue.waitingWrites() : undefined,
       ),
     );
+  }
+
+  /**
+   * Starts a read of records in its turn. If a wrapper makes the read while it handles a write, the
+   * read starts at once, because the two would otherwise wait for each other.
+   */
+  read<T>(layout: Layout, start: () => Promise<T>): Promise<T> {
+    const write = this.#wrappedWrite;
+    if (write && this.parts.cluster.ports.observer?.bodies?.isInside(write)) return start();
+    return this.queue.read(layout.records.start, start);
   }
 
   /** Deletes records that the transaction has just read. The caller must have its turn. */
@@ -145,7 +158,10 @@ export class Writer {
       entries.push(change.index.isUnique ? await this.#decide(change, key, options) : change);
     if (this.#isPessimistic)
       await this.#t.lockKeys([key, ...entries.map(({ entry }) => entry)].map(keyToBytes), options);
-    await this.#buffer(write, next, entries);
+    const bodies = wrapsWrites(this.#t) ? cluster.ports.observer?.bodies : undefined;
+    if (bodies === undefined) return await this.#buffer(write, next, entries);
+    this.#wrappedWrite = write;
+    await bodies.run(write, () => this.#buffer(write, next, entries));
   }
 
   /** Step 1. It warns once for each unique index that the program declares in vain. */

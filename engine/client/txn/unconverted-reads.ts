@@ -22,6 +22,11 @@ const methodsOf = (name: string): readonly unknown[] =>
 // The methods as they were before an application could replace them.
 const BATCH_GETS = methodsOf("batchGet");
 const SCANS = methodsOf("scan");
+const WRITES = ["put", "insert", "delete"].map((name) => ({ name, own: methodsOf(name) }));
+
+/** Whether a write to `t` may run a program's own code. */
+export const wrapsWrites = (t: Transaction): boolean =>
+  WRITES.some(({ name, own }) => !own.includes(Reflect.get(t, name)));
 
 /** The pairs of those keys that exist. A wrapper gives no commit timestamps. */
 export async function getPairs(
