@@ -95,6 +95,22 @@ test("a scan and a count compute the entries of a record once, however many it h
     });
   }));
 
+test("an `of` with one declared parameter gets only the value, as in release 0.12.0", () =>
+  cluster.run(async (client) => {
+    const of = (words: string[], separator: unknown = "-") =>
+      [words.join(String(separator))] as const;
+    const declared = {
+      value: codecs.json<string[]>(),
+      indexes: { joined: { key: ["string"], of } },
+    } as const;
+    const phrases = collection("phrases", { ...declared, key: ["integer"] });
+    await phrases.put(client, [1], ["a", "b"]);
+    assert.equal(await idsOf(phrases.indexes.joined.scan(client, { prefix: ["a-b"] })), [1]);
+    // Such an index does not depend on the types of the key either.
+    await collection("phrases", { ...declared, key: ["string"] }).clear(client);
+    assert.equal(await phrases.indexes.joined.check(client), EXACT);
+  }));
+
 test("the definition marks the indexes that release 0.12.0 cannot maintain", () =>
   cluster.run(async (client) => {
     const tickets = ticketsOf("marked");

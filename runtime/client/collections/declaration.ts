@@ -87,14 +87,19 @@ export class Declaration {
     if (typeof (unique ?? false) !== "boolean") misuse("unique", "true or false", unique);
     const format = new TupleFormat([], key);
     const pack = isEach ? packEach : packOne;
+    // Release 0.12.0 passed only the value, so a default of a second parameter must still apply.
+    const kind = isEach ? "ofEach" : select.length > 1 ? "ofKey" : "of";
     return {
       name,
       // Both types have one encoding.
       types: key.map((type) => (type === "bigint" ? "integer" : type)),
       isUnique: unique === true,
-      kind: isEach ? "ofEach" : select.length > 1 ? "ofKey" : "of",
+      kind,
       elementsOf: (record, value) => {
-        const result = select(value, this.keyOf(record));
+        const result =
+          kind === "of"
+            ? (select as (value: unknown) => unknown)(value)
+            : select(value, this.keyOf(record));
         return isAbsent(result) ? [] : pack(format, key, result);
       },
     };
