@@ -127,7 +127,9 @@ export class Cluster {
   }
 
   async storeIds(): Promise<readonly number[]> {
-    const page = await this.api<{ stores: readonly { store: { id: number } }[] }>("stores");
+    const page = await this.api<{ stores: readonly { store: { id: number } }[] }>(
+      "stores?wait=false",
+    );
     return page?.stores.map(({ store }) => store.id) ?? [];
   }
 

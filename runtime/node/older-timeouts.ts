@@ -56,7 +56,7 @@ export async function olderTimeouts(
   };
   const listOlder = async (pd: string): Promise<Stores["stores"]> => {
     const [{ stores }, { nodes = [] }] = await Promise.all([
-      ask<Stores>(pd, "/pd/api/v1/stores"),
+      ask<Stores>(pd, "/pd/api/v1/stores?wait=false"),
       // Release 0.1.0 lacks this page.
       ask<Levels>(pd, "/pd/api/v1/feature-level").catch((): Levels => ({})),
     ]);

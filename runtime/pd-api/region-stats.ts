@@ -1,10 +1,11 @@
 /** Totals over regions: the statistics of a key range, histograms and gaps. */
+import { hasReportedLeaders } from "../../engine/placement/admin/queries.ts";
 import { EMPTY_KEY } from "../../engine/base/bytes.ts";
 import type { Key } from "../../engine/base/bytes.ts";
 import type { RegionInfo } from "../../engine/placement/index.ts";
 import { json } from "../http/server.ts";
 import type { Answer } from "../http/server.ts";
-import type { ApiContext, Resource } from "./context.ts";
+import { type ApiContext, leaderContext, type Resource } from "./context.ts";
 import { badRequest, queryKey, unsigned } from "./input.ts";
 import { scanRegions, upperHex } from "./region-json.ts";
 
@@ -13,7 +14,8 @@ type Counts = Record<number, number>;
 /** PD counts a region of up to this many MiB as empty. */
 const EMPTY_REGION_MIB = 1;
 
-export function regionStatsRoutes({ driver }: ApiContext): Resource {
+export function regionStatsRoutes(api: ApiContext): Resource {
+  const { driver } = api;
   const histogram =
     (measure: (info: RegionInfo) => number, defaultBound: number): Answer =>
     async (_, query) => {
@@ -29,7 +31,9 @@ export function regionStatsRoutes({ driver }: ApiContext): Resource {
   return {
     "GET /stats/region": async (_, __, request) => {
       const [start, end] = [queryKey(request, "start_key"), queryKey(request, "end_key")];
-      return json(await statsOf(scanRegions(driver.state, start, end)));
+      const context = leaderContext(api);
+      const isKnown = (store: number): boolean => hasReportedLeaders(context, store);
+      return json(await statsOf(scanRegions(driver.state, start, end), isKnown));
     },
     "GET /regions/check/hist-size": histogram((info) => info.approximateSize, 10),
     "GET /regions/check/hist-keys": histogram((info) => info.approximateKeys, 10_000),
@@ -41,7 +45,11 @@ function add(counts: Counts, key: number, amount: number): void {
   counts[key] = (counts[key] ?? 0) + amount;
 }
 
-async function statsOf(regions: AsyncIterable<RegionInfo>): Promise<object> {
+/** `isKnown` says whether a store is known to lead none of the regions that have not reported. */
+async function statsOf(
+  regions: AsyncIterable<RegionInfo>,
+  isKnown: (store: number) => boolean,
+): Promise<object> {
   const stats = {
     count: 0,
     empty_count: 0,
@@ -67,7 +75,7 @@ async function statsOf(regions: AsyncIterable<RegionInfo>): Promise<object> {
       add(stats[`store_${role}_keys`], store, approximateKeys);
     };
     if (leader !== undefined) count("leader", leader.storeId);
-    else for (const { storeId } of region.peers) unknown.add(storeId);
+    else for (const { storeId } of region.peers) if (!isKnown(storeId)) unknown.add(storeId);
     for (const { storeId } of region.peers) count("peer", storeId);
   }
   for (const counts of [stats.store_leader_count, stats.store_leader_size, stats.store_leader_keys])

@@ -15,14 +15,18 @@ import { onLeader } from "./forward.ts";
 const WAIT_MS = 8000;
 const POLL_MS = 50;
 
-/** Answers on the leader once all regions have reported to it, or `WAIT_MS` after its election. */
+/**
+ * Answers on the leader once all regions have reported to it, or `WAIT_MS` after its election. A
+ * caller that needs no counts asks with `wait=false`.
+ */
 export function afterReports(api: ApiContext, answer: Answer): Answer {
   // The leadership may end during the wait.
   const onSameOrNextLeader = onLeader(api, answer, false);
   const isWaiting = (): boolean =>
     api.driver.state.leadership?.ready === true && isCollectingReports(leaderContext(api), WAIT_MS);
   return async (...request) => {
-    if (!isWaiting()) return answer(...request);
+    const [, query] = request;
+    if (query.get("wait") === "false" || !isWaiting()) return answer(...request);
     do await sleep(POLL_MS);
     while (isWaiting());
     return onSameOrNextLeader(...request);

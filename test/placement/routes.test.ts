@@ -1,4 +1,5 @@
 import * as assert from "uvu/assert";
+import { inspect, storeStatuses } from "../../engine/placement/admin/queries.ts";
 import { SURVEY_PAGE_REGIONS } from "../../engine/placement/calls/region.ts";
 import { regions } from "../../engine/placement/index.ts";
 import type { Caller } from "../../engine/placement/types.ts";
@@ -204,6 +205,20 @@ test("Rust's lookup of a missing region waits until its deadline, as a failure c
   assert.is(answer(), undefined);
   heartbeat(cluster, { region: LEFT, leader: LEFT.peers[2]! });
   assert.equal(answer()?.leader, LEFT.peers[2]);
+});
+
+test("a region without a quorum hides a running store's count of leaders only for 20 s", () => {
+  const cluster = withTwoRegions(1);
+  restart(cluster, [1]);
+  heartbeat(cluster, { region: LEFT, leader: LEFT.peers[1]! });
+  storeReports(cluster, 1);
+  const known = () =>
+    storeStatuses(inspect(cluster.stateOf(1), { monotonicMs: cluster.nowMs + 7_777, wallMs: 0 })!)
+      .filter(({ isLoadKnown }) => isLoadKnown)
+      .map(({ store, load }) => [store.id, load.leaders]);
+  assert.equal(known(), []);
+  cluster.run(20_000);
+  assert.equal(known(), [[1, 1]]);
 });
 
 test("the parts of a reported split have a leader although their parent had none", () => {

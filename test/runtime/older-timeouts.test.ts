@@ -44,7 +44,7 @@ test("it asks the older stores, and ignores an answer of another store", async (
     const stores = await Promise.all([store(1, 1), store(2, 2), store(3, 3), store(4, 2)]);
     const nodes = [4, 4, 5, 4].map((supports, i) => ({ kind: "store", id: i + 1, supports }));
     const pd = await serve({
-      "/pd/api/v1/stores": { stores },
+      "/pd/api/v1/stores?wait=false": { stores },
       "/pd/api/v1/feature-level": { nodes },
     });
     const broken = await serve({});

@@ -52,7 +52,7 @@ export interface StoreRow extends Traffic {
   readonly labels: readonly { readonly key: string; readonly value: string }[];
   /** Absent until the store has reported to this leader. */
   readonly heartbeatAgeMs: number | undefined;
-  /** Null until each of its regions has reported to this leader. */
+  /** Null while a region that it may lead has not reported to this leader. */
   readonly leaders: number | null;
   readonly replicas: number;
   readonly sizeBytes: UncompressedBytes;

@@ -48,6 +48,18 @@ function haveRegionsReported(registry: Registry, store: number): boolean {
   return true;
 }
 
+/**
+ * Whether the store has had the time to report all regions that it leads. A region that is still
+ * silent then has no leader there, as when it has lost its quorum.
+ */
+export function hasReportedLeaders(
+  { leadership, now, config }: CallContext,
+  store: number,
+): boolean {
+  const isSettled = now.monotonicMs - leadership.sinceMs >= config.storeDisconnectedMs;
+  return isSettled && idMap.has(leadership.lastContact, store);
+}
+
 export interface StoreStatus {
   readonly store: Store;
   readonly stateName: StateName;
@@ -79,7 +91,8 @@ export function storeStatuses(context: CallContext): readonly StoreStatus[] {
       stats: contact?.stats,
       lastHeartbeatMs: contact && now.wallMs - (now.monotonicMs - contact.atMs),
       load: loadOf(leadership.registry, store.id),
-      isLoadKnown: haveRegionsReported(leadership.registry, store.id),
+      isLoadKnown:
+        hasReportedLeaders(context, store.id) || haveRegionsReported(leadership.registry, store.id),
       flow: flow !== undefined && flow.expiresMs > now.monotonicMs ? flow : undefined,
       leaderWeight: store.policy.leaderWeight,
       regionWeight: store.policy.regionWeight,
