@@ -56,7 +56,7 @@ export class Defects {
     // Clients do not call a follower of PD. Any store may lead one of their regions.
     if (stops !== undefined)
       this.#hasOutage ||= stops.nodes !== "members" || variant !== "follower";
-    if (kind === "late-write" && variant === "key" && client !== "rutile")
+    if (kind === "late-write" && variant === "key" && client !== "rutile" && client !== "oldRutile")
       this.#met.add("lateWrite");
     if (group === "call-failures" && call.method === "KvPrewrite")
       this.#hasCutAsynchronous ||= call.request.useAsyncCommit;

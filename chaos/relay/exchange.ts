@@ -8,8 +8,11 @@ import { hasSucceeded } from "../../sim/frontends/simulation/calls/requests.ts";
 export type Outcome = UnaryResult<unknown>;
 export type Failure = Extract<Outcome, { ok: false }>;
 
-/** The clients that repeat calls in different ways. Python's client wraps Rust's. */
-export type Client = "go" | "rust" | "java" | "rutile" | "other";
+/**
+ * The clients that repeat calls in different ways. Python's client wraps Rust's. `oldRutile` is
+ * `rutile/client` up to release 0.12.0.
+ */
+export type Client = "go" | "rust" | "java" | "rutile" | "oldRutile" | "other";
 
 export interface Exchange {
   readonly call: TikvCall;
@@ -35,7 +38,8 @@ const AGENTS: readonly { readonly pattern: RegExp; readonly client: Client }[] =
   { pattern: /\bgrpc-go\//, client: "go" },
   { pattern: /\btonic\//, client: "rust" },
   { pattern: /\bgrpc-java\b/, client: "java" },
-  { pattern: /^rutile\b/, client: "rutile" },
+  { pattern: /^rutile\//, client: "rutile" },
+  { pattern: /^rutile$/, client: "oldRutile" },
 ];
 
 export const clientOf = (agent = ""): Client =>

@@ -17,6 +17,12 @@ import type { Status } from "./status.ts";
 import { formatTimeout } from "./timeout.ts";
 import type { TlsOptions, TlsSource } from "./tls-options.ts";
 
+/**
+ * Releases up to 0.12.0 send `rutile`. By the number, the relay of `rutile chaos` knows that it can
+ * end the repeats of a call early.
+ */
+const USER_AGENT = "rutile/2";
+
 export interface CallOptions {
   /**
    * Ends the call with DEADLINE_EXCEEDED, here and at the server. Without it the call waits for
@@ -167,7 +173,7 @@ class ClientCall<Request, Response> implements ClientStream<Request> {
       ":authority": authority,
       "content-type": "application/grpc",
       te: "trailers",
-      "user-agent": "rutile",
+      "user-agent": USER_AGENT,
       ...options.metadata,
     };
     if (options.timeoutMs !== undefined) {

@@ -23,7 +23,13 @@ function nameOf(outcome: Outcome): string {
 }
 
 test("a client is known by its library for gRPC", () => {
-  const agents = ["grpc-go/1.54.0", "tonic/0.10.2", "rutile", "grpc-java-netty/1.48.0", undefined];
+  const agents = [
+    "grpc-go/1.54.0",
+    "tonic/0.10.2",
+    "rutile/2",
+    "grpc-java-netty/1.48.0",
+    undefined,
+  ];
   assert.equal(agents.map(clientOf), ["go", "rust", "rutile", "java", "other"]);
 });
 
@@ -54,6 +60,8 @@ test("times tell a repeat from a new call where a client does not mark it", () =
   assert.is(typeOf("go", {}, 71_000), "new call");
   assert.is(typeOf("java", { lastMs: 9700, longestPauseMs: 400 }, 10_000), "fail");
   assert.is(typeOf("java", { lastMs: 9990, longestPauseMs: 400 }, 10_000), "new call");
+  assert.is(typeOf("oldRutile", {}, 20_500), "fail");
+  assert.is(typeOf("oldRutile", {}, 23_000), "new call");
   assert.is(typeOf("other", { lastMs: 9700, longestPauseMs: 400 }, 10_000), "new call");
 });
 
@@ -77,6 +85,16 @@ test("rutile/client sends its call alone, and is told that the outage outlasts i
   assert.is(await call("RawGet", { key: "key" }, true), SEND_ALONE);
   assert.equal(await call("RawGet", { key: "key" }), { ...LOST, message: OUTAGE_OUTLASTS_CALL });
   assert.ok(isSuccess(await call("RawGet", { key: "key" }, true)));
+});
+
+test("rutile/client up to 0.12.0 cannot be told so, and gets the real outage", async () => {
+  const client = clientOf("rutile");
+  const reading = relayOf(replaying([FAILED_READ]), client);
+  const txn = relayOf(replaying([LOST_COMMIT]), client).begin("one-phase");
+  for (let i = 0; i < 30; i++) {
+    assert.is(await reading.call("RawGet", { key: "key" }), LOST);
+    assert.is(await txn.commit("balance"), LOST);
+  }
 });
 
 test("an error of the store ends the repeat of a raw write that has taken effect", async () => {
