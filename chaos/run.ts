@@ -98,12 +98,14 @@ export class Run {
       await this.#recover(failure);
       failure ??= await this.#check();
       if (failure !== undefined) await this.#cluster.verifyFitness();
+      // The search for a cycle can keep this process busy, which the clock takes for a suspension.
+      const stoodStillMs = suspendedMs() - suspendedBeforeMs;
       return {
         ...this.#injection.result(failure !== undefined),
         failure,
         wasUnused,
         outputs: this.#outputs,
-        suspendedMs: suspendedMs() - suspendedBeforeMs,
+        suspendedMs: stoodStillMs,
         ms: this.progress.ms,
       };
     } finally {

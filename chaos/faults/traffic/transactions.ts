@@ -41,6 +41,12 @@ export interface Transaction {
   readonly writes: Set<Key>;
 }
 
+/** A transaction, with a quick test of whether it has read a key. */
+interface Reader {
+  readonly txn: Transaction;
+  readonly hasRead: (key: Key) => boolean;
+}
+
 /** Clients send these calls about a transaction that is not theirs. */
 const ABOUT_OTHERS = new Set<TikvCall["method"]>([
   "KvResolveLock",
@@ -102,7 +108,8 @@ export class Transactions {
   explain(keyText: (key: Key) => string): readonly string[] {
     const all = [...this.#committed.values()];
     const graph: graphs.Graph<Transaction> = new Map(all.map((one) => [one, new Map()]));
-    for (const writer of all) for (const other of all) addDependencies(graph, writer, other);
+    const readers = all.map(readerOf);
+    for (const writer of all) for (const reader of readers) addDependencies(graph, writer, reader);
     // Every cycle has a reader that commits after a write that it has missed.
     const [cycle] = all
       .filter((one) => [...graph.get(one)!.keys()].some((to) => to.commitTs! <= one.commitTs!))
@@ -150,17 +157,27 @@ function rangesOf(call: TikvCall, { kind, keys, range }: Request, response: unkn
   return [{ ...range!, ...(call.request.reverse ? { start: last } : { end: keyAfter(last) }) }];
 }
 
+/** Most reads are of single keys, and each written key of each transaction is looked up. */
+function readerOf(txn: Transaction): Reader {
+  const isSingle = ({ start, end }: KeyRange): boolean => end === keyAfter(start);
+  const keys = new Set(txn.reads.filter(isSingle).map(({ start }) => start));
+  const scans = txn.reads.filter((range) => !isSingle(range));
+  const hasRead = (key: Key): boolean =>
+    keys.has(key) || scans.some(({ start, end }) => inRange(key, start, end));
+  return { txn, hasRead };
+}
+
 /** Under snapshot isolation, timestamps decide which writes a transaction has seen. */
 function addDependencies(
   graph: graphs.Graph<Transaction>,
   from: Transaction,
-  to: Transaction,
+  { txn: to, hasRead }: Reader,
 ): void {
   const add = (edge: graphs.Dependency<Transaction>): void => graphs.addDependency(graph, edge);
   for (const key of from.writes) {
     if (to.writes.has(key)) {
       if (from.commitTs! < to.commitTs!) add({ type: "write-write", from, to, key });
-    } else if (to.reads.some(({ start, end }) => inRange(key, start, end))) {
+    } else if (hasRead(key)) {
       if (from.commitTs! <= to.startTs) add({ type: "write-read", from, to, key });
       else add({ type: "read-write", from: to, to: from, key });
     }
