@@ -78,9 +78,12 @@ const QUICK_ROUNDS = 2;
  */
 const SPARED = [0, 0, 0, 0, 0, 3, 10, 25, 50, 80];
 
-export function drawing(seed: number, mix: Mix): Draw {
+/** The number of requests at the start of a run that get no fault. */
+export const sparedBy = (seed: number, { round }: Mix): number =>
+  round === 0 ? 0 : randoms.pick(seededDraws(decisionsOf(`chaos/${seed}`), "spared"), SPARED);
+
+export function drawing(seed: number, mix: Mix, spared: number = sparedBy(seed, mix)): Draw {
   const decisions = decisionsOf(`chaos/${seed}`);
-  const spared = mix.round === 0 ? 0 : randoms.pick(seededDraws(decisions, "spared"), SPARED);
   const allowances = new Allowances(spared);
   const random = randoms.quickRandom();
   const hasSlow = mix.round >= QUICK_ROUNDS || !mix.kinds.includes("store-error");

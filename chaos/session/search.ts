@@ -3,9 +3,10 @@
  * user has asked to keep going. The reruns of a failure begin when no seed runs any more.
  */
 import { RunFailure } from "../failure.ts";
-import { drawing } from "../faults/draws.ts";
-import { mixOf, sizeFor } from "../faults/kinds.ts";
+import { drawing, sparedBy } from "../faults/draws.ts";
+import { type Mix, mixOf, sizeFor } from "../faults/kinds.ts";
 import { headline } from "../report.ts";
+import type { Result } from "../run.ts";
 import { failureAdvice, noRequestAdvice } from "./advice.ts";
 import { beside, keepOutput, keepSchedule, replayAdvice, schedulePathOf } from "./files.ts";
 import { FAILED, NO_VERDICT, PASSED } from "./options.ts";
@@ -73,9 +74,7 @@ export class Search {
     const name = `seed ${seed}`;
     const mix = mixOf(seed, kinds);
     const size = sizeFor(mix.kinds);
-    const result = await runner.run(name, size, () =>
-      kinds.length > 0 ? drawing(seed, mix) : undefined,
-    );
+    const result = await this.#runMix(name, seed, mix);
     if (this.#isStopped) return;
     const { failure, faults, wasUnused } = result;
     const isNewFailure = failure !== undefined && !this.#findings.has(groupOf(result));
@@ -89,6 +88,17 @@ export class Search {
     runner.hasFailed = true;
     this.#keep({ result, schedule: { ...size, faults }, path }, isNewFailure);
     if (!keepGoing) this.#stop();
+  }
+
+  /** A seed may spare all requests of a short program. It then runs again, and spares none. */
+  async #runMix(name: string, seed: number, mix: Mix): Promise<Result> {
+    const size = sizeFor(mix.kinds);
+    if (mix.kinds.length === 0) return this.#runner.run(name, size, () => undefined);
+    const result = await this.#runner.run(name, size, () => drawing(seed, mix));
+    const { failure, faults, wasUnused } = result;
+    const passedWithoutFault = failure === undefined && !wasUnused && faults.length === 0;
+    if (this.#isStopped || !passedWithoutFault || sparedBy(seed, mix) === 0) return result;
+    return this.#runner.run(name, size, () => drawing(seed, mix, 0));
   }
 
   #keep(finding: Finding, isNew: boolean): void {

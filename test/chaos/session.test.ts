@@ -6,8 +6,9 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { RunFailure } from "../../chaos/failure.ts";
 import { NO_COVERAGE } from "../../chaos/faults/coverage.ts";
+import { sparedBy } from "../../chaos/faults/draws.ts";
 import type { Fault } from "../../chaos/faults/injection.ts";
-import { type Kind, KINDS } from "../../chaos/faults/kinds.ts";
+import { type Kind, KINDS, mixOf } from "../../chaos/faults/kinds.ts";
 import type { Result } from "../../chaos/run.ts";
 import { replayAdvice } from "../../chaos/session/files.ts";
 import type { Options } from "../../chaos/session/options.ts";
@@ -167,6 +168,15 @@ test("a run without requests is neither a pass nor a failure", async () => {
   assert.match(await refusalOf(compiling.search()), "still compiling");
   assert.equal(compiling.seen.runs, ["seed 1"]);
   assert.match(await refusalOf(scripted({ "replay 1": [UNUSED] }).replay()), /^no request .*/);
+});
+
+test("a seed that has spared all requests runs again, and that run is its verdict", async () => {
+  const later = Array.from({ length: 10 }, (_, i) => 11 + i);
+  const seed = later.find((one) => sparedBy(one, mixOf(one, KINDS)) > 0)!;
+  const [name, flags] = [`seed ${seed}`, { seeds: { first: seed, last: seed } }];
+  assert.is(await scripted({ [name]: [passed(), failed("split")] }, flags).search(), 1);
+  const faulted = scripted({ [name]: [passed("split")] }, flags);
+  assert.equal([await faulted.search(), faulted.seen.runs], [0, [name]]);
 });
 
 test("a replay passes only if a fault has acted", async () => {
