@@ -1,5 +1,6 @@
 /** Saves the schedule and the output of a failed run, and tells the user where they are. */
 import { writeFileSync } from "node:fs";
+import { devNull } from "node:os";
 import { printable, printableLines } from "../../runtime/printable.ts";
 import { problemOf } from "../../runtime/problem.ts";
 import { shellWord } from "../../runtime/system.ts";
@@ -21,7 +22,8 @@ export function schedulePathOf({ out, keepGoing }: Options, seed: number): strin
 /** Saves all that the steps of a run have printed. A run without output leaves no file. */
 export function keepOutput({ terminal }: Runner, path: string, { outputs }: Result): void {
   const printed = [...outputs].filter(([, output]) => output.length > 0);
-  if (printed.length === 0) return;
+  // With `--out /dev/null`, the user has asked for no files.
+  if (printed.length === 0 || path.startsWith(devNull)) return;
   const parts = printed.flatMap(([step, output]) =>
     outputs.size === 1 ? [output] : [Buffer.from(`\n--- the ${step} ---\n`), output],
   );
