@@ -109,10 +109,14 @@ function test(nodeCli: string, seconds: number, isRaw: boolean): Promise<void> {
       await Promise.all(nodes.all.map((node) => node.kill()));
       let startedMs = await startLeader(pd, nodeCli);
       for (const writer of writers) writer.isPaused = false;
+      if (values.twice) {
+        await sleep(seconds * 500);
+        await pd.kill();
+        startedMs = await startLeader(pd, nodeCli);
+      }
+      // A client that is still connecting when PD is killed reports an error, and ends.
       connect("after");
-      await sleep(seconds * 500);
-      if (values.twice) startedMs = await pd.kill().then(() => startLeader(pd, nodeCli));
-      await sleep(seconds * 500);
+      await sleep(seconds * (values.twice ? 500 : 1000));
       const returning = stores.slice(values["without-first"] ? 1 : 0);
       await Promise.all(returning.map((store) => store.start(nodeCli)));
       const waitEndMs = startedMs + DEFAULT_CONFIG.storeDisconnectedMs;
