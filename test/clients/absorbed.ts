@@ -7,7 +7,7 @@ import { parseArgs } from "node:util";
 import { Cluster } from "../../chaos/cluster/cluster.ts";
 import { CATALOG } from "../../chaos/faults/catalog.ts";
 import { weightAt } from "../../chaos/faults/choices.ts";
-import type { Draw } from "../../chaos/faults/draws.ts";
+import type { Draw, Place } from "../../chaos/faults/draws.ts";
 import { Injector } from "../../chaos/faults/injector.ts";
 import { ABSORBED_SECONDS, type Kind, parseFaults, sizeFor } from "../../chaos/faults/kinds.ts";
 import { Workspace } from "../../chaos/processes/workspace.ts";
@@ -22,6 +22,7 @@ const { values, positionals } = parseArgs({
     seed: { type: "string", default: process.env["FC_SEED"] ?? "1" },
   },
 });
+const CHANGE_WITHIN_MS = 20_000;
 const selection = parseFaults(values.faults);
 if (!selection.ok) throw new Error(`--faults does not take ${selection.unknown}`);
 const { kinds } = selection;
@@ -41,6 +42,7 @@ async function test(sort: "raw" | "transactions"): Promise<void> {
   const injector = new Injector(cluster, () => (acted += 1));
   const callers: Caller[] = [];
   let keys = 0;
+  let allows: Place["allows"] = () => true;
 
   /** Returns the calls that have noticed a fault. */
   async function callAll({ calls }: Caller, kind: Kind | undefined): Promise<readonly string[]> {
@@ -50,6 +52,8 @@ async function test(sort: "raw" | "transactions"): Promise<void> {
       const key = `key/${String(++keys).padStart(6, "0")}`;
       if (kind !== undefined) aimed.set(key, kind);
       const text = await call(key);
+      // A change of a region can outlast its call, and would keep the next fault from acting.
+      if (kind !== undefined) await cluster.waitFor(() => allows(kind), CHANGE_WITHIN_MS);
       const isRefused = title === "raw swap" && text.includes("=");
       if (!text.startsWith("ok") || isRefused) noticed.push(`${title}: ${text.slice(0, 300)}`);
     }
@@ -60,7 +64,11 @@ async function test(sort: "raw" | "transactions"): Promise<void> {
     await cluster.open(sizeFor(kinds), injector.intercept);
     callers.push(...(await Promise.all(clients.map(({ connect }) => connect(cluster.pd)))));
     await Promise.all(callers.map((caller) => callAll(caller, undefined)));
-    injector.start(drawFrom(aimed));
+    const draw = drawFrom(aimed);
+    injector.start((place) => {
+      allows = place.allows;
+      return draw(place);
+    });
     // Only one hold or change of the cluster acts at a time, so the clients take turns.
     for (const kind of kinds) {
       for (const [i, caller] of callers.entries()) {
