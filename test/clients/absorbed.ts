@@ -53,7 +53,8 @@ async function test(sort: "raw" | "transactions"): Promise<void> {
       if (kind !== undefined) aimed.set(key, kind);
       const text = await call(key);
       // A change of a region can outlast its call, and would keep the next fault from acting.
-      if (kind !== undefined) await cluster.waitFor(() => allows(kind), CHANGE_WITHIN_MS);
+      if (kind !== undefined && CATALOG[kind].resource === "cluster")
+        await cluster.waitFor(() => allows(kind), CHANGE_WITHIN_MS);
       const isRefused = title === "raw swap" && text.includes("=");
       if (!text.startsWith("ok") || isRefused) noticed.push(`${title}: ${text.slice(0, 300)}`);
     }

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Key } from "../../../engine/base/bytes.ts";
 import { ceilMemcomparable } from "../../../engine/base/memcomparable.ts";
 import * as rpc from "../../../engine/protocol/gen/kvrpcpb.ts";
+import type { Exchange } from "../../relay/exchange.ts";
 import { borderText } from "../text.ts";
 import { contextOf } from "../traffic/targets.ts";
 import type { Act, Action } from "./action.ts";
@@ -21,6 +22,8 @@ type Change = (action: Action) => Promise<string | undefined>;
 const WITHIN_MS = 5000;
 /** Rust's client gives up an attempt after 2 s, and does not repeat a raw scan. */
 const RUST_WAITS_MS = 1000;
+/** `rutile/client` soon leaves a silent store that no longer leads, and cannot repeat a swap. */
+const RUTILE_SWAP_WAITS_MS = 100;
 
 export const sortedKeys = (keys: readonly Key[]): readonly Key[] =>
   [...new Set(keys)].sort((a, b) => (a < b ? -1 : 1));
@@ -62,6 +65,13 @@ const operate =
     return (await cluster.waitFor(holds, WITHIN_MS)) ? effect : "PD began to change its region";
   };
 
+/** How long a request may wait for a change without failing its call; undefined for any time. */
+function longestWaitMs({ client, call }: Exchange): number | undefined {
+  if (client === "rust") return RUST_WAITS_MS;
+  const isRutile = client === "rutile" || client === "oldRutile";
+  return isRutile && call.method === "RawCompareAndSwap" ? RUTILE_SWAP_WAITS_MS : undefined;
+}
+
 const before =
   (change: Change): Act =>
   async (action) => {
@@ -72,8 +82,8 @@ const before =
       return effect === undefined ? undefined : record(() => text);
     });
     background(changing);
-    const isRust = target.exchange.client === "rust";
-    await (isRust ? Promise.race([changing, sleep(RUST_WAITS_MS)]) : changing);
+    const waitMs = longestWaitMs(target.exchange);
+    await (waitMs === undefined ? changing : Promise.race([changing, sleep(waitMs)]));
     when = "around its arrival";
     return forward();
   };
