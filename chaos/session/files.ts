@@ -9,9 +9,12 @@ import { saveSchedule, type Schedule } from "../schedule.ts";
 import type { Options } from "./options.ts";
 import type { Runner } from "./runner.ts";
 
-/** The path of a file beside a schedule: `chaos-3.json` and `.log` give `chaos-3.log`. */
+/**
+ * The path of a file beside a schedule: `chaos-3.json` and `.log` give `chaos-3.log`. With `--out
+ * /dev/null`, the user has asked for no files.
+ */
 export const beside = (schedulePath: string, suffix: string): string =>
-  schedulePath.replace(/\.json$/, "") + suffix;
+  schedulePath === devNull ? devNull : schedulePath.replace(/\.json$/, "") + suffix;
 
 /** Where the schedule of a seed is saved. With `--keep-going`, several seeds may fail. */
 export function schedulePathOf({ out, keepGoing }: Options, seed: number): string {
@@ -22,8 +25,7 @@ export function schedulePathOf({ out, keepGoing }: Options, seed: number): strin
 /** Saves all that the steps of a run have printed. A run without output leaves no file. */
 export function keepOutput({ terminal }: Runner, path: string, { outputs }: Result): void {
   const printed = [...outputs].filter(([, output]) => output.length > 0);
-  // With `--out /dev/null`, the user has asked for no files.
-  if (printed.length === 0 || path.startsWith(devNull)) return;
+  if (printed.length === 0 || path === devNull) return;
   const parts = printed.flatMap(([step, output]) =>
     outputs.size === 1 ? [output] : [Buffer.from(`\n--- the ${step} ---\n`), output],
   );

@@ -1,6 +1,6 @@
 /** The verdicts of `rutile chaos`, with scripted runs in place of clusters. */
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { devNull, tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import * as assert from "uvu/assert";
@@ -10,7 +10,7 @@ import { sparedBy } from "../../chaos/faults/draws.ts";
 import type { Fault } from "../../chaos/faults/injection.ts";
 import { type Kind, KINDS, mixOf } from "../../chaos/faults/kinds.ts";
 import type { Result } from "../../chaos/run.ts";
-import { replayAdvice } from "../../chaos/session/files.ts";
+import { beside, replayAdvice, schedulePathOf } from "../../chaos/session/files.ts";
 import type { Options } from "../../chaos/session/options.ts";
 import { replay } from "../../chaos/session/replay.ts";
 import { Runner } from "../../chaos/session/runner.ts";
@@ -201,6 +201,11 @@ test("the replay command has every option that shapes a run", () => {
   const words = `--replay|f.json|--timeout|60|--pd-port|2379|--config|a b.toml|--keyspace|a,b|--env|A={pd}|--env|B=$(x)|--check|audit|--|app`;
   const command = words.split("|").map((word) => shellWord(word));
   assert.is(replayAdvice(options, "f.json").split("\n")[1], `  rutile chaos ${command.join(" ")}`);
+});
+
+test("with `--out /dev/null`, no file is written beside it", () => {
+  const path = schedulePathOf({ ...DEFAULTS, jobs: 1, out: devNull, keepGoing: true }, 3);
+  assert.equal([path, beside(path, ".shrunk.json")], [devNull, devNull]);
 });
 
 test.run();
