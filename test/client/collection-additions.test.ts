@@ -111,6 +111,44 @@ test("an `of` with one declared parameter gets only the value, as in release 0.1
     assert.equal(await phrases.indexes.joined.check(client), EXACT);
   }));
 
+test("an `of` that works without the key keeps its entries of release 0.12.0, with a warning", () =>
+  cluster.run(async (client) => {
+    const cases: [of: (words: any, second: any) => any, elements: string[], warns: boolean][] = [
+      [(words, separator) => [words.join(separator)], ["a,b"], true],
+      [(words, locale) => [words[0].toLocaleUpperCase(locale)], ["A"], true],
+      [(words, all) => (all ? [words[0]] : undefined), [], true],
+      [(words, _unused) => [words[1]], ["b"], false],
+      [(_, [id]) => [id], ["the key"], false],
+      [(_, key) => [key[0]], ["the key"], false],
+      [(_, key) => [key?.[0]], ["the key"], false],
+      [(_, key) => key, ["the key"], false],
+    ];
+    const warnings: string[] = [];
+    const { emitWarning } = process;
+    process.emitWarning = (message) => void warnings.push(String(message));
+    try {
+      for (const [i, [of, elements, warns]] of cases.entries()) {
+        const phrases = collection(`second${i}`, {
+          key: ["string"],
+          value: codecs.json<string[]>(),
+          indexes: { [`index${i}`]: { key: ["string"], of } },
+        });
+        const index = phrases.indexes[`index${i}`]!;
+        await phrases.put(client, ["the key"], ["a", "b"]);
+        assert.is(await index.count(client), elements.length, String(of));
+        assert.is(
+          await index.count(client, { prefix: elements as [] }),
+          elements.length,
+          String(of),
+        );
+        const warning = `ignores the record's key in index index${i}`;
+        assert.is(warnings.join().includes(warning), warns, String(of));
+      }
+    } finally {
+      process.emitWarning = emitWarning;
+    }
+  }));
+
 test("the definition marks the indexes that release 0.12.0 cannot maintain", () =>
   cluster.run(async (client) => {
     const tickets = ticketsOf("marked");

@@ -8,6 +8,7 @@ import { isRecord, OptionChecker, TXN_CLIENT_RULES } from "../../../engine/clien
 import type { SubspaceValues } from "../typed/subspace-values.ts";
 import { type KeyPart, TupleFormat } from "../typed/tuple.ts";
 import { versionOf } from "../typed/version-header.ts";
+import { IndexElements } from "./index-elements.ts";
 import type { EachIndexOptions, IndexOptions, KeyTypes } from "./types.ts";
 import { checkFields, type DeclaredValues, olderEncoderOf, valuesOf } from "./values.ts";
 
@@ -85,39 +86,17 @@ export class Declaration {
     if (typeof select !== "function")
       misuse(`\`${isEach ? "ofEach" : "of"}\` of index ${name}`, "a function", select);
     if (typeof (unique ?? false) !== "boolean") misuse("unique", "true or false", unique);
-    const format = new TupleFormat([], key);
-    const pack = isEach ? packEach : packOne;
     // Release 0.12.0 passed only the value, so a default of a second parameter must still apply.
     const kind = isEach ? "ofEach" : select.length > 1 ? "ofKey" : "of";
+    const elements = new IndexElements(name, key, select, OPTIONS);
     return {
       name,
       // Both types have one encoding.
       types: key.map((type) => (type === "bigint" ? "integer" : type)),
       isUnique: unique === true,
       kind,
-      elementsOf: (record, value) => {
-        const result =
-          kind === "of"
-            ? (select as (value: unknown) => unknown)(value)
-            : select(value, this.keyOf(record));
-        return isAbsent(result) ? [] : pack(format, key, result);
-      },
+      elementsOf: (record, value) =>
+        kind === "of" ? elements.of(value) : elements[kind](value, this.keyOf(record)),
     };
   }
-}
-
-function packOne(format: TupleFormat, types: KeyTypes, result: unknown): readonly string[] {
-  if (Array.isArray(result) && (result.length !== types.length || result.some(Array.isArray))) {
-    const expected = `one array [${types.join(", ")}] (for several entries, declare \`ofEach\`)`;
-    misuse("its result", expected, result);
-  }
-  return [format.packKey(result)];
-}
-
-function packEach(format: TupleFormat, types: KeyTypes, result: unknown): readonly string[] {
-  return listOf("its result", result as unknown[]).map((elements) => {
-    if (!Array.isArray(elements) || elements.length !== types.length)
-      misuse("each item of its result", `an array [${types.join(", ")}]`, elements);
-    return format.packKey(elements);
-  });
 }
