@@ -129,6 +129,34 @@ test("of concurrent pessimistic writes, only the one whose record or entry is lo
     }
   }));
 
+test("a read that waits for an earlier write ends at its own timeout or signal", () =>
+  cluster.run(async (client) => {
+    const { parcels } = releases();
+    const holder = await client.begin({ pessimistic: true });
+    await parcels.put(holder, [1], { code: "held" });
+    const t = await client.begin({ pessimistic: true });
+    const put = parcels.put(t, [1], { code: "a" });
+    const reads = (options: object) => [
+      parcels.get(t, [1], options),
+      parcels.count(t, options),
+      idsOf(parcels.scan(t, options)),
+      parcels.indexes.byCode.get(t, ["a"], options),
+    ];
+    const patient = reads({ timeoutMs: 60_000 });
+    await Promise.all(
+      reads({ timeoutMs: 50 }).map((read) => failure(read, "timeout", /an earlier write/)),
+    );
+    const controller = new AbortController();
+    const cancelled = reads({ signal: controller.signal });
+    controller.abort();
+    await Promise.all(cancelled.map((read) => failure(read, "cancelled", /cancelled/)));
+    await failure(parcels.get(t, [1], { signal: 1 } as never), "misuse", /signal/);
+    await holder.rollback();
+    await put;
+    assert.equal((await Promise.all(patient)).slice(1, 3), [1, [1]]);
+    await t.commit();
+  }));
+
 test("concurrent writes of a transaction and `clear` share their round trips", async () => {
   const ids = Array.from({ length: 120 }, (_, id) => id);
   for (const pessimistic of [false, true])

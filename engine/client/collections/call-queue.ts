@@ -1,6 +1,8 @@
 /** Runs the calls of one transaction to its collections in the order in which they were made. */
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/bytes.ts";
+import type { Budget } from "../calls/budget.ts";
+import { Ending } from "../calls/signals.ts";
 
 interface Waiting<Write> {
   readonly start: () => void;
@@ -37,12 +39,27 @@ export class CallQueue<Write> {
 
   /**
    * Calls `start` after the earlier writes to the collection, and before the later ones. The read
-   * must look at the transaction's buffer before it first waits.
+   * must look at the transaction's buffer before it first waits. If the result of `budgetOf` ends
+   * before its turn, the read fails and never starts.
    */
-  read<T>(collection: Key, start: () => Promise<T>): Promise<T> {
+  read<T>(
+    collection: Key,
+    start: () => Promise<T>,
+    budgetOf: () => Budget | undefined,
+  ): Promise<T> {
     if (!this.#writes.has(collection)) return start();
-    const startSafely = async (): Promise<T> => await start();
-    return new Promise((resolve) => this.#add(() => resolve(startSafely()), true, undefined));
+    const budget = budgetOf();
+    budget?.noteFailure("an earlier write of the transaction has not ended");
+    return new Promise((resolve) => {
+      const waiting = new Ending();
+      const endWait = (outcome: () => Promise<T>): void => {
+        if (waiting.aborted) return;
+        waiting.abort();
+        resolve((async () => await outcome())());
+      };
+      this.#add(() => endWait(start), true, undefined);
+      void budget?.waitFor(waiting).then(() => endWait(() => budget.giveUp()));
+    });
   }
 
   /** The writes that have not started, in their order. */

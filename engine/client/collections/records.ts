@@ -21,7 +21,7 @@ type WriteOptions = RetryOptions & PutOptions;
 /** How the reads of records take part in a transaction. */
 export interface ReadObserver {
   /** Calls `read` in the order of the transaction's calls (`CallQueue.read`). */
-  inTurn<T>(read: () => Promise<T>): Promise<T>;
+  inTurn<T>(options: ReadOptions, read: () => Promise<T>): Promise<T>;
   /** Gets the result for each key, so that a later write need not read the record again. */
   remember(key: Key, found: Found | undefined): void;
 }
@@ -85,7 +85,7 @@ export function observerOf(from: object, layout: Layout): ReadObserver | undefin
   const writer = isTransaction(from) ? findWriter(from) : undefined;
   if (writer === undefined) return undefined;
   return {
-    inTurn: (read) => writer.read(layout, read),
+    inTurn: (options, read) => writer.read(layout, options, read),
     remember: (key, found) => writer.replaced.remember(key, found),
   };
 }
@@ -99,7 +99,7 @@ export async function readRecord(
 ): Promise<Versioned | undefined> {
   const observer = observerOf(from, layout);
   const read = (): Promise<Versioned | undefined> => from.getWithCommitTs(keyToBytes(key), options);
-  const found = await (observer?.inTurn(read) ?? read());
+  const found = await (observer?.inTurn(options, read) ?? read());
   observer?.remember(key, found);
   return found;
 }
@@ -124,7 +124,7 @@ export function countRecords(
     }
     return count;
   };
-  return observerOf(from, layout)?.inTurn(read) ?? read();
+  return observerOf(from, layout)?.inTurn(options, read) ?? read();
 }
 
 function write(to: Target, given: RecordWrite & { readonly options: WriteOptions }): Promise<void> {

@@ -53,7 +53,7 @@ export async function viewOf(
   }
   const writer = writerOf(reader);
   const { cluster, buffer, backoff, startTs } = writer.parts;
-  const own = await writer.queue.read(index.collection.records.start, () =>
+  const own = await writer.inTurn(index.collection, options, () =>
     Promise.resolve({ writer, writes: buffer.copy(), changes: buffer.changes }),
   );
   const timestamp = isFixed(writer) ? startTs : await cluster.placement.timestamp(backoff(options));

@@ -21,8 +21,9 @@ import { assert } from "../../base/assert.ts";
 import { hasPrefix, type Key, keyToBytes } from "../../base/bytes.ts";
 import { isAbsent, misuse } from "../arguments.ts";
 import type { Pair } from "../bytes.ts";
+import { Budget } from "../calls/budget.ts";
 import { ClientError } from "../errors.ts";
-import { PUT_RULES } from "../options.ts";
+import { CALL_RULES, PUT_RULES } from "../options.ts";
 import { INTERNALS } from "../reads/internals.ts";
 import type { ReadOptions } from "../reads/snapshot.ts";
 import { commonExpiry, setExpiry } from "../txn/expiry.ts";
@@ -106,10 +107,23 @@ export class Writer {
    * Starts a read of records in its turn. If a wrapper makes the read while it handles a write, the
    * read starts at once, because the two would otherwise wait for each other.
    */
-  read<T>(layout: Layout, start: () => Promise<T>): Promise<T> {
+  read<T>(layout: Layout, options: ReadOptions, start: () => Promise<T>): Promise<T> {
     const write = this.#wrappedWrite;
     if (write && this.parts.cluster.ports.observer?.bodies?.isInside(write)) return start();
-    return this.queue.read(layout.records.start, start);
+    return this.inTurn(layout, options, start);
+  }
+
+  /**
+   * Calls `start` after the earlier writes. The wait has no default timeout, as they have theirs.
+   */
+  inTurn<T>(layout: Layout, options: ReadOptions, start: () => Promise<T>): Promise<T> {
+    const { cluster } = this.parts;
+    return this.queue.read(layout.records.start, start, () => {
+      const { timeoutMs, signal } = stepOptions(options);
+      if (isAbsent(timeoutMs) && isAbsent(signal)) return undefined;
+      cluster.options.check({ timeoutMs, signal }, CALL_RULES);
+      return new Budget(cluster.ports, timeoutMs ?? Infinity, signal);
+    });
   }
 
   /** Deletes records that the transaction has just read. The caller must have its turn. */

@@ -84,7 +84,7 @@ export class SubspaceReads<Key, Value> {
     const reader = checked(from, "getWithCommitTs");
     const packed = this.pack(key);
     const observer = this.#observerOf?.(reader);
-    const found = await inTurn(observer, () => reader.getWithCommitTs(packed, options));
+    const found = await inTurn(observer, options, () => reader.getWithCommitTs(packed, options));
     observer?.remember(keyFromBytes(packed), found);
     return found && { ...found, value: this.#values.decode(packed, found.value) };
   }
@@ -98,7 +98,7 @@ export class SubspaceReads<Key, Value> {
     const reader = checked(from, "get");
     const packed = this.pack(key);
     const observer = this.#observerOf?.(reader);
-    return (await inTurn(observer, () => reader.get(packed, options))) !== undefined;
+    return (await inTurn(observer, options, () => reader.get(packed, options))) !== undefined;
   }
 
   /** Locks the key and returns its newest value. Only in a pessimistic transaction. */
@@ -112,7 +112,7 @@ export class SubspaceReads<Key, Value> {
     const observer = this.#observerOf?.(reader);
     return this.#decodeIfAny(
       packed,
-      await inTurn(observer, () => reader.getForUpdate(packed, options)),
+      await inTurn(observer, options, () => reader.getForUpdate(packed, options)),
     );
   }
 
@@ -126,7 +126,9 @@ export class SubspaceReads<Key, Value> {
     const packed = listOf("keys", keys).map((key) => this.#format.packKey(key));
     const observer = this.#observerOf?.(reader);
     const needCommitTs = observer !== undefined;
-    const found = await inTurn(observer, () => getPairs(reader, packed, options, needCommitTs));
+    const found = await inTurn(observer, options, () =>
+      getPairs(reader, packed, options, needCommitTs),
+    );
     if (observer) for (const key of packed) observer.remember(key, found.get(key));
     return packed.map((key) => this.#decodeIfAny(key, found.get(key)?.value));
   }
@@ -150,14 +152,14 @@ export class SubspaceReads<Key, Value> {
     const pages = scanPages(reader, range);
     if (pages === undefined) {
       const pairs = reader.scan(range);
-      for await (const pair of observer ? begunInTurn(observer, pairs) : pairs) {
+      for await (const pair of observer ? begunInTurn(observer, options, pairs) : pairs) {
         const key = keyFromBytes(pair.key);
         observer?.remember(key, pair);
         yield this.#entryOf(key, pair.value, pair.expiresAtMs);
       }
       return;
     }
-    const first = inTurn(observer, async () => await pages.next());
+    const first = inTurn(observer, options, async () => await pages.next());
     for (let page = await first; page !== undefined; page = await pages.next()) {
       for (const pair of page) {
         pages.observeUpTo(pair.key);
@@ -239,18 +241,25 @@ export class SubspaceReads<Key, Value> {
   }
 }
 
-const inTurn = <T>(observer: ReadObserver | undefined, read: () => Promise<T>): Promise<T> =>
-  observer === undefined ? read() : observer.inTurn(read);
+const inTurn = <T>(
+  observer: ReadObserver | undefined,
+  options: ReadOptions,
+  read: () => Promise<T>,
+): Promise<T> => (observer === undefined ? read() : observer.inTurn(options, read));
 
 /** A scan sees the writes that its transaction has made when it is asked for its first pair. */
-function begunInTurn<T>(observer: ReadObserver, scan: AsyncIterable<T>): AsyncIterable<T> {
+function begunInTurn<T>(
+  observer: ReadObserver,
+  options: ReadOptions,
+  scan: AsyncIterable<T>,
+): AsyncIterable<T> {
   const pairs = scan[Symbol.asyncIterator]();
   let hasBegun = false;
   const iterator: AsyncIterator<T> = {
     next() {
       if (hasBegun) return pairs.next();
       hasBegun = true;
-      return observer.inTurn(() => pairs.next());
+      return observer.inTurn(options, () => pairs.next());
     },
     return: async () => (await pairs.return?.()) ?? { done: true, value: undefined },
   };
