@@ -64,6 +64,7 @@ export type {
   CollectionOptions,
   EachIndexOptions,
   IndexOptions,
+  KeyedIndexOptions,
   WriteAs,
 } from "./collections/types.ts";
 export { codecs } from "./typed/codecs.ts";

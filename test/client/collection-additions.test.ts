@@ -1,7 +1,7 @@
 /** `ofEach`, `count` and `writeAs`. */
 import * as assert from "uvu/assert";
 import { z } from "zod";
-import { codecs, collection } from "../../runtime/client/index.ts";
+import { codecs, collection, type IndexOptions } from "../../runtime/client/index.ts";
 import { suite } from "../harness.ts";
 import { EXACT, failure, idsOf, MODES, observed, releases, wrapped } from "./collection-support.ts";
 import { SimulatedCluster } from "./simulated.ts";
@@ -147,6 +147,22 @@ test("an `of` that works without the key keeps its entries of release 0.12.0, wi
     } finally {
       process.emitWarning = emitWarning;
     }
+  }));
+
+test("the types of release 0.12.0 still accept an `of` without the key, and a call of it", () =>
+  cluster.run(async (client) => {
+    const plain: IndexOptions<["string"], string> = { key: ["string"], of: (text) => [text] };
+    const upper = (text: string, locale = "en"): [string] => [text.toLocaleUpperCase(locale)];
+    const words = collection("words", {
+      key: ["integer"],
+      value: codecs.json<string>(),
+      indexes: { plain, upper: { key: ["string"], of: upper } },
+    });
+    await words.put(client, [1], "a");
+    assert.is(await words.indexes.plain.count(client, { prefix: plain.of("a")! }), 1);
+    assert.is(await words.indexes.upper.count(client, { prefix: ["A"] }), 1);
+    // A page has no use for `pageSize`.
+    assert.is((await words.indexes.plain.page(client, { pageSize: 0 } as {})).entries.length, 1);
   }));
 
 test("the definition marks the indexes that release 0.12.0 cannot maintain", () =>

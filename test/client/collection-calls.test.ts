@@ -77,18 +77,6 @@ test("getForUpdate sees a put that was called before it", () =>
     assert.equal(found, { code: "a" });
   }));
 
-test("a wrapper sees the writes of records and entries, and the reads of an index", () =>
-  cluster.run(async (client) => {
-    const { parcels } = releases();
-    const calls: string[] = [];
-    await client.transaction(async (own) => {
-      const t = wrapped(own, calls);
-      await parcels.put(t, [1], { code: "a", depot: "x" });
-      assert.equal(await idsOf(parcels.indexes.byDepot.scan(t)), [1]);
-    });
-    assert.match(calls.join(), /put,put,put,scan,batchGet$/);
-  }));
-
 test("a scan of an index ignores its loop's writes, also those of other code than the collection", () =>
   cluster.run(async (client) => {
     for (const mode of MODES) {

@@ -80,6 +80,23 @@ test("a build or a drop in a shared database fails under a stopped clock, and ca
     { shared: true },
   ));
 
+test("a build with a short timeout waits for an oracle that is ahead of a running clock", () =>
+  using(
+    scratch(),
+    async ({ client }) => {
+      const { older, parcels } = releases();
+      const realNow = Date.now;
+      Date.now = () => realNow() + 1500;
+      try {
+        await older.put(client, [1], { code: "a", depot: "x" });
+      } finally {
+        Date.now = realNow;
+      }
+      assert.is((await parcels.indexes.byDepot.build(client, { timeoutMs: 1000 })).added, 1);
+    },
+    { shared: true },
+  ));
+
 test("a read from before a build or a drop does not bring the old definition back", () =>
   using(":memory:", async ({ client }) => {
     const { older, parcels } = releases();

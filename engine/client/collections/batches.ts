@@ -7,7 +7,6 @@ import { afterEffects } from "../errors.ts";
 import { ignoresLocks } from "../reads/internals.ts";
 import type { ReadOptions, ScanOptions, Snapshot } from "../reads/snapshot.ts";
 import { mayPass } from "../txn/retries.ts";
-import type { TransactionView } from "../txn/transaction-view.ts";
 import type { Transaction } from "../txn/transaction.ts";
 import type { RetryOptions, TxnClient } from "../txn/txn-client.ts";
 import { pairOf, scanPages } from "../txn/unconverted-reads.ts";
@@ -48,7 +47,7 @@ export const rangeAfter = (range: KeyRange, key: Key, reverse: boolean | undefin
 
 /** The first `limit` pairs of a range, or fewer if they are large. */
 export async function readBatch(
-  reader: Reader | TransactionView,
+  reader: Reader,
   { start, end }: KeyRange,
   options: ScanOptions,
 ): Promise<Batch> {

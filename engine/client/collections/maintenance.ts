@@ -218,13 +218,19 @@ class Maintenance {
     const nowMs = async (): Promise<number> => physicalOf(await now());
     // With these shares of the timeout, a call under a stopped clock fails before its end.
     const timeoutMs = this.#options.timeoutMs ?? TIMEOUT_MS;
-    const [maxLagMs, maxSleepMs] = [Math.max(MIN_LAG_MS, 0.75 * timeoutMs), timeoutMs / 8];
+    const [shortLagMs, maxSleepMs] = [Math.max(MIN_LAG_MS, 0.75 * timeoutMs), timeoutMs / 8];
+    // After a restart the oracle stands still for seconds, which a short timeout must allow.
+    const longLagMs = Math.max(shortLagMs, 0.75 * TIMEOUT_MS);
+    const { wallMs } = cluster.ports;
+    const firstWallMs = wallMs?.();
     const firstMs = await nowMs();
     for (
       let passedMs = 0, sleptMs = 0;
       passedMs <= LEASE_MS;
       passedMs = (await nowMs()) - firstMs
     ) {
+      const isStopped = wallMs !== undefined && wallMs() === firstWallMs;
+      const maxLagMs = isStopped ? shortLagMs : longLagMs;
       if (sleptMs - passedMs >= maxLagMs) throw this.#stoppedClock(passedMs, sleptMs);
       const ms = Math.max(MIN_SLEEP_MS, Math.min(LEASE_MS + 1 - passedMs, maxSleepMs));
       await this.#sleep(cluster, ms);

@@ -13,7 +13,7 @@ import { encodeRecord } from "./changes.ts";
 import type { Layout } from "./layout.ts";
 import type { RecordWrite } from "./record-write.ts";
 import type { Found } from "./replaced-pairs.ts";
-import { findWriter, writerOf } from "./writer.ts";
+import { existingWriter, findWriter, writerOf } from "./writer.ts";
 
 type Target = Transaction | TxnClient;
 type WriteOptions = RetryOptions & PutOptions;
@@ -75,14 +75,17 @@ export async function clearRecords(
     return deleted;
   };
   // In a transaction, the scan and its deletions are one call in the order of the writes.
-  return await (isClient(to)
-    ? clear()
-    : writerOf(to).queue.write(layout.records.start, undefined, clear));
+  return await (isClient(to) ? clear() : writerOf(to).alone(layout, undefined, clear));
 }
 
-/** Undefined unless `from` is a transaction. */
-export function observerOf(from: object, layout: Layout): ReadObserver | undefined {
-  const writer = isTransaction(from) ? findWriter(from) : undefined;
+/** Undefined unless `from` is a transaction. A read that remembers nothing creates no writer. */
+export function observerOf(
+  from: object,
+  layout: Layout,
+  remembers: boolean,
+): ReadObserver | undefined {
+  if (!isTransaction(from)) return undefined;
+  const writer = remembers ? findWriter(from) : existingWriter(from);
   if (writer === undefined) return undefined;
   return {
     inTurn: (options, read) => writer.read(layout, options, read),
@@ -97,7 +100,7 @@ export async function readRecord(
   key: Key,
   options: ReadOptions & SnapshotOptions = {},
 ): Promise<Versioned | undefined> {
-  const observer = observerOf(from, layout);
+  const observer = observerOf(from, layout, true);
   const read = (): Promise<Versioned | undefined> => from.getWithCommitTs(keyToBytes(key), options);
   const found = await (observer?.inTurn(options, read) ?? read());
   observer?.remember(key, found);
@@ -124,7 +127,7 @@ export function countRecords(
     }
     return count;
   };
-  return observerOf(from, layout)?.inTurn(options, read) ?? read();
+  return observerOf(from, layout, false)?.inTurn(options, read) ?? read();
 }
 
 function write(to: Target, given: RecordWrite & { readonly options: WriteOptions }): Promise<void> {

@@ -75,10 +75,14 @@ export class ReplacedPairs {
 
   /** The pair that a write of `key` replaces. */
   async read(key: Key, options: ReadOptions): Promise<StoredPair | undefined> {
-    if (this.#isPessimistic) {
-      // Also for a key that is locked already, a serializable commit must learn the expiry.
-      if (!this.#parts.buffer.overrides(key)) await this.#t.getForUpdate(keyToBytes(key), options);
-    } else if (!this.knows(key)) {
+    const { buffer, locks } = this.#parts;
+    if (this.#isPessimistic && !buffer.overrides(key)) {
+      // Also for a key that is locked already: a wrapper may convert the value, and a serializable
+      // commit must learn the expiry.
+      const value = await this.#t.getForUpdate(keyToBytes(key), options);
+      return value && { key, value, expiresAtMs: locks.lockedExpiry(key) };
+    }
+    if (!this.knows(key)) {
       const found = await this.#t.getWithCommitTs(keyToBytes(key), options);
       (this.fetched ??= new Map()).set(key, found && pairOf(key, found.value, found));
     }

@@ -11,7 +11,7 @@ import { ClientError } from "../errors.ts";
 import type { Pairs } from "../reads/internals.ts";
 import type { ReadOptions, ScanOptions, Snapshot, SnapshotOptions } from "../reads/snapshot.ts";
 import type { Cluster } from "../routing/cluster.ts";
-import { TransactionView } from "../txn/transaction-view.ts";
+import { inView } from "../txn/internal-options.ts";
 import type { TxnClient } from "../txn/txn-client.ts";
 import { getPairs } from "../txn/unconverted-reads.ts";
 import type { Buffer } from "../writes/buffer.ts";
@@ -33,8 +33,6 @@ interface OwnState {
   readonly writer: Writer;
   /** A copy of the transaction's buffer. */
   readonly writes: Buffer;
-  /** The `changes` of the buffer. A client of release 0.12.0 does not count them. */
-  readonly changes: number | undefined;
 }
 
 /** Throws `refused` unless the index is ready at the timestamp of `from`. */
@@ -54,7 +52,7 @@ export async function viewOf(
   const writer = writerOf(reader);
   const { cluster, buffer, backoff, startTs } = writer.parts;
   const own = await writer.inTurn(index.collection, options, () =>
-    Promise.resolve({ writer, writes: buffer.copy(), changes: buffer.changes }),
+    Promise.resolve({ writer, writes: buffer.copy() }),
   );
   const timestamp = isFixed(writer) ? startTs : await cluster.placement.timestamp(backoff(options));
   return await new View(index, reader, cluster, timestamp, options, own).open();
@@ -70,10 +68,11 @@ export class View {
   readonly #reader: Reader;
   readonly #timestamp: Timestamp;
   readonly #options: ReadOptions;
+  /** The options for the reads of entries and records. */
+  readonly #inView: ReadOptions;
   /** By the key of their record. */
   readonly #entries = new Map<Key, ReadonlySet<Key>>();
   #entryBytes = 0;
-  #past: TransactionView | undefined;
   /** The cached definition that has allowed the read, until `confirm`. */
   #unconfirmed: Definition | undefined;
 
@@ -91,6 +90,7 @@ export class View {
     this.#reader = reader;
     this.#timestamp = timestamp;
     this.#options = options;
+    this.#inView = own ? { ...options, ...inView({ timestamp, writes: own.writes }) } : options;
   }
 
   /** A cached definition can allow the read, but never refuses it. */
@@ -133,25 +133,11 @@ export class View {
 
   getPairs(keys: readonly Key[]): Promise<Pairs> {
     const needCommitTs = this.#unconfirmed !== undefined;
-    return this.#read((reader) => getPairs(reader, keys, this.#options, needCommitTs));
+    return getPairs(this.#reader, keys, this.#inView, needCommitTs);
   }
 
   readBatch(range: KeyRange, options: ScanOptions): Promise<Batch> {
-    return this.#read((reader) => readBatch(reader, range, { ...this.#options, ...options }));
-  }
-
-  /**
-   * Uses the program's own reader while that has the view's state, so that a wrapper sees reads.
-   */
-  async #read<T>(read: (reader: Reader | TransactionView) => Promise<T>): Promise<T> {
-    if (this.own === undefined) return await read(this.#reader);
-    const { writer, writes, changes } = this.own;
-    const { buffer } = writer.parts;
-    if (isFixed(writer) && changes !== undefined && buffer.changes === changes) {
-      const result = await read(this.#reader);
-      if (buffer.changes === changes) return result;
-    }
-    return await read((this.#past ??= new TransactionView(writer.parts, this.#timestamp, writes)));
+    return readBatch(this.#reader, range, { ...this.#inView, ...options });
   }
 
   async #accept(definition: Definition): Promise<void> {

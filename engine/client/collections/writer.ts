@@ -24,13 +24,12 @@ import type { Pair } from "../bytes.ts";
 import { Budget } from "../calls/budget.ts";
 import { ClientError } from "../errors.ts";
 import { CALL_RULES, PUT_RULES } from "../options.ts";
-import { INTERNALS } from "../reads/internals.ts";
 import type { ReadOptions } from "../reads/snapshot.ts";
-import { commonExpiry, setExpiry } from "../txn/expiry.ts";
-import type { TransactionParts } from "../txn/internals.ts";
-import { PARTS_OF_0_12 } from "../txn/release-0-12.ts";
+import { commonExpiry } from "../txn/expiry.ts";
+import { expiringAt } from "../txn/internal-options.ts";
+import { PARTS, type TransactionParts } from "../txn/internals.ts";
 import type { Transaction } from "../txn/transaction.ts";
-import { wrapsWrites } from "../txn/unconverted-reads.ts";
+import { isWrapped } from "../txn/unconverted-reads.ts";
 import { stepOptions } from "./batches.ts";
 import { CallQueue } from "./call-queue.ts";
 import type { EntryChange } from "./changes.ts";
@@ -54,14 +53,21 @@ const MIN_SHARED_READS = 2;
 /** Each copy of the package attaches its own writer to a transaction. */
 const WRITER = Symbol("writer");
 
-/**
- * Undefined if the transaction is of a release without collections, or a wrapper hides its parts.
- */
+type PartsWithWriter = TransactionParts & { [WRITER]?: Writer };
+
+/** Undefined if the transaction is of a release without collections, or a wrapper hides them. */
+function partsOf(t: Transaction): PartsWithWriter | undefined {
+  const method: unknown = Reflect.get(t, PARTS);
+  return typeof method === "function" ? (method.call(t) as PartsWithWriter) : undefined;
+}
+
+/** The writer that an earlier call has made. */
+export const existingWriter = (t: Transaction): Writer | undefined => partsOf(t)?.[WRITER];
+
+/** The first call decides through which wrapper of the transaction all writes go. */
 export function findWriter(t: Transaction): Writer | undefined {
-  const method: unknown = Reflect.get(t, INTERNALS in t ? INTERNALS : PARTS_OF_0_12);
-  if (typeof method !== "function") return undefined;
-  const parts = method.call(t) as TransactionParts & { [WRITER]?: Writer };
-  return (parts[WRITER] ??= new Writer(t, parts));
+  const parts = partsOf(t);
+  return parts && (parts[WRITER] ??= new Writer(t, parts));
 }
 
 export const writerOf = (t: Transaction): Writer =>
@@ -77,8 +83,8 @@ export class Writer {
   readonly #t: Transaction;
   readonly #isPessimistic: boolean;
   #readAhead: ReadAhead | undefined;
-  /** The latest write that went to a wrapper of the transaction. */
-  #wrappedWrite: RecordWrite | undefined;
+  /** Identifies the latest write that went to a wrapper of the transaction. */
+  #wrappedWrite: object | undefined;
   #isHalfWritten = false;
 
   constructor(t: Transaction, parts: TransactionParts) {
@@ -96,11 +102,18 @@ export class Writer {
 
   write(write: RecordWrite): Promise<void> {
     this.parts.cluster.options.check(write.options, PUT_RULES);
-    return this.queue.write(write.layout.records.start, write, () =>
+    return this.alone(write.layout, write, () =>
       this.#write(write, () =>
         this.queue.hasWaitingCalls ? this.queue.waitingWrites() : undefined,
       ),
     );
+  }
+
+  /** Runs `work` after the earlier writes. `write` describes it to them, if it is of one record. */
+  alone<T>(layout: Layout, write: RecordWrite | undefined, work: () => Promise<T>): Promise<T> {
+    const bodies = isWrapped(this.#t) ? this.parts.cluster.ports.observer?.bodies : undefined;
+    const tracked = bodies && (() => bodies.run((this.#wrappedWrite = {}), work));
+    return this.queue.write(layout.records.start, write, tracked ?? work);
   }
 
   /**
@@ -138,8 +151,11 @@ export class Writer {
   /** Puts an entry of `record`, which expires with it. */
   async putEntry(index: IndexLayout, entry: Key, record: Pair): Promise<void> {
     assert(hasPrefix(entry, index.entries.start), "an entry lies in the range of its index");
-    await this.#t.put(keyToBytes(entry), index.pointerTo(record.key));
-    if (record.expiresAtMs !== 0) setExpiry(this.parts.buffer, entry, record.expiresAtMs);
+    await this.#t.put(
+      keyToBytes(entry),
+      index.pointerTo(record.key),
+      expiringAt(record.expiresAtMs),
+    );
   }
 
   async #write(
@@ -172,10 +188,7 @@ export class Writer {
       entries.push(change.index.isUnique ? await this.#decide(change, key, options) : change);
     if (this.#isPessimistic)
       await this.#t.lockKeys([key, ...entries.map(({ entry }) => entry)].map(keyToBytes), options);
-    const bodies = wrapsWrites(this.#t) ? cluster.ports.observer?.bodies : undefined;
-    if (bodies === undefined) return await this.#buffer(write, next, entries);
-    this.#wrappedWrite = write;
-    await bodies.run(write, () => this.#buffer(write, next, entries));
+    await this.#buffer(write, next, entries);
   }
 
   /** Step 1. It warns once for each unique index that the program declares in vain. */
@@ -255,9 +268,11 @@ export class Writer {
   ): Promise<void> {
     const t = this.#t;
     if (next === undefined) await t.delete(keyToBytes(key), options);
-    else await t[type === "insert" ? "insert" : "put"](keyToBytes(key), next.value, options);
-    if (next !== undefined && next.expiresAtMs !== 0)
-      setExpiry(this.parts.buffer, key, next.expiresAtMs);
+    else
+      await t[type === "insert" ? "insert" : "put"](keyToBytes(key), next.value, {
+        ...options,
+        ...expiringAt(next.expiresAtMs),
+      });
     try {
       for (const { type: action, index, entry } of entries) {
         if (action === "lock") await t.lockKeys([keyToBytes(entry)]);

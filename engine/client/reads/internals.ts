@@ -27,15 +27,18 @@ export interface ReaderInternals<Options> {
   ) => Promise<Pairs>;
 }
 
-/** Gives the instances of a class the method `INTERNALS`, which no declared type shows. */
+/**
+ * Gives the instances of a class a method that returns the interface, which no declared type shows.
+ */
 export function defineInternals<Reader extends object>(
   prototype: Reader,
   internalsOf: (reader: Reader) => ReaderInternals<never>,
+  name: symbol = INTERNALS,
 ): void {
   function value(this: Reader): ReaderInternals<never> {
     return internalsOf(this);
   }
-  Object.defineProperty(prototype, INTERNALS, { value });
+  Object.defineProperty(prototype, name, { value });
 }
 
 /** The public `batchGet` of a reader whose internal one is `getPairs`. */

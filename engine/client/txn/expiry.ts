@@ -7,6 +7,7 @@ import type { Buffer, Write } from "../writes/buffer.ts";
 import { ClientError } from "../errors.ts";
 import type { Placement } from "../pd/placement.ts";
 import type { PutOptions } from "../writes/transaction-options.ts";
+import { exactExpiryIn } from "./internal-options.ts";
 
 /** `given` with the expiry of `options`. `ms` is set if that is an estimate for `correctExpiry`. */
 export function expiring(
@@ -15,6 +16,8 @@ export function expiring(
   options: PutOptions,
 ): { readonly write: Write; readonly ms?: number | undefined } {
   if (!("value" in given)) return { write: given };
+  const exact = exactExpiryIn(options);
+  if (exact !== undefined) return { write: { ...given, expiresAtMs: exact } };
   const ms = options.expireInMs;
   if (isAbsent(ms)) return { write: given };
   return { write: { ...given, expiresAtMs: timeIn(placement, ms!) }, ms };
@@ -28,13 +31,6 @@ export async function commonExpiry(
 ): Promise<number> {
   if (placement.clock.estimate().isCertain) return timeIn(placement, ms);
   return physicalOf(await placement.timestamp(backoff)) + Math.ceil(ms);
-}
-
-/** Gives the buffered put of `key` an exact time of expiry, or with 0 none. */
-export function setExpiry(buffer: Buffer, key: Key, expiresAtMs: number): void {
-  const write = buffer.get(key);
-  if (write !== undefined && "value" in write && write.expiresAtMs !== expiresAtMs)
-    buffer.set(key, { ...write, expiresAtMs });
 }
 
 const timeIn = ({ clock }: Placement, ms: number): number => clock.estimate().ms + Math.ceil(ms);

@@ -7,6 +7,9 @@ import type { ReadOptions, Snapshot } from "../reads/snapshot.ts";
 import type { Cluster } from "../routing/cluster.ts";
 import type { TransactionDependencies } from "./transaction-end.ts";
 
+/** The method of a transaction that returns its `TransactionParts`, since release 0.12.0. */
+export const PARTS: unique symbol = Symbol.for("rutile.Transaction.internals");
+
 /**
  * The parts that transactions have had since release 0.12.0. Collections use only these, so that
  * they work with a client from a bundle of that release, and its collections with this client.

@@ -7,7 +7,7 @@ import { type Key, keyToBytes } from "../../base/bytes.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import { isObject, listOf, whole } from "../arguments.ts";
 import { Backoff, TIMEOUT_MS } from "../calls/backoff.ts";
-import { Buffer, expiryOf, valueOf, type Write } from "../writes/buffer.ts";
+import { Buffer, coveredBy, expiryOf, valueOf, type Write } from "../writes/buffer.ts";
 import { type Bytes, type BytesLike, ValueCopies, type KeyValue, withExpiry } from "../bytes.ts";
 import type { Cluster } from "../routing/cluster.ts";
 import { setConnection } from "../connection.ts";
@@ -15,16 +15,15 @@ import { refuseIgnored } from "../delete-options.ts";
 import { ClientError } from "../errors.ts";
 import { correctExpiry, expiring } from "./expiry.ts";
 import type { Footprint } from "./footprint.ts";
-import type { TransactionInternals } from "./internals.ts";
-import { serveRelease012 } from "./release-0-12.ts";
-import { overlaidPage } from "./transaction-view.ts";
+import { viewIn } from "./internal-options.ts";
+import { PARTS, type TransactionInternals } from "./internals.ts";
 import { Heartbeat } from "../writes/heartbeat.ts";
 import { existsError } from "../locks/key-errors.ts";
 import { isKnownToExist, lockAll } from "./lock-keys.ts";
 import { PessimisticLocks } from "../writes/locking.ts";
 import { CALL_RULES, PUT_RULES, RETRY_RULES, SCAN_RULES } from "../options.ts";
 import { isSignal, priorityOf } from "../options.ts";
-import { type Page, type PageRequest, scan } from "../routing/paging.ts";
+import { PAGE, type Page, type PageRequest, scan } from "../routing/paging.ts";
 import type { Signal } from "../ports.ts";
 import { ReadValidation } from "../commit/read-validation.ts";
 import type { ReplicaOptions } from "../routing/reading.ts";
@@ -79,7 +78,7 @@ export class Transaction {
   static {
     const internalsOf = (t: Transaction): TransactionInternals => (t.#check(), t.#parts());
     defineInternals(this.prototype, internalsOf);
-    serveRelease012(this.prototype, internalsOf);
+    defineInternals(this.prototype, internalsOf, PARTS);
   }
 
   constructor(
@@ -143,7 +142,7 @@ export class Transaction {
       const own = this.#buffer.get(at);
       if (own !== undefined && own.type !== "lock") return valueOf(own);
       const backoff = this.#backoff(options);
-      const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff);
+      const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff, options);
       this.#noteRead(at);
       return await snapshot.getKey(backoff, at);
     }) as Promise<Bytes | undefined>;
@@ -160,7 +159,7 @@ export class Transaction {
         return value && withExpiry({ value, commitTs: 0n }, expiryOf(own));
       }
       const backoff = this.#backoff(options);
-      const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff);
+      const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff, options);
       this.#noteRead(at);
       return versionedOf(await snapshot.getVersion(backoff, at, true));
     });
@@ -195,10 +194,15 @@ export class Transaction {
     let writes: Buffer | undefined;
     const ask = async (request: PageRequest): Promise<Page> => {
       this.#check();
-      writes ??= this.#buffer.copy();
       const backoff = this.#backoff(options);
-      snapshot ??= await this.#snapshotNow(backoff);
-      return await overlaidPage(this.#parts(), { snapshot, writes }, backoff, request, options);
+      writes ??= viewIn(options)?.writes ?? this.#buffer.copy();
+      snapshot ??= await this.#snapshotNow(backoff, options);
+      // Each write may delete one of the snapshot's pairs.
+      const limit = Math.min(request.limit + writes.size, options.pageSize ?? PAGE);
+      const page = await snapshot.page(backoff, { ...request, limit });
+      const merged = writes.over(page, request, options.limit ?? Infinity);
+      this.#reads?.addRange(coveredBy(request, merged.next), writes);
+      return merged;
     };
     return scan(this.#cluster, SCAN_RULES, options, ask, this.#serializable?.addRange);
   }
@@ -281,8 +285,8 @@ export class Transaction {
   async #getPairs(keys: readonly Key[], options: ReadOptions, withTs?: boolean): Promise<Pairs> {
     this.#check();
     const backoff = this.#backoff(options);
-    const { found, rest } = this.#buffer.lookUp(keys);
-    const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff);
+    const { found, rest } = (viewIn(options)?.writes ?? this.#buffer).lookUp(keys);
+    const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff, options);
     for (const key of rest) this.#noteRead(key);
     const read = await snapshot.getKeys(backoff, rest, withTs);
     return found.size === 0 ? read : new Map([...found, ...read]);
@@ -376,8 +380,9 @@ export class Transaction {
     return this.#options.isolation !== "read_committed";
   }
 
-  async #snapshotNow(backoff: Backoff): Promise<Snapshot> {
-    return this.#snapshotAt(await this.#cluster.placement.timestamp(backoff));
+  async #snapshotNow(backoff: Backoff, options: ReadOptions): Promise<Snapshot> {
+    const earlier = viewIn(options)?.timestamp;
+    return this.#snapshotAt(earlier ?? (await this.#cluster.placement.timestamp(backoff)));
   }
 
   #snapshotAt(timestamp: Timestamp): Snapshot {

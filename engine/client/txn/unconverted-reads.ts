@@ -9,11 +9,10 @@ import { INTERNALS, type Pairs, type ReaderInternals, userPairs } from "../reads
 import { type ReadOptions, type ScanOptions, Snapshot } from "../reads/snapshot.ts";
 import type { SnapshotOptions } from "../reads/snapshot.ts";
 import { type Pages, pagesOf } from "../routing/paging.ts";
-import { TransactionView } from "./transaction-view.ts";
 import { Transaction } from "./transaction.ts";
 import { TxnClient } from "./txn-client.ts";
 
-type AnyReader = Snapshot | Transaction | TxnClient | TransactionView;
+type AnyReader = Snapshot | Transaction | TxnClient;
 type Options = ReadOptions & SnapshotOptions;
 
 const methodsOf = (name: string): readonly unknown[] =>
@@ -22,11 +21,21 @@ const methodsOf = (name: string): readonly unknown[] =>
 // The methods as they were before an application could replace them.
 const BATCH_GETS = methodsOf("batchGet");
 const SCANS = methodsOf("scan");
-const WRITES = ["put", "insert", "delete"].map((name) => ({ name, own: methodsOf(name) }));
+/** The methods that a write to a collection calls. */
+const OF_WRITES = [
+  "put",
+  "insert",
+  "delete",
+  "lockKeys",
+  "getForUpdate",
+  "getWithCommitTs",
+  "batchGet",
+  "scan",
+].map((name) => ({ name, own: methodsOf(name) }));
 
-/** Whether a write to `t` may run a program's own code. */
-export const wrapsWrites = (t: Transaction): boolean =>
-  WRITES.some(({ name, own }) => !own.includes(Reflect.get(t, name)));
+/** Whether a collection's write to `t` may run a program's own code. */
+export const isWrapped = (t: Transaction): boolean =>
+  OF_WRITES.some(({ name, own }) => !own.includes(Reflect.get(t, name)));
 
 /** The pairs of those keys that exist. A wrapper gives no commit timestamps. */
 export async function getPairs(
@@ -35,13 +44,12 @@ export async function getPairs(
   options: Options,
   needCommitTs: boolean = false,
 ): Promise<Pairs> {
-  const isView = reader instanceof TransactionView;
-  if (!isView && !BATCH_GETS.includes(Reflect.get(reader, "batchGet"))) {
+  if (!BATCH_GETS.includes(Reflect.get(reader, "batchGet"))) {
     const pairs = (await reader.batchGet(keys.map(keyToBytes), options)).map(pairOf);
     return new Map(pairs.map((pair) => [pair.key, pair]));
   }
-  const source = isView ? reader : internalsOf(reader);
-  const cluster = "parts" in source ? source.parts.cluster : source.cluster;
+  const source = internalsOf(reader);
+  const { cluster } = source;
   let found: Pairs | undefined;
   await cluster.trace("batchGet", undefined, async () => {
     for (const key of keys) checkKeySize(key.length);
@@ -57,8 +65,7 @@ export function scanPages(
   reader: AnyReader,
   options: ScanOptions & SnapshotOptions,
 ): Pages | undefined {
-  const isOwn = reader instanceof TransactionView || SCANS.includes(Reflect.get(reader, "scan"));
-  return isOwn ? pagesOf(reader.scan(options)) : undefined;
+  return SCANS.includes(Reflect.get(reader, "scan")) ? pagesOf(reader.scan(options)) : undefined;
 }
 
 export const pairOf = (pair: KeyValue): Pair => ({

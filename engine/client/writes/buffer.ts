@@ -21,19 +21,12 @@ export class Buffer {
   /** The changes since `#writes` was last needed. */
   #edit: tree.Edit<Write> | undefined;
   #size = 0;
-  #changes = 0;
 
   get size(): number {
     return this.#size;
   }
 
-  /** Grows with each write that can change the result of a read. */
-  get changes(): number {
-    return this.#changes;
-  }
-
   set(key: Key, write: Write): void {
-    if (write.type !== "lock") this.#changes += 1;
     const edit = (this.#edit ??= tree.edit(this.#writes));
     const before = edit.set(key, write);
     if (before === undefined) this.#size += 1;

@@ -81,7 +81,7 @@ export class Index<Elements, Key, Value> {
   ): Promise<Page<Key, Value>> {
     const { limit, last: first, rest: scan } = pageRequestOf(this.#format, options);
     const { reverse } = scan;
-    const { range, rest } = scanOf(this.#format, scan);
+    const { range, rest } = scanOf(this.#format, { ...scan, pageSize: undefined });
     const ahead = first === undefined ? range : rangeAfter(range, first, reverse);
     const page = { ...rest, limit };
     const { rows, last } = await reads.pageOfIndex(checked(from, "scan"), this.#index, ahead, page);

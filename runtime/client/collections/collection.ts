@@ -21,7 +21,7 @@ import { Declaration } from "./declaration.ts";
 import type {
   CollectionOptions,
   EachIndexOptions,
-  IndexOptions,
+  KeyedIndexOptions,
   KeyTypes,
   WriteAs,
 } from "./types.ts";
@@ -48,7 +48,7 @@ export function collection<
     readonly writeAs?: WriteAs<Value> | undefined;
     readonly indexes?: {
       readonly [Name in keyof Indexes]:
-        | (IndexOptions<Indexes[Name], Value, KeyOf<Types>> & { readonly ofEach?: undefined })
+        | (KeyedIndexOptions<Indexes[Name], Value, KeyOf<Types>> & { readonly ofEach?: undefined })
         | (EachIndexOptions<Indexes[Name], Value, KeyOf<Types>> & { readonly of?: undefined });
     };
   },
@@ -65,7 +65,9 @@ export class Collection<Key, Value, Input = Value, Indexes = {}> extends Subspac
 
   constructor(declaration: Declaration) {
     const { format, values, layout } = declaration;
-    super(format, values as never, (reader) => records.observerOf(reader, layout));
+    super(format, values as never, (reader, remembers) =>
+      records.observerOf(reader, layout, remembers),
+    );
     this.#declaration = declaration;
     this.indexes = Object.fromEntries(
       [...layout.indexes].map(([name, index]) => [name, new Index(declaration, index)]),

@@ -9,7 +9,7 @@ import type { SubspaceValues } from "../typed/subspace-values.ts";
 import { type KeyPart, TupleFormat } from "../typed/tuple.ts";
 import { versionOf } from "../typed/version-header.ts";
 import { IndexElements } from "./index-elements.ts";
-import type { EachIndexOptions, IndexOptions, KeyTypes } from "./types.ts";
+import type { EachIndexOptions, KeyedIndexOptions, KeyTypes } from "./types.ts";
 import { checkFields, type DeclaredValues, olderEncoderOf, valuesOf } from "./values.ts";
 
 interface Declared extends DeclaredValues {
@@ -17,8 +17,8 @@ interface Declared extends DeclaredValues {
   readonly indexes?: Readonly<Record<string, DeclaredIndex>> | undefined;
 }
 
-type DeclaredIndex = Omit<IndexOptions<KeyTypes, any>, "of"> & {
-  readonly of?: IndexOptions<KeyTypes, any>["of"] | undefined;
+type DeclaredIndex = Omit<KeyedIndexOptions<KeyTypes, any>, "of"> & {
+  readonly of?: KeyedIndexOptions<KeyTypes, any>["of"] | undefined;
   readonly ofEach?: EachIndexOptions<KeyTypes, any>["ofEach"] | undefined;
 };
 

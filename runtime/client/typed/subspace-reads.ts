@@ -36,13 +36,9 @@ import { afterTuple, type KeyPrefix, type TupleFormat } from "./tuple.ts";
 export class SubspaceReads<Key, Value> {
   readonly #format: TupleFormat;
   readonly #values: SubspaceValues<Value, any>;
-  readonly #observerOf: ((reader: object) => ReadObserver | undefined) | undefined;
+  readonly #observerOf: ObserverOf | undefined;
 
-  constructor(
-    format: TupleFormat,
-    values: SubspaceValues<Value, any>,
-    observerOf?: (reader: object) => ReadObserver | undefined,
-  ) {
+  constructor(format: TupleFormat, values: SubspaceValues<Value, any>, observerOf?: ObserverOf) {
     this.#observerOf = observerOf;
     Object.defineProperty(this, SUBSPACE_FORMAT, { value: format });
     this.#format = format;
@@ -69,7 +65,7 @@ export class SubspaceReads<Key, Value> {
   ): Promise<Value | undefined> {
     const reader = checked(from, "get");
     // An observer also needs the expiry.
-    if (this.#observerOf?.(reader))
+    if (this.#observerOf?.(reader, true))
       return (await this.getWithCommitTs(reader, key, options))?.value;
     const packed = this.pack(key);
     return this.#decodeIfAny(packed, await reader.get(packed, options));
@@ -83,7 +79,7 @@ export class SubspaceReads<Key, Value> {
   ): Promise<Versioned<Value> | undefined> {
     const reader = checked(from, "getWithCommitTs");
     const packed = this.pack(key);
-    const observer = this.#observerOf?.(reader);
+    const observer = this.#observerOf?.(reader, true);
     const found = await inTurn(observer, options, () => reader.getWithCommitTs(packed, options));
     observer?.remember(keyFromBytes(packed), found);
     return found && { ...found, value: this.#values.decode(packed, found.value) };
@@ -97,7 +93,7 @@ export class SubspaceReads<Key, Value> {
   ): Promise<boolean> {
     const reader = checked(from, "get");
     const packed = this.pack(key);
-    const observer = this.#observerOf?.(reader);
+    const observer = this.#observerOf?.(reader, false);
     return (await inTurn(observer, options, () => reader.get(packed, options))) !== undefined;
   }
 
@@ -109,7 +105,7 @@ export class SubspaceReads<Key, Value> {
   ): Promise<Value | undefined> {
     const reader = checked(from, "getForUpdate");
     const packed = this.pack(key);
-    const observer = this.#observerOf?.(reader);
+    const observer = this.#observerOf?.(reader, false);
     return this.#decodeIfAny(
       packed,
       await inTurn(observer, options, () => reader.getForUpdate(packed, options)),
@@ -124,7 +120,7 @@ export class SubspaceReads<Key, Value> {
   ): Promise<(Value | undefined)[]> {
     const reader = checked(from, "batchGet");
     const packed = listOf("keys", keys).map((key) => this.#format.packKey(key));
-    const observer = this.#observerOf?.(reader);
+    const observer = this.#observerOf?.(reader, true);
     const needCommitTs = observer !== undefined;
     const found = await inTurn(observer, options, () =>
       getPairs(reader, packed, options, needCommitTs),
@@ -148,7 +144,7 @@ export class SubspaceReads<Key, Value> {
     const after =
       last === undefined ? last : keyToBytes(options.reverse === true ? last : afterTuple(last));
     const range = { ...options, prefix, start, end, after };
-    const observer = this.#observerOf?.(reader);
+    const observer = this.#observerOf?.(reader, true);
     const pages = scanPages(reader, range);
     if (pages === undefined) {
       const pairs = reader.scan(range);
@@ -240,6 +236,8 @@ export class SubspaceReads<Key, Value> {
     }
   }
 }
+
+type ObserverOf = (reader: object, remembers: boolean) => ReadObserver | undefined;
 
 const inTurn = <T>(
   observer: ReadObserver | undefined,

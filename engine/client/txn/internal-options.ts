@@ -1,0 +1,28 @@
+/**
+ * The options that a collection adds to the public methods of a transaction. It calls those methods
+ * so that a program's wrapper sees all reads and writes, and the wrapper passes the options on. The
+ * symbols are the same in all copies of the package since release 0.12.0.
+ */
+import type { Timestamp } from "../../base/timestamp.ts";
+import type { Buffer } from "../writes/buffer.ts";
+
+const EXPIRES_AT: unique symbol = Symbol.for("rutile.expiresAtMs");
+const VIEW: unique symbol = Symbol.for("rutile.view");
+
+/** A transaction as it was at one moment. */
+export interface TransactionView {
+  /** The timestamp of reads under the isolation `read_committed`. */
+  readonly timestamp: Timestamp;
+  /** A copy of the transaction's buffer. */
+  readonly writes: Buffer;
+}
+
+/** Gives a put an exact time of expiry, or with 0 none. It overrides `expireInMs`. */
+export const expiringAt = (expiresAtMs: number): object => ({ [EXPIRES_AT]: expiresAtMs });
+export const exactExpiryIn = (options: object): number | undefined =>
+  Reflect.get(options, EXPIRES_AT) as number | undefined;
+
+/** Lets several calls of `scan` and `batchGet` read one state, although the transaction goes on. */
+export const inView = (view: TransactionView): object => ({ [VIEW]: view });
+export const viewIn = (options: object): TransactionView | undefined =>
+  Reflect.get(options, VIEW) as TransactionView | undefined;
