@@ -11,9 +11,9 @@
  *
  * 1. A missing report never makes the leader refuse a lookup.
  * 2. Until silent stores count as disconnected, such a client gets no route to a region whose
- *    voters are all silent.
+ *    voters are all silent, unless invariant 3 demands it.
  * 3. That wait uses up at most three of the client's ten attempts, so that the next leader can make
- *    it wait again. A client whose timeout is too short for that does not wait.
+ *    it wait again. A client whose timeout is too short for that waits less.
  * 4. No other client waits for a store.
  *
  * The steps. The leader holds the lookup until a voter's store reports, or until the client gives
@@ -38,6 +38,8 @@ const RUST_USER_AGENT = /\b(tonic|grpc-rust)\//;
  * does, so ten attempts outlast two elections. A shorter timeout would not.
  */
 const LEAST_TIMEOUT_MS = 400;
+/** A client with a shorter timeout waits for so many timeouts, so its fourth attempt succeeds. */
+const SHORT_WAIT_TIMEOUTS = 3.5;
 
 /** Whether `call` is a lookup, or the reconnection after one, that must wait for a report. */
 export function awaitsReport({ draft, now }: Turn, waiting: Held): boolean {
@@ -71,6 +73,8 @@ function endOfWaitMs(
   const missing = leadership && missingReport(leadership, key);
   if (leadership !== undefined && missing === "store" && waitsForStores(call))
     return leadership.sinceMs + config.storeDisconnectedMs;
+  if (leadership !== undefined && missing === "store" && hasShortTimeout(call))
+    return leadership.sinceMs + SHORT_WAIT_TIMEOUTS * call.caller!.timeoutMs;
   if (missing !== "region" || call.method !== "GetRegion") return Number.NEGATIVE_INFINITY;
   // A region is missing between the reports of a split's parts. The Rust client counts "not found"
   // as a failure and repeats it without a pause, so it waits as long as it can. The others back
@@ -85,6 +89,9 @@ function waitsForStores({ method, caller }: PlacementCall): boolean {
     ? caller.timeoutMs === Number.POSITIVE_INFINITY
     : caller.timeoutMs >= LEAST_TIMEOUT_MS;
 }
+
+const hasShortTimeout = ({ method, caller }: PlacementCall): boolean =>
+  method === "GetRegion" && isRustClient(caller) && caller!.timeoutMs < LEAST_TIMEOUT_MS;
 
 const isRustClient = (caller: Caller | undefined): boolean =>
   caller !== undefined && RUST_USER_AGENT.test(caller.userAgent);

@@ -150,13 +150,29 @@ test("Rust's reconnection waits as long as its lookup would, so that no more att
   }
 });
 
+test("with a short timeout, Rust waits for a report during three of its attempts", () => {
+  for (const [isReported, store] of [
+    [true, 2],
+    [false, 1],
+  ] as const) {
+    const cluster = withTwoRegions(1);
+    restart(cluster, [1]);
+    const answer = lookUp(cluster, "x", { ...RUST, timeoutMs: 300 });
+    cluster.run(900);
+    assert.is(answer(), undefined);
+    assert.is(reconnect(cluster, RECONNECTING)(), "reply");
+    if (isReported) storeReports(cluster, 2);
+    else cluster.run(290);
+    assert.is(answer()?.leader?.storeId, store);
+  }
+});
+
 test("only a client that needs the wait for a store has it", () => {
   const cluster = withTwoRegions(1);
   restart(cluster, [1]);
   const agents = ["rutile", "grpc-go/1.54.0", "grpc-java-netty/1.48.0", ""];
   const others = agents.map((userAgent) => ({ userAgent, timeoutMs: 2000 }));
-  // Ten attempts of the last one could fail before it reconnects.
-  for (const caller of [undefined, ...others, { ...RUST, timeoutMs: 399 }]) {
+  for (const caller of [undefined, ...others]) {
     const answer = lookUp(cluster, "x", caller);
     cluster.run(10);
     assert.is(answer()?.leader?.storeId, 1, JSON.stringify(caller));
