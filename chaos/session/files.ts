@@ -10,7 +10,8 @@ import type { Options } from "./options.ts";
 import type { Runner } from "./runner.ts";
 
 /**
- * The path of a file beside a schedule: `chaos-3.json` and `.log` give `chaos-3.log`. With `--out
+ * The path of a file beside a schedule: `chaos-3.json` and `.replay.log` give `chaos-3.replay.log`.
+ * The suffix is never just `.log`, because users send the report to such a file. With `--out
  * /dev/null`, the user has asked for no files.
  */
 export const beside = (schedulePath: string, suffix: string): string =>

@@ -71,7 +71,7 @@ export async function shrink(runner: Runner, finding: Finding, path: string): Pr
   const name = `shrunk to ${faults.length} of ${counted(schedule.faults.length, "fault")}`;
   const shrunk = { ...schedule, faults };
   terminal.say(`${headline(name, smallest)}${runner.explain(smallest)}\n`);
-  keepOutput(runner, beside(path, ".log"), smallest);
+  keepOutput(runner, beside(path, ".output.log"), smallest);
   if (keepSchedule(runner, path, shrunk)) terminal.say(replayAdvice(options, path));
   await repeat(runner, shrunk, options.repeats ?? DEFAULT_REPEATS);
 }

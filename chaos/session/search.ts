@@ -81,7 +81,7 @@ export class Search {
     const details = verbose || wasUnused || isNewFailure ? runner.explain(result) : "";
     runner.terminal.say(headline(name, result) + details + (details && failure ? "\n" : ""));
     const path = schedulePathOf(runner.options, seed);
-    if (failure !== undefined) keepOutput(runner, beside(path, ".log"), result);
+    if (failure !== undefined) keepOutput(runner, beside(path, ".output.log"), result);
     if (wasUnused) throw new RunFailure(noRequestAdvice(result));
     this.#summary.add(seed, result);
     if (failure === undefined) return;

@@ -94,7 +94,8 @@ test("the first failure ends the seeds, and its whole output lies beside its sch
   assert.is(await search(), 1);
   assert.equal(seen.runs, ["seed 1", "seed 2", "without faults"]);
   assert.not.match(seen.said, "first line");
-  assert.match(readFileSync(at("f.log"), "utf8"), /^first line\n/);
+  assert.match(readFileSync(at("f.output.log"), "utf8"), /^first line\n/);
+  assert.not.ok(existsSync(at("f.log")), "a user may have sent the report there");
   assert.ok(existsSync(at("f.json")));
 });
 
@@ -129,7 +130,7 @@ test("--keep-going runs all seeds, saves each failure, and groups them by faults
   assert.equal(seen.runs, ["seed 1", "seed 2", "seed 3", "seed 4", "without faults"]);
   const groups = "  rollback, busy: seeds 2, 4\n  split: seed 1\n";
   assert.ok(seen.said.endsWith(`3 of 4 runs failed, by their faults:\n${groups}`), seen.said);
-  for (const name of ["f-1.json", "f-2.log", "f-4.json", "f-4.log"])
+  for (const name of ["f-1.json", "f-2.output.log", "f-4.json", "f-4.output.log"])
     assert.ok(existsSync(at(name)), name);
 });
 
@@ -184,7 +185,7 @@ test("a replay passes only if a fault has acted", async () => {
   assert.is(await scripted({ "replay 2": [passed("busy")] }).replay(), 0);
   const { replay: failing, at } = scripted({ "replay 3": [failed("busy")] });
   assert.is(await failing(), 1);
-  assert.equal([existsSync(at("f.replay.log")), existsSync(at("f.log"))], [true, false]);
+  assert.equal([existsSync(at("f.replay.log")), existsSync(at("f.output.log"))], [true, false]);
 });
 
 test("a failure after a suspension counts only if it repeats without one", async () => {

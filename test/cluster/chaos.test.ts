@@ -131,7 +131,7 @@ test("a repeated deposit is found, explained, saved, replayed and shrunk", async
   assert.match(said, /FAILED .*: the check exited with status 1\n[^]*the balance is setup\+\+/);
   assert.match(said, /of balance: this commit took effect, and its client got no answer/);
   assert.match(said, "A run without faults passed.\nThe schedule failed in 1 of 1 replay.");
-  const output = readFileSync(join(folder, /chaos-\d+\.log/.exec(said)![0]), "utf8");
+  const output = readFileSync(join(folder, /chaos-\d+\.output\.log/.exec(said)![0]), "utf8");
   assert.match(output, /--- the program ---[^]*--- the check ---[^]*the balance is setup\+\+/);
   const [lost] = loadSchedule(join(folder, /chaos-\d+\.json/.exec(said)![0])).faults;
   save(1, 1, [
