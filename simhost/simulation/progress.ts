@@ -38,7 +38,7 @@ export class Series {
     this.#shownSeconds = now;
     const seconds = Math.round(now - this.#failedSeconds);
     process.stderr.write(
-      `rutile/sim: shrinking a failure: rerun ${this.#reruns}, ${seconds} s after the failure\n`,
+      `rutile/sim: still running: run ${this.#reruns} after a failure, ${seconds} s later\n`,
     );
   }
 }

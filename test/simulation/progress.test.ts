@@ -36,7 +36,8 @@ for (const [name, text] of Object.entries(SHRINKERS)) {
   test(`${name} is never silent for 15 s, and leaves standard output alone`, () => {
     const { stdout, stderr } = runScript(text);
     assert.match(stdout, /^\d+\n$/, stderr);
-    const lines = stderr.match(/^rutile\/sim: shrinking a failure: rerun \d+, \d+ s/gm) ?? [];
+    const lines =
+      stderr.match(/^rutile\/sim: still running: run \d+ after a failure, \d+ s/gm) ?? [];
     assert.ok(lines.length > 0);
     assert.is(lines.length, Math.floor(Number(stdout) / 12), stderr);
   });
