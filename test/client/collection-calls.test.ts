@@ -117,6 +117,49 @@ test("of concurrent pessimistic writes, only the one whose record or entry is lo
     }
   }));
 
+test("a pessimistic write does not wait for the lock of a later one", () =>
+  cluster.run(async (client) => {
+    for (const held of [
+      { id: 2, code: "other" },
+      { id: 9, code: "b" },
+    ]) {
+      const { parcels } = releases();
+      const holder = await client.begin({ pessimistic: true });
+      await parcels.put(holder, [held.id], { code: held.code });
+      const t = await client.begin({ pessimistic: true });
+      const [free, blocked] = [
+        parcels.put(t, [1], { code: "a" }),
+        parcels.put(t, [2], { code: "b" }),
+      ];
+      await free;
+      await holder.rollback();
+      await blocked;
+      await t.commit();
+      assert.equal(await idsOf(parcels.indexes.byCode.scan(client)), [1, 2]);
+    }
+  }));
+
+test("concurrent pessimistic writes lock their records in the order of the calls", () =>
+  cluster.run(async (client, ports) => {
+    for (const between of ["another collection", "another timeout"]) {
+      const { parcels } = releases();
+      const middle = between === "another collection" ? releases().parcels : parcels;
+      const first = await client.begin({ pessimistic: true });
+      const second = await client.begin({ pessimistic: true });
+      await middle.put(first, [2], { code: "b" });
+      const waiting = Promise.all([
+        parcels.put(second, [1], { code: "a" }),
+        middle.put(second, [2], { code: "b" }, middle === parcels ? { timeoutMs: 9000 } : {}),
+        parcels.put(second, [3], { code: "c" }),
+      ]);
+      await ports.clock.sleep(500, undefined);
+      await parcels.put(first, [3], { code: "c" });
+      await first.commit();
+      await waiting;
+      await second.commit();
+    }
+  }));
+
 test("a read that waits for an earlier write ends at its own timeout or signal", () =>
   cluster.run(async (client) => {
     const { parcels } = releases();

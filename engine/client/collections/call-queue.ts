@@ -62,10 +62,10 @@ export class CallQueue<Write> {
     });
   }
 
-  /** The writes that have not started, in their order. */
-  *waitingWrites(): Generator<Write, void> {
+  /** The writes that have not started, in their order. One without a description is undefined. */
+  *waitingWrites(): Generator<Write | undefined, void> {
     for (let call = this.#first; call !== undefined; call = call.next)
-      if (call.write !== undefined) yield call.write;
+      if (!call.isRead) yield call.write;
   }
 
   #add(start: () => void, isRead: boolean, write: Write | undefined): void {

@@ -7,7 +7,6 @@
 import type { Key } from "../../base/bytes.ts";
 import { isAbsent } from "../arguments.ts";
 import type { Pair } from "../bytes.ts";
-import { ClientError } from "../errors.ts";
 import type { ReadOptions } from "../reads/snapshot.ts";
 import type { TransactionParts } from "../txn/internals.ts";
 import type { EntryChange } from "./changes.ts";
@@ -44,29 +43,29 @@ export class ReadAhead {
   /** Fetches for `first`, which runs now, and for some of the writes that follow it. */
   async fetch(
     first: RecordWrite,
-    following: Iterable<RecordWrite>,
+    following: Iterable<RecordWrite | undefined>,
     stored: readonly StoredIndex[],
     options: ReadOptions,
   ): Promise<void> {
     const replaced = this.#replaced;
     const size = this.#sizeFor(first);
-    const batch = this.#batchOf(first, following, stored, size.records);
+    const { batch, later } = this.#batchOf(first, following, stored, size.records);
     if (batch.length === 1) return;
     const fetched = (replaced.fetched ??= new Map());
     for (const write of batch.slice(1)) this.#batches.set(write, fetched);
 
     const keys = batch.map(({ key }) => key);
     const records = keys.filter((_, i) => needsOldRecord(this.#parts, batch[i]!, stored));
-    const reading = replaced.fetch({ locked: keys, read: records }, options);
-    if (await this.#timesOutForOthers(reading, [first.key])) return;
+    const wanted = { own: [first.key], later, read: records };
+    if (!(await replaced.fetch(wanted, options))) return;
     if (records.length > 0) size.observe(records.map((key) => replaced.peek(key)));
 
     const planned = batch.flatMap((write) =>
       this.#expectedChanges(write, stored).map((change) => ({ change, write })),
     );
-    const changes = planned.map(({ change }) => change);
-    const own = planned.filter(({ write }) => write === first).map(({ change }) => change.entry);
-    if (await this.#timesOutForOthers(replaced.fetchEntries(changes, options), own)) return;
+    const changesOf = (isFirst: boolean): EntryChange[] =>
+      planned.filter(({ write }) => (write === first) === isFirst).map(({ change }) => change);
+    if (!(await replaced.fetchEntries(changesOf(true), changesOf(false), options))) return;
 
     // A pessimistic transaction does not lock the owners, so it has no place for them.
     if (this.#parts.options.pessimistic === true) return;
@@ -77,50 +76,45 @@ export class ReadAhead {
     });
     if (owners.length === 0) return;
     const some = owners.slice(0, size.records);
-    await replaced.fetch({ locked: [], read: some }, options);
+    await replaced.fetch({ own: [], later: [], read: some }, options);
     size.observe(some.map((key) => replaced.peek(key)));
   }
 
   /**
-   * Awaits `fetching`. A pessimistic transaction locks the keys `own` of the running write first.
-   * Once it has those, a timeout concerns the lock of a later write, and must fail only that write.
+   * The first write fetches with its own options, which must not prolong the wait of another.
+   * `later` also has the records of other collections between those of the batch. A pessimistic
+   * transaction locks all of them, because a program avoids deadlocks by the order of its calls.
    */
-  async #timesOutForOthers(fetching: Promise<void>, own: readonly Key[]): Promise<boolean> {
-    const { options, locks } = this.#parts;
-    try {
-      await fetching;
-      return false;
-    } catch (error) {
-      const isTimeout = error instanceof ClientError && error.reason === "timeout";
-      if (isTimeout && options.pessimistic === true && own.every((key) => locks.has(key)))
-        return true;
-      throw error;
-    }
-  }
-
-  /** The first write fetches with its own options, which must not prolong the wait of another. */
   #batchOf(
     first: RecordWrite,
-    following: Iterable<RecordWrite>,
+    following: Iterable<RecordWrite | undefined>,
     stored: readonly StoredIndex[],
     maxUnread: number,
-  ): readonly RecordWrite[] {
+  ): { readonly batch: readonly RecordWrite[]; readonly later: readonly Key[] } {
     const isUnread = (write: RecordWrite): boolean =>
       needsOldRecord(this.#parts, write, stored) && !this.#replaced.knows(write.key);
     const waitsForLocks = this.#parts.options.pessimistic === true;
+    const hasSameOptions = ({ options }: RecordWrite): boolean =>
+      options.timeoutMs === first.options.timeoutMs &&
+      (!waitsForLocks || options.signal === first.options.signal);
     const batch = [first];
+    const later: Key[] = [];
     let unread = isUnread(first) ? 1 : 0;
     let seen = 0;
     for (const write of following) {
       if (++seen === MAX_WRITES) break;
-      const { layout, options } = write;
-      if (layout.records.start !== first.layout.records.start || this.#batches.has(write)) continue;
-      if (options.timeoutMs !== first.options.timeoutMs) continue;
-      if (waitsForLocks && options.signal !== first.options.signal) continue;
-      if (isUnread(write) && ++unread > maxUnread) break;
-      batch.push(write);
+      if (write === undefined || !hasSameOptions(write)) {
+        if (waitsForLocks) break;
+        continue;
+      }
+      const isOwn = write.layout.records.start === first.layout.records.start;
+      if (isOwn && !this.#batches.has(write)) {
+        if (isUnread(write) && ++unread > maxUnread) break;
+        batch.push(write);
+      }
+      later.push(write.key);
     }
-    return batch;
+    return { batch, later };
   }
 
   /** An earlier write of the same record can change them. */

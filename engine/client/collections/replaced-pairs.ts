@@ -8,9 +8,11 @@ import { ClientError, type FailureReason } from "../errors.ts";
 import type { StoredPair } from "../reads/internals.ts";
 import type { ReadOptions } from "../reads/snapshot.ts";
 import type { TransactionParts } from "../txn/internals.ts";
+import { tryLock } from "../txn/lock-keys.ts";
 import type { Transaction } from "../txn/transaction.ts";
 import { getPairs } from "../txn/unconverted-reads.ts";
 import { expiryOf } from "../writes/buffer.ts";
+import { MAX_STEP_KEYS } from "../writes/lock-batches.ts";
 import type { EntryChange } from "./changes.ts";
 
 /** What a read of one key has returned. */
@@ -90,36 +92,54 @@ export class ReplacedPairs {
   }
 
   /**
-   * Makes the keys of `read` known with few round trips. A pessimistic transaction first locks the
-   * keys of `locked`, which include them, in their order.
+   * Makes the keys of `read` known with few round trips, and returns whether it could. A
+   * pessimistic transaction first locks `own`, the keys of the running write. It locks `later` only
+   * if they are free, so that no write waits for the lock of a later one.
    */
   async fetch(
-    { locked, read }: Readonly<Record<"locked" | "read", readonly Key[]>>,
+    { own, later, read }: Readonly<Record<"own" | "later" | "read", readonly Key[]>>,
     options: ReadOptions,
-  ): Promise<void> {
+  ): Promise<boolean> {
     const t = this.#t;
     const unknown = (): Key[] => [...new Set(read)].filter((key) => !this.knows(key));
     try {
       if (this.#isPessimistic) {
-        await t.lockKeys(locked.map(keyToBytes), options);
+        await t.lockKeys(own.map(keyToBytes), options);
+        if (!(await this.#lockIfFree([...new Set(later)], options))) return false;
         await Promise.all(unknown().map((key) => t.getForUpdate(keyToBytes(key), options)));
-        return;
+        return true;
       }
       const keys = unknown();
-      if (keys.length < 2) return;
+      if (keys.length < 2) return true;
       const found = await getPairs(t, keys, options);
       for (const key of keys) (this.fetched ??= new Map()).set(key, found.get(key));
+      return true;
     } catch (error) {
       if (!(error instanceof ClientError) || !OF_ONE_KEY.has(error.reason)) throw error;
+      return false;
     }
   }
 
   /** Only the entries of unique indexes are read before they are written. */
-  fetchEntries(changes: readonly EntryChange[], options: ReadOptions): Promise<void> {
-    const read = changes.filter(({ index }) => index.isUnique).map(({ entry }) => entry);
-    return this.fetch({ locked: changes.map(({ entry }) => entry), read }, options);
+  fetchEntries(
+    own: readonly EntryChange[],
+    later: readonly EntryChange[],
+    options: ReadOptions,
+  ): Promise<boolean> {
+    const unique = [...own, ...later].filter(({ index }) => index.isUnique);
+    return this.fetch({ own: keysOf(own), later: keysOf(later), read: keysOf(unique) }, options);
+  }
+
+  async #lockIfFree(keys: readonly Key[], options: ReadOptions): Promise<boolean> {
+    for (let at = 0; at < keys.length; at += MAX_STEP_KEYS) {
+      const step = keys.slice(at, at + MAX_STEP_KEYS);
+      if (!(await tryLock(this.#parts, step, this.#parts.backoff(options), options))) return false;
+    }
+    return true;
   }
 }
+
+const keysOf = (changes: readonly EntryChange[]): Key[] => changes.map(({ entry }) => entry);
 
 const pairOf = (key: Key, value: Uint8Array, { expiresAtMs = 0, commitTs }: Found): StoredPair => ({
   key,

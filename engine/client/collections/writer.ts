@@ -160,7 +160,7 @@ export class Writer {
 
   async #write(
     write: RecordWrite,
-    following: () => Iterable<RecordWrite> | undefined,
+    following: () => Iterable<RecordWrite | undefined> | undefined,
   ): Promise<void> {
     const { type, layout, key, bytes } = write;
     assert(layout.records.start <= key && key < layout.records.end, "a write is of a record");
@@ -169,7 +169,8 @@ export class Writer {
     const fetched = (this.replaced.fetched = this.#readAhead?.take(write));
     const stored = await this.#indexesFor(write, options);
     const others = fetched === undefined ? following() : undefined;
-    if (others !== undefined && (stored.length > 0 || this.#isPessimistic)) {
+    // Locks for later writes would bypass a wrapper.
+    if (others !== undefined && (this.#isPessimistic ? !isWrapped(this.#t) : stored.length > 0)) {
       this.#readAhead ??= new ReadAhead(this.parts, this.replaced);
       await this.#readAhead.fetch(write, others, stored, options);
     }
@@ -182,7 +183,7 @@ export class Writer {
     const next = bytes && { key, value: bytes, expiresAtMs };
     const changes = changesOfWrite(this.parts, write, stored, { old, next });
     if (changes.filter(({ index }) => index.isUnique).length >= MIN_SHARED_READS)
-      await this.replaced.fetchEntries(changes, options);
+      await this.replaced.fetchEntries(changes, [], options);
     const entries: EntryWrite[] = [];
     for (const change of changes)
       entries.push(change.index.isUnique ? await this.#decide(change, key, options) : change);

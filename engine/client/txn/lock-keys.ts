@@ -4,31 +4,41 @@ import type { Backoff } from "../calls/backoff.ts";
 import { withWholeTime } from "../calls/error-texts.ts";
 import type { ReadOptions } from "../reads/snapshot.ts";
 import { lockInSteps } from "../writes/lock-batches.ts";
-import type { TransactionInternals } from "./internals.ts";
+import type { TransactionInternals, TransactionParts } from "./internals.ts";
 
 export async function lockAll(
-  { cluster, writeLocks, reads, checkOpen }: TransactionInternals,
+  parts: TransactionParts,
   keys: readonly Key[],
   lockOne: (key: Key) => Promise<void>,
   backoff: Backoff,
   options: ReadOptions,
 ): Promise<void> {
-  if (writeLocks === undefined) {
+  if (parts.writeLocks === undefined) {
     for (const key of keys) await lockOne(key);
     return;
   }
-  const tryLockAll = async (step: readonly Key[]): Promise<boolean> => {
-    const rest = backoff.limit(options);
-    const isLocked = await cluster.trace("lock", undefined, () =>
-      writeLocks.tryLockAll(step, rest),
-    );
-    if (isLocked) await reads?.checkLocks(backoff, step);
-    checkOpen();
-    return isLocked;
-  };
+  const tryLockAll = (step: readonly Key[]): Promise<boolean> =>
+    tryLock(parts, step, backoff, options);
   await lockInSteps([...new Set(keys)], { lockOne, tryLockAll }).catch((error: unknown) => {
     throw withWholeTime(error, backoff.elapsedMs);
   });
+}
+
+/**
+ * Locks all `keys` without waiting, or none and returns false. The transaction must be pessimistic,
+ * and hold a lock already.
+ */
+export async function tryLock(
+  { cluster, writeLocks, reads, checkOpen }: TransactionParts,
+  keys: readonly Key[],
+  backoff: Backoff,
+  options: ReadOptions,
+): Promise<boolean> {
+  const rest = backoff.limit(options);
+  const isLocked = await cluster.trace("lock", undefined, () => writeLocks!.tryLockAll(keys, rest));
+  if (isLocked) await reads?.checkLocks(backoff, keys);
+  checkOpen();
+  return isLocked;
 }
 
 export function isKnownToExist({ buffer, locks }: TransactionInternals, key: Key): boolean {

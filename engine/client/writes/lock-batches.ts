@@ -8,7 +8,7 @@ import type { Key } from "../../base/bytes.ts";
 /** Fewer keys are locked one by one, which also returns their values. */
 export const MIN_STEP_KEYS = 4;
 /** This fills the batches that one operation sends at once. */
-const MAX_STEP_KEYS = 8192;
+export const MAX_STEP_KEYS = 8192;
 
 export interface LockSteps {
   /** Locks the key, and waits for other transactions if necessary. */
