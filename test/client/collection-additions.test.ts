@@ -124,7 +124,7 @@ test("an `of` that works without the key keeps its entries of release 0.12.0, wi
       [(_, key) => key, ["the key"], false],
     ];
     const warnings: string[] = [];
-    const { emitWarning } = process;
+    const emitWarning = process.emitWarning.bind(process);
     process.emitWarning = (message) => void warnings.push(String(message));
     try {
       for (const [i, [of, elements, warns]] of cases.entries()) {
@@ -162,7 +162,7 @@ test("the types of release 0.12.0 still accept an `of` without the key, and a ca
     assert.is(await words.indexes.plain.count(client, { prefix: plain.of("a")! }), 1);
     assert.is(await words.indexes.upper.count(client, { prefix: ["A"] }), 1);
     // A page has no use for `pageSize`.
-    assert.is((await words.indexes.plain.page(client, { pageSize: 0 } as {})).entries.length, 1);
+    assert.is((await words.indexes.plain.page(client, { pageSize: 0 })).entries.length, 1);
   }));
 
 test("the definition marks the indexes that release 0.12.0 cannot maintain", () =>

@@ -38,6 +38,7 @@ export interface KeyedIndexOptions<Types extends KeyTypes, Value, Key = any> {
  */
 interface WithoutKey<Value, Result> {
   (value: Value): Result;
+  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- It must be generic.
   <Same extends Value>(value: Same): Result;
 }
 
