@@ -139,6 +139,28 @@ test("a pessimistic write does not wait for the lock of a later one", () =>
     }
   }));
 
+test("a pessimistic write that waits for a unique entry holds no later record", () =>
+  cluster.run(async (client, ports) => {
+    // The other transaction holds the entry that the first write claims, or the one that it frees.
+    for (const code of ["new", "old"]) {
+      const { parcels } = releases();
+      await parcels.put(client, [1], { code: "old" });
+      const first = await client.begin({ pessimistic: true });
+      const second = await client.begin({ pessimistic: true });
+      await parcels.put(first, [0], { code }).catch((error) => assert.is(error.reason, "exists"));
+      const waiting = Promise.all([
+        parcels.put(second, [1], { code: "new" }),
+        parcels.put(second, [2], { code: "b" }),
+      ]);
+      await ports.clock.sleep(500, undefined);
+      await parcels.put(first, [2], { code: "c" });
+      await first.rollback();
+      await waiting;
+      await second.commit();
+      assert.equal(await parcels.indexes.byCode.check(client), EXACT);
+    }
+  }));
+
 test("concurrent pessimistic writes lock their records in the order of the calls", () =>
   cluster.run(async (client, ports) => {
     for (const between of ["another collection", "another timeout"]) {
@@ -161,7 +183,7 @@ test("concurrent pessimistic writes lock their records in the order of the calls
   }));
 
 test("a read that waits for an earlier write ends at its own timeout or signal", () =>
-  cluster.run(async (client) => {
+  cluster.run(async (client, ports) => {
     const { parcels } = releases();
     const holder = await client.begin({ pessimistic: true });
     await parcels.put(holder, [1], { code: "held" });
@@ -175,8 +197,14 @@ test("a read that waits for an earlier write ends at its own timeout or signal",
     ];
     const patient = reads({ timeoutMs: 60_000 });
     await Promise.all(
-      reads({ timeoutMs: 50 }).map((read) => failure(read, "timeout", /an earlier write/)),
+      [
+        parcels.get(t, [1], { timeoutMs: 50 }),
+        parcels.batchGet(t, [[0], [1]], { timeoutMs: 50 }),
+      ].map((read) => failure(read, "timeout", /an earlier write/)),
     );
+    assert.not.ok(await parcels.has(t, [2]), "a read of another key does not wait");
+    const ofRange = parcels.count(t, { timeoutMs: 200 });
+    await ports.clock.sleep(500, undefined);
     const controller = new AbortController();
     const cancelled = reads({ signal: controller.signal });
     controller.abort();
@@ -184,6 +212,7 @@ test("a read that waits for an earlier write ends at its own timeout or signal",
     await failure(parcels.get(t, [1], { signal: 1 } as never), "misuse", /signal/);
     await holder.rollback();
     await put;
+    assert.is(await ofRange, 1);
     assert.equal((await Promise.all(patient)).slice(1, 3), [1, [1]]);
     await t.commit();
   }));
@@ -200,11 +229,12 @@ test("concurrent writes of a transaction and `clear` share their round trips", a
         client.transaction((t) => Promise.all(ids.map((id) => write(t, id))), { pessimistic });
       const steps = {
         new: each((t, id) => parcels.put(t, [id], { code: `a${id}`, depot: "x" })),
+        // A pessimistic transaction shares only among consecutive writes to one collection.
         replaced: each((t, id) =>
           Promise.all([
             parcels.put(t, [id], { code: `b${id}`, depot: "y" }),
-            plain.put(t, [id], { code: "" }),
-            parcels.get(t, [id]),
+            pessimistic || plain.put(t, [id], { code: "" }),
+            pessimistic || parcels.get(t, [id]),
           ]),
         ),
         clear: () => parcels.clear(client, { pessimistic }),

@@ -58,6 +58,18 @@ test("all reads go through a wrapper that converts values, also in a loop that w
     }
   }));
 
+test("writes call only those methods of a wrapper that they called in release 0.12.0", () =>
+  cluster.run(async (client) => {
+    const { parcels } = releases();
+    for (const id of [1, 2]) await parcels.put(client, [id], { code: `c${id}` });
+    const calls: string[] = [];
+    await client.transaction((t) => {
+      const wrapper = wrapped(t, calls);
+      return Promise.all([1, 2].map((id) => parcels.put(wrapper, [id], { code: `d${id}` })));
+    });
+    assert.equal([...new Set(calls)].toSorted(), ["delete", "getWithCommitTs", "put"]);
+  }));
+
 test("each method of a wrapper may read the collection while it serves a write", () =>
   cluster.run(async (_, ports) => {
     const client = cluster.clientOf({ ...ports, observer });

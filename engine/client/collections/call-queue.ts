@@ -12,9 +12,12 @@ interface Waiting<Write> {
   next: Waiting<Write> | undefined;
 }
 
-/** A collection is named by its prefix. `Write` describes a write to those that run before it. */
+/**
+ * Each call has names for what it touches, and a read waits only if it shares one with a write.
+ * `Write` describes a write to those that run before it.
+ */
 export class CallQueue<Write> {
-  /** For each collection, the number of its writes that run or wait. It has no zeros. */
+  /** For each name, the number of its writes that run or wait. It has no zeros. */
   readonly #writes = new Map<Key, number>();
   #first: Waiting<Write> | undefined;
   #last: Waiting<Write> | undefined;
@@ -29,25 +32,23 @@ export class CallQueue<Write> {
   }
 
   /** Runs `work` alone, after all earlier writes have ended. */
-  write<T>(collection: Key, write: Write | undefined, work: () => Promise<T>): Promise<T> {
-    this.#writes.set(collection, (this.#writes.get(collection) ?? 0) + 1);
-    if (!this.#isRunning) return this.#run(collection, work);
-    return new Promise((resolve) =>
-      this.#add(() => resolve(this.#run(collection, work)), false, write),
-    );
+  write<T>(names: readonly Key[], write: Write | undefined, work: () => Promise<T>): Promise<T> {
+    for (const name of names) this.#writes.set(name, (this.#writes.get(name) ?? 0) + 1);
+    if (!this.#isRunning) return this.#run(names, work);
+    return new Promise((resolve) => this.#add(() => resolve(this.#run(names, work)), false, write));
   }
 
   /**
-   * Calls `start` after the earlier writes to the collection, and before the later ones. The read
-   * must look at the transaction's buffer before it first waits. If the result of `budgetOf` ends
-   * before its turn, the read fails and never starts.
+   * Calls `start` after the earlier writes with one of its names, and before the later ones. The
+   * read must look at the transaction's buffer before it first waits. If the result of `budgetOf`
+   * ends before its turn, the read fails and never starts.
    */
   read<T>(
-    collection: Key,
+    names: readonly Key[],
     start: () => Promise<T>,
     budgetOf: () => Budget | undefined,
   ): Promise<T> {
-    if (!this.#writes.has(collection)) return start();
+    if (!names.some((name) => this.#writes.has(name))) return start();
     const budget = budgetOf();
     budget?.noteFailure("an earlier write of the transaction has not ended");
     return new Promise((resolve) => {
@@ -62,10 +63,9 @@ export class CallQueue<Write> {
     });
   }
 
-  /** The writes that have not started, in their order. One without a description is undefined. */
-  *waitingWrites(): Generator<Write | undefined, void> {
-    for (let call = this.#first; call !== undefined; call = call.next)
-      if (!call.isRead) yield call.write;
+  /** The calls that have not started, in their order. One without a `Write` is undefined. */
+  *waitingCalls(): Generator<Write | undefined, void> {
+    for (let call = this.#first; call !== undefined; call = call.next) yield call.write;
   }
 
   #add(start: () => void, isRead: boolean, write: Write | undefined): void {
@@ -76,14 +76,16 @@ export class CallQueue<Write> {
     this.#last = call;
   }
 
-  async #run<T>(collection: Key, work: () => Promise<T>): Promise<T> {
+  async #run<T>(names: readonly Key[], work: () => Promise<T>): Promise<T> {
     this.#isRunning = true;
     try {
       return await work();
     } finally {
-      const left = this.#writes.get(collection)! - 1;
-      if (left === 0) this.#writes.delete(collection);
-      else this.#writes.set(collection, left);
+      for (const name of names) {
+        const left = this.#writes.get(name)! - 1;
+        if (left === 0) this.#writes.delete(name);
+        else this.#writes.set(name, left);
+      }
       this.#startNext();
     }
   }

@@ -13,15 +13,15 @@ import { encodeRecord } from "./changes.ts";
 import type { Layout } from "./layout.ts";
 import type { RecordWrite } from "./record-write.ts";
 import type { Found } from "./replaced-pairs.ts";
-import { existingWriter, findWriter, writerOf } from "./writer.ts";
+import { existingWriter, findWriter, type RecordRead, writerOf } from "./writer.ts";
 
 type Target = Transaction | TxnClient;
 type WriteOptions = RetryOptions & PutOptions;
 
 /** How the reads of records take part in a transaction. */
 export interface ReadObserver {
-  /** Calls `read` in the order of the transaction's calls (`CallQueue.read`). */
-  inTurn<T>(options: ReadOptions, read: () => Promise<T>): Promise<T>;
+  /** Calls `start` in the order of the transaction's calls (`CallQueue.read`). */
+  inTurn<T>(read: RecordRead, start: () => Promise<T>): Promise<T>;
   /** Gets the result for each key, so that a later write need not read the record again. */
   remember(key: Key, found: Found | undefined): void;
 }
@@ -88,7 +88,7 @@ export function observerOf(
   const writer = remembers ? findWriter(from) : existingWriter(from);
   if (writer === undefined) return undefined;
   return {
-    inTurn: (options, read) => writer.read(layout, options, read),
+    inTurn: (read, start) => writer.read(layout, read, start),
     remember: (key, found) => writer.replaced.remember(key, found),
   };
 }
@@ -102,7 +102,7 @@ export async function readRecord(
 ): Promise<Versioned | undefined> {
   const observer = observerOf(from, layout, true);
   const read = (): Promise<Versioned | undefined> => from.getWithCommitTs(keyToBytes(key), options);
-  const found = await (observer?.inTurn(options, read) ?? read());
+  const found = await (observer?.inTurn({ keys: [key], options }, read) ?? read());
   observer?.remember(key, found);
   return found;
 }
@@ -127,7 +127,7 @@ export function countRecords(
     }
     return count;
   };
-  return observerOf(from, layout, false)?.inTurn(options, read) ?? read();
+  return observerOf(from, layout, false)?.inTurn({ options }, read) ?? read();
 }
 
 function write(to: Target, given: RecordWrite & { readonly options: WriteOptions }): Promise<void> {

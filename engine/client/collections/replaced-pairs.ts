@@ -12,8 +12,7 @@ import { tryLock } from "../txn/lock-keys.ts";
 import type { Transaction } from "../txn/transaction.ts";
 import { getPairs } from "../txn/unconverted-reads.ts";
 import { expiryOf } from "../writes/buffer.ts";
-import { MAX_STEP_KEYS } from "../writes/lock-batches.ts";
-import type { EntryChange } from "./changes.ts";
+import { newestSnapshot } from "./relied-definitions.ts";
 
 /** What a read of one key has returned. */
 export type Found = Pick<StoredPair, "value" | "commitTs"> & { readonly expiresAtMs?: number };
@@ -91,55 +90,56 @@ export class ReplacedPairs {
     return this.peek(key);
   }
 
-  /**
-   * Makes the keys of `read` known with few round trips, and returns whether it could. A
-   * pessimistic transaction first locks `own`, the keys of the running write. It locks `later` only
-   * if they are free, so that no write waits for the lock of a later one.
-   */
-  async fetch(
-    { own, later, read }: Readonly<Record<"own" | "later" | "read", readonly Key[]>>,
-    options: ReadOptions,
-  ): Promise<boolean> {
+  /** Makes `keys` known with few round trips. A pessimistic transaction must have locked them. */
+  async fetch(keys: readonly Key[], options: ReadOptions): Promise<void> {
     const t = this.#t;
-    const unknown = (): Key[] => [...new Set(read)].filter((key) => !this.knows(key));
+    const unknown = [...new Set(keys)].filter((key) => !this.knows(key));
     try {
-      if (this.#isPessimistic) {
-        await t.lockKeys(own.map(keyToBytes), options);
-        if (!(await this.#lockIfFree([...new Set(later)], options))) return false;
-        await Promise.all(unknown().map((key) => t.getForUpdate(keyToBytes(key), options)));
-        return true;
+      if (this.#isPessimistic)
+        await Promise.all(unknown.map((key) => t.getForUpdate(keyToBytes(key), options)));
+      else if (unknown.length > 1) {
+        const found = await getPairs(t, unknown, options);
+        for (const key of unknown) (this.fetched ??= new Map()).set(key, found.get(key));
       }
-      const keys = unknown();
-      if (keys.length < 2) return true;
-      const found = await getPairs(t, keys, options);
-      for (const key of keys) (this.fetched ??= new Map()).set(key, found.get(key));
-      return true;
     } catch (error) {
-      if (!(error instanceof ClientError) || !OF_ONE_KEY.has(error.reason)) throw error;
+      if (!concernsOneKey(error)) throw error;
+    }
+  }
+
+  /** The pairs that writes of `keys` will replace, unless they change before they are locked. */
+  async readUnlocked(keys: readonly Key[], options: ReadOptions): Promise<Fetched> {
+    const pairs: Fetched = new Map(keys.map((key) => [key, this.peek(key)]));
+    const unknown = [...pairs.keys()].filter((key) => !this.knows(key));
+    try {
+      const found = await newestSnapshot(this.#parts).getKeys(
+        this.#parts.backoff(options),
+        unknown,
+      );
+      for (const [key, pair] of found) pairs.set(key, pair);
+    } catch (error) {
+      if (!concernsOneKey(error)) throw error;
+    }
+    return pairs;
+  }
+
+  /** Locks keys of the running write, in their order. */
+  lock(keys: readonly Key[], options: ReadOptions): Promise<void> {
+    return this.#t.lockKeys(keys.map(keyToBytes), options);
+  }
+
+  /** Returns whether it has locked `keys` without waiting. The transaction must hold a lock. */
+  async lockIfFree(keys: readonly Key[], options: ReadOptions): Promise<boolean> {
+    try {
+      return await tryLock(this.#parts, [...new Set(keys)], this.#parts.backoff(options), options);
+    } catch (error) {
+      if (!concernsOneKey(error)) throw error;
       return false;
     }
   }
-
-  /** Only the entries of unique indexes are read before they are written. */
-  fetchEntries(
-    own: readonly EntryChange[],
-    later: readonly EntryChange[],
-    options: ReadOptions,
-  ): Promise<boolean> {
-    const unique = [...own, ...later].filter(({ index }) => index.isUnique);
-    return this.fetch({ own: keysOf(own), later: keysOf(later), read: keysOf(unique) }, options);
-  }
-
-  async #lockIfFree(keys: readonly Key[], options: ReadOptions): Promise<boolean> {
-    for (let at = 0; at < keys.length; at += MAX_STEP_KEYS) {
-      const step = keys.slice(at, at + MAX_STEP_KEYS);
-      if (!(await tryLock(this.#parts, step, this.#parts.backoff(options), options))) return false;
-    }
-    return true;
-  }
 }
 
-const keysOf = (changes: readonly EntryChange[]): Key[] => changes.map(({ entry }) => entry);
+const concernsOneKey = (error: unknown): boolean =>
+  error instanceof ClientError && OF_ONE_KEY.has(error.reason);
 
 const pairOf = (key: Key, value: Uint8Array, { expiresAtMs = 0, commitTs }: Found): StoredPair => ({
   key,

@@ -51,7 +51,7 @@ export async function viewOf(
   }
   const writer = writerOf(reader);
   const { cluster, buffer, backoff, startTs } = writer.parts;
-  const own = await writer.inTurn(index.collection, options, () =>
+  const own = await writer.inTurn(index.collection, { options }, () =>
     Promise.resolve({ writer, writes: buffer.copy() }),
   );
   const timestamp = isFixed(writer) ? startTs : await cluster.placement.timestamp(backoff(options));

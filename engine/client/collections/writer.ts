@@ -23,7 +23,7 @@ import { isAbsent, misuse } from "../arguments.ts";
 import type { Pair } from "../bytes.ts";
 import { Budget } from "../calls/budget.ts";
 import { ClientError } from "../errors.ts";
-import { CALL_RULES, PUT_RULES } from "../options.ts";
+import { CALL_RULES, isRecord, PUT_RULES } from "../options.ts";
 import type { ReadOptions } from "../reads/snapshot.ts";
 import { commonExpiry } from "../txn/expiry.ts";
 import { expiringAt } from "../txn/internal-options.ts";
@@ -38,7 +38,7 @@ import { mayBeDeleted, predates } from "./definition.ts";
 import { callBuild, duplicateError } from "./errors.ts";
 import type { IndexLayout, Layout } from "./layout.ts";
 import { checkMigration } from "./migration-check.ts";
-import { ReadAhead } from "./read-ahead.ts";
+import { ReadAhead, uniqueEntriesOf } from "./read-ahead.ts";
 import { changesOfWrite, needsOldRecord, type RecordWrite } from "./record-write.ts";
 import { newestSnapshot, ReliedDefinitions } from "./relied-definitions.ts";
 import { ReplacedPairs } from "./replaced-pairs.ts";
@@ -46,6 +46,12 @@ import { mismatchOf, type StoredIndex, storedOf } from "./stored-index.ts";
 
 /** A lock stands for the deletion of an entry that must stay, and conflicts as that would. */
 type EntryWrite = Omit<EntryChange, "type"> & { readonly type: EntryChange["type"] | "lock" };
+
+/** A read of the records `keys`, or without them of a range or an index. */
+export interface RecordRead {
+  readonly keys?: readonly Key[];
+  readonly options: ReadOptions;
+}
 
 /** From this number on, a write fetches its unique entries together. */
 const MIN_SHARED_READS = 2;
@@ -78,6 +84,10 @@ export class Writer {
   readonly parts: TransactionParts;
   readonly definitions: ReliedDefinitions;
   readonly replaced: ReplacedPairs;
+  /**
+   * A write has the name of its collection, `records.start`, and that of its record. For a `clear`,
+   * `records.end` stands for any record.
+   */
   readonly queue: CallQueue<RecordWrite> = new CallQueue();
   /** The writes go through its public methods, so that a program's wrapper sees them. */
   readonly #t: Transaction;
@@ -104,7 +114,7 @@ export class Writer {
     this.parts.cluster.options.check(write.options, PUT_RULES);
     return this.alone(write.layout, write, () =>
       this.#write(write, () =>
-        this.queue.hasWaitingCalls ? this.queue.waitingWrites() : undefined,
+        this.queue.hasWaitingCalls ? this.queue.waitingCalls() : undefined,
       ),
     );
   }
@@ -113,30 +123,40 @@ export class Writer {
   alone<T>(layout: Layout, write: RecordWrite | undefined, work: () => Promise<T>): Promise<T> {
     const bodies = isWrapped(this.#t) ? this.parts.cluster.ports.observer?.bodies : undefined;
     const tracked = bodies && (() => bodies.run((this.#wrappedWrite = {}), work));
-    return this.queue.write(layout.records.start, write, tracked ?? work);
+    const { start, end } = layout.records;
+    return this.queue.write([start, write?.key ?? end], write, tracked ?? work);
   }
 
   /**
    * Starts a read of records in its turn. If a wrapper makes the read while it handles a write, the
    * read starts at once, because the two would otherwise wait for each other.
    */
-  read<T>(layout: Layout, options: ReadOptions, start: () => Promise<T>): Promise<T> {
+  read<T>(layout: Layout, read: RecordRead, start: () => Promise<T>): Promise<T> {
     const write = this.#wrappedWrite;
     if (write && this.parts.cluster.ports.observer?.bodies?.isInside(write)) return start();
-    return this.inTurn(layout, options, start);
+    return this.inTurn(layout, read, start);
+  }
+
+  /** Calls `start` after the earlier writes that can change its result. */
+  inTurn<T>(layout: Layout, read: RecordRead, start: () => Promise<T>): Promise<T> {
+    if (!this.queue.hasWrites) return start();
+    const { records } = layout;
+    const names = read.keys === undefined ? [records.start] : [records.end, ...read.keys];
+    return this.queue.read(names, start, () => this.#budgetOfWait(read));
   }
 
   /**
-   * Calls `start` after the earlier writes. The wait has no default timeout, as they have theirs.
+   * The writes have their own timeouts. That of the read applies only if it has keys, because a
+   * read of a range also waits for writes outside that range.
    */
-  inTurn<T>(layout: Layout, options: ReadOptions, start: () => Promise<T>): Promise<T> {
+  #budgetOfWait({ keys, options }: RecordRead): Budget | undefined {
     const { cluster } = this.parts;
-    return this.queue.read(layout.records.start, start, () => {
-      const { timeoutMs, signal } = stepOptions(options);
-      if (isAbsent(timeoutMs) && isAbsent(signal)) return undefined;
-      cluster.options.check({ timeoutMs, signal }, CALL_RULES);
-      return new Budget(cluster.ports, timeoutMs ?? Infinity, signal);
-    });
+    // The read reports other options as an error in its turn.
+    const { timeoutMs, signal } = isRecord(options) ? stepOptions(options) : ({} as ReadOptions);
+    cluster.options.check({ timeoutMs, signal }, CALL_RULES);
+    const ms = keys === undefined ? undefined : timeoutMs;
+    if (isAbsent(ms) && isAbsent(signal)) return undefined;
+    return new Budget(cluster.ports, ms ?? Infinity, signal);
   }
 
   /** Deletes records that the transaction has just read. The caller must have its turn. */
@@ -168,9 +188,10 @@ export class Writer {
     const options = stepOptions(write.options);
     const fetched = (this.replaced.fetched = this.#readAhead?.take(write));
     const stored = await this.#indexesFor(write, options);
-    const others = fetched === undefined ? following() : undefined;
-    // Locks for later writes would bypass a wrapper.
-    if (others !== undefined && (this.#isPessimistic ? !isWrapped(this.#t) : stored.length > 0)) {
+    // A wrapper may convert values in just those methods that a single write calls.
+    const sharesReads = !isWrapped(this.#t);
+    const others = sharesReads && fetched === undefined ? following() : undefined;
+    if (others !== undefined && (stored.length > 0 || this.#isPessimistic)) {
       this.#readAhead ??= new ReadAhead(this.parts, this.replaced);
       await this.#readAhead.fetch(write, others, stored, options);
     }
@@ -182,8 +203,11 @@ export class Writer {
     const expiresAtMs = expires ? await commonExpiry(cluster.placement, backoff(options), ms!) : 0;
     const next = bytes && { key, value: bytes, expiresAtMs };
     const changes = changesOfWrite(this.parts, write, stored, { old, next });
-    if (changes.filter(({ index }) => index.isUnique).length >= MIN_SHARED_READS)
-      await this.replaced.fetchEntries(changes, [], options);
+    const unique = uniqueEntriesOf(changes);
+    if (sharesReads && unique.length >= MIN_SHARED_READS) {
+      if (this.#isPessimistic) await this.replaced.lock(unique, options);
+      await this.replaced.fetch(unique, options);
+    }
     const entries: EntryWrite[] = [];
     for (const change of changes)
       entries.push(change.index.isUnique ? await this.#decide(change, key, options) : change);

@@ -18,7 +18,7 @@ export class IndexElements {
     this.#name = name;
     this.#types = types;
     this.#format = new TupleFormat([], types);
-    this.#select = select;
+    this.#select = select.bind(undefined);
     this.#warnings = warnings;
   }
 
@@ -35,8 +35,8 @@ export class IndexElements {
     const withoutKey = unlessThrows(() => this.of(value));
     if (withoutKey === undefined) return this.#packOne(this.#select(value, key));
     const result = unlessThrows(() => this.#select(value, key));
-    if (result === key && withoutKey.length === 0) return this.#packOne(key);
     const withKey = unlessThrows(() => this.#packOne(result));
+    if (result === key && withoutKey.length === 0 && withKey !== undefined) return withKey;
     if (withKey?.[0] !== withoutKey[0])
       this.#warnings.warnOnce(
         `ignores the record's key in index ${this.#name}, because its \`of\` also has a result without it: ` +

@@ -4,6 +4,7 @@ import { isAbsent, listOf, misuse } from "../../../engine/client/arguments.ts";
 import { withExpiry } from "../../../engine/client/bytes.ts";
 import { keyMisuse } from "../../../engine/client/collections/errors.ts";
 import type { ReadObserver } from "../../../engine/client/collections/records.ts";
+import type { RecordRead } from "../../../engine/client/collections/writer.ts";
 import { interruptible } from "../../../engine/client/feed/interruptible.ts";
 import type { WatchEvent } from "../../../engine/client/feed/watch.ts";
 import { SCAN_RULES, WATCH_RULES } from "../../../engine/client/options.ts";
@@ -80,7 +81,9 @@ export class SubspaceReads<Key, Value> {
     const reader = checked(from, "getWithCommitTs");
     const packed = this.pack(key);
     const observer = this.#observerOf?.(reader, true);
-    const found = await inTurn(observer, options, () => reader.getWithCommitTs(packed, options));
+    const found = await inTurnOf(observer, packed, options, () =>
+      reader.getWithCommitTs(packed, options),
+    );
     observer?.remember(keyFromBytes(packed), found);
     return found && { ...found, value: this.#values.decode(packed, found.value) };
   }
@@ -94,7 +97,9 @@ export class SubspaceReads<Key, Value> {
     const reader = checked(from, "get");
     const packed = this.pack(key);
     const observer = this.#observerOf?.(reader, false);
-    return (await inTurn(observer, options, () => reader.get(packed, options))) !== undefined;
+    return (
+      (await inTurnOf(observer, packed, options, () => reader.get(packed, options))) !== undefined
+    );
   }
 
   /** Locks the key and returns its newest value. Only in a pessimistic transaction. */
@@ -108,7 +113,7 @@ export class SubspaceReads<Key, Value> {
     const observer = this.#observerOf?.(reader, false);
     return this.#decodeIfAny(
       packed,
-      await inTurn(observer, options, () => reader.getForUpdate(packed, options)),
+      await inTurnOf(observer, packed, options, () => reader.getForUpdate(packed, options)),
     );
   }
 
@@ -122,7 +127,7 @@ export class SubspaceReads<Key, Value> {
     const packed = listOf("keys", keys).map((key) => this.#format.packKey(key));
     const observer = this.#observerOf?.(reader, true);
     const needCommitTs = observer !== undefined;
-    const found = await inTurn(observer, options, () =>
+    const found = await inTurn(observer, { keys: packed, options }, () =>
       getPairs(reader, packed, options, needCommitTs),
     );
     if (observer) for (const key of packed) observer.remember(key, found.get(key));
@@ -155,7 +160,7 @@ export class SubspaceReads<Key, Value> {
       }
       return;
     }
-    const first = inTurn(observer, options, async () => await pages.next());
+    const first = inTurn(observer, { options }, async () => await pages.next());
     for (let page = await first; page !== undefined; page = await pages.next()) {
       for (const pair of page) {
         pages.observeUpTo(pair.key);
@@ -241,9 +246,18 @@ type ObserverOf = (reader: object, remembers: boolean) => ReadObserver | undefin
 
 const inTurn = <T>(
   observer: ReadObserver | undefined,
+  read: RecordRead,
+  start: () => Promise<T>,
+): Promise<T> => (observer === undefined ? start() : observer.inTurn(read, start));
+
+/** For a read of one key. */
+const inTurnOf = <T>(
+  observer: ReadObserver | undefined,
+  key: Uint8Array,
   options: ReadOptions,
-  read: () => Promise<T>,
-): Promise<T> => (observer === undefined ? read() : observer.inTurn(options, read));
+  start: () => Promise<T>,
+): Promise<T> =>
+  observer === undefined ? start() : observer.inTurn({ keys: [keyFromBytes(key)], options }, start);
 
 /** A scan sees the writes that its transaction has made when it is asked for its first pair. */
 function begunInTurn<T>(
@@ -257,7 +271,7 @@ function begunInTurn<T>(
     next() {
       if (hasBegun) return pairs.next();
       hasBegun = true;
-      return observer.inTurn(options, () => pairs.next());
+      return observer.inTurn({ options }, () => pairs.next());
     },
     return: async () => (await pairs.return?.()) ?? { done: true, value: undefined },
   };
