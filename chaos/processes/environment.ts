@@ -1,5 +1,8 @@
 /** The variables that the user's commands get in addition to those of `rutile chaos`. */
 import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { homedir } from "node:os";
+import { join } from "node:path";
 
 export type Variables = Readonly<Record<string, string>>;
 
@@ -23,5 +26,25 @@ function usersGoFlags(): string {
   // The question must not make Go download the toolchain that a module names.
   const env = { ...process.env, GOTOOLCHAIN: "local" };
   const answer = spawnSync("go", ["env", "GOFLAGS"], { env, encoding: "utf8", timeout: 10_000 });
-  return answer.status === 0 ? answer.stdout.trim() : "";
+  return answer.status === 0 ? answer.stdout.trim() : storedGoFlags();
+}
+
+/** For a program that runs a `go` which is not on this process's PATH. */
+function storedGoFlags(): string {
+  const { GOENV = "" } = process.env;
+  if (GOENV === "off") return "";
+  try {
+    const text = readFileSync(GOENV || join(configDirectory(), "go", "env"), "utf8");
+    return [...text.matchAll(/^GOFLAGS=(.*)$/gm)].at(-1)?.[1] ?? "";
+  } catch {
+    // Go also ignores a file that it cannot read.
+    return "";
+  }
+}
+
+/** The result of Go's `os.UserConfigDir`. */
+function configDirectory(): string {
+  if (process.platform === "win32") return process.env["AppData"] ?? "";
+  if (process.platform === "darwin") return join(homedir(), "Library", "Application Support");
+  return process.env["XDG_CONFIG_HOME"] || join(homedir(), ".config");
 }

@@ -65,6 +65,20 @@ test("Go's test cache is off, and the user's flags and variables are kept", () =
   }
 });
 
+test("the flags of `go env -w` are kept although `go` is not on the PATH", () => {
+  const file = join(newFolder(), "env");
+  writeFileSync(file, "GOPROXY=off\nGOFLAGS=-tags=a -race\n");
+  const { env } = process;
+  process.env = { PATH: newFolder(), GOENV: file };
+  try {
+    assert.is(variablesOf([])["GOFLAGS"], "-count=1 -tags=a -race");
+    process.env["GOENV"] = `${file}-missing`;
+    assert.is(variablesOf([])["GOFLAGS"], "-count=1");
+  } finally {
+    process.env = env;
+  }
+});
+
 test("an output over 64 MiB keeps its start and its end, and says that a part is missing", () => {
   const output = new OutputFile(newFolder());
   for (const part of ["start", Buffer.alloc(64 << 20, "."), "end"]) {
