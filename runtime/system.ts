@@ -5,7 +5,8 @@
  */
 import type { ChildProcess } from "node:child_process";
 import { constants } from "node:fs";
-import { sep } from "node:path";
+import { homedir } from "node:os";
+import { join, sep } from "node:path";
 
 const IS_LINUX = process.platform === "linux";
 const IS_MACOS = process.platform === "darwin";
@@ -99,3 +100,10 @@ export function exportCommand(
 /** Whether Finder or Explorer may have left this file in a folder that is otherwise empty. */
 export const isFileBrowserEntry = (name: string): boolean =>
   [".DS_Store", "desktop.ini", "Thumbs.db"].includes(name);
+
+/** Where programs keep a user's settings, as Go's `os.UserConfigDir` finds it. */
+export function userConfigDirectory(): string {
+  if (IS_WINDOWS) return process.env["AppData"] ?? "";
+  if (IS_MACOS) return join(homedir(), "Library", "Application Support");
+  return process.env["XDG_CONFIG_HOME"] || join(homedir(), ".config");
+}

@@ -1,8 +1,8 @@
 /** The variables that the user's commands get in addition to those of `rutile chaos`. */
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { homedir } from "node:os";
 import { join } from "node:path";
+import { userConfigDirectory } from "../../runtime/system.ts";
 
 export type Variables = Readonly<Record<string, string>>;
 
@@ -34,17 +34,10 @@ function storedGoFlags(): string {
   const { GOENV = "" } = process.env;
   if (GOENV === "off") return "";
   try {
-    const text = readFileSync(GOENV || join(configDirectory(), "go", "env"), "utf8");
+    const text = readFileSync(GOENV || join(userConfigDirectory(), "go", "env"), "utf8");
     return [...text.matchAll(/^GOFLAGS=(.*)$/gm)].at(-1)?.[1] ?? "";
   } catch {
     // Go also ignores a file that it cannot read.
     return "";
   }
-}
-
-/** The result of Go's `os.UserConfigDir`. */
-function configDirectory(): string {
-  if (process.platform === "win32") return process.env["AppData"] ?? "";
-  if (process.platform === "darwin") return join(homedir(), "Library", "Application Support");
-  return process.env["XDG_CONFIG_HOME"] || join(homedir(), ".config");
 }
