@@ -92,8 +92,8 @@ export const APPLICATION_BUGS: readonly PlantedBug[] = [
     "own-writes-by-page",
     "later pages of a scan show the writes of its loop",
     "client/txn/transaction",
-    "writes ??= this.#buffer.copy();",
-    "writes = this.#buffer.copy();",
+    "writes ??= viewIn(options)?.writes ?? this.#buffer.copy();",
+    "writes = viewIn(options)?.writes ?? this.#buffer.copy();",
   ),
   bugsOf("docs/build/client.md", "rare-sequences")(
     "outcome-ignored",
