@@ -117,6 +117,7 @@ test("an `of` that works without the key keeps its entries of release 0.12.0, wi
       [(words, separator) => [words.join(separator)], ["a,b"], true],
       [(words, locale) => [words[0].toLocaleUpperCase(locale)], ["A"], true],
       [(words, all) => (all ? [words[0]] : undefined), [], true],
+      [(_, fallback) => fallback && [1], [], true],
       [(words, _unused) => [words[1]], ["b"], false],
       [(_, [id]) => [id], ["the key"], false],
       [(_, key) => [key[0]], ["the key"], false],

@@ -161,6 +161,36 @@ test("a pessimistic write that waits for a unique entry holds no later record", 
     }
   }));
 
+test("an insert after a deletion, and a `getForUpdate`, keep the order of locks", () =>
+  cluster.run(async (client, ports) => {
+    for (const calls of ["insert", "getForUpdate"]) {
+      const { parcels } = releases();
+      for (const id of [0, 1]) await parcels.put(client, [id], { code: `c${id}` });
+      const first = await client.begin({ pessimistic: true });
+      const t = await client.begin({ pessimistic: true });
+      await parcels.delete(first, [calls === "insert" ? 0 : 1]);
+      const waiting = Promise.all(
+        calls === "insert"
+          ? [
+              parcels.delete(t, [1]),
+              parcels.insert(t, [1], { code: "c0" }),
+              parcels.put(t, [2], { code: "b" }),
+            ]
+          : [
+              parcels.put(t, [1], { code: "a" }),
+              parcels.getForUpdate(t, [1]),
+              parcels.getForUpdate(t, [2]),
+            ],
+      );
+      await ports.clock.sleep(500, undefined);
+      await parcels.put(first, [2], { code: "c" });
+      await first.commit();
+      await waiting;
+      await t.commit();
+      assert.equal(await parcels.indexes.byCode.check(client), EXACT);
+    }
+  }));
+
 test("concurrent pessimistic writes lock their records in the order of the calls", () =>
   cluster.run(async (client, ports) => {
     for (const between of ["another collection", "another timeout"]) {

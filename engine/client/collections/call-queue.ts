@@ -22,6 +22,8 @@ export class CallQueue<Write> {
   #first: Waiting<Write> | undefined;
   #last: Waiting<Write> | undefined;
   #isRunning = false;
+  /** The number of waiting reads that take a lock. */
+  #waitingLocks = 0;
 
   get hasWrites(): boolean {
     return this.#writes.size > 0;
@@ -41,21 +43,24 @@ export class CallQueue<Write> {
   /**
    * Calls `start` after the earlier writes with one of its names, and before the later ones. The
    * read must look at the transaction's buffer before it first waits. If the result of `budgetOf`
-   * ends before its turn, the read fails and never starts.
+   * ends before its turn, the read fails and never starts. Reads that take locks keep their order.
    */
   read<T>(
-    names: readonly Key[],
+    { names, takesLock }: { readonly names: readonly Key[]; readonly takesLock: boolean },
     start: () => Promise<T>,
     budgetOf: () => Budget | undefined,
   ): Promise<T> {
-    if (!names.some((name) => this.#writes.has(name))) return start();
+    const followsLock = takesLock && this.#waitingLocks > 0;
+    if (!followsLock && !names.some((name) => this.#writes.has(name))) return start();
     const budget = budgetOf();
+    if (takesLock) this.#waitingLocks += 1;
     budget?.noteFailure("an earlier write of the transaction has not ended");
     return new Promise((resolve) => {
       const waiting = new Ending();
       const endWait = (outcome: () => Promise<T>): void => {
         if (waiting.aborted) return;
         waiting.abort();
+        if (takesLock) this.#waitingLocks -= 1;
         resolve((async () => await outcome())());
       };
       this.#add(() => endWait(start), true, undefined);

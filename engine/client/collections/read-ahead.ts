@@ -111,6 +111,8 @@ export class ReadAhead {
         for (const left of writes.slice(writes.indexOf(write))) this.#batches.delete(left);
         break;
       }
+      // An insert that follows has entries only if the record is gone.
+      if (write.type === "delete") old.set(write.key, undefined);
       locked.push(write.key, ...changes.map(({ entry }) => entry));
       if (stored.length > 0) read.push(write.key, ...uniqueEntriesOf(changes));
     }

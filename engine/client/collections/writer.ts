@@ -50,6 +50,7 @@ type EntryWrite = Omit<EntryChange, "type"> & { readonly type: EntryChange["type
 /** A read of the records `keys`, or without them of a range or an index. */
 export interface RecordRead {
   readonly keys?: readonly Key[];
+  readonly takesLock?: boolean;
   readonly options: ReadOptions;
 }
 
@@ -142,7 +143,9 @@ export class Writer {
     if (!this.queue.hasWrites) return start();
     const { records } = layout;
     const names = read.keys === undefined ? [records.start] : [records.end, ...read.keys];
-    return this.queue.read(names, start, () => this.#budgetOfWait(read));
+    return this.queue.read({ names, takesLock: read.takesLock === true }, start, () =>
+      this.#budgetOfWait(read),
+    );
   }
 
   /**

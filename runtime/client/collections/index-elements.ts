@@ -37,7 +37,7 @@ export class IndexElements {
     const result = unlessThrows(() => this.#select(value, key));
     const withKey = unlessThrows(() => this.#packOne(result));
     if (result === key && withoutKey.length === 0 && withKey !== undefined) return withKey;
-    if (withKey?.[0] !== withoutKey[0])
+    if (withKey === undefined || withKey[0] !== withoutKey[0])
       this.#warnings.warnOnce(
         `ignores the record's key in index ${this.#name}, because its \`of\` also has a result without it: ` +
           "to use the key, destructure it as in (value, [id]) => ..., and otherwise remove the second parameter",

@@ -111,10 +111,9 @@ export class SubspaceReads<Key, Value> {
     const reader = checked(from, "getForUpdate");
     const packed = this.pack(key);
     const observer = this.#observerOf?.(reader, false);
-    return this.#decodeIfAny(
-      packed,
-      await inTurnOf(observer, packed, options, () => reader.getForUpdate(packed, options)),
-    );
+    const read = { keys: [keyFromBytes(packed)], takesLock: true, options };
+    const found = await inTurn(observer, read, () => reader.getForUpdate(packed, options));
+    return this.#decodeIfAny(packed, found);
   }
 
   /** The values in the order of `keys`, with undefined for those that do not exist. */
