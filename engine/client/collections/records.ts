@@ -11,20 +11,12 @@ import { COUNT_KEYS, inBatches, isClient, isTransaction, type Reader } from "./b
 import { stepOptions } from "./batches.ts";
 import { encodeRecord } from "./changes.ts";
 import type { Layout } from "./layout.ts";
+import type { ReadObserver } from "./read-observer.ts";
 import type { RecordWrite } from "./record-write.ts";
-import type { Found } from "./replaced-pairs.ts";
-import { existingWriter, findWriter, type RecordRead, writerOf } from "./writer.ts";
+import { existingWriter, findWriter, writerOf } from "./writer.ts";
 
 type Target = Transaction | TxnClient;
 type WriteOptions = RetryOptions & PutOptions;
-
-/** How the reads of records take part in a transaction. */
-export interface ReadObserver {
-  /** Calls `start` in the order of the transaction's calls (`CallQueue.read`). */
-  inTurn<T>(read: RecordRead, start: () => Promise<T>): Promise<T>;
-  /** Gets the result for each key, so that a later write need not read the record again. */
-  remember(key: Key, found: Found | undefined): void;
-}
 
 export function putRecord<Value>(
   to: Target,

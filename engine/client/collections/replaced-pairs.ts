@@ -12,10 +12,8 @@ import { tryLock } from "../txn/lock-keys.ts";
 import type { Transaction } from "../txn/transaction.ts";
 import { getPairs } from "../txn/unconverted-reads.ts";
 import { expiryOf } from "../writes/buffer.ts";
+import type { Found } from "./read-observer.ts";
 import { newestSnapshot } from "./relied-definitions.ts";
-
-/** What a read of one key has returned. */
-export type Found = Pick<StoredPair, "value" | "commitTs"> & { readonly expiresAtMs?: number };
 
 /** Pairs of the transaction's snapshot. A key that does not exist has `undefined`. */
 export type Fetched = Map<Key, StoredPair | undefined>;

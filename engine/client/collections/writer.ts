@@ -39,6 +39,7 @@ import { callBuild, duplicateError } from "./errors.ts";
 import type { IndexLayout, Layout } from "./layout.ts";
 import { checkMigration } from "./migration-check.ts";
 import { ReadAhead, uniqueEntriesOf } from "./read-ahead.ts";
+import type { RecordRead } from "./read-observer.ts";
 import { changesOfWrite, needsOldRecord, type RecordWrite } from "./record-write.ts";
 import { newestSnapshot, ReliedDefinitions } from "./relied-definitions.ts";
 import { ReplacedPairs } from "./replaced-pairs.ts";
@@ -46,13 +47,6 @@ import { mismatchOf, type StoredIndex, storedOf } from "./stored-index.ts";
 
 /** A lock stands for the deletion of an entry that must stay, and conflicts as that would. */
 type EntryWrite = Omit<EntryChange, "type"> & { readonly type: EntryChange["type"] | "lock" };
-
-/** A read of the records `keys`, or without them of a range or an index. */
-export interface RecordRead {
-  readonly keys?: readonly Key[];
-  readonly takesLock?: boolean;
-  readonly options: ReadOptions;
-}
 
 /** From this number on, a write fetches its unique entries together. */
 const MIN_SHARED_READS = 2;

@@ -3,8 +3,7 @@ import { type Key as Packed, keyFromBytes, keyToBytes } from "../../../engine/ba
 import { isAbsent, listOf, misuse } from "../../../engine/client/arguments.ts";
 import { withExpiry } from "../../../engine/client/bytes.ts";
 import { keyMisuse } from "../../../engine/client/collections/errors.ts";
-import type { ReadObserver } from "../../../engine/client/collections/records.ts";
-import type { RecordRead } from "../../../engine/client/collections/writer.ts";
+import type { ReadObserver, RecordRead } from "../../../engine/client/collections/read-observer.ts";
 import { interruptible } from "../../../engine/client/feed/interruptible.ts";
 import type { WatchEvent } from "../../../engine/client/feed/watch.ts";
 import { SCAN_RULES, WATCH_RULES } from "../../../engine/client/options.ts";
