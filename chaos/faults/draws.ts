@@ -87,11 +87,14 @@ export function drawing(seed: number, mix: Mix, spared: number = sparedBy(seed, 
   const allowances = new Allowances(spared);
   const random = randoms.quickRandom();
   const hasSlow = mix.round >= QUICK_ROUNDS || !mix.kinds.includes("store-error");
+  // A kind that the user has selected alone acts on every client.
+  const onlyHidden = mix.isAbsorbed === true && mix.kinds.length > 1;
   let nextSlowMs = 0;
   let hasDrawn = false;
   return (place) => {
     const { site, number, key, keyNumber, ownMs, earlier, allows } = place;
-    const options = optionsAt(place, mix.kinds).filter(
+    const kinds = mix.kinds.filter((kind) => !onlyHidden || isHidden(kind, place.target));
+    const options = optionsAt(place, kinds).filter(
       ({ costMs }) =>
         costMs <= SLOW_MS ||
         (ownMs >= nextSlowMs && (hasSlow || place.target.exchange.client !== "go")),
@@ -155,6 +158,13 @@ export function replaying(faults: readonly Fault[]): Draw {
  * Where other keys recur, a fault waits for its own key for a quarter longer, and a few requests.
  */
 const overdueAt = ({ number }: Fault): number => 1.25 * number + 3;
+
+/**
+ * Whether the request's client hides an absorbed kind. After a replica has moved, a scan of Java's
+ * transactional client gets the new route, but keeps asking the old store.
+ */
+export const isHidden = (kind: Kind, { exchange }: Target): boolean =>
+  kind !== "move" || exchange.client !== "java" || exchange.call.method.startsWith("Raw");
 
 /** The choices that a request can have. */
 function optionsAt({ target, overlaps }: Place, kinds: readonly Kind[]): readonly Option[] {

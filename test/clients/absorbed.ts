@@ -3,11 +3,12 @@
  * calls in turn without retries, and each sort of call meets each kind. Arguments select clients by
  * part of their name, and `--faults` tries other kinds.
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Cluster } from "../../chaos/cluster/cluster.ts";
 import { CATALOG } from "../../chaos/faults/catalog.ts";
 import { weightAt } from "../../chaos/faults/choices.ts";
-import type { Draw, Place } from "../../chaos/faults/draws.ts";
+import { type Draw, isHidden, type Place } from "../../chaos/faults/draws.ts";
 import { Injector } from "../../chaos/faults/injector.ts";
 import { ABSORBED_SECONDS, type Kind, parseFaults, sizeFor } from "../../chaos/faults/kinds.ts";
 import { Workspace } from "../../chaos/processes/workspace.ts";
@@ -23,6 +24,7 @@ const { values, positionals } = parseArgs({
   },
 });
 const CHANGE_WITHIN_MS = 20_000;
+const MAX_ROUNDS = 10;
 const selection = parseFaults(values.faults);
 if (!selection.ok) throw new Error(`--faults does not take ${selection.unknown}`);
 const { kinds } = selection;
@@ -39,6 +41,8 @@ async function test(sort: "raw" | "transactions"): Promise<void> {
   /** By key, the kind that the call on it is still to meet. */
   const aimed = new Map<string, Kind>();
   let acted = 0;
+  /** Whether `--faults absorbed` keeps the kind from this client. */
+  let isExempt = false;
   const injector = new Injector(cluster, () => (acted += 1));
   const callers: Caller[] = [];
   let keys = 0;
@@ -68,15 +72,28 @@ async function test(sort: "raw" | "transactions"): Promise<void> {
     const draw = drawFrom(aimed);
     injector.start((place) => {
       allows = place.allows;
-      return draw(place);
+      const kind = aimed.get(place.target.request.keys[0] ?? "");
+      if (kind === undefined || isHidden(kind, place.target)) return draw(place);
+      isExempt = true;
+      return undefined;
     });
     // Only one hold or change of the cluster acts at a time, so the clients take turns.
     for (const kind of kinds) {
       for (const [i, caller] of callers.entries()) {
-        acted = 0;
-        const noticed = await callAll(caller, kind);
-        const title = `${clients[i]!.name}, ${sort}: hides ${kind}, which acted ${acted} times`;
-        if (acted > 0 && noticed.length === 0) tally.passed(title);
+        [acted, isExempt] = [0, false];
+        const noticed = [...(await callAll(caller, kind))];
+        // PD can refuse a change of a region for longer than these calls take.
+        const isUntested = (): boolean => acted === 0 && !isExempt;
+        for (let round = 1; round < MAX_ROUNDS && isUntested(); round++) {
+          await sleep(1000);
+          noticed.push(...(await callAll(caller, kind)));
+        }
+        const outcome =
+          acted === 0 && isExempt
+            ? `never gets ${kind}`
+            : `hides ${kind}, which acted ${acted} times`;
+        const title = `${clients[i]!.name}, ${sort}: ${outcome}`;
+        if (!isUntested() && noticed.length === 0) tally.passed(title);
         else tally.failed(title, noticed.join("\n"));
       }
     }
