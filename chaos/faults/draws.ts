@@ -87,13 +87,13 @@ export function drawing(seed: number, mix: Mix, spared: number = sparedBy(seed, 
   const allowances = new Allowances(spared);
   const random = randoms.quickRandom();
   const hasSlow = mix.round >= QUICK_ROUNDS || !mix.kinds.includes("store-error");
-  // A kind that the user has selected alone acts on every client.
-  const onlyHidden = mix.isAbsorbed === true && mix.kinds.length > 1;
   let nextSlowMs = 0;
   let hasDrawn = false;
   return (place) => {
     const { site, number, key, keyNumber, ownMs, earlier, allows } = place;
-    const kinds = mix.kinds.filter((kind) => !onlyHidden || isHidden(kind, place.target));
+    const kinds = mix.kinds.filter(
+      (kind) => mix.onlyHidden !== true || isHidden(kind, place.target),
+    );
     const options = optionsAt(place, kinds).filter(
       ({ costMs }) =>
         costMs <= SLOW_MS ||

@@ -74,6 +74,8 @@ export interface Mix {
   readonly round: number;
   /** Whether all selected kinds are absorbed. A hold then ends before a client's timeout. */
   readonly isAbsorbed?: boolean;
+  /** Whether a kind spares a client that does not hide it. One that is selected alone does not. */
+  readonly onlyHidden?: boolean;
 }
 
 export function mixOf(seed: number, selected: readonly Kind[]): Mix {
@@ -85,6 +87,7 @@ export function mixOf(seed: number, selected: readonly Kind[]): Mix {
     kinds: mixes[index % mixes.length] ?? [],
     round: Math.floor(index / mixes.length),
     isAbsorbed,
+    onlyHidden: isAbsorbed && selected.length > 1,
   };
 }
 

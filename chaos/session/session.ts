@@ -4,7 +4,7 @@ import { RunFailure } from "../failure.ts";
 import { drawing } from "../faults/draws.ts";
 import { describeCoverage } from "../faults/coverage.ts";
 import type { Acted } from "../faults/injection.ts";
-import { sizeFor } from "../faults/kinds.ts";
+import { mixOf, sizeFor } from "../faults/kinds.ts";
 import { describeStart, headline } from "../report.ts";
 import { checkWritable, loadSchedule } from "../schedule.ts";
 import { FAILED, NO_VERDICT, type Options, PASSED } from "./options.ts";
@@ -41,7 +41,10 @@ export async function runSession(options: Options): Promise<number> {
 async function serve(runner: Runner, serving: { isOn: boolean }): Promise<number> {
   const { terminal, options } = runner;
   const { seeds, kinds } = options;
-  const draw = kinds.length > 0 ? drawing(seeds.first, { kinds, round: 0 }) : undefined;
+  const draw =
+    kinds.length > 0
+      ? drawing(seeds.first, { ...mixOf(seeds.first, kinds), kinds, round: 0 })
+      : undefined;
   const result = await runner.perform("serving", {
     size: sizeFor(kinds),
     draw,

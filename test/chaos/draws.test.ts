@@ -53,6 +53,7 @@ test("`absorbed` keeps `move` only from the transactions of Java", async () => {
     return drawn.includes("move");
   };
   assert.not.ok(await moves("java", "KvGet", ABSORBED));
+  assert.not.ok(await moves("java", "KvGet", ["hold", "move"]));
   assert.ok(await moves("java", "RawGet", ABSORBED));
   assert.ok(await moves("go", "KvGet", ABSORBED));
   assert.ok(await moves("java", "KvGet", ["move"]));

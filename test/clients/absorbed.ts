@@ -10,7 +10,13 @@ import { CATALOG } from "../../chaos/faults/catalog.ts";
 import { weightAt } from "../../chaos/faults/choices.ts";
 import { type Draw, isHidden, type Place } from "../../chaos/faults/draws.ts";
 import { Injector } from "../../chaos/faults/injector.ts";
-import { ABSORBED_SECONDS, type Kind, parseFaults, sizeFor } from "../../chaos/faults/kinds.ts";
+import {
+  ABSORBED_SECONDS,
+  type Kind,
+  mixOf,
+  parseFaults,
+  sizeFor,
+} from "../../chaos/faults/kinds.ts";
 import { Workspace } from "../../chaos/processes/workspace.ts";
 import { pick, randomOf } from "../../sim/base/random.ts";
 import { type Caller, testedClients } from "./callers.ts";
@@ -28,6 +34,7 @@ const MAX_ROUNDS = 10;
 const selection = parseFaults(values.faults);
 if (!selection.ok) throw new Error(`--faults does not take ${selection.unknown}`);
 const { kinds } = selection;
+const { onlyHidden } = mixOf(1, kinds);
 const random = randomOf(values.seed);
 const tally = createTally();
 const clients = await testedClients(positionals, tally);
@@ -73,7 +80,8 @@ async function test(sort: "raw" | "transactions"): Promise<void> {
     injector.start((place) => {
       allows = place.allows;
       const kind = aimed.get(place.target.request.keys[0] ?? "");
-      if (kind === undefined || isHidden(kind, place.target)) return draw(place);
+      if (kind === undefined || onlyHidden !== true || isHidden(kind, place.target))
+        return draw(place);
       isExempt = true;
       return undefined;
     });
