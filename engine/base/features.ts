@@ -13,7 +13,7 @@ export type FeatureLevel = number;
 /** The level of release 0.1.0, and of a node or a catalog that has recorded none. */
 export const BASE_LEVEL: FeatureLevel = 1;
 /** The highest level that this build supports. */
-export const LATEST_LEVEL: FeatureLevel = 11;
+export const LATEST_LEVEL: FeatureLevel = 12;
 
 /** The level that each feature needs. That of a released feature never changes. */
 const FEATURES = {

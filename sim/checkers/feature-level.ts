@@ -18,6 +18,7 @@ import { LEVEL_7_FORMATS } from "./level-7-formats.ts";
 import { LEVEL_8_FORMATS } from "./level-8-formats.ts";
 import { LEVEL_9_FORMATS } from "./level-9-formats.ts";
 import { LEVEL_10_FORMATS } from "./level-10-formats.ts";
+import { LEVEL_11_FORMATS } from "./level-11-formats.ts";
 import type { LevelFormats, Shape } from "./shapes.ts";
 import { runCodec } from "./failures.ts";
 import { passed, violated } from "./verdict.ts";
@@ -37,6 +38,7 @@ const RELEASED: ReadonlyMap<FeatureLevel, LevelFormats> = new Map([
   [8, LEVEL_8_FORMATS],
   [9, LEVEL_9_FORMATS],
   [10, LEVEL_10_FORMATS],
+  [11, LEVEL_11_FORMATS],
 ]);
 
 export const isOldBuild = ({ knobs }: World, { config }: Machine): boolean =>
