@@ -1,0 +1,106 @@
+/**
+ * The clients that a server can tell apart by their headers, and the traits of each. A trait is a
+ * behaviour that loses data or gives a wrong result unless the server allows for it. Code acts on
+ * traits, and never on a client's name.
+ *
+ * Any program that uses the same library for gRPC has the same headers. So whatever a server does
+ * about a trait must also be safe for a client without it: a call may wait or fail, but no answer
+ * may be wrong.
+ */
+
+export interface Traits {
+  /** It drops the keys of a write whose lookup has failed, and reports success. */
+  readonly skipsKeysWithoutRoute: boolean;
+  /**
+   * It locks each key that it writes at a new timestamp, although the value that the program has
+   * read is older.
+   */
+  readonly locksAtNewTimestamp: boolean;
+  /** It takes the removal of an expired pessimistic lock for the rollback of its transaction. */
+  readonly takesExpiryForRollback: boolean;
+  /** It requests one-phase commit in each part of a prewrite that has several. */
+  readonly splitsOnePhaseCommit: boolean;
+  /** It commits an asynchronous commit of another client, even if a key was never prewritten. */
+  readonly commitsMissingSecondaries: boolean;
+  /** Its raw scan takes a region error for an empty region, and keeps the route. */
+  readonly ignoresScanErrors: boolean;
+  /**
+   * Its raw scan takes the empty key for the least of all, also as the end of a range or of the
+   * last region.
+   */
+  readonly misreadsOpenEnds: boolean;
+}
+
+export type ClientName =
+  "rust-0.1" | "rust-0.3" | "rust-0.4" | "go" | "java" | "c" | "rutile" | "rutile-0.12" | "other";
+
+export interface KnownClient {
+  readonly name: ClientName;
+  readonly traits: Traits;
+}
+
+export interface ClientHeaders {
+  readonly "user-agent"?: string | undefined;
+  readonly "grpc-accept-encoding"?: string | undefined;
+}
+
+interface Row extends KnownClient {
+  /** Matches the header `user-agent`, which the client's library for gRPC sets. */
+  readonly agent: RegExp;
+  /** Whether the row applies only to calls with the header `grpc-accept-encoding`. */
+  readonly acceptsEncoding?: true;
+}
+
+export const NO_TRAITS: Traits = {
+  skipsKeysWithoutRoute: false,
+  locksAtNewTimestamp: false,
+  takesExpiryForRollback: false,
+  splitsOnePhaseCommit: false,
+  commitsMissingSecondaries: false,
+  ignoresScanErrors: false,
+  misreadsOpenEnds: false,
+};
+
+/** What all releases of the Rust client have in common. */
+const RUST: Traits = {
+  ...NO_TRAITS,
+  skipsKeysWithoutRoute: true,
+  locksAtNewTimestamp: true,
+  takesExpiryForRollback: true,
+  splitsOnePhaseCommit: true,
+  commitsMissingSecondaries: true,
+};
+
+/**
+ * The first row that matches applies. Rust 0.4.0 accepts an encoding only from stores, so PD takes
+ * it for 0.3.0: the two rows must agree in every trait that PD acts on.
+ */
+const CLIENTS: readonly Row[] = [
+  // Also 0.2.0.
+  { name: "rust-0.1", agent: /\bgrpc-rust\//, traits: RUST },
+  // Also its successors up to June 2026.
+  {
+    name: "rust-0.4",
+    agent: /\btonic\//,
+    acceptsEncoding: true,
+    traits: { ...RUST, misreadsOpenEnds: true },
+  },
+  // Also Python 0.0.4, which contains it.
+  { name: "rust-0.3", agent: /\btonic\//, traits: { ...RUST, ignoresScanErrors: true } },
+  { name: "go", agent: /\bgrpc-go\//, traits: NO_TRAITS },
+  { name: "java", agent: /\bgrpc-java\b/, traits: NO_TRAITS },
+  { name: "c", agent: /\bgrpc-c(\+\+)?\//, traits: NO_TRAITS },
+  { name: "rutile", agent: /^rutile\//, traits: NO_TRAITS },
+  // `rutile/client` up to release 0.12.0.
+  { name: "rutile-0.12", agent: /^rutile$/, traits: NO_TRAITS },
+];
+
+const OTHER: KnownClient = { name: "other", traits: NO_TRAITS };
+
+export function recognizeClient(headers: ClientHeaders): KnownClient {
+  const userAgent = headers["user-agent"] ?? "";
+  const hasEncoding = headers["grpc-accept-encoding"] !== undefined;
+  const matches = (row: Row): boolean =>
+    row.agent.test(userAgent) && (hasEncoding || row.acceptsEncoding !== true);
+  return CLIENTS.find(matches) ?? OTHER;
+}
