@@ -23,17 +23,26 @@ export const KINDS: Readonly<Record<Release, readonly Kind[]>> = {
   "0.10.0": ["txn", "ttl", "keyspaces", "encrypted"],
   "0.11.0": ["txn", "ttl", "keyspaces", "encrypted"],
   "0.12.0": ["txn", "ttl", "keyspaces", "encrypted"],
+  "0.13.0": ["txn", "ttl", "keyspaces", "encrypted"],
 };
 
 /**
  * `backups` are those of the cluster `txn`: `full` before its deletes, `incremental` after them,
  * and since 0.3.0 `followed` across them. `embedded` has the databases `closed` and `killed`.
  * Since 0.4.0, `export.jsonl` is an export of `txn` after its deletes. Since 0.12.0, `collections`
- * is the database of `collections.ts`.
+ * is the database of `collections.ts`. Since 0.13.0, `index-kinds` is that of `index-kinds.ts`.
  */
 export const fixtureOf = (
   release: Release,
-  name: Kind | "backups" | "campaign" | "chaos" | "collections" | "embedded" | "export.jsonl",
+  name:
+    | Kind
+    | "backups"
+    | "campaign"
+    | "chaos"
+    | "collections"
+    | "embedded"
+    | "export.jsonl"
+    | "index-kinds",
 ): string => fileURLToPath(new URL(`../../../test/upgrade/${release}/${name}`, import.meta.url));
 
 /** `first` and all later releases. */

@@ -34,6 +34,7 @@ import {
   storeToml,
   TTL_SECONDS,
 } from "./fixture.ts";
+import { writeArticles } from "./index-kinds.ts";
 import { type Node, withNodes } from "../../bench/cluster/nodes.ts";
 import { eventually } from "../runtime/eventually.ts";
 
@@ -185,6 +186,15 @@ if (releasesSince("0.12.0").includes(release)) {
     rmSync(target, { recursive: true, force: true });
     cpSync(source, join(target, "data"), { recursive: true, filter: isKept });
     writeFileSync(join(target, "facts.json"), `${JSON.stringify(facts, undefined, 2)}\n`);
+  });
+}
+
+if (releasesSince("0.13.0").includes(release)) {
+  await withNodes(async ({ directory }) => {
+    const [source, target] = [join(directory, "data"), fixtureOf(release, "index-kinds")];
+    await writeArticles(await librariesOf(pathToFileURL(cli)), source);
+    rmSync(target, { recursive: true, force: true });
+    cpSync(source, target, { recursive: true, filter: isKept });
   });
 }
 
