@@ -12,6 +12,11 @@ export interface Traits {
   /** It drops the keys of a write whose lookup has failed, and reports success. */
   readonly skipsKeysWithoutRoute: boolean;
   /**
+   * It keeps a route to a store that has refused its first connection. Up to 0.3.0, the Rust client
+   * then also drops that region's keys from each commit.
+   */
+  readonly keepsUnconnectedRoute: boolean;
+  /**
    * It locks each key that it writes at a new timestamp, although the value that the program has
    * read is older.
    */
@@ -53,6 +58,7 @@ interface Row extends KnownClient {
 
 export const NO_TRAITS: Traits = {
   skipsKeysWithoutRoute: false,
+  keepsUnconnectedRoute: false,
   locksAtNewTimestamp: false,
   takesExpiryForRollback: false,
   splitsOnePhaseCommit: false,
@@ -65,6 +71,7 @@ export const NO_TRAITS: Traits = {
 const RUST: Traits = {
   ...NO_TRAITS,
   skipsKeysWithoutRoute: true,
+  keepsUnconnectedRoute: true,
   locksAtNewTimestamp: true,
   takesExpiryForRollback: true,
   splitsOnePhaseCommit: true,

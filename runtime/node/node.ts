@@ -3,6 +3,7 @@
  * stop.
  */
 import type { LogEffect } from "../../engine/base/log.ts";
+import { PROTECTED } from "../../engine/protocol/protections.ts";
 import type { Page } from "../http/server.ts";
 import type { Logger } from "../log.ts";
 
@@ -36,5 +37,15 @@ export type Failed = (reason: string) => void;
 /** Running calls get this long when a node is asked to stop. */
 export const DRAIN_MS = 3000;
 
-export const logEffect = (logger: Logger, { level, message, fields }: LogEffect): void =>
+/** A protection can act at every call, so each is logged only this often. */
+const PROTECTION_LOG_MS = 60_000;
+const protectionLoggedMs = new Map<unknown, number>();
+
+export function logEffect(logger: Logger, { level, message, fields }: LogEffect): void {
+  if (message === PROTECTED) {
+    const [nowMs, { trait }] = [performance.now(), fields];
+    if (nowMs < (protectionLoggedMs.get(trait) ?? -Infinity) + PROTECTION_LOG_MS) return;
+    protectionLoggedMs.set(trait, nowMs);
+  }
   logger.log(level, message, fields);
+}
