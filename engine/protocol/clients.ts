@@ -27,6 +27,16 @@ export interface Traits {
   readonly splitsOnePhaseCommit: boolean;
   /** It commits an asynchronous commit of another client, even if a key was never prewritten. */
   readonly commitsMissingSecondaries: boolean;
+  /** It rolls back the key that an expired lock names, although that may not decide the outcome. */
+  readonly cleansUpUnchecked: boolean;
+  /** It rolls back all keys of a transaction at once, also after a commit of unknown outcome. */
+  readonly rollsBackUnchecked: boolean;
+  /** It never resolves a lock whose primary key has neither a lock nor a record. */
+  readonly stallsAtMissingPrimary: boolean;
+  /** Its reverse scan of a snapshot sends the empty key for "from the top". */
+  readonly scansDownFromEmptyKey: boolean;
+  /** Its scan of a snapshot drops the last reply of the last region, unless it has an end. */
+  readonly dropsLastRegion: boolean;
   /** Its raw scan takes a region error for an empty region, and keeps the route. */
   readonly ignoresScanErrors: boolean;
   /**
@@ -34,6 +44,11 @@ export interface Traits {
    * last region.
    */
   readonly misreadsOpenEnds: boolean;
+  /**
+   * Its raw scan without an end is known to ask only one region. A reply with the keys of all
+   * regions would make a corrected client repeat them, so only released clients have this trait.
+   */
+  readonly stopsAtFirstRegion: boolean;
 }
 
 export type ClientName =
@@ -63,8 +78,14 @@ export const NO_TRAITS: Traits = {
   takesExpiryForRollback: false,
   splitsOnePhaseCommit: false,
   commitsMissingSecondaries: false,
+  cleansUpUnchecked: false,
+  rollsBackUnchecked: false,
+  stallsAtMissingPrimary: false,
+  scansDownFromEmptyKey: false,
+  dropsLastRegion: false,
   ignoresScanErrors: false,
   misreadsOpenEnds: false,
+  stopsAtFirstRegion: false,
 };
 
 /** What all releases of the Rust client have in common. */
@@ -76,26 +97,31 @@ const RUST: Traits = {
   takesExpiryForRollback: true,
   splitsOnePhaseCommit: true,
   commitsMissingSecondaries: true,
+  rollsBackUnchecked: true,
+  scansDownFromEmptyKey: true,
 };
+const RUST_BEFORE_0_4: Traits = { ...RUST, cleansUpUnchecked: true };
+const RUST_SINCE_0_4: Traits = { ...RUST, stallsAtMissingPrimary: true, misreadsOpenEnds: true };
 
 /**
  * The first row that matches applies. Rust 0.4.0 accepts an encoding only from stores, so PD takes
- * it for 0.3.0: the two rows must agree in every trait that PD acts on.
+ * it for 0.3.0: those rows must agree in every trait that PD acts on.
  */
 const CLIENTS: readonly Row[] = [
   // Also 0.2.0.
-  { name: "rust-0.1", agent: /\bgrpc-rust\//, traits: RUST },
-  // Also its successors up to June 2026.
+  { name: "rust-0.1", agent: /\bgrpc-rust\//, traits: RUST_BEFORE_0_4 },
   {
     name: "rust-0.4",
-    agent: /\btonic\//,
+    agent: /\btonic\/0\.10\./,
     acceptsEncoding: true,
-    traits: { ...RUST, misreadsOpenEnds: true },
+    traits: { ...RUST_SINCE_0_4, stopsAtFirstRegion: true },
   },
+  // Its successors, as of June 2026.
+  { name: "rust-0.4", agent: /\btonic\//, acceptsEncoding: true, traits: RUST_SINCE_0_4 },
   // Also Python 0.0.4, which contains it.
-  { name: "rust-0.3", agent: /\btonic\//, traits: { ...RUST, ignoresScanErrors: true } },
+  { name: "rust-0.3", agent: /\btonic\//, traits: { ...RUST_BEFORE_0_4, ignoresScanErrors: true } },
   { name: "go", agent: /\bgrpc-go\//, traits: NO_TRAITS },
-  { name: "java", agent: /\bgrpc-java\b/, traits: NO_TRAITS },
+  { name: "java", agent: /\bgrpc-java\b/, traits: { ...NO_TRAITS, dropsLastRegion: true } },
   { name: "c", agent: /\bgrpc-c(\+\+)?\//, traits: NO_TRAITS },
   { name: "rutile", agent: /^rutile\//, traits: NO_TRAITS },
   // `rutile/client` up to release 0.12.0.

@@ -37,7 +37,7 @@ export function mapRequestKeys<Call extends TikvCall>(call: Call, mapping: KeyMa
   // These fields are optional, and empty means absent.
   if (method === "KvCommit" && request.primaryKey === EMPTY_KEY) mapped["primaryKey"] = EMPTY_KEY;
   if (method === "SplitRegion" && request.splitKeys.length > 0) mapped["splitKey"] = EMPTY_KEY;
-  return { method, request: mapped } as unknown as Call;
+  return { ...call, request: mapped } as unknown as Call;
 }
 
 export const mapResponseKeys = <Response extends TikvReply["response"]>(

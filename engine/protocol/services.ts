@@ -3,6 +3,7 @@
  * method with its response. Which bytes they came in, alone or in a batch, nobody further in knows.
  */
 import { assert } from "../base/assert.ts";
+import type { Traits } from "./clients.ts";
 import type { MethodTypes } from "./service.ts";
 import type {
   ClusterMethods as EtcdClusterMethods,
@@ -55,7 +56,8 @@ export type ReplyOf<Methods extends { readonly [M in keyof Methods]: MethodTypes
   [M in keyof Methods]: { readonly method: M; readonly response: Methods[M]["response"] };
 }[keyof Methods];
 
-export type TikvCall = CallOf<TikvUnaryMethods>;
+/** `traits` is set if the client has any. */
+export type TikvCall = CallOf<TikvUnaryMethods> & { readonly traits?: Traits };
 export type TikvReply = ReplyOf<TikvUnaryMethods>;
 export type FeedCall = CallOf<ChangeDataMethods>;
 export type FeedReply = ReplyOf<ChangeDataMethods>;

@@ -1,4 +1,5 @@
 /** gRPC calls as the request path sees them. The runtime has HTTP/2 behind these types. */
+import type { Traits } from "../protocol/clients.ts";
 import type { Status } from "../protocol/status.ts";
 
 /** The status message of a stream that the server ends. */
@@ -12,6 +13,8 @@ export interface RpcCall {
     readonly serverStreaming: boolean;
   };
   readonly connection: { readonly outbox: { readonly unsentBytes: number } };
+  /** Undefined if the client has none. */
+  readonly traits?: Traits | undefined;
   /** This time is on the clock of the server's timers. */
   readonly startedAt: number;
   /** The encoded size of the latest request message. */

@@ -12,6 +12,8 @@ import { MessageReader } from "./frame.ts";
 import { type FrameWriter, isLargeMessage, largeFrame } from "./frame-writer.ts";
 import type { Method } from "./method.ts";
 import * as status from "./status.ts";
+import type { Traits } from "../../engine/protocol/clients.ts";
+import { traitsOf } from "./client-traits.ts";
 
 export type Handler = rpc.Handler<ServerCall>;
 
@@ -44,6 +46,7 @@ export class ServerCall implements StreamListener, rpc.RpcCall {
   readonly method: Method;
   /** The request's headers; metadata is among them. */
   readonly headers: Headers;
+  readonly traits: Traits | undefined;
   /** Milliseconds of `performance.now()` when the call arrived. */
   readonly startedAt: number;
   /** Its `grpc-timeout`, or `Infinity`. */
@@ -66,6 +69,7 @@ export class ServerCall implements StreamListener, rpc.RpcCall {
   constructor(route: Route, stream: ServerStream, timeoutMs: number) {
     this.method = route.method;
     this.headers = stream.headers;
+    this.traits = traitsOf(stream.headers);
     this.startedAt = performance.now();
     this.timeoutMs = timeoutMs;
     this.#route = route;

@@ -11,6 +11,7 @@ import type { DirectPairs, DirectRead } from "../../engine/protocol/direct-reads
 import type { GetResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { PdCall, StoreStreamCall, TikvCall } from "../../engine/protocol/services.ts";
 import { Admission } from "../../engine/service/admission/admission.ts";
+import type { RpcCall } from "../../engine/service/rpc.ts";
 import type { FileName } from "../../engine/storage/disk.ts";
 import { allTables } from "../../engine/storage/lsm/version.ts";
 import { tableFile } from "../../engine/storage/table/file.ts";
@@ -166,9 +167,11 @@ export class StoreHost {
     });
     this.requests = new Requests({
       admission: this.admission,
-      request: (ticket, method, request) => {
+      request: (ticket, method, request, carrier) => {
+        const traits = (carrier as RpcCall | undefined)?.traits;
         // The service table pairs each method with its request.
-        const input = { type: "request", ticket, call: { method, request } as TikvCall } as const;
+        const call = (traits ? { method, request, traits } : { method, request }) as TikvCall;
+        const input = { type: "request", ticket, call } as const;
         if (engine.isGroupedWrite(method)) this.driver.pushGrouped(input);
         else this.driver.push(input);
       },

@@ -82,6 +82,7 @@ export function createForwarder(
       const { connection, release } = clients.acquire(target);
       const metadata = {
         ...withCaller(call.headers[CALLERS_HEADER], call.connection.client?.name),
+        ...(call.traits && identityOf(call.headers)),
         [HOPS_HEADER]: String(hopsOf(call) + 1),
       };
       const checked: typeof events = {
@@ -113,6 +114,14 @@ export function createForwarder(
     close: () => clients.close(),
   };
 }
+
+/** The headers by which the target recognises the client. */
+const identityOf = (headers: ServerCall["headers"]): Record<string, string> =>
+  Object.fromEntries(
+    Object.entries(headers).filter(
+      ([name]) => name === "user-agent" || name === "grpc-accept-encoding",
+    ),
+  );
 
 function normalized(text: string): string | undefined {
   const address = parseAddress(text);

@@ -17,11 +17,11 @@ const AGENTS: readonly { agent: string; encoding?: string; name: ClientName }[] 
   { agent: "curl/8.0", name: "other" },
 ];
 
-test("each client is recognised by its headers, and only Rust's has traits", () => {
+test("each client is recognised by its headers, and only Rust and Java have traits", () => {
   for (const { agent, encoding, name } of AGENTS) {
     const found = recognizeClient({ "user-agent": agent, "grpc-accept-encoding": encoding });
     assert.equal(found.name, name);
-    assert.equal(found.traits !== NO_TRAITS, name.startsWith("rust"), name);
+    assert.equal(found.traits !== NO_TRAITS, /^(rust|java)/.test(name), name);
   }
   assert.equal(recognizeClient({}).name, "other");
 });

@@ -62,7 +62,12 @@ export class Batching {
     const link = from * world.servers.length + to.node;
     if (mayBatch && !this.#streams.has(link)) this.#streams.set(link, this.#draw(from, to));
     const stream = this.#streams.get(link);
-    if (stream === undefined || protocolOf(world, from) === "client-rust")
+    // The clients that have traits do not batch.
+    if (
+      stream === undefined ||
+      protocolOf(world, from) === "client-rust" ||
+      "traits" in origin.request
+    )
       return sendRequest(world, origin);
     const options = { timeoutMs: timeoutUs / 1000, signal: new Ending(), origin };
     this.#signals.set(origin, options.signal);

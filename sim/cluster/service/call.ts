@@ -1,4 +1,5 @@
 /** A simulated server's side of a gRPC call, for the handlers of `engine/service/`. */
+import type { Traits } from "../../../engine/protocol/clients.ts";
 import { OK } from "../../../engine/protocol/status.ts";
 import type { AdmissionQueue } from "../../../engine/service/admission/queue.ts";
 import type { Handler, RpcCall, StreamEvents } from "../../../engine/service/rpc.ts";
@@ -19,6 +20,7 @@ export interface CallHeader {
   readonly forwardTo?: string | undefined;
   /** The value of `grpc-timeout`. */
   readonly timeoutMs?: number | undefined;
+  readonly traits?: Traits | undefined;
 }
 
 /** Carries the server's output to the client. */
@@ -52,6 +54,10 @@ export class SimulatedCall implements RpcCall {
     this.startedAt = startedAt;
     this.#handler = handler;
     this.#output = output;
+  }
+
+  get traits(): Traits | undefined {
+    return this.header.traits;
   }
 
   get ended(): boolean {

@@ -7,6 +7,7 @@ import {
   CHANGE_DATA_SERVICE,
   PD_METHODS,
   TIKV_SERVICE,
+  type TikvCall,
   type TikvReply,
 } from "../../../engine/protocol/services.ts";
 import type { GetResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
@@ -87,7 +88,13 @@ class SimulatedPath implements RequestPath {
     let response: unknown;
     const rpc = serverOf(world, to).accept(
       from,
-      { name, method, caller: from, timeoutMs: this.#sent.get(call) },
+      {
+        name,
+        method,
+        caller: from,
+        timeoutMs: this.#sent.get(call),
+        traits: (request as TikvCall).traits,
+      },
       {
         message: (message) => (response = message),
         ended: (status) => {

@@ -56,7 +56,7 @@ export class Requests implements Server {
     };
     const call: Call = {
       id: world.nextCall++,
-      request: { method, request } as Call["request"],
+      request: { method, request, ...(rpc?.traits && { traits: rpc.traits }) } as Call["request"],
       from: rpc?.header.caller ?? machine.node,
       to: machine,
       owner: { type: "callback", answered, isLocal: true },
