@@ -3,7 +3,7 @@ import * as assert from "uvu/assert";
 import { z } from "zod";
 import { codecs, collection, type IndexOptions } from "../../runtime/client/index.ts";
 import { suite } from "../harness.ts";
-import { EXACT, failure, idsOf, MODES, observed, releases, wrapped } from "./collection-support.ts";
+import { EXACT, failure, idsOf, MODES, observed, releases } from "./collection-support.ts";
 import { SimulatedCluster } from "./simulated.ts";
 
 const test = suite("client: tags, counts and rollouts of a collection");
@@ -95,78 +95,27 @@ test("a scan and a count compute the entries of a record once, however many it h
     });
   }));
 
-test("an `of` with one declared parameter gets only the value, as in release 0.12.0", () =>
+test("`of` gets the record's key, however it declares its parameters", () =>
   cluster.run(async (client) => {
-    const of = (words: string[], separator: unknown = "-") =>
-      [words.join(String(separator))] as const;
-    const declared = {
-      value: codecs.json<string[]>(),
-      indexes: { joined: { key: ["string"], of } },
-    } as const;
-    const phrases = collection("phrases", { ...declared, key: ["integer"] });
-    await phrases.put(client, [1], ["a", "b"]);
-    assert.equal(await idsOf(phrases.indexes.joined.scan(client, { prefix: ["a-b"] })), [1]);
-    // Such an index does not depend on the types of the key either.
-    await collection("phrases", { ...declared, key: ["string"] }).clear(client);
-    assert.equal(await phrases.indexes.joined.check(client), EXACT);
-  }));
-
-test("an `of` that works without the key keeps its entries of release 0.12.0, with a warning", () =>
-  cluster.run(async (client) => {
-    const cases: [of: (words: any, second: any) => any, elements: string[], warns: boolean][] = [
-      [(words, separator) => [words.join(separator)], ["a,b"], true],
-      [(words, locale) => [words[0].toLocaleUpperCase(locale)], ["A"], true],
-      [(words, all) => (all ? [words[0]] : undefined), [], true],
-      [(_, fallback) => fallback && [1], [], true],
-      [(words, _unused) => [words[1]], ["b"], false],
-      [(_, [id]) => [id], ["the key"], false],
-      [(_, key) => [key[0]], ["the key"], false],
-      [(_, key) => [key?.[0]], ["the key"], false],
-      [(_, key) => key, ["the key"], false],
+    const inner = (_: unknown, [id]: any) => [id];
+    const functions: ((...given: any[]) => any)[] = [
+      inner,
+      (_, key) => [`${key?.[0]}`],
+      (_, key = ["a default"]) => key,
+      (...given) => inner(given[0], given[1]),
     ];
-    const warnings: string[] = [];
-    const emitWarning = process.emitWarning.bind(process);
-    process.emitWarning = (message) => void warnings.push(String(message));
-    try {
-      for (const [i, [of, elements, warns]] of cases.entries()) {
-        const phrases = collection(`second${i}`, {
-          key: ["string"],
-          value: codecs.json<string[]>(),
-          indexes: { [`index${i}`]: { key: ["string"], of } },
-        });
-        const index = phrases.indexes[`index${i}`]!;
-        await phrases.put(client, ["the key"], ["a", "b"]);
-        assert.is(await index.count(client), elements.length, String(of));
-        assert.is(
-          await index.count(client, { prefix: elements as [] }),
-          elements.length,
-          String(of),
-        );
-        const warning = `ignores the record's key in index index${i}`;
-        assert.is(warnings.join().includes(warning), warns, String(of));
-      }
-    } finally {
-      process.emitWarning = emitWarning;
+    for (const [i, of] of functions.entries()) {
+      const notes = collection(`second${i}`, {
+        key: ["string"],
+        value: codecs.text,
+        indexes: { byId: { key: ["string"], of } satisfies IndexOptions<["string"], string> },
+      });
+      await notes.put(client, ["the key"], "");
+      assert.is(await notes.indexes.byId.count(client, { prefix: ["the key"] }), 1, String(of));
     }
   }));
 
-test("the types of release 0.12.0 still accept an `of` without the key, and a call of it", () =>
-  cluster.run(async (client) => {
-    const plain: IndexOptions<["string"], string> = { key: ["string"], of: (text) => [text] };
-    const upper = (text: string, locale = "en"): [string] => [text.toLocaleUpperCase(locale)];
-    const words = collection("words", {
-      key: ["integer"],
-      value: codecs.json<string>(),
-      indexes: { plain, upper: { key: ["string"], of: upper } },
-    });
-    await words.put(client, [1], "a");
-    assert.is(await words.indexes.plain.count(client, { prefix: plain.of("a")! }), 1);
-    assert.is(await words.indexes.upper.count(client, { prefix: ["A"] }), 1);
-    // A page has no use for `pageSize`.
-    assert.is((await words.indexes.plain.page(client, { pageSize: 0 })).entries.length, 1);
-  }));
-
-test("the definition marks the indexes that release 0.12.0 cannot maintain", () =>
+test("the definition tells `of` from `ofEach`", () =>
   cluster.run(async (client) => {
     const tickets = ticketsOf("marked");
     await tickets.put(client, [1, "p"], { tags: ["a"] });
@@ -174,7 +123,7 @@ test("the definition marks the indexes that release 0.12.0 cannot maintain", () 
     const { format, indexes } = JSON.parse(Buffer.from(stored!).toString());
     assert.equal(
       [format, ...indexes.map(({ key }: { key: string[] }) => key.join())],
-      [1, "string,string,ofEach", "string,ofEach", "string,ofKey"],
+      [1, "string,string,ofEach", "string,ofEach", "string"],
     );
     const other = collection("marked", {
       key: ["integer", "string"],
@@ -239,7 +188,7 @@ test("`count` agrees with `scan` for all bounds, and fetches no records", () =>
       [byDepot, { after: ["a"], end: ["c"] }, 3],
       [byDepot, { reverse: true, limit: 5, pageSize: 2 }, 5],
     ];
-    for (const from of [client, wrapped(client), await client.snapshot()])
+    for (const from of [client, await client.snapshot()])
       for (const [list, bounds, count] of cases) {
         seen.calls.length = 0;
         assert.is(await list.count(from, bounds), count, JSON.stringify(bounds));

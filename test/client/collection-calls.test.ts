@@ -8,7 +8,7 @@ import {
   type Transaction,
 } from "../../runtime/client/index.ts";
 import { suite } from "../harness.ts";
-import { EXACT, failure, idsOf, MODES, observed, releases, wrapped } from "./collection-support.ts";
+import { EXACT, failure, idsOf, MODES, observed, releases } from "./collection-support.ts";
 import { SimulatedCluster } from "./simulated.ts";
 
 const test = suite("client: calls of a collection");
@@ -27,8 +27,7 @@ test("concurrent calls in a transaction give the results of the same calls in tu
   const property = fc.asyncProperty(
     fc.array(call, { minLength: 8, maxLength: 20 }),
     fc.constantFrom(...MODES),
-    fc.boolean(),
-    (calls, mode, isWrapped) =>
+    (calls, mode) =>
       cluster.run(async (client) => {
         const outcomes = [];
         for (const isConcurrent of [false, true]) {
@@ -51,8 +50,7 @@ test("concurrent calls in a transaction give the results of the same calls in tu
             };
             return byName[name]().catch((error) => error.reason);
           };
-          const results = await client.transaction(async (own) => {
-            const t = isWrapped ? wrapped(own) : own;
+          const results = await client.transaction(async (t) => {
             if (isConcurrent) return await Promise.all(calls.map((one) => run(t, one)));
             const inTurn = [];
             for (const one of calls) inTurn.push(await run(t, one));

@@ -86,19 +86,6 @@ export function observed(ports: Ports): {
   return { ports: { ...ports, warn, transport: { ...ports.transport, tikv } }, seen };
 }
 
-/** A proxy, as a program may put around a transaction. It notes the names of the called methods. */
-export const wrapped = <T extends object>(target: T, calls: string[] = []): T =>
-  new Proxy(target, {
-    get(_, name) {
-      const found: unknown = Reflect.get(target, name);
-      if (typeof found !== "function") return found;
-      return (...given: unknown[]): unknown => {
-        if (typeof name === "string") calls.push(name);
-        return found.apply(target, given);
-      };
-    },
-  });
-
 export const MODES: TransactionOptions[] = [false, true].flatMap((pessimistic) =>
   (["snapshot", "serializable", "read_committed"] as const).map((isolation) => ({
     pessimistic,

@@ -1,6 +1,8 @@
 /** Collections in embedded databases, whose only client revokes its leases instead of waiting. */
+import { createRequire } from "node:module";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
+import { INTERNALS } from "../../engine/client/reads/internals.ts";
 import type * as Client from "../../runtime/client/index.ts";
 import { restore } from "../../runtime/embedded/index.ts";
 import { EXACT, failure, idsOf, releases } from "../client/collection-support.ts";
@@ -8,6 +10,8 @@ import { suite } from "../harness.ts";
 import { scratch, using } from "./databases.ts";
 
 const test = suite("embedded: collections");
+
+const METHODS = ["get", "put", "delete", "scan"];
 
 test("a build under a stopped clock ends, and misses no transaction that is open or commits", () =>
   using(":memory:", async ({ client }) => {
@@ -36,26 +40,41 @@ test("a build under a stopped clock ends, and misses no transaction that is open
     }
   }));
 
-test("a wrapper of a transaction may read the collection whose write it is given", () =>
+test("a wrapper of a transaction, snapshot or client is refused, and nothing is stored", () =>
   using(":memory:", async ({ client }) => {
     const { parcels } = releases();
-    await parcels.put(client, [1], { code: "old" });
-    const seen: unknown[] = [];
-    await client.transaction(async (t) => {
-      const put = t.put.bind(t);
-      t.put = async (key, value, options) => {
-        const id = parcels.unpack(key as Uint8Array);
-        if (id) seen.push((await parcels.get(t, id))?.code);
-        await put(key, value, options);
-        if (id) seen.push((await parcels.get(t, id))?.code);
-      };
-      const [, read] = await Promise.all([
-        parcels.put(t, [1], { code: "new" }),
-        parcels.get(t, [1]),
-      ]);
-      assert.equal([seen, read], [["old", "new"], { code: "new" }]);
-    });
+    const { byCode } = parcels.indexes;
+    const bound = (target: any, name: string | symbol) => target[name]?.bind?.(target);
+    const wrappers: ((target: any) => any)[] = [
+      (target) => new Proxy(target, {}),
+      (target) => new Proxy(target, { get: bound }),
+      (target) => Object.create(target),
+      (target) => Object.fromEntries(METHODS.map((name) => [name, bound(target, name)])),
+    ];
+    const patched = (target: any) => Object.assign(target, { get: bound(target, "get") });
+    const refused = (call: Promise<unknown>) => failure(call, "misuse", /is a wrapper/);
+    for (const wrap of [...wrappers, patched]) {
+      const [t, snapshot] = [await client.begin(), await client.snapshot()];
+      const writers = wrap === patched ? [wrap(t)] : [wrap(t), wrap(client)];
+      for (const to of writers) {
+        await refused(parcels.put(to, [1], { code: "a" }));
+        await refused(parcels.clear(to));
+      }
+      for (const from of [...writers, wrap(snapshot)]) {
+        await refused(parcels.get(from, [1]));
+        await refused(parcels.count(from));
+        await refused(byCode.get(from, ["a"]));
+      }
+      await t.commit();
+    }
+    assert.equal(await idsOf(client.scan() as never), []);
   }));
+
+test("the internal interface names a release that is not older than the package", () => {
+  const { version } = createRequire(import.meta.url)("../../../package.json");
+  const release = INTERNALS.description!.split("/")[1]!;
+  assert.ok(`${release}.999`.localeCompare(version, "en", { numeric: true }) > 0);
+});
 
 test("a build or a drop in a shared database fails under a stopped clock, and can be repeated", () =>
   using(
@@ -136,27 +155,6 @@ test("a collection from another copy of the package creates its definition, and 
     await client.transaction((t) => Promise.all([words.put(t, [1], "ab"), words.put(t, [2], "b")]));
     assert.equal(await words.indexes.byLetter.build(client), { records: 2, added: 0, removed: 0 });
     assert.equal(await idsOf(words.indexes.byLetter.scan(client)), [1, 1, 2]);
-  }));
-
-test("a transaction and a snapshot understand a collection of release 0.12.0", () =>
-  using(":memory:", async ({ client }) => {
-    const t = await client.begin();
-    const parts = Reflect.get(t, Symbol.for("rutile.Transaction.internals")).call(t);
-    const expiresAtMs = Date.now() + 3_600_000;
-    await t.put("a", "first", { expireInMs: 1, [Symbol.for("rutile.expiresAtMs")]: expiresAtMs });
-    const state = { timestamp: t.startTs, writes: parts.buffer.copy() };
-    const view = { [Symbol.for("rutile.view")]: state };
-    await t.delete("a");
-    await t.put("b", "later");
-    const pairs = [...(await t.batchGet(["a", "b"], view))];
-    for await (const pair of t.scan(view)) pairs.push(pair);
-    assert.equal(
-      pairs.map((pair) => pair.expiresAtMs),
-      [expiresAtMs, expiresAtMs],
-    );
-    await t.rollback();
-    const loose = await client.snapshot(undefined, { isolation: "read_committed" });
-    assert.ok(Symbol.for("rutile.Snapshot.ignoresLocks") in loose);
   }));
 
 test("one declaration serves databases with different indexes", () =>

@@ -148,7 +148,7 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
     "IX17",
     "a read of a record passes an earlier write of its transaction",
     "records.ts",
-    "writer.read(layout, read, start)",
-    "writer.read(layout, { ...read, keys: [] }, start)",
+    "writer.inTurn(layout, read, start)",
+    "writer.inTurn(layout, { ...read, keys: [] }, start)",
   ),
 ];

@@ -12,7 +12,6 @@ import {
   type CollectionFacts,
   type Collections,
   collectionsOf,
-  type Libraries,
   librariesOf,
   SESSION_MS,
   USER_COUNT,
@@ -135,69 +134,14 @@ for (const release of releasesSince("0.12.0")) {
     }));
 }
 
-const librariesOf012 = (): Promise<Libraries> =>
-  librariesOf(pathToFileURL(releasedCli("0.12.0") ?? skip("the history lacks release 0.12.0")));
-
-test("0.12.0 cannot write beside an index with `ofEach` or the record's key, but drops it", async () => {
-  const old = await librariesOf012();
-  const { client, close } = await open(":memory:");
-  const key = ["string"] as const;
-  const of = (text: string) => [text] as const;
-  const indexes = {
-    each: { key, ofEach: (text: string) => text.split("").map(of) },
-    keyed: { key, of: (_: string, [id]: readonly [number]) => of(`${id}`) },
-  };
-  try {
-    for (const [name, index] of Object.entries(indexes)) {
-      const types = { key: ["integer"], value: codecs.text } as const;
-      const words = collection(name, { ...types, indexes: { index } });
-      await words.put(client, [1], "ab");
-      const without = old.collection(name, types);
-      const withOf = old.collection(name, { ...types, indexes: { index: { key, of } } });
-      for (const writer of [without, withOf]) {
-        await rejects(writer.put(client, [1], "c"), { reason: "refused" });
-        await rejects(writer.delete(client, [1]), { reason: "refused" });
-      }
-      await without.dropIndex(client, "index");
-      await without.put(client, [1], "c");
-      deepStrictEqual(await words.indexes.index.check(client), { ...EXACT, missing: 1 });
-    }
-  } finally {
+test("a collection refuses a client of another release, in both directions", async () => {
+  const cli = releasedCli("0.12.0") ?? skip("the history lacks release 0.12.0");
+  const both = [await librariesOf(pathToFileURL(cli)), { codecs, collection, open }];
+  for (const [i, libraries] of both.entries()) {
+    const { client, close } = await libraries.open(":memory:");
+    const { users } = collectionsOf(both[1 - i]!);
+    await rejects(users.put(client, [1], userOf(1)), { reason: "misuse", message: /release/ });
     await close();
-  }
-});
-
-test("collections of 0.12.0 and of this build share a transaction of either", async () => {
-  const libraries = [await librariesOf012(), { codecs, collection, open }] as const;
-  const [old, current] = [collectionsOf(libraries[0]), collectionsOf(libraries[1])];
-  for (const [i, { open: openDatabase }] of libraries.entries()) {
-    const { client, close } = await openDatabase(":memory:");
-    try {
-      const { sessions } = i === 0 ? old : current;
-      for (const user of [1, 2])
-        await sessions.put(client, [`${user}`], { token: `${user}`, user });
-      for (const [reader, writer] of [
-        [old, current],
-        [current, old],
-      ] as const) {
-        await client.transaction(async (t) => {
-          const seen: string[] = [];
-          // Each put moves its entry ahead of the scan.
-          for await (const row of reader.sessions.indexes.byUser.scan(t, {
-            pageSize: 1,
-            limit: 9,
-          })) {
-            seen.push(row.key[0]);
-            const moved = { ...row.value, user: row.value.user + 10 };
-            await writer.sessions.put(t, row.key, moved, { expireInMs: SESSION_MS });
-          }
-          deepStrictEqual(seen, ["1", "2"]);
-        });
-        await checkAll(client, current);
-      }
-    } finally {
-      await close();
-    }
   }
 });
 

@@ -1,17 +1,16 @@
 /** Compares the records of a collection with the entries of an index. */
 import type { Key } from "../../base/bytes.ts";
 import type { Pair } from "../bytes.ts";
-import { connectionOf } from "../connection.ts";
 import { ClientError } from "../errors.ts";
 import type { Pairs } from "../reads/internals.ts";
 import type { ReadOptions, Snapshot } from "../reads/snapshot.ts";
-import type { Cluster } from "../routing/cluster.ts";
 import type { TxnClient } from "../txn/txn-client.ts";
 import { getPairs } from "../txn/unconverted-reads.ts";
 import { BATCH_KEYS, inBatches, isolated, readBatch, type Reader, stepOptions } from "./batches.ts";
 import type { Duplicate } from "./errors.ts";
 import { FetchSize } from "./fetch-size.ts";
 import type { IndexLayout } from "./layout.ts";
+import { internalsOf } from "./targets.ts";
 import type { IndexCheck, MaintenanceOptions } from "./types.ts";
 
 export interface RecordAudit {
@@ -59,7 +58,7 @@ export async function staleEntries(
   options: ReadOptions,
 ): Promise<Key[]> {
   const stale: Key[] = [];
-  const size = new FetchSize(connectionOf(reader) as Cluster | undefined, index.collection);
+  const size = new FetchSize(internalsOf(reader).cluster, index.collection);
   for (let at = 0; at < entries.length;) {
     const part = entries.slice(at, (at += size.records));
     const keys = part.map((entry) => index.recordOf(entry));
@@ -114,6 +113,7 @@ export async function checkIndex(
   index: IndexLayout,
   { timeoutMs, signal, priority }: MaintenanceOptions = {},
 ): Promise<IndexCheck> {
+  internalsOf(given);
   const { collection } = index;
   const from = isolated(given);
   const options = { timeoutMs, signal, priority };

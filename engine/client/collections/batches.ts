@@ -27,7 +27,7 @@ const BATCH_BYTES = 1 << 20;
 /** A batch of records ends once they have this many entries from `ofEach`. */
 const BATCH_ENTRIES = 2048;
 
-// Programs pass wrappers, and objects from other copies of the package, so `instanceof` would fail.
+// Programs pass objects from other copies of the package, so `instanceof` would fail.
 export const isClient = (from: Reader | TxnClient): from is TxnClient => "transaction" in from;
 export const isTransaction = (from: object): from is Transaction => "lockKeys" in from;
 

@@ -1,6 +1,6 @@
 /**
- * What collections keep for one connection, beside its leases. Each copy of the package attaches
- * its own state, because the connection may come from a copy of another release.
+ * What collections keep for one connection, beside its leases. Each copy of the package has its
+ * own.
  */
 import type { Key } from "../../base/bytes.ts";
 import { SharedLookups } from "../calls/shared-lookups.ts";

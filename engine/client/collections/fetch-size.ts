@@ -22,12 +22,9 @@ export class FetchSize {
   readonly #sizes: Map<Key, number>;
   readonly #collection: Key;
 
-  /**
-   * A wrapper may hide its `cluster`. A call that returns all its records at once gives their
-   * number as `first`.
-   */
-  constructor(cluster: Cluster | undefined, layout: Layout, first: number = FIRST_OF_CALL) {
-    this.#sizes = cluster === undefined ? new Map() : stateOf(cluster).recordBytes;
+  /** A call that returns all its records at once gives their number as `first`. */
+  constructor(cluster: Cluster, layout: Layout, first: number = FIRST_OF_CALL) {
+    this.#sizes = stateOf(cluster).recordBytes;
     this.#collection = layout.records.start;
     const bytes = this.#sizes.get(this.#collection);
     this.records = bytes === undefined ? FIRST_OF_CONNECTION : Math.min(first, fitting(bytes));

@@ -97,8 +97,7 @@ export class IndexLayout<Value = unknown> {
           throw new RangeError(`a record may have ${MAX_ENTRIES} different entries in an index`);
       }
     } catch (error) {
-      const field = this.kind === "ofEach" ? "ofEach" : "of";
-      const problem = `has a value for which \`${field}\` of index ${this.name} fails`;
+      const problem = `has a value for which \`${this.kind}\` of index ${this.name} fails`;
       throw keyMisuse(keyToBytes(record), problem, error);
     }
     assert(entries.size <= 1 || this.kind === "ofEach", "only `ofEach` gives several entries");

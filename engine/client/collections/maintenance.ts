@@ -31,6 +31,7 @@ import { changeIndex, type IndexChange, LEASE_MS } from "./definition.ts";
 import { type Duplicate, duplicateError } from "./errors.ts";
 import type { IndexLayout, Layout } from "./layout.ts";
 import { mismatchOf, newIndex, parseJson, type StoredIndex, storedOf } from "./stored-index.ts";
+import { internalsOf } from "./targets.ts";
 import type { BuildOptions, BuildProgress, MaintenanceOptions } from "./types.ts";
 import { writerOf } from "./writer.ts";
 
@@ -69,6 +70,7 @@ class Maintenance {
   readonly #counts = { records: 0, added: 0, removed: 0 };
 
   constructor(client: TxnClient, layout: Layout, name: string, options: BuildOptions) {
+    internalsOf(client);
     const { timeoutMs, signal, priority } = options;
     this.#client = client;
     this.#layout = layout;

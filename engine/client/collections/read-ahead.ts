@@ -11,7 +11,7 @@ import type { Key } from "../../base/bytes.ts";
 import { isAbsent } from "../arguments.ts";
 import type { Pair } from "../bytes.ts";
 import type { ReadOptions } from "../reads/snapshot.ts";
-import type { TransactionParts } from "../txn/internals.ts";
+import type { TransactionInternals } from "../txn/internals.ts";
 import { MAX_STEP_KEYS } from "../writes/lock-batches.ts";
 import type { EntryChange } from "./changes.ts";
 import { FetchSize } from "./fetch-size.ts";
@@ -34,14 +34,14 @@ interface Batch {
 }
 
 export class ReadAhead {
-  readonly #parts: TransactionParts;
+  readonly #parts: TransactionInternals;
   readonly #replaced: ReplacedPairs;
   /** The waiting writes that belong to a batch, and what was fetched for that batch. */
   readonly #batches = new Map<RecordWrite, Fetched>();
   /** By the prefix of the collection. */
   readonly #sizes = new Map<Key, FetchSize>();
 
-  constructor(parts: TransactionParts, replaced: ReplacedPairs) {
+  constructor(parts: TransactionInternals, replaced: ReplacedPairs) {
     this.#parts = parts;
     this.#replaced = replaced;
   }

@@ -1,7 +1,7 @@
 /** One write of a record, and what it needs in a given transaction. */
 import type { Key } from "../../base/bytes.ts";
 import type { Pair } from "../bytes.ts";
-import type { TransactionParts } from "../txn/internals.ts";
+import type { TransactionInternals } from "../txn/internals.ts";
 import type { PutOptions } from "../writes/transaction-options.ts";
 import { changesOf, type EntryChange } from "./changes.ts";
 import type { Layout } from "./layout.ts";
@@ -18,7 +18,7 @@ export interface RecordWrite {
 
 /** An optimistic insert need not read the old record: its commit fails if there is one. */
 export const needsOldRecord = (
-  { options, buffer }: TransactionParts,
+  { options, buffer }: TransactionInternals,
   { type, key }: RecordWrite,
   stored: readonly StoredIndex[],
 ): boolean =>
@@ -26,7 +26,7 @@ export const needsOldRecord = (
 
 /** The layout of `write` must declare all indexes of `stored`. */
 export function changesOfWrite(
-  { reads }: TransactionParts,
+  { reads }: TransactionInternals,
   { type, layout }: RecordWrite,
   stored: readonly StoredIndex[],
   { old, next }: { readonly old: Pair | undefined; readonly next: Pair | undefined },

@@ -13,7 +13,8 @@ import { encodeRecord } from "./changes.ts";
 import type { Layout } from "./layout.ts";
 import type { ReadObserver } from "./read-observer.ts";
 import type { RecordWrite } from "./record-write.ts";
-import { existingWriter, findWriter, writerOf } from "./writer.ts";
+import { internalsOf } from "./targets.ts";
+import { existingWriter, writerOf } from "./writer.ts";
 
 type Target = Transaction | TxnClient;
 type WriteOptions = RetryOptions & PutOptions;
@@ -55,6 +56,7 @@ export async function clearRecords(
   range: KeyRange,
   options: RetryOptions = {},
 ): Promise<number> {
+  internalsOf(to);
   const remove = async (t: Transaction, records: readonly Pair[]): Promise<number> => {
     await writerOf(t).deleteAll(layout, records, stepOptions(options));
     return records.length;
@@ -76,11 +78,11 @@ export function observerOf(
   layout: Layout,
   remembers: boolean,
 ): ReadObserver | undefined {
-  if (!isTransaction(from)) return undefined;
-  const writer = remembers ? findWriter(from) : existingWriter(from);
+  if (!isTransaction(from)) return void internalsOf(from);
+  const writer = remembers ? writerOf(from) : existingWriter(from);
   if (writer === undefined) return undefined;
   return {
-    inTurn: (read, start) => writer.read(layout, read, start),
+    inTurn: (read, start) => writer.inTurn(layout, read, start),
     remember: (key, found) => writer.replaced.remember(key, found),
   };
 }
@@ -124,5 +126,7 @@ export function countRecords(
 
 function write(to: Target, given: RecordWrite & { readonly options: WriteOptions }): Promise<void> {
   const body = async (t: Transaction): Promise<void> => await writerOf(t).write(given);
-  return isClient(to) ? to.transaction(body, withoutExpiry(given.options)) : body(to);
+  if (!isClient(to)) return body(to);
+  internalsOf(to);
+  return to.transaction(body, withoutExpiry(given.options));
 }

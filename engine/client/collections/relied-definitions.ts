@@ -5,10 +5,10 @@
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/bytes.ts";
 import { Timestamp } from "../../base/timestamp.ts";
-import { Backoff } from "../calls/backoff.ts";
+import type { Backoff } from "../calls/backoff.ts";
 import { causedBy, ClientError } from "../errors.ts";
 import type { ReadOptions, Snapshot } from "../reads/snapshot.ts";
-import type { TransactionParts } from "../txn/internals.ts";
+import type { TransactionInternals } from "../txn/internals.ts";
 import { TxnClient } from "../txn/txn-client.ts";
 import { stateOf } from "./connection-state.ts";
 import { cachedDefinition, createDefinition, type Definition } from "./definition.ts";
@@ -20,12 +20,12 @@ import { mismatchOf, type StoredIndex } from "./stored-index.ts";
 type ProblemOf = (indexes: readonly StoredIndex[]) => string | undefined;
 
 export class ReliedDefinitions {
-  readonly #parts: TransactionParts;
+  readonly #parts: TransactionInternals;
   /** The indexes that the transaction's writes maintain, by the key of their definition. */
   readonly #written = new Map<Key, readonly StoredIndex[]>();
   #read: Set<IndexLayout> | undefined;
 
-  constructor(parts: TransactionParts) {
+  constructor(parts: TransactionInternals) {
     this.#parts = parts;
   }
 
@@ -106,9 +106,6 @@ export class ReliedDefinitions {
     const snapshot = newestSnapshot(this.#parts);
     const read = (own: Backoff): Promise<Definition> =>
       readDefinition(cluster, layout, snapshot, own);
-    // A client of release 0.12.0 accepts only the backoffs of its own copy of the package.
-    const isOwn: boolean = backoff instanceof Backoff;
-    if (!isOwn) return read(backoff);
     const name = `${layout.definitionKey} ${snapshot.timestamp}`;
     return stateOf(cluster).definitionReads.run(backoff, name, read);
   }
@@ -147,7 +144,7 @@ export class ReliedDefinitions {
 }
 
 /** A snapshot that follows the transaction's start and all its locks, and needs no call to PD. */
-export const newestSnapshot = ({ cluster, snapshotAt }: TransactionParts): Snapshot =>
+export const newestSnapshot = ({ cluster, snapshotAt }: TransactionInternals): Snapshot =>
   snapshotAt(Timestamp(cluster.placement.latest));
 
 function accepted(indexes: readonly StoredIndex[], problemOf: ProblemOf): readonly StoredIndex[] {

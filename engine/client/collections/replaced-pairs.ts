@@ -7,7 +7,7 @@ import { type Key, keyToBytes } from "../../base/bytes.ts";
 import { ClientError, type FailureReason } from "../errors.ts";
 import type { StoredPair } from "../reads/internals.ts";
 import type { ReadOptions } from "../reads/snapshot.ts";
-import type { TransactionParts } from "../txn/internals.ts";
+import type { TransactionInternals } from "../txn/internals.ts";
 import { tryLock } from "../txn/lock-keys.ts";
 import type { Transaction } from "../txn/transaction.ts";
 import { getPairs } from "../txn/unconverted-reads.ts";
@@ -29,12 +29,12 @@ export class ReplacedPairs {
   /** What has been fetched for the running write, and for the others of its batch. */
   fetched: Fetched | undefined;
   readonly #t: Transaction;
-  readonly #parts: TransactionParts;
+  readonly #parts: TransactionInternals;
   readonly #isPessimistic: boolean;
   readonly #remembered: Fetched = new Map();
   #rememberedBytes = 0;
 
-  constructor(t: Transaction, parts: TransactionParts) {
+  constructor(t: Transaction, parts: TransactionInternals) {
     this.#t = t;
     this.#parts = parts;
     this.#isPessimistic = parts.options.pessimistic === true;
@@ -76,8 +76,7 @@ export class ReplacedPairs {
   async read(key: Key, options: ReadOptions): Promise<StoredPair | undefined> {
     const { buffer, locks } = this.#parts;
     if (this.#isPessimistic && !buffer.overrides(key)) {
-      // Also for a key that is locked already: a wrapper may convert the value, and a serializable
-      // commit must learn the expiry.
+      // Also for a key that is locked already: a serializable commit must learn the expiry.
       const value = await this.#t.getForUpdate(keyToBytes(key), options);
       return value && { key, value, expiresAtMs: locks.lockedExpiry(key) };
     }

@@ -27,8 +27,8 @@ export interface RecordCodec<Value = unknown> {
   encodeOlder?(this: void, record: Key, value: Value): Uint8Array;
 }
 
-/** The function that a program has declared. `ofKey` is an `of` that takes the record's key. */
-export type IndexKind = "of" | "ofKey" | "ofEach";
+/** The function that a program has declared. */
+export type IndexKind = "of" | "ofEach";
 
 export interface IndexSchema<Value = unknown> {
   readonly name: string;

@@ -10,11 +10,7 @@ export type IndexState = "building" | "ready" | "dropping";
 
 export interface StoredIndex {
   readonly name: string;
-  /**
-   * The types of the elements, followed by the index's kind unless that is `of`. Release 0.12.0
-   * knows only that kind. It takes any other for a type that it has not declared, so it refuses to
-   * write to the collection, but can still drop the index.
-   */
+  /** The types of the elements, followed by `ofEach` for that kind of index. */
   readonly key: readonly string[];
   readonly unique: boolean;
   readonly state: IndexState;
@@ -68,6 +64,6 @@ export function mismatchOf(layout: Layout, stored: StoredIndex): string | undefi
 const keyOf = ({ types, kind }: IndexLayout): readonly string[] =>
   kind === "of" ? types : [...types, kind];
 
-/** An `of` may begin or cease to take the record's key, and still give the same entries. */
+/** Release 0.13.0 stored `ofKey` after the types if `of` had a second parameter. */
 const comparable = (key: readonly string[]): string =>
   (key.at(-1) === "ofKey" ? key.slice(0, -1) : key).join();

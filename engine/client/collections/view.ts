@@ -5,8 +5,6 @@
 import type { Key } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
-import { misuse } from "../arguments.ts";
-import { connectionOf } from "../connection.ts";
 import { ClientError } from "../errors.ts";
 import type { Pairs } from "../reads/internals.ts";
 import type { ReadOptions, ScanOptions, Snapshot, SnapshotOptions } from "../reads/snapshot.ts";
@@ -23,6 +21,7 @@ import { callBuild } from "./errors.ts";
 import type { IndexLayout } from "./layout.ts";
 import { checkMigration } from "./migration-check.ts";
 import { mismatchOf, storedOf } from "./stored-index.ts";
+import { internalsOf } from "./targets.ts";
 import { type Writer, writerOf } from "./writer.ts";
 
 /** Bounds the keys of the entries that a view remembers. */
@@ -41,12 +40,11 @@ export async function viewOf(
   index: IndexLayout,
   given: ReadOptions & SnapshotOptions,
 ): Promise<View> {
+  internalsOf(from);
   const options = stepOptions(given);
   const reader = isolated(isClient(from) ? await from.snapshot(undefined, given) : from);
   if (!isTransaction(reader)) {
-    const cluster = connectionOf(reader) as Cluster | undefined;
-    if (cluster?.schemaLeases === undefined || typeof reader.timestamp !== "bigint")
-      misuse("the first argument", "a reader of a release that has collections", from);
+    const { cluster } = internalsOf(reader);
     return await new View(index, reader, cluster, reader.timestamp, options, undefined).open();
   }
   const writer = writerOf(reader);

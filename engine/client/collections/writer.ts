@@ -19,7 +19,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { hasPrefix, type Key, keyToBytes } from "../../base/bytes.ts";
-import { isAbsent, misuse } from "../arguments.ts";
+import { isAbsent } from "../arguments.ts";
 import type { Pair } from "../bytes.ts";
 import { Budget } from "../calls/budget.ts";
 import { ClientError } from "../errors.ts";
@@ -27,9 +27,8 @@ import { CALL_RULES, isRecord, PUT_RULES } from "../options.ts";
 import type { ReadOptions } from "../reads/snapshot.ts";
 import { commonExpiry } from "../txn/expiry.ts";
 import { expiringAt } from "../txn/internal-options.ts";
-import { PARTS, type TransactionParts } from "../txn/internals.ts";
+import type { TransactionInternals } from "../txn/internals.ts";
 import type { Transaction } from "../txn/transaction.ts";
-import { isWrapped } from "../txn/unconverted-reads.ts";
 import { stepOptions } from "./batches.ts";
 import { CallQueue } from "./call-queue.ts";
 import type { EntryChange } from "./changes.ts";
@@ -44,6 +43,7 @@ import { changesOfWrite, needsOldRecord, type RecordWrite } from "./record-write
 import { newestSnapshot, ReliedDefinitions } from "./relied-definitions.ts";
 import { ReplacedPairs } from "./replaced-pairs.ts";
 import { mismatchOf, type StoredIndex, storedOf } from "./stored-index.ts";
+import { internalsOf } from "./targets.ts";
 
 /** A lock stands for the deletion of an entry that must stay, and conflicts as that would. */
 type EntryWrite = Omit<EntryChange, "type"> & { readonly type: EntryChange["type"] | "lock" };
@@ -54,29 +54,19 @@ const MIN_SHARED_READS = 2;
 /** Each copy of the package attaches its own writer to a transaction. */
 const WRITER = Symbol("writer");
 
-type PartsWithWriter = TransactionParts & { [WRITER]?: Writer };
-
-/** Undefined if the transaction is of a release without collections, or a wrapper hides them. */
-function partsOf(t: Transaction): PartsWithWriter | undefined {
-  const method: unknown = Reflect.get(t, PARTS);
-  return typeof method === "function" ? (method.call(t) as PartsWithWriter) : undefined;
-}
+type Parts = TransactionInternals & { [WRITER]?: Writer };
 
 /** The writer that an earlier call has made. */
-export const existingWriter = (t: Transaction): Writer | undefined => partsOf(t)?.[WRITER];
+export const existingWriter = (t: Transaction): Writer | undefined =>
+  (internalsOf(t) as Parts)[WRITER];
 
-/** The first call decides through which wrapper of the transaction all writes go. */
-export function findWriter(t: Transaction): Writer | undefined {
-  const parts = partsOf(t);
-  return parts && (parts[WRITER] ??= new Writer(t, parts));
+export function writerOf(t: Transaction): Writer {
+  const parts = internalsOf(t) as Parts;
+  return (parts[WRITER] ??= new Writer(t, parts));
 }
 
-export const writerOf = (t: Transaction): Writer =>
-  findWriter(t) ??
-  misuse("the first argument", "a transaction or client of a release that has collections", t);
-
 export class Writer {
-  readonly parts: TransactionParts;
+  readonly parts: TransactionInternals;
   readonly definitions: ReliedDefinitions;
   readonly replaced: ReplacedPairs;
   /**
@@ -84,15 +74,13 @@ export class Writer {
    * `records.end` stands for any record.
    */
   readonly queue: CallQueue<RecordWrite> = new CallQueue();
-  /** The writes go through its public methods, so that a program's wrapper sees them. */
+  /** The writes go through its public methods, where a simulation records them. */
   readonly #t: Transaction;
   readonly #isPessimistic: boolean;
   #readAhead: ReadAhead | undefined;
-  /** Identifies the latest write that went to a wrapper of the transaction. */
-  #wrappedWrite: object | undefined;
   #isHalfWritten = false;
 
-  constructor(t: Transaction, parts: TransactionParts) {
+  constructor(t: Transaction, parts: TransactionInternals) {
     this.#t = t;
     this.parts = parts;
     this.#isPessimistic = parts.options.pessimistic === true;
@@ -116,20 +104,8 @@ export class Writer {
 
   /** Runs `work` after the earlier writes. `write` describes it to them, if it is of one record. */
   alone<T>(layout: Layout, write: RecordWrite | undefined, work: () => Promise<T>): Promise<T> {
-    const bodies = isWrapped(this.#t) ? this.parts.cluster.ports.observer?.bodies : undefined;
-    const tracked = bodies && (() => bodies.run((this.#wrappedWrite = {}), work));
     const { start, end } = layout.records;
-    return this.queue.write([start, write?.key ?? end], write, tracked ?? work);
-  }
-
-  /**
-   * Starts a read of records in its turn. If a wrapper makes the read while it handles a write, the
-   * read starts at once, because the two would otherwise wait for each other.
-   */
-  read<T>(layout: Layout, read: RecordRead, start: () => Promise<T>): Promise<T> {
-    const write = this.#wrappedWrite;
-    if (write && this.parts.cluster.ports.observer?.bodies?.isInside(write)) return start();
-    return this.inTurn(layout, read, start);
+    return this.queue.write([start, write?.key ?? end], write, work);
   }
 
   /** Calls `start` after the earlier writes that can change its result. */
@@ -185,9 +161,7 @@ export class Writer {
     const options = stepOptions(write.options);
     const fetched = (this.replaced.fetched = this.#readAhead?.take(write));
     const stored = await this.#indexesFor(write, options);
-    // A wrapper may convert values in just those methods that a single write calls.
-    const sharesReads = !isWrapped(this.#t);
-    const others = sharesReads && fetched === undefined ? following() : undefined;
+    const others = fetched === undefined ? following() : undefined;
     if (others !== undefined && (stored.length > 0 || this.#isPessimistic)) {
       this.#readAhead ??= new ReadAhead(this.parts, this.replaced);
       await this.#readAhead.fetch(write, others, stored, options);
@@ -201,7 +175,7 @@ export class Writer {
     const next = bytes && { key, value: bytes, expiresAtMs };
     const changes = changesOfWrite(this.parts, write, stored, { old, next });
     const unique = uniqueEntriesOf(changes);
-    if (sharesReads && unique.length >= MIN_SHARED_READS) {
+    if (unique.length >= MIN_SHARED_READS) {
       if (this.#isPessimistic) await this.replaced.lock(unique, options);
       await this.replaced.fetch(unique, options);
     }

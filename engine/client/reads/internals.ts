@@ -1,6 +1,6 @@
 /**
  * The internal interface of clients, snapshots and transactions, which subspaces and collections
- * use beside the public methods. Its symbols are the same in all copies of the package, because an
+ * use beside the public methods. Its symbols are the same in all copies of a release, because an
  * application's bundles may share one client.
  */
 import type { Key } from "../../base/bytes.ts";
@@ -8,8 +8,8 @@ import { listOf } from "../arguments.ts";
 import { type BytesLike, type KeyValue, type Pair, userPair } from "../bytes.ts";
 import type { Cluster } from "../routing/cluster.ts";
 
-/** The method of a reader that returns its internal interface. */
-export const INTERNALS: unique symbol = Symbol.for("rutile.internals");
+/** The method of a reader that returns its internal interface. Each release has another one. */
+export const INTERNALS: unique symbol = Symbol.for("rutile.internals/0.14");
 /** A property, because a program's proxy may take each method that it is asked for as its own. */
 const IGNORES_LOCKS = Symbol.for("rutile.Snapshot.ignoresLocks");
 
@@ -33,12 +33,11 @@ export interface ReaderInternals<Options> {
 export function defineInternals<Reader extends object>(
   prototype: Reader,
   internalsOf: (reader: Reader) => ReaderInternals<never>,
-  name: symbol = INTERNALS,
 ): void {
   function value(this: Reader): ReaderInternals<never> {
     return internalsOf(this);
   }
-  Object.defineProperty(prototype, name, { value });
+  Object.defineProperty(prototype, INTERNALS, { value });
 }
 
 /** The public `batchGet` of a reader whose internal one is `getPairs`. */

@@ -1,7 +1,7 @@
 /**
  * The options that a collection adds to the public methods of a transaction. It calls those methods
- * so that a program's wrapper sees all reads and writes, and the wrapper passes the options on. The
- * symbols are the same in all copies of the package since release 0.12.0.
+ * so that a simulation records all reads and writes. The symbols are the same in all copies of the
+ * package.
  */
 import type { Timestamp } from "../../base/timestamp.ts";
 import type { Buffer } from "../writes/buffer.ts";

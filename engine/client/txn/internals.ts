@@ -7,14 +7,8 @@ import type { ReadOptions, Snapshot } from "../reads/snapshot.ts";
 import type { Cluster } from "../routing/cluster.ts";
 import type { TransactionDependencies } from "./transaction-end.ts";
 
-/** The method of a transaction that returns its `TransactionParts`, since release 0.12.0. */
-export const PARTS: unique symbol = Symbol.for("rutile.Transaction.internals");
-
-/**
- * The parts that transactions have had since release 0.12.0. Collections use only these, so that
- * they work with a client from a bundle of that release, and its collections with this client.
- */
-export interface TransactionParts extends TransactionDependencies {
+export interface TransactionInternals
+  extends TransactionDependencies, ReaderInternals<ReadOptions> {
   readonly cluster: Cluster;
   readonly signal: Signal | undefined;
   /** Each runs when `commit` is called, and throws if the transaction must stay open. */
@@ -25,5 +19,3 @@ export interface TransactionParts extends TransactionDependencies {
   /** The snapshot's reads ignore the transaction's writes, and are not validated. */
   readonly snapshotAt: (timestamp: Timestamp) => Snapshot;
 }
-
-export interface TransactionInternals extends TransactionParts, ReaderInternals<ReadOptions> {}

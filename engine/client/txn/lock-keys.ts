@@ -4,10 +4,10 @@ import type { Backoff } from "../calls/backoff.ts";
 import { withWholeTime } from "../calls/error-texts.ts";
 import type { ReadOptions } from "../reads/snapshot.ts";
 import { lockInSteps } from "../writes/lock-batches.ts";
-import type { TransactionInternals, TransactionParts } from "./internals.ts";
+import type { TransactionInternals } from "./internals.ts";
 
 export async function lockAll(
-  parts: TransactionParts,
+  parts: TransactionInternals,
   keys: readonly Key[],
   lockOne: (key: Key) => Promise<void>,
   backoff: Backoff,
@@ -29,7 +29,7 @@ export async function lockAll(
  * and hold a lock already.
  */
 export async function tryLock(
-  { cluster, writeLocks, reads, checkOpen }: TransactionParts,
+  { cluster, writeLocks, reads, checkOpen }: TransactionInternals,
   keys: readonly Key[],
   backoff: Backoff,
   options: ReadOptions,

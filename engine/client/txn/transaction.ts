@@ -16,7 +16,7 @@ import { ClientError } from "../errors.ts";
 import { correctExpiry, expiring } from "./expiry.ts";
 import type { Footprint } from "./footprint.ts";
 import { viewIn } from "./internal-options.ts";
-import { PARTS, type TransactionInternals } from "./internals.ts";
+import type { TransactionInternals } from "./internals.ts";
 import { Heartbeat } from "../writes/heartbeat.ts";
 import { existsError } from "../locks/key-errors.ts";
 import { isKnownToExist, lockAll } from "./lock-keys.ts";
@@ -78,7 +78,6 @@ export class Transaction {
   static {
     const internalsOf = (t: Transaction): TransactionInternals => (t.#check(), t.#parts());
     defineInternals(this.prototype, internalsOf);
-    defineInternals(this.prototype, internalsOf, PARTS);
   }
 
   constructor(

@@ -21,21 +21,6 @@ const methodsOf = (name: string): readonly unknown[] =>
 // The methods as they were before an application could replace them.
 const BATCH_GETS = methodsOf("batchGet");
 const SCANS = methodsOf("scan");
-/** The methods that a write to a collection calls. */
-const OF_WRITES = [
-  "put",
-  "insert",
-  "delete",
-  "lockKeys",
-  "getForUpdate",
-  "getWithCommitTs",
-  "batchGet",
-  "scan",
-].map((name) => ({ name, own: methodsOf(name) }));
-
-/** Whether a collection's write to `t` may run a program's own code. */
-export const isWrapped = (t: Transaction): boolean =>
-  OF_WRITES.some(({ name, own }) => !own.includes(Reflect.get(t, name)));
 
 /** The pairs of those keys that exist. A wrapper gives no commit timestamps. */
 export async function getPairs(

@@ -86,17 +86,15 @@ export class Declaration {
     if (typeof select !== "function")
       misuse(`\`${isEach ? "ofEach" : "of"}\` of index ${name}`, "a function", select);
     if (typeof (unique ?? false) !== "boolean") misuse("unique", "true or false", unique);
-    // Release 0.12.0 passed only the value, so a default of a second parameter must still apply.
-    const kind = isEach ? "ofEach" : select.length > 1 ? "ofKey" : "of";
-    const elements = new IndexElements(name, key, select, OPTIONS);
+    const kind = isEach ? "ofEach" : "of";
+    const elements = new IndexElements(key, select);
     return {
       name,
       // Both types have one encoding.
       types: key.map((type) => (type === "bigint" ? "integer" : type)),
       isUnique: unique === true,
       kind,
-      elementsOf: (record, value) =>
-        kind === "of" ? elements.of(value) : elements[kind](value, this.keyOf(record)),
+      elementsOf: (record, value) => elements[kind](value, this.keyOf(record)),
     };
   }
 }

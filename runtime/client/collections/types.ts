@@ -5,42 +5,24 @@ import type { KeyOf, KeyPartTypes } from "../typed/tuple.ts";
 export type KeyTypes = readonly (keyof KeyPartTypes)[];
 
 /** An index with at most one entry for a record. */
-export interface IndexOptions<Types extends KeyTypes, Value> {
-  /** The types of the indexed elements. */
-  readonly key: Types;
-  /**
-   * The elements for a stored value, or undefined to leave the record out. It must be pure. For
-   * several entries, such as tags, declare `ofEach` instead.
-   */
-  readonly of: (value: Value) => Elements<KeyOf<Types>> | undefined;
-  /** Allows at most one record for each result of `of`. */
-  readonly unique?: boolean | undefined;
-}
-
-/** As `IndexOptions`, with an `of` that may also take the record's key. */
-export interface KeyedIndexOptions<Types extends KeyTypes, Value, Key = any> {
+export interface IndexOptions<Types extends KeyTypes, Value, Key = any> {
   /** The types of the indexed elements. */
   readonly key: Types;
   /**
    * The elements for a stored value and its key, or undefined to leave the record out. It must be
    * pure. For several entries, such as tags, declare `ofEach` instead.
    */
-  readonly of:
-    | ((value: Value, key: Key) => Elements<KeyOf<Types>> | undefined)
-    | WithoutKey<Value, Elements<KeyOf<Types>> | undefined>;
+  readonly of: (value: Value, key: Key) => Elements<KeyOf<Types>> | undefined;
   /** Allows at most one record for each result of `of`. */
   readonly unique?: boolean | undefined;
 }
 
-/**
- * Accepts a function whose optional second parameter is not the key. Because of the generic
- * overload, TypeScript takes the types of a function's parameters from the union's other member.
- */
-interface WithoutKey<Value, Result> {
-  (value: Value): Result;
-  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- It must be generic.
-  <Same extends Value>(value: Same): Result;
-}
+/** Another name of `IndexOptions`. */
+export type KeyedIndexOptions<Types extends KeyTypes, Value, Key = any> = IndexOptions<
+  Types,
+  Value,
+  Key
+>;
 
 /** An index with any number of entries for a record, such as one for each tag. */
 export interface EachIndexOptions<Types extends KeyTypes, Value, Key = any> {

@@ -21,7 +21,7 @@ export interface Parcel {
 }
 
 export interface IndexModel {
-  readonly kind: "of" | "ofKey" | "ofEach";
+  readonly kind: "of" | "ofEach";
   readonly isUnique: boolean;
   /** Each entry has one element. */
   readonly of: (parcel: Parcel, id: string) => readonly string[];
@@ -34,7 +34,7 @@ export const INDEXES: Readonly<Record<IndexName, IndexModel>> = {
   byDepot: { kind: "of", isUnique: false, of: ({ depot }) => [depot] },
   byTag: { kind: "ofEach", isUnique: false, of: ({ tags }) => tags },
   byAlias: { kind: "ofEach", isUnique: true, of: ({ aliases }) => aliases },
-  byShelf: { kind: "ofKey", isUnique: false, of: ({ depot }, id) => [depot + id[0]!] },
+  byShelf: { kind: "of", isUnique: false, of: ({ depot }, id) => [depot + id[0]!] },
   byRank: { kind: "of", isUnique: false, of: ({ rank }) => [String(rank)] },
 };
 
