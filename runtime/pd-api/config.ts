@@ -88,11 +88,7 @@ export function configRoutes(api: ApiContext): Resource {
 const endOf = (seconds: number): number => (seconds === 0 ? 0 : Date.now() + 1000 * seconds);
 
 function configJson(state: PlacementState): object {
-  const settings = settingsOf(state);
-  // Release 0.1.0 prints this duration in milliseconds, and programs may rely on it.
-  const downTime = { "max-store-down-time": `${settings["max-store-down-time"]}ms` };
-  const schedule = { ...sectionJson(settings, "schedule"), ...downTime };
-  return { ...fixedJson(state), ...sectionsJson(settings), schedule };
+  return { ...fixedJson(state), ...sectionsJson(settingsOf(state)) };
 }
 
 /** What cannot be changed online. */

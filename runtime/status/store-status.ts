@@ -73,7 +73,7 @@ export function statusRoutes(observed: Observed): Routes {
 const readyPage = (problem: string | undefined): Page =>
   problem === undefined ? text("ready\n") : text(`not ready: ${problem}\n`, 503);
 
-/** The internal names were released, so by default they follow the keys of the file. */
+/** By default, the engine's names of the settings follow the keys of the file. */
 function configOf(
   { settings, driver }: Observed,
   query: URLSearchParams,
@@ -81,20 +81,11 @@ function configOf(
 ): object {
   const values = { ...effectiveValues(settings, driver.state.config), ...NO_LOG_BACKUP };
   if (query.get("internal") === "false") return nested(values);
-  const config = withReleasedNames(driver.state.config);
+  const { config } = driver.state;
   // TiDB sends this header, and warns of every item that differs between stores.
   const { address: _, statusAddress: __, seed: ___, ...shared } = config;
   const internal = headers["pd-allow-follower-handle"] === undefined ? config : shared;
   return { ...nested(values), ...nested(values, internal) };
-}
-
-/** The route has been released with `part` as the name of a split's target. */
-function withReleasedNames(config: StoreState["config"]): Record<string, unknown> {
-  const [bytes, keys] = [config.split.bytes, config.split.keys].map(({ target, max }) => ({
-    part: target,
-    max,
-  }));
-  return { ...config, split: { ...config.split, bytes, keys } };
 }
 
 /** One page has one set of labels, so that a sum counts each call once. */

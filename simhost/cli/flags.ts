@@ -1,7 +1,5 @@
 /** Parsers for the flag values of `sim`. */
-import { Option } from "commander";
 import { NO_LAST, type Seeds, type Shard } from "../../sim/frontends/campaign/plan.ts";
-import { isStrategyName } from "../../sim/checkers/search/strategy.ts";
 import { refuse, whole, wholeNumber } from "../../runtime/cli/numbers.ts";
 
 /** Reads `1..500`, `7`, or `1000..` without an end. */
@@ -25,10 +23,3 @@ export function shard(text: string): Shard {
 
 /** Processes at a time. */
 export const jobs: (text: string) => number = whole(1, 256);
-
-/** Accepted for the commands of earlier releases; it has no effect. */
-export const strategyOption = (): Option =>
-  new Option(
-    "--strategy <name>",
-    "no effect: pct, hold and guided are aliases of random",
-  ).argParser((name) => (isStrategyName(name) ? name : refuse("random, pct, hold or guided")));

@@ -9,10 +9,9 @@ import {
   runOne,
 } from "../../sim/frontends/cli.ts";
 import { firstSeedOf, NO_LAST, type Seeds, type Shard } from "../../sim/frontends/campaign/plan.ts";
-import { RANDOM } from "../../sim/checkers/search/strategy.ts";
 import type { Simulator } from "./commands.ts";
 import { time, whole } from "../../runtime/cli/numbers.ts";
-import { jobs, seeds, shard, strategyOption } from "./flags.ts";
+import { jobs, seeds, shard } from "./flags.ts";
 import { DEFAULT_BATCH } from "../../scenarios/index.ts";
 import { EARLY_RUNS, TIMED_ONLY, yieldOf } from "../../scenarios/timed.ts";
 import { hostFor } from "../scenarios/load.ts";
@@ -64,7 +63,6 @@ function declare(program: Command, names: readonly string[]): Command {
         );
       },
     )
-    .addOption(strategyOption())
     .option("--by-reference", "pass messages without encoding them, which is faster");
   program
     .optionsGroup("One run:")
@@ -190,7 +188,7 @@ function campaignOf(
   }
   const byReference = flags.byReference === true;
   return {
-    plan: { scenarios, ...range, shard: flags.shard, strategy: RANDOM, byReference },
+    plan: { scenarios, ...range, shard: flags.shard, byReference },
     directory,
     seconds: total === 0 ? Infinity : total,
     jobs: at,

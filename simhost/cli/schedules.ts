@@ -10,7 +10,7 @@ import {
 } from "../../sim/frontends/cli.ts";
 import type { Simulator } from "./commands.ts";
 import { whole } from "../../runtime/cli/numbers.ts";
-import { jobs, strategyOption } from "./flags.ts";
+import { jobs } from "./flags.ts";
 import { decodeSchedule } from "../../sim/runs/schedule-file.ts";
 import type { Scenario } from "../../sim/runs/scenario.ts";
 import {
@@ -23,7 +23,6 @@ import { addOverrides, loadScenarios, selectScenarios } from "./selection.ts";
 
 interface SeedFlags extends Overrides {
   readonly seed?: number;
-  readonly strategy?: string;
   readonly byReference?: true;
 }
 
@@ -101,7 +100,6 @@ const aboutRun = (command: Command): Command =>
   addOverrides(command)
     .argument("<what>", "a built-in scenario, a scenario file or a schedule file")
     .option("--seed <n>", "random seed (default: 1)", whole(0))
-    .addOption(strategyOption())
     .option("--by-reference", "the run used --by-reference");
 
 /** The scenario that a schedule file names; undefined if the file is not a readable schedule. */
@@ -136,10 +134,10 @@ function subjectOf(
   simulator: Simulator,
   command: Command,
 ): Subject {
-  const { seed, strategy, byReference, stores, duration } = flags;
+  const { seed, byReference, stores, duration } = flags;
   const isFile = !isScenario(what, simulator);
   // These flags apply only to a scenario.
-  if (isFile && (seed ?? strategy ?? byReference ?? stores ?? duration) !== undefined) {
+  if (isFile && (seed ?? byReference ?? stores ?? duration) !== undefined) {
     command.error(`error: unknown scenario "${what}"; "npm run sim -- list" shows them`);
   }
   return {

@@ -10,7 +10,6 @@ import { suite } from "../harness.ts";
 const test = suite("rutile sim in another project");
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
-const released = join(root, "test/sim/release-0.1.0");
 const project = mkdtempSync(join(tmpdir(), "rutile-project-"));
 process.on("exit", () => rmSync(project, { recursive: true }));
 mkdirSync(join(project, "node_modules"));
@@ -85,23 +84,6 @@ test("a file that does not load is a usage error with its line", () => {
   assert.match(sim(2, "imports.mjs"), /^error: imports\.mjs: a wrong field\n$/);
   write("bad.json", '{\n"duration": "1s",\n}');
   assert.match(sim(2, "bad.json"), /^error: bad\.json: invalid JSON in line 3: .*\n$/);
-});
-
-test("a campaign journal of release 0.1.0 gives the report that the release gave", () => {
-  sim(0, "merge", released, "--out", "merged");
-  // Coverage points that were added since count as never reached.
-  const report = (folder: string): unknown =>
-    JSON.parse(read(folder, "report.json"), (key, value: unknown) =>
-      key === "never" ? [] : value,
-    );
-  assert.equal(report(join(project, "merged")), report(released));
-});
-
-test("a schedule of release 0.1.0 replays with all its faults and operations", () => {
-  assert.match(
-    sim(0, "replay", join(released, "C01.schedule")),
-    / ([1-9]\d*) of \1 faults and operations/,
-  );
 });
 
 test("a batch of a scenario file shows its standard error, and no coverage points", () => {

@@ -91,7 +91,6 @@ test("an invalid command line is reported in one line", async () => {
     ["sim R01", "missing required argument 'arguments'"],
     ["--seeds many", "'many' is invalid"],
     ["--seeds 0", "'0' is invalid"],
-    ["--strategy luck", "'luck' is invalid"],
     ["--replay --keep", "cannot be used with option '--keep'"],
   ];
   for (const [line, problem] of wrong) {

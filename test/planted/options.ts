@@ -3,7 +3,7 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { commandLine, type Output, statusOf } from "../../runtime/cli/command-line.ts";
 import { whole } from "../../runtime/cli/numbers.ts";
 import type { Shard } from "../../sim/frontends/campaign/plan.ts";
-import { shard, strategyOption } from "../../simhost/cli/flags.ts";
+import { shard } from "../../simhost/cli/flags.ts";
 import { shardOf } from "../shards.ts";
 import type { PlantedBug } from "./bug.ts";
 import { BUGS } from "./bugs.ts";
@@ -82,7 +82,7 @@ export async function run(argv: readonly string[], acts: Acts, output?: Output):
 }
 
 /** Flags of a plain hunt, which a replay does not have. */
-const OF_HUNTS = ["starts", "seeds", "cpu", "strategy", "keep", "refresh", "runs"];
+const OF_HUNTS = ["starts", "seeds", "cpu", "keep", "refresh", "runs"];
 
 const declareFlags = (program: Command): Command =>
   program
@@ -95,7 +95,6 @@ const declareFlags = (program: Command): Command =>
     )
     .option("--jobs <n>", "processes at a time", whole(1), 2)
     .option("--shard <i/n>", "take only shard i (from 0) of n: every nth bug", shard)
-    .addOption(strategyOption())
     .option("--keep", "cut down what the first hunt catches, and keep the schedule for --replay")
     .option(
       "--refresh",

@@ -50,7 +50,7 @@ test("nodes serve TiKV's labels and TiDB's view of settings", async () => {
     const forTidb = await keysOf({ "PD-Allow-follower-handle": "true" });
     const omitted = (await keysOf()).filter((key) => !forTidb.includes(key));
     assert.equal(new Set(omitted), new Set(["address", "statusAddress", "seed"]));
-    assert.match(await get("/config"), /"bytes":\s*\{\s*"part":\s*268435456,/);
+    assert.match(await get("/config"), /"bytes":\s*\{\s*"target":\s*268435456,/);
     const ofFile = await get("/config?internal=false");
     assert.not.match(ofFile, /"[a-z]+[A-Z]\w*":/);
     const tables = Object.keys(JSON.parse(ofFile) as object);

@@ -49,7 +49,7 @@ test("what is wrong with the command line is named in one line, and the status i
     ["all --seeds 1..", "missing limit"],
     ["all --seeds 1..2 --jobs 0", "'0' is invalid. It must be a whole number from 1 to 256"],
     ["all --seed 3", "--seed needs a single scenario"],
-    ["calm --strategy luck", "'luck' is invalid. It must be random, pct, hold or guided"],
+    ["calm --strategy pct", "unknown option '--strategy'"],
   ];
   for (const [line, problem] of wrong) {
     const { status, out, err } = await said(line.split(" ").filter((word) => word !== ""));
@@ -197,7 +197,7 @@ test("help names every command, and that of a command its own flags", async () =
   const flags: readonly (readonly [string, string])[] = [
     ["show", "<file>"],
     ["replay", "--verbose"],
-    ["debug", "--strategy"],
+    ["debug", "--by-reference"],
     ["shrink", "--runs"],
     ["merge", "--out"],
     ["web", "--port"],
@@ -230,7 +230,6 @@ test("the debugger reads commands line by line until it is told to quit", async 
     ["debug nonsense --seed 2", /unknown scenario "nonsense"/],
     ["debug calm --json x", /unknown option '--json'/],
     ["debug calm --seed x", /'x' is invalid/],
-    ["debug calm --strategy x", /'x' is invalid. It must be random, pct, hold or guided/],
   ] as const) {
     const wrong = await said(line.split(" "));
     assert.is(wrong.status, 2);

@@ -4,7 +4,7 @@ import * as assert from "uvu/assert";
 import { calm } from "../../scenarios/calm.ts";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { build } from "../../sim/build.ts";
-import { decodeSchedule, encodeSchedule } from "../../sim/runs/schedule-file.ts";
+import { scheduleText } from "../../sim/runs/schedule-text/write.ts";
 import { decisionsOf, drawsOf } from "../../sim/base/decisions/decisions.ts";
 import { explicitSchedule } from "../../sim/base/decisions/explicit-schedule.ts";
 import { createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
@@ -21,6 +21,7 @@ import { isCut } from "../../sim/network/network.ts";
 import { drawCut, type Shape } from "../../sim/network/topology.ts";
 import type { Scenario } from "../../sim/runs/scenario.ts";
 import { suite } from "../harness.ts";
+import { normalized, scheduleIn } from "./playing.ts";
 import { QUICK } from "./running.ts";
 import { runUntil } from "../../sim/kernel/loop.ts";
 import { trapsOf } from "../../sim/faults/traps.ts";
@@ -185,9 +186,7 @@ test("whatever strikes can be told, written down and read again", async () => {
   }
   const schedule = { ...explicitSchedule(createDecisionLog()), strikes: faultEvents };
   const file = { scenario: "swarm", seed: "1", check: "", text: "", schedule };
-  const decoded = decodeSchedule(encodeSchedule(file));
-  assert.ok(decoded.ok, decoded.ok ? "" : decoded.reason);
-  if (decoded.ok) assert.equal(decoded.file, file);
+  assert.equal(normalized(scheduleIn(scheduleText(file)).schedule), normalized(schedule));
 });
 
 test("partitions say who does not reach whom", () => {

@@ -12,7 +12,6 @@ import type { Violation } from "../../sim/kernel/violation.ts";
 export function scheduleIn(bytes: Uint8Array, path: string = "schedule"): ScheduleFile {
   const decoded = decodeSchedule(bytes);
   if (!decoded.ok) throw new Error(`${path}:${decoded.line ?? 1}: ${decoded.reason}`);
-  if (decoded.leftOut > 0) throw new Error(`loading drops ${decoded.leftOut} unknown fault(s)`);
   return decoded.file;
 }
 

@@ -4,9 +4,13 @@ import { Encoder } from "@msgpack/msgpack";
 import * as assert from "uvu/assert";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { DEFAULT_OPTIONS, type Options } from "../../sim/build.ts";
-import { decodeSchedule, encodeSchedule, type ScheduleFile } from "../../sim/runs/schedule-file.ts";
+import {
+  decodeSchedule,
+  problemOfSchedule,
+  type ScheduleFile,
+} from "../../sim/runs/schedule-file.ts";
 import { SEEDED_KINDS, explicitSchedule } from "../../sim/base/decisions/explicit-schedule.ts";
-import { type Schedule, WHOLE } from "../../sim/base/decisions/schedule.ts";
+import { WHOLE } from "../../sim/base/decisions/schedule.ts";
 import { type DecisionLog, createDecisionLog } from "../../sim/base/decisions/decision-log.ts";
 import { CALM } from "../../sim/network/network.ts";
 import { type RunResult, runSeed } from "../../sim/run.ts";
@@ -129,12 +133,11 @@ const FILE: ScheduleFile = {
 };
 
 test("a schedule is read from its file as it was written, strikes of all types among them", async () => {
-  assert.equal(decodeSchedule(encodeSchedule(FILE)), {
-    ok: true,
-    file: FILE,
-    leftOut: 0,
-    hadStrategy: false,
-  });
+  const read = scheduleIn(scheduleText(FILE, FILE.text));
+  assert.equal(
+    { ...read, schedule: normalized(read.schedule) },
+    { ...FILE, schedule: normalized(FILE.schedule) },
+  );
   const types = new Set<string>();
   const listed = new Set<string>();
   for (const { name, faults, part } of SCENARIOS) {
@@ -150,57 +153,35 @@ test("a schedule is read from its file as it was written, strikes of all types a
     for (const { strike: faultEvent } of schedule.strikes) types.add(faultEvent.type);
     const fromText = scheduleIn(scheduleText({ ...FILE, schedule })).schedule;
     assert.equal(normalized(fromText), normalized(schedule), name);
-    assert.equal(decodeSchedule(encodeSchedule({ ...FILE, schedule })), {
-      ok: true,
-      file: { ...FILE, schedule },
-      leftOut: 0,
-      hadStrategy: false,
-    });
+    assert.is(problemOfSchedule(schedule), undefined, name);
   }
   assert.ok(types.size >= 8, [...types].join(" "));
 });
 
 test("what is no schedule is refused with the reason", () => {
   const encode = (value: unknown): Uint8Array => new Encoder().encode(value);
-  const damaged = (change: object): Uint8Array =>
-    encodeSchedule({ ...FILE, schedule: { ...FILE.schedule, ...change } });
-  const wrong: readonly (readonly [Uint8Array, RegExp])[] = [
+  for (const [bytes, reason] of [
     [Uint8Array.of(0xc1), /^not a schedule file$/],
     [encode([1]), /^not a schedule file$/],
-    [encode({ type: "rutile schedule", version: 99 }), /of version 99, not 1/],
-    [encode({ type: "rutile schedule", version: 1 }), /field scenario is not a string/],
-    [damaged({ drawn: [7] }), /field drawn/],
-    [damaged({ settings: { stores: [3] } }), /settings/],
-    [damaged({ strikes: [{ name: "x", atUs: "soon", lastsUs: 1, strike: {} }] }), /strikes/],
-    [damaged({ operations: [{ client: "a", number: -1, atUs: 0 }] }), /operations/],
-    [damaged({ operations: [{ client: "a", number: 1, atUs: 0, choices: 7 }] }), /operations/],
-    [
-      damaged({ fates: [{ lane: "net/a>b/c", number: 1, held: false, delays: ["x"] }] }),
-      /message delivery/,
-    ],
-    [damaged({ safetyUs: "soon" }), /safetyUs/],
-  ];
-  for (const [bytes, reason] of wrong) {
+    [encode({ type: "rutile schedule", version: 1, ...FILE }), /binary.*release 0\.13\.0/],
+  ] as const) {
     const decoded = decodeSchedule(bytes);
-    assert.not(decoded.ok);
-    if (!decoded.ok) assert.match(decoded.reason, reason);
+    assert.match(decoded.ok ? "" : decoded.reason, reason);
   }
 });
 
-test("strikes that this version does not know are left out, and a new flag is not set", () => {
-  const planned = { name: "x", atUs: 1, lastsUs: 1 };
-  const faultEvents = [
-    { type: "flood", machine: "store 1" },
-    { type: "constructor" },
-    { type: "crash", power: true },
-    { type: "crash", machine: "store 1" },
-  ].map((faultEvent) => ({ ...planned, strike: faultEvent }));
-  const schedule = { ...FILE.schedule, strikes: faultEvents } as unknown as Schedule;
-  const decoded = decodeSchedule(encodeSchedule({ ...FILE, schedule }));
-  assert.ok(decoded.ok);
-  assert.is(decoded.leftOut, 3);
-  const crash = { type: "crash", machine: "store 1", power: false };
-  assert.equal(decoded.file.schedule.strikes, [{ ...planned, strike: crash }]);
+test("a schedule in code is refused with its malformed field", () => {
+  for (const [change, reason] of [
+    [{ drawn: [7] }, /field drawn/],
+    [{ settings: { stores: [3] } }, /settings/],
+    [{ strikes: [{ name: "x", atUs: "soon", lastsUs: 1, strike: {} }] }, /strikes/],
+    [{ operations: [{ client: "a", number: -1, atUs: 0 }] }, /operations/],
+    [{ operations: [{ client: "a", number: 1, atUs: 0, choices: 7 }] }, /operations/],
+    [{ fates: [{ lane: "net/a>b/c", number: 1, held: false, delays: ["x"] }] }, /message delivery/],
+    [{ safetyUs: "soon" }, /safetyUs/],
+  ] as const)
+    assert.match(problemOfSchedule({ ...FILE.schedule, ...change }) ?? "", reason);
+  assert.is(problemOfSchedule({ ...FILE.schedule, settings: { stores: undefined } }), undefined);
 });
 
 for (const name of ["crash-storm", "bank"]) {

@@ -16,6 +16,7 @@ import { type RunResult, runSeed } from "../../sim/run.ts";
 import type { Scenario } from "../../sim/runs/scenario.ts";
 import { formatLine } from "../../sim/base/trace/trace.ts";
 import { suite } from "../harness.ts";
+import { NO_CAMPAIGNS } from "./campaign/machine.ts";
 
 const test = suite("sim/stalled-runs");
 
@@ -72,11 +73,13 @@ test("a stalled run is reported by itself, in its summary and by a campaign", as
     first: 1,
     last: 1,
     shard: { index: 0, count: 1 },
-    strategy: "random",
     byReference: false,
   };
   assert.match(tellLedger(ledger, plan), "1 of 1 runs stalled");
-  const report = reportOf([{ type: "campaign", version: 1, build: "", plan }], ledger);
+  const report = reportOf(
+    [{ type: "campaign", version: 1, build: "", plan, origin: NO_CAMPAIGNS.origin() }],
+    ledger,
+  );
   assert.equal([report.stalled, report.scenarios[0]?.stalled], [1, 1]);
 });
 

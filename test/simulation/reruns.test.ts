@@ -103,22 +103,6 @@ for (const [name, idOf] of Object.entries(IDS))
     assert.not.match(least.message, "Make mocks");
   });
 
-test("a schedule may name a request by the letters of its id, as release 0.9.0 did", async () => {
-  const program = ({ txn }: Simulation): Promise<unknown> =>
-    txn.put("12ab5678-0000-4000-8000-000000000000", "x");
-  const found = (await simulateEachFault(program, FAILURES).catch(
-    (error: unknown) => error,
-  )) as SimulationError;
-  const named = (site: string): SimulationOptions => ({
-    ...found.options,
-    schedule: JSON.parse(
-      JSON.stringify(found.schedule).replace("prewrite …", site),
-    ) as SimulationOptions["schedule"],
-  });
-  assert.is((await failureOf(program, named("prewrite ab"))).schedule.strikes.length, 1);
-  await simulate(program, named("prewrite cd"));
-});
-
 test("a failure that recurs after other events has a remark", async () => {
   let cached: Promise<void> | undefined;
   const found = await failureOf(async ({ txn }) => {

@@ -1,9 +1,7 @@
-/** A schedule of each release runs with all its faults and operations on today's engine. */
+/** A text schedule of each release runs with all its faults and operations on today's engine. */
 import { readFileSync } from "node:fs";
 import { setImmediate as drain } from "node:timers/promises";
-import { decode } from "@msgpack/msgpack";
 import * as assert from "uvu/assert";
-import { RELEASES } from "../../bench/released.ts";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import { tableFile } from "../../engine/storage/table/file.ts";
 import { SCENARIOS } from "../../scenarios/index.ts";
@@ -16,9 +14,9 @@ import { DAMAGE, damage, type DamageFaultEvent } from "../../sim/faults/rot.ts";
 import type { StoreMachine } from "../../sim/kernel/world.ts";
 import { runSeed } from "../../sim/run.ts";
 import { byName } from "../../sim/runs/scenario.ts";
-import type { ScheduleFile } from "../../sim/runs/schedule-file.ts";
 import { suite } from "../harness.ts";
 import { scheduleIn } from "../sim/playing.ts";
+import { releasesSince } from "./fixture.ts";
 
 const test = suite("upgrade/schedules");
 
@@ -28,10 +26,9 @@ const namesOf = ({ strikes, operations }: Schedule): string[] =>
     ...operations.map((one) => `${one.client} ${one.number}`),
   ].sort();
 
-/** Reads the names without the simulator's loader. Schedules are text from 0.8.0 on. */
+/** Reads the names without the simulator's loader. */
 function savedNames(bytes: Buffer): string[] {
   const text = bytes.toString();
-  if (!text.startsWith("rutile schedule")) return namesOf((decode(bytes) as ScheduleFile).schedule);
   const faults = [...text.matchAll(/s {2}fault .* named "?([^"\n]+)/g)].map(([, name]) => name!);
   const operations = [...text.matchAll(/s {2}client(\d+) operation (\d+)/g)];
   return [...faults, ...operations.map(([, id, number]) => `client${id} ${number}`)].sort();
@@ -61,7 +58,7 @@ function noteLacking<T>(found: Set<unknown>, run: () => Promise<T>): Promise<T> 
   return run().finally(() => (DAMAGE.inject = damage));
 }
 
-for (const release of Object.keys(RELEASES)) {
+for (const release of releasesSince("0.8.0")) {
   test(`a schedule of ${release} runs whole at the latest level`, async () => {
     const path = new URL(`../../../test/upgrade/schedules/${release}.schedule`, import.meta.url);
     const bytes = readFileSync(path);
@@ -75,8 +72,7 @@ for (const release of Object.keys(RELEASES)) {
     );
     assert.is(violation?.text, undefined);
     assert.is(knobs.featureLevel, LATEST_LEVEL);
-    // Only the schedule of 0.5.0 was recorded with production's timers.
-    assert.is(knobs.productionTimers, release === "0.5.0");
+    assert.not(knobs.productionTimers);
     // Shrinking has removed members from a cluster, and left faults that name them.
     const strikes = schedule.strikes.filter(
       ({ strike }) =>

@@ -54,7 +54,7 @@ export async function repeat(
   return { repeated: again.length, differing };
 }
 
-const keyOf = ({ scenario, seed, strategy }: RunName): string => `${scenario}/${seed}/${strategy}`;
+const keyOf = ({ scenario, seed }: RunName): string => `${scenario}/${seed}`;
 
 export const run = (workers: Workers, job: Job): Promise<Summary> =>
   new Promise((done) => workers.run(job, done));

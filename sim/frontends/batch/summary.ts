@@ -2,7 +2,6 @@
 import { type Tally, tallyOf } from "./tally.ts";
 import { type Schedule, WHOLE } from "../../base/decisions/schedule.ts";
 import type { RunResult } from "../../run.ts";
-import { RANDOM } from "../../checkers/search/strategy.ts";
 import type { CoveragePoint } from "../../cluster/coverage-points.ts";
 import type { Recording } from "../../base/trace/trace.ts";
 import type { Progress } from "../../runs/safety-phase.ts";
@@ -18,8 +17,6 @@ export const NOT_DETERMINISTIC = "determinism";
 export interface RunName {
   readonly scenario: string;
   readonly seed: string;
-  /** Other than `random` only in the journal of an earlier release. */
-  readonly strategy: string;
   readonly byReference: boolean;
 }
 
@@ -113,7 +110,6 @@ export function summaryOf(job: Job, result: RunResult, wallSeconds: number): Sum
 export const runNameOf = ({ scenario, seed, schedule = WHOLE }: Job): RunName => ({
   scenario,
   seed,
-  strategy: RANDOM,
   byReference: schedule.byReference === true,
 });
 
@@ -138,10 +134,8 @@ export const lostJob = (job: Job, text: string): Summary => ({
 });
 
 /** The command that replays this run. */
-export const replayCommand = ({ scenario, seed, strategy, byReference }: RunName): string =>
-  `npm run sim -- ${scenario} --seed ${seed}` +
-  (strategy === RANDOM ? "" : ` --strategy ${strategy}`) +
-  (byReference ? " --by-reference" : "");
+export const replayCommand = ({ scenario, seed, byReference }: RunName): string =>
+  `npm run sim -- ${scenario} --seed ${seed}` + (byReference ? " --by-reference" : "");
 
 /** The commands that investigate a failed run, by purpose. */
 export function commandsOf(run: RunName, check: string): Readonly<Record<string, string>> {

@@ -15,8 +15,6 @@ export const UNDECIDED = "undecided/histories";
 /** See `safety-phase.ts`. */
 export const STALLED = "runs/stalled";
 export const EXTENDED = "runs/extended";
-/** Absent from journals of release 0.1.0, which did not count stalled runs. */
-export const MEASURED = "runs/measured";
 
 /** Runs that have missed any precondition. */
 export const MISSED = "runs/missed";
@@ -37,7 +35,7 @@ export function tallyOf(result: RunResult): Tally {
   all.push([MISSED, Number(result.missed.length > 0)]);
   all.push([UNDECIDED, undecided]);
   all.push([STALLED, Number(progress.stalled)], [EXTENDED, Number(progress.extended)]);
-  all.push([MEASURED, 1], ...featureTally(features));
+  all.push(...featureTally(features));
   return all.filter(([, times]) => times > 0);
 }
 

@@ -31,8 +31,7 @@ export interface Header {
   /** Identifies the code that ran: two builds with the same name do the same for every seed. */
   readonly build: string;
   readonly plan: Plan;
-  /** Journals of earlier versions do not say. */
-  readonly origin?: Origin | undefined;
+  readonly origin: Origin;
 }
 
 export interface NameLine {
@@ -93,10 +92,9 @@ const SHAPES: Readonly<Record<Line["type"], Check>> = {
       first: isCount,
       last: isCount,
       shard: having({ index: isCount, count: isCount }),
-      strategy: isText,
       byReference: isFlag,
     }),
-    origin: optional(having({ begun: isText, release: isText, commit: isText, node: isText })),
+    origin: having({ begun: isText, release: isText, commit: isText, node: isText }),
   }),
   name: having({ name: isText }),
   run: having({

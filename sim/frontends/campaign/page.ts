@@ -50,11 +50,7 @@ function tiles(report: Report): string {
     ["runs", formatNumber(runs), rate],
     ["failed", formatNumber(failed), runs > 0 ? `${percent(failed / runs)} of the runs` : ""],
     ["unrecoverable", formatNumber(excused), "expected, with proof"],
-    [
-      "stalled",
-      stalled === undefined ? "unknown" : formatNumber(stalled),
-      "almost no operation succeeded",
-    ],
+    ["stalled", formatNumber(stalled), "almost no operation succeeded"],
     ["simulated", durationText(virtualSeconds), "of simulated time"],
     ["events", formatNumber(events), `${formatNumber(pace)} a second, each worker`],
     ["operations", formatNumber(operations), "of clients"],
@@ -166,7 +162,7 @@ function repetitionSection({ reproducibility }: Report): string {
 }
 
 function originSection(report: Report): string {
-  const { build, strategy, byReference, shards, seconds, workerSeconds } = report;
+  const { build, byReference, shards, seconds, workerSeconds } = report;
   const columns = ["Shard", "Seeds", "Begun", "Commit", "Release", "Node"].map(words);
   const rows = shards.map(
     ({ shard, first, last, begun = "", commit = "", release = "", node = "" }) =>
@@ -180,7 +176,7 @@ function originSection(report: Report): string {
       ].map(escaped),
   );
   const facts =
-    `<p>Build <code>${escaped(build)}</code>, strategy ${escaped(strategy)}` +
+    `<p>Build <code>${escaped(build)}</code>` +
     `${byReference ? ", messages by reference" : ""}, ${durationText(seconds)} of wall time, ` +
     `${durationText(workerSeconds)} of worker time.</p>`;
   return sectionOf("origin", "Build", facts + tableOf("shards", columns, rows));

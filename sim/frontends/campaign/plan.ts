@@ -21,16 +21,14 @@ export interface Seeds {
 export interface Plan extends Seeds {
   readonly scenarios: readonly string[];
   readonly shard: Shard;
-  /** The strategy's name, as on the command line. */
-  readonly strategy: string;
   readonly byReference: boolean;
 }
 
 /** What a run of this plan is called on the command line. */
 export const runNameIn = (
-  { strategy, byReference }: Plan,
+  { byReference }: Plan,
   { scenario, seed }: { readonly scenario: string; readonly seed: number },
-): RunName => ({ scenario, seed: String(seed), strategy, byReference });
+): RunName => ({ scenario, seed: String(seed), byReference });
 
 /** The last seed of a campaign that only time ends. */
 export const NO_LAST: number = Number.MAX_SAFE_INTEGER;
@@ -58,7 +56,6 @@ export function differenceOf(a: Plan, b: Plan): string | undefined {
     ["scenarios", a.scenarios.join(" "), b.scenarios.join(" ")],
     ["seeds", seedsText(a), seedsText(b)],
     ["shard", shardText(a.shard), shardText(b.shard)],
-    ["strategy", a.strategy, b.strategy],
     ["by-reference", String(a.byReference), String(b.byReference)],
   ];
   const pair = pairs.find(([, one, other]) => one !== other);

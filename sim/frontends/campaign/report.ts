@@ -13,7 +13,7 @@ import { type Example, inOrder } from "./failures.ts";
 import type { Header } from "./journal.ts";
 import type { Ledger } from "./ledger.ts";
 import { runNameIn, shardText } from "./plan.ts";
-import { MEASURED, MISSED, subsetOf, UNDECIDED } from "../batch/tally.ts";
+import { MISSED, subsetOf, UNDECIDED } from "../batch/tally.ts";
 import type { Origin } from "../batch/campaign-files.ts";
 import { type CheckKind, kindOfCheck } from "../../checkers/check-kinds.ts";
 
@@ -25,7 +25,7 @@ interface Totals {
   /** Runs with a violation. A whole report adds those that went otherwise when repeated. */
   readonly failed: number;
   readonly excused: number;
-  readonly stalled?: number;
+  readonly stalled: number;
   readonly events: number;
   readonly operations: number;
   readonly virtualSeconds: number;
@@ -37,7 +37,6 @@ export interface Report extends Totals {
   readonly version: number;
   readonly build: string;
   readonly scenarios: readonly ScenarioReport[];
-  readonly strategy: string;
   readonly byReference: boolean;
   /** One for each campaign. */
   readonly shards: readonly ShardReport[];
@@ -55,7 +54,7 @@ export interface Report extends Totals {
   readonly coverage: Coverage;
 }
 
-export interface ShardReport extends Partial<Origin> {
+export interface ShardReport extends Origin {
   readonly shard: string;
   readonly first: number;
   readonly last: number;
@@ -91,7 +90,7 @@ export interface Coverage {
   /** Key histories whose linearizability could not be decided. */
   readonly undecided: number;
   /** Runs by `FEATURE/USE` (`cli/features.ts`). */
-  readonly features?: Readonly<Record<string, number>>;
+  readonly features: Readonly<Record<string, number>>;
   /** In how many runs each kind of fault was. */
   readonly faults: Readonly<Record<string, number>>;
   /** By `FAULT: reason`, how often a fault was due and not injected. Absent if none was counted. */
@@ -111,7 +110,7 @@ export function reportOf(headers: readonly [Header, ...Header[]], ledger: Ledger
     runs: sum(({ runs }) => runs),
     failed: sum(({ failed }) => failed),
     excused: sum(({ excused }) => excused),
-    ...(ledger.sum.has(MEASURED) && { stalled: sum(({ stalled }) => stalled) }),
+    stalled: sum(({ stalled }) => stalled),
     events: sum(({ events }) => events),
     operations: sum(({ operations }) => operations),
     virtualSeconds: rounded(sum(({ virtualSeconds }) => virtualSeconds)),
@@ -120,7 +119,6 @@ export function reportOf(headers: readonly [Header, ...Header[]], ledger: Ledger
   return {
     version: REPORT_VERSION,
     build,
-    strategy: plan.strategy,
     byReference: plan.byReference,
     shards: headers.map(({ plan: { shard, first, last }, origin }) => ({
       shard: shardText(shard),
@@ -175,7 +173,7 @@ function coverageOf({ sum }: Ledger): Coverage {
     operations: Object.fromEntries(operations),
     checks: Object.fromEntries(subsetOf(sum, "check")),
     undecided: sum.get(UNDECIDED) ?? 0,
-    ...(sum.has(MEASURED) && { features: Object.fromEntries(subsetOf(sum, "feature")) }),
+    features: Object.fromEntries(subsetOf(sum, "feature")),
     faults: Object.fromEntries(subsetOf(sum, "fault")),
     ...(withheld.length > 0 && { withheld: Object.fromEntries(withheld) }),
     ...(missed.runs > 0 && { missed }),

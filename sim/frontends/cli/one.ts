@@ -12,7 +12,6 @@ import { recorderOf } from "../../runs/timeline/recorder.ts";
 import type { World } from "../../kernel/world.ts";
 import { type RunResult, runSeed } from "../../run.ts";
 import { byName, type Scenario } from "../../runs/scenario.ts";
-import { RANDOM } from "../../checkers/search/strategy.ts";
 import type { Failure } from "../shrink/signature.ts";
 import { divergenceText } from "../batch/determinism.ts";
 import { clearLine, passingLine } from "../batch/progress.ts";
@@ -59,7 +58,7 @@ export interface One extends OutputOptions {
 
 /** Runs a seed, tells of it and writes what is asked for; gives the exit status. */
 export function runOne(one: One, scenarios: readonly Scenario[], host: Host): Promise<number> {
-  const commands = Object.entries(commandsOf({ ...one, strategy: RANDOM }, ""));
+  const commands = Object.entries(commandsOf(one, ""));
   const canDebug = supportedOptions(byName(scenarios, one.scenario)).debugger;
   const next = Object.fromEntries(commands.filter(([name]) => canDebug || name !== "debug"));
   const source = { schedule: wholeRun(one.byReference), next };

@@ -41,7 +41,7 @@ export function readSchedule(
   scenarios: readonly Scenario[] | "any",
   host: Host,
   missing = "",
-): (ScheduleFile & { readonly lines: LineNumbers | undefined }) | undefined {
+): (ScheduleFile & { readonly lines: LineNumbers }) | undefined {
   const refuse = (problem: string, line?: number): undefined => {
     host.writeError(`sim: ${path}${line === undefined ? "" : `:${line}`}: ${problem}\n`);
     return undefined;
@@ -50,23 +50,16 @@ export function readSchedule(
   if (!read.ok) return refuse(`${read.problem}${missing}`);
   const decoded = decodeSchedule(read.bytes);
   if (!decoded.ok) return refuse(decoded.reason, decoded.line);
-  const { file, leftOut, hadStrategy, lines } = decoded;
-  if (hadStrategy) {
-    host.writeError(`sim: ${path}: its search strategy no longer exists and is ignored\n`);
-  }
-  if (leftOut > 0) {
-    const which = `${leftOut} of its faults ${leftOut === 1 ? "is" : "are"}`;
-    host.writeError(`sim: ${path}: ${which} of an unknown type and ignored\n`);
-  }
+  const { file, lines } = decoded;
   if (scenarios === "any") return { ...file, lines };
   const scenario = scenarios.find(({ name }) => name === file.scenario);
   if (scenario !== undefined) {
-    const conflict = lines && conflictIn(file, lines, scenario);
+    const conflict = conflictIn(file, lines, scenario);
     return conflict === undefined ? { ...file, lines } : refuse(conflict[1], conflict[0]);
   }
   return refuse(
-    `there is no scenario "${file.scenario}"${lines === undefined ? " any more" : '; "npm run sim -- list" shows them'}`,
-    lines?.get("scenario"),
+    `there is no scenario "${file.scenario}"; "npm run sim -- list" shows them`,
+    lines.get("scenario"),
   );
 }
 
@@ -106,11 +99,10 @@ export async function replay(
   const one = { scenario, seed, twice: false, verbose, html, save: undefined };
   const ignoredChecks = skipInternalChecks ? INTERNAL_CHECKS.filter((name) => name !== check) : [];
   const onReplayed: Source["onReplayed"] = (log, result) => {
-    const unused = lines === undefined ? [] : unusedLines(schedule, lines, log, result);
+    const unused = unusedLines(schedule, lines, log, result);
     const shown = verbose ? unused : unused.slice(0, MOST_WARNINGS);
     const isNewFailure = result.violation !== undefined && result.violation.check !== check;
-    const untested =
-      lines && isNewFailure ? untestedSettings(file, lines, byName(scenarios, scenario)) : [];
+    const untested = isNewFailure ? untestedSettings(file, lines, byName(scenarios, scenario)) : [];
     for (const [line, problem] of [...untested, ...shown])
       host.writeError(`sim: ${path}:${line}: warning: ${problem}\n`);
     const left = unused.length - shown.length;

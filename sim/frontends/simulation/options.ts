@@ -1,5 +1,5 @@
 /** What a simulation of a user's code may be told, and the scenario that comes of it. */
-import { decodeSchedule, encodeSchedule } from "../../runs/schedule-file.ts";
+import { problemOfSchedule } from "../../runs/schedule-file.ts";
 import { type Schedule, WHOLE } from "../../base/decisions/schedule.ts";
 import { CERTAIN } from "../../base/random.ts";
 import type { Scenario } from "../../runs/scenario.ts";
@@ -119,7 +119,7 @@ export function problemOf(options: CompleteOptions): string | undefined {
     problemOfKeyspace(options.keyspace) ??
     whole("processes", processes, 0, 100) ??
     whole("limitMs", limitMs, 1, 86_400_000) ??
-    problemOfSchedule(options.schedule)
+    problemOfGiven(options.schedule)
   );
 }
 
@@ -140,10 +140,9 @@ function problemOfFaults(faults: SimulationOptions["faults"]): string | undefine
 }
 
 /** It may have been copied by hand; files of schedules are judged in the same way. */
-function problemOfSchedule(schedule: Schedule): string | undefined {
-  const file = { scenario: "simulation", seed: "", check: "", text: "", schedule };
-  const decoded = decodeSchedule(encodeSchedule(file));
-  return decoded.ok ? undefined : `schedule is invalid: ${decoded.reason}`;
+function problemOfGiven(schedule: Schedule): string | undefined {
+  const problem = problemOfSchedule(schedule);
+  return problem && `schedule is invalid: ${problem}`;
 }
 
 const whole = (name: string, value: number, least: number, most: number): string | undefined =>

@@ -92,7 +92,7 @@ test("a failure is reported once for each signature, and its shortest seeds are 
 
 test("what is found by reference is called so in the commands of the report", async () => {
   const m = machine(bad);
-  await onMachine(m, "calm --seeds 1..5 --strategy pct --by-reference --dir campaign");
+  await onMachine(m, "calm --seeds 1..5 --by-reference --dir campaign");
   type Kept = { seeds: { commands: Record<string, string> }[] };
   const [failure] = reportIn(m, "campaign")["failures"] as [Kept];
   for (const command of Object.values(failure.seeds[0]?.commands ?? {})) {

@@ -16,7 +16,6 @@ const planOf = (scenarios: readonly string[]): Plan => ({
   first: 1,
   last: NO_LAST,
   shard: { index: 0, count: 1 },
-  strategy: "random",
   byReference: false,
 });
 

@@ -101,9 +101,8 @@ export class CallFaults {
     const planned = this.#planned.find(
       ({ strike }) =>
         strike.client === client.name &&
-        [target, target.unmasked].some(
-          ({ site, number }) => strike.number === number && strike.site === site,
-        ),
+        strike.site === target.site &&
+        strike.number === target.number,
     );
     if (planned !== undefined)
       return { ...planned, strike: { ...planned.strike, request: describeRequest(request) } };

@@ -6,8 +6,6 @@ import { describeRequest, isWrite, type Request } from "./requests.ts";
 
 /** A request that a process is about to send. */
 export interface Target extends Pick<RequestFault, "client" | "site" | "number"> {
-  /** Its name in the schedules of releases up to 0.9.0, which masked no ids. */
-  readonly unmasked: Pick<RequestFault, "site" | "number">;
   readonly request: Request;
   readonly atUs: number;
   readonly canCrash: boolean;

@@ -48,8 +48,6 @@ export class Interceptor {
   readonly #prewritten = new Map<bigint, Request>();
   /** A batch whose region was split, until the library has sent its parts. */
   #divided: { readonly fault: AimedFault; readonly batch: Request } | undefined;
-  /** Only a schedule of release 0.8.0 does that. */
-  #hasCutEmbedded = false;
 
   constructor(world: World, client: Client, clock: Clock) {
     this.#world = world;
@@ -61,7 +59,7 @@ export class Interceptor {
 
   send(call: Call, options: CallOptions, send: Send): Promise<Outcome> {
     // The outage of another client of the process must not reach an embedded database.
-    if (this.#faults.isEmbedded && !this.#hasCutEmbedded) this.process.reconnect();
+    if (this.#faults.isEmbedded) this.process.reconnect();
     // The connection is refused at once. Silence would add the library's probes for a new leader.
     if (this.process.isCutOff) return Promise.resolve(LOST);
     const request = this.#requestOf(call);
@@ -119,8 +117,6 @@ export class Interceptor {
     const held = this.#faults.heldWrites.meet(request);
     if (held === "rival") await this.#clock.sleep(HEAD_START_MS, options.signal);
     const fault = this.#faultAt(request, held);
-    if (request.isEmbedded === true && fault?.strike.until.startsWith("failure"))
-      this.#hasCutEmbedded = true;
     if (fault?.strike.moment === "request") {
       const { action } = fault.strike;
       if (action === "late") this.#delay(fault, call, request, send);

@@ -78,10 +78,11 @@ export class Targets {
 
   count({ name, guest }: Client, request: Request, held: Target["held"]): Target {
     const counts = this.#countsOf(name);
-    const next = (site: string): Target["unmasked"] => ({
+    const next = (site: string): Pick<Target, "site" | "number"> => ({
       site,
       number: increment(counts.bySite, site),
     });
+    // The numbers in schedules count a request with an id at both of its sites.
     const unmasked = next(siteOf(request));
     const masked = maskedSiteOf(request);
     if (request.kind === "sleep") this.#sleeps += 1;
@@ -90,7 +91,6 @@ export class Targets {
     return {
       client: name,
       ...(masked === undefined ? unmasked : next(masked)),
-      unmasked,
       rank,
       series: id,
       position: this.#series,
