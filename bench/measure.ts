@@ -1,4 +1,5 @@
 /** Medians, and tables of results. */
+import { tableLines } from "../engine/base/text-table.ts";
 
 export function median(values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b);
@@ -9,13 +10,5 @@ export function median(values: readonly number[]): number {
 
 /** Prints columns as wide as their widest cell: the first to the left, the others to the right. */
 export function printTable(header: readonly string[], rows: readonly (readonly string[])[]): void {
-  const widths = header.map((title, i) =>
-    Math.max(title.length, ...rows.map((row) => row[i]?.length ?? 0)),
-  );
-  for (const row of [header, ...rows]) {
-    const cells = row.map((cell, i) =>
-      i === 0 ? cell.padEnd(widths[i]!) : cell.padStart(widths[i]!),
-    );
-    console.log(cells.join("  ").trimEnd());
-  }
+  console.log(tableLines(header, rows, { isRight: (i) => i > 0 }).join("\n"));
 }

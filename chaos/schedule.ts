@@ -7,6 +7,7 @@ import { RunFailure } from "./failure.ts";
 import { CATALOG } from "./faults/catalog.ts";
 import { type Fault, MAX_FAULTS } from "./faults/choices.ts";
 import { KINDS } from "./faults/kinds.ts";
+import { decodeText } from "../runtime/text-file.ts";
 
 export interface Schedule extends Size {
   readonly faults: readonly Fault[];
@@ -37,8 +38,7 @@ export function loadSchedule(path: string): Schedule {
   try {
     const stats = statSync(path);
     if (!stats.isFile() || stats.size > MAX_FILE_BYTES) throw new Error("it is no schedule");
-    // Some editors begin a file with a byte order mark.
-    const text = readFileSync(path, "utf8").replace(/^\uFEFF/, "");
+    const text = decodeText(readFileSync(path));
     const read = JSON.parse(text) as (Schedule & { format: unknown }) | null;
     if (read?.format !== FORMAT) throw new Error("it is no schedule of rutile chaos");
     const { stores, members, faults } = read;

@@ -1,12 +1,14 @@
 /** Prints the progress of a backup or restore on standard error. */
 import type { Progress } from "../../engine/client/backup/ports.ts";
 import { printable } from "../../runtime/printable.ts";
+import { canRedraw, ProgressLine } from "../../runtime/progress-line.ts";
 
 const TERMINAL_INTERVAL_MS = 250;
 const LOG_INTERVAL_MS = 5000;
 
 export class ProgressPrinter {
   #phase: { readonly progress: Readonly<Progress>; readonly startMs: number } | undefined;
+  readonly #line = new ProgressLine();
   #timer: NodeJS.Timeout | undefined;
 
   begin(progress: Readonly<Progress>): void {
@@ -14,7 +16,7 @@ export class ProgressPrinter {
     // It has no end, and its own reports.
     if (progress.phase === "following") return;
     this.#phase = { progress, startMs: performance.now() };
-    const intervalMs = process.stderr.isTTY ? TERMINAL_INTERVAL_MS : LOG_INTERVAL_MS;
+    const intervalMs = canRedraw(process.stderr) ? TERMINAL_INTERVAL_MS : LOG_INTERVAL_MS;
     this.#timer = setInterval(() => this.#print(false), intervalMs);
   }
 
@@ -31,8 +33,9 @@ export class ProgressPrinter {
     const unit = phase === "checking files" || phase === "reading the log" ? "file" : "range";
     const amount = `, ${plural(keys, "key")}, ${formatSize(bytes)}, ${formatSize(bytes / seconds)}/s`;
     const line = `${phase}: ${done} of ${plural(total, unit)}${keys === 0 ? "" : amount}`;
-    const { isTTY } = process.stderr;
-    process.stderr.write(`${isTTY ? "\r\x1b[K" : ""}${line}${isTTY && !isLast ? "" : "\n"}`);
+    if (canRedraw(process.stderr) && !isLast) return this.#line.show(line);
+    this.#line.erase();
+    process.stderr.write(`${line}\n`);
   }
 }
 

@@ -25,6 +25,7 @@ import { dirname, join } from "node:path";
 import { encryptionUsage, usageLines } from "../ctl/encryption.ts";
 import { decrypted, masterKeyOption } from "./master-key.ts";
 import { readEncryptionHeader } from "../../engine/storage/encryption/header.ts";
+import { ProgressLine } from "../../runtime/progress-line.ts";
 
 const DAMAGED_STATUS = 1;
 
@@ -134,7 +135,7 @@ function verifyDirectory(directory: string, json: boolean, masterKey: string | u
       sayProgress(step.value);
       step = steps.next();
     }
-    clearProgress();
+    progressLine.erase();
     const change = unused.change();
     if (change !== undefined) refuseUsage(change);
     const seconds = (performance.now() - begun) / 1000;
@@ -151,16 +152,11 @@ function verifyDirectory(directory: string, json: boolean, masterKey: string | u
 
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
 
-/** Only where a person looks on; it does not become part of what a pipe gets. */
-const showsProgress = process.stderr.isTTY;
-function sayProgress({ file, done, total }: Progress): void {
-  if (!showsProgress) return;
-  const percent = total === 0 ? 100 : Math.floor((100 * done) / total);
-  process.stderr.write(`\r\x1b[K${percent} % of ${sizeText(total)}: ${file}`);
-}
+const progressLine = new ProgressLine();
 
-function clearProgress(): void {
-  if (showsProgress) process.stderr.write("\r\x1b[K");
+function sayProgress({ file, done, total }: Progress): void {
+  const percent = total === 0 ? 100 : Math.floor((100 * done) / total);
+  progressLine.show(`${percent} % of ${sizeText(total)}: ${file}`);
 }
 
 function sayReport(report: Report, seconds: number): void {

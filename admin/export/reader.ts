@@ -1,9 +1,11 @@
 /** Reads the records of a file of JSON lines in bounded memory. */
 import { isUtf8 } from "node:buffer";
+import { TextDecoder } from "node:util";
 import type { Pair } from "../../engine/client/bytes.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
 import { usage } from "../ctl/live/input.ts";
 import { parseRecord } from "./record.ts";
+import { encodingOf } from "../../runtime/text-file.ts";
 
 export interface NumberedPair extends Pair {
   /** Lines are counted from 1. */
@@ -20,6 +22,7 @@ const MAX_TEXT_BYTES = 64 << 20;
 const MAX_JSON_VALUES = 1 << 18;
 const [NEWLINE, QUOTE, COMMA, BACKSLASH, LETTER_U] = [0x0a, 0x22, 0x2c, 0x5c, 0x75];
 const [OPEN_ARRAY, OPEN_OBJECT] = [0x5b, 0x7b];
+const STREAM = { stream: true };
 const BATCH_KEYS = 1024;
 const BATCH_BYTES = 256 << 10;
 
@@ -33,7 +36,7 @@ export async function* readBatches(
 ): AsyncGenerator<readonly NumberedPair[]> {
   const batch = new Map<string, NumberedPair>();
   let bytes = 0;
-  for await (const [line, content] of linesOf(chunks)) {
+  for await (const [line, content] of linesOf(inUtf8(chunks))) {
     const pair = pairOf(content, line, isRaw);
     if (pair === undefined) continue;
     const size = pair.key.length + pair.value.length;
@@ -47,6 +50,22 @@ export async function* readBatches(
     bytes += size;
   }
   if (batch.size > 0) yield [...batch.values()];
+}
+
+/** Converts a file of UTF-16. Invalid UTF-8 passes, so that the error can name its line. */
+async function* inUtf8(chunks: Chunks): AsyncGenerator<Buffer> {
+  let decoder: TextDecoder | undefined;
+  try {
+    for await (const chunk of chunks) {
+      if (chunk.length === 0) continue;
+      decoder ??= new TextDecoder(encodingOf(chunk), { fatal: true });
+      yield decoder.encoding === "utf-8" ? chunk : Buffer.from(decoder.decode(chunk, STREAM));
+    }
+    decoder?.decode();
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "ERR_ENCODING_INVALID_ENCODED_DATA") throw error;
+    usage("the file begins as UTF-16, but is cut off or has half of a surrogate pair");
+  }
 }
 
 /** `node:readline` has no bound, and replaces invalid bytes without a word. */
@@ -99,8 +118,7 @@ function checkSize(content: Buffer): void {
 }
 
 function encodingProblem(content: Buffer): string {
-  const magic = content.toString("hex", 0, 2);
-  if (magic === "1f8b") return "the file is compressed with gzip: decompress it";
-  const what = magic === "fffe" || magic === "feff" ? "UTF-16" : "not UTF-8";
-  return `the text is ${what}: save the file as UTF-8`;
+  return content.toString("hex", 0, 2) === "1f8b"
+    ? "the file is compressed with gzip: decompress it"
+    : "the text is not UTF-8: save the file as UTF-8";
 }

@@ -3,11 +3,12 @@ import { readFileSync, statfsSync } from "node:fs";
 import { dirname } from "node:path";
 import { parse, stringify, type TomlTable } from "smol-toml";
 import { memorySetting } from "../../admin/playground/playground.ts";
-import { decodeConfig, loadFile } from "../../runtime/config/file.ts";
+import { loadFile } from "../../runtime/config/file.ts";
 import { preAllocProblem } from "../../runtime/config/keyspaces.ts";
 import { TIKV_SCHEMA } from "../../runtime/config/tikv-schema.ts";
 import { TIKV_UPSTREAM } from "../../runtime/config/upstream.ts";
 import { RunFailure } from "../failure.ts";
+import { decodeText } from "../../runtime/text-file.ts";
 
 /** The values of `--pd-port`, `--config` and `--keyspace`. */
 export interface ClusterFlags {
@@ -52,7 +53,7 @@ export function readSettings({ pdPort, config, keyspace: keyspaces }: ClusterFla
     throw new RunFailure(`rutile chaos has no TLS, so remove ${tlsKey} from ${config}`);
   if (keyspaces !== undefined && values["storage.api-version"] === 1)
     throw new RunFailure(`--keyspace needs storage.api-version = 2, but ${config} has 1`);
-  const store = parse(decodeConfig(readFileSync(config)), { integersAsBigInt: "asNeeded" });
+  const store = parse(decodeText(readFileSync(config)), { integersAsBigInt: "asNeeded" });
   const reserveBytes = values["storage.reserve-space"] ?? RESERVE_BYTES;
   return { pdPort, keyspaces, store, reserveBytes };
 }

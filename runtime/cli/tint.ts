@@ -2,7 +2,7 @@
  * Colours the output of commands. Colour is added only when writing to a terminal, and the text
  * stays the same.
  */
-import { inspect } from "node:util";
+import { styleText } from "node:util";
 
 type Format = "bold" | "dim" | "red" | "green" | "yellow";
 export type Style = Format | readonly Format[];
@@ -26,11 +26,7 @@ export const wantsColour = (stream: NodeJS.WriteStream): boolean =>
 
 /** Styles `text` unconditionally. The caller checks `wantsColour`. */
 export const painted = (style: Style, text: string): string =>
-  // `styleText` needs Node 20.12.
-  [style].flat().reduceRight((inner, format) => {
-    const [on, off] = inspect.colors[format]!;
-    return `\u001B[${on}m${inner}\u001B[${off}m`;
-  }, text);
+  styleText([style].flat(), text, { validateStream: false });
 
 /** Colours the verdicts, violations, roles and times in `text`. */
 export function tinted(text: string): string {

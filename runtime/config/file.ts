@@ -11,6 +11,7 @@ import { isTable, READERS } from "./kinds.ts";
 import type { Kind, Kinds } from "./kinds.ts";
 import { NO_UPSTREAM } from "./upstream.ts";
 import type { Upstream } from "./upstream.ts";
+import { decodeText, encodingOf } from "../text-file.ts";
 
 /** The keys of a file with their kinds, as `"server.addr": "address"`. */
 export type Schema = Readonly<Record<string, Kind>>;
@@ -46,7 +47,7 @@ export function loadFile<const S extends Schema>(
   } catch (error) {
     return { ok: false, detail: `cannot read the configuration: ${(error as Error).message}` };
   }
-  const text = decodeConfig(bytes);
+  const text = decodeText(bytes);
   const loaded = parseConfig(text, file, schema, upstream);
   if (!loaded.ok || encodingOf(bytes) !== "utf-8" || isUtf8(bytes)) return loaded;
   // The decoder has replaced the invalid bytes. In comments and unused keys they do no harm.
@@ -55,14 +56,6 @@ export function loadFile<const S extends Schema>(
     .map(([path]) => `${file}:${lineOf(text, path)}: ${path} is not UTF-8; save the file as UTF-8`);
   return lines.length === 0 ? loaded : { ok: false, detail: lines.join("\n") };
 }
-
-/** The decoder drops a byte order mark. */
-export const decodeConfig = (bytes: Buffer): string =>
-  new TextDecoder(encodingOf(bytes)).decode(bytes);
-
-/** Windows PowerShell writes UTF-16. */
-const encodingOf = (bytes: Buffer): string =>
-  bytes[0] === 0xff ? "utf-16le" : bytes[0] === 0xfe ? "utf-16be" : "utf-8";
 
 /** `file` is only for the messages. */
 export function parseConfig<const S extends Schema>(

@@ -3,6 +3,7 @@ import { parseAddress } from "../network/address.ts";
 import type { Address } from "../network/address.ts";
 import { LEVELS } from "../log.ts";
 import type { Level, LogFormat, Redaction } from "../log.ts";
+import { parseDurationMs } from "../../engine/base/duration.ts";
 
 /**
  * What each kind is once read. Sizes are bytes, durations milliseconds; only ratios have fractions.
@@ -53,17 +54,6 @@ export function levelOf(value: unknown): Level | undefined {
   return LEVELS.find((known) => known === name) ?? LEVEL_ALIASES.get(name);
 }
 
-const DURATION_UNITS: Readonly<Record<string, number>> = {
-  ns: 1e-6,
-  us: 1e-3,
-  µs: 1e-3,
-  ms: 1,
-  s: 1000,
-  m: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-};
-
 /** Reads a value of a configuration file or of a flag (which is always text). */
 export const READERS: { readonly [K in Kind]: (value: unknown) => Read<Kinds[K]> } = {
   text: (value) => (typeof value === "string" ? good(value) : bad("a string")),
@@ -86,14 +76,8 @@ export const READERS: { readonly [K in Kind]: (value: unknown) => Read<Kinds[K]>
   },
   duration(value) {
     if (value === 0 || value === "0") return good(0);
-    const text = typeof value === "string" ? value.trim() : "";
-    let total = 0;
-    let length = 0;
-    for (const [term, number, unit] of text.matchAll(/(\d*\.?\d+)\s*([nuµm]?s|m|h|d)\s*/gy)) {
-      total += Number(number) * (DURATION_UNITS[unit ?? ""] ?? 0);
-      length += term.length;
-    }
-    if (text === "" || length < text.length) return bad('a duration such as "500ms" or "1m30s"');
+    const total = typeof value === "string" ? parseDurationMs(value) : undefined;
+    if (total === undefined) return bad('a duration such as "500ms" or "1m30s"');
     // 0 turns many things off, so a short duration must not round to it.
     return good(total === 0 ? 0 : Math.max(1, Math.round(total)));
   },

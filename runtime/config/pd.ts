@@ -23,6 +23,7 @@ import type { EncryptionConfig } from "../../engine/storage/encryption/keys.ts";
 import { protectionWarnings } from "./warnings.ts";
 import { PD_SETTINGS, type PdFile } from "./pd-schema.ts";
 import { defaultsOf, withFields } from "./setting.ts";
+import { LEASE_PERCENT } from "../../engine/raft/promise.ts";
 
 export { PD_SCHEMA, type PdFile } from "./pd-schema.ts";
 
@@ -137,7 +138,10 @@ export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<P
   if (electionMs < 2 * heartbeatMs) {
     return { ok: false, detail: "election-interval must be at least twice tick-interval" };
   }
-  const leaseMs = Math.min(DEFAULT_CONFIG.raft.leaseMs, Math.floor(electionMs * 0.8));
+  const leaseMs = Math.min(
+    DEFAULT_CONFIG.raft.leaseMs,
+    Math.floor((electionMs * LEASE_PERCENT) / 100),
+  );
   return {
     ok: true,
     value: {

@@ -2,6 +2,7 @@
 import { readFileSync, statSync } from "node:fs";
 import { problemOf } from "../problem.ts";
 import { syncFile } from "../durable.ts";
+import { decodeText } from "../text-file.ts";
 
 const DIGITS = 64;
 const MAX_BYTES = 4096;
@@ -17,9 +18,7 @@ export function readKeyFile(path: string): Uint8Array | string {
     const stat = statSync(path);
     if (!stat.isFile()) return malformed("it is not a regular file");
     if (stat.size > MAX_BYTES) return malformed(`it has ${stat.size} bytes`);
-    const bytes = readFileSync(path);
-    // Windows PowerShell writes UTF-16. `trim` also removes a byte order mark.
-    const text = bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? "utf16le" : "utf8").trim();
+    const text = decodeText(readFileSync(path)).trim();
     const other = text.search(/[^0-9a-f]/i);
     if (other >= 0) return malformed(`its character ${other + 1} is not one`);
     if (text.length !== DIGITS) return malformed(`it has ${text.length}`);

@@ -5,10 +5,7 @@ import { type Crc32, crc32 } from "../../engine/base/checksum.ts";
 /** Below this, the call costs more than it saves. */
 const LEAST_BYTES = 256;
 
-/** Node has it since 20.15. */
-const ofZlib = (zlib as Partial<typeof zlib>).crc32;
-
 export const nodeCrc32: Crc32 = (bytes, start, end, running) =>
-  ofZlib === undefined || end - start < LEAST_BYTES
+  end - start < LEAST_BYTES
     ? crc32(bytes, start, end, running)
-    : ofZlib(bytes.subarray(start, end), running >>> 0);
+    : zlib.crc32(bytes.subarray(start, end), running >>> 0);

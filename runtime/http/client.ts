@@ -30,11 +30,10 @@ export function sendHttp(origin: string, call: HttpCall): Promise<HttpReply> {
   return new Promise((resolve, reject) => {
     const timeout = "idleMs" in call ? call.idleMs : undefined;
     const options = { method, path, headers, signal, timeout, agent: false, lookup };
-    // Node 20.0 takes HTTPS options that have the origin's `href` for a URL, and drops their
-    // `path`.
-    const secure = { ...options, ...tls, href: undefined };
     const outgoing =
-      tls === undefined ? requestPlain(origin, options) : requestSecure(origin, secure);
+      tls === undefined
+        ? requestPlain(origin, options)
+        : requestSecure(origin, { ...options, ...tls });
     let response: IncomingMessage | undefined;
     const timeOut = (ms: number): void => {
       const error = new Error(withLookupDelay(`no reply in ${ms} ms`, new URL(origin).host));

@@ -2,7 +2,7 @@
  * Finds S3 credentials in the order of AWS's default provider chain. That chain itself is not used,
  * because it ends by asking instance metadata, and does not see keys change in their file.
  */
-import { type Profile, type Profiles, readProfiles, withoutQuotes } from "./profiles.ts";
+import { type Profile, type Profiles, readProfiles } from "./profiles.ts";
 import { hasProviders, isAssumedRole, roleCredentials } from "./roles.ts";
 import { type S3Credentials, StorageError } from "./storage.ts";
 
@@ -27,21 +27,18 @@ export function currentCredentials(
   return (expired) => {
     if (lasting !== undefined) return lasting(expired);
     const given = keysOf((name) => env[name.toUpperCase()] || undefined, false);
-    // Without the providers, the variables come first, as in releases up to 0.5.0.
+    // Without the providers, a profile may be unusable, so the variables come first.
     if (given !== undefined && !(env["AWS_PROFILE"] && hasProviders()))
       return (lasting = () => given)();
     const profiles = readProfiles(env);
     const profile = profiles.section(profiles.name);
     const keys = isAssumedRole(profile) ? undefined : keysIn(profile);
-    // No key id has quotes, so the file was written for an earlier release.
-    const isQuoted = keys !== undefined && withoutQuotes(keys.accessKeyId) !== keys.accessKeyId;
-    if (keys !== undefined)
-      return (last = (isQuoted ? keysIn(profiles.lenient()) : undefined) ?? keys);
+    if (keys !== undefined) return (last = checkedKeys(keys, profiles));
     if (last === undefined || isAssumedRole(profile)) lasting = roleOf(profiles);
     if (lasting !== undefined) return lasting();
-    // AWS's chain has found nothing. Releases up to 0.5.0 also accepted these.
+    // The variables come last if a profile is named.
     if (last === undefined && given !== undefined) return (lasting = () => given)();
-    return (last = keysIn(profiles.lenient()) ?? last ?? refuse(env, profiles));
+    return last ?? refuse(env, profiles);
   };
 }
 
@@ -77,9 +74,20 @@ function keysOf(
   return { accessKeyId, secretAccessKey, sessionToken: valueOf("aws_session_token"), isRenewable };
 }
 
+/** AWS's tools take quotes as a part of the value, and S3 would only call the key unknown. */
+function checkedKeys(keys: S3Credentials, { name }: Profiles): S3Credentials {
+  // A secret may have quotes, but no key id has.
+  if (/^(["']).*\1$/.test(keys.accessKeyId))
+    throw new StorageError(`the keys of profile "${name}" are in quotes: remove the quotes`);
+  return keys;
+}
+
 function refuse(env: NodeJS.ProcessEnv, profiles: Profiles): never {
   const { name, credentialsPath, problem } = profiles;
   const [source, profile] = [`profile "${name}" of ${credentialsPath}`, profiles.section(name)];
+  const capitalized = [...profile.keys()].find((key) => /^aws_/i.test(key) && /[A-Z]/.test(key));
+  if (capitalized !== undefined)
+    throw new StorageError(`${source} has ${capitalized}: write that name in lower case`);
   for (const setting of ["aws_access_key_id", "aws_secret_access_key"]) {
     const where = env[setting.toUpperCase()] ? "the environment" : profile.has(setting) && source;
     if (where) throw new StorageError(`${where} must have both an S3 access key id and its secret`);

@@ -6,6 +6,7 @@ import { readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { problemOf } from "../problem.ts";
+import { decodeText } from "../text-file.ts";
 
 /** A nested setting is named `outer.inner`. */
 export type Profile = ReadonlyMap<string, string>;
@@ -20,8 +21,6 @@ export interface Profiles {
   readonly problem: string | undefined;
   /** Merges both files. `[services NAME]` is `services.NAME`. Empty if neither has the section. */
   readonly section: (name: string) => Profile;
-  /** The profile in use as releases up to 0.5.0 read the credentials file. */
-  readonly lenient: () => Profile;
 }
 
 const TYPED_SECTION = /^([\w-]+)\s(["'])?([\w@+.%:/-]+)\2$/;
@@ -36,8 +35,8 @@ export function readProfiles(env: NodeJS.ProcessEnv): Profiles {
   const credentialsPath = pathOf("AWS_SHARED_CREDENTIALS_FILE", "credentials");
   const configPath = pathOf("AWS_CONFIG_FILE", "config");
   const { text, problem } = read(credentialsPath);
-  const credentials = parse(text, sectionName);
-  const config = parse(read(configPath).text, sectionName);
+  const credentials = parse(text);
+  const config = parse(read(configPath).text);
   const inConfig = (wanted: string): Profile | undefined => {
     const isBare = /^(default$|sso-session\.|services\.)/.test(wanted);
     return config.get(`profile.${wanted}`) ?? (isBare ? config.get(wanted) : undefined);
@@ -48,21 +47,12 @@ export function readProfiles(env: NodeJS.ProcessEnv): Profiles {
     configPath,
     problem,
     section: (wanted) => new Map([...(inConfig(wanted) ?? []), ...(credentials.get(wanted) ?? [])]),
-    lenient() {
-      const settings = parse(text.replace(/^([^\S\n]*\[.*?\]).*/gm, "$1"), (header) =>
-        header.trim(),
-      );
-      const entries = [...(settings.get(name) ?? [])];
-      return new Map(entries.map(([key, value]) => [key.toLowerCase(), withoutQuotes(value)]));
-    },
   };
 }
 
-export const withoutQuotes = (value: string): string => value.replace(/^(["'])(.*)\1$/, "$2");
-
 function read(path: string): { readonly text: string; readonly problem?: string } {
   try {
-    return { text: readFileSync(path, "utf8") };
+    return { text: decodeText(readFileSync(path)) };
   } catch (error) {
     return { text: "", problem: problemOf(error) };
   }
@@ -76,14 +66,14 @@ function sectionName(header: string): string {
 }
 
 /** A comment begins only after white space, and quotes are part of a value. */
-function parse(text: string, nameOf: (header: string) => string): Sections {
+function parse(text: string): Sections {
   const sections: Sections = new Map();
   let [section, outer] = ["", ""];
   for (const whole of text.split(/\r?\n/)) {
     const line = whole.split(/(?:^|\s)[;#]/)[0]!.trim();
     const at = line.indexOf("=");
     if (line.startsWith("[") && line.endsWith("]"))
-      [section, outer] = [nameOf(line.slice(1, -1)), ""];
+      [section, outer] = [sectionName(line.slice(1, -1)), ""];
     else if (section !== "" && at > 0) {
       const [name, value] = [line.slice(0, at).trim(), line.slice(at + 1).trim()];
       if (value === "") outer = name;

@@ -3,6 +3,7 @@
  * return to the event loop, so the timer runs on a thread of its own.
  */
 import { Worker } from "node:worker_threads";
+import { canRedraw, ERASE_LINE } from "../../runtime/progress-line.ts";
 
 const MAX_SILENCE_MS = 10_000;
 
@@ -25,7 +26,7 @@ export function noteWrite(): void {
 
 /** Returns a function that stops the lines. */
 export function showActivity(activity: string, silenceMs: number = MAX_SILENCE_MS): () => void {
-  const prefix = `${process.stderr.isTTY ? "\r\x1b[K" : ""}sim: ${activity}, `;
+  const prefix = `${canRedraw(process.stderr) ? ERASE_LINE : ""}sim: ${activity}, `;
   const workerData = { writes, prefix, silenceMs };
   const thread = new Worker(THREAD, { eval: true, execArgv: [], workerData });
   thread.unref();

@@ -18,17 +18,24 @@ import { tinted, wantsColour } from "../../runtime/cli/tint.ts";
 import { hostFor, loadScenario } from "../scenarios/load.ts";
 import { noteWrite, showActivity } from "./silence.ts";
 import { withInvocation } from "./invocation.ts";
+import { asUtf8 } from "../../runtime/text-file.ts";
+import { canRedraw, ProgressLine } from "../../runtime/progress-line.ts";
+
+const progressLine = new ProgressLine(process.stdout);
 
 const HOST: Host = {
   write(text) {
-    // A progress line begins with a carriage return, and may end with one.
-    const said = withInvocation(text).replace(/[^\r](?:.*[^\r])?/s, printableLines);
+    const said = printableLines(withInvocation(text));
     process.stdout.write(wantsColour(process.stdout) ? tinted(said) : said);
+    noteWrite();
+  },
+  showProgress(text) {
+    progressLine.show(text);
     noteWrite();
   },
   showActivity,
   writeError: (text) => void process.stderr.write(printableLines(withInvocation(text))),
-  isTerminal: process.stdout.isTTY,
+  isTerminal: canRedraw(process.stdout),
   columns: process.stdout.columns || 80,
   elapsedMs: () => performance.now(),
   drain: () => turnOfTheLoop(),
@@ -41,7 +48,7 @@ const HOST: Host = {
   serveWeb,
   readFile(path) {
     try {
-      return { ok: true, bytes: readFileSync(path) };
+      return { ok: true, bytes: asUtf8(readFileSync(path)) };
     } catch (error) {
       return { ok: false, problem: problemOf(error) };
     }

@@ -11,6 +11,7 @@ import { supportedOptions } from "../../sim/runs/supported-options.ts";
 import { compileScenario } from "./compile.ts";
 import { providePackage } from "./own-package.ts";
 import { isScenarioFile, type Overrides, parseReference } from "./reference.ts";
+import { decodeText } from "../../runtime/text-file.ts";
 
 const MAX_FILE_BYTES = 16 << 20;
 
@@ -76,10 +77,8 @@ function readBounded(path: string): Uint8Array {
   throw new Error(`not a regular file of at most ${MAX_FILE_BYTES >> 20} MiB`);
 }
 
-/** Accepts UTF-8, and UTF-16 with a byte order mark as Windows PowerShell writes it. */
 function parseJson(bytes: Uint8Array): unknown {
-  const encoding = bytes[0] === 0xff ? "utf-16le" : bytes[0] === 0xfe ? "utf-16be" : "utf-8";
-  const text = new TextDecoder(encoding).decode(bytes);
+  const text = decodeText(bytes);
   try {
     return JSON.parse(text);
   } catch (error) {

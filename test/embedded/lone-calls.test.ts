@@ -2,7 +2,7 @@
 import { pathToFileURL } from "node:url";
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import { releasedCli } from "../../bench/released.ts";
+import { type Release, releasedCli } from "../../bench/released.ts";
 import { type Database, open } from "../../runtime/embedded/index.ts";
 import { GuestTransport } from "../../runtime/embedded/shared/guest-transport.ts";
 import { skip, suite } from "../harness.ts";
@@ -128,21 +128,38 @@ test("a lone get that shares its message with a cancelled one finds its value", 
     }
   }));
 
-for (const role of ["owner", "guest"]) {
-  test(`this build shares a database with ${role === "owner" ? "an" : "a"} ${role} of 0.11.0`, async () => {
-    const cli = releasedCli("0.11.0") ?? skip("the history lacks release 0.11.0");
-    const entry = new URL("embedded/index.js", pathToFileURL(cli));
-    const released = ((await import(entry.href)) as { open: Open }).open;
-    const body = async (owner: Database, guest: Database): Promise<void> => {
-      for (let i = 0; i < 20; i++) {
-        await put(i % 2 === 0 ? owner : guest, "key", `${i}`);
-        assert.is(text(await guest.client.get("key")), `${i}`);
-      }
-      await owner.close();
-      assert.is(text(await guest.client.get("key")), "19");
-    };
-    await (role === "owner" ? withPair(body, released) : withPair(body, open, released));
-  });
+async function openOf(release: Release): Promise<Open> {
+  const cli = releasedCli(release) ?? skip(`the history lacks release ${release}`);
+  const entry = new URL("embedded/index.js", pathToFileURL(cli));
+  return ((await import(entry.href)) as { open: Open }).open;
 }
+
+async function writeInTurns(owner: Database, guest: Database): Promise<void> {
+  for (let i = 0; i < 20; i++) {
+    await put(i % 2 === 0 ? owner : guest, "key", `${i}`);
+    assert.is(text(await guest.client.get("key")), `${i}`);
+  }
+}
+
+test("this build is the guest of release 0.13.0, and takes its database over", async () => {
+  const body = async (owner: Database, guest: Database): Promise<void> => {
+    await writeInTurns(owner, guest);
+    await owner.close();
+    assert.is(text(await guest.client.get("key")), "19");
+  };
+  await withPair(body, await openOf("0.13.0"));
+});
+
+test("this build serves a guest of release 0.13.0", async () =>
+  withPair(writeInTurns, open, await openOf("0.13.0")));
+
+test("a guest refuses an owner of release 0.11.0, and names the remedy", async () => {
+  needsUnix("Unix sockets");
+  const directory = scratch();
+  const owner = await (await openOf("0.11.0"))(directory, { shared: true });
+  const outcome = await open(directory, { shared: true }).then(({ close }) => close(), String);
+  await owner.close();
+  assert.match(String(outcome), "runs a release before 0.12.0: stop it");
+});
 
 test.run();

@@ -30,7 +30,7 @@ async function outcomeOf(find: () => S3Credentials | Promise<S3Credentials>): Pr
 /** A copy of the module in a place from which the providers cannot be found. */
 async function withoutProviders(): Promise<typeof currentCredentials> {
   const folder = homeWith({ "package.json": '{ "type": "module" }' });
-  for (const name of ["objects", "problem.js"])
+  for (const name of ["objects", "problem.js", "text-file.js"])
     cpSync(new URL(`../../runtime/${name}`, import.meta.url), join(folder, name), {
       recursive: true,
     });

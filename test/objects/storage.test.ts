@@ -195,17 +195,20 @@ test("a bucket stays in the path if a host name or its certificate cannot hold i
   assert.is(urlOf("http://s3.invalid", "Backups"), "http://s3.invalid/Backups");
 });
 
-test("the credentials file is read as people save it", async () => {
-  for (const id of ['"id"', "'id'", "id ; a comment"])
-    assert.is((await currentCredentials(writeKeys("quoted", id))()).accessKeyId, "id");
+test("the credentials file is read as people save it, or the error names the cause", async () => {
   const path = join(root, "saved");
-  const keys = (id: string) => `AWS_ACCESS_KEY_ID=${id}\r\n  aws_secret_access_key = a/b+c==\r\n`;
-  writeFileSync(path, `\uFEFF[ a.b ] # first\r\n${keys("dotted")}[a]\r\n${keys("plain")}`);
-  const found = await currentCredentials({
-    AWS_SHARED_CREDENTIALS_FILE: path,
-    AWS_PROFILE: "a.b",
-  })();
-  assert.equal([found.accessKeyId, found.secretAccessKey], ["dotted", "a/b+c=="]);
+  const found = async (id: string, encoding: BufferEncoding = "utf8") => {
+    const text = `\uFEFF[a.b] # first\r\n${id}\r\n  aws_secret_access_key = a/b+c==\r\n[a]\r\n`;
+    writeFileSync(path, text, encoding);
+    const env = { AWS_SHARED_CREDENTIALS_FILE: path, AWS_CONFIG_FILE: path, AWS_PROFILE: "a.b" };
+    const { accessKeyId, secretAccessKey } = await currentCredentials(env)();
+    return `${accessKeyId} ${secretAccessKey}`;
+  };
+  for (const encoding of ["utf8", "utf16le"] as const)
+    assert.is(await found("aws_access_key_id=id ; a comment", encoding), "id a/b+c==");
+  for (const id of ['"id"', "'id'"])
+    assert.match(await found(`aws_access_key_id = ${id}`).catch(String), "remove the quotes");
+  assert.match(await found("AWS_ACCESS_KEY_ID=id").catch(String), "in lower case");
 });
 
 test("texts of a reply keep their entities' characters and their spaces", () => {

@@ -32,8 +32,8 @@ const TIME_LIMIT_MS = 600_000;
 const SHOWN_CALLS = 3;
 
 const command: Command = new Command("test:releases")
-  .description("A build is a release from 0.5.0 on, a commit, or the path of a built checkout.")
-  .option("--old <builds...>", "the builds to compare with", Object.keys(RELEASES).slice(-2))
+  .description("A build is a release, a commit, or the path of a built checkout.")
+  .option("--old <builds...>", "the builds to compare with", Object.keys(RELEASES).slice(-1))
   .option("--new <build>", "the build under test (default: this checkout)")
   .option("--seed <text>", "chooses the programs", "1")
   .option("--size <n>", "multiplies the number of cases", whole(1, 1000), 1)

@@ -105,7 +105,7 @@ test("a bad line is named with its cause", async () => {
     ['{"key":"a","value":"b","ttl":5}', 'unknown field "ttl"'],
     ['{"key":"a","value":"b","expiresAtMs":2000000000}', "Unix milliseconds"],
     [Buffer.from('{"key":"é","value":""}', "latin1"), "not UTF-8"],
-    [Buffer.from("\ufeff{}", "utf16le"), "UTF-16"],
+    [Buffer.from("\ufeff{}", "utf16le"), "not UTF-8"],
   ] as const) {
     const message = await read(Buffer.concat([Buffer.from("\n"), Buffer.from(line)])).then(
       String,
@@ -150,6 +150,14 @@ test("the first line that gives a key another value is found, also among spooled
       spool.close();
     }),
   );
+});
+
+test("a file of UTF-16 has the same records, unless it is cut off", async () => {
+  const text = '{"key":"é","value":"🔥"}\r\n{"key":"b","value":""}\r\n';
+  const utf16 = () => Buffer.from(`\ufeff${text}`, "utf16le");
+  for (const bytes of [utf16(), utf16().swap16()])
+    assert.equal(await read(bytes), await read(Buffer.from(text)));
+  assert.match(await read(utf16().subarray(0, -1)).then(String, String), "is cut off");
 });
 
 test.run();

@@ -168,7 +168,7 @@ test("a terminal shows a run's progress, and then replaces it with the log", asy
   const { out } = await said(["partitions", "--seed", "3"], undefined, true);
   const story = out.indexOf("partitions: ");
   assert.match(out.slice(0, story), /\r +\d\.\d{3}s  leader /);
-  assert.ok(out.slice(0, story).endsWith(`\r${" ".repeat(79)}\r`));
+  assert.ok(out.slice(0, story).endsWith("\r"));
   assert.not(out.slice(story).includes("\r"));
 });
 

@@ -30,6 +30,7 @@ export async function said(
   const host: Host = {
     write: (text) => void (result.out += text),
     writeError: (text) => void (result.err += text),
+    showProgress: (text) => void (result.out += `\r${text}`),
     isTerminal,
     columns: 80,
     elapsedMs: () => 1000,

@@ -6,6 +6,7 @@ import { scheduleText } from "../../sim/runs/schedule-text/write.ts";
 import { suite } from "../harness.ts";
 import { type Said, said } from "./command-line.ts";
 import { normalized, scheduleIn } from "./playing.ts";
+import { asUtf8 } from "../../runtime/text-file.ts";
 
 const test = suite("sim/schedule text");
 
@@ -91,8 +92,8 @@ test("line ends, byte order marks, UTF-16 and spacing do not change the meaning"
     Buffer.from(`\ufeff${EXAMPLE.replaceAll("\n", " \t\r\n")}`),
     Buffer.from(`# A title\r${EXAMPLE.trim().replaceAll("\n", "\r")}`),
     Buffer.from(EXAMPLE.replaceAll("=", " = ").replace("2.5s", "2500ms")),
-    utf16(),
-    utf16().swap16(),
+    asUtf8(utf16()),
+    asUtf8(utf16().swap16()),
   ])
     assert.equal(scheduleIn(bytes), scheduleIn(Buffer.from(EXAMPLE)));
   const latin1 = Buffer.from(EXAMPLE.replace("power loss", "café"), "latin1");

@@ -34,6 +34,7 @@ async function shrunk(
   const host = {
     write: (text: string) => void (told.out += text),
     writeError: (text: string) => void (told.err += text),
+    showProgress: (text: string) => void (told.out += `\r${text}`),
     isTerminal,
     columns: 80,
     elapsedMs: () => 1000,

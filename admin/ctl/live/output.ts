@@ -3,6 +3,7 @@ import type { EncodingFlags } from "../../cli/bytes.ts";
 import { printable, printableJson } from "../../../runtime/printable.ts";
 import { likelyTupleText } from "../../../engine/base/tuple-text.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
+import { tableLines } from "../../../engine/base/text-table.ts";
 
 export interface OutputFlags {
   readonly json?: true;
@@ -10,7 +11,6 @@ export interface OutputFlags {
 
 export type Columns<Row> = Readonly<Record<string, (row: Row) => string | number | bigint>>;
 
-/** A longer cell is printed whole, but does not widen its column. */
 const MAX_WIDTH = 48;
 
 export function print(flags: OutputFlags, result: object, lines: () => readonly string[]): void {
@@ -34,15 +34,5 @@ export function table<Row>(rows: readonly Row[], columns: Columns<Row>): readonl
   if (rows.length === 0) return [];
   const names = Object.keys(columns);
   const cells = rows.map((row) => names.map((name) => printable(String(columns[name]!(row)))));
-  const widths = names.map((name, i) =>
-    cells
-      .map((line) => line[i]!.length)
-      .reduce((width, size) => (size > MAX_WIDTH ? width : Math.max(width, size)), name.length),
-  );
-  return [names, ...cells].map((line) =>
-    line
-      .map((cell, i) => cell.padEnd(widths[i]!))
-      .join("  ")
-      .trimEnd(),
-  );
+  return tableLines(names, cells, { maxWidth: MAX_WIDTH });
 }

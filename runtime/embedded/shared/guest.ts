@@ -47,6 +47,8 @@ export async function joinOwner(
     const welcome = await shakeHands(control, directory);
     if (welcome === undefined) return { type: "interrupted" };
     if ("refusal" in welcome) throw new Error(`${owner} refuses this one: ${welcome.refusal}`);
+    if (welcome.getsLatest !== true)
+      throw new Error(`${owner} runs a release before 0.12.0: stop it, or upgrade it first`);
     control.resume();
     const { GuestTransport } = await import("./guest-transport.ts");
     const transport = new GuestTransport(() => connect(welcome.token), describeSilence(name));
@@ -55,7 +57,7 @@ export async function joinOwner(
       leave();
       await ended;
     };
-    const direct = welcome.getsLatest && { getLatest: transport.getLatest };
+    const direct = { getLatest: transport.getLatest };
     return { transport, direct, stop, ended, ownersGcLifeTimeMs: welcome.gcLifeTimeMs };
   } catch (error) {
     leave();

@@ -35,7 +35,7 @@ export type Welcome =
   | {
       readonly token: string;
       readonly gcLifeTimeMs: number;
-      /** Set if the owner takes the timestamp of a lone get (`lone-calls.ts`). */
+      /** The owner takes the timestamp of a lone get. A guest refuses one that does not. */
       readonly getsLatest?: true;
     }
   | { readonly refusal: string };
@@ -51,7 +51,6 @@ export const newSocketName = (isTool: boolean): string =>
 
 export const isOfTool = (socket: string): boolean => socket.endsWith(TOOL_SUFFIX);
 
-/** An owner of release 0.10.0 knows only the plain line. */
 export const joinLine = (socket: string, wantsHandover: boolean): string =>
   !wantsHandover && isOfTool(socket) ? JOIN_AS_TOOL : JOIN;
 

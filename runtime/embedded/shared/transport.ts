@@ -15,7 +15,7 @@ type Transport = ClosablePorts["transport"];
 /** This process as the owner, as the guest of one owner, or as a reader of the files. */
 export interface Role {
   readonly transport: Transport;
-  readonly direct: Partial<DirectCalls> | undefined;
+  readonly direct: Partial<DirectCalls>;
   readonly ended: Promise<RoleEnd>;
   stop(): Promise<void>;
 }
@@ -24,10 +24,10 @@ export class SharedTransport implements Transport {
   /** Why there is no owner to call, for the message of a timeout. */
   problem = "";
   readonly direct: DirectCalls = {
-    timestamp: () => this.#role?.direct?.timestamp?.(),
-    get: (key, version) => this.#role?.direct?.get?.(key, version),
-    read: (call) => this.#role?.direct?.read?.(call),
-    getLatest: (key, caller) => this.#role?.direct?.getLatest?.(key, caller),
+    timestamp: () => this.#role?.direct.timestamp?.(),
+    get: (key, version) => this.#role?.direct.get?.(key, version),
+    read: (call) => this.#role?.direct.read?.(call),
+    getLatest: (key, caller) => this.#role?.direct.getLatest?.(key, caller),
   };
   /** Each call leaves at its timeout. */
   readonly #waiting = new Set<() => void>();

@@ -11,6 +11,8 @@ export type PictureWritten = Attempted<{ bytes: number }>;
 export interface Host {
   write(text: string): void;
   writeError(text: string): void;
+  /** Replaces the line of progress of a terminal. An empty text erases it. */
+  showProgress(text: string): void;
   /** Names `activity` on standard error after each long silence, until the result is called. */
   showActivity?(activity: string): () => void;
   /** Whether what is written is seen as it comes, and may be written over. */
@@ -32,6 +34,7 @@ export interface Host {
   ): Promise<void>;
   /** Worker processes, at most so many at once. A worker that dies fails its job. */
   startWorkers(count: number): Workers;
+  /** Reads a text file, and converts UTF-16 to UTF-8. */
   readFile(path: string): Attempted<{ bytes: Uint8Array }>;
   /** What is wrong, where the file cannot be written. */
   writeFile(path: string, content: string | Uint8Array): string | undefined;

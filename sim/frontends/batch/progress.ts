@@ -8,7 +8,7 @@ import { kindNote } from "../../checkers/check-kinds.ts";
 
 /** Clears the current line, on a terminal. */
 export function clearLine(host: Host): void {
-  if (host.isTerminal) host.write(`\r${" ".repeat(Math.max(1, host.columns - 1))}\r`);
+  if (host.isTerminal) host.showProgress("");
 }
 
 export const failureText = (
@@ -20,11 +20,7 @@ export const failureText = (
 
 /** Shows the latest log line of a run. Undefined without a terminal. */
 export function passingLine(host: Host): ((line: Line) => void) | undefined {
-  if (!host.isTerminal) return undefined;
-  return (line) => {
-    const width = Math.max(1, host.columns - 1);
-    host.write(`\r${formatLine(line).slice(0, width).padEnd(width)}`);
-  };
+  return host.isTerminal ? (line) => host.showProgress(formatLine(line)) : undefined;
 }
 
 /** Progress lines of a batch without a terminal. */
@@ -43,8 +39,7 @@ export function drawBar(host: Host, done: number, total: number, text: string): 
   const room = Math.max(1, host.columns - 1);
   const width = Math.max(5, Math.min(40, room - text.length - 3));
   const filled = Math.min(width, Math.floor((width * done) / total));
-  const bar = `[${"#".repeat(filled)}${".".repeat(width - filled)}] ${text}`;
-  host.write(`\r${bar.slice(0, room).padEnd(room)}`);
+  host.showProgress(`[${"#".repeat(filled)}${".".repeat(width - filled)}] ${text}`);
 }
 
 /** Returns what to call for each finished run of a batch. */

@@ -164,16 +164,15 @@ function repetitionSection({ reproducibility }: Report): string {
 function originSection(report: Report): string {
   const { build, byReference, shards, seconds, workerSeconds } = report;
   const columns = ["Shard", "Seeds", "Begun", "Commit", "Release", "Node"].map(words);
-  const rows = shards.map(
-    ({ shard, first, last, begun = "", commit = "", release = "", node = "" }) =>
-      [
-        shard,
-        last === NO_LAST ? `from ${first}` : `${first} to ${last}`,
-        begun.slice(0, 16).replace("T", " "),
-        commit,
-        release,
-        node,
-      ].map(escaped),
+  const rows = shards.map(({ shard, first, last, begun, commit, release, node }) =>
+    [
+      shard,
+      last === NO_LAST ? `from ${first}` : `${first} to ${last}`,
+      begun.slice(0, 16).replace("T", " "),
+      commit,
+      release,
+      node,
+    ].map(escaped),
   );
   const facts =
     `<p>Build <code>${escaped(build)}</code>` +

@@ -46,10 +46,8 @@ export function progressOf(host: Host, command: Campaign, ledger: Ledger): Progr
   };
   return {
     tick() {
-      if (host.isTerminal) {
-        clearLine(host);
-        host.write(state().slice(0, Math.max(1, host.columns - 1)));
-      } else if (host.elapsedMs() - toldMs >= LINE_MS) {
+      if (host.isTerminal) host.showProgress(state());
+      else if (host.elapsedMs() - toldMs >= LINE_MS) {
         toldMs = host.elapsedMs();
         host.write(`${state()}\n`);
       }

@@ -3,6 +3,7 @@
  */
 import { isRecord } from "../../base/plain-data.ts";
 import type { Span } from "../../base/random.ts";
+import { parseDurationMs } from "../../../engine/base/duration.ts";
 
 export type Fields = Readonly<Record<string, unknown>>;
 
@@ -49,14 +50,15 @@ export const readProbability = (path: string, value: unknown): number =>
     ? Math.round(value * 1_000_000)
     : invalid(path, "a number from 0 to 1", value);
 
-const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
 export const MAX_DURATION_MS = 86_400_000;
 
 /** Returns whole milliseconds. A bare number is rejected because its unit would be a guess. */
 export function readDuration(path: string, value: unknown, minMs = 1): number {
-  const match = typeof value === "string" ? /^(-?\d*\.?\d+) ?(ms|s|m|h)$/.exec(value.trim()) : null;
-  if (match === null) return invalid(path, 'a duration such as "500ms", "2s" or "1m"', value);
-  const ms = Math.round(Number(match[1]) * (UNIT_MS[match[2] ?? ""] ?? NaN));
+  const text = typeof value === "string" ? value.trim() : "";
+  const lengthMs = parseDurationMs(text.replace(/^-/, ""));
+  if (lengthMs === undefined)
+    return invalid(path, 'a duration such as "500ms", "2s" or "1m"', value);
+  const ms = Math.round(text.startsWith("-") ? -lengthMs : lengthMs);
   return ms >= minMs && ms <= MAX_DURATION_MS ? ms : invalid(path, `from ${minMs}ms to 24h`, value);
 }
 

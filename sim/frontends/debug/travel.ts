@@ -5,16 +5,15 @@ import { clientLinesAt, eventText } from "./application.ts";
 import { isAtEnd, type Session } from "./session.ts";
 import { displayName } from "../../base/labels.ts";
 import { kindNote } from "../../checkers/check-kinds.ts";
+import { parseDurationMs } from "../../../engine/base/duration.ts";
 
 /** Events that are run before somebody looks whether it is enough. */
 const PIECE = 1000;
 
-const UNITS_US: Readonly<Record<string, number>> = { us: 1, ms: 1000, s: 1_000_000 };
-
 /** What `250us`, `2500ms` and `2.5s` are in microseconds; undefined for anything else. */
-export function readSpan(text: string): number | undefined {
-  const [, number, unit = ""] = /^(\d+(?:\.\d+)?)([mu]?s)$/.exec(text) ?? [];
-  return number === undefined ? undefined : Math.round(Number(number) * (UNITS_US[unit] ?? 1));
+function readSpan(text: string): number | undefined {
+  const ms = parseDurationMs(text);
+  return ms === undefined ? undefined : Math.round(1000 * ms);
 }
 
 /** A whole number that may be one of an event. */

@@ -46,16 +46,8 @@ export function readScheduleText(bytes: Uint8Array, fields: readonly FieldRule[]
   }
 }
 
-/** Reads UTF-8, or UTF-16 with a byte order mark. A line that is not valid UTF-8 is undefined. */
+/** A line that is not valid UTF-8 is undefined. */
 function linesOf(bytes: Uint8Array): readonly (string | undefined)[] {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-  const mark = bytes.length < 2 ? 0 : view.getUint16(0);
-  if (mark === 0xfeff || mark === 0xfffe) {
-    const units = Array.from({ length: bytes.length >> 1 }, (_, i) =>
-      String.fromCharCode(view.getUint16(2 * i, mark === 0xfffe)),
-    );
-    return units.join("").split(/\r\n?|\n/);
-  }
   const [CR, LF] = [13, 10];
   const lines: (string | undefined)[] = [];
   for (let start = 0, at = 0; at <= bytes.length; at++) {

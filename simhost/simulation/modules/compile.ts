@@ -12,6 +12,7 @@ import { inside } from "../context.ts";
 import { BUILD_OPTIONS, esbuildFor, firstProblem } from "./esbuild.ts";
 import { HOST, type Links, rewriteCommonJs, rewriteEsModule } from "./rewrite.ts";
 import { scriptNameOf, sourceMaps } from "./source-lines.ts";
+import { decodeText } from "../../../runtime/text-file.ts";
 
 /** What replaces the syntax of modules in rewritten code. */
 export interface ModuleHost {
@@ -49,7 +50,7 @@ export const compile = (file: string): Compiled =>
 function compileFile(file: string): Compiled {
   if (!/^(?:\.[cm]?[jt]s|\.[jt]sx|\.json|)$/.test(extname(file)))
     throw new TypeError(`load() cannot run ${file}; pass its exports in the option shared`);
-  const text = readFileSync(file, "utf8").replace(/^\uFEFF/, "");
+  const text = decodeText(readFileSync(file));
   const isTranspiled = /\.(?:[cm]?ts|[jt]sx)$/.test(file);
   const source = (isTranspiled ? transpile(file, text) : text).replace(/^#!/, "//");
   try {

@@ -82,6 +82,7 @@ export async function onMachine(machine: Machine, line: string): Promise<Ended> 
   const host: Host = {
     write: (text) => void (ended.out += text),
     writeError: (text) => void (ended.err += text),
+    showProgress: () => undefined,
     isTerminal: false,
     columns: 80,
     elapsedMs: () => nowMs,
