@@ -1,14 +1,14 @@
 // A property test of a transaction invariant, on simulated clusters with faults. A customer may
 // overdraw either of two accounts, but their sum must never be negative.
 //
-//   node examples/overdraft.mjs                 finds write skew, shrinks it, and exits with 1
-//   node examples/overdraft.mjs serializable    passes
+//   node examples/overdraft.mjs snapshot    finds write skew, shrinks it, and exits with 1
+//   node examples/overdraft.mjs             passes, with the default isolation
 import fc from "fast-check";
 import { ClientError, codecs, subspace } from "rutile/client";
 import { simulate } from "rutile/sim";
 import { arbitraryScenario, shrinkFaults } from "rutile/sim/fast-check";
 
-const isolation = process.argv[2] ?? "snapshot";
+const isolation = process.argv[2];
 const RUNS = 10;
 const accounts = subspace("accounts", { key: ["integer"], value: codecs.json() });
 const total = async (t) => (await accounts.get(t, [1])) + (await accounts.get(t, [2]));

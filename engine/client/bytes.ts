@@ -26,7 +26,7 @@ export class ValueCopies {
   #used = 0;
 
   of(value: BytesLike): Uint8Array {
-    const length = typeof value === "string" ? utf8Size(value) : given(value).length;
+    const length = typeof value === "string" ? utf8Size(wellFormed(value)) : given(value).length;
     const copy = this.#allocate(length);
     if (typeof value === "string") writeUtf8(value, copy, 0);
     else copy.set(given(value));
@@ -72,8 +72,18 @@ export function keyText(key: Key): string {
   return text === undefined || /\p{C}/u.test(text) ? escaped(key) : text;
 }
 
+const LONE_SURROGATE = /\p{Surrogate}/u;
+
+/** Returns `text`, if UTF-8 can encode it. Otherwise different strings would become equal. */
+export function wellFormed(text: string): string {
+  if (!LONE_SURROGATE.test(text)) return text;
+  const place = `half of a surrogate pair at index ${text.search(LONE_SURROGATE)}`;
+  const remedy = "cut strings between characters, call toWellFormed(), or pass bytes";
+  throw new ClientError("misuse", `a string has ${place}, which UTF-8 cannot encode: ${remedy}`);
+}
+
 function utf8(text: string): Uint8Array {
-  const bytes = new Uint8Array(utf8Size(text));
+  const bytes = new Uint8Array(utf8Size(wellFormed(text)));
   writeUtf8(text, bytes, 0);
   return bytes;
 }

@@ -1,17 +1,16 @@
 /**
- * Checks of option objects. A wrong value is `misuse`, and so is an unknown name that stands for an
- * option of the call, because the call would not do what it says. Other names get one warning.
+ * Checks of option objects. A wrong value is `misuse`, and so is an unknown name, because the call
+ * would not do what it says. An option of another call of the same client is ignored, so that a
+ * program may share one object among its calls.
  */
-import type { Key } from "../base/bytes.ts";
 import { nearestName } from "../base/spelling.ts";
 import { isAbsent, isObject, misuse } from "./arguments.ts";
-import { type BytesLike, keyOf } from "./bytes.ts";
 import { ClientError } from "./errors.ts";
 import type { Observer, Priority, Signal } from "./ports.ts";
 
 export interface OptionRule {
-  /** Set if older programs may pass a field of their own with this name or a similar one. */
-  readonly onlyWarns?: true;
+  /** Set if an undefined value is a mistake: what the call would then do to more keys. */
+  readonly ifUndefined?: string;
   /** Completes "NAME must be ...". */
   readonly expected: string;
   readonly accepts: (value: unknown) => boolean;
@@ -60,7 +59,6 @@ export const CALL_RULES: OptionRules = {
 /** Ten years. A larger number is more likely a time than a duration. */
 const MAX_EXPIRE_IN_MS = 315_576_000_000;
 
-/** `expireInMs` has no aliases, because calls that name `ttlSeconds` must keep working. */
 export const PUT_RULES: OptionRules = {
   ...CALL_RULES,
   expireInMs: rule(
@@ -71,7 +69,7 @@ export const PUT_RULES: OptionRules = {
 
 const RANGE_RULES: OptionRules = {
   ...CALL_RULES,
-  prefix: key("keyPrefix startsWith match pattern"),
+  prefix: { ...key("keyPrefix startsWith match pattern"), ifUndefined: "cover all prefixes" },
   start: key(
     "startKey startAt startAfter from begin after cursor gt gte min lower lowerBound range key offset skip includeStart",
   ),
@@ -147,10 +145,7 @@ export const SNAPSHOT_RULES: OptionRules = {
 const isPriority = (value: unknown): value is Priority =>
   value === "low" || value === "normal" || value === "high";
 
-export const PRIORITY_RULE: OptionRule = {
-  ...rule('"low", "normal" or "high"', isPriority),
-  onlyWarns: true,
-};
+export const PRIORITY_RULE: OptionRule = rule('"low", "normal" or "high"', isPriority);
 
 export const priorityOf = (options: unknown): Priority | undefined => {
   const priority = isObject(options) ? options["priority"] : undefined;
@@ -164,6 +159,7 @@ export const BEGIN_RULES: OptionRules = {
   onePC: flag("onePhase tryOnePc"),
   lockTtlMs: number("lockTtl"),
   priority: PRIORITY_RULE,
+  separate: flag("independent autonomous requiresNew"),
 };
 
 export const RETRY_RULES: OptionRules = {
@@ -172,16 +168,25 @@ export const RETRY_RULES: OptionRules = {
   awaitOutcome: flag(""),
 };
 
-export const DELETE_RANGE_RULES: OptionRules = { ...RETRY_RULES, ...RANGE_RULES };
+export const DELETE_RANGE_RULES: OptionRules = {
+  ...RETRY_RULES,
+  ...RANGE_RULES,
+  start: { ...RANGE_RULES["start"]!, ifUndefined: "delete from the first key on" },
+  end: { ...RANGE_RULES["end"]!, ifUndefined: "delete up to the last key" },
+};
 
-/** All options of a client. Programs share one object among its calls, which needs no warning. */
+/** All options of a client. Programs share one object among its calls. */
 export const RAW_CLIENT_RULES: OptionRules = { ...RAW_PUT_RULES, ...SCAN_RULES };
 export const TXN_CLIENT_RULES: OptionRules = { ...RETRY_RULES, ...SCAN_RULES };
 
 interface Protection {
   readonly isolation?: string | undefined;
   readonly pessimistic?: boolean | undefined;
+  readonly separate?: boolean | undefined;
 }
+
+/** A call with a range must not ignore these options of a scan: it would cover other keys. */
+const NARROWING: ReadonlySet<string> = new Set(["after", "limit", "reverse"]);
 
 const MAX_WARNINGS = 100;
 
@@ -206,54 +211,33 @@ export class OptionChecker {
     if (isSignal(options) && "aborted" in options) misuse("options", "{ signal }", options);
     for (const name of Object.keys(options)) {
       const value = options[name];
-      if (isAbsent(value)) continue;
       const found = Object.hasOwn(rules, name) ? rules[name] : undefined;
-      if (found?.onlyWarns === true) {
-        if (!found.accepts(value))
-          this.warnOnce(`ignores the option ${name}, which is not ${found.expected}`);
+      if (isAbsent(value)) {
+        if (found?.ifUndefined !== undefined) throw undefinedBound(name, value, found.ifUndefined);
       } else if (found !== undefined) {
         if (!found.accepts(value)) misuse(name, found.expected, value);
         if (name === "signal") this.#useSignal?.(value as Signal);
-        else this.text(value);
-      } else if (!Object.hasOwn(this.#known, name) || (name === "after" && "start" in rules)) {
-        // A watch or a plugin call must not ignore a scan's `after`.
-        const meant = intendedOption(name, rules);
-        // Beside the real option it is the caller's own field.
-        const isHarmless =
-          meant === undefined ||
-          meant === "expireInMs" ||
-          rules[meant]?.onlyWarns === true ||
-          meant in options ||
-          (meant === "after" && "start" in options);
-        if (isHarmless) this.warnOnce(ignoredOption(name, this.#known));
-        else
-          throw new ClientError("misuse", `unknown option ${JSON.stringify(name)}: use ${meant}`);
+      } else if (!Object.hasOwn(this.#known, name) || (NARROWING.has(name) && "start" in rules)) {
+        const remedy = remedyFor(name, rules, this.#known);
+        throw new ClientError("misuse", `unknown option ${JSON.stringify(name)}: ${remedy}`);
       }
     }
   }
 
   /**
-   * As `check`, for a call in a transaction that was begun with `begun`. Programs share one object
-   * of options among their calls, so it warns only if the transaction gives less than it asks for.
+   * As `check`, for a call in a transaction that was begun with `begun`. The call may repeat the
+   * options of its transaction, but it must not ask for more.
    */
   checkInTransaction(options: unknown, rules: OptionRules, begun: Protection): void {
     this.check(options, rules);
-    const { isolation, pessimistic } = options as Protection;
-    if (isolation === "serializable" && begun.isolation !== isolation)
-      this.warnOnce(ignoredInCall("isolation"));
-    if (pessimistic === true && begun.pessimistic !== true)
-      this.warnOnce(ignoredInCall("pessimistic"));
+    const { isolation, pessimistic, separate } = options as Protection;
+    if (isolation === "serializable" && (begun.isolation ?? isolation) !== isolation)
+      throw notOfCall("isolation");
+    if (pessimistic === true && begun.pessimistic !== true) throw notOfCall("pessimistic");
+    if (separate === true && begun.separate !== true) throw notOfCall("separate");
   }
 
-  /** Returns a key, a bound or a value, and warns if it is a string that UTF-8 cannot encode. */
-  text<T>(given: T): T {
-    if (typeof given === "string" && LONE_SURROGATE.test(given)) this.warnOnce(HALF_PAIR);
-    return given;
-  }
-
-  readonly key: (given: BytesLike) => Key = (given) => keyOf(this.text(given));
-
-  /** Reports a mistake of the caller that does not stop the call. */
+  /** Reports what does not stop the call, and changes no result. */
   warnOnce(message: string): void {
     if (this.#warned.has(message) || this.#warned.size === MAX_WARNINGS) return;
     this.#warned.add(message);
@@ -261,24 +245,27 @@ export class OptionChecker {
   }
 }
 
-const LONE_SURROGATE = /\p{Surrogate}/u;
-const HALF_PAIR =
-  "replaces half of a surrogate pair in a key, bound or value with U+FFFD, so different strings become equal: cut strings between characters, or pass bytes";
+const undefinedBound = (name: string, value: unknown, effect: string): ClientError =>
+  new ClientError(
+    "misuse",
+    `${name} is ${String(value)}, so the call would ${effect}. If that is intended, leave the option out`,
+  );
 
-const ignoredInCall = (name: string): string =>
-  `ignores the option ${name} of a call in a transaction: pass it to transaction() or begin()`;
+const notOfCall = (name: string): ClientError =>
+  new ClientError(
+    "misuse",
+    `the option ${name} has no effect on a call in a transaction: pass it to a method of the client, such as transaction()`,
+  );
 
-function ignoredOption(name: string, known: OptionRules): string {
-  const text = `ignores the unknown option ${JSON.stringify(name)}`;
+function remedyFor(name: string, rules: OptionRules, known: OptionRules): string {
   const isExpiry =
     /^(?:expir|ttl)/i.test(name) ||
     intendedOption(name, RAW_PUT_RULES) === "ttlSeconds" ||
     intendedOption(name, PUT_RULES) === "expireInMs";
-  if (!isExpiry) return text;
-  const option = Object.hasOwn(known, "ttlSeconds")
-    ? "ttlSeconds to a raw put"
-    : "expireInMs to put or insert";
-  return `${text}, so the key will not expire: pass ${option}`;
+  if (isExpiry && Object.hasOwn(known, "ttlSeconds")) return "pass ttlSeconds to a raw put";
+  if (isExpiry && Object.hasOwn(known, "attempts")) return "pass expireInMs to put or insert";
+  const meant = intendedOption(name, rules);
+  return meant === undefined ? `the options are ${Object.keys(rules).join(", ")}` : `use ${meant}`;
 }
 
 function intendedOption(name: string, rules: OptionRules): string | undefined {

@@ -27,7 +27,7 @@ const lastId = subspace("lastId", { key: ["string"], value: codecs.json<number>(
 export class Queue {
   constructor(
     private readonly client: TxnClient,
-    private readonly options: RetryOptions = { isolation: "serializable" },
+    private readonly options: RetryOptions = {},
   ) {}
 
   /** False if the name is taken. So it is safe to call again after an `undetermined` error. */

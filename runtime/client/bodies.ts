@@ -8,13 +8,17 @@ interface Body {
 }
 
 /**
- * For each client. Before Node.js 24, an enabled `AsyncLocalStorage` slows every promise of the
- * process, which is too much to pay for a warning in a busy server.
+ * Before Node.js 24, an enabled `AsyncLocalStorage` makes every promise of the process three times
+ * as slow. So only the first runs of each function are followed there, which still covers a
+ * function that a busy server seldom calls.
  */
-const MAX_BODIES = Number.parseInt(process.versions.node, 10) >= 24 ? Infinity : 1000;
+const MAX_RUNS = Number.parseInt(process.versions.node, 10) >= 24 ? Infinity : 1000;
+/** For a program that generates its functions. */
+const MAX_FUNCTIONS = 10_000;
 
 const enclosing = new AsyncLocalStorage<readonly Body[]>();
-const counts = new WeakMap<object, number>();
+/** By client, and by the source text of the function: each call may make a new closure. */
+const counts = new WeakMap<object, Map<string, number>>();
 let running = 0;
 
 async function follow<T>(client: object, work: () => Promise<T>): Promise<T> {
@@ -26,16 +30,21 @@ async function follow<T>(client: object, work: () => Promise<T>): Promise<T> {
   } finally {
     body.client = undefined;
     running -= 1;
-    if (running === 0 && MAX_BODIES !== Infinity) enclosing.disable();
+    if (running === 0 && MAX_RUNS !== Infinity) enclosing.disable();
   }
 }
 
+function countRun(client: object, body: object): boolean {
+  const runs = counts.get(client) ?? new Map<string, number>();
+  const source = Function.prototype.toString.call(body);
+  const count = runs.get(source) ?? 0;
+  if (count >= MAX_RUNS || (count === 0 && runs.size >= MAX_FUNCTIONS)) return false;
+  counts.set(client, runs.set(source, count + 1));
+  return true;
+}
+
 export const bodies: BodyTracker = {
-  run(client, work) {
-    const count = counts.get(client) ?? 0;
-    if (count >= MAX_BODIES) return work();
-    counts.set(client, count + 1);
-    return follow(client, work);
-  },
+  run: (client, body, work) =>
+    MAX_RUNS === Infinity || countRun(client, body) ? follow(client, work) : work(),
   isInside: (client) => enclosing.getStore()?.some((body) => body.client === client) ?? false,
 };

@@ -110,8 +110,6 @@ export type { ReplicaOptions } from "../../engine/client/routing/reading.ts";
 export interface ConnectOptions {
   /** The keyspace to use in a cluster with API version 2. Every such cluster has `DEFAULT`. */
   readonly keyspace?: string | undefined;
-  /** Has no effect, because stores now refuse the calls that they cannot serve in time. */
-  readonly loadShedding?: boolean | undefined;
   /** The share of a busy store that its calls get. Default: `"normal"`. */
   readonly priority?: Priority | undefined;
   /** Receives the client's events, for debugging. */
@@ -181,7 +179,6 @@ const keyspaceOf = (options: ConnectOptions | undefined): string | undefined =>
 
 const CONNECT_RULES: OptionRules = {
   keyspace: rule(`a name of ${KEYSPACE_NAME_RULE}`, isKeyspaceName, "keyspaceName namespace"),
-  loadShedding: rule("true or false", (value) => typeof value === "boolean"),
   priority: PRIORITY_RULE,
   log: rule("a function", (value) => typeof value === "function"),
   metrics: rule("a ClientMetrics", (value) => isObject(value) && "measured" in value),
@@ -199,6 +196,7 @@ function connect(
   space: KeySpace,
   options: ConnectOptions,
 ): { readonly cluster: Cluster; readonly close: Closer } {
+  new OptionChecker(CONNECT_RULES, warn).check(options, CONNECT_RULES);
   const ending = new AbortController();
   const cleanUps = new CleanUps();
   const priority = priorityOf(options);
@@ -208,7 +206,6 @@ function connect(
     const cluster = new Cluster(ports, host.endpoints, space, keyspaceOf(options) ?? host.keyspace);
     return { cluster, close: closerOf(ending, cleanUps, ports.transport, ports.clock) };
   }
-  new OptionChecker(CONNECT_RULES, warn).check(options, CONNECT_RULES);
   const { log, metrics } = options;
   const tls = options.tls ?? undefined;
   const texts =

@@ -46,8 +46,13 @@ export function checkTls(tls: TlsOptions, warn: (message: string) => void): void
   const privateKey = key && privateKeyOf(key, given["passphrase"]);
   if (own !== undefined && privateKey !== undefined && !own.checkPrivateKey(privateKey))
     throw new ClientError("misuse", "tls.key is not the key of the certificate in tls.cert");
-  for (const name of Object.keys(given).filter((one) => /(path|file)$/i.test(one)))
-    warn(`the option tls.${name} is ignored: pass the content of the files as ca, cert and key`);
+  const path = Object.keys(given).find(
+    (name) => /(path|file)$/i.test(name) && given[name] !== undefined,
+  );
+  if (path !== undefined) {
+    const text = `unknown option tls.${path}: pass the content of the files as ca, cert and key`;
+    throw new ClientError("misuse", text);
+  }
   if (given["rejectUnauthorized"] === false)
     warn("tls.rejectUnauthorized is false, so servers are not verified");
 }

@@ -96,11 +96,14 @@ const only = (where: string, ...names: string[]): OptionRules =>
   );
 
 const TRANSFER_RULES: OptionRules = {
-  prefix: rule(
-    "a string, a Uint8Array, a subspace or a collection",
-    (value) => isKey(value) || rangeOfSubspace(value) !== undefined,
-    "keyPrefix",
-  ),
+  prefix: {
+    ...rule(
+      "a string, a Uint8Array, a subspace or a collection",
+      (value) => isKey(value) || rangeOfSubspace(value) !== undefined,
+      "keyPrefix",
+    ),
+    ifUndefined: "cover all prefixes",
+  },
   start: key("startKey from"),
   end: key("endKey to"),
   base: rule(

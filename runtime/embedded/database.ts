@@ -81,11 +81,8 @@ const isNumber = (value: unknown): boolean => typeof value === "number";
 
 const OPEN_RULES: OptionRules = {
   readOnly: rule("a boolean", (value) => typeof value === "boolean", "readonly isReadOnly"),
-  shared: { ...rule("a boolean", (value) => typeof value === "boolean"), onlyWarns: true },
-  create: {
-    ...rule("a boolean", (value) => typeof value === "boolean", "createIfMissing"),
-    onlyWarns: true,
-  },
+  shared: rule("a boolean", (value) => typeof value === "boolean"),
+  create: rule("a boolean", (value) => typeof value === "boolean", "createIfMissing"),
   memoryBytes: rule("a number", isNumber, "memory memoryLimit cacheSize cacheBytes"),
   gcLifeTimeMs: rule("a number", isNumber, "gcLifeTime lifeTimeMs"),
   log: rule("a function", (value) => typeof value === "function", "logger"),

@@ -99,8 +99,14 @@ export const REPLICAS: Generators<{
   matchLabels: orExtreme(oneIn<Record<string, string>>(16, { zone: "a" }, { host: "host1" }), {}),
 };
 
+/** Most transactions under the default would never reach the commits that need no validation. */
 export const ISOLATION: Generators<{ isolation: "snapshot" | "serializable" | "read_committed" }> =
-  { isolation: oneIn(2, "snapshot", "serializable", "serializable", "read_committed") };
+  {
+    isolation: oneof(
+      constant("snapshot"),
+      constantFrom("snapshot", "serializable", undefined, "read_committed"),
+    ),
+  };
 
 export const COMMIT: Generators<
   Record<"pessimistic" | "asyncCommit" | "onePC", boolean> & { lockTtlMs: number }
@@ -129,11 +135,26 @@ export const PAGING: Generators<
 
 type Bounds = Drawn<Record<"prefix" | "start" | "end" | "after", string> & { reverse: boolean }>;
 
-/** Adds the bounds that keep a range away from other callers' and other workloads' keys. */
-export const confined = <T extends Bounds>(range: T, hasAllKeys: boolean = false): T =>
-  !hasAllKeys && (range.prefix ?? ROOT) === ROOT
-    ? { ...range, start: range.start ?? FIRST, end: range.end ?? END }
-    : range;
+/**
+ * Adds the bounds that keep a range away from other callers' and other workloads' keys. A start
+ * above the end would be refused, so such a range becomes an empty one.
+ */
+export function confined<T extends Bounds>(drawn: T, hasAllKeys: boolean = false): T {
+  const range =
+    !hasAllKeys && (drawn.prefix ?? ROOT) === ROOT
+      ? { ...drawn, start: drawn.start ?? FIRST, end: drawn.end ?? END }
+      : drawn;
+  const { start = "", end = "" } = range;
+  return end !== "" && start > end ? { ...range, end: start } : range;
+}
+
+export type Defined<T> = { [Name in keyof T]: Exclude<T[Name], undefined> };
+
+/** The client refuses some bounds that are present and undefined. */
+export const withoutUndefinedBounds = <T extends object>(options: T): Defined<T> =>
+  Object.fromEntries(
+    Object.entries(options).filter(([name, value]) => value !== undefined || !(name in RANGE)),
+  ) as Defined<T>;
 
 export const selectionOf =
   ({ prefix = "", start = "", end = "", after, reverse }: Bounds): Selection =>

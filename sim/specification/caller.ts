@@ -5,7 +5,7 @@ import type { ClientError, FailureReason } from "../../engine/client/errors.ts";
 import type { Signal } from "../../engine/client/ports.ts";
 import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { NEEDS_LEVEL } from "../../engine/mvcc/expiry.ts";
-import type { Drawn } from "./arguments.ts";
+import { type Defined, type Drawn, withoutUndefinedBounds } from "./arguments.ts";
 import { type Arbitrary, oneof, record } from "./fast-check.ts";
 import type { Causes, History, Span } from "./history.ts";
 
@@ -198,7 +198,10 @@ export class Caller {
     what: string,
     drawn: Options,
     rule: Rule,
-    run: (given: Omit<Options, "signal"> & { signal: Signal | undefined }, lap: Lap) => Promise<T>,
+    run: (
+      given: Defined<Omit<Options, "signal">> & { signal: Signal | undefined },
+      lap: Lap,
+    ) => Promise<T>,
   ): Promise<T> {
     const { host } = this;
     const { signal: abortMs, timeoutMs } = drawn;
@@ -226,7 +229,10 @@ export class Caller {
       lapMs = host.nowMs();
     };
     try {
-      return await run({ ...drawn, signal: controller?.signal }, lap);
+      return await run(
+        { ...withoutUndefinedBounds<Omit<Options, "signal">>(drawn), signal: controller?.signal },
+        lap,
+      );
     } catch (error) {
       if (!isClientError(error)) host.fail(`${what} throws ${String(error)}`, error);
       else if (!this.#judged.has(error)) {

@@ -21,6 +21,7 @@ import {
   RANGE,
   REPLICAS,
   selectionOf,
+  withoutUndefinedBounds,
 } from "./arguments.ts";
 import {
   anyOf,
@@ -54,8 +55,15 @@ import {
 import { expectTimelyRollback } from "./waits.ts";
 import { watch } from "./watches.ts";
 
-/** A priority changes no result. */
-const BEGIN = { ...CALL, ...COMMIT, ...ISOLATION, ...REPLICAS, priority: constant(undefined) };
+/** A priority changes no result, and `separate` none outside a transaction's function. */
+const BEGIN = {
+  ...CALL,
+  ...COMMIT,
+  ...ISOLATION,
+  ...REPLICAS,
+  priority: constant(undefined),
+  separate: constant(undefined),
+};
 /** `awaitOutcome` lifts the time limits that are judged here. `moved-keys.ts` checks it. */
 const RETRY = {
   ...BEGIN,
@@ -139,7 +147,10 @@ export async function deleteRange(
 ): Promise<void> {
   const [what, span] = [describe("deleteRange", options), caller.open()];
   if ((options.prefix ?? "") === "" && (options.start === undefined || options.end === undefined)) {
-    const deleting = caller.client.deleteRange({ ...options, signal: undefined });
+    const deleting = caller.client.deleteRange({
+      ...withoutUndefinedBounds(options),
+      signal: undefined,
+    });
     const reason = await deleting.then(() => undefined, reasonOf);
     return caller.expect(reason === "misuse", what, "lacks a bound, but is not refused");
   }

@@ -178,7 +178,7 @@ class Judge {
     if (commitTs < floor) return `another call had ${floor} before the commit began`;
     if (startTs === undefined) return undefined;
     const model = this.#model;
-    const isSerializable = options.isolation === "serializable";
+    const isSerializable = (options.isolation ?? "serializable") === "serializable";
     const hasRead = (key: string): boolean =>
       options.isolation !== "read_committed" && reads.some((read) => covers(read, key));
     const guarded = [...locks].filter(

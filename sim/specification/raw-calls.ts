@@ -240,7 +240,7 @@ const CALLS: Record<Exclude<keyof RawClient, "coprocessor">, Generator<RawKeys>>
     const end = keys.own(confined({ end: args.end }, keys.host.ownFamily !== undefined).end);
     const some = keys.all.filter(selectionOf({ start, end })).map((key) => [key] as const);
     return rawWrite(caller, keys, ["deleteRange", some, args.options], (client, given) =>
-      client.deleteRange(start, end, given),
+      client.deleteRange(start, end ?? "", given),
     );
   }),
 };

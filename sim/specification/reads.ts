@@ -69,7 +69,8 @@ function begin(
   const span = caller.open();
   const own = attempt && new Map(attempt.writes);
   attempt?.requested.push(has);
-  if (attempt?.options.isolation === "serializable") attempt.claim.ranges.push(has);
+  if (attempt !== undefined && (attempt.options.isolation ?? "serializable") === "serializable")
+    attempt.claim.ranges.push(has);
   ignoresLocks ??= isolation === "read_committed";
   return [
     {

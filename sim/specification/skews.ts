@@ -33,8 +33,7 @@ export const WRITE_SKEW: Generator = generator(
         () => caller.host.sleep(ms, undefined),
         (_, open) => write(caller, open, method, { key }),
       ];
-      const drawn = { ...options, isolation: "serializable" } as const;
-      return transaction(caller, "transactionWithCommitTs", drawn, body).catch(ignore);
+      return transaction(caller, "transactionWithCommitTs", options, body).catch(ignore);
     });
     return Promise.all(running);
   },

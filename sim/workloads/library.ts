@@ -22,7 +22,7 @@ import { RequestLog } from "../checkers/client/request-log.ts";
 export interface Mode {
   /** A description for people to read. */
   readonly how: string;
-  readonly options: Required<Omit<TransactionOptions, "priority">> &
+  readonly options: Required<Omit<TransactionOptions, "priority" | "separate">> &
     ReplicaOptions & { readonly pessimistic: boolean };
 }
 

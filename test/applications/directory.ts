@@ -41,19 +41,22 @@ const byEmail = subspace("byEmail", { key: ["string"], value: codecs.text });
 
 /** Returns false if the name or the address is taken. It may be repeated with the same id. */
 async function signUp(txn: TxnClient, id: string, user: User, bug: BugId): Promise<boolean> {
-  const isAccepted = await txn.transaction(async (t) => {
-    if (bug !== "refused-by-own-attempt" && (await users.has(t, [id]))) return true;
-    if (await byName.has(t, [user.name])) return false;
-    if (bug === "unique-by-scan") {
-      for await (const { value } of users.scan(t)) if (value.email === user.email) return false;
-    } else {
-      if (await byEmail.has(t, [user.email])) return false;
-      await byEmail.put(t, [user.email], id);
-    }
-    await byName.put(t, [user.name], id);
-    if (bug !== "name-claimed-first") await users.put(t, [id], user);
-    return true;
-  });
+  const isAccepted = await txn.transaction(
+    async (t) => {
+      if (bug !== "refused-by-own-attempt" && (await users.has(t, [id]))) return true;
+      if (await byName.has(t, [user.name])) return false;
+      if (bug === "unique-by-scan") {
+        for await (const { value } of users.scan(t)) if (value.email === user.email) return false;
+      } else {
+        if (await byEmail.has(t, [user.email])) return false;
+        await byEmail.put(t, [user.email], id);
+      }
+      await byName.put(t, [user.name], id);
+      if (bug !== "name-claimed-first") await users.put(t, [id], user);
+      return true;
+    },
+    { isolation: bug === "unique-by-scan" ? "snapshot" : undefined },
+  );
   if (isAccepted && bug === "name-claimed-first") await users.put(txn, [id], user);
   return isAccepted;
 }

@@ -1,4 +1,4 @@
-/** Calls from untyped programs: which are refused, which get a warning, and which work. */
+/** Calls from untyped programs: which are refused, and which work. */
 import * as assert from "uvu/assert";
 import { Cluster } from "../../engine/client/routing/cluster.ts";
 import { RawClient } from "../../engine/client/raw/raw-client.ts";
@@ -40,9 +40,36 @@ test("a call that would not do what it says is misuse, and sends nothing", async
       () => txn.begin(untyped({ isolation: "repeatable_read" })),
     ],
     ['unknown option "after": use from', () => txn.watch(untyped({ after: 5n })).next()],
-    ["deleteRange needs an end", () => raw.deleteRange(...(["b/"] as unknown as [string, string]))],
+    ["the end of deleteRange must be", () => raw.deleteRange("b/", untyped(undefined))],
+    [
+      "prefix is undefined",
+      () => txn.deleteRange(untyped({ prefix: undefined, start: "a", end: "b" })),
+    ],
+    ["start is null", () => txn.deleteRange(untyped({ prefix: "a", start: null }))],
+    ["end is undefined", () => txn.deleteRange(untyped({ prefix: "a", end: undefined }))],
+    ["prefix is undefined", () => txn.watch(untyped({ prefix: undefined })).next()],
+    ["prefix is undefined", () => raw.coprocessor("p", untyped({ prefix: undefined })).next()],
+    ['unknown option "limit"', () => txn.watch(untyped({ limit: 5 })).next()],
+    [
+      'unknown option "expireInMs": pass ttlSeconds',
+      () => raw.put("k", "v", untyped({ expireInMs: 5 })),
+    ],
+    [
+      'unknown option "id": the options are timeoutMs, signal',
+      () => t.get("k", untyped({ id: 1 })),
+    ],
+    ["priority must be", () => txn.begin(untyped({ priority: 1 }))],
+    ["priority must be", () => connectRaw("127.0.0.1:1", untyped({ priority: "urgent" }))],
+    [
+      'unknown option "loadShedding"',
+      () => connectRaw("127.0.0.1:1", untyped({ loadShedding: true })),
+    ],
+    [
+      "unknown option tls.caPath",
+      () => connectRaw("127.0.0.1:1", untyped({ tls: { caPath: "a" } })),
+    ],
     ["pairs[0] must be [key, value]", () => raw.batchPut(untyped(["ke", "va"]))],
-    ['unknown option "ttl": use ttlSeconds', () => raw.put("k", "v", untyped({ ttl: 5 }))],
+    ['unknown option "ttl": pass ttlSeconds', () => raw.put("k", "v", untyped({ ttl: 5 }))],
     [
       'unknown option "pesimistic": use pessimistic',
       () => txn.begin(untyped({ pesimistic: true })),
@@ -65,6 +92,8 @@ test("a call that would not do what it says is misuse, and sends nothing", async
         () => reader.scan(untyped({ startKey: "b" })).next(),
       ],
       ['unknown option "cursor": use after', () => reader.scan(untyped({ cursor: "b" })).next()],
+      ["prefix is undefined", () => reader.scan(untyped({ prefix: undefined })).next()],
+      ["start is above end", () => reader.scan({ start: "b", end: "a", reverse: true }).next()],
       ["timeoutMs must be a number", () => reader.get("k", untyped({ timeoutMs: "5s" }))],
       ["signal must be", () => reader.get("k", untyped({ signal: new AbortController() }))],
       ["keys must be an array", () => reader.batchGet(untyped("ab"))],
@@ -74,14 +103,15 @@ test("a call that would not do what it says is misuse, and sends nothing", async
   assert.equal(script.calls, []);
 });
 
-test("a harmless option gets one warning, and shared options get none", async () => {
+test("calls may share their options, and an undefined one means its default", async () => {
   const warnings: string[] = [];
   const raw = rawOf({ ...new ScriptedCluster().ports, warn: (text) => void warnings.push(text) });
-  const shared = { timeoutMs: Infinity, ttlSeconds: 0, limit: 5, requestId: "r1" };
+  const shared = { timeoutMs: Infinity, ttlSeconds: 0, limit: 5, requestId: undefined };
   await raw.batchPut(new Map([["k", "v"]]), shared);
   assert.equal(await raw.get("k", shared), Uint8Array.of(118));
-  await raw.deleteRange("a", undefined);
-  assert.equal(warnings, ['rutile/client ignores the unknown option "requestId"']);
+  assert.ok((await raw.scan({ start: undefined, end: undefined, after: undefined }).next()).value);
+  await raw.deleteRange("a", "");
+  assert.equal(warnings, []);
 });
 
 test("a prefix selects its keys, within start and end", async () => {

@@ -181,7 +181,7 @@ test("`count` agrees with `scan` for all bounds, and fetches no records", () =>
       [parcels, {}, 8],
       [parcels, { start: [2], end: [5], pageSize: 2 }, 3],
       [parcels, { after: [2], reverse: true }, 2],
-      [parcels, { start: [5], end: [2] }, 0],
+      [parcels, { start: [5], end: [5] }, 0],
       [parcels, { limit: 3 }, 3],
       [byDepot, { pageSize: 3 }, 8],
       [byDepot, { prefix: ["c"] }, 2],

@@ -134,7 +134,7 @@ test("a pessimistic transaction sees the entries of a record that has changed si
   cluster.run(async (client) => {
     const { parcels } = releases();
     await parcels.put(client, [1], { code: "a", depot: "old" });
-    const t = await client.begin({ pessimistic: true });
+    const t = await client.begin({ pessimistic: true, isolation: "snapshot" });
     await parcels.put(client, [1], { code: "a", depot: "new" });
     await parcels.put(t, [1], { code: "b", depot: "new" });
     assert.equal(await idsOf(parcels.indexes.byDepot.scan(t, { prefix: ["new"] })), [1]);
@@ -190,9 +190,13 @@ test("a write reads no record twice, and the definition only if no old record sh
       indexes: { byValue: { key: ["integer"], of: (value) => [value] } },
     });
     await items.put(client, [1], 1);
-    const requestsOf = async (body: (t: Transaction) => Promise<unknown>): Promise<string> => {
+    const requestsOf = async (
+      body: (t: Transaction) => Promise<unknown>,
+      scans = false,
+    ): Promise<string> => {
       methods.length = 0;
-      await client.transaction(body);
+      // The default isolation would read a scanned range again.
+      await client.transaction(body, scans ? { isolation: "snapshot" } : {});
       return methods.join(" ");
     };
     assert.is(await requestsOf((t) => items.insert(t, [2], 2)), "KvGet KvPrewrite");
@@ -208,7 +212,10 @@ test("a write reads no record twice, and the definition only if no old record sh
       // The lease becomes later than the record.
       await items.indexes.byValue.count(client);
       assert.is(
-        await requestsOf((t) => read(t).then(() => items.put(t, [1], i))),
+        await requestsOf(
+          (t) => read(t).then(() => items.put(t, [1], i)),
+          expected.includes("KvScan"),
+        ),
         `${expected} KvPrewrite`,
       );
     }

@@ -38,7 +38,7 @@ test("every call that deletes refuses an option that it would ignore", () =>
       for (const [name, value] of Object.entries(ignored))
         await fails(call({ [name]: value }), "misuse");
     }
-    await fails(raw.deleteRange("a", undefined, { prefix: "k" } as object), "misuse");
+    await fails(raw.deleteRange("a", "", { prefix: "k" } as object), "misuse");
     await t.commit();
     assert.is(text(await client.get("kept")), "x");
     assert.is(await client.deleteRange({ prefix: "k", after: undefined } as object), 1);

@@ -34,9 +34,9 @@ type Options =
   | Omit<sim.CustomWorkload<undefined>, "operations">
   | Pick<sim.FaultDefinition, "target" | "probability">;
 
-test("every option takes undefined, and a value is a body for Response", async () => {
-  const strict: [Strict<Options>] extends [never] ? "none" : Strict<Options> = "none";
-  assert.is(strict, "none");
+test("every option but a prefix takes undefined, and a value is a body for Response", async () => {
+  const strict: Record<Strict<Options>, true> = { prefix: true };
+  assert.ok(strict);
   const { client, close } = await open(":memory:");
   try {
     const absent = { signal: undefined, timeoutMs: undefined };
@@ -44,7 +44,7 @@ test("every option takes undefined, and a value is a body for Response", async (
     const value: Uint8Array<ArrayBuffer> | undefined = await client.get("k", absent);
     assert.is(await new Response(value).text(), "v");
     const pairs: Uint8Array<ArrayBuffer>[] = [];
-    for await (const pair of client.scan({ ...absent, limit: undefined, prefix: undefined }))
+    for await (const pair of client.scan({ ...absent, limit: undefined, after: undefined }))
       pairs.push(pair.key, pair.value);
     assert.is(pairs.length, 2);
     pairs.push((await client.getWithCommitTs("k"))!.value);

@@ -117,24 +117,23 @@ test("a watch tells the expiry, has no event for it, and no expired previous val
     await later.return();
   }));
 
-test("a bad duration is refused, and other names for it warn", () =>
-  cluster.run(async (_, ports) => {
-    const warnings: string[] = [];
-    const client = cluster.clientOf({ ...ports, warn: (message) => warnings.push(message) });
+test("a bad duration is refused, and so are other names for it", () =>
+  cluster.run(async (client) => {
     for (const expireInMs of [0, -1, NaN, Infinity, 1.8e12, "5", 5n]) {
       const put = client.put("bad", "v", { expireInMs } as PutOptions);
       await fails(put, "misuse");
       await put.catch((error: Error) => assert.match(error.message, /^expireInMs must be a dura/));
     }
     assert.is(await client.get("bad"), undefined);
-    await client.put("bad", "v", SOON);
-    assert.equal(warnings, []);
-    for (const name of ["ttlSeconds", "expireIn", "expiresInMs"])
-      await client.put("bad", "v", { [name]: 1 });
-    await client.transaction((t) => t.put("bad", "v"), { ...SOON, attempts: 1 });
-    assert.is(warnings.length, 4);
-    for (const warning of warnings) assert.match(warning, "pass expireInMs to put or insert");
-    assert.is((await client.getWithCommitTs("bad"))?.expiresAtMs, undefined);
+    const calls = [
+      ...["ttlSeconds", "expireIn", "expiresInMs"].map(
+        (name) => () => client.put("bad", "v", { [name]: 1 }),
+      ),
+      () => client.transaction((t) => t.put("bad", "v"), { ...SOON, attempts: 1 }),
+    ];
+    for (const call of calls)
+      assert.match((await fails(call(), "misuse")).message, "pass expireInMs to put or insert");
+    assert.is(await client.get("bad"), undefined);
   }));
 
 test("no prewrite with an expiry is sent to TiKV or to an older store", () =>

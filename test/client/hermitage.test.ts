@@ -36,6 +36,7 @@ function tell(
       await cluster.run(async (txn, ports) => {
         const table = tableOf(PREFIX, txn, ports, {
           ...commit,
+          isolation: "snapshot",
           pessimistic: kind === "pessimistic",
         });
         await txn.transaction(async (t) => {

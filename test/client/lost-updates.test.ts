@@ -31,10 +31,11 @@ async function overtaken(
   client: TxnClient,
   initial: string | undefined,
   change: Step,
+  isolation?: "snapshot",
 ): Promise<[Transaction, string]> {
   const key = `key/${(keys += 1)}/`;
   if (initial !== undefined) await client.transaction((t) => t.put(key, initial));
-  const t = await client.begin({ pessimistic: true });
+  const t = await client.begin({ pessimistic: true, isolation });
   await client.transaction((other) => change(other, key));
   return [t, key];
 }
@@ -86,7 +87,8 @@ test("a changed key that was not read from the snapshot is written", () =>
     const beside: Step = (t, key) => scan(t, `${key}\0`);
     const own: Step = (t, key) => put(t, key).then(() => scan(t, key));
     for (const read of [getForUpdate, lock, beside, own]) {
-      const [t, key] = await overtaken(client, "old", put);
+      // A serializable commit checks the whole range of a scan, also the keys that were written.
+      const [t, key] = await overtaken(client, "old", put, read === own ? "snapshot" : undefined);
       await read(t, key);
       await t.put(key, "last");
       await t.commit();

@@ -1,5 +1,4 @@
 /** The option `priority` of connections and transactions. */
-import { once } from "node:events";
 import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import type { Priority } from "../../engine/client/ports.ts";
@@ -17,8 +16,6 @@ import { suite } from "../harness.ts";
 import { SimulatedCluster } from "./simulated.ts";
 
 const test = suite("client/priority");
-
-const INVALID = "urgent" as Priority;
 
 const contextOf = ({ request }: TikvCall): Context | undefined =>
   (request as { readonly context?: Context } | undefined)?.context;
@@ -74,13 +71,11 @@ for (const [ofConnection, ofTransaction, expected] of [
   ["low", undefined, "Low"],
   [undefined, "high", "High"],
   ["low", "normal", "Normal"],
-  ["high", INVALID, "High"],
 ] as const) {
   test(`${ofConnection} and a transaction's ${ofTransaction} give each request ${expected}`, () =>
     cluster.run(async (_, ports) => {
       const calls: TikvCall[] = [];
-      const warnings: string[] = [];
-      const own = { ...ports, priority: ofConnection, warn: (text: string) => warnings.push(text) };
+      const own = { ...ports, priority: ofConnection };
       const noting = withCalls(own, (call) => {
         calls.push(call);
         return call;
@@ -89,8 +84,6 @@ for (const [ofConnection, ofTransaction, expected] of [
       await ports.clock.sleep(500, undefined);
       const methods = "KvGet KvBatchGet KvScan KvPessimisticLock KvPrewrite KvCommit";
       assertPriority(calls, CommandPri[expected], methods);
-      assert.is(warnings.length, ofTransaction === INVALID ? 1 : 0);
-      for (const text of warnings) assert.match(text, "ignores the option priority");
     }));
 }
 
@@ -126,13 +119,6 @@ for (const [connect, methods] of [
     const { violation } = await runSeed(scenario, "1", drain, { ...DEFAULT_OPTIONS, onCall });
     assert.is(violation, undefined);
     assertPriority(calls, CommandPri.Low, methods);
-  });
-
-  test(`${connect.name} only warns of an invalid priority`, async () => {
-    const warned = once(process, "warning");
-    // A client connects at its first call.
-    connect("127.0.0.1:1", { priority: INVALID }).close();
-    assert.match(String(await warned), "ignores the option priority");
   });
 }
 

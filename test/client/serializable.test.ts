@@ -15,7 +15,8 @@ import { fails } from "./table.ts";
 const test = suite("client: serializable");
 
 const SERIALIZABLE = { isolation: "serializable" } as const;
-const KINDS = [SERIALIZABLE, { ...SERIALIZABLE, pessimistic: true }] as const;
+/** Both have the default isolation. */
+const KINDS = [{}, { pessimistic: true }] as const;
 const cluster = new SimulatedCluster("serializable");
 const text = (bytes: Uint8Array | undefined): string => new TextDecoder().decode(bytes);
 

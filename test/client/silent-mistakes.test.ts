@@ -5,6 +5,7 @@ import { codecs, subspace } from "rutile/client";
 import { open } from "rutile/embedded";
 import { suite } from "../harness.ts";
 import { warningsOf } from "./schema-support.ts";
+import { fails } from "./table.ts";
 
 const test = suite("client/silent-mistakes");
 const notes = subspace("notes", { key: ["integer"], value: codecs.text });
@@ -16,26 +17,24 @@ async function warningsWith(body: (database: Database) => Promise<unknown>): Pro
   return warningsOf(() => body(database)).finally(() => database.close());
 }
 
-test("a call that asks for more protection than its transaction has gets a warning", async () => {
-  const strict = { isolation: "serializable", pessimistic: true } as const;
-  const weak = await warningsWith(({ client }) =>
-    client.transaction(async (t) => {
-      await notes.scan(t, { isolation: "serializable" }).next();
-      await notes.put(t, [1], "a", { pessimistic: true });
-    }),
-  );
-  assert.is(weak.length, 2);
-  assert.match(weak[0]!, "ignores the option isolation of a call in a transaction");
-  assert.match(weak[1]!, "ignores the option pessimistic of a call in a transaction");
-  const shared = await warningsWith(async ({ client }) => {
+test("a call that asks for more than its transaction gives is refused", () =>
+  warningsWith(async ({ client }) => {
+    const weak = { isolation: "snapshot" } as const;
+    const strict = { isolation: "serializable", pessimistic: true } as const;
+    const scanning = client.transaction(
+      (t) => notes.scan(t, { isolation: "serializable" }).next(),
+      weak,
+    );
+    assert.match((await fails(scanning, "misuse")).message, "option isolation has no effect");
+    const writing = client.transaction((t) => notes.put(t, [1], "a", { pessimistic: true }));
+    assert.match((await fails(writing, "misuse")).message, "option pessimistic has no effect");
+    await client.transaction((t) => notes.put(t, [1], "a", { isolation: "serializable" }));
     await client.transaction((t) => notes.put(t, [1], "a", strict), strict);
     await notes.put(client, [2], "b", strict);
     await notes.get(client, [2], strict);
     await notes.delete(client, [2], strict);
     assert.is(await notes.clear(client, strict), 1);
-  });
-  assert.equal(shared, []);
-});
+  }).then((warnings) => assert.equal(warnings, [])));
 
 test("clear warns once of each bound that is present and undefined", async () => {
   const warnings = await warningsWith(async ({ client }) => {
@@ -50,19 +49,6 @@ test("clear warns once of each bound that is present and undefined", async () =>
   assert.match(warnings[0]!, "all keys within its other bounds, because end is undefined");
   assert.match(warnings[1]!, "the whole subspace, because prefix is undefined");
   assert.match(warnings[2]!, "the whole subspace, because start is null");
-});
-
-test("deleteRange warns once of each bound that is present and undefined", async () => {
-  const warnings = await warningsWith(async ({ client }) => {
-    for (const key of ["k1", "k2", "k3"]) await client.put(key, "a");
-    assert.is(await client.deleteRange({ prefix: "k", start: "k3" }), 1);
-    assert.is(await client.deleteRange({ prefix: "k", start: "k2", end: undefined }), 1);
-    assert.is(await client.deleteRange({ prefix: undefined, start: "k", end: "l" }), 1);
-    await client.deleteRange({ prefix: "k", end: undefined });
-  });
-  assert.is(warnings.length, 2);
-  assert.match(warnings[0]!, "other bounds of deleteRange(), because end is undefined");
-  assert.match(warnings[1]!, "because prefix is undefined");
 });
 
 /** Each warning comes once in a process, and another test file may have caused it already. */

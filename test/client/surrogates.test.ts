@@ -1,9 +1,10 @@
-/** UTF-8 cannot encode half of a surrogate pair, so each call that gets one warns. */
+/** UTF-8 cannot encode half of a surrogate pair, so each call that gets one is refused. */
 import * as assert from "uvu/assert";
 import { RawClient } from "../../engine/client/raw/raw-client.ts";
 import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { suite } from "../harness.ts";
 import { SimulatedCluster } from "./simulated.ts";
+import { fails } from "./table.ts";
 
 const test = suite("client: surrogates");
 const cluster = new SimulatedCluster("surrogates", 1);
@@ -37,21 +38,15 @@ const CALLS: readonly Call[] = [
   (s, _, raw) => raw.scan({ start: "r", end: `r${s}` }).next(),
 ];
 
-test("half a pair in a key, a bound or a value gets one warning, and a whole pair none", () =>
-  cluster.run(async (_, given) => {
+test("half a pair in a key, a bound or a value is misuse, and a whole pair is not", () =>
+  cluster.run(async (txn, ports) => {
+    const raw = new RawClient(cluster.rawClusterOf(ports));
     for (const call of CALLS) {
-      const warnings: string[] = [];
-      const ports = { ...given, warn: (text: string) => void warnings.push(text) };
-      const clients = [
-        cluster.clientOf(ports),
-        new RawClient(cluster.rawClusterOf(ports)),
-      ] as const;
-      await call("x\u{1f600}", ...clients);
-      assert.equal(warnings, [], String(call));
-      await call("x\ud83d", ...clients);
-      await call("y\ude00", ...clients);
-      assert.is(warnings.length, 1, String(call));
-      assert.match(warnings[0]!, "half of a surrogate pair");
+      await call("x\u{1f600}", txn, raw);
+      for (const half of ["x\ud83d", "y\ude00"]) {
+        const error = await fails(call(half, txn, raw), "misuse");
+        assert.match(error.message, "half of a surrogate pair at index", String(call));
+      }
     }
   }));
 

@@ -62,15 +62,15 @@ export const put = ({ key }: Table, t: Transaction, id: number, value: number): 
   t.put(key(id), String(value));
 
 /** Sees to it that `operation` ends with the reason that is expected. */
-export async function fails(operation: Promise<unknown>, expected: string): Promise<void> {
+export async function fails(operation: Promise<unknown>, expected: string): Promise<ClientError> {
   try {
     await operation;
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     assert.is(error.reason, expected, error.message);
-    return;
+    return error;
   }
-  assert.unreachable(`it does not fail with ${expected}`);
+  throw new Error(`it does not fail with ${expected}`);
 }
 
 /** Sees to it that `operation` waits for `release`, and then goes on. */

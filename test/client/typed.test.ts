@@ -229,24 +229,14 @@ test("a watch delivers the change that replaces a value which its codec rejects"
     assert.equal(changes, [{ key: [1], value: 2, previous: undefined, deleted: false }]);
   }));
 
-test("calls that do less than they say work, with one warning each", () =>
+test("a body that commits by itself works, with a warning", () =>
   cluster.run(async (_, ports) => {
     const warnings: string[] = [];
     const client = cluster.clientOf({ ...ports, warn: (text) => void warnings.push(text) });
-    await client.put("k", "v", untyped({ ttlSeconds: 1 }));
-    await client.put("k", "v", untyped({ expiresAtMs: 1 }));
-    assert.equal(await all(client.scan({ start: "z", end: "a", reverse: true })), []);
-    assert.is((await all(client.scan({ prefix: "k", after: "j" }))).length, 1);
     assert.ok(await client.transaction((t) => t.put("k", "inner").then(() => t.commit())));
     assert.equal(await client.get("k"), utf8("inner"));
-    const expected = [
-      "will not expire",
-      '"expiresAtMs", so the key will not expire',
-      "start is above end",
-      "remove the body's commit()",
-    ];
-    assert.is(warnings.length, expected.length, warnings.join("\n"));
-    expected.forEach((text, i) => assert.match(warnings[i]!, text));
+    assert.is(warnings.length, 1);
+    assert.match(warnings[0]!, "remove the body's commit()");
   }));
 
 test("a body is not run again once it has committed, and exhausted attempts are named", () =>

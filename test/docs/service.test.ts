@@ -30,7 +30,9 @@ test("both tests pass as printed", async () => {
 });
 
 test("under snapshot isolation, only the property test fails", async () => {
-  const { status, output } = await runTests((text) => text.replace('"serializable"', '"snapshot"'));
+  const { status, output } = await runTests((text) =>
+    text.replace("{ awaitOutcome", '{ isolation: "snapshot", awaitOutcome'),
+  );
   assert.ok(status === 1 && / pass 1$/m.test(output), output);
   assert.match(output, "ada has 3 tickets");
   assert.match(output, "did not see");

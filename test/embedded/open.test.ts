@@ -15,7 +15,7 @@ import { maxTimestampNotSynced, regionErrorReply } from "../../engine/region/err
 import { openDatabase } from "../../runtime/embedded/database.ts";
 import { DirectoryReader } from "../../runtime/files/reader.ts";
 import { simulate } from "../../simhost/simulation/index.ts";
-import { warningsOf } from "../client/schema-support.ts";
+import { fails } from "../client/table.ts";
 import { suite } from "../harness.ts";
 import { eventually } from "../runtime/eventually.ts";
 import { IS_WINDOWS } from "../systems/needs.ts";
@@ -325,10 +325,9 @@ test("wrong arguments are misuse, and create nothing", async () => {
   assert.equal(readdirSync(parent), []);
 });
 
-test("a program's own fields that resemble `shared` only get warnings", async () => {
-  const own: object = { shard: 1, shared: {} };
-  const warnings = await warningsOf(async () => (await open(":memory:", own)).close());
-  assert.match(warnings.join(), /unknown option "shard".*option shared, which is not a boolean/);
+test("an unknown option and a wrong value are refused", async () => {
+  for (const options of [{ shard: 1 }, { shared: {} }, { create: "no" }])
+    await fails(open(":memory:", options as object), "misuse");
 });
 
 test.run();

@@ -36,8 +36,8 @@ export const APPLICATION_BUGS: readonly PlantedBug[] = [
     "N03",
     "a serializable transaction commits after a key that it has locked has expired",
     "client/commit/serializable",
-    "isExpiredAt(first, commitTs)",
-    "isExpiredAt(first, lockTs)",
+    "composeTimestamp(first.expiresAtMs, 0)",
+    "composeTimestamp(first.expiresAtMs + 60_000, 0)",
   ),
   bug(
     "N04",

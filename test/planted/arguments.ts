@@ -18,8 +18,8 @@ export const ARGUMENT_BUGS: readonly PlantedBug[] = [
   }),
   bug("XA2", "a raw deleteRange without an end spares the keys from 0xff on", {
     file: "engine/client/raw/raw-client.ts",
-    find: "end === undefined ? EMPTY_KEY :",
-    replace: "end === undefined ? (`${EMPTY_KEY}\\xff` as Key) :",
+    find: "end: keyOf(end) }",
+    replace: 'end: end === "" ? ("\\xff" as Key) : keyOf(end) }',
   }),
   bug("XA3", "a scan ignores the option after if it is the empty key", {
     file: "engine/client/routing/paging.ts",

@@ -126,7 +126,11 @@ export const GUARANTEE_BUGS: readonly PlantedBug[] = [
     "a read within a scanned range replaces that range in the read set",
     "010",
     "transaction-stories",
-    ["client/commit/read-set", "!covers(range, this.#latest)", "!covers(this.#latest, range)"],
+    [
+      "client/commit/read-set",
+      "this.#keys.push(key);",
+      "if (this.#added.slice(-1).some((last) => covers(last, { start: key, end: keyAfter(key) }))) this.#added.pop();\nthis.#keys.push(key);",
+    ],
   ),
   bug("GU18", "a starting store skips the newer commits of a memtable", "028", "raft-groups", [
     "store/timestamps/stored-commits",

@@ -6,7 +6,14 @@ import { Key } from "../../engine/base/bytes.ts";
 import { Cluster } from "../../engine/client/routing/cluster.ts";
 import type { RawClient, TxnClient } from "../../runtime/client/index.ts";
 import { chance, GrpcTransport, MonotonicClock } from "../../runtime/client/transport.ts";
-import { anySize, confined, KEYS, RANGE, ROOT } from "../../sim/specification/arguments.ts";
+import {
+  anySize,
+  confined,
+  KEYS,
+  RANGE,
+  ROOT,
+  withoutUndefinedBounds,
+} from "../../sim/specification/arguments.ts";
 import { ignore } from "../../sim/specification/caller.ts";
 import { send } from "../../sim/workloads/calls.ts";
 import type { Build, Case, Program } from "./build.ts";
@@ -64,7 +71,10 @@ async function chain(build: Build, client: TxnClient, name: string, one: Case): 
       const prefix = draw(anyPart);
       const result = await kvDeleteRange((await build.cluster()).endpoints, prefix);
       observed.push({ call: `KvDeleteRange of ${prefix}`, result });
-    } else await recorded.deleteRange(confined({ ...draw(record(RANGE)) })).catch(ignore);
+    } else
+      await recorded
+        .deleteRange(withoutUndefinedBounds(confined({ ...draw(record(RANGE)) })))
+        .catch(ignore);
     await recordContent(client, ROOT, observed);
     const base = round === 0 ? "" : ` --base @${name}.${draw(constantFrom(0, round - 1))}`;
     await run(build, one, `backup @${name}.${round} --prefix ${ROOT} --verify${base}`);

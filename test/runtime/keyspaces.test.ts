@@ -35,7 +35,7 @@ async function assertMismatch(
   try {
     await assertRefused(raw.client.put("a", "1"), message);
     await assertRefused(raw.client.batchGet(["a"]), message);
-    await assertRefused(raw.client.deleteRange("", undefined), message);
+    await assertRefused(raw.client.deleteRange("", ""), message);
     await assertRefused(listed(raw.client.scan()), message);
     await assertRefused(listed((await txn.client.snapshot()).scan()), message);
     await assertRefused(
@@ -96,7 +96,7 @@ test("a version 2 cluster serves raw keys with TTL and transactions by keyspace"
     await other.client.put("a", "other");
     await txn.client.transaction(async (t) => t.put("a", "txn"));
     assert.is(await listed(other.client.scan({ reverse: true })), "a=other");
-    await other.client.deleteRange("", undefined);
+    await other.client.deleteRange("", "");
     assert.is(await listed(raw.client.scan()), "=empty a=raw");
     assert.is(await listed((await txn.client.snapshot()).scan()), "a=txn");
     assert.ok((await raw.client.ttl("a"))! > 500);

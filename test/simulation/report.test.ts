@@ -43,7 +43,7 @@ test("a transaction has its source, reads, puts, deletes and locks", async () =>
   });
   shows(
     report,
-    "commit of a/1, a/2, with only a lock on c has succeeded\nT3 (snapshot isolation) began at",
+    "commit of a/1, a/2, with only a lock on c has succeeded\nT3 (serializable isolation) began at",
     /T3 .* in shop \(\S*test\/simulation\/report\.test\..s:\d+\)/,
     "get a/1 = old (from T1)\nget b = nothing\nscan prefix a/: stopped after 1 key\n",
     "put a/1 = new\\x0aline\ndelete a/2 (not read; it was old from T2)\nlock c\n",
@@ -81,7 +81,8 @@ test("a cycle is named with its transactions and keys, however early it was", as
     async ({ note }) => {
       await open(":memory:");
       const { client } = await open(":memory:");
-      const both = [await client.begin(), await client.begin()];
+      const weak = { isolation: "snapshot" } as const;
+      const both = [await client.begin(weak), await client.begin(weak)];
       for (const [i, t] of both.entries()) {
         await t.scan({ prefix: "seat/" }).next();
         await t.put(`seat/${i}`, "taken");

@@ -187,7 +187,10 @@ test("a campaign continues from a torn journal", () => {
 });
 
 test("the README's property test finds its bug", () => {
-  assert.match(node(1, join(ROOT, "examples/overdraft.mjs")), "Possible cause: write skew");
+  assert.match(
+    node(1, join(ROOT, "examples/overdraft.mjs"), "snapshot"),
+    "Possible cause: write skew",
+  );
 });
 
 test.run();

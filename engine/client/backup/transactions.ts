@@ -11,7 +11,8 @@ import type { Entry } from "./entries.ts";
 
 /**
  * Commits the entries, or those of them that `select` returns, and returns their number. After a
- * conflict, `select` is called again for smaller batches.
+ * conflict, `select` is called again for smaller batches. It decides on each key by that key's
+ * value alone, so snapshot isolation is enough.
  */
 export const commitEntries = <T extends Entry>(
   client: TxnClient,
@@ -20,14 +21,17 @@ export const commitEntries = <T extends Entry>(
   select?: (transaction: Transaction, batch: readonly T[]) => Promise<readonly Entry[]>,
 ): Promise<number> =>
   commitInBatches(entries, options, async (batch, retry) => {
-    const { transaction, count } = await client.transaction(async (t) => {
-      const selected = select === undefined ? batch : await select(t, batch);
-      for (const { key, value, expiresAt } of selected) {
-        if (value === undefined) await t.delete(keyToBytes(key));
-        else await Transaction.putUntil(t, key, value, expiresAt);
-      }
-      return { transaction: t, count: selected.length };
-    }, retry);
+    const { transaction, count } = await client.transaction(
+      async (t) => {
+        const selected = select === undefined ? batch : await select(t, batch);
+        for (const { key, value, expiresAt } of selected) {
+          if (value === undefined) await t.delete(keyToBytes(key));
+          else await Transaction.putUntil(t, key, value, expiresAt);
+        }
+        return { transaction: t, count: selected.length };
+      },
+      { ...retry, isolation: "snapshot" },
+    );
     // The command may exit next, which would leave the locks of secondary keys.
     await transaction.settled();
     return count;

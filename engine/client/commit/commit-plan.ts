@@ -61,6 +61,7 @@ export function planOf(
     startTs,
     (key) => reads?.isCurrent(key) ?? buffer.get(key) !== undefined,
   );
+  const expiry = serializable?.expiryCondition();
   return {
     startTs,
     primary,
@@ -71,7 +72,7 @@ export function planOf(
     forUpdateTs: locks.forUpdateTs,
     isLocked: (key) => locks.has(key),
     primaryLocked: () => heartbeat.onPrimaryLocked(),
-    conditions: dependencies.conditions,
+    conditions: expiry ? [expiry, ...dependencies.conditions] : dependencies.conditions,
     validate:
       validate &&
       ((backoff, commitTs) => {

@@ -3,7 +3,7 @@
  * version of a key, so the stores do not notice that a write rests on an older one. The client
  * therefore records what it reads from its snapshot, and checks those keys once they are locked.
  */
-import { equalBytes, type Key, keyAfter } from "../../base/bytes.ts";
+import { equalBytes, type Key } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import type { Backoff } from "../calls/backoff.ts";
 import { mapConcurrently, sizeOfKey, splitBySize } from "../routing/batches.ts";
@@ -12,6 +12,7 @@ import { changedError } from "../locks/key-errors.ts";
 import { MIN_STEP_KEYS } from "../writes/lock-batches.ts";
 import type { PessimisticLocks } from "../writes/locking.ts";
 import { ReadSet } from "./read-set.ts";
+import type { SerializableReads } from "./serializable.ts";
 import type { Snapshot } from "../reads/snapshot.ts";
 
 export class ReadValidation {
@@ -24,15 +25,24 @@ export class ReadValidation {
   /** Keys that a scan has read from the snapshot after they were written. */
   readonly #readAfterWrite = new Set<Key>();
   readonly #unchanged = new Set<Key>();
+  /** Those of `#unchanged` that are absent, and were not written and deleted in between either. */
+  readonly #stillAbsent = new Set<Key>();
+  readonly #serializable: SerializableReads | undefined;
 
-  constructor(snapshot: Snapshot, locks: PessimisticLocks, buffer: Buffer) {
+  constructor(
+    snapshot: Snapshot,
+    locks: PessimisticLocks,
+    buffer: Buffer,
+    serializable: SerializableReads | undefined,
+  ) {
+    this.#serializable = serializable;
     this.#snapshot = snapshot;
     this.#locks = locks;
     this.#buffer = buffer;
   }
 
   addKey(key: Key): void {
-    this.#read.add({ start: key, end: keyAfter(key) });
+    this.#read.addKey(key);
   }
 
   /** A page of a scan that sees only the writes in `seen`. */
@@ -79,14 +89,18 @@ export class ReadValidation {
   }
 
   async #checkUnchanged(backoff: Backoff, key: Key): Promise<void> {
-    if (await this.#hasChanged(backoff, key))
+    if (this.#serializable !== undefined && !this.#locks.exists(key)) {
+      // It takes one request too, and spares the commit a second phase.
+      await this.#serializable.checkLocked(backoff, key, this.#locks.forUpdateTs);
+      this.#stillAbsent.add(key);
+    } else if (await this.#hasChanged(backoff, key))
       throw changedError("write", key, this.#snapshot.timestamp);
     this.#unchanged.add(key);
   }
 
   /** True if `key` is locked and its newest version is known to be the snapshot's. */
   isCurrent(key: Key): boolean {
-    return this.#unchanged.has(key) && this.#locks.exists(key);
+    return this.#unchanged.has(key) && (this.#locks.exists(key) || this.#stillAbsent.has(key));
   }
 
   /** The same check for keys that were read after `lockKeys` or a write had locked them. */

@@ -18,7 +18,7 @@ import type { LockResolver } from "../locks/resolver.ts";
 import { priorityOf } from "../options.ts";
 import { Ending } from "../calls/signals.ts";
 import type { ReadOptions } from "../reads/snapshot.ts";
-import type { TransactionOptions } from "../writes/transaction-options.ts";
+import { isolationOf, type TransactionOptions } from "../writes/transaction-options.ts";
 
 export class RetryLocks {
   readonly startTs: Timestamp;
@@ -62,9 +62,9 @@ export class RetryLocks {
    */
   async acquire(holdMs: number): Promise<void> {
     const { startTs, heartbeat } = this;
-    const { signal, isolation } = this.#options;
+    const { signal } = this.#options;
     const primary = this.keys[0] as Key;
-    const isPushable = isolation !== "serializable";
+    const isPushable = isolationOf(this.#options) !== "serializable";
     const holder = { startTs, primary, ttlMs: () => heartbeat.ttlMs(), isPushable };
     for (const key of this.keys) {
       await this.locks.lock(holder, key, this.#options, signal);

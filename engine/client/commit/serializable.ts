@@ -8,8 +8,7 @@
  */
 import { EMPTY_KEY, type Key, keyAfter } from "../../base/bytes.ts";
 import { type KeyRange, within } from "../../base/range.ts";
-import type { Timestamp } from "../../base/timestamp.ts";
-import { isExpiredAt } from "../../mvcc/expiry.ts";
+import { composeTimestamp, MAX_TIMESTAMP, Timestamp } from "../../base/timestamp.ts";
 import {
   BatchGetRequest,
   type Context,
@@ -17,9 +16,10 @@ import {
   ScanRequest,
 } from "../../protocol/gen/kvrpcpb.ts";
 import type { Backoff } from "../calls/backoff.ts";
+import type { CommitCondition } from "../calls/schema-leases.ts";
 import { forEachBatch, itself, mapConcurrently, sizeOfKey } from "../routing/batches.ts";
 import { type Cluster, type Located, REPEATABLE } from "../routing/cluster.ts";
-import { ClientError } from "../errors.ts";
+import { ClientError, type FailureReason } from "../errors.ts";
 import {
   changedError,
   describeLock,
@@ -59,7 +59,7 @@ export class SerializableReads {
   }
 
   addKey(key: Key): void {
-    this.#read.add({ start: key, end: keyAfter(key) });
+    this.#read.addKey(key);
   }
 
   readonly addRange = (range: KeyRange): void => {
@@ -83,33 +83,64 @@ export class SerializableReads {
   }
 
   /**
-   * Undefined if nothing but keys that are `protectedByLock` was read, and none expires. `lockTs`
-   * is the start ts in the transaction's own locks.
+   * Undefined if nothing but keys that are `protectedByLock` was read. `lockTs` is the start ts in
+   * the transaction's own locks.
    */
   validation(lockTs: Timestamp, protectedByLock: (key: Key) => boolean): Validate | undefined {
+    const needsCheck = (key: Key): boolean => this.#scanned.has(key) || !protectedByLock(key);
+    if (this.#read.hasOnlyKeys((key) => !needsCheck(key))) return undefined;
     const all = this.#read.ranges();
     const keys = all
       .filter(isOneKey)
       .map(({ start }) => start)
-      .filter((key) => this.#scanned.has(key) || !protectedByLock(key));
+      .filter(needsCheck);
     const ranges = all.filter((range) => !isOneKey(range));
+    if (keys.length + ranges.length === 0) return undefined;
+    return (backoff, commitTs) =>
+      this.#validator(lockTs, commitTs, [lockTs])
+        .check(backoff, keys, ranges)
+        .catch((error: unknown) => {
+          throw withChoice(error);
+        });
+  }
+
+  /**
+   * The commit must precede the first expiry among the values that were read by key. As a condition
+   * that needs no second phase: the stores refuse to calculate a later commit timestamp.
+   */
+  expiryCondition(): CommitCondition | undefined {
     const first = this.#firstExpiry;
-    if (keys.length + ranges.length === 0 && first === undefined) return undefined;
-    return (backoff, commitTs) => {
-      if (first !== undefined && isExpiredAt(first, commitTs)) throw expiredReadError(first.key);
-      const validator = new Validator(
-        this.#cluster,
-        this.#resolver,
-        this.#startTs,
-        lockTs,
-        commitTs,
-      );
-      return validator.check(backoff, keys, ranges);
-    };
+    if (first === undefined) return undefined;
+    const until = Timestamp(composeTimestamp(first.expiresAtMs, 0) - 1n);
+    // No change of a schema revokes this lease.
+    const lease = { readTs: MAX_TIMESTAMP, until };
+    return { lease, validate: () => Promise.reject(withChoice(expiredReadError(first.key))) };
+  }
+
+  /** Throws `conflict` if `key`, which the transaction has locked, has changed up to `lockedTs`. */
+  checkLocked(backoff: Backoff, key: Key, lockedTs: Timestamp): Promise<void> {
+    // Nothing is prewritten yet, and a pessimistic lock is in no reader's way.
+    return this.#validator(this.#startTs, lockedTs, []).check(backoff, [key], []);
+  }
+
+  #validator(lockTs: Timestamp, commitTs: Timestamp, own: readonly bigint[]): Validator {
+    return new Validator(this.#cluster, this.#resolver, this.#startTs, lockTs, commitTs, own);
   }
 }
 
-const isOneKey = ({ start, end }: KeyRange): boolean => end === keyAfter(start);
+const CHOICE =
+  'a serializable transaction checks its reads when it commits: read fewer keys, or pass isolation: "snapshot" if its writes do not depend on them';
+
+/** The errors that a weaker isolation level would have avoided. */
+const AVOIDABLE: ReadonlySet<FailureReason> = new Set(["conflict", "timeout", "refused"]);
+
+const withChoice = (error: unknown): unknown =>
+  error instanceof ClientError && AVOIDABLE.has(error.reason)
+    ? new ClientError(error.reason, `${error.message} (${CHOICE})`, error.key)
+    : error;
+
+const isOneKey = ({ start, end }: KeyRange): boolean =>
+  end.length === start.length + 1 && end === keyAfter(start);
 
 /** Looks for versions above `startTs` and at or below `commitTs`, on the regions' leaders. */
 class Validator {
@@ -127,13 +158,14 @@ class Validator {
     startTs: Timestamp,
     lockTs: Timestamp,
     commitTs: Timestamp,
+    own: readonly bigint[],
   ) {
     this.#cluster = cluster;
     this.#resolver = resolver;
     this.#startTs = startTs;
     this.#commitTs = commitTs;
     this.#lockTs = lockTs;
-    this.#ignored = new Set([lockTs]);
+    this.#ignored = new Set(own);
   }
 
   /** Throws `conflict` if there is such a version, or a lock that may become one. */

@@ -29,7 +29,7 @@ import { scan } from "../routing/paging.ts";
 /** What a watch follows, and from when. */
 export interface WatchOptions {
   /** Only keys that begin with it; `start` and `end` narrow the range further. */
-  readonly prefix?: BytesLike | undefined;
+  readonly prefix?: BytesLike;
   /** Inclusive; without it from the first key. */
   readonly start?: BytesLike | undefined;
   /** Exclusive; without it to the last key. */

@@ -3,7 +3,7 @@
  * linearizable, also if it is repeated (`write-fence.ts`). Writes of one key take effect in the
  * order of their calls (`ordered-writes.ts`). Operations on several keys are not atomic.
  */
-import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
+import { type Key } from "../../base/bytes.ts";
 import {
   type Context,
   type KvPair,
@@ -13,9 +13,9 @@ import {
   RawScanRequest,
 } from "../../protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../protocol/services.ts";
-import { listOf, pairsOf, whole } from "../arguments.ts";
+import { isAbsent, listOf, pairsOf, whole, misuse } from "../arguments.ts";
 import { Backoff, TIMEOUT_MS } from "../calls/backoff.ts";
-import { type Bytes, type BytesLike, bytesOf, type KeyValue, keyValue } from "../bytes.ts";
+import { type Bytes, type BytesLike, bytesOf, keyOf, type KeyValue, keyValue } from "../bytes.ts";
 import { type Cluster, type ResponseOf, REPEATABLE } from "../routing/cluster.ts";
 import { refuseIgnored } from "../delete-options.ts";
 import { afterEffects, ClientError } from "../errors.ts";
@@ -67,7 +67,7 @@ export class RawClient {
   /** The value, or undefined where there is none. */
   get(key: BytesLike, options: RawOptions = {}): Promise<Bytes | undefined> {
     return this.#cluster.trace("get", key, async () => {
-      const at = this.#keyOf(key);
+      const at = keyOf(key);
       const response = await this.#one(at, options, (context) => ({
         method: "RawGet",
         request: RawGetRequest.make({ context, key: at, cf: cfOf(options) }),
@@ -110,8 +110,8 @@ export class RawClient {
    */
   put(key: BytesLike, value: BytesLike, options: RawPutOptions = {}): Promise<void> {
     return this.#cluster.trace("put", key, async () => {
-      const at = this.#keyOf(key);
-      const bytes = this.#bytesOf(value);
+      const at = keyOf(key);
+      const bytes = bytesOf(value);
       const ttl = this.#ttlOf(options);
       const backoff = this.#backoff(options);
       await this.#writes
@@ -126,9 +126,7 @@ export class RawClient {
     options: RawPutOptions = {},
   ): Promise<void> {
     return this.#cluster.trace("batchPut", undefined, async () => {
-      const unique = new Map(
-        pairsOf(pairs).map(([key, value]) => [this.#keyOf(key), this.#bytesOf(value)]),
-      );
+      const unique = new Map(pairsOf(pairs).map(([key, value]) => [keyOf(key), bytesOf(value)]));
       const ttl = this.#ttlOf(options);
       const all = [...unique].map(([key, value]) => ({ key, value, ttl, expected: undefined }));
       const backoff = this.#backoff(options);
@@ -140,7 +138,7 @@ export class RawClient {
   delete(key: BytesLike, options: RawOptions = {}): Promise<void> {
     return this.#cluster.trace("delete", key, async () => {
       refuseIgnored("delete", options, RAW_RULES);
-      const at = this.#keyOf(key);
+      const at = keyOf(key);
       const backoff = this.#backoff(options);
       await this.#writes.write(backoff, cfOf(options), deletionOf(at)).catch(failing(backoff));
     });
@@ -157,25 +155,13 @@ export class RawClient {
     });
   }
 
-  /** Removes [start, end); with `undefined` as the end, everything from `start` on. */
-  deleteRange(
-    start: BytesLike,
-    end: BytesLike | undefined,
-    options: RawOptions = {},
-  ): Promise<void> {
+  /** Removes [start, end); with `""` as the end, everything from `start` on. */
+  deleteRange(start: BytesLike, end: BytesLike, options: RawOptions = {}): Promise<void> {
     return this.#cluster.trace("deleteRange", undefined, async () => {
       refuseIgnored("deleteRange", options, RAW_RULES);
       const backoff = this.#backoff(options);
-      if (arguments.length < 2) {
-        throw new ClientError(
-          "misuse",
-          "deleteRange needs an end; pass undefined to delete all keys from the start on",
-        );
-      }
-      const range = {
-        start: this.#keyOf(start),
-        end: end === undefined ? EMPTY_KEY : this.#keyOf(end),
-      };
+      if (isAbsent(end)) misuse("the end of deleteRange", 'a key, or "" for no upper bound', end);
+      const range = { start: keyOf(start), end: keyOf(end) };
       await this.#writes.deleteRange(backoff, cfOf(options), range).catch(failing(backoff));
     });
   }
@@ -191,9 +177,9 @@ export class RawClient {
     options: RawPutOptions = {},
   ): Promise<Swap> {
     return this.#cluster.trace("compareAndSwap", key, async () => {
-      const at = this.#keyOf(key);
-      const bytes = this.#bytesOf(value);
-      const previous = { value: expected === undefined ? undefined : this.#bytesOf(expected) };
+      const at = keyOf(key);
+      const bytes = bytesOf(value);
+      const previous = { value: expected === undefined ? undefined : bytesOf(expected) };
       const change = { key: at, value: bytes, ttl: this.#ttlOf(options), expected: previous };
       const backoff = this.#backoff(options);
       const swap = this.#writes.write(backoff, cfOf(options), change) as Promise<Swap>;
@@ -204,7 +190,7 @@ export class RawClient {
   /** Seconds that the key has left, 0 for no end; undefined where there is no such key. */
   ttl(key: BytesLike, options: RawOptions = {}): Promise<number | undefined> {
     return this.#cluster.trace("ttl", key, async () => {
-      const at = this.#keyOf(key);
+      const at = keyOf(key);
       const response = await this.#one(at, options, (context) => ({
         method: "RawGetKeyTTL",
         request: RawGetKeyTTLRequest.make({ context, key: at, cf: cfOf(options) }),
@@ -249,16 +235,8 @@ export class RawClient {
     return mapRegions(this.#cluster, name, options);
   }
 
-  #keyOf(key: BytesLike): Key {
-    return this.#cluster.options.key(key);
-  }
-
   #uniqueKeys(keys: readonly BytesLike[]): readonly Key[] {
-    return [...new Set(listOf("keys", keys).map(this.#cluster.options.key))];
-  }
-
-  #bytesOf(value: BytesLike): Uint8Array {
-    return bytesOf(this.#cluster.options.text(value));
+    return [...new Set(listOf("keys", keys).map(keyOf))];
   }
 
   #ttlOf(options: RawPutOptions): bigint {

@@ -5,7 +5,7 @@
  */
 import type { Key } from "../../base/bytes.ts";
 import { listOf } from "../arguments.ts";
-import { type BytesLike, type KeyValue, type Pair, userPair } from "../bytes.ts";
+import { type BytesLike, keyOf, type KeyValue, type Pair, userPair } from "../bytes.ts";
 import type { Cluster } from "../routing/cluster.ts";
 
 /** The method of a reader that returns its internal interface. Each release has another one. */
@@ -47,7 +47,7 @@ export const batchGetThrough = (
   getPairs: (keys: readonly Key[]) => Promise<Pairs>,
 ): Promise<readonly KeyValue[]> =>
   cluster.trace("batchGet", undefined, async () =>
-    userPairs(await getPairs([...new Set(listOf("keys", keys).map(cluster.options.key))])),
+    userPairs(await getPairs([...new Set(listOf("keys", keys).map(keyOf))])),
   );
 
 export const userPairs = (found: Pairs): readonly KeyValue[] => [...found.values()].map(userPair);

@@ -17,7 +17,8 @@ import {
 } from "../../protocol/gen/kvrpcpb.ts";
 import { misuse } from "../arguments.ts";
 import { Backoff } from "../calls/backoff.ts";
-import { type Bytes, type BytesLike, type KeyValue, type Pair, withExpiry } from "../bytes.ts";
+import { type Bytes, type BytesLike, keyOf } from "../bytes.ts";
+import { type KeyValue, type Pair, withExpiry } from "../bytes.ts";
 import { type Cluster, type Located, type SendOptions, REPEATABLE } from "../routing/cluster.ts";
 import { setConnection } from "../connection.ts";
 import { ClientError } from "../errors.ts";
@@ -138,17 +139,17 @@ export class Snapshot {
 
   /** The value, or undefined where there is none. */
   get(key: BytesLike, options: ReadOptions = {}): Promise<Bytes | undefined> {
-    return this.#cluster.trace("get", key, async () => {
-      return await this.getKey(this.backoff(options), this.#cluster.options.key(key));
-    }) as Promise<Bytes | undefined>;
+    return this.#cluster.trace(
+      "get",
+      key,
+      async () => await this.getKey(this.backoff(options), keyOf(key)),
+    ) as Promise<Bytes | undefined>;
   }
 
   /** The value and the timestamp of the commit that wrote it, or undefined if there is none. */
   getWithCommitTs(key: BytesLike, options: ReadOptions = {}): Promise<Versioned | undefined> {
     return this.#cluster.trace("get", key, async () =>
-      versionedOf(
-        await this.getVersion(this.backoff(options), this.#cluster.options.key(key), true),
-      ),
+      versionedOf(await this.getVersion(this.backoff(options), keyOf(key), true)),
     );
   }
 

@@ -6,13 +6,14 @@ import { isAbsent, whole } from "../arguments.ts";
 import type { Backoff } from "../calls/backoff.ts";
 import { type BytesLike, type KeyValue, keyOf, type Pair, userPair } from "../bytes.ts";
 import { type Cluster, LAST_KEY, type Located } from "./cluster.ts";
+import { ClientError } from "../errors.ts";
 import type { OptionRules } from "../options.ts";
 import { ReplySizer } from "./reply-size.ts";
 
 /** What a scan goes through, and how. */
 export interface RangeOptions {
-  /** Only keys that begin with it; `start` and `end` narrow the range further. */
-  readonly prefix?: BytesLike | undefined;
+  /** Only keys that begin with it; `start` and `end` narrow the range further. Not undefined. */
+  readonly prefix?: BytesLike;
   /** Inclusive; without it from the first key. */
   readonly start?: BytesLike | undefined;
   /** Exclusive; without it to the last key. */
@@ -141,7 +142,7 @@ export class Pages {
     const { limit = Number.POSITIVE_INFINITY, pageSize = PAGE } = options;
     const left = limit === Number.POSITIVE_INFINITY ? limit : whole("limit", limit, 0);
     const page = whole("pageSize", pageSize, 1, MAX_PAGE);
-    const range = rangeOf(this.#cluster, options);
+    const range = rangeOf(options);
     if (isEmptyRange(range)) return;
     const reverse = options.reverse === true;
     const keysOnly = options.keysOnly === true;
@@ -165,14 +166,13 @@ export class Pages {
 
 const NO_KEYS = hullOf([]);
 
-export function rangeOf(cluster: Cluster, options: RangeOptions): KeyRange {
-  const { start = "", end = "", prefix = "", after } = options;
-  const bounds = { start: keyOf(start), end: keyOf(end) };
-  if (bounds.end !== EMPTY_KEY && bounds.start > bounds.end) {
-    cluster.options.warnOnce(
-      "scans nothing, because start is above end: start is the lower bound, also in a reverse scan",
-    );
-  }
+const INVERTED = "start is above end: start is the lower bound, also in a reverse scan";
+
+export function rangeOf(options: RangeOptions): KeyRange {
+  const { prefix = "", after } = options;
+  const bounds = { start: keyOf(options.start ?? ""), end: keyOf(options.end ?? "") };
+  if (bounds.end !== EMPTY_KEY && bounds.start > bounds.end)
+    throw new ClientError("misuse", INVERTED);
   const first = keyOf(prefix);
   const range = within(bounds, { start: first, end: prefixEnd(first) });
   if (after === undefined || isAbsent(after)) return range;

@@ -12,14 +12,14 @@ import { type Body, mayPass, type RetryOptions } from "./retries.ts";
 import type { ScanOptions } from "../reads/snapshot.ts";
 import type { Transaction } from "./transaction.ts";
 
-/** A range, given as `prefix` or as `start` and `end`, and the options of each transaction. */
+/** A range, given as `prefix` or as `start` and `end`, and the options of each transaction. No bound may be undefined. `isolation` is `snapshot` by default, because a batch depends on no other key. */
 export interface DeleteRangeOptions extends RetryOptions {
   /** Only keys that begin with it; `start` and `end` narrow the range further. */
-  readonly prefix?: BytesLike | undefined;
+  readonly prefix?: BytesLike;
   /** Inclusive. */
-  readonly start?: BytesLike | undefined;
+  readonly start?: BytesLike;
   /** Exclusive; `""` for no upper bound. */
-  readonly end?: BytesLike | undefined;
+  readonly end?: BytesLike;
 }
 
 const BATCH_KEYS = 256;
@@ -39,10 +39,11 @@ interface Batch {
 /** `transact` runs one transaction. Returns the number of deleted keys. */
 export async function deleteRange(
   checker: OptionChecker,
-  options: DeleteRangeOptions,
+  given: DeleteRangeOptions,
   transact: Transact,
 ): Promise<number> {
-  const range = rangeOf(checker, options);
+  const range = rangeOf(checker, given);
+  const options = { ...given, isolation: given.isolation ?? "snapshot" };
   // Stopping at today's last key ends the call although others keep appending.
   const last = await transact(async (t): Promise<KeyValue | undefined> => {
     for await (const pair of t.scan({ ...range, reverse: true, limit: 1, keysOnly: true }))
@@ -160,13 +161,6 @@ function rangeOf(checker: OptionChecker, options: DeleteRangeOptions): ScanOptio
   if (range.prefix.length === 0 && (isAbsent(start) || isAbsent(end))) {
     const text = 'deleteRange needs a prefix, or start and end; { start: "", end: "" } is all keys';
     throw new ClientError("misuse", text);
-  }
-  for (const name of ["prefix", "start", "end"] as const) {
-    if (!(name in options) || !isAbsent(options[name])) continue;
-    const given = options[name] === undefined ? "undefined" : "null";
-    checker.warnOnce(
-      `deletes all keys within the other bounds of deleteRange(), because ${name} is ${given}. If that is intended, leave the option out`,
-    );
   }
   return timeoutMs === undefined ? range : { ...range, timeoutMs };
 }

@@ -8,7 +8,8 @@ import type { Timestamp } from "../../base/timestamp.ts";
 import { isObject, listOf, whole } from "../arguments.ts";
 import { Backoff, TIMEOUT_MS } from "../calls/backoff.ts";
 import { Buffer, coveredBy, expiryOf, valueOf, type Write } from "../writes/buffer.ts";
-import { type Bytes, type BytesLike, ValueCopies, type KeyValue, withExpiry } from "../bytes.ts";
+import { type Bytes, type BytesLike, keyOf, ValueCopies } from "../bytes.ts";
+import { type KeyValue, withExpiry } from "../bytes.ts";
 import type { Cluster } from "../routing/cluster.ts";
 import { setConnection } from "../connection.ts";
 import { refuseIgnored } from "../delete-options.ts";
@@ -20,6 +21,7 @@ import type { TransactionInternals } from "./internals.ts";
 import { Heartbeat } from "../writes/heartbeat.ts";
 import { existsError } from "../locks/key-errors.ts";
 import { isKnownToExist, lockAll } from "./lock-keys.ts";
+import { nestedWrite } from "./nested-writes.ts";
 import { PessimisticLocks } from "../writes/locking.ts";
 import { CALL_RULES, PUT_RULES, RETRY_RULES, SCAN_RULES } from "../options.ts";
 import { isSignal, priorityOf } from "../options.ts";
@@ -31,16 +33,15 @@ import type { LockResolver } from "../locks/resolver.ts";
 import type { RetryLocks } from "../commit/retry-locks.ts";
 import { SerializableReads } from "../commit/serializable.ts";
 import { endOrAbort, relayOf } from "../calls/signals.ts";
-import {
-  type ReadOptions,
-  type ScanOptions,
-  Snapshot,
-  type Versioned,
-  versionedOf,
-} from "../reads/snapshot.ts";
+import { type ReadOptions, type ScanOptions, Snapshot } from "../reads/snapshot.ts";
+import { type Versioned, versionedOf } from "../reads/snapshot.ts";
 import { batchGetThrough, defineInternals, type Pairs } from "../reads/internals.ts";
 import { COMMIT_TIMEOUT_MS, HAS_ENDED, TransactionEnd } from "./transaction-end.ts";
-import type { PutOptions, TransactionOptions } from "../writes/transaction-options.ts";
+import {
+  isolationOf,
+  type PutOptions,
+  type TransactionOptions,
+} from "../writes/transaction-options.ts";
 import { WriteLocks } from "../writes/write-locks.ts";
 
 const NEEDS_PESSIMISTIC = "getForUpdate needs a transaction begun with { pessimistic: true }";
@@ -74,6 +75,8 @@ export class Transaction {
   #end: TransactionEnd | undefined;
   /** Made for the end, or for a collection. */
   #internals: TransactionInternals | undefined;
+  /** Set if the function of another transaction has begun this one, which then may only read. */
+  #isNested = false;
 
   static {
     const internalsOf = (t: Transaction): TransactionInternals => (t.#check(), t.#parts());
@@ -98,12 +101,12 @@ export class Transaction {
     this.startTs = snapshot.timestamp;
     cluster.ports.instrument?.(this, { options, lockTs: retryLocks?.startTs });
     this.#locks = new PessimisticLocks(cluster, resolver, priorityOf(options));
-    if (options.pessimistic === true && this.#isFixed)
-      this.#reads = new ReadValidation(snapshot, this.#locks, this.#buffer);
-    if (options.isolation === "serializable") {
+    if (isolationOf(options) === "serializable") {
       this.#serializable = new SerializableReads(cluster, resolver, this.startTs);
       Snapshot.reportExpiries(snapshot, this.#serializable.addExpiry);
     }
+    if (options.pessimistic === true && this.#isFixed)
+      this.#reads = new ReadValidation(snapshot, this.#locks, this.#buffer, this.#serializable);
     this.#heartbeat = new Heartbeat(cluster, this.startTs, options);
     this.#retryLocks = retryLocks;
     if (retryLocks !== undefined || options.pessimistic === true) this.#asHolder(snapshot);
@@ -129,6 +132,11 @@ export class Transaction {
     return t.#write(key, { type: "put", value, expiresAtMs }, {});
   }
 
+  static markAsNested(t: Transaction): Transaction {
+    t.#isNested = true;
+    return t;
+  }
+
   static footprintOf(t: Transaction): Footprint {
     return { writes: t.#buffer, reads: t.#serializable, locked: t.#retryLocks?.keys ?? [] };
   }
@@ -137,7 +145,7 @@ export class Transaction {
   get(key: BytesLike, options: ReadOptions = {}): Promise<Bytes | undefined> {
     return this.#cluster.trace("get", key, async () => {
       this.#check();
-      const at = this.#cluster.options.key(key);
+      const at = keyOf(key);
       const own = this.#buffer.get(at);
       if (own !== undefined && own.type !== "lock") return valueOf(own);
       const backoff = this.#backoff(options);
@@ -151,7 +159,7 @@ export class Transaction {
   getWithCommitTs(key: BytesLike, options: ReadOptions = {}): Promise<Versioned | undefined> {
     return this.#cluster.trace("get", key, async () => {
       this.#check();
-      const at = this.#cluster.options.key(key);
+      const at = keyOf(key);
       const own = this.#buffer.get(at);
       if (own !== undefined && own.type !== "lock") {
         const value = valueOf(own) as Bytes | undefined;
@@ -170,7 +178,7 @@ export class Transaction {
    */
   async getForUpdate(key: BytesLike, options: ReadOptions = {}): Promise<Bytes | undefined> {
     this.#check();
-    const at = this.#cluster.options.key(key);
+    const at = keyOf(key);
     this.#cluster.options.check(options, CALL_RULES);
     await this.#lock(at, options);
     if (this.#locks.lacksValue(at))
@@ -208,7 +216,7 @@ export class Transaction {
 
   /** Writes when it commits. A pessimistic one locks now: `deadlock`, `timeout`, `conflict`. */
   async put(key: BytesLike, value: BytesLike, options: PutOptions = {}): Promise<void> {
-    await this.#put("put", key, value, options);
+    await this.#write(keyOf(key), this.#writeOf("put", value), options);
   }
 
   /**
@@ -216,13 +224,13 @@ export class Transaction {
    * does: at once where the transaction has put it or is pessimistic, otherwise when it commits.
    */
   async insert(key: BytesLike, value: BytesLike, options: PutOptions = {}): Promise<void> {
-    await this.#put("insert", key, value, options);
+    await this.#write(keyOf(key), this.#writeOf("insert", value), options);
   }
 
   /** As `put`; a key that is not there is no error. */
   async delete(key: BytesLike, options: ReadOptions = {}): Promise<void> {
     refuseIgnored("delete", options, RETRY_RULES);
-    await this.#write(this.#cluster.options.key(key), { type: "delete" }, options);
+    await this.#write(keyOf(key), { type: "delete" }, options);
   }
 
   /**
@@ -232,7 +240,7 @@ export class Transaction {
    */
   async lockKeys(keys: readonly BytesLike[], options: ReadOptions = {}): Promise<void> {
     const backoff = this.#backoff(options);
-    const all = listOf("keys", keys).map(this.#cluster.options.key);
+    const all = listOf("keys", keys).map(keyOf);
     const lockOne = (key: Key): Promise<void> =>
       this.#write(key, { type: "lock" }, options, backoff);
     await lockAll(this.#parts(), all, lockOne, backoff, options);
@@ -246,6 +254,7 @@ export class Transaction {
   commit(options: ReadOptions = {}): Promise<Timestamp | undefined> {
     return this.#cluster.trace("commit", undefined, async () => {
       this.#check();
+      if (this.#isNested && this.#buffer.size > 0) throw nestedWrite();
       for (const check of this.#parts().beforeCommit) check();
       const backoff = this.#backoff(options, COMMIT_TIMEOUT_MS);
       return await this.#close().commit(backoff);
@@ -296,23 +305,13 @@ export class Transaction {
     this.#serializable?.addKey(key);
   }
 
-  #put(
-    type: "put" | "insert",
-    key: BytesLike,
-    value: BytesLike,
-    options: PutOptions,
-  ): Promise<void> {
-    const checker = this.#cluster.options;
-    const at = checker.key(key);
-    return this.#write(
-      at,
-      { type, value: this.#values.of(checker.text(value)), expiresAtMs: 0 },
-      options,
-    );
+  #writeOf(type: "put" | "insert", value: BytesLike): Write {
+    return { type, value: this.#values.of(value), expiresAtMs: 0 };
   }
 
   /** All steps of one call share its `backoff`. */
   async #write(key: Key, given: Write, options: PutOptions, backoff?: Backoff): Promise<void> {
+    if (this.#isNested) throw nestedWrite();
     const rules = "value" in given ? PUT_RULES : CALL_RULES;
     this.#cluster.options.checkInTransaction(options, rules, this.#options);
     const isPessimistic = this.#options.pessimistic === true;
@@ -336,6 +335,7 @@ export class Transaction {
 
   #lock(key: Key, options: ReadOptions): Promise<Uint8Array | undefined> {
     const locks = this.#writeLocks;
+    if (this.#isNested) throw nestedWrite();
     if (locks === undefined) throw new ClientError("misuse", NEEDS_PESSIMISTIC);
     return this.#cluster.trace("lock", keyToBytes(key), () => locks.lock(key, options));
   }

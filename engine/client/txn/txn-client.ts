@@ -7,12 +7,13 @@ import type { GetResponse } from "../../protocol/gen/kvrpcpb.ts";
 import { isAbsent, misuse } from "../arguments.ts";
 import { ClientError } from "../errors.ts";
 import { Backoff } from "../calls/backoff.ts";
-import { type Bytes, type BytesLike, bytesOf, type KeyValue } from "../bytes.ts";
+import { type Bytes, type BytesLike, bytesOf, keyOf, type KeyValue } from "../bytes.ts";
 import type { Cluster } from "../routing/cluster.ts";
 import { setConnection } from "../connection.ts";
 import { refuseIgnored } from "../delete-options.ts";
 import { deleteRange, type DeleteRangeOptions } from "./delete-range.ts";
 import { type WatchEvent, Watches, type WatchOptions } from "../feed/watch.ts";
+import { isNested, nestedWrite } from "./nested-writes.ts";
 import {
   BEGIN_RULES,
   CALL_RULES,
@@ -51,12 +52,9 @@ export interface Committed<T> {
   readonly commitTs: Timestamp | undefined;
 }
 
-const NESTED =
-  "apart from the transaction whose body calls it, so they share neither reads, writes nor a rollback, and may conflict: use the body's transaction instead of the client";
-
 const resultOf = <T>(result: T): T => result;
 
-/** A transaction would warn that it ignores the option. */
+/** A transaction would refuse the option. */
 export const withoutExpiry = (options: RetryOptions & PutOptions): RetryOptions & PutOptions =>
   isRecord(options) && "expireInMs" in options ? { ...options, expireInMs: undefined } : options;
 
@@ -93,8 +91,11 @@ export class TxnClient {
 
   /** Begins a transaction at the current time. `replicaRead` applies to reads that take no lock. */
   begin(options: TransactionOptions & ReadOptions & ReplicaOptions = {}): Promise<Transaction> {
-    this.#warnIfNested("begin");
-    return this.#cluster.trace("begin", undefined, () => this.#begin(options, undefined));
+    return this.#cluster.trace("begin", undefined, () =>
+      isNested(this.#cluster.ports, this, options)
+        ? this.#begin(options, undefined).then(Transaction.markAsNested)
+        : this.#begin(options, undefined),
+    );
   }
 
   /**
@@ -111,9 +112,8 @@ export class TxnClient {
 
   /** The newest committed value, or undefined if there is none. */
   get(key: BytesLike, options: ReadOptions & SnapshotOptions = {}): Promise<Bytes | undefined> {
-    this.#warnIfNested("get");
     return this.#cluster.trace("get", key, async () => {
-      const at = this.#cluster.options.key(key);
+      const at = keyOf(key);
       const { notFound, value } = await this.#getNow(
         this.#readBackoff(options),
         at,
@@ -129,9 +129,8 @@ export class TxnClient {
     key: BytesLike,
     options: ReadOptions & SnapshotOptions = {},
   ): Promise<Versioned | undefined> {
-    this.#warnIfNested("getWithCommitTs");
     return this.#cluster.trace("get", key, async () => {
-      const at = this.#cluster.options.key(key);
+      const at = keyOf(key);
       return versionedOf(await this.#getNow(this.#readBackoff(options), at, options, true));
     });
   }
@@ -146,7 +145,6 @@ export class TxnClient {
 
   /** The pairs of a range, from one snapshot that is taken when the loop begins. */
   scan(options: ScanOptions & SnapshotOptions = {}): AsyncGenerator<KeyValue, void, undefined> {
-    this.#warnIfNested("scan");
     let snapshot: Snapshot | undefined;
     return scan(this.#cluster, SCAN_RULES, options, async (request) => {
       const backoff = this.#readBackoff(options);
@@ -157,12 +155,9 @@ export class TxnClient {
 
   /** Writes one key in a transaction of its own. */
   put(key: BytesLike, value: BytesLike, options: RetryOptions & PutOptions = {}): Promise<void> {
-    this.#warnIfNested("put");
     return this.#cluster.trace("put", key, async () => {
-      const pair = [
-        bytesOf(this.#cluster.options.text(key)),
-        bytesOf(this.#cluster.options.text(value)),
-      ] as const;
+      this.#refuseIfNested(options);
+      const pair = [bytesOf(key), bytesOf(value)] as const;
       const retry = withoutExpiry(options);
       await this.#retrier.runWrite((t, deadline) => t.put(...pair, deadline.limit(options)), retry);
     });
@@ -170,10 +165,10 @@ export class TxnClient {
 
   /** Deletes one key in a transaction of its own. A key that does not exist is no error. */
   delete(key: BytesLike, options: RetryOptions = {}): Promise<void> {
-    this.#warnIfNested("delete");
     return this.#cluster.trace("delete", key, async () => {
+      this.#refuseIfNested(options);
       refuseIgnored("delete", options, RETRY_RULES);
-      const fixed = bytesOf(this.#cluster.options.text(key));
+      const fixed = bytesOf(key);
       await this.#retrier.runWrite(
         (t, deadline) => t.delete(fixed, deadline.limit(options)),
         options,
@@ -188,8 +183,8 @@ export class TxnClient {
    * stay committed: call it again.
    */
   deleteRange(options: DeleteRangeOptions): Promise<number> {
-    this.#warnIfNested("deleteRange");
     return this.#cluster.trace("deleteRange", undefined, async () => {
+      this.#refuseIfNested(options);
       const second: unknown = arguments[1];
       if (isRecord(second) && !Object.values(second).every(isAbsent))
         misuse("the options of deleteRange", "in its first argument", second);
@@ -209,15 +204,15 @@ export class TxnClient {
 
   /**
    * Runs `body` in a transaction and commits it; after a conflict, runs it again. Returns the
-   * result of `body`. An error of `body` rolls back and is passed on.
+   * result of `body`. An error of `body` rolls back and is passed on. `body` must write through its
+   * transaction: a write on this client is `misuse` there, unless it has `separate`.
    */
   transaction<T>(
     body: (transaction: Transaction) => Promise<T>,
     options: RetryOptions = {},
   ): Promise<T> {
-    this.#warnIfNested("transaction");
     return this.#cluster.trace("transaction", undefined, () =>
-      this.#retrier.run(this.#tracked(body), options, resultOf),
+      this.#retrier.run(this.#tracked(body, options), options, resultOf),
     );
   }
 
@@ -226,22 +221,24 @@ export class TxnClient {
     body: (transaction: Transaction) => Promise<T>,
     options: RetryOptions = {},
   ): Promise<Committed<T>> {
-    this.#warnIfNested("transactionWithCommitTs");
     return this.#cluster.trace("transaction", undefined, () =>
-      this.#retrier.run(this.#tracked(body), options, (result, commitTs) => ({ result, commitTs })),
+      this.#retrier.run(this.#tracked(body, options), options, (result, commitTs) => ({
+        result,
+        commitTs,
+      })),
     );
   }
 
-  #tracked<T>(body: Body<T>): Body<T> {
-    const { observer, warn } = this.#cluster.ports;
-    const bodies = warn && observer?.bodies;
+  #tracked<T>(body: Body<T>, options: RetryOptions): Body<T> {
+    const { ports } = this.#cluster;
+    const bodies = ports.observer?.bodies;
     if (bodies === undefined || typeof body !== "function") return body;
-    return (transaction) => bodies.run(this, () => body(transaction));
+    const mayOnlyRead = isNested(ports, this, options);
+    return (t) => bodies.run(this, body, () => body(mayOnlyRead ? Transaction.markAsNested(t) : t));
   }
 
-  #warnIfNested(method: string): void {
-    if (this.#cluster.ports.observer?.bodies?.isInside(this) !== true) return;
-    this.#cluster.options.warnOnce(`runs client.${method}() ${NESTED}`);
+  #refuseIfNested(options: RetryOptions): void {
+    if (isNested(this.#cluster.ports, this, options)) throw nestedWrite();
   }
 
   async #timestamp(options: ReadOptions): Promise<Timestamp> {
@@ -265,7 +262,6 @@ export class TxnClient {
     options: ReadOptions & SnapshotOptions,
     needCommitTs?: boolean,
   ): Promise<Pairs> {
-    this.#warnIfNested("batchGet");
     const backoff = this.#readBackoff(options);
     return this.#readNow(backoff, options, (now) => now.getKeys(backoff, keys, needCommitTs));
   }

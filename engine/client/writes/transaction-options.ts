@@ -27,18 +27,27 @@ export interface TransactionOptions {
    */
   readonly lockTtlMs?: number | undefined;
   /**
-   * With `snapshot`, the default, all reads are of the instant at which the transaction began. With
-   * `read_committed` each read (a scan is one) is of the instant at which it is made, so that two
-   * may differ. Writes are the same with both: only a pessimistic transaction may write what others
-   * have changed since it began, and with `snapshot` only if it has not read that.
+   * With `serializable`, the default, all reads are of the instant at which the transaction began.
+   * Its commit fails with `conflict` if another transaction has changed a key that it has read or
+   * written, or any key of a range that it has scanned.
    *
-   * `serializable` reads as `snapshot` does. Its commit also fails with `conflict` if another
-   * transaction has changed a key that it read, or any key of a range that it scanned.
+   * `snapshot` reads in the same way, but only the written keys can conflict, which allows write
+   * skew. With `read_committed` each read (a scan is one) is of the instant at which it is made, so
+   * that two may differ. Only a pessimistic transaction may write what others have changed since it
+   * began, and except with `read_committed` only if it has not read that.
    */
   readonly isolation?: Isolation | undefined;
   /** Its share of a busy store. Default: that of the connection. */
   readonly priority?: Priority | undefined;
+  /**
+   * Allows writes although the function of another transaction of this client has made the call.
+   * They commit on their own, and stay if that transaction is rolled back or runs again.
+   */
+  readonly separate?: boolean | undefined;
 }
+
+export const isolationOf = (options: Pick<TransactionOptions, "isolation">): Isolation =>
+  options.isolation ?? "serializable";
 
 const TTL_MS = 3000;
 const MAX_TTL_MS = 20_000;

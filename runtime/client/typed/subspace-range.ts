@@ -49,7 +49,7 @@ export function rangeOptionsOf(
   const end = isAbsent(upper) ? last : format.packLeading(upper, "end");
   return {
     prefix: keyToBytes(prefix),
-    start: keyToBytes(start),
+    start: keyToBytes(start < last ? start : last),
     end: keyToBytes(end < last ? end : last),
   };
 }

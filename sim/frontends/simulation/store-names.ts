@@ -26,6 +26,7 @@ export function nameStoresIn(world: World, error: unknown): unknown {
 /** Wraps `observer`, so that the errors of all operations name machines. */
 export const namingStores = (world: World, observer: Observer | undefined): Observer => ({
   useSignal: (signal) => observer?.useSignal(signal),
+  ...(observer?.bodies && { bodies: observer.bodies }),
   trace(operation, key, run) {
     const named = (): ReturnType<typeof run> =>
       run().catch((error: unknown) => {

@@ -69,7 +69,7 @@ export class Tenant {
   /** Deletes the ends of the keyspace with unbounded ranges. */
   async deleteRanges(): Promise<void> {
     await this.#raw.deleteRange("", "b", TIMEOUT);
-    await this.#raw.deleteRange("y", undefined, TIMEOUT);
+    await this.#raw.deleteRange("y", "", TIMEOUT);
     const startKey = "y" as Key;
     const { error } = await send(this.cluster, startKey, "KvDeleteRange", { startKey });
     this.checker.expect(error === "", `a range delete fails: ${error}`);

@@ -78,5 +78,5 @@ export const describeCycle = (cycle: Cycle, versions: Versions): string =>
       keyText,
       ({ steps }, key) => steps.some(({ step }) => isWrite(step) && step.key === key),
     ),
-    '  The option isolation: "serializable" in each of them prevents this.',
+    '  The default isolation, "serializable", in each of them prevents this.',
   ].join("\n");

@@ -1,18 +1,12 @@
 /** Records the reads of a client, a transaction or a snapshot, as the program receives them. */
 import { type BytesLike, bytesOf, type KeyValue, keyOf } from "../../../engine/client/bytes.ts";
 import { rangeOf, type RangeOptions } from "../../../engine/client/routing/paging.ts";
-import type { Cluster } from "../../../engine/client/routing/cluster.ts";
 import type { Versioned } from "../../../engine/client/reads/snapshot.ts";
 import { type Activity, copyOf, MAX_PAIRS, type Scan, type Value } from "./activity.ts";
 import { type Recording, replace } from "./recording.ts";
 
 /** Returns the activity that a call belongs to. It is called when the call begins. */
 export type ActivityOf = () => Activity;
-
-/** `rangeOf` needs a cluster only for a warning, which the scan itself has given. */
-export const WITHOUT_WARNINGS: Cluster = {
-  options: { warnOnce: (_: string): void => undefined },
-} as Cluster;
 
 export function recordReads(recording: Recording, target: object, activityOf: ActivityOf): void {
   const record = (
@@ -58,7 +52,7 @@ function recordScan(
     if (scan === undefined) {
       scan = {
         type: "scan",
-        range: rangeOf(WITHOUT_WARNINGS, options),
+        range: rangeOf(options),
         reverse: options.reverse === true,
         keysOnly: options.keysOnly === true,
         window: window(),

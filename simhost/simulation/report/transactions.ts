@@ -79,7 +79,7 @@ export function recordTransaction(
   const here = inside.getStore();
   const activity = recording.begin("transaction", process, t, here?.stack);
   activities.set(t, activity);
-  activity.isolation = options.isolation ?? "snapshot";
+  activity.isolation = options.isolation ?? "serializable";
   if (options.isolation !== "read_committed") activity.readTs = t.startTs;
   activity.startTimestamps = lockTs === undefined ? [t.startTs] : [lockTs, t.startTs];
   recordReads(recording, t, () => activity);

@@ -10,7 +10,6 @@ import { type Life, lifeOf } from "../../../sim/frontends/simulation/supervisor.
 import { captureStack } from "../callers.ts";
 import { inside } from "../context.ts";
 import { type Activity, copyOf, writtenBy } from "./activity.ts";
-import { WITHOUT_WARNINGS } from "./reads.ts";
 import { type Recording, replace } from "./recording.ts";
 import { keyText, rangeText } from "./text.ts";
 import type { Versions } from "./versions.ts";
@@ -80,7 +79,7 @@ function recordStart(
 ): Watching | undefined {
   let range: KeyRange;
   try {
-    range = rangeOf(WITHOUT_WARNINGS, options);
+    range = rangeOf(options);
   } catch {
     return undefined;
   }

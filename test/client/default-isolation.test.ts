@@ -1,0 +1,111 @@
+/** What the default isolation, serializable, costs and how it fails. */
+import * as assert from "uvu/assert";
+import { Key, keyAfter } from "../../engine/base/bytes.ts";
+import { ReadSet } from "../../engine/client/commit/read-set.ts";
+import type { Ports } from "../../engine/client/ports.ts";
+import type { RetryOptions } from "../../engine/client/txn/retries.ts";
+import type { Transaction } from "../../engine/client/txn/transaction.ts";
+import { suite } from "../harness.ts";
+import { SimulatedCluster } from "./simulated.ts";
+import { fails } from "./table.ts";
+
+const test = suite("client: default isolation");
+const cluster = new SimulatedCluster("default isolation", 1);
+
+type Body = (t: Transaction) => Promise<unknown>;
+
+const update =
+  (...keys: string[]): Body =>
+  async (t) => {
+    await t.batchGet(keys);
+    for (const key of keys) await t.put(key, "new");
+  };
+
+const CHEAP: Readonly<Record<string, Body>> = {
+  "only reads": (t) => Promise.all([t.get("a"), t.scan().next()]),
+  "only writes": (t) => t.put("a", "new"),
+  "updates keys": update("a", "a\0", "b"),
+  "updates an absent key": update("absent"),
+  "updates a value that expires": update("expiring"),
+};
+
+/** The requests to stores, until the commit has returned. */
+async function requestsOf(ports: Ports, body: Body, options: RetryOptions): Promise<number> {
+  let count = 0;
+  const tikv: Ports["transport"]["tikv"] = (...given) => (count++, ports.transport.tikv(...given));
+  const client = cluster.clientOf({ ...ports, transport: { ...ports.transport, tikv } });
+  await client.transaction(async (t) => {
+    for (const key of ["a", "a\0", "b"]) await t.put(key, "old");
+    await t.put("expiring", "old", { expireInMs: 60_000 });
+    await t.delete("absent");
+  });
+  count = 0;
+  await client.transaction(body, options);
+  return count;
+}
+
+for (const [name, body] of Object.entries(CHEAP)) {
+  test(`a transaction that ${name} makes as many requests as under snapshot isolation`, () =>
+    cluster.run(async (_, ports) => {
+      for (const pessimistic of [false, true]) {
+        const weak = await requestsOf(ports, body, { pessimistic, isolation: "snapshot" });
+        assert.is(await requestsOf(ports, body, { pessimistic }), weak);
+      }
+    }));
+}
+
+test("an update conflicts if the value that it has read expires before the commit", () =>
+  cluster.run(async (client, { clock }) => {
+    await client.put("lease", "mine", { expireInMs: 500 });
+    const t = await client.begin();
+    assert.ok(await t.get("lease"));
+    await t.put("lease", "renewed");
+    await clock.sleep(1000, undefined);
+    assert.match((await fails(t.commit(), "conflict")).message, "has expired since it was read");
+    assert.is(await client.get("lease"), undefined);
+  }));
+
+test("a pessimistic write of an absent key conflicts with a put and a delete in between", () =>
+  cluster.run(async (client) => {
+    const t = await client.begin({ pessimistic: true });
+    assert.is(await t.get("flag"), undefined);
+    await client.put("flag", "up").then(() => client.delete("flag"));
+    await fails(t.put("flag", "mine"), "conflict");
+    await t.rollback();
+  }));
+
+test("beside a busy writer, a hot key's reader commits, and a wide one's error names the choice", () =>
+  cluster.run(async (client, ports) => {
+    const [other, state] = [cluster.clientOf(ports), { isBusy: true }];
+    const writing = (async () => {
+      for (let i = 0; state.isBusy; i++) await other.put(i % 2 ? "w/hot" : `w/${i}`, "x");
+    })();
+    const readThenWrite = (read: Body, options?: RetryOptions): Promise<void> =>
+      client.transaction(async (t) => {
+        await read(t);
+        await ports.clock.sleep(50, undefined);
+        await t.put("total", "1");
+      }, options);
+    const wide: Body = async (t) => {
+      for await (const _ of t.scan({ prefix: "w/", keysOnly: true }));
+    };
+    await readThenWrite((t) => t.get("w/hot"), { attempts: 2 });
+    const { message } = await fails(readThenWrite(wide), "conflict");
+    assert.match(message, 'pass isolation: "snapshot"');
+    await readThenWrite(wide, { isolation: "snapshot", attempts: 1 });
+    state.isBusy = false;
+    await writing;
+  }));
+
+test("a full record of reads joins neighbours, and leaves the keys between two prefixes out", () => {
+  const read = new ReadSet(10_000);
+  const keys = Array.from({ length: 1000 }, (_, i) => Key(`${i % 2 ? "a" : "c"}/${i}`));
+  for (const [i, key] of keys.entries()) {
+    if (i % 3 === 0) read.add({ start: key, end: keyAfter(key) });
+    else read.addKey(key);
+  }
+  assert.ok(read.bytes <= 10_000 && keys.every((key) => read.has(key)));
+  assert.not(read.has(Key("b/1")));
+});
+
+test.run();
