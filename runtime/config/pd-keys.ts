@@ -25,6 +25,8 @@ export const PD_KEYS: KeyNames = {
     dr-auto-sync replication-mode`,
   "micro-service": `
     enable-resource-manager-fallback enable-scheduling-fallback enable-tso-dynamic-switching`,
+  // The sample files of PD 7.1 to 8.1 have the table `keyspaces`, which PD itself ignores.
+  keyspaces: "pre-alloc",
   keyspace: `
     check-region-split-interval meta-service-groups pre-alloc wait-region-split
     wait-region-split-timeout`,

@@ -66,8 +66,20 @@ const MAX_WAIT_MS = 5000;
 const FIRST_CONTACT_ATTEMPTS = 3;
 const DISCARD_WITHIN_MS = 4000;
 const MAX_XML_BYTES = 8 << 20;
-const TRANSIENT =
-  /^(RequestTimeout|InternalError|ServiceUnavailable|SlowDown|ConditionalRequestConflict|OperationAborted|BadDigest|IncompleteBody)$/;
+/** Codes that are retried at any status. */
+const TRANSIENT: ReadonlySet<string> = new Set(
+  [
+    "InternalError ServiceUnavailable ConditionalRequestConflict OperationAborted BadDigest",
+    "IncompleteBody RequestTimeout RequestTimeoutException TimeoutError",
+    // What AWS's SDK counts as throttling.
+    "BandwidthLimitExceeded EC2ThrottledException LimitExceededException PriorRequestNotComplete",
+    "ProvisionedThroughputExceededException RequestLimitExceeded RequestThrottled SlowDown",
+    "RequestThrottledException ThrottledException Throttling ThrottlingException",
+    "TooManyRequestsException TransactionInProgressException",
+    // S3 puts this prefix before the errors of a bucket's KMS key.
+    "KMS.ThrottlingException",
+  ].flatMap((line) => line.split(" ")),
+);
 const EXPIRED = /^(ExpiredToken|ExpiredTokenException|TokenRefreshRequired)$/;
 /** What servers answer once they have forgotten a session. */
 const UNKNOWN_SESSION = /^(InvalidToken|InvalidTokenId|InvalidAccessKeyId)$/;
@@ -235,7 +247,7 @@ const hasExpired = ({ code = "" }: S3Reply, { sessionToken }: S3Credentials): bo
   EXPIRED.test(code) || (sessionToken !== undefined && UNKNOWN_SESSION.test(code));
 
 const isTransient = ({ status, code = "" }: S3Reply): boolean =>
-  (status >= 500 && status !== 501) || status === 408 || status === 429 || TRANSIENT.test(code);
+  (status >= 500 && status !== 501) || status === 408 || status === 429 || TRANSIENT.has(code);
 
 /** Encodes text as the signature encodes it (RFC 3986). */
 const encode = (text: string): string =>

@@ -76,7 +76,12 @@ test("the log of --follow outlasts --timeout, and the command warns", async () =
   try {
     const flags = { timeout: 100, s3Endpoint: s3.endpoint, follow: true } as const;
     const directory = directoryAt("s3://db/live", flags, new AbortController().signal);
-    s3.answer(/^PUT .*1\.log/, "drop", failure(503, "SlowDown"));
+    s3.answer(
+      /^PUT .*1\.log/,
+      "drop",
+      failure(503, "SlowDown"),
+      failure(400, "ThrottlingException"),
+    );
     await directory.folder("log").write("1.log", ONE);
   } finally {
     [process.env, console.error] = [env, error];

@@ -39,7 +39,7 @@ rocksdb.titan.enabled = false
     ignored,
   });
   const pd =
-    'initial-cluster = ""\nadvertise-client-urls = ""\nkeyspace.pre-alloc = []\n[dashboard]';
+    'initial-cluster = ""\nadvertise-client-urls = ""\nkeyspace.pre-alloc = []\n[dashboard]\n[keyspaces]';
   assert.equal(parseConfig(pd, "f", PD_SCHEMA, PD_UPSTREAM), { ok: true, values: {}, ignored: [] });
 });
 
