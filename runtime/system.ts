@@ -67,6 +67,9 @@ export const HAS_THREAD_PRIORITIES: boolean = IS_LINUX;
 /** On Linux the `bsize` of `statfs` need not be the unit of its counts (`uv__fs_statfs`). */
 export const HAS_TWO_BLOCK_SIZES: boolean = IS_LINUX;
 
+/** The resolution of `os.uptime()`: `/proc/uptime` has hundredths, macOS seconds (`uv_uptime`). */
+export const UPTIME_GRAIN_MS: number = IS_LINUX ? 10 : 1000;
+
 /** A child that gets this message stops as for SIGTERM. */
 export const STOP_MESSAGE = "stop";
 

@@ -14,4 +14,9 @@ export interface Now {
    * people set: TTLs, physical timestamps.
    */
   readonly wallMs: number;
+  /**
+   * The monotonic time at which another clock last showed a pause that the monotonic clock had not
+   * counted, as after a suspension of the machine. Leases from before it are void.
+   */
+  readonly resumedAtMs?: number;
 }

@@ -10,7 +10,7 @@ import type { LogIndex, PeerId, Term } from "../base/ids.ts";
 import { itemsOf, queueOf } from "../base/queue.ts";
 import { StoreState } from "../protocol/gen/metapb.ts";
 import { UNAVAILABLE } from "../protocol/status.ts";
-import { applied, leaseReadIndex } from "../raft/query.ts";
+import { applied, leaseReadIndex, leaseTime } from "../raft/query.ts";
 import { NOBODY } from "../raft/roles.ts";
 import type { RaftEffect, Role } from "../raft/types.ts";
 import type { Answer } from "./answer.ts";
@@ -240,7 +240,7 @@ export function serve(turn: Turn): void {
   const { leadership, raft, catalog } = draft;
   if (leadership === undefined || !leadership.ready || leadership.held.length === 0) return;
   // Without a valid lease another member may lead already and have granted later timestamps.
-  const readIndex = leaseReadIndex(raft, now.monotonicMs);
+  const readIndex = leaseReadIndex(raft, leaseTime(now, raft.config));
   if (catalog.clusterId === undefined || readIndex === undefined) return;
   let blocked: Set<string> | undefined;
   const held: Held[] = [];

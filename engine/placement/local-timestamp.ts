@@ -1,6 +1,6 @@
 /** One timestamp between two steps, for a client in the member's process. */
 import type { Now } from "../base/time.ts";
-import { leaseReadIndex } from "../raft/query.ts";
+import { leaseReadIndex, leaseTime } from "../raft/query.ts";
 import { oracleAt } from "./clock.ts";
 import { withOracle } from "./leadership.ts";
 import { grant, type Granted } from "./oracle/oracle.ts";
@@ -13,7 +13,7 @@ export function grantLocally(
   now: Now,
 ): { readonly state: PlacementState; readonly granted: Granted } | undefined {
   const { leadership, raft } = state;
-  if (leadership?.ready !== true || leaseReadIndex(raft, now.monotonicMs) === undefined)
+  if (leadership?.ready !== true || leaseReadIndex(raft, leaseTime(now, raft.config)) === undefined)
     return undefined;
   const result = grant(oracleAt(state, leadership.oracle, now), 1);
   if (result === undefined) return undefined;

@@ -8,6 +8,7 @@ import { nextIndex, nextTicket } from "../base/ids.ts";
 import type { LogIndex, PeerId, Ticket } from "../base/ids.ts";
 import { keepingPromises, withPromiseLength } from "../raft/promise.ts";
 import { withRejection } from "../raft/rejections.ts";
+import { leaseTime } from "../raft/query.ts";
 import { step as stepRaft } from "../raft/step.ts";
 import type { Entry, RaftEffect } from "../raft/types.ts";
 import { describeStop, isDenial } from "../storage/disk.ts";
@@ -34,7 +35,12 @@ export function pump(turn: Turn): void {
   for (let input = turn.raftInputs.shift(); input !== undefined; input = turn.raftInputs.shift()) {
     if (turn.draft.stopped) continue;
     const raft = keepingPromises(turn.draft.raft, turn.draft.promises);
-    const { state, effects } = stepRaft(raft, turn.now.monotonicMs, input);
+    const { state, effects } = stepRaft(
+      raft,
+      turn.now.monotonicMs,
+      input,
+      leaseTime(turn.now, raft.config),
+    );
     turn.draft.raft = state;
     for (const effect of effects) perform(turn, effect);
   }

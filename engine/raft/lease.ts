@@ -9,14 +9,28 @@
  * ends its lease first, and freezes its `sentAt` until the transfer is over. A voter that has seen
  * a later `sentAt` knows that the transfer was aborted. A restart loses the promise, so a restarted
  * peer does not vote during its first election timeout: its quiet period.
+ *
+ * A monotonic clock stops while its machine is suspended. That only lengthens a promise, but a
+ * lease would outlast the promises that it rests on. So leases are checked at `leaseTime`.
  */
 import type { Draft, RaftState } from "./state.ts";
 import type { LogIndex, PeerId } from "../base/ids.ts";
+import type { Now } from "../base/time.ts";
 import type { Turn } from "./turn.ts";
-import type { VoteRequest } from "./types.ts";
+import type { RaftConfig, VoteRequest } from "./types.ts";
 import { inForce, isSoleVoter } from "./configuration.ts";
 import { NEVER_MS, type Progress } from "./progress.ts";
 import { quorumValue } from "./quorum.ts";
+
+/**
+ * The time at which to check a lease. After a pause, every lease from before it has ended by this
+ * time, also if its echo arrives late, and one from a later message has not. The monotonic clock
+ * itself must not jump: the pause may be a step of the wall clock, and promises would end early.
+ */
+export const leaseTime = (now: Now, { leaseMs }: Pick<RaftConfig, "leaseMs">): number =>
+  now.resumedAtMs === undefined
+    ? now.monotonicMs
+    : Math.max(now.monotonicMs, now.resumedAtMs + leaseMs);
 
 /** The `sentAt` for a leader's messages. It is frozen during a transfer. */
 export function sendStamp(state: RaftState | Draft, now: number): number {

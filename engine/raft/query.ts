@@ -7,7 +7,7 @@ import { inForce } from "./configuration.ts";
 import { quorumHeardMs } from "./lease.ts";
 import * as logs from "./log.ts";
 
-export { canReadLocally, leaseReadIndex } from "./lease.ts";
+export { canReadLocally, leaseReadIndex, leaseTime } from "./lease.ts";
 
 export const role = (state: RaftState): Role => state.role;
 export const term = (state: RaftState): Term => state.term;

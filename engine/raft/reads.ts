@@ -61,7 +61,7 @@ export function onRead(turn: Turn, ticket: Ticket, note: Uint8Array): void {
 /** A follower asks for a read index. */
 export function onReadIndexRequest(turn: Turn, from: PeerId, m: ReadIndexRequest): void {
   const read: Read = { from, ticket: m.ticket, note: m.note };
-  const leased = leaseReadIndex(turn.draft, turn.now);
+  const leased = leaseReadIndex(turn.draft, turn.leaseNow);
   if (leased === undefined && turn.draft.role === "leader") addWaiting(turn, read);
   else answer(turn, read, leased ?? (0 as LogIndex));
 }

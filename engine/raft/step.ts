@@ -74,15 +74,25 @@ export interface Step {
 const NO_EFFECTS: readonly RaftEffect[] = Object.freeze([]);
 
 /** Processes `input` at the monotonic time `nowMs`. Entries and their data are kept, not copied. */
-export function step(state: RaftState, nowMs: number, input: RaftInput): Step {
+export function step(
+  state: RaftState,
+  nowMs: number,
+  input: RaftInput,
+  leaseNowMs: number = nowMs,
+): Step {
   if (input.type === "tick" && isIdle(state, nowMs)) return { state, effects: NO_EFFECTS };
   const draft = draftOf(state);
-  return { state: draft, effects: stepDraft(draft, nowMs, input) };
+  return { state: draft, effects: stepDraft(draft, nowMs, input, leaseNowMs) };
 }
 
 /** As `step`, but changes `draft`: the result of a step, to which nothing else refers yet. */
-export function stepDraft(draft: Draft, nowMs: number, input: RaftInput): readonly RaftEffect[] {
-  const turn = turnOf(draft, nowMs);
+export function stepDraft(
+  draft: Draft,
+  nowMs: number,
+  input: RaftInput,
+  leaseNowMs: number = nowMs,
+): readonly RaftEffect[] {
+  const turn = turnOf(draft, nowMs, leaseNowMs);
   handle(turn, input);
   settle(turn);
   return turn.effects;

@@ -9,6 +9,8 @@ import { copyProgress } from "./progress.ts";
 export interface Turn {
   /** The monotonic clock at this step, in milliseconds. */
   readonly now: number;
+  /** The `leaseTime` of this step. */
+  readonly leaseNow: number;
   /** The status at the start of the step. */
   readonly role: Role;
   readonly term: Term;
@@ -28,9 +30,10 @@ export interface Turn {
   fresh: number;
 }
 
-export function turnOf(draft: Draft, now: number): Turn {
+export function turnOf(draft: Draft, now: number, leaseNow: number = now): Turn {
   return {
     now,
+    leaseNow,
     role: draft.role,
     term: draft.term,
     leader: draft.leader,

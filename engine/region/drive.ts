@@ -6,6 +6,7 @@ import { unreachable } from "../base/assert.ts";
 import { nextIndex, type PeerId, type Term } from "../base/ids.ts";
 import { NONE } from "../base/lists.ts";
 import { keepingPromises } from "../raft/promise.ts";
+import { leaseTime } from "../raft/query.ts";
 import { withRejection } from "../raft/rejections.ts";
 import type { RaftState } from "../raft/state.ts";
 import { step, stepDraft } from "../raft/step.ts";
@@ -47,15 +48,16 @@ export function drive(
       ? prepareForWrites(turn, replica, proposals.length)
       : wakeForInput(turn, replica, input);
   const nowMs = turn.now.monotonicMs;
+  const leaseNowMs = leaseTime(turn.now, replica.raft.config);
   let draft: RaftState | undefined;
   for (let i = 0; i < inputs.length && current !== undefined; i++) {
     let effects: readonly RaftEffect[];
     // Later steps change the state that the first has made, unless an effect has stored it.
     if (current.raft === draft && turn.replicas.get(regionId(current))?.raft !== draft) {
-      effects = stepDraft(draft, nowMs, inputs[i]!);
+      effects = stepDraft(draft, nowMs, inputs[i]!, leaseNowMs);
     } else {
       const raft = keepingPromises(current.raft, turn.promises);
-      const next = step(raft, nowMs, inputs[i]!);
+      const next = step(raft, nowMs, inputs[i]!, leaseNowMs);
       if (next.state !== current.raft) current = withRaft(current, (draft = next.state));
       ({ effects } = next);
     }

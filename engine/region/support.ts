@@ -12,7 +12,7 @@
 import * as idMap from "../base/id-map.ts";
 import type { PeerId } from "../base/ids.ts";
 import { NEVER_MS, type Progress } from "../raft/progress.ts";
-import { isLeader, leaseReadIndex } from "../raft/query.ts";
+import { isLeader, leaseReadIndex, leaseTime } from "../raft/query.ts";
 import { withContact } from "../raft/quiescence.ts";
 import type { RaftState } from "../raft/state.ts";
 import {
@@ -91,9 +91,9 @@ function supportEcho(
 export function leasedRaft({ replicas, now }: Turn, replica: Replica): RaftState | undefined {
   const { raft } = replica;
   if (!isLeader(raft)) return undefined;
-  if (leaseReadIndex(raft, now.monotonicMs) !== undefined) return raft;
+  if (leaseReadIndex(raft, leaseTime(now, raft.config)) !== undefined) return raft;
   const credited = creditedRaft(replicas.activity, replica, now.monotonicMs);
-  return leaseReadIndex(credited, now.monotonicMs) === undefined ? undefined : credited;
+  return leaseReadIndex(credited, leaseTime(now, raft.config)) === undefined ? undefined : credited;
 }
 
 /** True if this follower's leader may count on it while it hibernates. */

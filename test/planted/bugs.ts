@@ -61,7 +61,7 @@ export const BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/store/reads/requests.ts",
-        find: "if (canReadLocally(replica.raft, turn.now.monotonicMs)) {",
+        find: "if (canReadLocally(replica.raft, leaseTime(turn.now, replica.raft.config))) {",
         replace: "if (canReadLocally(replica.raft, turn.now.wallMs)) {",
       },
       {

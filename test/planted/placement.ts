@@ -69,8 +69,9 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/placement/leader.ts",
-        find: "const readIndex = leaseReadIndex(raft, now.monotonicMs);",
-        replace: "const readIndex = leaseReadIndex(raft, now.monotonicMs) ?? raft.commit;",
+        find: "const readIndex = leaseReadIndex(raft, leaseTime(now, raft.config));",
+        replace:
+          "const readIndex = leaseReadIndex(raft, leaseTime(now, raft.config)) ?? raft.commit;",
       },
     ],
     scenarios: ["divided-oracle"],

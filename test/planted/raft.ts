@@ -87,7 +87,7 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/raft/reads.ts",
-        find: "const leased = leaseReadIndex(turn.draft, turn.now);",
+        find: "const leased = leaseReadIndex(turn.draft, turn.leaseNow);",
         replace: "const leased = leaseReadIndex(turn.draft, 0);",
       },
     ],

@@ -96,6 +96,33 @@ test("reads of a hibernating region send no message and wake nothing", () => {
   assert.equal(types, []);
 });
 
+test("after a suspension, a leader reads only once a quorum has answered it again", () => {
+  const { cluster, leader, followers } = idleGroup();
+  cluster.put(["a"], "1");
+  cluster.run(5000);
+  assert.is(get(cluster, leader), "1");
+  cluster.resumedAtMs = cluster.nowMs;
+  const types = recordMessages(cluster);
+  assert.is(get(cluster, leader), "1");
+  assert.ok(types.includes("heartbeat_response"), "the old lease was used");
+
+  cluster.run(200);
+  types.length = 0;
+  assert.is(get(cluster, leader), "1");
+  assert.equal(types, [], "the new lease was not used");
+
+  const readAtFollower = (): boolean => {
+    types.length = 0;
+    const context = { ...contextOf(cluster.replicaAt(followers[0], "a")), replicaRead: true };
+    const request = RawGetRequest.make({ context, key: "a" as Key });
+    cluster.call(followers[0], { method: "RawGet", request });
+    return types.slice(0, types.indexOf("read_index_response")).includes("heartbeat_response");
+  };
+  assert.not(readAtFollower());
+  cluster.resumedAtMs = cluster.nowMs;
+  assert.ok(readAtFollower(), "a follower's read was answered under the old lease");
+});
+
 test("a write takes appends and one request with the commit index, and no heartbeat", () => {
   const { cluster, followers } = idleGroup();
   // A round of the split checker would report the new size.

@@ -9,7 +9,7 @@ import type {
   LeaseKeepAliveRequest,
   LeaseTimeToLiveRequest,
 } from "../../protocol/gen/etcdserverpb.ts";
-import { leaseReadIndex } from "../../raft/query.ts";
+import { leaseReadIndex, leaseTime } from "../../raft/query.ts";
 import { type Answer, type CallContext, LATER, reply } from "../answer.ts";
 import { type LeaseTimers, withOracle } from "../leadership.ts";
 import { amend, type Turn } from "../turn.ts";
@@ -87,7 +87,7 @@ export function expireLeases(turn: Turn): void {
   const nowMs = turn.now.monotonicMs;
   if (catalog.etcd === undefined || leadership?.ready !== true) return;
   if (nowMs < leadership.leaseTimers.nextCheckMs) return;
-  if (leaseReadIndex(raft, nowMs) === undefined) return;
+  if (leaseReadIndex(raft, leaseTime(turn.now, raft.config)) === undefined) return;
   if (leadership.waiters.some(({ purpose }) => purpose.type === "lease_expiry")) return;
   const deadlines = tree.edit(tree.empty<number>());
   let expired = 0;

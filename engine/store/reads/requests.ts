@@ -4,7 +4,7 @@
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { RegionId, Ticket } from "../../base/ids.ts";
-import { canReadLocally, isLeader, leaseReadIndex } from "../../raft/query.ts";
+import { canReadLocally, leaseTime, isLeader, leaseReadIndex } from "../../raft/query.ts";
 import type { RawRead } from "../../raw/request.ts";
 import { epochOf } from "../../region/descriptor.ts";
 import { drive } from "../../region/drive.ts";
@@ -36,7 +36,7 @@ export function onRawRead(turn: ReadsTurn, ticket: Ticket, call: RawRead): void 
 
 /** Reads under the lease if possible, otherwise after a read index. */
 function read(turn: ReadsTurn, replica: Replica, call: ReadCall): void {
-  if (canReadLocally(replica.raft, turn.now.monotonicMs)) {
+  if (canReadLocally(replica.raft, leaseTime(turn.now, replica.raft.config))) {
     answerNow(turn, replica, call);
     return;
   }
@@ -66,7 +66,7 @@ function submitReads(turn: ReadsTurn, region: RegionId, calls: readonly ReadCall
   if (current.length === 0) return;
   const ticket = takeTicket(turn);
   const waiting = awaitIndex(turn, replica, ticket, current);
-  const index = leaseReadIndex(replica.raft, turn.now.monotonicMs);
+  const index = leaseReadIndex(replica.raft, leaseTime(turn.now, replica.raft.config));
   if (index !== undefined) {
     const confirmed = noteReadIndex(turn, waiting, { ticket, index, note: EMPTY_BYTES });
     turn.replicas.put(serveReads(turn, confirmed));

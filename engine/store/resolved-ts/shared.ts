@@ -13,7 +13,7 @@ import { allows } from "../../base/features.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { PeerId, RegionId, StoreId } from "../../base/ids.ts";
 import * as tree from "../../base/tree.ts";
-import { configuration, isLeader } from "../../raft/query.ts";
+import { configuration, isLeader, leaseTime } from "../../raft/query.ts";
 import type { Progress } from "../../raft/progress.ts";
 import { quorumValue } from "../../raft/quorum.ts";
 import { isQuiescent } from "../../raft/quiescence.ts";
@@ -76,7 +76,9 @@ export function currentSupport(turn: ResolverTurn, store: StoreId | undefined): 
   const support =
     store === undefined ? store : turn.replicas.activity.contacts.get(store)?.received;
   if (support === undefined) return undefined;
-  return turn.now.monotonicMs < support.leaseUntilMs ? support.id : undefined;
+  return leaseTime(turn.now, turn.regionConfig.raft) < support.leaseUntilMs
+    ? support.id
+    : undefined;
 }
 
 /** Adds leaders that have resolved the timestamp of this round, and for which `canShare` holds. */

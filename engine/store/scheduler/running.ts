@@ -2,7 +2,7 @@
 import * as idMap from "../../base/id-map.ts";
 import type { Ticket } from "../../base/ids.ts";
 import type { TikvReply } from "../../protocol/services.ts";
-import { canReadLocally } from "../../raft/query.ts";
+import { canReadLocally, leaseTime } from "../../raft/query.ts";
 import { type RegionError, regionErrorReply } from "../../region/errors.ts";
 import { reply } from "../../region/turn.ts";
 import { hasLatches, releaseLatches } from "../locks/latches.ts";
@@ -14,7 +14,10 @@ import type { SchedulerTurn } from "./turn.ts";
 /** Schedules the evaluation: at once under the lease, otherwise after a read index. */
 export function confirm(turn: SchedulerTurn, { ticket, region, call }: Running): void {
   const replica = turn.replicas.get(region);
-  if (replica !== undefined && canReadLocally(replica.raft, turn.now.monotonicMs)) {
+  if (
+    replica !== undefined &&
+    canReadLocally(replica.raft, leaseTime(turn.now, replica.raft.config))
+  ) {
     turn.readyWrites.push(ticket);
     return;
   }
