@@ -4,6 +4,8 @@
  */
 import * as fs from "node:fs";
 import { dirname, join, parse } from "node:path";
+import { createMode, directoryMode } from "./file-modes.ts";
+import { inheritOwner, inheritOwnerDown } from "./file-owner.ts";
 import { WRITE_WITHOUT_WAITING, writeSome } from "./nonblocking.ts";
 
 export interface Rotation {
@@ -88,15 +90,20 @@ export class LogFile {
 
 /** Returns undefined for a FIFO without a reader. */
 function openAppending(path: string): number | undefined {
-  fs.mkdirSync(dirname(path), { recursive: true });
+  const directory = dirname(path);
+  const made = fs.mkdirSync(directory, { recursive: true, mode: directoryMode(directory) });
+  if (made !== undefined) inheritOwnerDown(made, directory);
+  const isNew = !fs.existsSync(path);
+  const flags = WRITE_WITHOUT_WAITING | fs.constants.O_APPEND | fs.constants.O_CREAT;
   let fd: number;
   try {
-    fd = fs.openSync(path, WRITE_WITHOUT_WAITING | fs.constants.O_APPEND | fs.constants.O_CREAT);
+    fd = fs.openSync(path, flags, createMode(path));
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === "ENXIO" && fs.statSync(path).isFIFO()) return undefined;
     throw error;
   }
+  if (isNew) inheritOwner(path);
   if (!fs.fstatSync(fd).isDirectory()) return fd;
   // Windows opens a directory too, and refuses only the writes.
   fs.closeSync(fd);

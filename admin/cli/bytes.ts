@@ -16,6 +16,8 @@ export type Encoding = (typeof ENCODINGS)[number];
 
 export interface EncodingFlags {
   readonly encoding: Encoding;
+  /** Set if the user has chosen it. Text that looks like another encoding is then no mistake. */
+  readonly isEncodingNamed?: true;
 }
 
 export const encodingOption = (): Option =>
@@ -25,6 +27,7 @@ export const encodingOption = (): Option =>
   )
     .choices(ENCODINGS)
     .env("RUTILE_ENCODING")
+    .implies({ isEncodingNamed: true })
     .default("escaped");
 
 /** Throws a usage error that names `what`, such as "--start". */

@@ -22,6 +22,7 @@ export const WAIT: Option = new Option(
   return duration.ok && duration.value > 0 ? duration.value : refuse('a duration such as "10m"');
 });
 export const FORCE: Option = new Option("--force", "skip the checks");
+export const YES: Option = new Option("--yes", "agree to lower redundancy; all checks remain");
 
 /** Parses one value of a variadic argument, and adds it to the earlier ones. */
 export const ids = (text: string, earlier: readonly number[] = []): number[] => [
@@ -51,12 +52,14 @@ export function addNodeCommands(ctl: Command): void {
     [
       new Option("--lost", "the data is gone: frees the address at once, and cannot be cancelled"),
       WAIT,
+      YES,
       FORCE,
     ],
   );
   store("cancel-removal <store>", "keep a store that is being removed", cancelRemoval);
   store("remove-tombstones", "forget the stores that were removed", removeTombstones, [FORCE]);
   store("label <store> <key=value...>", "set labels; an empty value deletes one", setLabels, [
+    YES,
     FORCE,
   ]);
   store("weight <store>", "set a store's share of leaders and of regions", setWeight)
@@ -69,7 +72,7 @@ export function addNodeCommands(ctl: Command): void {
 
   add("members", "list the placement members", listMembers);
   const member = group("member", "remove a placement member, or move the leadership");
-  member("remove <name>", "remove a running or lost member", removeMember, [WAIT, FORCE]);
+  member("remove <name>", "remove a running or lost member", removeMember, [WAIT, YES, FORCE]);
   member("transfer-leader [name]", "let this member lead, or any other", transferLeader);
   add("feature-level", "show the feature level, and what each node supports", featureLevel, [WAIT]);
 

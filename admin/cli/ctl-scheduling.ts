@@ -8,7 +8,7 @@ import * as rules from "../ctl/operate/rules.ts";
 import * as scheduling from "../ctl/operate/scheduling.ts";
 import * as settings from "../ctl/operate/settings.ts";
 import { adderTo } from "./ctl-live.ts";
-import { FORCE, ids, WAIT } from "./ctl-nodes.ts";
+import { FORCE, ids, WAIT, YES } from "./ctl-nodes.ts";
 import { parseTimestamp } from "./time.ts";
 
 const GROUP = "Scheduling and settings:";
@@ -32,6 +32,7 @@ export function addSchedulingCommands(ctl: Command): void {
     new Option("--ttl <duration>", "only for so long; 0 ends a temporary value").argParser(
       (text) => (text === "0" ? 0 : parseTtl(text)),
     ),
+    YES,
     FORCE,
   ]);
 
@@ -40,10 +41,12 @@ export function addSchedulingCommands(ctl: Command): void {
   rule("show <group>", "print a group as JSON, for rule set", rules.showRules);
   rule("set <file>", "replace the groups in a JSON file; - is standard input", rules.setRules, [
     WAIT,
+    YES,
     FORCE,
   ]);
   rule("remove <group> [id]", "remove a group, or one of its rules", rules.removeRules, [
     WAIT,
+    YES,
     FORCE,
   ]);
 
@@ -75,7 +78,7 @@ export function addSchedulingCommands(ctl: Command): void {
   operator("list", "list the running operators", scheduling.listOperators, [
     new Option("--finished", "those that have ended instead"),
   ]);
-  operator("add", "start an operator", scheduling.addOperator, [WAIT, FORCE])
+  operator("add", "start an operator", scheduling.addOperator, [WAIT, YES, FORCE])
     .addArgument(new Argument("<kind>", "what it does").choices(Object.keys(scheduling.OPERATORS)))
     .addArgument(REGION)
     .argument("[ids...]", "the stores, the source first; or the target region of a merge", ids);

@@ -24,8 +24,11 @@ export function parseKey(given: string | undefined, flags: EncodingFlags, what: 
     if (typeof key !== "string") return keyFromBytes(key);
     throw new CommandError(EXIT.usage, `${what} is not a tuple such as '["links",1]': ${key}`);
   }
-  if (flags.encoding === "escaped" && typeof parseTuple(text) !== "string")
-    console.error(`warning: ${what} is taken as text; a tuple needs --encoding tuple`);
+  const isDefault = flags.encoding === "escaped" && !flags.isEncodingNamed;
+  if (isDefault && typeof parseTuple(text) !== "string") {
+    const remedy = "pass --encoding tuple, or --encoding escaped if it is text";
+    throw new CommandError(EXIT.usage, `${what} looks like a tuple: ${remedy}`);
+  }
   return keyFromBytes(parseBytes(text, flags.encoding, what));
 }
 

@@ -2,7 +2,7 @@
  * The playground: a placement driver and some stores on this machine, each a process of its own
  * with its data and log below one directory, which is kept between runs.
  */
-import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { join, resolve as resolvePath } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { startNode } from "./node-process.ts";
@@ -22,6 +22,7 @@ import {
   prepareCertificates,
   securitySettings,
 } from "./secure.ts";
+import { makeDirectory } from "../../runtime/files/directory.ts";
 
 export interface PlaygroundPlan {
   readonly directory: string;
@@ -94,7 +95,7 @@ export class Playground {
     this.keyspaces = plan.keyspaces ?? (wasV2 ? [DEFAULT_KEYSPACE] : undefined);
     const wasSecure = isSecureDirectory(directory);
     this.scheme = plan.secure === true || wasSecure ? "https" : "http";
-    mkdirSync(directory, { recursive: true });
+    makeDirectory(directory);
     const found = readdirSync(directory).filter((name) => /^store-\d+$/.test(name));
     if (found.length <= stores) return;
     throw new PlaygroundFailure(
@@ -170,7 +171,7 @@ export class Playground {
   async startTidb(plan: TidbPlan): Promise<void> {
     if (this.stopping) throw new PlaygroundFailure("the playground was stopped");
     const directory = join(this.plan.directory, TIDB);
-    mkdirSync(directory, { recursive: true });
+    makeDirectory(directory);
     const args = [...tidbArguments(plan, directory, this.pdAddress), ...this.#config(TIDB)];
     this.#start(TIDB, args, TIDB_SUPERVISOR);
     const look = (): Promise<unknown> => this.#get("/status", `127.0.0.1:${plan.statusPort}`);

@@ -8,9 +8,10 @@ import { startPdServer } from "../node/pd-server.ts";
 import { RUTILE_VERSION } from "../version.ts";
 import { as, loadConfig, reportCheck, withoutEmpty } from "./flags.ts";
 import type { ConfigFlags } from "./flags.ts";
+import { type InsecureFlag, insecureOption, openPortProblem } from "./open-ports.ts";
 import { refuseUsage, serve } from "./serve.ts";
 
-type Options = PdFlags & ConfigFlags & { readonly forceNewCluster?: true };
+type Options = PdFlags & ConfigFlags & InsecureFlag & { readonly forceNewCluster?: true };
 
 export function addPdServer(program: Command): void {
   program
@@ -39,6 +40,7 @@ export function addPdServer(program: Command): void {
     .option("--cert <file>", "PEM file of this member's certificate")
     .option("--key <file>", "PEM file of its private key")
     .option("--force-new-cluster", "not supported")
+    .addOption(insecureOption())
     .option("--config-check", "check the configuration and exit")
     .option("--metrics-addr <address>", "has no effect: metrics are not pushed, scrape /metrics")
     .version(`rutile ${RUTILE_VERSION}`, "-V, --version", "print the version")
@@ -56,6 +58,12 @@ async function run(options: Options): Promise<void> {
     pdSettings(options, file, seeds),
   );
   const settings = made.value;
+  const open = openPortProblem(
+    [...settings.clientListen, ...settings.peerListen],
+    settings.tls,
+    options,
+  );
+  if (open !== undefined) refuseUsage(open);
   if (options.configCheck === true) return reportCheck(ignored, settings);
   return serve("the placement member", settings, ignored, (logger, failed) =>
     startPdServer(settings, logger, failed),

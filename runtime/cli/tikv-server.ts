@@ -16,10 +16,11 @@ import { RUTILE_VERSION } from "../version.ts";
 import { configInfo, sampleConfig } from "./config-output.ts";
 import { as, loadConfig, reportCheck, withoutEmpty } from "./flags.ts";
 import type { ConfigFlags } from "./flags.ts";
+import { type InsecureFlag, insecureOption, openPortProblem } from "./open-ports.ts";
 import { refuseUsage, serve } from "./serve.ts";
 import { launchStore } from "./store-launch.ts";
 
-interface Options extends TikvFlags, ConfigFlags {
+interface Options extends TikvFlags, ConfigFlags, InsecureFlag {
   readonly pd?: readonly string[];
   readonly pdEndpoint?: readonly string[];
   readonly configInfo?: "json";
@@ -63,6 +64,7 @@ export function addTikvServer(program: Command): void {
     .option("--store <directory>", "the same as --data-dir")
     .option("--log <level>", "the same as --log-level", as("level"))
     .option("--label <labels>", "the same as --labels", as("labels"))
+    .addOption(insecureOption())
     .option("--config-check", "check the configuration and exit")
     .addOption(
       new Option("--config-info <format>", "print each key with its default and exit").choices([
@@ -109,6 +111,8 @@ async function run(options: Options): Promise<void> {
   const { settings } = made;
   warnOfLabels(options.labels ?? settings.file["server.labels"] ?? []);
   if (options.configInfo !== undefined) return void process.stdout.write(configInfo(settings));
+  const open = openPortProblem([settings.addr, settings.statusAddr], settings.tls, options);
+  if (open !== undefined) refuseUsage(open);
   if (options.stores === undefined) {
     const problem = missingStoresProblem(settings.dataDir, 1);
     if (problem !== undefined) refuseUsage(problem);

@@ -36,6 +36,11 @@ export function encryptionSettings(file: File): EncryptionConfig | string {
   return { method, rotationMs, masterKey: usable(masterKey), previousMasterKey };
 }
 
+export const unusedKeyProblem = (file: File): string | undefined =>
+  file[METHOD] === undefined && keyOf(file, "master-key") !== undefined
+    ? `there is a master key, but new files would not be encrypted: set ${METHOD} to "aes256-ctr", or to "plaintext" if you want that`
+    : undefined;
+
 /** Returns the warnings for settings that `encryptionSettings` accepts. */
 export function encryptionWarnings(file: File): readonly string[] {
   const keys = [keyOf(file, "master-key"), keyOf(file, "previous-master-key")];
@@ -43,11 +48,7 @@ export function encryptionWarnings(file: File): readonly string[] {
     typeof key === "string" ? [`a key is not used: ${key}`] : [],
   );
   if (methodOf(file) !== "plaintext" || keys[0] === undefined) return unusable;
-  const state = file[METHOD] === undefined ? "is not set" : 'is "plaintext"';
-  return [
-    `new files are not encrypted: there is a master key, but ${METHOD} ${state}`,
-    ...unusable,
-  ];
+  return [`new files are not encrypted: ${METHOD} is "plaintext"`, ...unusable];
 }
 
 const usable = (key: Uint8Array | string | undefined): Uint8Array | undefined =>

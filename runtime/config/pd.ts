@@ -20,7 +20,7 @@ import { preAllocProblem } from "./keyspaces.ts";
 import { type PermissionSettings, permissionSettings } from "./permissions.ts";
 import { encryptionSettings } from "./encryption.ts";
 import type { EncryptionConfig } from "../../engine/storage/encryption/keys.ts";
-import { protectionWarnings } from "./warnings.ts";
+import { protectionProblem, protectionWarnings } from "./warnings.ts";
 import { PD_SETTINGS, type PdFile } from "./pd-schema.ts";
 import { defaultsOf, withFields } from "./setting.ts";
 import { LEASE_PERCENT } from "../../engine/raft/promise.ts";
@@ -105,6 +105,8 @@ export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<P
   if (typeof permissions === "string") return { ok: false, detail: permissions };
   const encryption = encryptionSettings(file);
   if (typeof encryption === "string") return { ok: false, detail: encryption };
+  const unprotected = protectionProblem(file, security.tls);
+  if (unprotected !== undefined) return { ok: false, detail: unprotected };
   const scheme = security.tls === undefined ? "http" : "https";
   const withScheme = (url: string): string => url.replace("http", scheme);
   const clientUrls =
@@ -160,7 +162,7 @@ export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<P
       tls: security.tls,
       permissions,
       encryption,
-      warnings: protectionWarnings(file, security.tls),
+      warnings: protectionWarnings(file),
       ...logSettings(flags, file),
       placement: {
         ...placement,

@@ -23,7 +23,7 @@ export { TIKV_SCHEMA } from "./tikv-schema.ts";
 export type { TikvFile } from "./tikv-schema.ts";
 import { encryptionSettings } from "./encryption.ts";
 import type { EncryptionConfig } from "../../engine/storage/encryption/keys.ts";
-import { protectionWarnings } from "./warnings.ts";
+import { protectionProblem, protectionWarnings } from "./warnings.ts";
 
 const DEFAULTS = defaultsOf(TIKV_SETTINGS);
 
@@ -86,6 +86,8 @@ export function tikvSettings(
   if (typeof permissions === "string") return { ok: false, detail: permissions };
   const encryption = encryptionSettings(file);
   if (typeof encryption === "string") return { ok: false, detail: encryption };
+  const unprotected = protectionProblem(file, security.tls);
+  if (unprotected !== undefined) return { ok: false, detail: unprotected };
   const other = security.tls === undefined ? "https://" : "http://";
   const pdEndpoints: string[] = [];
   for (const text of flags.pdEndpoints ?? file["pd.endpoints"] ?? DEFAULTS["pd.endpoints"]) {
@@ -119,7 +121,7 @@ export function tikvSettings(
       tls: security.tls,
       permissions,
       encryption,
-      warnings: protectionWarnings(file, security.tls),
+      warnings: protectionWarnings(file),
       ...logSettings(flags, file),
       file,
       store,

@@ -1,9 +1,10 @@
 /**
- * Security settings that have no effect. Released versions start with them, so they
- * are not refused: the node warns at its start and in `--config-check`.
+ * Security settings that have no effect. A file that asks for a protection and does not get it is
+ * refused. If the file itself turns the protection off, the node only warns.
  */
 import type { NodeTls } from "../network/tls.ts";
-import { encryptionWarnings } from "./encryption.ts";
+import { allProblems } from "./bounds.ts";
+import { encryptionWarnings, unusedKeyProblem } from "./encryption.ts";
 import type { FileOf } from "./setting.ts";
 import {
   type ALLOWED_NAME_SETTINGS,
@@ -18,23 +19,30 @@ type File = FileOf<
   typeof ENCRYPTION_SETTINGS & typeof PERMISSION_SETTINGS & typeof ALLOWED_NAME_SETTINGS
 >;
 
-export const protectionWarnings = (file: File, tls: NodeTls | undefined): readonly string[] => [
-  ...altNameWarnings(file, tls),
-  ...permissionWarnings(file),
-  ...encryptionWarnings(file),
-];
+export const protectionProblem = (file: File, tls: NodeTls | undefined): string | undefined =>
+  allProblems([
+    altNameProblem(file, tls),
+    file[MODE] === undefined
+      ? unusedPermissions(file, ', or "off" to run without them')
+      : undefined,
+    unusedKeyProblem(file),
+  ]);
 
-function altNameWarnings(file: File, tls: NodeTls | undefined): readonly string[] {
-  if (file[SAN] === undefined) return [];
-  if (tls === undefined) return [`every client is admitted: ${SAN} is set, but TLS is off`];
-  return file[SAN].every((name) => name === "")
-    ? [`${SAN} restricts no client: its names are empty`]
-    : [];
+export function protectionWarnings(file: File): readonly string[] {
+  const unused = file[MODE] === "off" ? unusedPermissions(file, "") : undefined;
+  return [...(unused === undefined ? [] : [unused]), ...encryptionWarnings(file)];
 }
 
-function permissionWarnings(file: File): readonly string[] {
-  if ((file[MODE] ?? "off") !== "off") return [];
+function altNameProblem(file: File, tls: NodeTls | undefined): string | undefined {
+  if (file[SAN] === undefined) return undefined;
+  if (tls === undefined) return `${SAN} requires TLS: set certificates, or remove it`;
+  return file[SAN].every((name) => name === "")
+    ? `${SAN} has only empty names: name the clients, or remove it to admit all`
+    : undefined;
+}
+
+function unusedPermissions(file: File, remedy: string): string | undefined {
   const unused = Object.keys(PERMISSION_SETTINGS).filter((key) => key !== MODE && key in file);
-  if (unused.length === 0) return [];
-  return [`permissions are off: ${MODE} must be "enforce" or "audit" for ${unused.join(", ")}`];
+  if (unused.length === 0) return undefined;
+  return `permissions are off: ${MODE} must be "enforce" or "audit" for ${unused.join(", ")}${remedy}`;
 }

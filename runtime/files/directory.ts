@@ -14,8 +14,9 @@ import {
   openSync,
   statSync,
 } from "node:fs";
-import { dirname, resolve } from "node:path";
-import { inheritOwner } from "./owner.ts";
+import { dirname } from "node:path";
+import { directoryMode } from "../file-modes.ts";
+import { inheritOwnerDown } from "../file-owner.ts";
 import { HAS_STABLE_DEVICE_IDS, SYNCS_DIRECTORIES } from "../system.ts";
 
 /** Plain data, so that it can be sent to a thread. Valid until its owner closes `fd`. */
@@ -94,12 +95,7 @@ export function syncEntries(directory: Directory): void {
 
 /** Makes the directory and those above it, durably. */
 export function makeDirectory(directory: string): void {
-  const first = mkdirSync(directory, { recursive: true });
+  const first = mkdirSync(directory, { recursive: true, mode: directoryMode(directory) });
   if (first === undefined) return;
-  const made = [resolve(directory)];
-  while (made[0]!.length > resolve(first).length) made.unshift(dirname(made[0]!));
-  for (const path of made) {
-    inheritOwner(path);
-    syncEntries(dirname(path));
-  }
+  for (const path of inheritOwnerDown(first, directory)) syncEntries(dirname(path));
 }

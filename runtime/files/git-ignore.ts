@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { isFileBrowserEntry } from "../system.ts";
 import { CLAIM_PREFIX } from "./claims.ts";
 import { leadsTo, pathOf, type PinnedDirectory } from "./directory.ts";
-import { inheritOwner } from "./owner.ts";
+import { inheritOwner } from "../file-owner.ts";
 import { PLACEHOLDER_FILE } from "./placeholder.ts";
 
 export const GIT_IGNORE = ".gitignore";

@@ -11,8 +11,8 @@ import { isMarkerFile } from "../../engine/storage/marker.ts";
 import { problemOf } from "../problem.ts";
 import { denialOf } from "./denials.ts";
 import { pathOf, type PinnedDirectory, syncEntries } from "./directory.ts";
-import { createMode } from "./operations.ts";
-import { inheritOwner } from "./owner.ts";
+import { createMode } from "../file-modes.ts";
+import { inheritOwner } from "../file-owner.ts";
 import { PLACEHOLDER_FILE } from "./placeholder.ts";
 import { isDeviceError, listFiles } from "./reader.ts";
 

@@ -9,7 +9,7 @@ import { closeSync, existsSync, openSync, renameSync, rmSync, symlinkSync } from
 import { connect, createServer, type Socket } from "node:net";
 import { join, resolve } from "node:path";
 import { HAS_UNIX_SOCKETS } from "../system.ts";
-import { inheritOwner } from "./owner.ts";
+import { inheritOwner } from "../file-owner.ts";
 
 const PROBE_TIMEOUT_MS = 60_000;
 const ENDED = ["ECONNREFUSED", "ENOENT", "ENOTSOCK"];

@@ -5,13 +5,14 @@
  */
 import { randomUUID } from "node:crypto";
 import { constants, fdatasync, fsync, ftruncate, open, rename, unlink, writev } from "node:fs";
-import { readdirSync, statSync, unlinkSync, writevSync } from "node:fs";
+import { readdirSync, unlinkSync, writevSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { unreachable } from "../../engine/base/assert.ts";
 import type { DiskFailure, DiskOperation, FileName } from "../../engine/storage/disk.ts";
 import { fileNumber } from "../../engine/storage/files.ts";
 import { denialOf } from "./denials.ts";
-import { inheritOwner } from "./owner.ts";
+import { createMode } from "../file-modes.ts";
+import { inheritOwner } from "../file-owner.ts";
 import { isOutOfDescriptors } from "./pool.ts";
 import type { FilePool, OpenFile } from "./pool.ts";
 import { type Directory, pathOf } from "./directory.ts";
@@ -186,16 +187,6 @@ export function finishRemovals(directory: Directory): void {
 
 /** Creates the file, or truncates it. */
 const CREATE_FLAGS = constants.O_RDWR | constants.O_CREAT | constants.O_TRUNC;
-
-/** The group of a directory that it may write may also write the files, if the umask allows. */
-export function createMode(path: string): number {
-  try {
-    return 0o644 | (statSync(dirname(path)).mode & 0o020);
-  } catch {
-    // The open reports it.
-    return 0o644;
-  }
-}
 
 function create(pool: FilePool, file: FileName, after: After, calls: FileCalls): void {
   pool.drop(file);

@@ -10,7 +10,8 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { every } from "../periodic.ts";
 import { isGone, pathOf, type PinnedDirectory, uncheckedPathOf } from "./directory.ts";
-import { inheritOwner } from "./owner.ts";
+import { createMode } from "../file-modes.ts";
+import { inheritOwner } from "../file-owner.ts";
 import { spaceAt } from "./space.ts";
 
 /** TiKV's name. Names with underscores are not listed as files of a store. */
@@ -109,7 +110,7 @@ async function sizeOf(path: string): Promise<number> {
 async function grow(path: string, bytes: number): Promise<void> {
   // Zeros would take no space on a file system that compresses.
   const chunk = await promisify(randomBytes)(CHUNK_BYTES);
-  const file = await open(path, "a");
+  const file = await open(path, "a", createMode(path));
   inheritOwner(path);
   try {
     for (let written = 0; written < bytes; written += CHUNK_BYTES) await file.write(chunk);

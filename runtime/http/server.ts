@@ -4,6 +4,7 @@ import { createServer } from "node:http";
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { pipeline } from "node:stream/promises";
+import { foreignSiteProblem } from "./foreign-sites.ts";
 import { createRouter } from "./router.ts";
 import type { Router } from "./router.ts";
 import { type Client, clientOf } from "../network/tls.ts";
@@ -94,9 +95,15 @@ export const text = (body: string, status = 200): Page => ({
   body,
 });
 
+export interface HttpOptions {
+  /** The host names that the server advertises. */
+  readonly ownNames?: readonly string[];
+  readonly requestTimeoutMs?: number;
+}
+
 export function createHttpServer(
   routes: Routes,
-  requestTimeoutMs: number = REQUEST_TIMEOUT_MS,
+  { ownNames, requestTimeoutMs = REQUEST_TIMEOUT_MS }: HttpOptions = {},
 ): HttpServer {
   const router = createRouter(routes);
   const connections = new Map<Socket, { answering: number; readonly timer: NodeJS.Timeout }>();
@@ -109,7 +116,9 @@ export function createHttpServer(
       connection.answering -= 1;
       connection.timer.refresh();
     });
-    await send(response, await answer(router, request, body).catch(errorPage));
+    const problem = foreignSiteProblem(request, ownNames);
+    if (problem !== undefined) return send(response, text(`${problem}\n`, 403));
+    return send(response, await answer(router, request, body).catch(errorPage));
   };
   const server = createServer((request, response) => {
     serve(request, response).catch(() => response.destroy());

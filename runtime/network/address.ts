@@ -29,3 +29,11 @@ export function formatAddress({ host, port }: Address): string {
 /** Tells wildcard addresses from reachable ones: `0.0.0.0` and `::` are only for listening. */
 export const isUnspecified = ({ host }: Address): boolean =>
   host === "0.0.0.0" || /^[0:]+$/.test(host);
+
+/** By its spelling, without a lookup: other names than `localhost` do not count. */
+export function isLoopback(host: string): boolean {
+  const url = `http://${formatAddress({ host, port: 1 })}`;
+  // A URL has one spelling for each IP address.
+  const { hostname } = URL.canParse(url) ? new URL(url) : { hostname: "" };
+  return /^(localhost|127(\.\d+){3}|\[::1\]|\[::ffff:7f\w\w:\w+\])$/.test(hostname);
+}

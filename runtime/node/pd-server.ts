@@ -198,7 +198,8 @@ class Member {
         }),
       call: ({ method, request }) => this.#host.requests.outcome(method, request),
     });
-    this.#http = createHttpServer(this.#guard.routes(routes));
+    const ownNames = settings.clientUrls.map((url) => new URL(url).hostname);
+    this.#http = createHttpServer(this.#guard.routes(routes), { ownNames });
     const own = new Map<string, Answer>([
       [MEMBER_PATH, () => this.#members.page()],
       [ADDRESSES_PATH, (_, query) => this.#locator.page(query.get("from"))],

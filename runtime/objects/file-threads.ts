@@ -137,8 +137,9 @@ export function fileThreads(): FileCalls {
 
   return {
     access: (path, mode) => call("access", path, mode),
+    lchown: (path, uid, gid) => call("lchown", path, uid, gid),
     mkdir: (path, options) => call("mkdir", path, options),
-    open: async (path, flags) => fileOf(await call("open", path, flags)),
+    open: async (path, flags, mode) => fileOf(await call("open", path, flags, mode)),
     readdir: (path) => call("readdir", path),
     rename: (from, to) => call("rename", from, to),
     stat: (path) => call("stat", path),

@@ -17,15 +17,17 @@ import {
   WRITTEN_BY_ANOTHER,
 } from "./storage.ts";
 import { SYNCS_DIRECTORIES } from "../system.ts";
+import { type DirectoryAccess, directoryModeIn, fileModeIn, needsGroupOf } from "../file-modes.ts";
 
 /** The calls of `node:fs/promises` that are used here. `file-threads.ts` has them too. */
 export interface FileCalls {
   access(path: string, mode: number): Promise<void>;
-  mkdir(path: string, options: { recursive: true }): Promise<string | undefined>;
-  open(path: string, flags: string | number): Promise<OpenFile>;
+  lchown(path: string, uid: number, gid: number): Promise<void>;
+  mkdir(path: string, options: { recursive: true; mode: number }): Promise<string | undefined>;
+  open(path: string, flags: string | number, mode?: number): Promise<OpenFile>;
   readdir(path: string): Promise<string[]>;
   rename(from: string, to: string): Promise<void>;
-  stat(path: string): Promise<{ readonly dev: number; readonly size: number }>;
+  stat(path: string): Promise<DirectoryAccess & { readonly dev: number; readonly size: number }>;
   unlink(path: string): Promise<void>;
 }
 
@@ -104,8 +106,10 @@ export class LocalStorage implements ObjectStorage {
       this.#durableFolder = folder;
       // A killed process may have left one.
       await unlessAbsent(files.unlink(temporary));
-      const file = await files.open(temporary, "wx");
+      const access = await files.stat(folder);
+      const file = await files.open(temporary, "wx", fileModeIn(access));
       try {
+        await joinGroup(temporary, access, files);
         let { bytesWritten: at } = await file.writev([...buffersOf(content)]);
         // After a short write, the next one tells the cause.
         const bytes = at < lengthOf(content) ? joined(content) : EMPTY_BYTES;
@@ -134,7 +138,7 @@ export class LocalStorage implements ObjectStorage {
  * are synced: whoever created it may not have done that yet, or may have been killed.
  */
 export async function createDirectory(path: string, files: FileCalls = promises): Promise<boolean> {
-  const first = await files.mkdir(path, { recursive: true });
+  const first = await makeMissing(path, files);
   if (!SYNCS_DIRECTORIES) return first !== undefined;
   const { dev } = await files.stat(path);
   for (let at = path; at !== dirname(at); at = dirname(at)) {
@@ -144,6 +148,24 @@ export async function createDirectory(path: string, files: FileCalls = promises)
     await syncDirectory(parent, files);
   }
   return first !== undefined;
+}
+
+/** Returns the first directory that it has made, if any. */
+async function makeMissing(path: string, files: FileCalls): Promise<string | undefined> {
+  const missing = [resolve(path)];
+  for (let at = dirname(missing[0]!); ; at = dirname(at)) {
+    if (at === dirname(at) || (await permits(files, at, constants.F_OK))) break;
+    missing.unshift(at);
+  }
+  const access = await files.stat(dirname(missing[0]!));
+  const first = await files.mkdir(path, { recursive: true, mode: directoryModeIn(access) });
+  if (first !== undefined) for (const made of missing) await joinGroup(made, access, files);
+  return first;
+}
+
+/** It fails for a user outside the group, and where the file system has no owners. */
+async function joinGroup(path: string, parent: DirectoryAccess, files: FileCalls): Promise<void> {
+  if (needsGroupOf(parent)) await files.lchown(path, -1, parent.gid).catch(() => undefined);
 }
 
 const permits = (files: FileCalls, path: string, mode: number): Promise<boolean> =>

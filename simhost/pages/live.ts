@@ -4,6 +4,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import type { Host } from "../../sim/frontends/cli.ts";
+import { foreignSiteProblem } from "../../runtime/http/foreign-sites.ts";
 import { problemOf } from "../../runtime/problem.ts";
 import { bundled, pageOf } from "./page.ts";
 
@@ -46,8 +47,11 @@ export const serveWeb: Host["serveWeb"] = (port, onReady) =>
       const isRead = request.method === "GET" || request.method === "HEAD";
       // Browsers ask for an icon by themselves; there is none.
       const isIcon = request.url === "/favicon.ico";
-      const status = !isRead ? 405 : isKnown ? 200 : isIcon ? 204 : 404;
-      const body = status === 200 ? page : Buffer.from(isIcon ? "" : `${status}\n`);
+      const problem = foreignSiteProblem(request);
+      const found = !isRead ? 405 : isKnown ? 200 : isIcon ? 204 : 404;
+      const status = problem === undefined ? found : 403;
+      const text = status === 204 ? "" : `${problem ?? status}\n`;
+      const body = status === 200 ? page : Buffer.from(text);
       response.writeHead(status, {
         "content-type": status === 200 ? "text/html; charset=utf-8" : "text/plain",
         "content-length": body.length,

@@ -76,7 +76,7 @@ test("embedded data moves to a keyspace and back, with its expiry and binary val
 test("ctl and grants take and show tuples", async () => {
   assert.match(await rutile(`ctl scan --reverse --limit 1 ${LINKS}`), '["links",1499]  v1499');
   assert.match(await rutile(`ctl scan --prefix links ${SHOP}`), `--prefix '["links"]'`);
-  assert.match(await rutile(`ctl get ["links",2] ${SHOP}`, 1), "needs --encoding tuple");
+  assert.match(await rutile(`ctl get ["links",2] ${SHOP}`, 2), "pass --encoding tuple");
   await rutile("ctl role add app");
   await rutile(`ctl role grant app write ${LINKS}`);
   assert.match(await rutile("ctl role list --encoding tuple"), /shop +\["links"\]/);

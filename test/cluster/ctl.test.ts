@@ -93,13 +93,15 @@ test("binary keys and values round-trip, and old versions can be read", async ()
   assert.equal(column(rest.versions, "value"), [value.toString("hex")]);
 });
 
-test("literal text keeps its backslashes, and the default encoding warns about JSON", async () => {
+test("literal text keeps its backslashes, and the default encoding refuses JSON with any", async () => {
   const value = String.raw`{"path":"C:\\temp","line":"\"a\"\n"}`;
   assert.match(await ctl(`put json ${value}`, 2), "--encoding literal");
   assert.not.match(await ctl(`put json ${value} --encoding literal`), "warning");
   assert.is(await ctl("get json --binary"), value);
   assert.is(await ctl("get json --encoding literal"), `${value}\n`);
-  assert.match(await ctl(String.raw`put json "C:\\temp"`), "warning: the value is JSON");
+  assert.match(await ctl(String.raw`put json "C:\\temp"`, 2), "the value is JSON");
+  assert.match(await ctl(`put ["links",1] a`, 2), "looks like a tuple");
+  await ctl(String.raw`put json "C:\\temp" --encoding escaped`);
   assert.is(await ctl("get json --binary"), String.raw`"C:\temp"`);
 });
 

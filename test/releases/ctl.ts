@@ -100,12 +100,25 @@ function outputOf(line: string, stdout: string): unknown {
   return Object.fromEntries(Object.keys(json).map((name) => [name, "(present)"]));
 }
 
+const MAY_ASK = /^(config set|rule (set|remove)|member remove|store (remove|label)) /;
+const consents = new WeakMap<Build, readonly string[]>();
+
+/** Releases up to 0.13.0 lack `--yes`, and act as if a script had passed it. */
+async function consentFor(build: Build): Promise<readonly string[]> {
+  if (!consents.has(build)) {
+    const { stdout } = await build.command(["ctl", "config", "set", "--help"]);
+    consents.set(build, stdout.includes("--yes") ? ["--yes"] : []);
+  }
+  return consents.get(build)!;
+}
+
 async function run(build: Build, line: string, one?: Case): Promise<number> {
   const { stores } = await build.cluster();
   const args = line.split(" ").map((word) => {
     if (word === "STORE") return stores[0]!.address;
     return word.startsWith("RULES-") ? join(build.directory, word) : word;
   });
+  if (MAY_ASK.test(line)) args.push(...(await consentFor(build)));
   const { status, stdout } = await build.command(["ctl", ...args]);
   one?.observed.push({ call: `ctl ${line}`, result: { status, output: outputOf(line, stdout) } });
   return status;

@@ -66,7 +66,7 @@ test("clients get a share of the descriptors, and neither they nor silent ones k
 });
 
 test("an HTTP request that is never completed gets 408", async () => {
-  const http = createHttpServer(new Map(), 50);
+  const http = createHttpServer(new Map(), { requestTimeoutMs: 50 });
   const listening = await listen(LOOPBACK, { http1: (socket) => http.accept(socket) });
   assert.ok(listening.ok);
   for (const start of [

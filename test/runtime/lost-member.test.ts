@@ -101,7 +101,7 @@ test("an empty member waits until the old one is removed, and then serves again"
     await nodes.get("pd3")?.stop();
     nodes.delete("pd3");
     rmSync(join(directory, "pd3"), { recursive: true });
-    await ctl.says("member remove pd3 --wait 1m", /^0 /);
+    await ctl.says("member remove pd3 --wait 1m --yes", /^0 /);
     ports.set("pd3", { client: await freePort(), peer: await freePort() });
     await start("pd3", [url("pd1", "client"), url("pd2", "client")]);
     await ctl.says("may-stop pd1 --wait 1m", /^0 /);

@@ -42,7 +42,7 @@ test("a store is stopped or removed only while the others can bear it", async ()
     await ctl.says(`store remove ${id} --lost`, /^4 .*still serves/);
     await cluster.stopNode(lost);
     await ctl.says(`may-stop ${first}`, new RegExp(`^1 no: .*store ${id} at .* not serve`, "s"));
-    await ctl.says("config set max-replicas 2", /^4 .*may have no quorum: store/);
+    await ctl.says("config set max-replicas 2 --yes", /^4 .*may have no quorum: store/);
     await ctl.says(`store remove ${id} --lost`, /^0 warning: start another store.*1 replica left/s);
     await cluster.add("fourth", Number(address.split(":")[1]));
     await ctl.says(`store remove ${id} --lost --wait 1m`, /^0 .*store \d+ removed\n$/s);
@@ -70,7 +70,8 @@ test("a store is stopped or removed only while the others can bear it", async ()
     for (const input of ["", "\n", "no\n"])
       await ctl.says("config set max-replicas 1", /^4 .*1 of their 3 voters.*not confirmed/, input);
     await ctl.says("config set max-replicas 2", /^0 .*2 of their 3 voters.*\[y\/N\] max/, "y\n");
-    await ctl.says("config set max-replicas 1", /^0 warning: .*1 of their 2 voters\nmax/);
+    await ctl.says("config set max-replicas 1", /^4 .*1 of their 2 voters; pass --yes/);
+    await ctl.says("config set max-replicas 1 --yes", /^0 warning: .*1 of their 2 voters\nmax/);
     assert.is(new TextDecoder().decode(await client.get("key")), "value");
   } finally {
     close();

@@ -1,4 +1,4 @@
-/** Settings that ask for a protection get it, or a warning. Key files name their faults. */
+/** Settings that ask for a protection get it, or are refused. Key files name their faults. */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -34,23 +34,31 @@ const ENCRYPTED = { ...MASTER_KEY, "security.encryption.data-encryption-method":
 function warningsOf(file: TikvFile & PdFile): string {
   const store = tikvSettings({}, file, 1);
   const member = pdSettings({}, file, { seed: 1, clusterIdSeed: 1n });
-  assert.ok(store.ok && member.ok);
+  if (!store.ok) {
+    assert.equal(member, store);
+    return `refused: ${store.detail}`;
+  }
+  assert.ok(member.ok);
   assert.equal(member.value.warnings, store.settings.warnings);
   return store.settings.warnings.join("\n");
 }
 
-test("a setting that protects nothing has a warning, and one that works has none", () => {
+test("a setting that protects nothing is refused, unless the file turns the protection off", () => {
   assert.is(warningsOf({}), "");
   assert.is(warningsOf(ENCRYPTED), "");
   assert.is(warningsOf({ "security.permissions.mode": "off" }), "");
   const cases: readonly (readonly [TikvFile & PdFile, RegExp])[] = [
-    [MASTER_KEY, /not encrypted.*method is not set/],
-    [{ ...ENCRYPTED, "security.encryption.data-encryption-method": "plaintext" }, /not encrypted/],
-    [{ "security.encryption.master-key.path": "a.key" }, /not encrypted.*needs type = "file"/s],
-    [{ "security.encryption.master-key.type": "kms" }, /not encrypted.*not supported/s],
-    [{ "security.permissions.admin-cn": ["root"] }, /permissions are off.*admin-cn/],
-    [{ "security.permissions.audit-log": "audit.log" }, /permissions are off.*audit-log/],
-    [{ "security.cert-allowed-san": ["a.example"] }, /every client is admitted/],
+    [MASTER_KEY, /^refused: .*not be encrypted: set/],
+    [{ ...ENCRYPTED, "security.encryption.data-encryption-method": "plaintext" }, /^new files/],
+    [{ "security.encryption.master-key.path": "a.key" }, /^refused: .*not be encrypted/],
+    [{ "security.encryption.master-key.type": "kms" }, /^refused: .*not be encrypted/],
+    [{ "security.permissions.admin-cn": ["root"] }, /^refused: permissions are off.*admin-cn/],
+    [{ "security.permissions.audit-log": "a.log" }, /^refused: permissions are off.*audit-log/],
+    [
+      { "security.permissions.mode": "off", "security.permissions.admin-cn": ["root"] },
+      /^permissions are off.*admin-cn/,
+    ],
+    [{ "security.cert-allowed-san": ["a.example"] }, /^refused: .*requires TLS/],
   ];
   for (const [file, expected] of cases) assert.match(warningsOf(file), expected);
 });
@@ -65,7 +73,7 @@ test("a previous master key whose file is gone is only a warning", () => {
 });
 
 test("the start prints the warnings, at any log level", () => {
-  const config = fileOf("pd.toml", 'security.permissions.admin-cn = ["root"]\n');
+  const config = fileOf("pd.toml", 'security.permissions = { mode = "off", admin-cn = ["root"] }');
   // The start ends at once, because the data directory is a file.
   const flags = ["--config", config, "--data-dir", config, "-L", "error"];
   const { stderr } = spawnSync(process.execPath, [CLI, "pd-server", ...flags]);

@@ -1,5 +1,4 @@
 /** Stores in one process, with simulated disks, a lossless network, and a scripted PD. */
-import type { Now } from "../../engine/base/time.ts";
 import { crc32 } from "../../engine/base/checksum.ts";
 import { receivedMessage, sentMessage } from "../../engine/region/transfer.ts";
 import { Ticket, type StoreId } from "../../engine/base/ids.ts";
@@ -162,12 +161,8 @@ export class Cluster {
     for (const node of this.nodes) this.start(node);
   }
 
-  /** When the stores have last noticed a suspension of their machines. */
-  resumedAtMs: number = -Infinity;
-
-  get now(): Now {
-    const { nowMs, resumedAtMs } = this;
-    return { monotonicMs: nowMs, wallMs: 1_700_000_000_000 + nowMs, resumedAtMs };
+  get now(): { monotonicMs: number; wallMs: number } {
+    return { monotonicMs: this.nowMs, wallMs: 1_700_000_000_000 + this.nowMs };
   }
 
   start(node: Node): void {

@@ -1,6 +1,7 @@
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
+import type { Now } from "../../engine/base/time.ts";
 import { RawGetRequest, RawPutRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { leaseValid } from "../../engine/raft/lease.ts";
 import { creditedRaft } from "../../engine/region/support.ts";
@@ -77,6 +78,14 @@ function wakeFollower({ cluster, followers }: Group, node: Node): void {
   cluster.settle();
 }
 
+/** From now on, the stores' clocks report a suspension that has just ended. */
+function resume(cluster: RunningCluster): void {
+  const resumedAtMs = cluster.nowMs;
+  const plain = (): Now => Reflect.get(RunningCluster.prototype, "now", cluster);
+  const now = (): Now => ({ ...plain(), resumedAtMs });
+  Object.defineProperty(cluster, "now", { get: now, configurable: true });
+}
+
 const isPoll = (message: StoreMessage): boolean =>
   message.type === "hibernate_request" && message.regions.length > 0;
 
@@ -101,7 +110,7 @@ test("after a suspension, a leader reads only once a quorum has answered it agai
   cluster.put(["a"], "1");
   cluster.run(5000);
   assert.is(get(cluster, leader), "1");
-  cluster.resumedAtMs = cluster.nowMs;
+  resume(cluster);
   const types = recordMessages(cluster);
   assert.is(get(cluster, leader), "1");
   assert.ok(types.includes("heartbeat_response"), "the old lease was used");
@@ -119,7 +128,7 @@ test("after a suspension, a leader reads only once a quorum has answered it agai
     return types.slice(0, types.indexOf("read_index_response")).includes("heartbeat_response");
   };
   assert.not(readAtFollower());
-  cluster.resumedAtMs = cluster.nowMs;
+  resume(cluster);
   assert.ok(readAtFollower(), "a follower's read was answered under the old lease");
 });
 

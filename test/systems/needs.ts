@@ -11,7 +11,14 @@ const LINUX = [
   "Bash 4 and GNU's tools",
 ] as const;
 /** Windows has symbolic links, but by default only for administrators. */
-const UNIX = ["a Unix shell", "symbolic links", "FIFOs", "signals", "Unix sockets"] as const;
+const UNIX = [
+  "a Unix shell",
+  "symbolic links",
+  "FIFOs",
+  "signals",
+  "Unix sockets",
+  "file modes",
+] as const;
 
 const ONLY_LINUX = "only Linux has";
 const ONLY_UNIX = "only Linux and macOS have";

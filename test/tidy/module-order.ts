@@ -32,6 +32,8 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "periodic.ts",
       "log-queue.ts",
       "nonblocking.ts",
+      "file-modes.ts",
+      "file-owner.ts",
       "log-file.ts",
       "log.ts",
       "driver.ts",

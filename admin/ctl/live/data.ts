@@ -152,10 +152,10 @@ export async function put(
     value === undefined
       ? await readValueFile(valueFile!)
       : parseBytes(value, encoding, "the value");
-  if (encoding !== "literal" && value?.includes("\\") === true && isJson(value)) {
-    note(
-      flags,
-      `warning: the value is JSON, but each \\\\ in it is stored as one backslash; ${encoding === "tuple" ? "--value-file" : "--encoding literal"} stores it as typed`,
+  const isMeant = encoding === "literal" || (encoding === "escaped" && flags.isEncodingNamed);
+  if (!isMeant && value?.includes("\\") === true && isJson(value)) {
+    usage(
+      `the value is JSON, but each \\\\ in it would be stored as one backslash: ${encoding === "tuple" ? "--value-file" : "--encoding literal"} stores it as typed, and --encoding escaped with one`,
     );
   }
   await write(key, bytes, flags);

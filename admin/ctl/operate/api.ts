@@ -12,6 +12,7 @@ import { type Session, type SessionFlags, withSession } from "../live/session.ts
 export interface OperateFlags extends SessionFlags {
   /** The time to wait, in milliseconds. */
   readonly wait?: number;
+  readonly yes?: true;
   readonly force?: true;
 }
 

@@ -1,11 +1,20 @@
-/** Asks the operator on a terminal before a change. */
+/** Gets the operator's consent before a change lowers redundancy. */
 import { createInterface } from "node:readline";
 import { printable } from "../../../runtime/printable.ts";
+import { CommandError, EXIT } from "../../cli/failure.ts";
 
-export const isInteractive = (): boolean => process.stderr.isTTY && process.stdin.isTTY;
+/** Asks on a terminal, and otherwise refuses `action`. Not for a command that has `--yes`. */
+export async function demandConsent(action: string, losses: string): Promise<void> {
+  const refuse = (cause: string): never => {
+    throw new CommandError(EXIT.refused, `cannot ${action}: ${cause}`);
+  };
+  if (!process.stderr.isTTY || !process.stdin.isTTY) refuse(`${losses}; pass --yes to confirm`);
+  if (!(await confirm(`warning: ${losses}. Do you want to ${action}?`)))
+    refuse("it was not confirmed");
+}
 
 /** The end of the input means no. */
-export async function confirm(question: string): Promise<boolean> {
+async function confirm(question: string): Promise<boolean> {
   process.stderr.write(`${printable(question)} [y/N] `);
   if (process.stdin.readableEnded) return false;
   const lines = createInterface({ input: process.stdin, terminal: false });

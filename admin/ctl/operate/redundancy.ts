@@ -17,7 +17,7 @@ import { note } from "../live/output.ts";
 import type { Session } from "../live/session.ts";
 import { fetchStores } from "../live/topology.ts";
 import { firstOf, guard, type OperateFlags, read } from "./api.ts";
-import { confirm, isInteractive } from "./confirmation.ts";
+import { demandConsent } from "./confirmation.ts";
 import { checkMembers, fetchMembers, memberLinks } from "./probe-members.ts";
 import { storeProbes } from "./probe-stores.ts";
 import { allRegions, allStores, fetchRules, fetchSettings } from "./survey.ts";
@@ -121,7 +121,7 @@ export interface Approval {
   readonly warnings?: readonly string[];
 }
 
-/** Refuses `action` unless the check approves. On a terminal, it asks before copies are dropped. */
+/** Refuses `action` unless the check approves. Dropping copies also needs consent. */
 export async function approve(
   session: Session,
   flags: OperateFlags,
@@ -131,10 +131,9 @@ export async function approve(
   const warnings: string[] = [];
   await guard(flags, action, async () => {
     let decision = await awaitDecision(session, flags, change);
-    const asks = decision.objections.length === 0 && decision.losses.length > 0 && isInteractive();
+    const asks = decision.objections.length === 0 && decision.losses.length > 0 && !flags.yes;
     if (asks) {
-      if (!(await confirm(`warning: ${decision.losses.join("; ")}. Do you want to ${action}?`)))
-        return ["it was not confirmed"];
+      await demandConsent(action, decision.losses.join("; "));
       // Nodes may have failed while the question was open.
       decision = await awaitDecision(session, flags, change);
     }

@@ -11,12 +11,13 @@ import { HttpError } from "../../../runtime/http/server.ts";
 import { parseValue } from "../../../runtime/pd-api/config.ts";
 import { isObject } from "../../../runtime/pd-api/input.ts";
 import { CommandError, EXIT } from "../../cli/failure.ts";
-import { note, print, table } from "../live/output.ts";
+import { print, table } from "../live/output.ts";
 import { type Session, withSession } from "../live/session.ts";
 import { change, notFound, type OperateFlags, read, report, segment, submit } from "./api.ts";
 import { type Approval, approve, warnOfLabels } from "./redundancy.ts";
 import { storePage } from "./stores.ts";
 import { allStores, fetchRules, fetchSettings } from "./survey.ts";
+import { demandConsent } from "./confirmation.ts";
 
 interface SafePoints {
   readonly gc_safe_point: number | string;
@@ -99,7 +100,9 @@ async function checkReplication(
   warnOfLabels(flags, changed["location-labels"] ?? [], stores);
   const after = { ...before, ...changed };
   if (after["enable-placement-rules"] && !before["enable-placement-rules"]) {
-    note(flags, "warning: rules cannot be checked while they are off: see rutile ctl rule list");
+    const risk =
+      "the stored rules may keep fewer replicas, and cannot be checked while they are off";
+    if (!flags.yes && !flags.force) await demandConsent(`set ${name}`, risk);
     return {};
   }
   const rules = await fetchRules(session, after);

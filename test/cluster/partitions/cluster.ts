@@ -61,7 +61,10 @@ export class TlsCluster {
     const args = isMember
       ? memberArgs(host, { client: `https://${host}:2379`, peer: peerUrl(host) }, files, FOUNDERS)
       : storeArgs(`${host}:20160`, ENDPOINTS, files, this.#additions.storeFlags?.(host));
-    this.processes.set(host, this.network.start(host, args, this.#additions.env?.(host)));
+    this.processes.set(
+      host,
+      this.network.start(host, args, { RUTILE_INSECURE: "1", ...this.#additions.env?.(host) }),
+    );
   }
 
   async split(keys: readonly string[]): Promise<void> {

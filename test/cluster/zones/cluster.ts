@@ -102,7 +102,8 @@ export class ZoneCluster {
       "advertise-addr": this.#advertised(zone, STORE_PORT),
       labels: `zone=${zone}`,
     });
-    this.processes.push(this.#network.start(zone, member), this.#network.start(zone, store));
+    for (const args of [member, store])
+      this.processes.push(this.#network.start(zone, [...args, "--insecure"]));
   }
 
   #advertised(zone: string, port: number): string {

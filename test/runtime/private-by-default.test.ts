@@ -1,0 +1,92 @@
+/** What other users and other machines can reach under the default settings. */
+import { spawnSync } from "node:child_process";
+import { chmodSync, chownSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import * as assert from "uvu/assert";
+import { openPortProblem } from "../../runtime/cli/open-ports.ts";
+import { open } from "../../runtime/embedded/index.ts";
+import { directoryModeIn, fileModeIn } from "../../runtime/file-modes.ts";
+import { LogFile } from "../../runtime/log-file.ts";
+import { afterRun, suite } from "../harness.ts";
+import { needsUnix } from "../systems/needs.ts";
+
+const test = suite("runtime: private by default");
+const CLI = fileURLToPath(new URL("../../runtime/cli.js", import.meta.url));
+const root = mkdtempSync(join(tmpdir(), "rutile-private-"));
+afterRun(() => rmSync(root, { recursive: true }));
+
+/** Makes a database, a backup and a log. Returns the distinct modes and groups of all entries. */
+async function accessOfEntries(mode: number, gid: number): Promise<string[]> {
+  needsUnix("file modes");
+  const parent = mkdtempSync(join(root, "parent-"));
+  chownSync(parent, -1, gid);
+  chmodSync(parent, mode);
+  const umask = process.umask(0o002);
+  try {
+    const database = await open(join(parent, "a/database"));
+    await database.client.put("key", "secret");
+    await database.backup(join(parent, "b/backup"));
+    await database.close();
+    new LogFile(join(parent, "c/node.log"), { maxBytes: 1, maxDays: 0, maxBackups: 0 }).close();
+  } finally {
+    process.umask(umask);
+  }
+  assert.is(statSync(parent).mode & 0o7777, mode);
+  const stats = readdirSync(parent, { recursive: true, encoding: "utf8" })
+    .filter((name) => !name.endsWith(".gitignore"))
+    .map((name) => statSync(join(parent, name)));
+  return [...new Set(stats.map((one) => `${(one.mode & 0o777).toString(8)} ${one.gid}`))].sort(
+    (a, b) => (a < b ? -1 : 1),
+  );
+}
+
+test("a database, a backup and a log belong to their owner alone", async () => {
+  const gid = process.getegid?.() ?? 0;
+  assert.equal(await accessOfEntries(0o755, gid), [`600 ${gid}`, `700 ${gid}`]);
+});
+
+test("in a directory that a group was given, they belong to that group too", async () => {
+  // Only root can give files to a group of which it is no member.
+  const gid = process.getuid?.() === 0 ? 4000 : (process.getegid?.() ?? 0);
+  assert.equal(await accessOfEntries(0o770, gid), [`660 ${gid}`, `770 ${gid}`]);
+});
+
+test("only a group that was singled out shares a directory", () => {
+  const own = process.getegid?.() ?? 0;
+  for (const [mode, gid, directory, file] of [
+    [0o1777, own + 1, 0o700, 0o600],
+    [0o755, own + 1, 0o700, 0o600],
+    [0o750, own + 1, 0o750, 0o640],
+    [0o2755, own, 0o750, 0o640],
+    [0o775, own, 0o770, 0o660],
+  ] as const)
+    assert.equal([directoryModeIn({ mode, gid }), fileModeIn({ mode, gid })], [directory, file]);
+});
+
+test("without TLS, only loopback is free, and only --insecure or RUTILE_INSECURE=1 opens more", () => {
+  const allows = (host: string, flags = {}, env = {}): boolean =>
+    openPortProblem([{ host, port: 1 }], undefined, flags, env) === undefined;
+  for (const host of ["127.0.0.1", "127.3.2.1", "localhost", "::1", "0:0:0:0:0:0:0:1"])
+    assert.ok(allows(host), host);
+  for (const host of ["0.0.0.0", "::", "10.0.0.1", "node1", "127.0.0.1.invalid"]) {
+    assert.not(allows(host) || allows(host, {}, { RUTILE_INSECURE: "0" }), host);
+    assert.ok(allows(host, { insecure: true }) && allows(host, {}, { RUTILE_INSECURE: "1" }));
+  }
+});
+
+test("a node that refuses an open port names both remedies, and has written nothing", () => {
+  const cwd = mkdtempSync(join(root, "node-"));
+  for (const line of [
+    "pd-server --peer-urls=http://0.0.0.0:1 --advertise-peer-urls=http://127.0.0.1:1",
+    "tikv-server --stores=2 --pd=127.0.0.1:1 --status-addr=0.0.0.0:1",
+  ]) {
+    const args = [CLI, ...line.split(" "), "--data-dir=data", "--log-file=log"];
+    const { status, stderr } = spawnSync(process.execPath, args, { cwd, timeout: 60_000 });
+    assert.match(String(stderr), /0\.0\.0\.0:1 without TLS.*Set up TLS.*RUTILE_INSECURE=1/);
+    assert.equal([status, readdirSync(cwd)], [2, []]);
+  }
+});
+
+test.run();
