@@ -71,7 +71,7 @@ import { lostPlacement, lostTimestamps, oldCopies, unsafeRecovery } from "./disa
 import { PROTOCOL_SCENARIOS } from "./protocol.ts";
 import { permissions } from "./permissions.ts";
 import { encryption } from "./encryption.ts";
-import { refusedJobs, requestPath, revokedStreams } from "./request-path.ts";
+import { defectiveClients, refusedJobs, requestPath, revokedStreams } from "./request-path.ts";
 import { arrivalOrder, overload } from "./overload.ts";
 import { outages } from "./outages.ts";
 import { PART_SCENARIOS } from "./parts.ts";
@@ -149,6 +149,7 @@ export const SCENARIOS: readonly Scenario[] = [
   lockContention,
   mixedModes,
   crashedWorkers,
+  defectiveClients,
   plugins,
   isolation,
   directCalls,
@@ -219,6 +220,7 @@ export const DEFAULT_BATCH: readonly Scenario[] = [
   damagedExports,
   loadSplits,
   crashedWorkers,
+  defectiveClients,
   lostTimestamps,
   directCalls,
   collections,

@@ -47,3 +47,13 @@ export const refusedJobs: Scenario = {
   },
   safetyMs: 7000,
 };
+
+export const defectiveClients: Scenario = {
+  ...requestPath,
+  name: "defective-clients",
+  summary: "stores protect clients that have the defects of those for Rust, Python and Java",
+  cluster: { stores: [3, 3, 4], members: [1], replicas: [3] },
+  workload: { ...NO_WORKLOAD, defectiveClients: 3, thinkMs: 60 },
+  network: "calm",
+  safetyMs: 5000,
+};

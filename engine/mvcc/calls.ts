@@ -274,7 +274,7 @@ export function evaluateWrite(
   chunk: Chunk,
   { bounds, maxTs, isAwaited }: EvaluationContext,
 ): Evaluation<TikvReply> {
-  const { method } = call;
+  const { method, traits } = call;
   switch (method) {
     case "KvPrewrite":
       return reply(prewrite(view, call.request, maxTs, chunk.keys), (response) => ({
@@ -284,11 +284,11 @@ export function evaluateWrite(
     case "KvCommit":
       return reply(commit(view, call.request, chunk.keys), (response) => ({ method, response }));
     case "KvBatchRollback":
-      return reply(batchRollback(view, call.request), (response) => ({ method, response }));
+      return reply(batchRollback(view, call.request, traits), (response) => ({ method, response }));
     case "KvCleanup":
-      return reply(cleanup(view, call.request), (response) => ({ method, response }));
+      return reply(cleanup(view, call.request, traits), (response) => ({ method, response }));
     case "KvPessimisticLock":
-      return reply(pessimisticLock(view, call.request, isAwaited), (response) => ({
+      return reply(pessimisticLock(view, call.request, isAwaited, traits), (response) => ({
         method,
         response,
       }));
@@ -299,9 +299,12 @@ export function evaluateWrite(
     case "KvTxnHeartBeat":
       return reply(heartbeat(view, call.request), (response) => ({ method, response }));
     case "KvCheckTxnStatus":
-      return reply(checkStatus(view, call.request), (response) => ({ method, response }));
+      return reply(checkStatus(view, call.request, traits), (response) => ({ method, response }));
     case "KvCheckSecondaryLocks":
-      return reply(checkSecondaries(view, call.request), (response) => ({ method, response }));
+      return reply(checkSecondaries(view, call.request, traits), (response) => ({
+        method,
+        response,
+      }));
     case "KvResolveLock": {
       const evaluation = resolveLock(view, call.request, chunk.keys);
       return reply(evaluation, (response) => ({ method, response }));

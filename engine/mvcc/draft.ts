@@ -1,6 +1,7 @@
 /** Collects the writes of one command, and the locks that it releases or holds in memory. */
 import type { Key } from "../base/bytes.ts";
 import type { Timestamp } from "../base/timestamp.ts";
+import type { Traits } from "../protocol/clients.ts";
 import type { LockInfo } from "../protocol/gen/kvrpcpb.ts";
 import type { KvOperation } from "../storage/types.ts";
 import type { MemoryLock, ReleasedLock } from "./evaluation.ts";
@@ -21,6 +22,8 @@ export class Draft {
   readonly released: ReleasedLock[] = [];
   readonly memoryLocks: MemoryLock[] = [];
   blockedBy: LockInfo | undefined;
+  /** See `Evaluation.protection`. */
+  protection: keyof Traits | undefined;
   /** For shared locks that have lost holders: those that remain, and the index of the operation. */
   private shrunk:
     Map<Key, { readonly remaining: readonly Lock[]; readonly at: number }> | undefined;

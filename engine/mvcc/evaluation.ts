@@ -5,6 +5,7 @@
 import { assert } from "../base/assert.ts";
 import type { Key } from "../base/bytes.ts";
 import type { Timestamp } from "../base/timestamp.ts";
+import type { Traits } from "../protocol/clients.ts";
 import type { KeyError, LockInfo } from "../protocol/gen/kvrpcpb.ts";
 import type { KvOperation } from "../storage/types.ts";
 import type { KvView } from "../storage/view.ts";
@@ -30,6 +31,8 @@ export interface Evaluation<Response> {
   readonly blockedBy: LockInfo | undefined;
   /** The damaged record that made the command fail. The response reports it too. */
   readonly damage: RecordDamage | undefined;
+  /** The trait of the client that has made the result differ from that for other clients. */
+  readonly protection?: keyof Traits;
 }
 
 export interface ReleasedLock {
@@ -72,14 +75,21 @@ export function evaluate<Response>(
   if (reader.damage !== undefined) {
     return refusedEvaluation(refuse, { type: "damaged", damage: reader.damage });
   }
-  if (!outcome.ok) return refusedEvaluation(refuse, outcome.refusal);
+  const evaluation = outcome.ok
+    ? drafted(draft, outcome.value)
+    : refusedEvaluation(refuse, outcome.refusal);
+  const { protection } = draft;
+  return protection === undefined ? evaluation : { ...evaluation, protection };
+}
+
+function drafted<Response>(draft: Draft, response: Response): Evaluation<Response> {
   assert(
     draft.blockedBy === undefined || draft.operations.length === 0,
     "a blocked command writes nothing",
   );
   return {
     operations: draft.operations,
-    response: outcome.value,
+    response,
     released: draft.released,
     memoryLocks: draft.memoryLocks,
     blockedBy: draft.blockedBy,

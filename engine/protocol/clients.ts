@@ -23,8 +23,6 @@ export interface Traits {
   readonly locksAtNewTimestamp: boolean;
   /** It takes the removal of an expired pessimistic lock for the rollback of its transaction. */
   readonly takesExpiryForRollback: boolean;
-  /** It requests one-phase commit in each part of a prewrite that has several. */
-  readonly splitsOnePhaseCommit: boolean;
   /** It commits an asynchronous commit of another client, even if a key was never prewritten. */
   readonly commitsMissingSecondaries: boolean;
   /** It rolls back the key that an expired lock names, although that may not decide the outcome. */
@@ -76,7 +74,6 @@ export const NO_TRAITS: Traits = {
   keepsUnconnectedRoute: false,
   locksAtNewTimestamp: false,
   takesExpiryForRollback: false,
-  splitsOnePhaseCommit: false,
   commitsMissingSecondaries: false,
   cleansUpUnchecked: false,
   rollsBackUnchecked: false,
@@ -95,7 +92,6 @@ const RUST: Traits = {
   keepsUnconnectedRoute: true,
   locksAtNewTimestamp: true,
   takesExpiryForRollback: true,
-  splitsOnePhaseCommit: true,
   commitsMissingSecondaries: true,
   rollsBackUnchecked: true,
   scansDownFromEmptyKey: true,

@@ -1,6 +1,8 @@
 /** Queries on a store's state, for the status page, checkers and tests. */
+import type { Key } from "../base/bytes.ts";
 import * as idMap from "../base/id-map.ts";
 import type { RegionId, StoreId } from "../base/ids.ts";
+import * as tree from "../base/tree.ts";
 import { members } from "../raft/configuration.ts";
 import { configuration, isLeader } from "../raft/query.ts";
 import { type Damaged, type Replica, regionId } from "../region/replica.ts";
@@ -21,6 +23,12 @@ import { isInitialized } from "../region/descriptor.ts";
 /** All replicas, in ascending order of region. */
 export const replicas = (state: StoreState): readonly Replica[] =>
   idMap.values(state.replicas.byId);
+
+/** The replica with the greatest start key below `key`. It may end below `key`. */
+export function replicaBefore({ replicas: all }: StoreState, key: Key): Replica | undefined {
+  const cursor = tree.seekBefore(all.byStart, key);
+  return cursor.valid ? idMap.get(all.byId, cursor.value) : undefined;
+}
 
 /** The applied data of all regions. Corrupt blocks read as empty. */
 export const view = (state: StoreState, tables: TableReader): KvView =>

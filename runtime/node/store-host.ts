@@ -12,6 +12,7 @@ import type { GetResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { PdCall, StoreStreamCall, TikvCall } from "../../engine/protocol/services.ts";
 import { Admission } from "../../engine/service/admission/admission.ts";
 import type { RpcCall } from "../../engine/service/rpc.ts";
+import { ScanGuard } from "../../engine/service/scans/guard.ts";
 import type { FileName } from "../../engine/storage/disk.ts";
 import { allTables } from "../../engine/storage/lsm/version.ts";
 import { tableFile } from "../../engine/storage/table/file.ts";
@@ -179,6 +180,12 @@ export class StoreHost {
         options.cancelled?.(ticket);
         this.driver.push({ type: "cancelled", ticket });
       },
+    });
+    this.requests.scans = new ScanGuard({
+      state: () => this.driver.state,
+      server: this.requests,
+      timers: TIMERS,
+      log: (effect) => logEffect(logger, effect),
     });
   }
 

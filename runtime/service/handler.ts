@@ -4,6 +4,7 @@
  * A stream ends when the client has half-closed it and all requests are answered.
  */
 import type { Ticket } from "../../engine/base/ids.ts";
+import type { TikvCall } from "../../engine/protocol/services.ts";
 import type { Waiter } from "../../engine/service/ports.ts";
 import { STOPPING } from "../../engine/service/rpc.ts";
 import type { Handler, ServerCall } from "../grpc/server-call.ts";
@@ -116,7 +117,16 @@ export function createServiceHandler(requests: Requests, nameOf: NameOf = method
       } else {
         const waiter = new UnaryWaiter(call);
         call.context = waiter;
-        queueOf(call, requests).admit(name, message, waiter);
+        const queue = queueOf(call, requests);
+        if (call.traits === undefined || requests.scans === undefined)
+          queue.admit(name, message, waiter);
+        else
+          requests.scans.admit(
+            queue,
+            { method: name, request: message } as TikvCall,
+            waiter,
+            call.traits,
+          );
       }
     },
     halfClosed(call) {

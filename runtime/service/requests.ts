@@ -8,6 +8,7 @@ import { Ending } from "../../engine/client/calls/signals.ts";
 import { INTERNAL } from "../../engine/protocol/status.ts";
 import type { Admission } from "../../engine/service/admission/admission.ts";
 import type { Server, Waiter } from "../../engine/service/ports.ts";
+import type { ScanGuard } from "../../engine/service/scans/guard.ts";
 import { RecentMap } from "../recent-map.ts";
 
 /**
@@ -31,6 +32,8 @@ export class Requests implements Server {
   intercept: ((method: string, request: unknown, waiter: Waiter) => Waiter) | undefined;
   /** May do work before a request is submitted, and then replace or answer it. */
   prepare: ((method: string, request: unknown) => Preparation | undefined) | undefined;
+  /** Only a store has it. */
+  scans: ScanGuard | undefined;
   readonly admission: Admission | undefined;
   readonly #asker: Asker;
   readonly #waiting = new RecentMap<Waiter>(4096);

@@ -103,6 +103,7 @@ export const COVERAGE_POINTS = {
   "operator begun": "the placement driver orders a region to change",
   "writes grouped": "a step releases writes that group commit has held",
   "batched command": "a store answers a command of a batch stream",
+  "scan protected": "a store allows for the trait of a client that scans",
   "command sent again": "a client sends a command alone after its batch has failed",
   "connect refused": "a client cannot connect to a server that runs",
   "connect to a dead server": "a client's call is unsent, because its server is down",

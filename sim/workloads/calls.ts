@@ -21,7 +21,7 @@ import { audited } from "../cluster/holders.ts";
 
 type Method = TikvCall["method"];
 type CallOf<M extends Method> = Extract<TikvCall, { readonly method: M }>;
-type Fields<M extends Method> = Partial<CallOf<M>["request"]>;
+export type Fields<M extends Method> = Partial<CallOf<M>["request"]>;
 
 export type Caller = Pick<ClientContext, "world" | "name">;
 

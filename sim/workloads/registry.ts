@@ -51,3 +51,4 @@ export { CRASHED_WORKERS as W45 } from "./crashed-workers.ts";
 export { ORDERED_WRITES as W46 } from "./ordered-writes.ts";
 export { RUST_LOOKUPS as W47 } from "./rust-lookups.ts";
 export { COLLECTIONS as W48 } from "./collections/workload.ts";
+export { DEFECTIVE_CLIENTS as W49 } from "./defective-clients/workload.ts";

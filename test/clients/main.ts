@@ -29,8 +29,6 @@ const isWanted = (name: string): boolean =>
   wanted.length === 0 || wanted.some((part) => name.includes(part));
 /** Where regions begin for the rules, which look at both sides of "m", and for the bank. */
 const BOUNDS = ["bank/1", "bank/2", "bank/3", "rust/m"].map(Key);
-/** Rust's client does not end a raw scan in the last region, but begins again from the first. */
-const RAW_BOUNDS = ["rust0"].map(Key);
 
 for (const found of await findClients(isWanted)) {
   if ("missing" in found) {
@@ -61,7 +59,6 @@ async function runChangeFeed(name: string): Promise<void> {
 async function runRaw(client: RealClient): Promise<void> {
   const begun = performance.now();
   await withCluster({ pds: 1, stores: 3 }, async (cluster, directory) => {
-    if (client.transactions === "split") await splitAt(cluster, RAW_BOUNDS, true);
     await runRules(client, "operations", cluster);
     await killLeader(client, cluster, join(directory, "outcomes"));
   });
@@ -69,9 +66,8 @@ async function runRaw(client: RealClient): Promise<void> {
 }
 
 async function runTransactional(client: RealClient): Promise<void> {
-  const { storeConfig } = client;
   const begun = performance.now();
-  await withCluster({ pds: 1, stores: 3, storeConfig }, async (cluster, directory) => {
+  await withCluster({ pds: 1, stores: 3 }, async (cluster, directory) => {
     if (client.needsStableLeaders === true) await pauseSchedulers(cluster, 3600);
     if (client.transactions === "split") await splitAt(cluster, BOUNDS, false);
     await runRules(client, "transactions", cluster);

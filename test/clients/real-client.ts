@@ -31,8 +31,6 @@ export interface RealClient {
   readonly bank: boolean;
   /** Whether it has the flag `--keyspace` and the subcommands `keyspaces` and `permissions`. */
   readonly keyspaces?: boolean;
-  /** What stores are to be configured with for its transactions, as TOML. */
-  readonly storeConfig: string;
   /** The writes that its subcommand `raw-calls` has. */
   readonly rawModes: readonly string[];
   /** The ways in which its subcommand `transaction-calls` can commit. */
@@ -42,16 +40,6 @@ export interface RealClient {
 const RAW_MODES = ["put", "batch-put", "swap"];
 const LOCKING = ["optimistic", "pessimistic"];
 const COMMIT_MODES = LOCKING.flatMap((one) => [one, `${one}-async`, `${one}-one-phase`]);
-
-/**
- * Rust's client locks a key again when it writes what it has locked and read. Where the first lock
- * was lost with a leader, the second one hides what others wrote meanwhile: so none may be lost.
- */
-const LOCKS_KEPT = `
-[pessimistic-txn]
-in-memory = false
-pipelined = false
-`;
 
 /**
  * The tests wait for servers, not for the clients: compiling them well would cost more. `.ci/run`
@@ -97,7 +85,6 @@ export async function goClient(name: string, modfile: string): Promise<Found> {
       language: "Go",
       rawModes: RAW_MODES,
       commitModes: COMMIT_MODES,
-      storeConfig: "",
     },
   };
 }
@@ -132,7 +119,6 @@ async function rustClient(name: string): Promise<Found> {
       transactions: "split",
       needsStableLeaders: true,
       bank: true,
-      storeConfig: LOCKS_KEPT,
       language: "Rust",
       rawModes: RAW_MODES,
       commitModes: COMMIT_MODES,
@@ -153,7 +139,6 @@ async function pythonClient(name: string): Promise<Found> {
       args,
       transactions: "none",
       bank: false,
-      storeConfig: "",
       language: "Python",
       rawModes: ["put", "batch-put"],
       commitModes: LOCKING,
@@ -173,7 +158,6 @@ async function javaClient(name: string): Promise<Found> {
       args,
       transactions: "splitting",
       bank: false,
-      storeConfig: "",
       language: "Java",
       rawModes: RAW_MODES,
       commitModes: ["optimistic"],

@@ -51,6 +51,7 @@ const MECHANISMS: readonly (readonly [string, number, (run: Built) => boolean])[
   ["dead clients' locks", 1, ({ scenario }) => scenario.workload.crashedWorkers !== undefined],
   ["collections", 2, ({ scenario }) => scenario.workload.collections !== undefined],
   ["lost timestamps", 1, ({ scenario }) => scenario.disaster === "lost-timestamps"],
+  ["protected clients", 1, ({ scenario }) => scenario.workload.defectiveClients !== undefined],
 ];
 
 test("the first runs of a timed batch often have each mechanism", async () => {

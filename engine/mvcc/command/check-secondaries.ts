@@ -5,10 +5,11 @@
  */
 import type { Key } from "../../base/bytes.ts";
 import { Timestamp } from "../../base/timestamp.ts";
+import { NO_TRAITS, type Traits } from "../../protocol/clients.ts";
 import {
   type CheckSecondaryLocksRequest,
   CheckSecondaryLocksResponse,
-  type LockInfo,
+  LockInfo,
 } from "../../protocol/gen/kvrpcpb.ts";
 import type { KvView } from "../../storage/view.ts";
 import { type Evaluation, type Work, evaluate } from "../evaluation.ts";
@@ -31,6 +32,7 @@ export const keysOfCheckSecondaries = (request: CheckSecondaryLocksRequest): rea
 export const checkSecondaries = (
   view: KvView,
   request: CheckSecondaryLocksRequest,
+  traits: Traits = NO_TRAITS,
 ): Evaluation<CheckSecondaryLocksResponse> =>
   evaluate(view, REFUSE.KvCheckSecondaryLocks, (work) => {
     const { startVersion, keys } = request;
@@ -42,12 +44,27 @@ export const checkSecondaries = (
       if (status.type === "committed") {
         return done(CheckSecondaryLocksResponse.make({ commitTs: status.commitTs }));
       }
-      // One rolled-back key decides. A response without locks or commit ts means "rolled back".
-      if (status.type === "rolled_back") return done(CheckSecondaryLocksResponse.make());
+      // One rolled-back key decides.
+      if (status.type === "rolled_back") return done(rolledBack(work, key, startVersion, traits));
       locks.push(status.info);
     }
     return done(CheckSecondaryLocksResponse.make({ locks }));
   });
+
+/**
+ * A response without locks or commit ts means "rolled back". A client that overlooks it is shown a
+ * lock of a two-phase commit instead, which makes it roll the primary key back.
+ */
+function rolledBack(
+  { draft }: Work,
+  key: Key,
+  lockVersion: bigint,
+  traits: Traits,
+): CheckSecondaryLocksResponse {
+  if (!traits.commitsMissingSecondaries) return CheckSecondaryLocksResponse.make();
+  draft.protection = "commitsMissingSecondaries";
+  return CheckSecondaryLocksResponse.make({ locks: [LockInfo.make({ key, lockVersion })] });
+}
 
 function statusOf(work: Work, user: Key, startTs: Timestamp): SecondaryStatus {
   const { reader } = work;

@@ -10,7 +10,9 @@ import {
   ZERO_TIMESTAMP,
   maxTimestamp,
   nextTimestamp,
+  physicalOf,
 } from "../../base/timestamp.ts";
+import { NO_TRAITS, type Traits } from "../../protocol/clients.ts";
 import {
   Action,
   type CheckTxnStatusRequest,
@@ -40,6 +42,9 @@ type Status =
   /** `pushed`: the transaction cannot commit at or below the caller's start ts. */
   | { readonly type: "uncommitted"; readonly lock: Lock; readonly pushed: boolean };
 
+/** The longest that the Rust client lets a lock live without a heartbeat. */
+const MISSING_PRIMARY_MS = 20_000;
+
 export const keysOfCheckStatus = (request: CheckTxnStatusRequest): readonly Key[] => [
   encodeKey(request.primaryKey),
 ];
@@ -47,6 +52,7 @@ export const keysOfCheckStatus = (request: CheckTxnStatusRequest): readonly Key[
 export const checkStatus = (
   view: KvView,
   request: CheckTxnStatusRequest,
+  traits: Traits = NO_TRAITS,
 ): Evaluation<CheckTxnStatusResponse> =>
   evaluate(view, REFUSE.KvCheckTxnStatus, (work) => {
     const bad = checkTimestamps({ lock_ts: request.lockTs });
@@ -54,36 +60,77 @@ export const checkStatus = (
     const lock = work.reader.lockFor(encodeKey(request.primaryKey), request.lockTs);
     const status =
       lock !== undefined && lock.startTs === request.lockTs
-        ? ofLock(work, request, lock)
-        : ofMissing(work, request, lock);
-    return status.ok ? done(responseOf(status.value)) : status;
+        ? ofLock(work, request, lock, traits)
+        : ofMissing(work, request, lock, traits);
+    if (!status.ok) return status;
+    const response = responseOf(status.value);
+    return done(traits.commitsMissingSecondaries ? forCleanup(work, request, response) : response);
   });
 
 /** The status of a transaction without a lock on the key. `other` is another transaction's lock. */
-const ofMissing = (
+function ofMissing(
   work: Work,
   request: CheckTxnStatusRequest,
   other: Lock | undefined,
-): Outcome<MissingLockStatus> => {
-  const { primaryKey, lockTs, rollbackIfNotExist, resolvingPessimisticLock } = request;
-  const action = !rollbackIfNotExist
+  traits: Traits,
+): Outcome<MissingLockStatus> {
+  const { primaryKey, lockTs, currentTs, rollbackIfNotExist, resolvingPessimisticLock } = request;
+  const asked = !rollbackIfNotExist
     ? "error"
     : resolvingPessimisticLock
       ? "nothing"
       : "protected_rollback";
-  return checkMissingLock(work, primaryKey, Timestamp(lockTs), other, action);
-};
+  const isOld =
+    physicalOf(Timestamp(currentTs)) - physicalOf(Timestamp(lockTs)) > MISSING_PRIMARY_MS;
+  // A pessimistic lock may name a former primary key, whose rollback would decide nothing.
+  const isStalled = asked === "error" && isOld && !resolvingPessimisticLock;
+  const protection =
+    traits.stallsAtMissingPrimary && isStalled
+      ? "stallsAtMissingPrimary"
+      : asked === "nothing" && traits.takesExpiryForRollback
+        ? "takesExpiryForRollback"
+        : undefined;
+  const action = protection === undefined ? asked : "protected_rollback";
+  const status = checkMissingLock(work, primaryKey, Timestamp(lockTs), other, action);
+  if (status.ok && status.value.type === "lock_not_exist") work.draft.protection = protection;
+  return status;
+}
 
-function ofLock(work: Work, request: CheckTxnStatusRequest, lock: Lock): Outcome<Status> {
+/**
+ * Rust's `cleanup_locks` decides an asynchronous commit by the listed keys alone: it rolls back a
+ * transaction that has only a primary key, and may commit below that key's `min_commit_ts`. So the
+ * list includes the primary key. The action keeps the client from caching the status, which it must
+ * ask for again if a key is missing (`check-secondaries.ts`).
+ */
+function forCleanup(
+  { draft }: Work,
+  { callerStartTs, currentTs, primaryKey }: CheckTxnStatusRequest,
+  response: CheckTxnStatusResponse,
+): CheckTxnStatusResponse {
+  const { lockInfo } = response;
+  if (lockInfo?.useAsyncCommit !== true || callerStartTs !== 0n || currentTs !== MAX_TIMESTAMP)
+    return response;
+  draft.protection = "commitsMissingSecondaries";
+  const secondaries = [...lockInfo.secondaries, primaryKey];
+  return { ...response, action: Action.MinCommitTSPushed, lockInfo: { ...lockInfo, secondaries } };
+}
+
+function ofLock(
+  work: Work,
+  request: CheckTxnStatusRequest,
+  lock: Lock,
+  traits: Traits,
+): Outcome<Status> {
   const { primaryKey, resolvingPessimisticLock } = request;
   const isPessimistic = lock.type === "pessimistic";
-  if (request.verifyIsPrimary && lock.primary !== primaryKey) {
+  const verifies = request.verifyIsPrimary || (traits.cleansUpUnchecked && !isPessimistic);
+  if (verifies && lock.primary !== primaryKey) {
     if (!isPessimistic || resolvingPessimisticLock) {
       return refused({ type: "primary_mismatch", info: lockInfoOf(lock, primaryKey) });
     }
     // A prewritten lock names this key as its primary, but this pessimistic lock names another. It
     // is left over from before the transaction changed its primary, and counts as missing.
-    const verdict = ofMissing(work, request, undefined);
+    const verdict = ofMissing(work, request, undefined, traits);
     if (verdict.ok) dropPessimisticLock(work, primaryKey, lock);
     return verdict;
   }
@@ -92,13 +139,18 @@ function ofLock(work: Work, request: CheckTxnStatusRequest, lock: Lock): Outcome
     return done({ type: "uncommitted", lock, pushed: false });
   }
   const over = isPessimistic
-    ? ofPessimistic(work, request, lock)
+    ? ofPessimistic(work, request, lock, traits)
     : ofPrewritten(work, request, lock);
   return done(over ?? push(work, request, lock));
 }
 
 /** The status if the pessimistic primary lock is stale or expired; undefined if it is live. */
-function ofPessimistic(work: Work, request: CheckTxnStatusRequest, lock: Lock): Status | undefined {
+function ofPessimistic(
+  work: Work,
+  request: CheckTxnStatusRequest,
+  lock: Lock,
+  traits: Traits,
+): Status | undefined {
   const { primaryKey } = request;
   if (lock.lockedWithConflict) {
     // A lock with conflict ignores newer versions, so it may postdate its transaction's end.
@@ -109,7 +161,9 @@ function ofPessimistic(work: Work, request: CheckTxnStatusRequest, lock: Lock): 
     }
   }
   if (!isExpired(lock, Timestamp(request.currentTs))) return undefined;
-  if (request.resolvingPessimisticLock) {
+  if (request.resolvingPessimisticLock && traits.takesExpiryForRollback) {
+    work.draft.protection = "takesExpiryForRollback";
+  } else if (request.resolvingPessimisticLock) {
     // Write no rollback record: the transaction may continue with another primary key.
     dropPessimisticLock(work, primaryKey, lock);
     return { type: "pessimistic_rolled_back" };

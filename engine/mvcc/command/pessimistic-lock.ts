@@ -7,6 +7,7 @@
  */
 import type { Key } from "../../base/bytes.ts";
 import { Timestamp } from "../../base/timestamp.ts";
+import { NO_TRAITS, type Traits } from "../../protocol/clients.ts";
 import {
   Assertion,
   Op,
@@ -44,17 +45,19 @@ export const pessimisticLock = (
   view: KvView,
   request: PessimisticLockRequest,
   isAwaited?: Locking["isAwaited"],
+  traits: Traits = NO_TRAITS,
 ): Evaluation<PessimisticLockResponse> =>
-  evaluate(view, REFUSE.KvPessimisticLock, (work) => lockAll(work, request, isAwaited));
+  evaluate(view, REFUSE.KvPessimisticLock, (work) => lockAll(work, request, isAwaited, traits));
 
 function lockAll(
   work: Work,
   request: PessimisticLockRequest,
   isAwaited: Locking["isAwaited"],
+  traits: Traits,
 ): Outcome<PessimisticLockResponse> {
   const bad = check(request);
   if (bad !== undefined) return refused(bad);
-  const txn = lockingOf(request, isAwaited);
+  const txn = lockingOf(request, isAwaited, traits);
   const results: KeyLocked[] = [];
   for (const { key, assertion } of request.mutations) {
     const outcome = lockKey(work, txn, key, assertion === Assertion.NotExist);
@@ -96,7 +99,11 @@ function check(request: PessimisticLockRequest): Refusal | undefined {
 const isForced = (request: PessimisticLockRequest): boolean =>
   request.wakeUpMode === PessimisticLockWakeUpMode.WakeUpModeForceLock;
 
-const lockingOf = (request: PessimisticLockRequest, isAwaited: Locking["isAwaited"]): Locking => ({
+const lockingOf = (
+  request: PessimisticLockRequest,
+  isAwaited: Locking["isAwaited"],
+  traits: Traits,
+): Locking => ({
   startTs: Timestamp(request.startVersion),
   primary: request.primaryLock,
   ttlMs: request.lockTtl,
@@ -107,6 +114,7 @@ const lockingOf = (request: PessimisticLockRequest, isAwaited: Locking["isAwaite
   onlyIfExists: request.lockOnlyIfExists,
   allowsConflict: isForced(request),
   isShared: locksShared(request),
+  mayHaveRead: traits.locksAtNewTimestamp && !request.returnValues && !isForced(request),
   isAwaited,
 });
 

@@ -4,6 +4,7 @@
  */
 import type { Key } from "../../base/bytes.ts";
 import { Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
+import { NO_TRAITS, type Traits } from "../../protocol/clients.ts";
 import {
   type BatchRollbackRequest,
   BatchRollbackResponse,
@@ -11,12 +12,15 @@ import {
   CleanupResponse,
 } from "../../protocol/gen/kvrpcpb.ts";
 import type { KvView } from "../../storage/view.ts";
-import { type Evaluation, evaluate } from "../evaluation.ts";
+import { type Evaluation, type Work, evaluate } from "../evaluation.ts";
 import { rollbackKey } from "../key/rollback.ts";
 import { encodeKey } from "../keys.ts";
 import { done, refused } from "../outcome.ts";
 import { checkTimestamps } from "./request.ts";
 import { REFUSE } from "./refuse.ts";
+
+const UNDECIDED =
+  "this client cannot resolve a lock whose transaction may have committed: read the key with a client for Go or with rutile/client, or wait for garbage collection";
 
 export const keysOfRollback = (request: BatchRollbackRequest): readonly Key[] =>
   request.keys.map(encodeKey);
@@ -29,18 +33,41 @@ export const keysOfRollback = (request: BatchRollbackRequest): readonly Key[] =>
 export const batchRollback = (
   view: KvView,
   request: BatchRollbackRequest,
+  traits: Traits = NO_TRAITS,
 ): Evaluation<BatchRollbackResponse> =>
   evaluate(view, REFUSE.KvBatchRollback, (work) => {
     const { startVersion, keys } = request;
     const bad = checkTimestamps({ start_version: startVersion });
     if (bad !== undefined) return refused(bad);
     const startTs = Timestamp(startVersion);
+    const named = traits.rollsBackUnchecked ? new Set(keys) : undefined;
     for (const key of keys) {
-      const outcome = rollbackKey(work, key, startTs, ZERO_TIMESTAMP, false);
+      if (named !== undefined && expireSecondary(work, key, startTs, named)) continue;
+      // The locks that `expireSecondary` leaves depend on the record of their primary key.
+      const outcome = rollbackKey(work, key, startTs, ZERO_TIMESTAMP, named !== undefined);
       if (!outcome.ok) return outcome;
     }
     return done(BatchRollbackResponse.make());
   });
+
+/**
+ * If the primary key is not among `named`, the transaction may have committed. The lock then only
+ * expires, so that the next client resolves it at once by its primary key. Returns whether it did.
+ */
+function expireSecondary(
+  { reader, draft }: Work,
+  user: Key,
+  startTs: Timestamp,
+  named: ReadonlySet<Key>,
+): boolean {
+  const key = encodeKey(user);
+  const lock = reader.lockFor(key, startTs);
+  if (lock?.startTs !== startTs || lock.type === "pessimistic" || named.has(lock.primary))
+    return false;
+  draft.putLock(key, { ...lock, ttlMs: 0 });
+  draft.protection = "rollsBackUnchecked";
+  return true;
+}
 
 export const keysOfCleanup = (request: CleanupRequest): readonly Key[] => [encodeKey(request.key)];
 
@@ -48,14 +75,29 @@ export const keysOfCleanup = (request: CleanupRequest): readonly Key[] => [encod
  * Rolls back one key if its lock has expired. The caller resolves other locks by the response, so a
  * missing lock gets a protected rollback.
  */
-export const cleanup = (view: KvView, request: CleanupRequest): Evaluation<CleanupResponse> =>
+export const cleanup = (
+  view: KvView,
+  request: CleanupRequest,
+  traits: Traits = NO_TRAITS,
+): Evaluation<CleanupResponse> =>
   evaluate(view, REFUSE.KvCleanup, (work) => {
     const { key, startVersion, currentTs } = request;
     const bad = checkTimestamps({ start_version: startVersion });
     if (bad !== undefined) return refused(bad);
     const startTs = Timestamp(startVersion);
+    if (traits.cleansUpUnchecked && mayHaveCommitted(work, key, startTs)) {
+      work.draft.protection = "cleansUpUnchecked";
+      return refused({ type: "invalid_request", detail: UNDECIDED });
+    }
     const outcome = rollbackKey(work, key, startTs, Timestamp(currentTs), true);
     if (outcome.ok) return done(CleanupResponse.make());
     if (outcome.refusal.type !== "committed") return outcome;
     return done(CleanupResponse.make({ commitVersion: outcome.refusal.commitTs }));
   });
+
+/** True if the key is prewritten, and other keys can commit the transaction without it. */
+function mayHaveCommitted({ reader }: Work, user: Key, startTs: Timestamp): boolean {
+  const lock = reader.lockFor(encodeKey(user), startTs);
+  if (lock?.startTs !== startTs || lock.type === "pessimistic") return false;
+  return lock.secondaries !== undefined || lock.primary !== user;
+}

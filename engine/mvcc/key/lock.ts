@@ -27,6 +27,11 @@ export interface Locking {
   /** Fair locking: a newer version is no conflict. The key is locked at its commit ts instead. */
   readonly allowsConflict: boolean;
   readonly isShared: boolean;
+  /**
+   * The program may have read the key at any time since the start ts, under a lock that is lost or
+   * under none. So a new lock conflicts with every later change, as an optimistic prewrite does.
+   */
+  readonly mayHaveRead: boolean;
   /** True if a request waits for an exclusive lock on the encoded key. It must not starve. */
   readonly isAwaited: ((key: Key) => boolean) | undefined;
 }
@@ -97,6 +102,14 @@ function lockFree(
   if (txn.onlyIfExists && data === undefined) {
     if (isNewer) return refused(conflict(txn, user, newest));
     return done({ value: undefined, exists: false, expiresAtMs: 0, conflictTs: undefined });
+  }
+  const isWritten = newest !== undefined && newest.commitTs > txn.startTs;
+  const unseen =
+    txn.mayHaveRead && isWritten ? versions.changeBetween(txn.startTs, readTs) : undefined;
+  // A value that has only expired is no update that could be lost.
+  if (unseen !== undefined && unseen.commitTs > txn.startTs) {
+    draft.protection = "locksAtNewTimestamp";
+    return refused(conflict(txn, user, unseen));
   }
   const conflictTs = isNewer ? newest.commitTs : undefined;
   draft.putLock(key, {

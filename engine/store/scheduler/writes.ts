@@ -17,6 +17,7 @@ import {
   maxTsOf,
 } from "../../mvcc/calls.ts";
 import type { Evaluation } from "../../mvcc/evaluation.ts";
+import { protectionLog } from "../../protocol/protections.ts";
 import type { TikvReply } from "../../protocol/services.ts";
 import { isLeader } from "../../raft/query.ts";
 import {
@@ -264,6 +265,7 @@ function evaluateChunk(
     evaluateWrite(view, running.call, chunk, { bounds, maxTs, isAwaited }),
   );
   if (evaluation === undefined) return;
+  if (evaluation.protection !== undefined) turn.effects.push(protectionLog(evaluation.protection));
   turn.scheduler.deleted = afterWrite(turn.scheduler.deleted, running.region, chunk.keys);
   const { memoryLocks } = evaluation;
   const resolutionTs = resolutionTimestampOf(running.call, evaluation);

@@ -1,8 +1,11 @@
 /** A simulated server's side of a gRPC call, for the handlers of `engine/service/`. */
 import type { Traits } from "../../../engine/protocol/clients.ts";
+import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { OK } from "../../../engine/protocol/status.ts";
+import type { AdmittedWaiter } from "../../../engine/service/admission/entry.ts";
 import type { AdmissionQueue } from "../../../engine/service/admission/queue.ts";
 import type { Handler, RpcCall, StreamEvents } from "../../../engine/service/rpc.ts";
+import type { ScanGuard } from "../../../engine/service/scans/guard.ts";
 
 export interface Connection {
   readonly outbox: { readonly unsentBytes: number };
@@ -114,17 +117,26 @@ export class SimulatedCall implements RpcCall {
   }
 }
 
-export const unaryHandler = (cancelled: (call: SimulatedCall) => void): Handler<SimulatedCall> => ({
-  message: (call, request) =>
-    call.connection.queue.admit(call.header.name, request, {
+/** Only a store has `scans`. */
+export const unaryHandler = (
+  cancelled: (call: SimulatedCall) => void,
+  scans?: ScanGuard,
+): Handler<SimulatedCall> => ({
+  message(call, request) {
+    const { name: method, timeoutMs, traits } = call.header;
+    const waiter: AdmittedWaiter = {
       call,
       ticket: undefined,
-      timeoutMs: call.header.timeoutMs,
+      timeoutMs,
       get ended() {
         return call.ended;
       },
       answered: (response) => call.reply(response),
       refused: (code, message) => call.end(code, message),
-    }),
+    };
+    const { queue } = call.connection;
+    if (traits === undefined || scans === undefined) queue.admit(method, request, waiter);
+    else scans.admit(queue, { method, request } as TikvCall, waiter, traits);
+  },
   cancelled,
 });

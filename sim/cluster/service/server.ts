@@ -19,6 +19,7 @@ import {
   type Handler,
   type StreamEvents,
 } from "../../../engine/service/rpc.ts";
+import { ScanGuard } from "../../../engine/service/scans/guard.ts";
 import { healthFeedback } from "../../../engine/store/load/health.ts";
 import { reached } from "../coverage-points.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
@@ -163,7 +164,13 @@ export class GrpcServer {
   }
 
   #storeHandler(machine: StoreMachine): CallHandler {
-    const unary = unaryHandler((call) => this.requests.cancelAll(call));
+    const scans = new ScanGuard({
+      state: () => machine.state,
+      server: this.requests,
+      timers: this.timers,
+      log: () => reached(this.#world, "scan protected"),
+    });
+    const unary = unaryHandler((call) => this.requests.cancelAll(call), scans);
     const batch = batchHandler<SimulatedCall>({
       timers: this.timers,
       afterStep: (run) => this.timers.set(0, run),

@@ -40,6 +40,7 @@ final class Transactions {
   static boolean check(TiSession session) {
     return new Rules<Transactions>()
         .add("a region is split at a key of the client's", Transactions::split)
+        .add("a scan without an end has the keys of the last region", Transactions::lastRegion)
         .add("a commit across regions is read from its timestamp on", Transactions::commit)
         .add(
             "every snapshot reads what was committed up to its timestamp, deletions too",
@@ -99,6 +100,12 @@ final class Transactions {
       var got = reader.scan(key(side + "/many/"), key(side + "/many0"), now());
       expect(map(got), pairs(side + "/many", 2000));
     }
+  }
+
+  private void lastRegion() throws Exception {
+    var written = pairs("zz/last", 5);
+    write(written);
+    expect(map(reader.scan(written.firstKey(), now())), written);
   }
 
   private void conflict() throws Exception {

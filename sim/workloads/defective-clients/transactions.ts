@@ -1,0 +1,209 @@
+/**
+ * Each story sends the requests by which TiKV's clients for Rust and Python lose an update or store
+ * half of a commit. Its keys are new, and `first` and `last` lie in different regions.
+ */
+import { type Key, keyToBytes } from "../../../engine/base/bytes.ts";
+import { MAX_TIMESTAMP } from "../../../engine/base/timestamp.ts";
+import { ClientError } from "../../../engine/client/errors.ts";
+import type { Traits } from "../../../engine/protocol/clients.ts";
+import {
+  Action,
+  type CheckTxnStatusRequest,
+  type CheckTxnStatusResponse,
+  Mutation,
+  Op,
+  type PrewriteRequest,
+  PrewriteRequest_PessimisticAction,
+} from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { chance, pick, type Random } from "../../base/random.ts";
+import { commit, expect, send } from "../calls.ts";
+import { TIMEOUT } from "../library.ts";
+import { CHECK, PYTHON, RUST, type Stage } from "./clients.ts";
+
+const HALF = 500_000;
+const VALUE = keyToBytes("v" as Key);
+
+/** One transaction, whose locks have expired as soon as they are granted. */
+export class Story {
+  readonly stage: Stage;
+  readonly first: Key;
+  readonly last: Key;
+  /** Beside `last`. */
+  readonly other: Key;
+  readonly startVersion: bigint;
+
+  constructor(stage: Stage, name: string, startVersion: bigint) {
+    this.stage = stage;
+    this.first = `a/${name}` as Key;
+    this.last = `c/${name}` as Key;
+    this.other = `c/${name}/other` as Key;
+    this.startVersion = startVersion;
+  }
+
+  now(): Promise<bigint> {
+    return this.stage.txn.timestamp(TIMEOUT);
+  }
+
+  /** Returns whether the lock was granted. */
+  async lock(key: Key, primaryLock: Key, traits: Traits = RUST): Promise<boolean> {
+    const { errors } = await send(this.stage.clusterOf(traits), key, "KvPessimisticLock", {
+      mutations: [Mutation.make({ op: Op.PessimisticLock, key })],
+      primaryLock,
+      startVersion: this.startVersion,
+      forUpdateTs: await this.now(),
+      lockTtl: 1,
+    });
+    return errors.length === 0;
+  }
+
+  /** Returns the lock's `min_commit_ts`. Throws if it is refused. */
+  async prewrite(key: Key, fields: Partial<PrewriteRequest> = {}): Promise<bigint> {
+    const { errors, minCommitTs } = await send(this.stage.cluster, key, "KvPrewrite", {
+      mutations: [Mutation.make({ op: Op.Put, key, value: VALUE })],
+      primaryLock: this.first,
+      startVersion: this.startVersion,
+      lockTtl: 1,
+      ...fields,
+    });
+    if (errors.length > 0) throw new ClientError("refused", "the prewrite was refused");
+    return minCommitTs;
+  }
+
+  /** Of a pessimistic transaction, both keys. */
+  async prewriteLocked(): Promise<void> {
+    const pessimisticActions = [PrewriteRequest_PessimisticAction.DO_PESSIMISTIC_CHECK];
+    const fields = { forUpdateTs: await this.now(), pessimisticActions };
+    await this.prewrite(this.first, fields);
+    await this.prewrite(this.last, fields);
+  }
+
+  async commit(key: Key, at?: bigint): Promise<void> {
+    const { error } = await send(this.stage.cluster, key, "KvCommit", {
+      keys: [key],
+      startVersion: this.startVersion,
+      commitVersion: at ?? (await this.now()),
+    });
+    if (error !== undefined) throw new ClientError("refused", "the commit was refused");
+  }
+
+  async status(
+    primaryKey: Key,
+    fields: Partial<CheckTxnStatusRequest>,
+  ): Promise<CheckTxnStatusResponse> {
+    const asked = { primaryKey, lockTs: this.startVersion, verifyIsPrimary: true };
+    const currentTs = fields.currentTs ?? (await this.now());
+    const cluster = this.stage.clusterOf(RUST);
+    return send(cluster, primaryKey, "KvCheckTxnStatus", { ...asked, currentTs, ...fields });
+  }
+
+  /** All of the transaction's locks in the region of `key`. */
+  async resolve(key: Key, commitVersion: bigint): Promise<void> {
+    const { startVersion } = this;
+    await send(this.stage.clusterOf(RUST), key, "KvResolveLock", { startVersion, commitVersion });
+  }
+
+  async expectStored(keys: readonly Key[], isCommitted: boolean): Promise<void> {
+    const found = await this.stage.txn.batchGet(keys.map(keyToBytes), TIMEOUT);
+    const holds = found.length === (isCommitted ? keys.length : 0);
+    const outcome = isCommitted ? "has committed" : "cannot have committed";
+    const problem = `finds ${found.length} of the keys ${keys.join()}, whose transaction ${outcome}`;
+    expect(this.stage, CHECK, holds, problem);
+  }
+}
+
+const looksRolledBack = ({ error, lockTtl, commitVersion }: CheckTxnStatusResponse): boolean =>
+  error === undefined && lockTtl === 0 && commitVersion === 0n;
+
+const AT_PESSIMISTIC_LOCK = { resolvingPessimisticLock: true, rollbackIfNotExist: true };
+
+/** The program has read the key at its start ts, and now writes it. */
+async function lateLock(story: Story, random: Random): Promise<void> {
+  const { stage, first } = story;
+  const isChanged = chance(random, HALF);
+  if (isChanged) await commit(stage.txn, [[first, "newer"]]);
+  const isGranted = await story.lock(first, first, pick(random, [RUST, PYTHON]));
+  const problem = isChanged ? "is granted a lock over an update" : "is refused a free lock";
+  expect(stage, CHECK, isGranted !== isChanged, `${problem} on ${first}`);
+  await story.prewriteLocked();
+  await story.commit(first);
+  await story.expectStored([first, story.last], true);
+}
+
+/** A rival finds the primary lock expired or lost, and rolls back while the owner commits. */
+async function expiredLock(story: Story, random: Random): Promise<void> {
+  const { first, last } = story;
+  if (chance(random, HALF)) await story.lock(first, first);
+  await story.lock(last, first);
+  const status = await story.status(first, AT_PESSIMISTIC_LOCK);
+  await story.prewriteLocked();
+  if (looksRolledBack(status)) await story.resolve(last, 0n);
+  await story.commit(first);
+  await story.expectStored([first, last], true);
+}
+
+/** `cleanup_locks` finishes an asynchronous commit, of which a key may be missing. */
+async function cleanupLocks(story: Story, random: Random): Promise<void> {
+  const { stage, first, last, other, startVersion } = story;
+  const secondaries = pick(random, [[], [last], [last, other]]);
+  const isComplete = secondaries.length < 2;
+  await story.prewrite(first, { useAsyncCommit: true, secondaries });
+  if (secondaries.length > 0) await story.prewrite(last, { useAsyncCommit: true });
+  const asked = { currentTs: MAX_TIMESTAMP, rollbackIfNotExist: true };
+  const status = await story.status(first, asked);
+  if (status.lockInfo?.useAsyncCommit !== true) return;
+  let [commitTs, fallsBack] = [0n, false];
+  for (const key of status.lockInfo.secondaries) {
+    const fields = { keys: [key], startVersion };
+    const found = await send(stage.clusterOf(RUST), key, "KvCheckSecondaryLocks", fields);
+    if (found.commitTs !== 0n) return;
+    for (const lock of found.locks) {
+      fallsBack ||= !lock.useAsyncCommit;
+      if (lock.minCommitTs > commitTs) commitTs = lock.minCommitTs;
+    }
+  }
+  if (fallsBack) {
+    const isCached = status.action === Action.NoAction;
+    expect(stage, CHECK, !isCached, `cannot clean up ${first}, whose status it has cached`);
+    commitTs = (await story.status(first, { ...asked, forceSyncCommit: true })).commitVersion;
+  }
+  for (const key of [first, last]) await story.resolve(key, commitTs);
+  await story.expectStored([first, ...secondaries], isComplete);
+}
+
+/** Python meets the expired primary lock of an asynchronous commit that was acknowledged. */
+async function oldCleanup(story: Story): Promise<void> {
+  const { stage, first, last, startVersion } = story;
+  await story.prewrite(first, { useAsyncCommit: true, secondaries: [last] });
+  await story.prewrite(last, { useAsyncCommit: true });
+  await send(stage.clusterOf(PYTHON), first, "KvCleanup", { key: first, startVersion });
+  await story.expectStored([first, last], true);
+}
+
+/** The program rolls back after an error of its commit, which may have happened. */
+async function lateRollback(story: Story, random: Random): Promise<void> {
+  const { stage, first, last, startVersion } = story;
+  const isCommitted = chance(random, HALF);
+  for (const key of [first, last]) await story.prewrite(key);
+  if (isCommitted) await story.commit(first);
+  for (const key of [last, first])
+    await send(stage.clusterOf(PYTHON), key, "KvBatchRollback", { keys: [key], startVersion });
+  await story.expectStored([first, last], isCommitted);
+}
+
+/** The owner has died before it wrote its primary key. A lock's TTL of 0 gives this request. */
+async function missingPrimary(story: Story): Promise<void> {
+  const { stage, first, last } = story;
+  await story.prewrite(last);
+  const status = await story.status(first, { currentTs: MAX_TIMESTAMP });
+  expect(stage, CHECK, looksRolledBack(status), `cannot resolve the lock on ${last}`);
+  await story.resolve(last, 0n);
+}
+
+export const STORIES: Readonly<Record<string, (story: Story, random: Random) => Promise<void>>> = {
+  "late lock": lateLock,
+  "expired lock": expiredLock,
+  cleanup_locks: cleanupLocks,
+  "old cleanup": oldCleanup,
+  "late rollback": lateRollback,
+  "missing primary": missingPrimary,
+};

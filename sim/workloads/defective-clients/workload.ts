@@ -1,0 +1,75 @@
+/**
+ * Clients with the traits of TiKV's clients for Rust, Python and Java. The first scans, and the
+ * others run transactions. They need the request path, which guards the scans.
+ */
+import type { KeyMode } from "../../../engine/base/keyspace.ts";
+import { Cluster } from "../../../engine/client/routing/cluster.ts";
+import type { Ports } from "../../../engine/client/ports.ts";
+import type { Traits } from "../../../engine/protocol/clients.ts";
+import { pick, pickWeighted, type Random } from "../../base/random.ts";
+import { endpointsOf } from "../../kernel/endpoints.ts";
+import { asynchronous } from "../async-client.ts";
+import { attempt, type Caller, splitAt } from "../calls.ts";
+import { lockAudit } from "../contenders.ts";
+import type { Counts, WorkloadDefinition } from "../definition.ts";
+import { libraryOf, TIMEOUT, withCalls } from "../library.ts";
+import type { Stage } from "./clients.ts";
+import { KEYS, Scans } from "./scans.ts";
+import { STORIES, Story } from "./transactions.ts";
+
+/** Returns the name of the next operation, and starts it. */
+type Operations = (random: Random) => readonly [string, Promise<unknown>];
+
+export const DEFECTIVE_CLIENTS: WorkloadDefinition<Counts<"defectiveClients">> = {
+  count: ({ defectiveClients = 0 }) => defectiveClients,
+  client: asynchronous(async (context, ports, operate) => {
+    const stage = stageOf(context, ports);
+    const next = context.index === 0 ? scanning(stage) : transacting(stage);
+    await operate(context.thinkUs, async (random) => {
+      await attempt(context, ...next(random), "refused");
+    });
+  }),
+  audit: lockAudit,
+};
+
+function stageOf({ world, name }: Caller, ports: Ports): Stage {
+  const clusters = { raw: new Map<Traits, Cluster>(), transactional: new Map<Traits, Cluster>() };
+  const clusterOf = (traits: Traits, mode: KeyMode = "transactional"): Cluster => {
+    const own = withCalls(ports, (call) => ({ ...call, traits }));
+    const cluster = clusters[mode].get(traits) ?? new Cluster(own, endpointsOf(world), mode);
+    clusters[mode].set(traits, cluster);
+    return cluster;
+  };
+  // The checks of the library's own requests do not apply to those of the stories.
+  const cluster = new Cluster(ports, endpointsOf(world), "transactional");
+  return { world, name, cluster, txn: libraryOf(world, ports).txn, clusterOf };
+}
+
+function scanning(stage: Stage): Operations {
+  const scans = new Scans(stage);
+  const kinds: readonly (readonly [number, Operations])[] = [
+    [5, (random) => ["Python's scan", scans.python(random)]],
+    [5, (random) => ["Rust's scan", scans.rust(random)]],
+    [1, (random) => ["Rust's scan of a snapshot", scans.rustSnapshot(random)]],
+    [1, (random) => ["Java's scan", scans.java(random)]],
+    [1, (random) => ["split", splitAt(stage.cluster, pick(random, KEYS))]],
+  ];
+  let isWritten = false;
+  return (random) =>
+    isWritten
+      ? pickWeighted(random, kinds)(random)
+      : ["write", scans.write().then(() => (isWritten = true))];
+}
+
+function transacting(stage: Stage): Operations {
+  let count = 0;
+  const run = async (name: string, random: Random): Promise<void> => {
+    const own = `${stage.name}/${++count}/${name}`;
+    await splitAt(stage.cluster, "b");
+    await STORIES[name]!(new Story(stage, own, await stage.txn.timestamp(TIMEOUT)), random);
+  };
+  return (random) => {
+    const name = pick(random, Object.keys(STORIES));
+    return [name, run(name, random)];
+  };
+}
