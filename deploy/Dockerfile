@@ -11,7 +11,7 @@ RUN npm ci --no-audit --no-fund \
 
 FROM node:24-slim
 ENV NODE_ENV=production
-COPY --from=build /opt/rutile/package.json /opt/rutile/LICENSE /opt/rutile/
+COPY --from=build /opt/rutile/package.json /opt/rutile/LICENSE /opt/rutile/deploy/probe.mjs /opt/rutile/
 COPY --from=build /opt/rutile/node_modules /opt/rutile/node_modules
 COPY --from=build /opt/rutile/dist /opt/rutile/dist
 RUN ln -s /opt/rutile/dist/runtime/cli.js /usr/local/bin/rutile \

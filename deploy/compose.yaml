@@ -1,6 +1,15 @@
-# Three placement members and three nodes of two stores on one Docker host.
-# See docs/operate/deployment.md.
+# Three placement members and three nodes of two stores on one Docker host, with TLS.
+# Run `deploy/certs.sh compose` first. See docs/operate/deployment.md.
 name: rutile
+
+x-certs: &certs
+  type: bind
+  source: ../certs/node
+  target: /etc/rutile/certs
+  read_only: true
+  bind: { create_host_path: false }
+
+x-config: &config ./compose.store.toml:/etc/rutile/store.toml:ro
 
 x-node: &node
   image: rutile
@@ -8,16 +17,17 @@ x-node: &node
   restart: unless-stopped
   # A store needs up to 23 seconds to transfer its leaders and finish its calls.
   stop_grace_period: 30s
+  # For the health check and `rutile ctl`.
+  environment:
+    RUTILE_CACERT: /etc/rutile/certs/ca.pem
+    RUTILE_CERT: /etc/rutile/certs/node.pem
+    RUTILE_KEY: /etc/rutile/certs/node-key.pem
 
 x-pd: &pd
   <<: *node
   mem_limit: 1g
   healthcheck:
-    test:
-      - CMD
-      - node
-      - -e
-      - fetch("http://127.0.0.1:2379/health").then((r) => process.exit(Number(!r.ok)))
+    test: [CMD, node, /opt/rutile/probe.mjs, 2379/health]
     interval: 10s
     timeout: 5s
     start_period: 1m
@@ -27,11 +37,7 @@ x-store: &store
   mem_limit: 4g
   depends_on: [pd1, pd2, pd3]
   healthcheck:
-    test:
-      - CMD
-      - node
-      - -e
-      - fetch("http://127.0.0.1:20180/ready").then((r) => process.exit(Number(!r.ok)))
+    test: [CMD, node, /opt/rutile/probe.mjs, 20180/ready]
     interval: 10s
     timeout: 5s
     start_period: 1m
@@ -43,12 +49,15 @@ services:
       - pd-server
       - --name=pd1
       - --data-dir=/var/lib/rutile/pd
-      - --client-urls=http://0.0.0.0:2379
-      - --advertise-client-urls=http://pd1:2379
-      - --peer-urls=http://0.0.0.0:2380
-      - --advertise-peer-urls=http://pd1:2380
-      - --initial-cluster=pd1=http://pd1:2380,pd2=http://pd2:2380,pd3=http://pd3:2380
-    volumes: ["pd1:/var/lib/rutile"]
+      - --client-urls=https://0.0.0.0:2379
+      - --advertise-client-urls=https://pd1:2379
+      - --peer-urls=https://0.0.0.0:2380
+      - --advertise-peer-urls=https://pd1:2380
+      - --initial-cluster=pd1=https://pd1:2380,pd2=https://pd2:2380,pd3=https://pd3:2380
+      - --cacert=/etc/rutile/certs/ca.pem
+      - --cert=/etc/rutile/certs/node.pem
+      - --key=/etc/rutile/certs/node-key.pem
+    volumes: ["pd1:/var/lib/rutile", *certs]
     ports: ["127.0.0.1:2379:2379"]
   pd2:
     <<: *pd
@@ -56,24 +65,30 @@ services:
       - pd-server
       - --name=pd2
       - --data-dir=/var/lib/rutile/pd
-      - --client-urls=http://0.0.0.0:2379
-      - --advertise-client-urls=http://pd2:2379
-      - --peer-urls=http://0.0.0.0:2380
-      - --advertise-peer-urls=http://pd2:2380
-      - --initial-cluster=pd1=http://pd1:2380,pd2=http://pd2:2380,pd3=http://pd3:2380
-    volumes: ["pd2:/var/lib/rutile"]
+      - --client-urls=https://0.0.0.0:2379
+      - --advertise-client-urls=https://pd2:2379
+      - --peer-urls=https://0.0.0.0:2380
+      - --advertise-peer-urls=https://pd2:2380
+      - --initial-cluster=pd1=https://pd1:2380,pd2=https://pd2:2380,pd3=https://pd3:2380
+      - --cacert=/etc/rutile/certs/ca.pem
+      - --cert=/etc/rutile/certs/node.pem
+      - --key=/etc/rutile/certs/node-key.pem
+    volumes: ["pd2:/var/lib/rutile", *certs]
   pd3:
     <<: *pd
     command:
       - pd-server
       - --name=pd3
       - --data-dir=/var/lib/rutile/pd
-      - --client-urls=http://0.0.0.0:2379
-      - --advertise-client-urls=http://pd3:2379
-      - --peer-urls=http://0.0.0.0:2380
-      - --advertise-peer-urls=http://pd3:2380
-      - --initial-cluster=pd1=http://pd1:2380,pd2=http://pd2:2380,pd3=http://pd3:2380
-    volumes: ["pd3:/var/lib/rutile"]
+      - --client-urls=https://0.0.0.0:2379
+      - --advertise-client-urls=https://pd3:2379
+      - --peer-urls=https://0.0.0.0:2380
+      - --advertise-peer-urls=https://pd3:2380
+      - --initial-cluster=pd1=https://pd1:2380,pd2=https://pd2:2380,pd3=https://pd3:2380
+      - --cacert=/etc/rutile/certs/ca.pem
+      - --cert=/etc/rutile/certs/node.pem
+      - --key=/etc/rutile/certs/node-key.pem
+    volumes: ["pd3:/var/lib/rutile", *certs]
   store1:
     <<: *store
     command:
@@ -85,7 +100,8 @@ services:
       - --advertise-addr=store1:20160
       - --status-addr=0.0.0.0:20180
       - --advertise-status-addr=store1:20180
-    volumes: ["store1:/var/lib/rutile"]
+      - --config=/etc/rutile/store.toml
+    volumes: ["store1:/var/lib/rutile", *certs, *config]
   store2:
     <<: *store
     command:
@@ -97,7 +113,8 @@ services:
       - --advertise-addr=store2:20160
       - --status-addr=0.0.0.0:20180
       - --advertise-status-addr=store2:20180
-    volumes: ["store2:/var/lib/rutile"]
+      - --config=/etc/rutile/store.toml
+    volumes: ["store2:/var/lib/rutile", *certs, *config]
   store3:
     <<: *store
     command:
@@ -109,13 +126,17 @@ services:
       - --advertise-addr=store3:20160
       - --status-addr=0.0.0.0:20180
       - --advertise-status-addr=store3:20180
-    volumes: ["store3:/var/lib/rutile"]
+      - --config=/etc/rutile/store.toml
+    volumes: ["store3:/var/lib/rutile", *certs, *config]
 
   prometheus:
     profiles: [monitoring]
     image: prom/prometheus:v3.5.0
     restart: unless-stopped
-    volumes: ["./prometheus:/etc/prometheus:ro", "prometheus:/prometheus"]
+    volumes:
+      - ./prometheus:/etc/prometheus:ro
+      - prometheus:/prometheus
+      - { <<: *certs, source: ../certs/prometheus }
     ports: ["127.0.0.1:9090:9090"]
   grafana:
     profiles: [monitoring]

@@ -42,6 +42,7 @@ spec:
       labels: { app: rutile-pd }
       annotations:
         prometheus.io/scrape: "true"
+        prometheus.io/scheme: https
         prometheus.io/port: "2379"
     spec:
       terminationGracePeriodSeconds: 30
@@ -71,30 +72,38 @@ spec:
               value: rutile-pd.$(NAMESPACE).svc
             - name: HOST
               value: $(POD).rutile-pd.$(NAMESPACE).svc
+            - { name: SCHEME, value: https }
+            # The probes and `rutile ctl` read these.
+            - { name: RUTILE_CACERT, value: /etc/rutile/certs/ca.pem }
+            - { name: RUTILE_CERT, value: /etc/rutile/certs/node.pem }
+            - { name: RUTILE_KEY, value: /etc/rutile/certs/node-key.pem }
           args:
             - pd-server
             - --name=$(POD)
             - --data-dir=/var/lib/rutile/pd
-            - --client-urls=http://0.0.0.0:2379
-            - --advertise-client-urls=http://$(HOST):2379
-            - --peer-urls=http://0.0.0.0:2380
-            - --advertise-peer-urls=http://$(HOST):2380
-            - --initial-cluster=rutile-pd-0=http://rutile-pd-0.$(PD):2380,rutile-pd-1=http://rutile-pd-1.$(PD):2380,rutile-pd-2=http://rutile-pd-2.$(PD):2380
+            - --client-urls=$(SCHEME)://0.0.0.0:2379
+            - --advertise-client-urls=$(SCHEME)://$(HOST):2379
+            - --peer-urls=$(SCHEME)://0.0.0.0:2380
+            - --advertise-peer-urls=$(SCHEME)://$(HOST):2380
+            - --initial-cluster=rutile-pd-0=$(SCHEME)://rutile-pd-0.$(PD):2380,rutile-pd-1=$(SCHEME)://rutile-pd-1.$(PD):2380,rutile-pd-2=$(SCHEME)://rutile-pd-2.$(PD):2380
+            - --cacert=$(RUTILE_CACERT)
+            - --cert=$(RUTILE_CERT)
+            - --key=$(RUTILE_KEY)
           ports:
             - { name: client, containerPort: 2379 }
             - { name: peer, containerPort: 2380 }
           # Startup and liveness do not depend on other nodes: a restart cannot restore a quorum.
           startupProbe:
-            httpGet: { path: /pd/api/v1/ping, port: client }
+            exec: { command: [node, /opt/rutile/probe.mjs, 2379/pd/api/v1/ping] }
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 120
           livenessProbe:
-            httpGet: { path: /pd/api/v1/ping, port: client }
+            exec: { command: [node, /opt/rutile/probe.mjs, 2379/pd/api/v1/ping] }
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: { path: /health, port: client }
+            exec: { command: [node, /opt/rutile/probe.mjs, 2379/health] }
             periodSeconds: 5
             timeoutSeconds: 5
           resources:
@@ -106,6 +115,10 @@ spec:
             capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: data, mountPath: /var/lib/rutile }
+            - { name: certs, mountPath: /etc/rutile/certs, readOnly: true }
+      volumes:
+        # ../certs.sh makes this secret. The mode is 0440.
+        - { name: certs, secret: { secretName: rutile-node, defaultMode: 288 } }
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -13,6 +13,17 @@ spec:
     - { name: grpc, port: 20160 }
     - { name: status, port: 20180 }
 ---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: rutile-store
+data:
+  store.toml: |
+    [security]
+    ca-path = "/etc/rutile/certs/ca.pem"
+    cert-path = "/etc/rutile/certs/node.pem"
+    key-path = "/etc/rutile/certs/node-key.pem"
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -42,6 +53,7 @@ spec:
       labels: { app: rutile-store }
       annotations:
         prometheus.io/scrape: "true"
+        prometheus.io/scheme: https
         prometheus.io/port: "20180"
     spec:
       terminationGracePeriodSeconds: 30
@@ -71,10 +83,15 @@ spec:
               value: rutile-pd.$(NAMESPACE).svc
             - name: HOST
               value: $(POD).rutile-store.$(NAMESPACE).svc
+            # The probes and `rutile ctl` read these.
+            - { name: RUTILE_CACERT, value: /etc/rutile/certs/ca.pem }
+            - { name: RUTILE_CERT, value: /etc/rutile/certs/node.pem }
+            - { name: RUTILE_KEY, value: /etc/rutile/certs/node-key.pem }
           args:
             - tikv-server
             # One for each requested core. It can be raised, but not lowered.
             - --stores=2
+            - --config=/etc/rutile/config/store.toml
             - --data-dir=/var/lib/rutile/store
             - --pd-endpoints=rutile-pd-0.$(PD):2379,rutile-pd-1.$(PD):2379,rutile-pd-2.$(PD):2379
             - --addr=0.0.0.0:20160
@@ -86,16 +103,16 @@ spec:
             - { name: status, containerPort: 20180 }
           # Startup and liveness do not depend on other nodes: a restart cannot restore a quorum.
           startupProbe:
-            httpGet: { path: /status, port: status }
+            exec: { command: [node, /opt/rutile/probe.mjs, 20180/status] }
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 120
           livenessProbe:
-            httpGet: { path: /status, port: status }
+            exec: { command: [node, /opt/rutile/probe.mjs, 20180/status] }
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: { path: /ready, port: status }
+            exec: { command: [node, /opt/rutile/probe.mjs, 20180/ready] }
             periodSeconds: 5
             timeoutSeconds: 5
           resources:
@@ -107,6 +124,12 @@ spec:
             capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: data, mountPath: /var/lib/rutile }
+            - { name: certs, mountPath: /etc/rutile/certs, readOnly: true }
+            - { name: config, mountPath: /etc/rutile/config, readOnly: true }
+      volumes:
+        # ../certs.sh makes this secret. The mode is 0440.
+        - { name: certs, secret: { secretName: rutile-node, defaultMode: 288 } }
+        - { name: config, configMap: { name: rutile-store } }
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -5,12 +5,17 @@ global:
 rule_files: [alerts.yml]
 scrape_configs:
   - job_name: rutile-pd
-    # With TLS, add this to each job. `rutile cert client prometheus` makes the files; it needs no role.
-    # scheme: https
-    # tls_config: { ca_file: ca.pem, cert_file: prometheus.pem, key_file: prometheus-key.pem }
+    scheme: https
+    # This certificate needs no role.
+    tls_config: &tls
+      ca_file: /etc/rutile/certs/ca.pem
+      cert_file: /etc/rutile/certs/prometheus.pem
+      key_file: /etc/rutile/certs/prometheus-key.pem
     static_configs:
       - targets: ["pd1:2379", "pd2:2379", "pd3:2379"]
   - job_name: rutile-store
+    scheme: https
+    tls_config: *tls
     static_configs:
       - targets: ["store1:20180", "store2:20180", "store3:20180"]
   # For `rutile backup DIRECTORY --follow --status-addr 0.0.0.0:20190`:

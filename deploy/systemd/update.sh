@@ -52,6 +52,29 @@ as_service() (
   exec runuser -u "$(id -un "$user")" $groups -- "$@"
 )
 
+# Prints the unit's value of RUTILE_INSECURE. As in systemd, its files override Environment=.
+insecure_of() {
+  {
+    property "$1" Environment | tr ' ' '\n'
+    property "$1" EnvironmentFiles | sed 's/ (ignore_errors=.*//' |
+      while read -r file; do [ ! -f "$file" ] || { cat "$file" && echo; }; done
+  } | tr -d "\"' \t\r" | sed -n 's/^RUTILE_INSECURE=//p' | tail -n 1
+}
+
+# check_tls UNIT COMMAND...: a node with TLS and one without it cannot reach each other. The unit
+# must agree with `rutile ctl`, and may-stop then shows that the running cluster does too.
+check_tls() {
+  unit=$1 && shift
+  config=$(echo "$*" | sed -nE 's/.* (--config|-C)[= ]([^ ]+).*/\2/p')
+  settings=$([ -z "$config" ] || as_service "$unit" cat "$config") || return 0
+  if printf '%s\n' "$* " "$settings" | grep -Eq -e ' --cert[= ][^ -]' -e "^[^#]*cert-path *= *[\"'][^\"']"; then
+    [ -n "${RUTILE_CACERT:-}" ] ||
+      fail "$unit has TLS, but RUTILE_CACERT is not set, so nothing was changed. If the cluster runs without TLS, keep its old configuration: see \"Without TLS\" in docs/operate/deployment.md"
+  elif [ -n "${RUTILE_CACERT:-}" ]; then
+    fail "$unit has no TLS, but RUTILE_CACERT is set, so nothing was changed. All nodes must use TLS, or none"
+  fi
+}
+
 # Lets the release that will run check the unit's flags, configuration, certificates and keys.
 check_unit() {
   unit=$1
@@ -62,12 +85,13 @@ check_unit() {
     *"rutile pd-server" | *"rutile tikv-server") ;;
     *) echo "warning: $unit is not checked: its ExecStart= is not a plain rutile command" >&2 && return ;;
   esac
+  check_tls "$unit" "$@"
   if [ -n "$package" ]; then
     check_program "$unit" "$1"
     shift && set -- node "$stage/bin/rutile" "$@"
   fi
-  as_service "$unit" "$@" --config-check ||
-    fail "$unit would not start, so nothing was changed (RUTILE_CHECK_UNITS=no skips this check)"
+  as_service "$unit" env RUTILE_INSECURE="$(insecure_of "$unit")" "$@" --config-check ||
+    fail "$unit would not start, so nothing was changed. A cluster without TLS needs the drop-in file insecure.conf. RUTILE_CHECK_UNITS=no skips this check"
 }
 
 processes() { for unit in $units; do property "$unit" MainPID; done; }

@@ -22,6 +22,12 @@ test("Kubernetes' pods are updated after the checks, one by one, and broken ones
   assert.is(runIsolated(script, [programs, etcd], TIMEOUT_MS), "updated from 0.4.0 and 0.5.0\n");
 });
 
+test("the variants without TLS serve", () => {
+  if (process.env["KUBERNETES_BIN"] === undefined) skip("KUBERNETES_BIN is not set");
+  for (const variant of ["compose-insecure", "kubernetes-insecure"])
+    assert.is(runIsolated(new URL("deploy/run.js", import.meta.url), [variant]), "6 nodes serve\n");
+});
+
 test("a machine's package is replaced only while its nodes are stopped", () => {
   const released = releasedCli("0.4.0") ?? skip(NO_HISTORY);
   const cwd = mkdtempSync(join(tmpdir(), "rutile-packages-"));

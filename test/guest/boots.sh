@@ -36,9 +36,7 @@ boot_install() {
   ln -s "$check/deploy" deploy
   cp "$check/old.tgz" rutile-VERSION.tgz
   manual install
-  rutile cert ca
-  rutile cert node node1 --host node1
-  rutile cert client admin
+  deploy/certs.sh systemd node1
   manual certificates
   manual master-key
   manual settings
@@ -57,7 +55,7 @@ boot_upgrade() {
 boot_traffic() {
   eventually store_is_ready
   rutile ctl feature-level --wait 1m
-  rutile cert node node1 --host node1 --replace
+  deploy/certs.sh systemd node1
   if presents_certificate 2379; then false; fi
   manual certificates
   eventually presents_certificate 2379

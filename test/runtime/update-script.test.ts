@@ -16,6 +16,7 @@ const STORE = "store 1 at node1:20160 since 2999-01-01T00:00:00.000Z";
 const PROGRAMS = {
   systemctl: `case "$*" in
     cat*) cat "$UNITS/$2.service"; printf '%s\\n' "$DROP_IN" ;;
+    *=Environment\\ *) echo "$UNIT_ENVIRONMENT" ;;
     *UnitFileState*) if [ "$4" = "$DISABLED" ]; then echo disabled; else echo enabled; fi ;;
     *MainPID*)
       if grep -q ^start "$LOG"; then echo "\${NEW_PID:-8}"; else echo "\${OLD_PID:-7}"; fi ;;
@@ -23,7 +24,10 @@ const PROGRAMS = {
   esac`,
   npm: `case "$*" in pack*) touch "$4/new.tgz" ;; *prefer-offline*) echo install >>"$LOG" ;; esac`,
   sync: `echo sync >>"$LOG"`,
+  cat: `case $1 in /etc/rutile/*) echo "$CONFIG" ;; *) exec /bin/cat "$@" ;; esac`,
   node: `shift; echo "$*" >>"$LOG"; case "$*" in
+    *--config-check) [ -z "$IS_OPEN" ] || [ "$RUTILE_INSECURE" = 1 ] || exit 2 ;;
+  esac; case "$*" in
     $FAILS) echo "$ANSWER"; exit "\${STATUS:-1}" ;;
     "ctl serving node1 "*) echo "serves; ${MEMBER}; ${STORE}" ;;
     "ctl serving "*) echo "serves; ${MEMBER}" ;;
@@ -72,6 +76,23 @@ test("two packages, a refused configuration or a no of may-stop change nothing",
     update({ FAILS: "*may-stop*" }),
   ]) {
     assert.is.not(status, 0);
+    assert.not.match(log, /^(stop|install)$/m);
+  }
+});
+
+test("it refuses to mix nodes with and without TLS, and takes RUTILE_INSECURE from the unit", () => {
+  const tls = { CONFIG: read("deploy/systemd/store.toml") };
+  const ctl = { RUTILE_CACERT: "ca.pem" };
+  assert.is(update({ ...tls, ...ctl }).status, 0);
+  assert.is(update({ IS_OPEN: "1", UNIT_ENVIRONMENT: "A=b RUTILE_INSECURE=1" }).status, 0);
+  for (const [variables, message] of [
+    [tls, "has TLS, but"],
+    [ctl, "has no TLS, but"],
+    [{ IS_OPEN: "1", RUTILE_INSECURE: "1" }, "insecure.conf"],
+  ] as const) {
+    const { status, stderr, log } = update(variables);
+    assert.is(status, 1);
+    assert.match(stderr, message);
     assert.not.match(log, /^(stop|install)$/m);
   }
 });

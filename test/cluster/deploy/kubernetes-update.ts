@@ -34,6 +34,7 @@ const pods = new Map<string, Pod>();
 /** What `may-stop` was asked, and which pods were replaced, in order. */
 const events: string[] = [];
 let mayStopAny = true;
+let needsCertificate = false;
 
 void runKubelet();
 
@@ -76,6 +77,28 @@ assert.deepEqual(new Set(repair.slice(0, 2)), new Set(stopped.map((name) => `rep
 assert.deepEqual(repair.slice(2), inTurn(...NODES.filter((name) => !stopped.includes(name))));
 await allRun("rutile:b");
 
+// The files with TLS are refused for this cluster, and those without it for one that has TLS.
+const plain = await specs();
+assert.deepEqual(await update("c", undefined, []), [1]);
+assert.match(readFileSync(LOG, "utf8"), /the cluster runs without TLS/);
+assert.equal(await specs(), plain);
+const { env } = kubernetes;
+for (let renewals = 0; renewals < 2; renewals++) {
+  execFileSync(join(DEPLOY, "certs.sh"), ["kubernetes", "default"], { cwd: directory, env });
+}
+await kubectl("apply", "-k", join(DEPLOY, "kubernetes"));
+for (const set of ["statefulset/rutile-pd", "statefulset/rutile-store"]) {
+  const generation = await kubectl("get", set, "-o", "jsonpath={.metadata.generation}");
+  await kubectl("wait", `--for=jsonpath={.status.observedGeneration}=${generation}`, set);
+}
+await kubectl("delete", "pods", "-l", "app in (rutile-pd, rutile-store)");
+await allRun("rutile:latest");
+assert.deepEqual(await update("c"), [1]);
+assert.match(readFileSync(LOG, "utf8"), /the cluster runs with TLS/);
+needsCertificate = true;
+assert.deepEqual(await update("c", undefined, []), [0, "ask rutile-pd-0", ...inTurn(...NODES)]);
+await allRun("rutile:c");
+
 await kubectl("create", "namespace", "new");
 await kubectl("apply", "-k", join(DEPLOY, "kubernetes"), "--namespace=new", "--validate=strict");
 console.log("updated from 0.4.0 and 0.5.0");
@@ -97,16 +120,17 @@ function manifestsOf(release: Release): string {
 async function update(
   tag: string,
   editStores = (yaml: string) => yaml,
+  args: readonly string[] = ["--insecure"],
 ): Promise<(number | string)[]> {
-  const copy = mkdtempSync(join(directory, "update-"));
-  cpSync(join(DEPLOY, "kubernetes"), copy, { recursive: true });
+  const copy = join(mkdtempSync(join(directory, "update-")), "kubernetes");
+  cpSync(DEPLOY, join(copy, ".."), { recursive: true });
   const edit = (file: string, change: (yaml: string) => string): void =>
     writeFileSync(join(copy, file), change(readFileSync(join(copy, file), "utf8")));
   edit("kustomization.yaml", (yaml) => yaml.replace("latest", tag));
   edit("store.yaml", editStores);
   events.length = 0;
   return new Promise((resolve) => {
-    execFile(join(copy, "update.sh"), { env: kubernetes.env }, (error, stdout, stderr) => {
+    execFile(join(copy, "update.sh"), args, { env: kubernetes.env }, (error, stdout, stderr) => {
       appendFileSync(LOG, stdout + stderr);
       resolve([error === null ? 0 : (error.code ?? error.message), ...events]);
     });
@@ -149,7 +173,10 @@ async function setState(name: string, state: State): Promise<void> {
 /** `may-stop` agrees if the other nodes of that kind are ready, and the members have a quorum. */
 async function runCommand(pod: Pod): Promise<void> {
   const { image, args } = pod.spec.containers[0];
-  let succeeds = !image.endsWith(`:${BAD_TAG}`);
+  const hasCertificate = /RUTILE_CERT.*rutile-admin|rutile-admin.*RUTILE_CERT/.test(
+    JSON.stringify(pod.spec),
+  );
+  let succeeds = !image.endsWith(`:${BAD_TAG}`) && hasCertificate === needsCertificate;
   if (args[1] === "may-stop") {
     const name = args[2]!;
     events.push(`ask ${name}`);

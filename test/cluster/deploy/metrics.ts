@@ -1,11 +1,13 @@
 /**
  * Compares the metrics and labels that the alerts and the board name with those that nodes serve.
  */
+import assert from "node:assert/strict";
 import { parse } from "yaml";
 import { readDeployFile } from "./definitions.ts";
 
 interface ScrapeConfig {
   job_name: string;
+  scheme?: string;
   static_configs: { targets: string[] }[];
 }
 
@@ -26,14 +28,18 @@ export function boardExpressions(): string[] {
 }
 
 /** The series of all targets of `prometheus.yml`, with what Prometheus adds to them. */
-export async function scrape(): Promise<Labels[]> {
-  const config = parse(readDeployFile("prometheus/prometheus.yml")) as {
+export async function scrape(
+  hasTls: boolean,
+  get: (target: string) => Promise<string>,
+): Promise<Labels[]> {
+  const config = parse(readDeployFile(`prometheus/${hasTls ? "prometheus" : "insecure"}.yml`)) as {
     scrape_configs: ScrapeConfig[];
   };
   const series: Labels[] = [];
-  for (const { job_name, static_configs } of config.scrape_configs) {
+  for (const { job_name, scheme, static_configs } of config.scrape_configs) {
+    assert.equal(scheme === "https", hasTls);
     for (const target of static_configs.flatMap(({ targets }) => targets)) {
-      const page = await (await fetch(`http://${target}/metrics`)).text();
+      const page = await get(`${target}/metrics`);
       for (const [, name, own] of `up 1\n${page}`.matchAll(/^(\w+)(.*)$/gm)) {
         const all = `__name__="${name}" job="${job_name}" instance="${target}" ${own}`;
         series.push(new Map(Array.from(all.matchAll(/(\w+)="(.*?)"/g), ([, k, v]) => [k!, v!])));

@@ -3,23 +3,47 @@
  * paths are moved, below a directory for each host. Arguments: a directory and the deployment.
  */
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
-import { mkdirSync, readdirSync } from "node:fs";
+import { execFileSync, spawnSync } from "node:child_process";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { answersOk, type ServerProcess, waitFor } from "../../../bench/cluster/processes.ts";
-import { regionOf } from "../../../bench/cluster/region.ts";
-import { EMPTY_KEY } from "../../../engine/base/bytes.ts";
+import { type ServerProcess, waitFor } from "../../../bench/cluster/processes.ts";
 import { connectRaw, connectTxn } from "../../../runtime/client/index.ts";
+import { fetchText } from "../../../runtime/http/client.ts";
 import { Network } from "../namespaces/network.ts";
-import { composeNodes, kubernetesNodes, type NodeDefinition, systemdNodes } from "./definitions.ts";
+import {
+  composeNodes,
+  DEPLOY,
+  install,
+  kubernetesNodes,
+  type NodeDefinition,
+  systemdNodes,
+} from "./definitions.ts";
 import { alertExpressions, boardExpressions, missingFrom, scrape } from "./metrics.ts";
 
-const DEPLOYMENTS = { compose: composeNodes, kubernetes: kubernetesNodes, systemd: systemdNodes };
+const DEPLOYMENTS = {
+  compose: composeNodes,
+  "compose-insecure": (directory: string) => composeNodes(directory, "compose.insecure.yaml"),
+  kubernetes: kubernetesNodes,
+  "kubernetes-insecure": (directory: string) => {
+    const kubectl = join(process.env["KUBERNETES_BIN"]!, "kubectl");
+    const rendered = execFileSync(kubectl, ["kustomize", join(DEPLOY, "kubernetes-insecure")]);
+    return kubernetesNodes(directory, String(rendered));
+  },
+  systemd: systemdNodes,
+};
 const TIMEOUT = { timeoutMs: 90_000 };
 
 const [directory, deployment] = process.argv.slice(2) as [string, keyof typeof DEPLOYMENTS];
 const network = new Network(directory);
-const nodes = DEPLOYMENTS[deployment](directory);
+const nodes = DEPLOYMENTS[deployment](directory).map((node) =>
+  install(node, join(directory, node.host)),
+);
+const pem = (name: string): Buffer => readFileSync(join(directory, `certs/${name}.pem`));
+const tlsOf = (user: string): { ca: Buffer; cert: Buffer; key: Buffer } | undefined =>
+  deployment.endsWith("insecure")
+    ? undefined
+    : { ca: pem("ca"), cert: pem(user), key: pem(`${user}-key`) };
+const tls = tlsOf("admin");
 const members = nodes.filter(({ args }) => args[0] === "pd-server");
 const stores = nodes.filter(({ args }) => args[0] === "tikv-server");
 const endpoints = members.map(({ host }) => `${host}:2379`);
@@ -30,25 +54,28 @@ const until = (what: string, probe: () => Promise<boolean>): Promise<void> =>
 // Without a quorum, and before the other names resolve, a node is live but not ready.
 for (const node of [stores[0]!, members[0]!]) {
   start(node);
-  for (const url of node.liveness ?? []) await until(url, () => answersOk(url));
-  if (node.readiness ?? node.healthCommand) assert.equal(await isReady(node), false);
+  for (const probe of node.liveness ?? []) await until(probe.join(" "), () => passes(node, probe));
+  if (node.readiness) assert.equal(await isReady(node), false);
 }
 for (const node of nodes) if (!running.has(node)) start(node);
 for (const node of nodes) await until(`${node.host} is ready`, () => isReady(node));
 await until("three voters", async () => {
-  const views = await Promise.all(endpoints.map((member) => regionOf(member, EMPTY_KEY)));
-  return views.some((view) => view?.voters === 3);
+  const page = await get(`${endpoints[0]}/pd/api/v1/regions`, "admin").catch(() => "");
+  if (!page.startsWith("{")) return false;
+  const { regions } = JSON.parse(page) as { regions: { peers: { role_name: string }[] }[] };
+  const voters = regions.map(({ peers }) => peers.filter((one) => one.role_name === "Voter"));
+  return voters.length > 0 && voters.every(({ length }) => length === 3);
 });
 
-const raw = connectRaw(endpoints).client;
-const txn = connectTxn(endpoints).client;
+const raw = connectRaw(endpoints, tls && { tls }).client;
+const txn = connectTxn(endpoints, tls && { tls }).client;
 await txn.transaction((t) => t.put("txn", "1"), TIMEOUT);
 await raw.put("raw", "2", TIMEOUT);
 if (deployment === "kubernetes") await reschedule();
 const snapshot = await txn.snapshot(await txn.timestamp(TIMEOUT));
 assert.equal(new TextDecoder().decode(await snapshot.get("txn", TIMEOUT)), "1");
 assert.equal(new TextDecoder().decode(await raw.get("raw", TIMEOUT)), "2");
-if (deployment === "compose") await checkMetrics();
+if (deployment.startsWith("compose")) await checkMetrics();
 for (const { host, volume } of nodes) {
   assert.notDeepEqual(readdirSync(join(directory, host, volume)), [], `${host} uses its volume`);
 }
@@ -56,15 +83,22 @@ console.log(`${[...running.values()].filter((one) => one.alive()).length} nodes 
 process.exit(0);
 
 function start(node: NodeDefinition): void {
-  const root = join(directory, node.host);
-  mkdirSync(join(root, node.volume), { recursive: true });
-  const args = node.args.map((argument) => argument.replace("=/", `=${root}/`));
-  running.set(node, network.start(node.host, args));
+  running.set(node, network.start(node.host, node.args, node.env));
 }
 
-async function isReady({ host, readiness, healthCommand }: NodeDefinition): Promise<boolean> {
-  if (readiness !== undefined) return answersOk(readiness);
-  return !healthCommand || spawnSync("ip", ["netns", "exec", host, ...healthCommand]).status === 0;
+async function passes({ host, env }: NodeDefinition, probe: readonly string[]): Promise<boolean> {
+  const command = probe.map((word) => word.replace("/opt/rutile", DEPLOY));
+  const options = { env: { ...process.env, ...env } };
+  return spawnSync("ip", ["netns", "exec", host, ...command], options).status === 0;
+}
+
+async function isReady(node: NodeDefinition): Promise<boolean> {
+  return node.readiness === undefined || passes(node, node.readiness);
+}
+
+async function get(target: string, user: string): Promise<string> {
+  const { origin, pathname: path } = new URL(`${tls ? "https" : "http"}://${target}`);
+  return (await fetchText(origin, { path, tls: tlsOf(user), maxBytes: 1 << 24, ...TIMEOUT })).text;
 }
 
 /**
@@ -84,7 +118,7 @@ async function reschedule(): Promise<void> {
 }
 
 async function checkMetrics(): Promise<void> {
-  const series = await scrape();
+  const series = await scrape(tls !== undefined, (target) => get(target, "prometheus"));
   const expressions = [...alertExpressions("rutile"), ...boardExpressions()];
   assert.deepEqual(
     expressions.flatMap((expression) => missingFrom(series, expression)),

@@ -11,7 +11,7 @@ import { answersOk, startProcess, waitFor } from "../../../bench/cluster/process
 import { connectTxn } from "../../../runtime/client/index.ts";
 import { RUTILE_VERSION } from "../../../runtime/version.ts";
 import { Network } from "../namespaces/network.ts";
-import { DEPLOY, systemdNodes } from "./definitions.ts";
+import { DEPLOY, install, systemdNodes } from "./definitions.ts";
 
 const TIMEOUT = { timeoutMs: 120_000 };
 const HOSTS = ["node1", "node2", "node3"];
@@ -54,18 +54,17 @@ const installedVersion = (): string => execFileSync(installed, ["-V"], { encodin
 const pids = (): string[] =>
   UNITS.map((unit) => systemctl("node1", "show", "--property=MainPID", "--value", unit));
 
-for (const { host, args } of systemdNodes(directory)) {
+for (const node of systemdNodes(directory, false)) {
+  const { host, args } = install(node, join(directory, node.host));
   network.add(host);
   mkdirSync(toolsOf(host), { recursive: true });
   const rutile = `ip netns exec ${host} node '${host === "node1" ? installed : releasedCli}'`;
   const count = host === "node1" ? 2 : 1;
-  const line = args
-    .map(
-      (one) => `'${one.replace("=/", `=${join(directory, host)}/`).replace("=auto", `=${count}`)}'`,
-    )
-    .join(" ");
+  const line = args.map((one) => `'${one.replace("=auto", `=${count}`)}'`).join(" ");
   const unit = args[0] === "pd-server" ? "rutile-pd" : "rutile-store";
-  writeFileSync(join(toolsOf(host), unit), `#!/bin/sh\nexec ${rutile} ${line}`, { mode: 0o755 });
+  writeFileSync(join(toolsOf(host), unit), `#!/bin/sh\nRUTILE_INSECURE=1 exec ${rutile} ${line}`, {
+    mode: 0o755,
+  });
   writeFileSync(join(toolsOf(host), "systemctl"), SYSTEMCTL, { mode: 0o755 });
 }
 
