@@ -124,6 +124,8 @@ const FEATURES = {
   table_verification: 10,
   /** A store's log has the oracle's time before any commit that its last mark does not cover. */
   logged_oracle_time: 11,
+  /** Raw calls neither return nor change the entries of transactions, and the reverse. */
+  separate_kinds: 12,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -33,9 +33,6 @@ export const INCONSISTENT = "state is inconsistent with another node's";
 /** A store's leaders get no response from the subject, another store. PD marks that store. */
 export const SILENT_STORE = "a store does not answer Raft messages";
 
-/** Reported by a store whose raw values can expire. */
-export const WRONG_CLOCK = "the store's clock differs from the timestamps";
-
 /** Subjects that are kept for one message. */
 export const MAX_SUBJECTS = 4;
 const LOG_EVERY_MS = 60_000;

@@ -16,11 +16,13 @@ import {
   decodeMemcomparable,
   descendingSuffix,
   encodeMemcomparable,
+  isEncodedKey,
   readDescendingSuffix,
 } from "../base/memcomparable.ts";
 import type { KeyRange } from "../base/range.ts";
 import type { Timestamp } from "../base/timestamp.ts";
 import type { Bounds } from "../storage/view.ts";
+import type { ColumnFamily } from "../storage/types.ts";
 
 /** A suffix that sorts after every timestamp. */
 const AFTER_VERSIONS = `${"\xff".repeat(SUFFIX_BYTES)}\0`;
@@ -45,6 +47,13 @@ export function decodeKey(encoded: Key): Key | undefined {
   const decoded = decodeMemcomparable(encoded);
   return decoded.ok && decoded.end === encoded.length ? decoded.key : undefined;
 }
+
+/** The length of an encoded key is a multiple of this. */
+export const GROUP_BYTES = 9;
+
+/** Whether `stored` has the form that transactions use in `cf`. Any other key there is raw. */
+export const isRecordKey = (cf: ColumnFamily, stored: Key): boolean =>
+  stored.length % GROUP_BYTES === (cf === "lock" ? 0 : SUFFIX_BYTES) && isEncodedKey(stored);
 
 /** Where the version of `encoded` at `timestamp` is stored. */
 export const versionKey = (encoded: Key, timestamp: Timestamp): Key =>

@@ -23,3 +23,9 @@ export const hasExpiry = (mode: RawMode, stored: Key): boolean =>
 
 /** With TTL, only the key prefixes of version 2 tell transactional values from raw ones. */
 export const isRawOnly = (mode: RawMode): boolean => mode.ttlEnabled && mode.apiV2 !== true;
+
+/** Whether raw and transactional entries may lie side by side (`ownership.ts`). */
+export const sharesFamilies = (mode: RawMode): boolean => !mode.ttlEnabled;
+
+/** Why an upload is refused. Its client then sends plain writes, whose keys are checked. */
+export const MAY_BE_TRANSACTIONAL = "a raw key has the form of a transactional one";

@@ -1,20 +1,22 @@
 /**
  * Raw reads on one instant of a store's state. Every read stays inside the range it is given; an
- * expired value is as absent as one that was never written.
+ * expired value, or an entry of a transaction, is as absent as one that was never written.
  */
 import { crc64 } from "../base/checksum.ts";
 import { EMPTY_BYTES, type Key, keyToBytes } from "../base/bytes.ts";
-import { isEncodedKey } from "../base/memcomparable.ts";
 import type { KeyRange } from "../base/range.ts";
 import type { ColumnFamily } from "../storage/types.ts";
 import type { KvView } from "../storage/view.ts";
 import type { RawMode } from "./command.ts";
 import { expiryOf, isLive, userValue } from "./value.ts";
-import { wireKey } from "./keys.ts";
+import { sharesFamilies, wireKey } from "./keys.ts";
+import { isTransactional } from "./ownership.ts";
 
 /** What a read looks at: an instant, and the reader's clock in seconds of the Unix epoch. */
 export interface RawView {
   readonly data: KvView;
+  /** The same instant without a budget, if `data` has one. */
+  readonly records?: KvView | undefined;
   readonly mode: RawMode;
   readonly nowSeconds: number;
 }
@@ -34,7 +36,6 @@ export interface RawScan {
   /** The scan runs from the end of the range downwards. */
   readonly reverse: boolean;
   readonly withExpiry?: boolean;
-  readonly skipTransactional?: boolean;
 }
 
 /** The user's value, or undefined. A view of what is stored. */
@@ -60,8 +61,7 @@ export function scan(view: RawView, what: RawScan): readonly RawPair[] {
   if (what.reverse) cursor.seekBefore(upper);
   else cursor.seek(lower);
   while (cursor.valid) {
-    const isSkipped = what.skipTransactional === true && isEncodedKey(cursor.key);
-    if (!isSkipped && isLive(cursor.value, view.mode.ttlEnabled, view.nowSeconds)) {
+    if (isVisible(view, what.cf, cursor.key, cursor.value)) {
       const value = what.keyOnly ? EMPTY_BYTES : userValue(cursor.value, view.mode.ttlEnabled);
       const key = wireKey(view.mode, cursor.key);
       if (what.withExpiry !== true) pairs.push({ key, value });
@@ -86,7 +86,7 @@ export function checksum(view: RawView, range: KeyRange, sum: RawSum): RawSum {
   let { checksum: digest, pairs, bytes } = sum;
   const cursor = view.data.cursor("default", { lower: range.start, upper: range.end });
   for (cursor.seek(range.start); cursor.valid; cursor.next()) {
-    if (!isLive(cursor.value, view.mode.ttlEnabled, view.nowSeconds)) continue;
+    if (!isVisible(view, "default", cursor.key, cursor.value)) continue;
     const value = userValue(cursor.value, view.mode.ttlEnabled);
     const key = wireKey(view.mode, cursor.key);
     digest ^= crc64(value, 0, value.length, crc64(keyToBytes(key)));
@@ -99,5 +99,10 @@ export function checksum(view: RawView, range: KeyRange, sum: RawSum): RawSum {
 function live(view: RawView, cf: ColumnFamily, key: Key): Uint8Array | undefined {
   const stored = view.data.get(cf, key);
   if (stored === undefined) return undefined;
-  return isLive(stored, view.mode.ttlEnabled, view.nowSeconds) ? stored : undefined;
+  return isVisible(view, cf, key, stored) ? stored : undefined;
 }
+
+const isVisible = (view: RawView, cf: ColumnFamily, key: Key, stored: Uint8Array): boolean =>
+  sharesFamilies(view.mode)
+    ? !isTransactional(view.records ?? view.data, cf, key, stored)
+    : isLive(stored, true, view.nowSeconds);

@@ -332,21 +332,14 @@ function scanned(
   view: RawView,
   cf: ColumnFamily,
   { startKey, endKey }: { readonly startKey: Key; readonly endKey: Key },
-  {
-    keyOnly,
-    reverse,
-    withExpiry = false,
-    skipTransactional = false,
-  }: Omit<RawScan, "cf" | "range" | "limit">,
+  { keyOnly, reverse, withExpiry = false }: Omit<RawScan, "cf" | "range" | "limit">,
   limit: number,
   bounds: KeyRange,
 ): KvPair[] {
   if (reverse && startKey === EMPTY_KEY) return [];
   const asked = reverse ? { start: endKey, end: startKey } : { start: startKey, end: endKey };
   const range = within(asked, bounds);
-  return scan(view, { cf, range, limit, keyOnly, reverse, withExpiry, skipTransactional }).map(
-    toKvPair,
-  );
+  return scan(view, { cf, range, limit, keyOnly, reverse, withExpiry }).map(toKvPair);
 }
 
 const toKvPair = (pair: RawPair): KvPair => KvPair.make(pair);

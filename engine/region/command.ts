@@ -51,7 +51,7 @@ import type { WriteAttempt } from "../protocol/gen/errorpb.ts";
 export interface RawEntry {
   readonly type: "raw";
   readonly version: number;
-  /** The proposer's wall clock, in seconds of the Unix epoch: what all replicas judge expiry by. */
+  /** The proposer's time, in seconds of the Unix epoch: what all replicas judge expiry by. */
   readonly nowSeconds: number;
   readonly commands: readonly RawCommand[];
   /** In the order of their commands. Absent if there are none. */

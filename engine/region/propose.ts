@@ -51,6 +51,7 @@ export function pack(
   turn: Turn,
   replica: Replica,
   writes: readonly RawProposal[],
+  nowSeconds: number,
 ): readonly Proposal[] {
   const proposals: Proposal[] = [];
   let callers: PendingCaller[] = [];
@@ -59,7 +60,7 @@ export function pack(
   let bytes = 0;
   const close = (): void => {
     if (callers.length === 0) return;
-    const source = rawEntry(turn, replica, commands, recorded);
+    const source = rawEntry(replica, commands, recorded, nowSeconds);
     proposals.push({ data: encodeEntry(source, turn.wire), callers, source });
     callers = [];
     commands = [];
@@ -113,18 +114,18 @@ export function encodeWrites(
   turn: Turn,
   replica: Replica,
   commands: readonly RawCommand[],
+  nowSeconds: number,
 ): Uint8Array {
-  return encodeEntry(rawEntry(turn, replica, commands, NONE), turn.wire);
+  return encodeEntry(rawEntry(replica, commands, NONE, nowSeconds), turn.wire);
 }
 
 function rawEntry(
-  turn: Turn,
   replica: Replica,
   commands: readonly RawCommand[],
   recorded: readonly RecordedWrite[],
+  nowSeconds: number,
 ): RawEntry {
   const { version } = epochOf(replica.region);
-  const nowSeconds = Math.floor(turn.now.wallMs / 1000);
   return recorded.length === 0
     ? { type: "raw", version, nowSeconds, commands }
     : { type: "raw", version, nowSeconds, commands, recorded };

@@ -29,9 +29,9 @@ export function limitRecord(turn: Turn, replica: Replica): boolean {
 }
 
 /** The periodic check. A region that has had no write for a whole period forgets all its slots. */
-export function limitRecords(turn: Turn): void {
+export function limitRecords(turn: Turn, nowSeconds: number): void {
   if (turn.replicas.largeRecords === 0) return;
-  const period = Math.floor(turn.now.wallMs / 1000 / PERIOD_SECONDS);
+  const period = Math.floor(nowSeconds / PERIOD_SECONDS);
   const large = turn.replicas.all().filter(({ appliedWrites }) => countedSlots(appliedWrites) > 0);
   let proposals = 0;
   for (const region of large.map(regionId)) {

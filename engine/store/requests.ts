@@ -12,7 +12,7 @@ import { UNIMPLEMENTED } from "../protocol/status.ts";
 import { isMvccRead, isMvccWrite, refuseCall } from "../mvcc/calls.ts";
 import { reply } from "../region/turn.ts";
 import { admit, deadlineOf, refusesOtherCluster } from "./admission/checks.ts";
-import { refuse } from "./admission/errors.ts";
+import { answerError, refuse } from "./admission/errors.ts";
 import { submitWrite } from "./scheduler/intake.ts";
 import { onSplitCall } from "./split/propose.ts";
 import { onUnsafeDestroyRange } from "./scheduler/destroying.ts";
@@ -31,6 +31,10 @@ import { isRawOnly } from "../raw/keys.ts";
 import { onRawRead, onMvccRead } from "./reads/requests.ts";
 import { noteMutations } from "./pd/expiry-report.ts";
 import { onRawWrite } from "./scheduler/raw.ts";
+import type { RawRead } from "../raw/request.ts";
+import { readIndexNotReady } from "../region/errors.ts";
+
+const NO_TIME = "the store waits for the time of PD, by which raw values expire";
 
 export function onRequest(turn: StoreTurn, ticket: Ticket, given: TikvCall): void {
   const call = turn.regionConfig.raw.apiV2 === true ? admitKeys(turn, ticket, given) : given;
@@ -45,6 +49,14 @@ export function onRequest(turn: StoreTurn, ticket: Ticket, given: TikvCall): voi
     }
     const detail = "transactions are not supported when storage.enable-ttl is set";
     reply(turn, ticket, refuseCall(method, { type: "invalid_request", detail }));
+    return;
+  }
+  const lacksTime = turn.regionConfig.raw.ttlEnabled && turn.timestamps.rawClock === undefined;
+  if (lacksTime && method.startsWith("Raw")) {
+    const { context } = call.request as RawRead["request"];
+    const replica = admit(turn, ticket, call, context, false);
+    if (replica !== undefined)
+      answerError(turn, ticket, call, readIndexNotReady(replica.region.id, NO_TIME));
     return;
   }
   switch (call.method) {

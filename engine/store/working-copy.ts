@@ -86,6 +86,7 @@ export function openTurn(
       concurrency: timestamps.concurrency,
       synced: timestamps.synced,
       oracle: timestamps.oracle,
+      rawClock: timestamps.rawClock,
       reads: timestamps.reads,
       waiters: timestamps.waiters,
     },

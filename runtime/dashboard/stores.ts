@@ -4,7 +4,7 @@ import type { StoreRow } from "../../engine/placement/admin/dashboard-types.ts";
 import { storeStatuses } from "../../engine/placement/admin/queries.ts";
 import type { CallContext } from "../../engine/placement/answer.ts";
 import { viewOf } from "../../engine/placement/schedule/cluster/view.ts";
-import { describeProblems, SILENT_STORE, WRONG_CLOCK } from "../../engine/base/problems.ts";
+import { describeProblems, SILENT_STORE } from "../../engine/base/problems.ts";
 import { StoredBytes, UncompressedBytes } from "../../engine/base/sizes.ts";
 import { plural } from "../text.ts";
 
@@ -66,8 +66,7 @@ function admissionOf(
 }
 
 /**
- * Names the live stores whose last heartbeat showed another time than PD's clock. A store with raw
- * TTLs reports that as a problem by itself, because its results depend on its clock.
+ * Names the live stores whose last heartbeat showed another time than PD's clock.
  */
 export function clockWarnings(context: CallContext): readonly string[] {
   const { lastContact, oracle } = context.leadership;
@@ -75,7 +74,6 @@ export function clockWarnings(context: CallContext): readonly string[] {
     const contact = idMap.get(lastContact, id);
     const seconds = contact?.stats.interval?.endTimestamp ?? 0;
     if (contact === undefined || seconds === 0 || !isStoreLive(context, id)) return [];
-    if (contact.problems?.some((line) => line.startsWith(WRONG_CLOCK)) === true) return [];
     const { wallMs, monotonicMs } = oracle.estimate.followed;
     const off = seconds - Math.floor((wallMs - (monotonicMs - contact.atMs)) / 1000);
     if (Math.abs(off) <= CLOCK_TOLERANCE_SECONDS) return [];

@@ -17,6 +17,7 @@ import { contextOf, LATE, prewriteCall } from "../store/calls.ts";
 import { testConfig } from "../store/harness.ts";
 import { STEP_PORTS } from "./no-ports.ts";
 import { mutation, putRow, responseOf, TableCluster } from "./table-cluster.ts";
+import { plant } from "../store/planting.ts";
 
 const test = suite("coprocessor: scans");
 
@@ -53,9 +54,10 @@ function writeHistory(cluster: TableCluster, random: Random): void {
       cluster.send({ method: "KvBatchRollback", request });
     } else cluster.commit(mutations);
     if (round % 11 === 5)
-      cluster.delete(
-        ids.map((id) => versionKey(encodeKey(keyOfRow(id)), Timestamp(cluster.ts))),
+      plant(
+        cluster,
         "write",
+        ids.map((id) => versionKey(encodeKey(keyOfRow(id)), Timestamp(cluster.ts))),
       );
     if (round % 19 !== 18) continue;
     const request = kv.DeleteRangeRequest.make({

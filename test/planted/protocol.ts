@@ -16,4 +16,32 @@ export const PROTOCOL_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["protocol-transactions"],
   },
+  {
+    id: "V02",
+    name: "a raw range deletion overlooks a prewrite that is in the log, but not applied yet",
+    source: "Rutile",
+    tier: 2,
+    edits: [
+      {
+        file: "engine/store/scheduler/other-kind.ts",
+        find: 'return mayBeWriting(turn, replica, "write", meets) ? UNDECIDED : undefined;',
+        replace: 'return mayBeWriting(turn, replica, "raw", meets) ? UNDECIDED : undefined;',
+      },
+    ],
+    scenarios: ["protocol-transactions"],
+  },
+  {
+    id: "V03",
+    name: "a raw key that looks like a version is taken for one",
+    source: "Rutile",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/raw/ownership.ts",
+        find: 'return cf === "default" ? isReferredTo(view, key) :',
+        replace: 'return cf === "default" ? isReferredTo(view, key) || key !== "" :',
+      },
+    ],
+    scenarios: ["protocol-transactions"],
+  },
 ];

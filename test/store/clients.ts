@@ -41,11 +41,10 @@ export class RunningCluster extends Cluster {
     return this.send({ method: "RawBatchPut", request }, keys[0]);
   }
 
-  delete(keys: readonly string[], cf: string = ""): void {
+  delete(keys: readonly string[]): void {
     const request = kv.RawBatchDeleteRequest.make({
       context: this.context(),
       keys: keys as Key[],
-      cf,
     });
     this.send({ method: "RawBatchDelete", request });
   }

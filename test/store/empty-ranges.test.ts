@@ -17,6 +17,7 @@ import { step, type StoreConfig, type StoreInput, view } from "../../engine/stor
 import { suite } from "../harness.ts";
 import { bytes, said } from "./calls.ts";
 import { RunningCluster } from "./clients.ts";
+import { plant } from "./planting.ts";
 
 const test = suite("store: empty ranges");
 
@@ -62,11 +63,9 @@ class Store extends RunningCluster {
       });
       return kv.KvPair.make({ key: stored(change), value });
     });
-    const request = kv.RawBatchPutRequest.make({ context: this.context(), pairs, cf: "write" });
-    if (pairs.length > 0)
-      assert.is(this.send({ method: "RawBatchPut", request }).method, "RawBatchPut");
+    if (pairs.length > 0) plant(this, "write", pairs);
     const removed = changes.filter(([, , type]) => type === "remove").map(stored);
-    if (removed.length > 0) this.delete(removed, "write");
+    if (removed.length > 0) plant(this, "write", removed);
   }
 
   scanOf(ms: number, more: Partial<kv.ScanRequest>): MvccRead {

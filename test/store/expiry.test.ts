@@ -5,10 +5,10 @@ import {
   GetRequest,
   KvPair,
   RawBatchPutRequest,
+  RawGetKeyTTLRequest,
   RawPutRequest,
   ScanLockRequest,
 } from "../../engine/protocol/gen/kvrpcpb.ts";
-import { describeProblems } from "../../engine/base/problems.ts";
 import { stackView } from "../../engine/storage/lsm/reading/view.ts";
 import { stackOf } from "../../engine/storage/state.ts";
 import { HEALTHY_DISK } from "../../sim/disk/model.ts";
@@ -38,6 +38,12 @@ function keysIn({ state, tables }: Node): readonly string[] {
   return keys;
 }
 
+/** The scripted oracle stands still by itself. */
+function passTime(cluster: Cluster, ms: number): void {
+  cluster.placement.oracleMs! += ms;
+  cluster.run(ms);
+}
+
 test("values that have expired are removed on all replicas, and no others", () => {
   const cluster = new Cluster(3, { region, space });
   cluster.run(8000);
@@ -49,7 +55,7 @@ test("values that have expired are removed on all replicas, and no others", () =
     cluster.call(node, { method: "RawPut", request });
   }
   assert.is(keysIn(node).length, 100);
-  cluster.run(60_000);
+  passTime(cluster, 60_000);
   for (const each of cluster.nodes) {
     const left = keysIn(each).map((key) => Number(key.slice(1)) % 3);
     assert.equal([left.length, left.includes(1)], [67, false]);
@@ -69,7 +75,7 @@ test("expired values make room on a full disk, more of them than are looked at i
   assert.is(keysIn(node).length, 5000);
   const { disk } = node;
   disk.become({ ...HEALTHY_DISK, capacityBytes: disk.usedBytes + (1 << 20) });
-  cluster.run(60_000);
+  passTime(cluster, 60_000);
   assert.equal(keysIn(node), []);
 });
 
@@ -87,16 +93,26 @@ test("transactions are refused where raw values expire: their values would be ta
   assert.ok(found.method === "KvScanLock" && found.response.error === undefined);
 });
 
-test("a store whose clock differs from the timestamps reports it", () => {
-  for (const [offMs, reported] of [
-    [0, /^$/],
-    [-3_600_000, /raw TTL: it is 360\d s ahead/],
-  ] as const) {
-    const cluster = new Cluster(1, { region });
-    cluster.placement.oracleMs = cluster.now.wallMs + offMs;
-    cluster.run(3000);
-    assert.match(describeProblems(cluster.nodes[0]!.state!.problems, cluster.now).join(), reported);
-  }
+test("a value expires by the oracle's time, and stays expired if that goes back", () => {
+  const cluster = new Cluster(1, { region });
+  cluster.placement.oracleMs = cluster.now.wallMs - 3_600_000;
+  cluster.run(5000);
+  const { node, context } = contextOf(cluster.leaderAt(""));
+  const key = Key("k");
+  const expiresAt = Math.floor(cluster.placement.oracleMs / 1000) + 300;
+  const pairs = [KvPair.make({ key, value: new Uint8Array(3), expiresAt })];
+  const put = RawBatchPutRequest.make({ context, pairs });
+  cluster.call(node, { method: "RawBatchPut", request: put });
+  const secondsLeft = (oracleStepMs: number): number | undefined => {
+    cluster.placement.oracleMs! += oracleStepMs;
+    passTime(cluster, 20_000);
+    const request = RawGetKeyTTLRequest.make({ context, key });
+    const reply = cluster.call(node, { method: "RawGetKeyTTL", request });
+    assert.ok(reply.method === "RawGetKeyTTL" && reply.response.regionError === undefined);
+    return reply.response.notFound ? undefined : Number(reply.response.ttl);
+  };
+  assert.ok(Math.abs(secondsLeft(0)! - 280) <= 20);
+  assert.equal([secondsLeft(600_000), secondsLeft(-600_000)], [undefined, undefined]);
 });
 
 test.run();

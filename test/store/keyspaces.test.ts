@@ -136,6 +136,7 @@ test("expired raw values are deleted, and transactional values that look expired
     }));
     cluster.commit(TWO, 10n + 10n * ttl, `${"\0".repeat(300)}\x01`);
   }
+  cluster.placement.oracleMs! += 60_000;
   cluster.run(60_000);
   const entries = entriesOf(cluster.nodes[0]!, "default");
   assert.is(idsOf(entries), "122");

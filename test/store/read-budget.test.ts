@@ -13,6 +13,7 @@ import { suite } from "../harness.ts";
 import { bytes, LATE, lockCall, prewriteCall, said } from "./calls.ts";
 import { numberedKeys, RunningCluster } from "./clients.ts";
 import { testConfig } from "./harness.ts";
+import { plant } from "./planting.ts";
 
 const test = suite("store: read budgets");
 
@@ -127,13 +128,15 @@ function withHistory(): RunningCluster {
   );
   const stored = (key: Key, offset: number): Key =>
     versionKey(encodeKey(key), Timestamp(LATE + BigInt(offset)));
-  cluster.delete(
+  plant(
+    cluster,
+    "write",
     KEYS.slice(120, 190).map((key) => stored(key, 1)),
-    "write",
   );
-  cluster.delete(
-    KEYS.map((_, i) => stored(HOT, i + 1)),
+  plant(
+    cluster,
     "write",
+    KEYS.map((_, i) => stored(HOT, i + 1)),
   );
   return cluster;
 }

@@ -10,6 +10,7 @@ import { suite } from "../harness.ts";
 import { contextOf, getCall, said } from "./calls.ts";
 import { testConfig } from "./harness.ts";
 import { fileBytes, keys, KIB, leaveFree, LOG_BYTES, RESERVE, SpaceCluster } from "./space-kit.ts";
+import { plant } from "./planting.ts";
 
 const test = suite("space reclamation");
 
@@ -19,7 +20,11 @@ const EVERY_OTHER = ALL.filter((_, i) => i % 2 === 0);
 const REMOVALS: Readonly<Record<string, (cluster: SpaceCluster) => unknown>> = {
   "key deletes": (cluster) => cluster.delete(EVERY_OTHER),
   "overwrites with small values": (cluster) => cluster.put(EVERY_OTHER, 1),
-  "TTL expiry": (cluster) => cluster.put(EVERY_OTHER, KIB, 3n),
+  "TTL expiry": (cluster) => {
+    cluster.put(EVERY_OTHER, KIB, 3n);
+    cluster.placement.oracleMs! += 60_000;
+    cluster.run(cluster.nodes[0]!.config.maxTs.syncMs);
+  },
   "range deletes that cover no whole table": (cluster) => {
     for (let i = 0; i < ALL.length; i += 10) {
       cluster.send("", (context) => ({
@@ -124,10 +129,7 @@ test("GC passes over the versions of one key once, and keeps the delete that hid
   const pairs = Array.from({ length: count }, (_, i) =>
     kv.KvPair.make({ key: versionKey(encodeKey(key), Timestamp(BigInt(i + 2))), value }),
   );
-  cluster.send("", (context) => ({
-    method: "RawBatchPut",
-    request: kv.RawBatchPutRequest.make({ context, cf: "write", pairs }),
-  }));
+  plant(cluster, "write", pairs);
   cluster.commit([key], 30_000n, undefined);
   cluster.placement.safePoints = { transaction: 40_000n, gc: 40_000n };
   const positions: Key[] = [];

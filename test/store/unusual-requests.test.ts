@@ -4,6 +4,8 @@ import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import { suite } from "../harness.ts";
 import { commitCall, lockCall, prewriteCall, said } from "./calls.ts";
 import { RunningCluster } from "./clients.ts";
+import { encodeKey } from "../../engine/mvcc/keys.ts";
+import { plant } from "./planting.ts";
 
 const test = suite("store: unusual requests");
 
@@ -28,8 +30,7 @@ test("KvResolveLock reports an error in a batch of locks that is not the last", 
 
 test("KvResolveLock reports a malformed lock record, behind which it cannot scan", () => {
   const store = new RunningCluster(1);
-  const fields = { context: store.context(), cf: "lock", key: Key("a"), value: Uint8Array.of(0) };
-  store.send({ method: "RawPut", request: kv.RawPutRequest.make(fields) });
+  plant(store, "lock", [{ key: encodeKey(Key("a")), value: Uint8Array.of(0) }]);
   store.send(prewriteCall(store.context(), "b", "v", 10n));
   assert.match(resolveAll(store, 20n)?.abort ?? "", /^damaged record/);
 });

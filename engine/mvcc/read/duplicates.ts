@@ -4,7 +4,7 @@
  */
 import { EMPTY_BYTES, EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import { type DuplicateDetectRequest, KvPair } from "../../protocol/gen/import_sstpb.ts";
-import { keyOfVersion, timestampOfVersion } from "../keys.ts";
+import { isRecordKey, keyOfVersion, timestampOfVersion } from "../keys.ts";
 import { isChange } from "../record/write.ts";
 import type { MvccReader } from "./reader.ts";
 import type { Version } from "./versions.ts";
@@ -43,6 +43,7 @@ export function scanDuplicates(
   };
   const cursor = reader.view.cursor("write", { lower: scan.from, upper: end });
   for (cursor.seek(scan.from); cursor.valid; cursor.next()) {
+    if (!isRecordKey("write", cursor.key)) continue;
     const current = keyOfVersion(cursor.key);
     if (current === key && isComplete) continue;
     const commitTs = timestampOfVersion(cursor.key);

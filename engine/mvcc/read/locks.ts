@@ -3,6 +3,7 @@ import type { Key } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import type { Lock } from "../record/lock.ts";
 import type { MvccReader } from "./reader.ts";
+import { isRecordKey } from "../keys.ts";
 
 export interface LockedKey {
   /** Encoded. */
@@ -20,6 +21,7 @@ export function* scanLocks(
 ): IterableIterator<LockedKey> {
   const cursor = reader.view.cursor("lock", { lower: start, upper: end });
   for (cursor.seek(start); cursor.valid; cursor.next()) {
+    if (!isRecordKey("lock", cursor.key)) continue;
     const lock = reader.lockOf(cursor.key, cursor.value);
     if (lock === undefined) return;
     if (wanted(lock) || lock.sharedWith?.some(wanted) === true) yield { key: cursor.key, lock };

@@ -6,7 +6,7 @@
 import { EMPTY_BYTES, type Key, keyAfter } from "../../base/bytes.ts";
 import { MAX_TIMESTAMP, type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { IsolationLevel } from "../../protocol/gen/kvrpcpb.ts";
-import { afterVersions, keyOfVersion, timestampOfVersion } from "../keys.ts";
+import { afterVersions, decodeKey, keyOfVersion, timestampOfVersion } from "../keys.ts";
 import { type Outcome, done, refused } from "../outcome.ts";
 import type { Refusal } from "../refusal.ts";
 import { OldestFirst } from "./downwards.ts";
@@ -193,8 +193,8 @@ class Walk {
    */
   private checkLock(key: Key): ScanItem | undefined | "free" {
     const { reader, snapshot, locks, range } = this;
-    const user = reader.userKey("lock", key);
-    const lock = reader.lockOf(key, locks!.value);
+    const user = decodeKey(key);
+    const lock = user === undefined ? undefined : reader.lockOf(key, locks!.value);
     if (range.reverse) locks!.previous();
     else locks!.next();
     if (user === undefined || lock === undefined) return "free";
@@ -263,8 +263,13 @@ class Data {
       if (this.isStopped) break;
       const used = budget?.used ?? 0;
       const key = keyOfVersion(writes.key);
-      const user = reader.userKey("write", key);
-      if (user === undefined) return undefined;
+      const user = decodeKey(key);
+      if (user === undefined) {
+        // The key is raw.
+        if (this.range.reverse) writes.previous();
+        else writes.next();
+        continue;
+      }
       const next = this.positionAfter(key);
       const target = this.skip(next);
       const version = this.visible(key, user, target !== next);

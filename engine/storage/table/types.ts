@@ -62,7 +62,7 @@ export interface ValueSummary {
   readonly garbageTs: bigint;
   /** No value expires earlier, in Unix milliseconds; 0 if none does. */
   readonly expiresAtMs: number;
-  /** A key does not have the form that transactions store. */
+  /** An entry does not have the form that transactions store. */
   readonly hasRawKeys: boolean;
 }
 

@@ -3,7 +3,7 @@
  * record, a put without further fields, is not decoded.
  */
 import { type Key, keyFromRange } from "../../base/bytes.ts";
-import { SUFFIX_BYTES } from "../../base/memcomparable.ts";
+import { isEncodedKeyAt, SUFFIX_BYTES } from "../../base/memcomparable.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import { isExpiredAt } from "../../mvcc/expiry.ts";
 import { keyOfVersion, timestampOfVersion, versionKey, VersionKeys } from "../../mvcc/keys.ts";
@@ -93,9 +93,9 @@ export class FileEntries extends EntrySink {
   override accept(bytes: Uint8Array, start: number, end: number): boolean {
     const suffix = this.keyLength - SUFFIX_BYTES;
     this.work += RECORD_WORK;
-    if (this.shared < suffix || suffix <= 0) this.isDecided = false;
-    if (this.isDecided || end < 0) return this.hasRoom;
-    if (suffix <= 0 || suffix % (GROUP + 1) !== 0) return this.#malformed();
+    const isRaw = suffix % (GROUP + 1) !== 0 || !isEncodedKeyAt(this.key, 0, this.keyLength);
+    if (this.shared < suffix || isRaw) this.isDecided = false;
+    if (this.isDecided || isRaw || end < 0) return this.hasRoom;
     const commitTs = this.#commitTs;
     commitTs.high = ~this.keyView.getInt32(suffix) >>> 0;
     commitTs.low = ~this.keyView.getInt32(suffix + 4) >>> 0;
@@ -215,15 +215,9 @@ export class FileEntries extends EntrySink {
   #add(values: Uint8Array | undefined, start: number, end: number, expiresAtMs: number): void {
     if (this.#options.reads.hasMissed) return;
     const user = this.#user;
-    if (!user.decode(this, this.keyLength - SUFFIX_BYTES)) return void this.#malformed();
+    user.decode(this, this.keyLength - SUFFIX_BYTES);
     const { prefixBytes } = this.#options;
     this.writer.addBytes(user.bytes, prefixBytes, user.length, values, start, end, expiresAtMs);
     this.work += GROUP * ((user.length >> 3) + 1) + end - start;
-  }
-
-  #malformed(): false {
-    const { reader } = this.#options;
-    reader.note({ cf: "write", key: this.storedKey, reason: "malformed_key", offset: 0 });
-    return false;
   }
 }

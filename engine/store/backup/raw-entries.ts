@@ -5,6 +5,9 @@ import type { DataFileWriter } from "../../storage/backup-file/writer.ts";
 import { EntrySink } from "../../storage/table/entry-sink.ts";
 import { RECORD_WORK } from "./entries.ts";
 import { UserKey } from "./user-key.ts";
+import { type Key, keyFromRange } from "../../base/bytes.ts";
+import { isEncodedKeyAt } from "../../base/memcomparable.ts";
+import { LOOKUP_WORK } from "../../storage/read-budget.ts";
 
 export interface RawEntryOptions {
   readonly writer: DataFileWriter;
@@ -12,6 +15,8 @@ export interface RawEntryOptions {
   readonly reads: { readonly hasMissed: boolean };
   readonly mode: RawMode;
   readonly nowSeconds: number;
+  /** Undefined if the store has no transactional entries among its raw ones. */
+  readonly isTransactional: ((key: Key, value: Uint8Array) => boolean) | undefined;
   /** So many bytes are left out at the start of each key. */
   readonly prefixBytes: number;
   readonly maxBytes: number;
@@ -21,6 +26,8 @@ export interface RawEntryOptions {
 export class RawEntries extends EntrySink {
   work = 0;
   hasMalformedKey = false;
+  /** A key that is not taken yet, because a block of its records is pending. */
+  undecided: Key | undefined;
   readonly #options: RawEntryOptions;
   /** For API version 2, whose stored keys are encoded. */
   readonly #user: UserKey | undefined;
@@ -42,8 +49,10 @@ export class RawEntries extends EntrySink {
 
   override accept(bytes: Uint8Array, start: number, end: number): boolean {
     const { writer, mode, nowSeconds, prefixBytes } = this.#options;
+    const isForeign = end >= 0 && this.#isTransactional(bytes, start, end);
+    if (this.undecided !== undefined) return false;
     this.work += RECORD_WORK + this.keyLength + Math.max(0, end - start);
-    if (end < 0) return this.hasRoom;
+    if (end < 0 || isForeign) return this.hasRoom;
     const stored = mode.ttlEnabled ? bytes.subarray(start, end) : undefined;
     const expiresAt = stored === undefined ? 0 : expiryOf(stored, true);
     if (expiresAt !== 0 && expiresAt <= nowSeconds) return this.hasRoom;
@@ -62,5 +71,15 @@ export class RawEntries extends EntrySink {
       expiresAt,
     );
     return this.hasRoom;
+  }
+
+  #isTransactional(bytes: Uint8Array, start: number, end: number): boolean {
+    const { isTransactional, reads } = this.#options;
+    if (isTransactional === undefined || !isEncodedKeyAt(this.key, 0, this.keyLength)) return false;
+    const key = keyFromRange(this.key, 0, this.keyLength);
+    const isFound = isTransactional(key, bytes.subarray(start, end));
+    if (reads.hasMissed) this.undecided = key;
+    else this.work += LOOKUP_WORK;
+    return isFound;
   }
 }

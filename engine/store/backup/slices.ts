@@ -12,6 +12,7 @@ import { ENTRY_WORK } from "../../storage/read-budget.ts";
 import { type EntryCursor, TOMBSTONE } from "../../storage/table/types.ts";
 import type { MergeCursor } from "../../storage/lsm/reading/merge.ts";
 import type { FileEntries } from "./entries.ts";
+import { isRecordKey } from "../../mvcc/keys.ts";
 
 const MAX_LOCKS = 256;
 const LOCK_WORK = 128;
@@ -67,7 +68,7 @@ export function checkLocks(
     const { key, entry } = locks;
     if (work >= maxWork || conflicts.length === MAX_LOCKS) return { conflicts, from: key, work };
     work += LOCK_WORK;
-    if (entry === TOMBSTONE) continue;
+    if (entry === TOMBSTONE || !isRecordKey("lock", key)) continue;
     work += ENTRY_WORK + entry.length;
     const [user, lock] = [reader.userKey("lock", key), reader.lockOf(key, entry)];
     if (user === undefined || lock === undefined) break;

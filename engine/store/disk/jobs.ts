@@ -11,7 +11,7 @@ import { restoreTables } from "./restore-job.ts";
 
 const HOST: JobHost = {
   garbage: garbageFilter,
-  summarizer: (cf) => (cf === "write" ? new VersionSummarizer() : new ExpirySummarizer()),
+  summarizer: (cf) => (cf === "write" ? new VersionSummarizer() : new ExpirySummarizer(cf)),
 };
 
 /** The slices of `job`. Reads its tables through `disk`, and data files into `buffers`. */

@@ -19,6 +19,8 @@ import type { RestoreRules } from "../../storage/lsm/restore-rules.ts";
 import type { BuildJob, JobOutcome } from "../../storage/lsm/types.ts";
 import { compareKeys, EntryBytes, wordsOf } from "../../storage/table/entry-bytes.ts";
 import { ReadAhead } from "../../storage/table/stream.ts";
+import { isRecordKey } from "../../mvcc/keys.ts";
+import { MAY_BE_TRANSACTIONAL } from "../../raw/keys.ts";
 
 const SHORT_VALUE_TAG = "v".charCodeAt(0);
 const EXPIRY_TAG = "E".charCodeAt(0);
@@ -130,6 +132,7 @@ class Versions {
   #addRaw(cursor: DataFileCursor, ttlEnabled: boolean): string | undefined {
     const { bytes, valueStart, valueEnd, expiresAt } = cursor;
     if (expiresAt !== 0 && !ttlEnabled) return "a value with an expiry needs storage.enable-ttl";
+    if (!ttlEnabled && isRecordKey("default", this.#entry.key)) return MAY_BE_TRANSACTIONAL;
     const value = encodeValue(bytes.subarray(valueStart, valueEnd), expiresAt, ttlEnabled);
     this.#values.add(this.#entry.setValue(value, undefined, value.length));
     if (expiresAt !== 0 && expiresAt * 1000 <= this.#nowMs) this.restored.expired += 1;

@@ -5,7 +5,7 @@
  */
 import { inRange, type Key } from "../../base/bytes.ts";
 import { hullOf, isEmptyRange, type KeyRange } from "../../base/range.ts";
-import { afterVersions, keyOfVersion, timestampOfVersion } from "../../mvcc/keys.ts";
+import { afterVersions, isRecordKey, keyOfVersion, timestampOfVersion } from "../../mvcc/keys.ts";
 import { scanLocks } from "../../mvcc/read/locks.ts";
 import { MvccReader, type RecordDamage } from "../../mvcc/read/reader.ts";
 import type { Lock } from "../../mvcc/record/lock.ts";
@@ -86,7 +86,7 @@ function readSlice(view: ReadView, source: Source, subscription: Subscription, f
   for (cursor.seek(from); cursor.valid; cursor.next()) {
     const commitTs = timestampOfVersion(cursor.key);
     if (commitTs === undefined || commitTs <= request.checkpointTs) continue;
-    if (isAfterEnd(subscription, commitTs)) continue;
+    if (isAfterEnd(subscription, commitTs) || !isRecordKey("write", cursor.key)) continue;
     const key = keyOfVersion(cursor.key);
     const write = writes.writeOf(cursor.key, new Uint8Array(cursor.value));
     if (write === undefined || !isChange(write)) continue;

@@ -7,7 +7,7 @@ import type { Key } from "../../base/bytes.ts";
 import type { Ticket } from "../../base/ids.ts";
 import type { KeyRange } from "../../base/range.ts";
 import * as tree from "../../base/tree.ts";
-import { keyOfVersion, timestampOfVersion } from "../../mvcc/keys.ts";
+import { isRecordKey, keyOfVersion, timestampOfVersion } from "../../mvcc/keys.ts";
 import type { Replica } from "../../region/replica.ts";
 import { tryRead } from "../../region/try-read.ts";
 import { LOOKUP_WORK, ReadBudget } from "../../storage/read-budget.ts";
@@ -39,8 +39,9 @@ export function searchConflicts(
       return view.ceiling(table, key)?.[0].startsWith(key) === true;
     });
   const conflicts = (view: ReadView, stored: Key): boolean =>
-    cf === "lock" ||
-    ((timestampOfVersion(stored) ?? 0n) >= minTs && isUploaded(view, keyOfVersion(stored)));
+    cf === "lock"
+      ? isRecordKey(cf, stored)
+      : (timestampOfVersion(stored) ?? 0n) >= minTs && isUploaded(view, keyOfVersion(stored));
   const snapshot = takeSnapshot(turn, replica, false);
   const search = (view: ReadView): Found => {
     const cursor = budgetedView(snapshot, view, budget).cursor(cf, { lower: from, upper: end });

@@ -8,7 +8,7 @@ import type { Ticket } from "../../base/ids.ts";
 import { composeTimestamp } from "../../base/timestamp.ts";
 import type { RawBatchPutRequest, UploadedFile } from "../../protocol/gen/kvrpcpb.ts";
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
-import { wireKey } from "../../raw/keys.ts";
+import { MAY_BE_TRANSACTIONAL, sharesFamilies, wireKey } from "../../raw/keys.ts";
 import { commandsOf, type RawWrite } from "../../raw/request.ts";
 import { encodeValue } from "../../raw/value.ts";
 import { reply } from "../../region/turn.ts";
@@ -22,6 +22,8 @@ import { isLimitedToLog } from "./old-levels.ts";
 import type { Caller } from "./state.ts";
 import type { ImportTurn } from "./turn.ts";
 import { appendBytes } from "./write.ts";
+import { rawSeconds, rawTimeMs } from "../timestamps/raw-clock.ts";
+import { isRecordKey } from "../../mvcc/keys.ts";
 
 /** False if the call is to be served as a plain write. */
 export function takeRawUpload(
@@ -34,7 +36,7 @@ export function takeRawUpload(
   const replica = admit(turn, ticket, call, context, true);
   if (replica === undefined || !isRawInside(turn, replica, ticket, call)) return true;
   const { raw, maxKeyBytes, maxEntryBytes } = turn.regionConfig;
-  const translated = commandsOf(call, raw, Math.floor(turn.now.wallMs / 1000));
+  const translated = commandsOf(call, raw, rawSeconds(turn));
   if (!translated.ok) {
     reply(turn, ticket, translated.reply);
     return true;
@@ -52,6 +54,10 @@ export function takeRawUpload(
     const { key, value, expiresAt } = command;
     const previous = records.at(-1)?.key ?? job.upload.keys?.[1];
     const fits = key.length <= maxKeyBytes && key.length + value.length < maxEntryBytes;
+    if (sharesFamilies(raw) && isRecordKey("default", key)) {
+      abort(turn, job, INVALID_ARGUMENT, MAY_BE_TRANSACTIONAL);
+      return true;
+    }
     if (!fits || (previous !== undefined && key <= previous)) {
       abort(
         turn,
@@ -86,6 +92,6 @@ function takeRawFile(
   const problem = contentProblem(file, range);
   if (problem !== undefined) return answerCaller(turn, caller, problem);
   const job = continueUpload(turn, caller, upload!, 1, true);
-  const commitVersion = composeTimestamp(Math.max(0, Math.floor(turn.now.wallMs)), 0);
+  const commitVersion = composeTimestamp(Math.max(0, Math.floor(rawTimeMs(turn))), 0);
   if (job !== undefined) appendFile(turn, job, { range, commitVersion }, file);
 }

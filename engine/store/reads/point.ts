@@ -8,6 +8,7 @@ import { tryRead } from "../../region/try-read.ts";
 import { stackView } from "../../storage/lsm/reading/view.ts";
 import { ENTRY_WORK, ReadBudget } from "../../storage/read-budget.ts";
 import type { ReadsTurn } from "./turn.ts";
+import { rawSeconds } from "../timestamps/raw-clock.ts";
 
 /** Undefined if a block is missing. It has been requested for `ticket` then. */
 export function getNow(
@@ -20,10 +21,14 @@ export function getNow(
   const budget = new ReadBudget(work.config.sliceWork);
   const stack = turn.data.current();
   const mode = turn.regionConfig.raw;
-  const nowSeconds = Math.floor(turn.now.wallMs / 1000);
+  const nowSeconds = rawSeconds(turn);
   const bounds = { start: region.startKey, end: region.endKey };
   const read = tryRead(turn, "read", ticket, (view) =>
-    answerRead(call, { data: stackView(stack, view, budget), mode, nowSeconds }, bounds),
+    answerRead(
+      call,
+      { data: stackView(stack, view, budget), records: stackView(stack, view), mode, nowSeconds },
+      bounds,
+    ),
   );
   work.newReads += Math.max(budget.used, ENTRY_WORK);
   if (read.type === "corrupt") return regionErrorReply(call.method, regionNotFound(region.id));

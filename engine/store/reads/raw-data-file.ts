@@ -10,10 +10,10 @@ import {
   RawScanResponse,
 } from "../../protocol/gen/kvrpcpb.ts";
 import type { TikvReply } from "../../protocol/services.ts";
-import { wireKey } from "../../raw/keys.ts";
+import { sharesFamilies, wireKey } from "../../raw/keys.ts";
 import { columnFamily } from "../../raw/request.ts";
 import { DataFileWriter } from "../../storage/backup-file/writer.ts";
-import { stackEntries } from "../../storage/lsm/reading/view.ts";
+import { stackEntries, stackView } from "../../storage/lsm/reading/view.ts";
 import { LOOKUP_WORK } from "../../storage/read-budget.ts";
 import type { ReadView } from "../../storage/table/cache.ts";
 import { passingThrough, prefixOf, rangeProblem, roomIn, withEntries } from "../backup/growth.ts";
@@ -21,6 +21,7 @@ import { RawEntries } from "../backup/raw-entries.ts";
 import { isFileDue } from "./file-limits.ts";
 import type { ReadTask, TaskStep } from "./task.ts";
 import type { ReadsTurn } from "./turn.ts";
+import { isTransactional } from "../../raw/ownership.ts";
 
 /** Runs one slice. */
 export function runRawDataFile(
@@ -45,11 +46,15 @@ export function runRawDataFile(
   const maxBytes = roomIn(file, at);
   const { reads } = tables;
   const isDue = isFileDue(turn, task, task.fileWork ?? 0);
+  const records = stackView(snapshot.stack, tables);
   const entries = new RawEntries({
     writer,
     reads,
     mode,
     nowSeconds,
+    isTransactional: sharesFamilies(mode)
+      ? (key, value) => isTransactional(records, cf, key, value)
+      : undefined,
     prefixBytes,
     maxBytes,
     // The last slice takes one entry, so that it does not end at a pending block.
@@ -62,7 +67,8 @@ export function runRawDataFile(
   if (entries.hasMalformedKey) return refused("a stored key is not of API version 2");
   const keepsProgress = reads.hasMissed && entries.work > 0;
   const last = keepsProgress ? keyFromRange(entries.key, 0, entries.keyLength) : undefined;
-  const next = last !== undefined ? keyAfter(last) : hasMore() ? cursor.key : undefined;
+  const next =
+    entries.undecided ?? (last !== undefined ? keyAfter(last) : hasMore() ? cursor.key : undefined);
   const fileWork = (task.fileWork ?? 0) + entries.work;
   const isCut = next !== undefined && (entries.isFull || isDue) && !keepsProgress;
   const limit = isCut ? keyToBytes(wireKey(mode, next)).subarray(prefixBytes) : file.limit;

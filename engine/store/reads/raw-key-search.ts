@@ -1,25 +1,43 @@
-/**
- * A `RawScan` with `skip_transactional`, by which a backup looks for raw keys that it leaves out.
- */
+/** Searches for raw keys without reading the tables that hold only transactional data. */
+import type { KeyRange } from "../../base/range.ts";
 import { columnFamily } from "../../raw/request.ts";
+import { meets, overlapping } from "../../storage/lsm/run.ts";
+import type { Stack } from "../../storage/lsm/types.ts";
 import { versionOf } from "../../storage/lsm/version.ts";
+import type { TableMeta } from "../../storage/table/types.ts";
+import type { ColumnFamily } from "../../storage/types.ts";
 import type { ReadTask } from "./task.ts";
-import { overlapping } from "../../storage/lsm/run.ts";
 
 type Read = Pick<ReadTask, "call" | "snapshot">;
 
+const tablesIn = (stack: Stack, cf: ColumnFamily, range: KeyRange): (readonly TableMeta[])[] =>
+  stack.version.levels[cf].map((run, level) =>
+    level === 0
+      ? run.filter((table) => meets(table, range.start, range.end))
+      : overlapping(run, range),
+  );
+
 /**
- * If no table of the region has raw keys, the scan reads only the memtables. Otherwise it skips
- * nothing, so that its limit bounds its work. Any other read is returned as it is.
+ * Leaves out the tables of `cf` whose entries all have the form of a transaction's. Without write
+ * records in the range, such keys in `default` may well be raw, so their tables stay.
+ */
+export function withRawTables(stack: Stack, cf: ColumnFamily, range: KeyRange): Stack {
+  if (cf === "default" && tablesIn(stack, "write", range).flat().length === 0) return stack;
+  const tables = tablesIn(stack, cf, range).map((run) =>
+    run.filter(({ summary }) => summary?.hasRawKeys ?? true),
+  );
+  return { ...stack, version: versionOf({ ...stack.version.levels, [cf]: tables }) };
+}
+
+/**
+ * A `RawScan` with `skip_transactional` asks whether there are raw keys. It reads only the
+ * memtables if no table has any. Any other read is returned as it is.
  */
 export function forRawKeySearch(read: Read): Read {
   const { call, snapshot } = read;
   if (call.method !== "RawScan" || !call.request.skipTransactional) return read;
-  const { stack, bounds } = snapshot;
-  const hasRawKeys = stack.version.levels[columnFamily(call.request.cf) ?? "default"]
-    .flatMap((run, level) => (level === 0 ? run : overlapping(run, bounds)))
-    .some(({ summary }) => summary?.hasRawKeys ?? true);
-  return hasRawKeys
-    ? { call: { ...call, request: { ...call.request, skipTransactional: false } }, snapshot }
-    : { call, snapshot: { ...snapshot, stack: { ...stack, version: versionOf({}) } } };
+  const cf = columnFamily(call.request.cf) ?? "default";
+  const stack = withRawTables(snapshot.stack, cf, snapshot.bounds);
+  const hasTables = stack.version.levels[cf].some((run) => run.length > 0);
+  return hasTables ? read : { call, snapshot: { ...snapshot, stack } };
 }

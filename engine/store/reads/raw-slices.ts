@@ -11,10 +11,12 @@ import {
   sortedKeys,
   START,
 } from "./slice.ts";
+import type { KvView } from "../../storage/view.ts";
 
-export function rawSlice(call: RawRead, input: SliceInput): Slice {
+/** `records` is the view of `input` without its budget. */
+export function rawSlice(call: RawRead, input: SliceInput, records: KvView): Slice {
   const { at, snapshot } = input;
-  const view = { data: input.view, mode: snapshot.mode, nowSeconds: snapshot.nowSeconds };
+  const view = { data: input.view, records, mode: snapshot.mode, nowSeconds: snapshot.nowSeconds };
   const bounds = boundsOf(input);
   const { method, request } = call;
   switch (method) {

@@ -15,6 +15,7 @@ import { oracleTimeMs } from "../timestamps/oracle.ts";
 import type { ReadsTurn } from "./turn.ts";
 import { assert } from "../../base/assert.ts";
 import { isInitialized } from "../../region/descriptor.ts";
+import { rawSeconds } from "../timestamps/raw-clock.ts";
 
 /** A value. Beyond the step that took it, its tables must be pinned (`pins.ts`). */
 export interface RegionSnapshot {
@@ -38,7 +39,7 @@ export function takeSnapshot(turn: ReadsTurn, replica: Replica, isMvcc: boolean)
     emptyRanges: turn.emptyRanges.ranges,
     bounds: { start: replica.region.startKey, end: replica.region.endKey },
     mode: turn.regionConfig.raw,
-    nowSeconds: Math.floor(turn.now.wallMs / 1000),
+    nowSeconds: rawSeconds(turn),
     oracleMs: oracleTimeMs(turn),
   };
 }

@@ -18,6 +18,7 @@ import { rawSlice } from "./raw-slices.ts";
 import { isFailure, joinFragments, replyBytes, type ReplyFragments } from "./replies.ts";
 import type { Position } from "./slice.ts";
 import { budgetedView, type RegionSnapshot } from "./snapshot.ts";
+import { stackView } from "../../storage/lsm/reading/view.ts";
 
 export interface ReadTask {
   readonly ticket: Ticket;
@@ -72,7 +73,9 @@ export function runTask(task: ReadTask, tables: TableReader, config: ReadConfig)
   while (work < config.sliceWork) {
     const budget = new ReadBudget(config.sliceWork, scanFamilyOf(call, at), skipped);
     const input = { snapshot, view: budgetedView(snapshot, tables, budget), budget, at };
-    const slice = isMvcc(call) ? mvccSlice(call, input) : rawSlice(call, input);
+    const slice = isMvcc(call)
+      ? mvccSlice(call, input)
+      : rawSlice(call, input, stackView(snapshot.stack, tables));
     const { fragment, next } = slice;
     if (slice.emptyRanges !== undefined) emptyRanges.push(...slice.emptyRanges);
     work += Math.max(budget.used, ENTRY_WORK);

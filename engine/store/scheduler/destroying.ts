@@ -38,6 +38,7 @@ import { noteDeletion } from "./deleting.ts";
 import { endDeletion } from "./running.ts";
 import type { SchedulerTurn } from "./turn.ts";
 import type { Destruction } from "./state.ts";
+import { objectionToDeletion } from "./other-kind.ts";
 
 /** How long a call waits for leaders, and for the stores to which it was forwarded. */
 const TIMEOUT_MS = 10_000;
@@ -148,15 +149,22 @@ function begin(
   const { ticket, call } = under;
   const request = DeleteRangeRequest.make({ startKey: call.startKey, endKey: call.endKey });
   let left = 0;
+  let { problem, deadlineAt } = under;
   for (const replica of led) {
     const bounds = { start: replica.region.startKey, end: replica.region.endKey };
     const { operations } = deleteRange(request, bounds, wholeChunk([]));
     if (operations.length === 0) continue;
+    const objection = objectionToDeletion(turn, replica, operations);
+    if (objection !== undefined) {
+      if (typeof objection === "string") [problem, deadlineAt] = [objection, -Infinity];
+      else problem ||= objection.message;
+      continue;
+    }
     addToBatch(turn, replica, operations, { ticket, method: "KvDeleteRange", commands: 0 });
     noteDeletion(turn, ticket, operations);
     left += 1;
   }
-  update(turn, { ...under, left });
+  update(turn, { ...under, left, problem, deadlineAt });
 }
 
 /** Handles one region's apply result, unless the ticket belongs to another method. */

@@ -21,6 +21,9 @@ import { submitStagedReads } from "../reads/requests.ts";
 import { allows } from "../../base/features.ts";
 import { isLeader, term } from "../../raft/query.ts";
 import { leaderTimeUs, MAX_LOST_ATTEMPTS, neededFence, withFence } from "./fences.ts";
+import { type RawWriteMethod, writeReply } from "../../raw/request.ts";
+import { rawSeconds, rawTimeMs } from "../timestamps/raw-clock.ts";
+import { objectionToRaw } from "./other-kind.ts";
 
 export function submitBatches(turn: SchedulerTurn): void {
   const { batches } = turn.staged;
@@ -76,10 +79,25 @@ function proposeRawWrites(
     }
     return;
   }
-  const current = writes.filter((write) => passesFence(turn, replica, write));
-  const proposals = pack(turn, replica, current);
+  const current = writes.filter(
+    (write) => passesFence(turn, replica, write) && sparesTransactions(turn, replica, write),
+  );
+  const proposals = pack(turn, replica, current, rawSeconds(turn));
   const proposer = proposals.length > 0 ? propose(turn, replica, proposals) : undefined;
   if (proposer !== undefined) limitRecord(turn, proposer);
+}
+
+/** If not, this also answers the write. */
+function sparesTransactions(
+  turn: SchedulerTurn,
+  replica: Replica,
+  { caller, commands }: RawProposal,
+): boolean {
+  const objection = objectionToRaw(turn, replica, commands);
+  if (typeof objection === "string")
+    reply(turn, caller.ticket, writeReply(caller.method as RawWriteMethod, objection));
+  else if (objection !== undefined) fail(turn, caller, objection);
+  return objection === undefined;
 }
 
 /**
@@ -100,7 +118,7 @@ function passesFence(
     return false;
   }
   const timeUs = allows(turn.level, "applied_writes")
-    ? leaderTimeUs(turn.now.wallMs, appliedWrites?.forgottenUs)
+    ? leaderTimeUs(rawTimeMs(turn), appliedWrites?.forgottenUs)
     : 0;
   const needed = neededFence(turn.scheduler.fences, term(raft), fence, timeUs);
   if (needed !== undefined)

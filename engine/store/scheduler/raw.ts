@@ -9,11 +9,12 @@ import { submitWrite } from "./intake.ts";
 import { isRawInside } from "../admission/keys.ts";
 import { wireKey } from "../../raw/keys.ts";
 import type { SchedulerTurn } from "./turn.ts";
+import { rawSeconds } from "../timestamps/raw-clock.ts";
 
 export function onRawWrite(turn: SchedulerTurn, ticket: Ticket, call: RawWrite): void {
   const replica = admit(turn, ticket, call, call.request.context, true);
   if (replica === undefined || !isRawInside(turn, replica, ticket, call)) return;
-  const translated = commandsOf(call, turn.regionConfig.raw, Math.floor(turn.now.wallMs / 1000));
+  const translated = commandsOf(call, turn.regionConfig.raw, rawSeconds(turn));
   if (!translated.ok) {
     reply(turn, ticket, translated.reply);
     return;

@@ -68,6 +68,7 @@ import { confirm, end, endDeletion, endWith, free } from "./running.ts";
 import { submitBatches, submitStaged } from "./proposals.ts";
 import { acquireLatches, hasLatches } from "../locks/latches.ts";
 import { takeSuspendedWrites, suspendWrite } from "../reads/work.ts";
+import { refusalOfDeletion } from "./other-kind.ts";
 
 export function onMvccWrite(
   turn: SchedulerTurn,
@@ -287,7 +288,9 @@ function evaluateChunk(
     // A retry of a completed command succeeds even below the safe point.
     onChunkDone(turn, running, evaluation.response, replica);
   } else {
-    const refusal = tooOld(turn, running.region, running.call);
+    const refusal =
+      tooOld(turn, running.region, running.call) ??
+      refusalOfDeletion(turn, replica, evaluation.operations);
     if (refusal !== undefined) end(turn, running, refusal);
     else if (takeInMemory(turn, replica, running.call, evaluation.operations)) {
       onChunkDone(turn, running, evaluation.response, replica);
@@ -306,12 +309,8 @@ function replicate(
   // Locks may be from a leader with a higher limit, and must be resolved under this one.
   const limit = takesNewData(running.call) ? turn.regionConfig.maxEntryBytes : MAX_ENTRY_BYTES;
   if (size > limit) {
-    endWith(
-      turn,
-      running,
-      raftEntryTooLarge(replica.region.id, size, turn.regionConfig.maxEntryBytes),
-    );
-    return;
+    const { maxEntryBytes } = turn.regionConfig;
+    return endWith(turn, running, raftEntryTooLarge(replica.region.id, size, maxEntryBytes));
   }
   showLocks(turn, memoryLocks);
   const { ticket, call, chunk, skipped } = running;

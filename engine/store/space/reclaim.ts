@@ -14,6 +14,7 @@ import { truncateFlushedLogs, untruncatedReplicas } from "./log-retention.ts";
 import { continueSampling, startSampling } from "./obsolete-data.ts";
 import { deleteExpired } from "./ttl.ts";
 import type { SpaceTurn } from "./turn.ts";
+import { rawSeconds } from "../timestamps/raw-clock.ts";
 
 /** A store flushes at least once in this many checks. */
 const CHECKS_PER_FLUSH = 6;
@@ -53,7 +54,7 @@ function check(turn: SpaceTurn): void {
   turn.space = { ...turn.space, checkedAt: now, flushedAt };
   if (isIdle || isMemoryLow(turn)) truncateFlushedLogs(turn);
   limitLog(turn);
-  limitRecords(turn);
+  limitRecords(turn, rawSeconds(turn));
   startSampling(turn);
 }
 

@@ -24,6 +24,7 @@ import { tableCount, takeTables, walkOf } from "./table-walk.ts";
 import { hasExpiry } from "../../raw/keys.ts";
 import { meets } from "../../storage/lsm/run.ts";
 import type { SpaceTurn } from "./turn.ts";
+import { rawSeconds, rawTimeMs } from "../timestamps/raw-clock.ts";
 
 /** All tables are scanned this often, for expired values too few to show in samples. */
 export const FULL_SCAN_MS = 600_000;
@@ -53,7 +54,7 @@ export const entryExpiry = (turn: SpaceTurn, key: Key, entry: Entry): number =>
   entry === TOMBSTONE ? 0 : expiryOf(entry, hasExpiry(turn.regionConfig.raw, key));
 
 export const hasExpired = (turn: SpaceTurn, expiresAt: number): boolean =>
-  expiresAt !== 0 && expiresAt * 1000 <= turn.now.wallMs;
+  expiresAt !== 0 && expiresAt * 1000 <= rawTimeMs(turn);
 
 const canPropose = ({ raft, damaged }: Replica): boolean => isLeader(raft) && damaged === undefined;
 
@@ -111,7 +112,9 @@ function scanTable(
   if (read.type !== "value") return read.type === "pending" ? start : undefined;
   const { commands, next } = read.value;
   if (commands.length > 0)
-    propose(turn, replica, [{ data: encodeWrites(turn, replica, commands), callers: [] }]);
+    propose(turn, replica, [
+      { data: encodeWrites(turn, replica, commands, rawSeconds(turn)), callers: [] },
+    ]);
   return next;
 }
 

@@ -14,6 +14,7 @@ import { requestTimestamp } from "./oracle.ts";
 import type { SyncPoint } from "./state.ts";
 import type { TimestampsTurn } from "./turn.ts";
 import type { MemoryLock } from "../../mvcc/evaluation.ts";
+import { passEarlierLeaders } from "./raw-clock.ts";
 
 const isCurrent = (point: SyncPoint | undefined, replica: Replica): boolean =>
   point?.term === term(replica.raft) && point.mergedAt === replica.mergedAt;
@@ -32,6 +33,7 @@ export function syncMaxTs(turn: TimestampsTurn, replica: Replica): void {
   const region = regionId(replica);
   const current = term(replica.raft);
   if (isSynced(turn, replica)) return;
+  passEarlierLeaders(turn);
   requestTimestamp(turn, {
     type: "max_timestamp",
     region,

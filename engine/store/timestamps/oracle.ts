@@ -4,7 +4,6 @@
  * is rejected if a response to a later request has still not reached it.
  */
 import type { Ticket } from "../../base/ids.ts";
-import { WRONG_CLOCK } from "../../base/problems.ts";
 import { enqueue, itemsOf, queueOf } from "../../base/queue.ts";
 import {
   composeTimestamp,
@@ -17,7 +16,6 @@ import { type Footprint, type MvccCall, maxTsOf } from "../../mvcc/calls.ts";
 import { TsoRequest, type TsoResponse } from "../../protocol/gen/pdpb.ts";
 import { invalidMaxTs, readIndexNotReady, type RegionError } from "../../region/errors.ts";
 import type { Replica } from "../../region/replica.ts";
-import { noteProblem } from "../../region/turn.ts";
 import { header } from "../pd/header.ts";
 import type { PendingPdCall, Purpose } from "../pd/state.ts";
 import { callPdOnce, isPdCallPending } from "../pd/calls.ts";
@@ -26,6 +24,7 @@ import { compareOracle, isOracleBehind, ORACLE_BEHIND } from "./older-oracle.ts"
 import type { TimestampsTurn } from "./turn.ts";
 import { MAX_READ_BYTES, readsAfter, withRead } from "./recent-reads.ts";
 import type { Oracle, OracleWaiter } from "./state.ts";
+import { setRawClock } from "./raw-clock.ts";
 
 /** Bounds on the number and age of unverified timestamps. */
 const MAX_UNVERIFIED = 64;
@@ -36,7 +35,6 @@ const TOLERANCE_MS = 100;
 const BUSY_SYNC_MS = 500;
 /** How long a write waits for the oracle. */
 const WAIT_MS = 1000;
-const CLOCK_TOLERANCE_MS = 5000;
 /** Corresponds to the year 3084. */
 const IMPOSSIBLE_TS = (1n << 63n) as Timestamp;
 
@@ -78,16 +76,7 @@ export function recordTso(
   if (sample !== undefined && sample.ticket > ticket) return;
   compareOracle(turn, timestamp.physical);
   setOracle(turn, { sample: { ms: timestamp.physical, askedAt, ticket } });
-  if (turn.regionConfig.raw.ttlEnabled) checkClock(turn, timestamp.physical, askedAt);
-}
-
-/** Raw values expire by the store's own clock. */
-function checkClock(turn: TimestampsTurn, oracleMs: number, askedAt: number): void {
-  const { wallMs, monotonicMs } = turn.now;
-  const offMs = Math.max(oracleMs - wallMs, wallMs - (monotonicMs - askedAt) - oracleMs);
-  if (offMs <= CLOCK_TOLERANCE_MS) return;
-  const cause = `it is ${Math.round(offMs / 1000)} s ${wallMs > oracleMs ? "ahead" : "behind"}. If it is the one that is wrong, raw values expire at the wrong time`;
-  noteProblem(turn, { message: WRONG_CLOCK, subject: "raw TTL", cause, graceMs: 0 });
+  if (turn.regionConfig.raw.ttlEnabled) setRawClock(turn, timestamp.physical, askedAt);
 }
 
 /** Keeps later commits of `footprint` above `ts`, if the oracle has issued it. */

@@ -13,9 +13,18 @@ export interface Timestamps {
   /** By `idKey` of the region: when its leader last synced `max_ts`. */
   readonly synced: idMap.IdMap<SyncPoint>;
   readonly oracle: Oracle;
+  /** Undefined until the oracle has answered, and where raw values cannot expire. */
+  readonly rawClock: RawClock | undefined;
   readonly reads: RecentReads;
   /** The writes that wait for a TSO response, oldest first. */
   readonly waiters: Queue<OracleWaiter>;
+}
+
+export interface RawClock {
+  /** The oracle's time minus the monotonic time. */
+  readonly offsetMs: number;
+  /** The least time that the clock shows. */
+  readonly floorMs: number;
 }
 
 export interface OracleWaiter {
@@ -67,6 +76,7 @@ export const noTimestamps = (): Timestamps => ({
   concurrency: noConcurrency(),
   synced: idMap.empty(),
   oracle: newOracle(),
+  rawClock: undefined,
   reads: undefined,
   waiters: queueOf(),
 });

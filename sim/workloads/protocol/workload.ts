@@ -28,7 +28,8 @@ import { cleanStopRound, handoverRound } from "./txn/leaders.ts";
 import { deadlineRound, limitsRound, memoryLockRound } from "./txn/limits.ts";
 import { deadlockRound, lockWaitRound } from "./txn/lock-waits.ts";
 import { destroyedRangeRound } from "./txn/maintenance.ts";
-import { malformedRecordRound, rejectionRound } from "./txn/rejections.ts";
+import { rawNeighboursRound } from "./txn/raw-neighbours.ts";
+import { rejectionRound } from "./txn/rejections.ts";
 import { safeTsRound } from "./txn/safe-ts.ts";
 import { TxnRound } from "./txn/txn-round.ts";
 import type { Audit } from "../../liveness/phase.ts";
@@ -60,7 +61,7 @@ const ROUNDS: Readonly<Record<ProtocolWorkload, Mixture>> = {
     [16, CONTENTION],
     [1, kind("many keys", TxnRound, manyKeysRound)],
     [2, kind("many versions", TxnRound, manyVersionsRound)],
-    [2, kind("malformed records", TxnRound, malformedRecordRound)],
+    [2, kind("raw neighbours", TxnRound, rawNeighboursRound)],
   ],
   contention: [[1, CONTENTION]],
   features: [[1, FEATURES]],

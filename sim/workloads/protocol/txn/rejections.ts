@@ -1,11 +1,8 @@
-/** Requests that a store must reject before it executes them, and records that it cannot read. */
+/** Requests that a store must reject before it executes them. */
 import { EMPTY_KEY, Key, keyAfter } from "../../../../engine/base/bytes.ts";
-import { descendingSuffix, encodeMemcomparable } from "../../../../engine/base/memcomparable.ts";
 import { type Context, Mutation, Op, TxnStatus } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import { INVALID_ARGUMENT } from "../../../../engine/protocol/status.ts";
-import { ANY, type Expected, show } from "../../../checkers/protocol/match.ts";
-import { untilItSucceeds } from "../../leftovers.ts";
-import { bytesOf } from "../round.ts";
+import { ANY, type Expected } from "../../../checkers/protocol/match.ts";
 import type { StoreMethod } from "../store-round.ts";
 import { peersOf, useZones } from "./leaders.ts";
 import type { TxnRound } from "./txn-round.ts";
@@ -131,63 +128,4 @@ export async function rejectionRound(round: TxnRound): Promise<void> {
   );
   await round.inspect();
   await round.check(true);
-}
-
-const LOCK_ONLY: ReadonlySet<string> = new Set([
-  "KvBufferBatchGet",
-  "KvScanLock",
-  "KVPessimisticRollback",
-  "KvTxnHeartBeat",
-]);
-
-/**
- * A raw put can overwrite a transactional record. Requests that meet it must fail and change
- * nothing.
- */
-export async function malformedRecordRound(round: TxnRound): Promise<void> {
-  for (const suffix of "abcd") await meetMalformedRecord(round, Key(round.prefix + suffix));
-}
-
-async function meetMalformedRecord(round: TxnRound, key: Key): Promise<void> {
-  round.keys = [key];
-  const ts = await round.timestamp();
-  const cf = round.oneOf(["lock", "write"]);
-  const stored = Key(encodeMemcomparable(key) + (cf === "lock" ? "" : descendingSuffix(ts - 1n)));
-  const head = cf === "lock" ? "P\x02k\x01\x01" : "P\x01";
-  const value = round.oneOf([
-    "",
-    `?${head.slice(1)}`,
-    "P",
-    "P\x80",
-    `${head}?`,
-    `${head}v\x05ab`,
-    `${head}v\x01av\x01a`,
-    `${head}l\0\0`,
-  ]);
-  const isReported = (response: unknown): boolean => show(response).includes("damaged record");
-  try {
-    await round.send(key, "RawPut", { cf, key: stored, value: bytesOf(value) });
-    for (const method of [...METHODS, "MvccGetByKey"] as const) {
-      if (cf === "write" && LOCK_ONLY.has(method)) continue;
-      round.expect(
-        { method, cf, value },
-        await round.send(key, method, validFields(method, key, ts)),
-        isReported,
-      );
-    }
-    const reversed = { startKey: keyAfter(key), endKey: key, reverse: true, limit: 1, version: ts };
-    round.expect(reversed, await round.send(key, "KvScan", reversed), isReported);
-    const scanning =
-      cf === "lock"
-        ? round.send(key, "KvResolveLock", { startVersion: ts })
-        : round.send(key, "MvccGetByStartTs", { startTs: ts });
-    round.expect(`a scan of ${cf} records`, await scanning, isReported);
-  } finally {
-    await untilItSucceeds(round.connection.cluster.ports, () =>
-      round.send(key, "RawDelete", { cf, key: stored }),
-    );
-  }
-  round.expectIfCalm("the records afterwards", await round.send(key, "MvccGetByKey", { key }), {
-    info: {},
-  });
 }

@@ -1,0 +1,143 @@
+/**
+ * Keeps raw writes off transactional data, and the range deletions of transactions off raw data
+ * (docs/design/047-raw-and-transactional.md).
+ *
+ * The leader checks a write in the step that proposes it, against its data and against the entries
+ * that it has not applied yet. Whatever it proposes later is applied later, and so is safe.
+ */
+import { inRange, type Key, keyAfter } from "../../base/bytes.ts";
+import { nextIndex } from "../../base/ids.ts";
+import { decodeMemcomparable } from "../../base/memcomparable.ts";
+import { isRecordKey } from "../../mvcc/keys.ts";
+import { slice } from "../../raft/log.ts";
+import type { RawCommand } from "../../raw/command.ts";
+import { isRawOnly, sharesFamilies } from "../../raw/keys.ts";
+import { holdsTransactional, isReserved, isTransactional } from "../../raw/ownership.ts";
+import { readEntry } from "../../region/command.ts";
+import { type RegionError, regionErrorReply, serverIsBusy } from "../../region/errors.ts";
+import { regionId, type Replica } from "../../region/replica.ts";
+import { tryRead } from "../../region/try-read.ts";
+import { stackView } from "../../storage/lsm/reading/view.ts";
+import { COLUMN_FAMILIES, type ColumnFamily, type KvOperation } from "../../storage/types.ts";
+import type { KvView } from "../../storage/view.ts";
+import { withRawTables } from "../reads/raw-key-search.ts";
+import type { SchedulerTurn } from "./turn.ts";
+import { DeleteRangeResponse } from "../../protocol/gen/kvrpcpb.ts";
+import type { TikvReply } from "../../protocol/services.ts";
+
+/** Why a write is refused; or an error after which its client repeats it. */
+export type Objection = string | RegionError;
+
+const RESERVED_KEY =
+  "the key belongs to the stored form of transactional data, which raw calls cannot change: use another key";
+const HAS_TRANSACTIONAL_DATA =
+  "the range holds transactional data, which raw calls cannot delete: narrow the range, or scan its raw keys and delete those";
+const HAS_RAW_DATA =
+  "the range holds raw keys, which this call cannot delete: narrow the range, or delete the raw keys first";
+const UNDECIDED = serverIsBusy("checking the range for keys of the other kind", 20);
+
+export function objectionToRaw(
+  turn: SchedulerTurn,
+  replica: Replica,
+  commands: readonly RawCommand[],
+): Objection | undefined {
+  if (!commands.some(mayMeetRecords) || !sharesFamilies(turn.regionConfig.raw)) return undefined;
+  const doubtful = commands.filter(mayMeetRecords);
+  const read = tryRead(turn, "optional", 0, (tables) => {
+    const view = stackView(turn.data.current(), tables);
+    return doubtful.find((command) => meetsRecords(view, command));
+  });
+  if (read.type !== "value") return UNDECIDED;
+  if (read.value !== undefined)
+    return read.value.type === "delete_range" ? HAS_TRANSACTIONAL_DATA : RESERVED_KEY;
+  const meets = (cf: ColumnFamily, key: Key): boolean =>
+    doubtful.some((one) => one.cf === cf && covers(one, key));
+  return mayBeWriting(turn, replica, "write", meets) ? UNDECIDED : undefined;
+}
+
+/** For the operations of a transactional write. Those of a range deletion share one range. */
+export function objectionToDeletion(
+  turn: SchedulerTurn,
+  replica: Replica,
+  [range]: readonly KvOperation[],
+): Objection | undefined {
+  const { raw } = turn.regionConfig;
+  if (range?.type !== "delete_range" || raw.apiV2 === true) return undefined;
+  const stack = turn.data.current();
+  const bounds = { lower: range.start, upper: range.end };
+  const read = tryRead(turn, "optional", 0, (tables) => {
+    const view = stackView(stack, tables);
+    return COLUMN_FAMILIES.some((cf) => {
+      const cursor = stackView(withRawTables(stack, cf, range), tables).cursor(cf, bounds);
+      for (cursor.seek(range.start); cursor.valid; cursor.next()) {
+        // A damaged record is no raw pair, and a deletion is the way to remove it.
+        const { key, value } = cursor;
+        const isOwn = isRecordKey(cf, key) && !isRawOnly(raw);
+        if (isOwn && (cf !== "default" || isTransactional(view, cf, key, value))) continue;
+        if (view.get(cf, key) !== undefined) return true;
+      }
+      return false;
+    });
+  });
+  if (read.type !== "value") return UNDECIDED;
+  if (read.value) return HAS_RAW_DATA;
+  const meets = (_: ColumnFamily, key: Key): boolean => inRange(key, range.start, range.end);
+  const staged = turn.staged.writes?.get(regionId(replica)) ?? [];
+  const isStaged = staged.some(({ commands }) => putsAny(commands, meets));
+  return isStaged || mayBeWriting(turn, replica, "raw", meets) ? UNDECIDED : undefined;
+}
+
+/** `objectionToDeletion` as the reply to a `KvDeleteRange`. */
+export function refusalOfDeletion(
+  turn: SchedulerTurn,
+  replica: Replica,
+  operations: readonly KvOperation[],
+): TikvReply | undefined {
+  const [method, error] = [
+    "KvDeleteRange" as const,
+    objectionToDeletion(turn, replica, operations),
+  ];
+  if (typeof error === "string") return { method, response: DeleteRangeResponse.make({ error }) };
+  return error && regionErrorReply(method, error);
+}
+
+const mayMeetRecords = (command: RawCommand): boolean =>
+  command.type === "delete_range" ||
+  (command.cf === "write"
+    ? decodeMemcomparable(command.key).ok
+    : isRecordKey(command.cf, command.key));
+
+function meetsRecords(view: KvView, command: RawCommand): boolean {
+  const { cf } = command;
+  if (command.type === "delete_range") return holdsTransactional(view, cf, command);
+  const { key } = command;
+  if (command.type !== "delete" || cf === "default") return isReserved(view, cf, key);
+  return holdsTransactional(view, cf, { start: key, end: keyAfter(key) });
+}
+
+const covers = (command: RawCommand, key: Key): boolean =>
+  command.type === "delete_range" ? inRange(key, command.start, command.end) : command.key === key;
+
+type Meets = (cf: ColumnFamily, key: Key) => boolean;
+
+const putsAny = (changes: readonly (RawCommand | KvOperation)[], meets: Meets): boolean =>
+  changes.some(
+    (one) => (one.type === "put" || one.type === "compare_and_swap") && meets(one.cf, one.key),
+  );
+
+/** Whether an entry of `type`, or an ingestion, that is not applied yet may put such a key. */
+function mayBeWriting(
+  turn: SchedulerTurn,
+  { raft, applied }: Replica,
+  type: "raw" | "write",
+  meets: Meets,
+): boolean {
+  return slice(raft.log, nextIndex(applied), raft.log.last).some((entry) => {
+    if (entry.type !== "normal" || entry.data.length === 0) return false;
+    const read = readEntry(entry.data, turn.wire);
+    if (!read.ok || read.value.type === "ingest") return true;
+    const { value } = read;
+    if (value.type === "raw") return type === "raw" && putsAny(value.commands, meets);
+    return value.type === "write" && type === "write" && putsAny(value.operations, meets);
+  });
+}
