@@ -7,16 +7,16 @@ import {
   openChain,
   type Stored,
 } from "../../engine/client/backup/chain.ts";
-import { type CheckedLog, checkLog, logExtent } from "../../engine/client/backup/point-in-time.ts";
+import { checkLog, logExtent } from "../../engine/client/backup/point-in-time.ts";
 import type { RestoreWays } from "../../engine/client/backup/file-uploads.ts";
 import { refuse, type Run } from "../../engine/client/backup/ports.ts";
-import type { RestoreRequest } from "../../engine/client/backup/restore.ts";
+import type { Scope } from "../../engine/client/backup/manifest.ts";
 import type { Ways } from "../../engine/client/backup/store-files.ts";
 import { type BoundFlags, parseBounds, parseKey, parsePrefix, subspaceHint } from "../cli/keys.ts";
 import { type Connection, type ConnectionFlags, connectionOf } from "../cli/connection.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
 import { reachCluster } from "../cli/pd-http.ts";
-import { printable, printableJson } from "../../runtime/printable.ts";
+import { printableJson } from "../../runtime/printable.ts";
 import type { Address } from "../../runtime/network/address.ts";
 import {
   CLUSTER_FILE,
@@ -28,21 +28,16 @@ import {
 } from "../../runtime/backup/cluster-file.ts";
 import { indexClauses, indexFields } from "../../runtime/backup/collection-definitions.ts";
 import type { BackupDirectory } from "../../runtime/backup/directory.ts";
-import { checkLoadOptions, loadBackup } from "../../runtime/backup/load.ts";
-import { newMark, saveBackup, saveClusterFile } from "../../runtime/backup/save.ts";
+import { checkLoadOptions } from "../../runtime/backup/load.ts";
+import { loadParts, type PartsRequest } from "../../runtime/backup/load-parts.ts";
+import { openParts } from "../../runtime/backup/parts.ts";
+import { logRequest, newMark, saveBackup, saveClusterFile } from "../../runtime/backup/save.ts";
 import { describeTimestamp, timeOf } from "../../runtime/backup/times.ts";
-import {
-  NOTHING_WRITTEN,
-  backupWarnings,
-  leftOutOf,
-  notInBackup,
-  notRestored,
-  outdatedFiles,
-} from "../../runtime/backup/warnings.ts";
+import { NOTHING_WRITTEN, notInBackup, notRestored } from "../../runtime/backup/warnings.ts";
 import { withTargetDatabase } from "../../runtime/embedded/restore.ts";
 import { type HostOptions, withRun } from "./host.ts";
 import { directoryAt, type LocationFlags } from "./locations.ts";
-import { describeLog, follow, summaryOfLog } from "./log.ts";
+import { follow } from "./log.ts";
 import { PdAccess } from "./pd-access.ts";
 import {
   describePermissions,
@@ -51,6 +46,7 @@ import {
   wouldBeOpen,
 } from "./permissions.ts";
 import {
+  createKeyspaces,
   describeCounts,
   type RestoredPlacement,
   restorePlacement,
@@ -58,9 +54,12 @@ import {
 } from "./placement.ts";
 import { formatSize, plural, warn } from "./progress.ts";
 import { describeRestoreWays, locator } from "./restored-files.ts";
-import { describeWays, storeLocation } from "./store-files.ts";
+import { joinWays, storeLocation } from "./store-files.ts";
+import { printBackup } from "./summary.ts";
 
 interface CommonFlags extends ConnectionFlags, BoundFlags, LocationFlags {
+  readonly raw?: true;
+  readonly transactional?: true;
   readonly keyspace?: string;
   readonly base?: readonly string[];
   readonly resume?: true;
@@ -71,7 +70,7 @@ interface CommonFlags extends ConnectionFlags, BoundFlags, LocationFlags {
 }
 
 export interface BackupFlags extends CommonFlags {
-  readonly raw?: true;
+  readonly skipDisabled?: true;
   readonly cf?: string;
   readonly timestamp?: Timestamp;
   /** Seconds. */
@@ -89,7 +88,9 @@ export interface RestoreFlags extends CommonFlags {
   readonly replace?: true;
   readonly placement?: boolean;
   readonly permissions?: true;
-  readonly at?: Timestamp | "latest";
+  readonly fromKeyspace?: string;
+  readonly allowUnprotected?: true;
+  readonly at?: Timestamp | "latest" | "snapshot";
   readonly allowInexact?: true;
   readonly allowEarlyExpiry?: true;
 }
@@ -97,6 +98,8 @@ export interface RestoreFlags extends CommonFlags {
 /** A resumed restore does not need the barrier of an earlier run. */
 const RESTORE_GC_TTL_SECONDS = 300;
 const FLUSH_INTERVAL_MS = 10_000;
+const UNPROTECTED =
+  "the backup's cluster enforced permissions, but this one does not on every store: enforce them here, or accept that with --allow-unprotected";
 
 export async function backup(path: string, flags: BackupFlags): Promise<void> {
   if (flags.flushInterval !== undefined && flags.follow !== true) {
@@ -110,10 +113,13 @@ export async function backup(path: string, flags: BackupFlags): Promise<void> {
   let ways: Ways | undefined;
   const request = {
     directory,
-    location: storeLocation(directory, flags, connectionOf(flags).options.tls !== undefined),
+    locate: (one: BackupDirectory) =>
+      storeLocation(one, flags, connectionOf(flags).options.tls !== undefined),
     mark: newMark(),
-    onWays: (taken: Ways) => void (ways = taken),
-    mode: flags.raw && ("raw" as const),
+    onWays: (taken: Ways) => void (ways = ways === undefined ? taken : joinWays(ways, taken)),
+    mode: modeOf(flags),
+    skipDisabled: flags.skipDisabled === true,
+    warn,
     keyspace: flags.keyspace,
     cf: flags.cf,
     range: rangeOf(flags),
@@ -125,30 +131,44 @@ export async function backup(path: string, flags: BackupFlags): Promise<void> {
   const connection = flags.verifyOnly
     ? connectionOf(flags)
     : await reachCluster(connectionOf(flags));
-  if (flags.follow) {
-    return withRun(connection, options, (run) => {
-      const onPlanned = async (plan: Stored): Promise<void> => {
-        const state = await clusterState(run, connection, plan);
-        for (const what of await saveClusterFile(run, plan, state)) warn(notInBackup(what));
-      };
-      const onOutdated = (count: number): void => warn(outdatedFiles(count));
-      const own = { flushInterval: FLUSH_INTERVAL_MS, ...flags };
-      return directory.whileLocked(() => follow(run, { ...request, onPlanned, onOutdated }, own));
-    });
-  }
-  const [chain, file, log] = await withRun(connection, options, async (run) => {
+  const checked = await withRun(connection, options, async (run) => {
     const stateOf = (plan: Stored): Promise<ClusterFile> => clusterState(run, connection, plan);
-    const found = flags.verifyOnly
-      ? await openChain(directory, request.bases, run.digest)
-      : await saveBackup(run, { ...request, stateOf, warn });
-    if (flags.verifyOnly) await checkFiles(run, found, found[0]);
-    const extent = flags.verifyOnly && (await logExtent(run, found[0]));
-    const checked =
-      extent && extent.segments > 0 ? await checkLog(run, found[0], extent) : undefined;
-    return [found, await readClusterFile(found[0]), checked] as const;
+    if (flags.follow) {
+      const onPlanned = async (plan: Stored): Promise<void> => {
+        for (const what of await saveClusterFile(run, plan, await stateOf(plan)))
+          warn(notInBackup(what));
+      };
+      const own = { flushInterval: FLUSH_INTERVAL_MS, ...flags };
+      await directory.whileLocked(async () => {
+        const logged = await logRequest(run, { ...request, stateOf });
+        await follow(run, { ...logged, mark: request.mark, onPlanned }, own);
+      });
+      return undefined;
+    }
+    const chains = flags.verifyOnly
+      ? await verifyFiles(run, directory, bases)
+      : await saveBackup(run, { ...request, stateOf });
+    const [[found]] = chains;
+    const extent = flags.verifyOnly && (await logExtent(run, found));
+    const log = extent && extent.segments > 0 ? await checkLog(run, found, extent) : undefined;
+    return [chains, await readClusterFile(found), log] as const;
   });
-  printBackup(chain, file, log, ways, flags);
+  if (checked !== undefined) printBackup(...checked, ways, flags);
 }
+
+async function verifyFiles(
+  run: Run,
+  directory: BackupDirectory,
+  bases: readonly BackupDirectory[],
+): Promise<readonly [Chain, ...Chain[]]> {
+  const own = await openChain(directory, bases, run.digest);
+  const chains = [own, ...(await openParts(own, bases, run.digest))] as const;
+  for (const chain of chains) await checkFiles(run, chain, chain[0]);
+  return chains;
+}
+
+const modeOf = ({ raw, transactional }: CommonFlags): Scope["mode"] | undefined =>
+  raw ? "raw" : transactional && "transactional";
 
 async function clusterState(run: Run, connection: Connection, plan: Stored): Promise<ClusterFile> {
   const pd = new PdAccess(run, connection);
@@ -165,6 +185,8 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
   const fields = {
     onWays: (taken: RestoreWays) => void ways.push(...describeRestoreWays(taken)),
     at,
+    mode: modeOf(flags),
+    fromKeyspace: flags.fromKeyspace,
     allowInexact: flags.allowInexact === true,
     range: rangeOf(flags),
     addPrefix: parseKey(flags.addPrefix, flags, "--add-prefix"),
@@ -176,14 +198,21 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
   };
   const outcome = await withTarget(flags, { ...options, rereadsFiles: true }, async (run, pd) => {
     const chain = await openChain(directory, bases, run.digest);
-    const check = async (file: ClusterFile | undefined): Promise<void> => {
+    const prepare = async (file: ClusterFile | undefined, scopes: readonly Scope[]) => {
       if (file === undefined && flags.placement === true)
         refuse(`${directory.path} has no ${CLUSTER_FILE}`);
-      if (pd !== undefined && (await wouldBeOpen(pd, file?.permissions)))
-        warn("the backup's cluster enforced permissions, but this one does not on every store");
+      if (pd === undefined) return;
+      if (!flags.allowUnprotected && (await wouldBeOpen(pd, file?.permissions)))
+        refuse(UNPROTECTED);
+      if (chain[0].spans?.includes("keyspace") === true && flags.keyspace === undefined)
+        await createKeyspaces(
+          pd,
+          run,
+          scopes.flatMap(({ keyspace }) => keyspace ?? []),
+        );
     };
-    const request = { ...fields, chain, isEmbedded: pd === undefined, check, warn };
-    const { file, ...loaded } = await loadBackup({ ...run, locate }, request);
+    const request = { ...fields, chain, bases, isEmbedded: pd === undefined, prepare, warn };
+    const { file, ...loaded } = await loadParts({ ...run, locate }, request);
     if (pd === undefined)
       return { ...loaded, restored: NO_PLACEMENT, access: { users: 0, roles: 0, problems: [] } };
     const saved = file ?? NO_PLACEMENT;
@@ -208,7 +237,8 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
   }
   const counts = countsOf(restored);
   const clauses = [`restored ${plural(result.keys, "key")} (${formatSize(result.bytes)})`];
-  if (at !== undefined) clauses[0] += ` as of ${describeTimestamp(timestamp)}`;
+  const hasTime = at !== undefined || outcome.isFromLog;
+  if (hasTime) clauses[0] += ` as of ${describeTimestamp(timestamp)}`;
   if (fields.replace && result.deleted !== undefined)
     clauses.push(`deleted ${plural(result.deleted, "key")}`);
   if (describeCounts(counts) !== "") clauses.push(describeCounts(counts));
@@ -224,7 +254,7 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
     warn(NOTHING_WRITTEN + subspaceHint(flags));
   const summary = {
     ...result,
-    ...(at !== undefined && { timestamp, time: timeOf(timestamp), inexact }),
+    ...(hasTime && { timestamp, time: timeOf(timestamp), inexact }),
     verified: fields.verify,
     ...counts,
     leftOut,
@@ -252,70 +282,25 @@ async function withTarget<T>(
 }
 
 /** Rules and labels name key ranges, so they fit only if every key returns to its place. */
-const isWholeCluster = ({ chain: [backup], range, addPrefix }: RestoreRequest): boolean =>
-  range === undefined &&
-  addPrefix === "" &&
-  backup.keyspace === undefined &&
-  backup.start === "" &&
-  backup.end === "";
+function isWholeCluster(request: PartsRequest): boolean {
+  const {
+    chain: [backup],
+    range,
+    addPrefix,
+    keyspace,
+    fromKeyspace,
+  } = request;
+  const hasAllKeyspaces =
+    backup.spans?.includes("keyspace") && (keyspace ?? fromKeyspace) === undefined;
+  const isEverywhere = range === undefined && backup.start === "" && backup.end === "";
+  return (
+    isEverywhere && addPrefix === "" && (backup.keyspace === undefined || hasAllKeyspaces === true)
+  );
+}
 
 function skippedPlacement(saved: PlacementState): RestoredPlacement {
   const what = describeCounts(countsOf(saved));
   return { restored: NO_PLACEMENT, problems: what === "" ? [] : [`${what} (add --placement)`] };
-}
-
-function printBackup(
-  chain: Chain,
-  file: ClusterFile | undefined,
-  log: CheckedLog | undefined,
-  ways: Ways | undefined,
-  flags: BackupFlags,
-): void {
-  const [{ directory, mode, keyspace, timestamp, files }, ...bases] = chain;
-  const sum = (field: "puts" | "deletes" | "bytes"): number =>
-    files.reduce((total, file) => total + file[field], 0);
-  const counts = countsOf(file ?? NO_PLACEMENT);
-  const [users, roles] = [
-    file?.permissions?.users.length ?? 0,
-    file?.permissions?.roles.length ?? 0,
-  ];
-  const summary = {
-    directory: directory.path,
-    mode,
-    keyspace,
-    timestamp,
-    time: timeOf(timestamp),
-    bases: bases.map((base) => base.directory.path),
-    keys: sum("puts"),
-    deletes: sum("deletes"),
-    files: files.length,
-    bytes: sum("bytes"),
-    verified: flags.verify === true || flags.verifyOnly === true,
-    ...counts,
-    ...(file?.permissions && { users, roles }),
-    leftOut: leftOutOf(file),
-    log: log && summaryOfLog(log),
-  };
-  const isFull = bases.length === 0;
-  backupWarnings(chain, `; raw data needs --raw${subspaceHint(flags)}`, log?.to).forEach(warn);
-  if (!flags.json) for (const what of summary.leftOut) warn(notInBackup(what));
-  if (flags.json) return console.log(printableJson(summary));
-  const deletes = isFull ? "" : ` and ${plural(summary.deletes, "delete")}`;
-  const lines = [
-    `${isFull ? "full" : "incremental"} backup in ${directory.path}${summary.verified ? ", verified" : ""}`,
-    `  ${plural(summary.keys, `${mode} key`)}${deletes}, ${formatSize(summary.bytes)} in ${plural(files.length, "file")}`,
-    ...(ways === undefined ? [] : describeWays(ways, !isFull && mode !== "raw")).map(
-      (line) => `  ${line}`,
-    ),
-    ...(describeCounts(counts) === "" ? [] : [`  ${describeCounts(counts)}`]),
-    ...(users + roles === 0 ? [] : [`  ${describePermissions(users, roles)}`]),
-    `  timestamp ${timestamp} (${summary.time})`,
-    ...(log === undefined ? [] : describeLog(log)).map((line) => `  ${line}`),
-    ...(keyspace === undefined ? [] : [`  keyspace ${keyspace}`]),
-    ...summary.bases.map((path) => `  needs ${path}`),
-    "  without the cluster's settings, schedulers and store labels",
-  ];
-  console.log(lines.map(printable).join("\n"));
 }
 
 type Transfers = HostOptions & { readonly transfers: AbortController };

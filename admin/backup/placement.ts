@@ -1,15 +1,16 @@
 /**
- * Saves and restores resource groups, placement rules and region labels. A restore adds what the
+ * Saves and restores resource groups, placement rules, region labels and etcd keys. A restore adds what the
  * target lacks and never replaces what it has.
  */
 import { isDeepStrictEqual } from "node:util";
-import { hex, Key, prefixEnd } from "../../engine/base/bytes.ts";
+import { hex, Key, keyFromBytes, prefixEnd } from "../../engine/base/bytes.ts";
 import { allows, BASE_LEVEL } from "../../engine/base/features.ts";
 import type { Manifest } from "../../engine/client/backup/manifest.ts";
 import { CommandError } from "../cli/failure.ts";
 import {
   type Bundle,
   type ClusterFile,
+  type EtcdKey,
   type LabelRule,
   NO_PLACEMENT,
   type PlacementCounts,
@@ -18,6 +19,9 @@ import {
 } from "../../runtime/backup/cluster-file.ts";
 import type { PdAccess } from "./pd-access.ts";
 import { plural } from "./progress.ts";
+import { clusterInfo, keyspacesOf } from "../../engine/client/backup/pd-calls.ts";
+import type { Run } from "../../engine/client/backup/ports.ts";
+import type { KeyValue } from "../../engine/protocol/gen/mvccpb.ts";
 
 const GROUP_PREFIX = Key("resource_group/settings/");
 /** In order: the etcd keys that PD and TiDB recreate, and those that are saved. */
@@ -27,7 +31,7 @@ const KNOWN_PREFIXES: readonly Key[] = [
   Key("/topology/"),
   GROUP_PREFIX,
 ];
-const GROUP_PAGE = 256;
+const PAGE_KEYS = 256;
 const NAMED_KEYSPACES = 5;
 const BUNDLES = "v1/config/placement-rule";
 
@@ -44,6 +48,7 @@ export function describeCounts(counts: PlacementCounts): string {
     [counts.resourceGroups, "resource group"],
     [counts.placementRules, "placement rule"],
     [counts.labelRules, "region label rule"],
+    [counts.etcdKeys ?? 0, "etcd key"],
   ] as const;
   return parts.flatMap(([count, noun]) => (count > 0 ? plural(count, noun) : [])).join(", ");
 }
@@ -61,10 +66,10 @@ export async function savePlacement(pd: PdAccess, plan: Manifest): Promise<Clust
   const labelRules = (await readLabelRules(pd))
     .map((rule) => ({ ...rule, labels: rule.labels.filter(({ ttl }) => ttl === undefined) }))
     .filter(({ labels }) => labels.length > 0);
-  const etcdKeys = await countOtherKeys(pd);
-  if (etcdKeys > 0) leftOut.push(plural(etcdKeys, "etcd key"));
-  if (plan.apiVersion === 2) leftOut.push(...(await otherKeyspaces(pd, plan.keyspace)));
-  return { resourceGroups, ruleGroups: ruleGroups ?? [], labelRules, leftOut };
+  const etcdKeys = await readOtherKeys(pd);
+  if (plan.apiVersion === 2 && plan.spans?.includes("keyspace") !== true)
+    leftOut.push(...(await otherKeyspaces(pd, plan.keyspace)));
+  return { resourceGroups, ruleGroups: ruleGroups ?? [], labelRules, etcdKeys, leftOut };
 }
 
 export async function restorePlacement(
@@ -77,7 +82,7 @@ export async function restorePlacement(
     read: () => readResourceGroups(pd),
     async write({ name, settings }, present) {
       const key = (GROUP_PREFIX + name) as Key;
-      if (present === undefined) await pd.put(key, new Uint8Array(Buffer.from(settings, "hex")));
+      if (present === undefined) await pd.put(key, fromHex(settings));
     },
   });
   const ruleGroups = await restoreItems(saved.ruleGroups, problems, {
@@ -95,7 +100,14 @@ export async function restorePlacement(
       if (present === undefined) await pd.http("v1/config/region-label/rule", rule);
     },
   });
-  return { restored: { resourceGroups, ruleGroups, labelRules }, problems };
+  const etcdKeys = await restoreItems(saved.etcdKeys ?? [], problems, {
+    name: ({ key }) => `etcd key ${JSON.stringify(keyFromBytes(fromHex(key)))}`,
+    read: () => readOtherKeys(pd),
+    async write({ key, value }, present) {
+      if (present === undefined) await pd.put(keyFromBytes(fromHex(key)), fromHex(value));
+    },
+  });
+  return { restored: { resourceGroups, ruleGroups, labelRules, etcdKeys }, problems };
 }
 
 interface Kind<T> {
@@ -150,28 +162,50 @@ const readBundles = (pd: PdAccess): Promise<Bundle[]> => pd.http(BUNDLES);
 const readLabelRules = (pd: PdAccess): Promise<LabelRule[]> =>
   pd.http("v1/config/region-label/rules");
 
-async function readResourceGroups(pd: PdAccess): Promise<ResourceGroup[]> {
-  const groups: ResourceGroup[] = [];
-  const rangeEnd = prefixEnd(GROUP_PREFIX);
-  for (let key = GROUP_PREFIX; ;) {
-    const { kvs, more } = await pd.range({ key, rangeEnd, limit: GROUP_PAGE });
-    for (const pair of kvs) {
-      groups.push({ name: pair.key.slice(GROUP_PREFIX.length), settings: hex(pair.value) });
-      key = `${pair.key}\0` as Key;
-    }
-    if (!more) return groups;
+const fromHex = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "hex"));
+
+async function readRange(pd: PdAccess, start: Key, rangeEnd: Key): Promise<KeyValue[]> {
+  const pairs: KeyValue[] = [];
+  for (let key = start; ; key = `${pairs.at(-1)!.key}\0` as Key) {
+    const { kvs, more } = await pd.range({ key, rangeEnd, limit: PAGE_KEYS });
+    pairs.push(...kvs);
+    if (!more) return pairs;
   }
 }
 
-async function countOtherKeys(pd: PdAccess): Promise<number> {
-  const count = async (key: Key, rangeEnd: Key): Promise<number> =>
-    (await pd.range({ key, rangeEnd, countOnly: true })).count;
-  let [total, start] = [0, Key("\0")];
+const readResourceGroups = async (pd: PdAccess): Promise<ResourceGroup[]> =>
+  (await readRange(pd, GROUP_PREFIX, prefixEnd(GROUP_PREFIX))).map(({ key, value }) => ({
+    name: key.slice(GROUP_PREFIX.length),
+    settings: hex(value),
+  }));
+
+/** A key with a lease ends with the process that holds it, so it is left out. */
+async function readOtherKeys(pd: PdAccess): Promise<EtcdKey[]> {
+  const ranges: KeyValue[][] = [];
+  let start = Key("\0");
   for (const prefix of KNOWN_PREFIXES) {
-    total += await count(start, prefix);
+    ranges.push(await readRange(pd, start, prefix));
     start = prefixEnd(prefix);
   }
-  return total + (await count(start, Key("\0")));
+  ranges.push(await readRange(pd, start, Key("\0")));
+  return ranges
+    .flat()
+    .filter(({ lease }) => lease === 0n)
+    .map(({ key, value }) => ({ key: hex(key), value: hex(value) }));
+}
+
+/** Creates those that the target lacks. */
+export async function createKeyspaces(
+  pd: PdAccess,
+  run: Run,
+  names: readonly string[],
+): Promise<void> {
+  if (names.length === 0) return;
+  const { apiVersion } = await clusterInfo(run, run.connect("transactional", undefined));
+  if (apiVersion !== 2) return;
+  const missing = new Set(names);
+  for await (const { name } of keyspacesOf(run)) missing.delete(name);
+  for (const name of missing) await pd.http("v2/keyspaces", { name });
 }
 
 async function otherKeyspaces(pd: PdAccess, own: string | undefined): Promise<string[]> {
@@ -181,7 +215,7 @@ async function otherKeyspaces(pd: PdAccess, own: string | undefined): Promise<st
   const names = page.keyspaces.map(({ name }) => name).filter((name) => name !== own);
   if (names.length === 0) return [];
   const rest = names.length > NAMED_KEYSPACES ? " and more" : "";
-  return [`other keyspaces: ${names.slice(0, NAMED_KEYSPACES).join(", ")}${rest} (use --keyspace)`];
+  return [`other keyspaces: ${names.slice(0, NAMED_KEYSPACES).join(", ")}${rest}`];
 }
 
 async function unlessRefused<T>(

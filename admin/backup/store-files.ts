@@ -49,3 +49,10 @@ export function describeWays(
     ...(scanned === 0 ? [] : [`${plural(scanned, "key range")} ${how}`]),
   ];
 }
+
+export const joinWays = (a: Ways, b: Ways): Ways => ({
+  written: a.written + b.written,
+  sent: a.sent + b.sent,
+  scanned: a.scanned + b.scanned,
+  problem: a.problem ?? b.problem,
+});

@@ -14,18 +14,28 @@ const MAX_GC_TTL_SECONDS = 7 * 24 * 3600;
 const MAX_FLUSH_INTERVAL_MS = 3_600_000;
 
 export function addBackup(program: Command): void {
-  const cf = new Option("--cf <name>", "column family of raw data");
+  const cf = new Option("--cf <name>", "with --raw: only this column family");
   const gcTtl = new Option("--gc-ttl <duration>", "how long an interrupted backup holds back GC");
   const verifyOnly = new Option("--verify-only", "check the files of a backup, without a cluster");
   const follow = new Option("--follow", "after the snapshot, store all changes until stopped");
-  const selecting = ["raw", "cf", "timestamp", "resume", "keyspace", "prefix", "start", "end"];
+  const selecting = [
+    "raw",
+    "transactional",
+    "cf",
+    "timestamp",
+    "resume",
+    "keyspace",
+    "prefix",
+    "start",
+    "end",
+  ];
   const command = program
     .command("backup")
-    .description("copy a snapshot of a running cluster into a directory or S3")
+    .description("copy all data of a running cluster into a directory or S3")
     .argument("<directory>", "new or empty; a path or s3://BUCKET/PREFIX")
-    .option("--raw", "back up raw data instead of transactional data")
     .addOption(cf.choices(["default", "lock", "write"]))
-    .option("--keyspace <name>", "the keyspace to back up (API V2)")
+    .option("--keyspace <name>", "only this keyspace (API V2)")
+    .option("--skip-disabled", "leave out disabled keyspaces, which cannot be read")
     .option("--base <directory>", "store only the changes since this backup", append)
     .option(
       "--timestamp <time>",
@@ -55,25 +65,30 @@ export function addRestore(program: Command): void {
     .argument("<directory>", "a full or incremental backup; a path or s3://BUCKET/PREFIX")
     .option(
       "--at <time>",
-      "a time in the backup's log: RFC 3339, a timestamp, or latest",
-      parseTimestampOrLatest,
+      "a time in the backup's log: RFC 3339, a timestamp, snapshot or latest (default: latest)",
+      (text) => (text === "snapshot" ? text : parseTimestampOrLatest(text)),
     )
     .addOption(
       new Option(
         "--data-dir <directory>",
         "a new embedded database, instead of a cluster",
-      ).conflicts(["keyspace", "placement", "permissions", "resume"]),
+      ).conflicts(["keyspace", "fromKeyspace", "raw", "placement", "permissions", "resume"]),
     )
     .option("--allow-early-expiry", "accept that values expire early if the backup's time is ahead")
     .option("--allow-inexact", "accept a time at which an import or range deletion left a gap")
-    .option("--keyspace <name>", "the keyspace to restore into (default: that of the backup)")
+    .option("--allow-unprotected", "accept a target that does not enforce the backup's permissions")
+    .option(
+      "--keyspace <name>",
+      "the keyspace to restore into; selects it in a backup of all keyspaces",
+    )
+    .option("--from-keyspace <name>", "only this keyspace of the backup")
     .option(
       "--replace",
       "make a range that is not empty equal to the backup; deletes its other keys",
     )
     .option("--add-prefix <key>", "put this before every restored key")
     .option("--base <directory>", "where a base of the backup has moved; repeatable", append)
-    .option("--placement", "restore resource groups, placement rules and region labels, or fail")
+    .option("--placement", "restore resource groups, rules, region labels and etcd keys, or fail")
     .option("--no-placement", "restore only the keys")
     .option("--permissions", "also add the backup's users and roles, or fail")
     .option("--resume", "continue an interrupted restore")
@@ -89,6 +104,8 @@ export function addRestore(program: Command): void {
 
 function addCommonFlags(command: Command): Command {
   command
+    .option("--raw", "only raw keys")
+    .addOption(new Option("--transactional", "only transactional keys").conflicts("raw"))
     .option("--prefix <key>", "only keys that begin with it")
     .option("--start <key>", "only keys from it on")
     .option("--end <key>", "only keys before it")

@@ -126,6 +126,9 @@ export function addLiveCommands(ctl: Command): void {
   ]);
   add("export <file>", "write keys as JSON lines; - is standard output", exportKeys, [
     RAW,
+    new Option("--transactional", "only transactional keys, although there are raw ones").conflicts(
+      "raw",
+    ),
     CF,
     AT,
     ...RANGE,

@@ -18,10 +18,11 @@ import type { Key } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
 import type { Pair } from "../../engine/client/bytes.ts";
 import { printable } from "../../runtime/printable.ts";
-import { EXIT } from "../cli/failure.ts";
+import { CommandError, EXIT } from "../cli/failure.ts";
 
 export interface ExportFlags extends DataSetFlags, RangeFlags {
   readonly at?: Timestamp;
+  readonly transactional?: true;
   readonly skipDamaged?: true;
 }
 
@@ -76,6 +77,11 @@ function warn(text: string): void {
 
 const readAll = (flags: ExportFlags, range: KeyRange, write: Write): Promise<Outcome> =>
   withDataSet({ ...flags, readOnly: true }, range, async (data) => {
+    const other = (flags.raw ?? flags.transactional) ? undefined : await data.otherKeys?.();
+    if (other !== undefined) {
+      const text = `an export holds one kind of keys, but there are also ${other}: choose with --transactional or --raw, or take a backup, which holds all`;
+      throw new CommandError(EXIT.refused, text);
+    }
     const now = await data.now();
     const at = flags.at ?? now;
     if (at > now) usage(`timestamp ${at} is ahead of the cluster's, ${now}`);

@@ -25,6 +25,8 @@ import { reachCluster } from "../cli/pd-http.ts";
 import { usage } from "../ctl/live/input.ts";
 import { type SessionFlags, withEmbedded } from "../ctl/live/session.ts";
 import type { NumberedPair } from "./reader.ts";
+import { describeScope, otherScopes } from "../../engine/client/backup/coverage.ts";
+import { isPermissionDenied } from "../../engine/client/calls/error-texts.ts";
 
 export interface DataSetFlags extends SessionFlags {
   readonly cf?: "default" | "lock" | "write";
@@ -35,6 +37,8 @@ export interface DataSet {
   /** Holds back GC at `at` while `work` runs. */
   readonly keep: (at: Timestamp, work: () => Promise<void>) => Promise<void>;
   readonly scan: (at: Timestamp) => AsyncIterable<Pair>;
+  /** Describes keys of another kind in the range, if there are any that the user may read. */
+  readonly otherKeys?: () => Promise<string | undefined>;
   /** Undefined for raw data, which has no collections. */
   readonly target: Target | undefined;
   /** The pairs whose keys are absent. Refuses a key that has another value. */
@@ -93,7 +97,19 @@ export async function withClusterDataSet<T>(
   const set = data.isRaw
     ? raw(data, range, { ...options, columnFamily: cf })
     : { ...transactional(new TxnClient(data.cluster), range, options, info.hasExpiry), keep };
-  return work(set).catch((error: unknown) => {
+  const otherKeys = async (): Promise<string | undefined> => {
+    if (isEmptyRange(range)) return undefined;
+    // A grant covers only the default column family, so that one is searched by itself first.
+    for (const spans of [["mode"], ["mode", "cf"]] as const) {
+      const [other] = await otherScopes(run, { scope, spans, info }).catch((error: unknown) => {
+        if (error instanceof ClientError && isPermissionDenied(error.message)) return [];
+        throw error;
+      });
+      if (other !== undefined) return describeScope(other);
+    }
+    return undefined;
+  };
+  return work({ ...set, otherKeys }).catch((error: unknown) => {
     throw withKeyspaceName(error, keyspace);
   });
 }

@@ -32,7 +32,15 @@ export interface ResourceGroup {
   readonly settings: string;
 }
 
+/** Both in hex. */
+export interface EtcdKey {
+  readonly key: string;
+  readonly value: string;
+}
+
 export interface PlacementState {
+  /** Those of applications, without a lease. Absent in backups before release 0.14.0. */
+  readonly etcdKeys?: readonly EtcdKey[];
   readonly resourceGroups: readonly ResourceGroup[];
   readonly ruleGroups: readonly Bundle[];
   readonly labelRules: readonly LabelRule[];
@@ -49,7 +57,9 @@ export interface ClusterFile extends PlacementState {
   readonly leftOut: readonly string[];
 }
 
-export type PlacementCounts = Record<"resourceGroups" | "placementRules" | "labelRules", number>;
+export type PlacementCounts = Record<"resourceGroups" | "placementRules" | "labelRules", number> & {
+  readonly etcdKeys?: number;
+};
 
 export const NO_PLACEMENT: PlacementState = { resourceGroups: [], ruleGroups: [], labelRules: [] };
 
@@ -60,6 +70,7 @@ export const countsOf = (state: PlacementState): PlacementCounts => ({
     rules.filter(({ id }) => group !== "pd" || id !== "default"),
   ).length,
   labelRules: state.labelRules.length,
+  ...(state.etcdKeys?.length && { etcdKeys: state.etcdKeys.length }),
 });
 
 export async function writeClusterFile(
@@ -91,6 +102,7 @@ export async function readClusterFile({ directory, id }: Stored): Promise<Cluste
     isListOf(file["leftOut"], isText) &&
     (file["permissions"] === undefined || isPermissions(file["permissions"])) &&
     isListOf(file["resourceGroups"], (one) => hasTexts(one, "name", "settings")) &&
+    isListOf(file["etcdKeys"] ?? [], (one) => hasTexts(one, "key", "value")) &&
     isListOf(file["labelRules"], (one) => hasTexts(one, "id")) &&
     isListOf(
       file["ruleGroups"],

@@ -17,12 +17,11 @@ import { type Point, withPoint } from "./point.ts";
 import { leadOf, leftOutOf } from "./warnings.ts";
 
 export interface LoadRequest extends RestoreRequest {
-  readonly at: Timestamp | "latest" | undefined;
+  /** The default is the end of the log, or the snapshot if there is no log. */
+  readonly at: Timestamp | "latest" | "snapshot" | undefined;
   readonly allowInexact: boolean;
   /** An embedded database is a new one, unless `replace` is set. */
   readonly isEmbedded: boolean;
-  /** May refuse the restore, before anything is written. */
-  readonly check?: (file: ClusterFile | undefined) => Promise<void>;
   readonly warn: (text: string) => void;
 }
 
@@ -30,6 +29,7 @@ export interface Loaded {
   readonly result: RestoreResult;
   /** The target has the commits up to it. */
   readonly timestamp: Timestamp;
+  readonly isFromLog: boolean;
   readonly file: ClusterFile | undefined;
   /** For people, like the next two. */
   readonly inexact: readonly string[];
@@ -42,8 +42,6 @@ export interface Loaded {
 
 /** The options that depend on each other, as the user gave them. */
 export interface GivenOptions {
-  readonly at?: unknown;
-  readonly allowInexact?: boolean | undefined;
   readonly replace?: boolean | undefined;
   readonly prefix?: { readonly length: number } | undefined;
   readonly start?: unknown;
@@ -51,9 +49,7 @@ export interface GivenOptions {
 }
 
 export function checkLoadOptions(options: GivenOptions): void {
-  const { at, allowInexact, replace, prefix = "", start, end } = options;
-  if (allowInexact && at === undefined)
-    throw new ClientError("misuse", "--allow-inexact needs --at");
+  const { replace, prefix = "", start, end } = options;
   // A missing flag or an empty variable must not replace all keys.
   if (replace && prefix.length === 0 && (start === undefined || end === undefined)) {
     const text = "--replace needs --prefix, or --start and --end; --start= --end= is all keys";
@@ -62,20 +58,21 @@ export function checkLoadOptions(options: GivenOptions): void {
 }
 
 export async function loadBackup(run: Run, given: LoadRequest): Promise<Loaded> {
-  const { at, allowInexact, range, isEmbedded, warn } = given;
+  const { allowInexact, range, isEmbedded, warn } = given;
   const request = isEmbedded ? embeddedRequest(given) : given;
   const [backup] = request.chain;
   const { path } = backup.directory;
   const file = await readClusterFile(backup);
-  await given.check?.(file);
   if (file === undefined && backup.mode === "transactional")
     warn(
       `${path} has no ${CLUSTER_FILE}: if release 0.2.0 wrote it, values that had an expiry (expireInMs) are restored without it`,
     );
-  if (at === undefined && (await lastSegmentNumber(backup)) > 0) {
-    if (given.replace) refuse(`${path} has a log: choose a time with --at`);
-    warn(`${path} has a log, but without --at only its snapshot is restored`);
-  }
+  const hasLog = (await lastSegmentNumber(backup)) > 0;
+  // The end of the log has the mistake that `replace` is to undo.
+  if (hasLog && given.at === undefined && given.replace)
+    refuse(`${path} has a log: choose a time with --at`);
+  const { at = "latest" } = given;
+  const isSnapshot = at === "snapshot" || (at === "latest" && !hasLog);
   const write = async ({ chain, inexact }: Point) => {
     const [{ timestamp }] = chain;
     let indexes = NO_INDEXES;
@@ -91,14 +88,20 @@ export async function loadBackup(run: Run, given: LoadRequest): Promise<Loaded> 
       indexWarnings(indexes, "restore").forEach(warn);
     }
   };
-  const written = await (at === undefined
+  const written = await (isSnapshot
     ? write({ chain: request.chain, inexact: [] })
     : withPoint(run, request.chain, { at, allowInexact, range }, write));
   for (const what of written.inexact) warn(what);
   const lead = backup.mode === "raw" ? undefined : leadOf(written.timestamp);
   if (lead !== undefined) warn(`the backup's time is ${lead}, and now the target's is too`);
   const leftOut = [...outsideBackup(request), ...leftOutOf(file)];
-  return { ...written, file, leftOut, problems: isEmbedded && file ? serverState(file) : [] };
+  return {
+    ...written,
+    isFromLog: !isSnapshot,
+    file,
+    leftOut,
+    problems: isEmbedded && file ? serverState(file) : [],
+  };
 }
 
 /** An embedded store ingests no files, so the keys are committed in transactions. */
@@ -118,6 +121,7 @@ function serverState(file: ClusterFile): string[] {
     "resource groups": resourceGroups,
     "placement rules": placementRules,
     "region label rules": labelRules,
+    "etcd keys": file.etcdKeys?.length ?? 0,
     users: file.permissions?.users.length ?? 0,
     roles: file.permissions?.roles.length ?? 0,
   }).flatMap(([kind, count]) => (count > 0 ? [kind] : []));

@@ -24,12 +24,13 @@ export const leftOutOf = (file: ClusterFile | undefined): readonly string[] =>
 
 /** Apart from what it leaves out. `reaches` is the end of its log, if it has one. */
 export function backupWarnings(
-  [backup, ...bases]: Chain,
+  [[backup, ...bases], ...parts]: readonly [Chain, ...Chain[]],
   hint = "",
   reaches?: Timestamp,
 ): string[] {
   if (backup.mode === "raw") return [];
-  const isEmpty = bases.length === 0 && backup.files.every(({ puts }) => puts === 0);
+  const files = [backup, ...parts.flat()].flatMap((one) => one.files);
+  const isEmpty = bases.length === 0 && files.every(({ puts }) => puts === 0);
   return [
     ...(isEmpty ? [`the backup holds no keys${hint}`] : []),
     ...clockWarnings(reaches ?? backup.timestamp),

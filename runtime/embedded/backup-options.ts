@@ -65,8 +65,13 @@ export interface BackupOptions extends TransferOptions {
 
 /** The flags of `rutile restore`. */
 export interface RestoreOptions extends TransferOptions {
-  /** A time in the backup's log: a timestamp, a date, an RFC 3339 time, or `"latest"`. */
+  /**
+   * A time in the backup's log: a timestamp, a date, an RFC 3339 time, `"snapshot"` for its
+   * beginning, or `"latest"`, which is the default.
+   */
   readonly at?: bigint | Date | string | undefined;
+  /** Leaves out the raw keys of a cluster's backup, which an embedded database cannot hold. */
+  readonly transactional?: boolean | undefined;
   /** Accepts a time at which an import or a range deletion left a gap in the log. */
   readonly allowInexact?: boolean | undefined;
   /** Is put before every restored key. */
@@ -76,6 +81,8 @@ export interface RestoreOptions extends TransferOptions {
   /** With `replace`: accepts that values expire early if the backup's time is ahead. */
   readonly allowEarlyExpiry?: boolean | undefined;
 }
+
+export const NAMED_TIMES = ["snapshot", "latest"] as const;
 
 const isText = (value: unknown): boolean => typeof value === "string";
 const isKey = (value: unknown): value is string | Uint8Array =>
@@ -132,15 +139,16 @@ export const BACKUP_RULES: OptionRules = {
 export const RESTORE_RULES: OptionRules = {
   ...TRANSFER_RULES,
   at: rule(
-    `${TIME}, or "latest"`,
-    (value) => value === "latest" || isTime(value),
+    `${TIME}, "snapshot" or "latest"`,
+    (value) => NAMED_TIMES.some((name) => name === value) || isTime(value),
     "time timestamp until asOf",
   ),
+  transactional: flag(),
   allowInexact: flag(),
   addPrefix: key(),
   replace: flag("overwrite"),
   allowEarlyExpiry: flag("allowsEarlyExpiry"),
-  ...only("a cluster", "keyspace", "placement", "permissions", "resume"),
+  ...only("a cluster", "raw", "keyspace", "fromKeyspace", "placement", "permissions", "resume"),
 };
 
 export const emitWarning = (message: string): void => process.emitWarning(message, "RutileWarning");

@@ -69,8 +69,10 @@ export function backUp(
     if (name !== undefined)
       refuse(`${directory.path} is not empty: it holds ${JSON.stringify(name)}`);
     const stateOf = () => Promise.resolve({ ...NO_PLACEMENT, leftOut: [] });
-    const chain = await saveBackup(run, {
+    const chains = await saveBackup(run, {
       ...request,
+      // An embedded database has no other keys.
+      mode: "transactional",
       timestamp,
       directory,
       bases,
@@ -80,7 +82,8 @@ export function backUp(
       stateOf,
       warn,
     });
-    backupWarnings(chain).forEach(warn);
+    const [chain] = chains;
+    backupWarnings(chains).forEach(warn);
     for (const what of leftOutOf(await readClusterFile(chain[0]))) warn(notInBackup(what));
     return summaryOf(chain);
   });

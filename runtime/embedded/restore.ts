@@ -7,7 +7,8 @@ import { keyOf } from "../../engine/client/bytes.ts";
 import type { Cluster } from "../../engine/client/routing/cluster.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import { type BackupDirectory, sha256 } from "../backup/directory.ts";
-import { checkLoadOptions, loadBackup } from "../backup/load.ts";
+import { checkLoadOptions } from "../backup/load.ts";
+import { loadParts } from "../backup/load-parts.ts";
 import { openLocation } from "../backup/locations.ts";
 import { NOTHING_WRITTEN, notInBackup, notRestored } from "../backup/warnings.ts";
 import { lockDirectory } from "../files/lock.ts";
@@ -19,6 +20,7 @@ import {
   basesGiven,
   checkedOptions,
   locationGiven,
+  NAMED_TIMES,
   pathGiven,
   rangeGiven,
   RESTORE_RULES,
@@ -59,8 +61,11 @@ export function restoreDatabase(
     checkLoadOptions({ ...options, prefix: rangeGiven({ prefix: options.prefix })?.start });
     const open = (one: string): BackupDirectory =>
       openLocation(one, options, undefined, BACKUP_FILES);
+    const bases = basesGiven(options, warn).map(open);
     const request = {
-      at: options.at === "latest" ? ("latest" as const) : timeGiven(options.at),
+      at: NAMED_TIMES.find((name) => name === options.at) ?? timeGiven(options.at),
+      mode: options.transactional === true ? ("transactional" as const) : undefined,
+      bases,
       allowInexact: options.allowInexact === true,
       range: rangeGiven(options),
       addPrefix: keyOf(options.addPrefix ?? ""),
@@ -68,10 +73,10 @@ export function restoreDatabase(
       allowsEarlyExpiry: options.allowEarlyExpiry === true,
       resume: false,
       verify: options.verify === true,
-      chain: await openChain(open(location), basesGiven(options, warn).map(open), sha256),
+      chain: await openChain(open(location), bases, sha256),
     };
     const loaded = await withTargetDatabase(path, request.replace, (cluster) =>
-      loadBackup(
+      loadParts(
         runOf(() => cluster, options),
         { ...request, isEmbedded: true, warn },
       ),

@@ -1,5 +1,5 @@
 /** What a backup saves besides its keys, and what it says about the rest. */
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
@@ -12,13 +12,13 @@ import {
   restore,
   type RestoreFlags,
 } from "../../admin/backup/commands.ts";
-import { BackupDirectory } from "../../runtime/backup/directory.ts";
+import { BackupDirectory, sha256 } from "../../runtime/backup/directory.ts";
 import { withRun } from "../../admin/backup/host.ts";
 import { connectRaw, connectTxn } from "../../runtime/client/index.ts";
 import { afterRun, suite } from "../harness.ts";
 import { type SmallPlan, startSmallCluster } from "../runtime/small-cluster.ts";
 import { entry, GOLDEN, messageOf } from "./fixtures.ts";
-import { addPlacement, api, placementOf } from "./placement.ts";
+import { addPlacement, api, etcdValueOf, placementOf } from "./placement.ts";
 
 const test = suite("backup: cluster state");
 
@@ -65,7 +65,7 @@ async function write(pd: string, kind: "raw" | "txn", key: string, options = {})
   }
 }
 
-const COUNTS = "1 resource group, 2 placement rules, 1 region label rule";
+const COUNTS = "1 resource group, 2 placement rules, 1 region label rule, 1 etcd key";
 const RAW_WARNING = 'warning: not in the backup: raw keys, such as "session"';
 let source: string;
 let target: string;
@@ -82,15 +82,36 @@ test("long values are not taken for raw keys, nor the GC safe point for an etcd 
   assert.not.match(await backUp(source, "plain"), "warning");
 });
 
-test("backup and verification name the keys of the other kind", async () => {
+test("a backup has both kinds of key, and one that is told to have less names the rest", async () => {
   await write(source, "raw", "session");
   await addPlacement(source);
   const output = await backUp(source, "full", { verify: true });
-  for (const text of [RAW_WARNING, COUNTS, "not in the backup: 1 etcd key"])
-    assert.match(output, text);
-  assert.match(await backUp(source, "full", { verifyOnly: true }), RAW_WARNING);
+  for (const text of ["1 transactional key,", "1 raw key,", COUNTS]) assert.match(output, text);
+  assert.not.match(output, "warning");
+  assert.match(await backUp(source, "full", { verifyOnly: true }), "1 raw key,");
+  assert.match(await backUp(source, "txn", { transactional: true }), RAW_WARNING);
+  assert.match(await backUp(source, "after txn", { base: [join(root, "txn")] }), RAW_WARNING);
   assert.match(await backUp(source, "raw", { raw: true }), "not in the backup: transactional keys");
-  assert.not.match(await backUp(source, "part", { prefix: "ro" }), "raw keys");
+  assert.not.match(await backUp(source, "part", { prefix: "ro" }), "raw key");
+});
+
+test("a backup that cannot cover the raw keys writes nothing, and names the flag", async () => {
+  const { timestamp } = await openBackup(new BackupDirectory(join(root, "full")), sha256);
+  for (const flags of [{ follow: true }, { timestamp }] as const) {
+    assert.match(await messageOf(backUp(source, "never", flags)), /"session".*--transactional/);
+    assert.not(existsSync(join(root, "never")));
+  }
+});
+
+test("an increment and --replace cover the raw keys, and one refused part stops a restore", async () => {
+  await write(source, "raw", "s2");
+  const increment = await backUp(source, "next", { base: [join(root, "full")] });
+  assert.match(increment, "1 raw key and 0 deletes");
+  await write(target, "raw", "s3");
+  assert.match(await messageOf(restoreInto(target, "next")), /raw keys: the target is not empty/);
+  const all = { replace: true, start: "", end: "", verify: true, placement: false } as const;
+  assert.match(await restoreInto(target, "next", all), /restored 3 keys.*; deleted 1 key/);
+  assert.match(await restoreInto(source, "full", all), /restored 0 keys.*; deleted 1 key/);
 });
 
 test("a restore of a part or to another place leaves the placement state out, and says so", async () => {
@@ -99,7 +120,10 @@ test("a restore of a part or to another place leaves the placement state out, an
     await restoreInto(target, "full", { addPrefix: "copy/" }),
     `not restored: ${COUNTS}`,
   );
-  assert.match(await restoreInto(target, "part", { prefix: "r" }), "keys outside its range");
+  assert.match(
+    await restoreInto(target, "part", { prefix: "r", resume: true }),
+    "keys outside its range",
+  );
   assert.equal(await placementOf(target), before);
 });
 
@@ -120,7 +144,8 @@ test("a damaged cluster file is refused, and a missing one is reported", async (
 test("a whole restore brings back resource groups, rules and labels, and replaces none", async () => {
   const empty = await start();
   const output = await restoreInto(empty, "full", { verify: true });
-  for (const text of [RAW_WARNING, `${COUNTS}; verified`]) assert.match(output, text);
+  for (const text of ["restored 2 keys", `${COUNTS}; verified`]) assert.match(output, text);
+  assert.is(await etcdValueOf(empty), await etcdValueOf(source));
   assert.not.match(output, "not restored");
   assert.equal(await placementOf(empty), await placementOf(source));
   await api(empty, "config/rule_group", { id: "orders", index: 7 });
@@ -144,20 +169,25 @@ test("resuming a complete backup says that it saved nothing, and --verify reads 
   assert.match(await messageOf(again), 'key "late" is missing from the backup');
 });
 
-test("the backup of a keyspace names its raw keys and the other keyspaces", async () => {
-  const pd = await start({
-    pd: { "keyspace.pre-alloc": ["a", "b"] },
+test("a backup has every keyspace, and its restore creates them", async () => {
+  const plan = (names: string[]): SmallPlan => ({
+    pd: { "keyspace.pre-alloc": names },
     tikv: { "storage.api-version": 2 },
   });
+  const [pd, empty] = await Promise.all([start(plan(["a", "b"])), start(plan(["a"]))]);
   await write(pd, "raw", "session", { keyspace: "a" });
-  await write(pd, "txn", "row", { keyspace: "a" });
-  const output = await backUp(pd, "a", { keyspace: "a" });
-  for (const text of [RAW_WARNING, "other keyspaces: DEFAULT, b"]) assert.match(output, text);
-  assert.match(
-    await backUp(pd, "a-raw", { keyspace: "a", raw: true }),
-    'transactional keys, such as "row"',
-  );
-  assert.not.match(await backUp(pd, "b", { keyspace: "b" }), "raw keys");
+  await write(pd, "txn", "row", { keyspace: "b" });
+  const output = await backUp(pd, "all");
+  assert.match(output, /1 raw key of keyspace a,[^]*1 transactional key of keyspace b,/);
+  assert.match(await restoreInto(empty, "all", { verify: true }), "restored 2 keys");
+  assert.match(await backUp(empty, "again"), "1 transactional key of keyspace b,");
+  assert.match(await messageOf(restoreInto(pd, "all", { keyspace: "c" })), "--from-keyspace");
+  const copy = { fromKeyspace: "b", keyspace: "a" };
+  assert.match(await restoreInto(pd, "all", copy), "restored 1 key");
+  const one = await backUp(pd, "a", { keyspace: "a" });
+  assert.match(one, /other keyspaces: DEFAULT, b[^]*1 raw key of keyspace a/);
+  const log = backUp(pd, "never", { follow: true });
+  assert.match(await messageOf(log), "--keyspace NAME and --transactional");
 });
 
 async function ingestBefore(pd: string, path: string): Promise<void> {

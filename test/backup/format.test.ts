@@ -117,8 +117,8 @@ test("valid checksums do not excuse wrong contents", async () => {
     await messageOf(writeBackup(directory, entries, fields));
     assert.match(await check(volume, "b"), message);
   }
-  await directory.write(MANIFEST, Buffer.from('{"format": "rutile-backup", "version": 4}'));
-  assert.is(await check(volume, "b"), "b has backup format 4; this release reads formats 1 to 3");
+  await directory.write(MANIFEST, Buffer.from('{"format": "rutile-backup", "version": 5}'));
+  assert.is(await check(volume, "b"), "b has backup format 5; this release reads formats 1 to 4");
 });
 
 test("only a backup of transactional values that expire has a version that 0.3.0 refuses", async () => {

@@ -1,9 +1,8 @@
-/** The search for keys of another kind, with pages of one key, so that it is cut short early. */
-import fc from "fast-check";
+/** The search for keys of another kind. */
 import * as assert from "uvu/assert";
 import { EVERYWHERE } from "../../engine/base/range.ts";
 import { ZERO_TIMESTAMP } from "../../engine/base/timestamp.ts";
-import { keysLeftOut } from "../../engine/client/backup/left-out.ts";
+import { keysLeftOut } from "../../engine/client/backup/coverage.ts";
 import type { Manifest } from "../../engine/client/backup/manifest.ts";
 import { RawClient } from "../../engine/client/raw/raw-client.ts";
 import { suite } from "../harness.ts";
@@ -38,38 +37,6 @@ const write = ({ txn }: Followed, from: number, to: number): Promise<void> =>
 
 const rawOf = (site: Followed): RawClient => new RawClient(site.run().connect("raw", undefined));
 
-test("a raw key is named, or lies where the search says that it was cut short", () =>
-  withFollowed(async (site) => {
-    const raw = rawOf(site);
-    // Stores of 0.5.0 ignore that field.
-    site.edit = (call) =>
-      call.method === "RawScan"
-        ? { ...call, request: { ...call.request, skipTransactional: false } }
-        : call;
-    await write(site, 0, 50);
-    assert.is(await search(site), "");
-    await write(site, 50, 700);
-    assert.match(await search(site), /^raw keys, if there are any.*cut short/);
-    const prefix = fc.constantFrom("a/", "do/", "doc/", "docs/", "dog/", "session/");
-    const property = fc.asyncProperty(
-      prefix,
-      fc.integer({ min: 100, max: 799 }),
-      async (start, i) => {
-        const key = `${start}${i}x`;
-        await raw.put(key, "1");
-        const said = await search(site).finally(() => raw.delete(key));
-        if (said.includes(`such as "${key}"`)) return;
-        assert.is(
-          start,
-          "doc/",
-          `a key under its own prefix is found, but the search says: ${said}`,
-        );
-        assert.ok(/cut short.* from "([\w/]+)/.exec(said)![1]! <= key, said);
-      },
-    );
-    await fc.assert(property, { numRuns: 12, endOnFailure: true, includeErrorInReport: true });
-  }));
-
 test("the search is complete without raw keys, and finds one in a memtable or a table", () =>
   withFollowed(async (site) => {
     await write(site, 0, 700);
@@ -88,7 +55,10 @@ test("a raw backup names both kinds of keys in the column family write, in eithe
     await write(site, 0, 3);
     for (const key of ["a", "z"]) {
       await rawOf(site).put(key, "1", { columnFamily: "write" });
-      assert.match(await search(site, { mode: "raw" }), /--cf write\)\ntransactional keys \(/);
+      assert.match(
+        await search(site, { mode: "raw" }),
+        /^transactional keys, .*\nraw keys of the column family write, such as "[az]"$/,
+      );
       await rawOf(site).delete(key, { columnFamily: "write" });
     }
   }));

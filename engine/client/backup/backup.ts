@@ -42,7 +42,7 @@ export async function takeBackup(run: Run, request: BackupRequest): Promise<Chai
       await directory.write(PLAN, encodeManifest(plan, run.digest));
     }
     isResumable = true;
-    await request.onPlanned?.(plan);
+    const parts = (await request.onPlanned?.(plan)) ?? [];
     const earlier = job.state === "new" ? [] : await reusableFiles(run, job, request);
     const { files, stray } = await writeMissingFiles(run, job, request, earlier);
     chain = [{ ...plan, files }, ...bases];
@@ -52,6 +52,7 @@ export async function takeBackup(run: Run, request: BackupRequest): Promise<Chai
       await leaveMark(job, mark);
       chain = [{ ...plan, files, mark }, ...bases];
     }
+    if (parts.length > 0) chain = [{ ...chain[0], parts }, ...bases];
     await request.onCopied?.(chain[0]);
     await directory.write(MANIFEST, encodeManifest(chain[0], run.digest));
     // S3 has no lock. Until this manifest was written, they could be the files of a second run.

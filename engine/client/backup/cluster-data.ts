@@ -84,15 +84,10 @@ export class ClusterData {
     }
   }
 
-  /** The first keys of a range, from one region. */
-  keyPage(
-    { start, end }: KeyRange,
-    at: Timestamp,
-    limit: number,
-    skipTransactional: boolean,
-  ): Promise<EntryPage> {
+  /** Some of the first keys of a range, from one region. None only if it has none there. */
+  keyPage({ start, end }: KeyRange, at: Timestamp, limit: number): Promise<EntryPage> {
     const request = { start, end, limit, reverse: false, keysOnly: true, sizer: new ReplySizer() };
-    if (this.isRaw) return this.#rawPage(request, skipTransactional);
+    if (this.isRaw) return this.#rawPage(request, true);
     const snapshot = new Snapshot(this.cluster, new LockResolver(this.cluster), at, {});
     return this.#snapshotPage(snapshot, request);
   }

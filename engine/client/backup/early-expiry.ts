@@ -1,7 +1,6 @@
 /** Moving the oracle ahead shortens the life of every value that expires, in all keyspaces. */
 import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import { physicalOf, type Timestamp } from "../../base/timestamp.ts";
-import { GetAllKeyspacesRequest, KeyspaceState } from "../../protocol/gen/keyspacepb.ts";
 import type { Cluster } from "../routing/cluster.ts";
 import { ClientError } from "../errors.ts";
 import type { Page } from "../routing/paging.ts";
@@ -9,13 +8,12 @@ import { ReplySizer } from "../routing/reply-size.ts";
 import { LockResolver } from "../locks/resolver.ts";
 import { Snapshot } from "../reads/snapshot.ts";
 import { quoted } from "./entries.ts";
-import { callPd, clusterInfo } from "./pd-calls.ts";
+import { clusterInfo, keyspacesOf } from "./pd-calls.ts";
 import { backoffOf, type Calling } from "./ports.ts";
 
 /** Values keep their life to within this anyway. */
 const TOLERANCE_MS = 1000;
 const PAGE_KEYS = 2048;
-const PAGE_KEYSPACES = 256;
 
 /**
  * What is lost if the oracle is moved to `toMs`; undefined for nothing. If that is ahead, it scans
@@ -30,7 +28,9 @@ export async function earlyExpiry(run: Calling, toMs: number): Promise<string | 
   const seconds = Math.ceil((toMs - physicalOf(now)) / 1000);
   const loss = `the cluster's time would move ${seconds} s ahead, so values would expire that much too early`;
   try {
-    for await (const keyspace of apiVersion === 2 ? keyspaceNames(run, cluster) : [undefined]) {
+    for await (const { name: keyspace } of apiVersion === 2
+      ? keyspacesOf(run)
+      : [{ name: undefined }]) {
       const key = await firstExpiring(run, run.connect("transactional", keyspace), now);
       if (key === undefined) continue;
       return `${loss}, such as key ${quoted(key)}${keyspace === undefined ? "" : ` of keyspace ${keyspace}`}`;
@@ -39,22 +39,6 @@ export async function earlyExpiry(run: Calling, toMs: number): Promise<string | 
   } catch (error) {
     if (!(error instanceof ClientError) || error.reason === "cancelled") throw error;
     return `${loss}, and the search for such values failed: ${error.message}`;
-  }
-}
-
-async function* keyspaceNames(run: Calling, cluster: Cluster): AsyncGenerator<string> {
-  for (let value = 0; ;) {
-    const startKeyspace = { case: "startId", value } as const;
-    const { keyspaces } = await callPd(
-      cluster,
-      backoffOf(run, cluster),
-      "GetAllKeyspaces",
-      (header) => GetAllKeyspacesRequest.make({ header, startKeyspace, limit: PAGE_KEYSPACES }),
-    );
-    for (const { name, state } of keyspaces) if (state <= KeyspaceState.DISABLED) yield name;
-    const last = keyspaces.at(-1)?.keyspace;
-    if (keyspaces.length < PAGE_KEYSPACES || typeof last?.value !== "number") return;
-    value = last.value + 1;
   }
 }
 

@@ -17,6 +17,8 @@ const FORMAT = "rutile-backup";
 const [VERSION, VERSION_WITH_EXPIRY] = [1, 2];
 /** Has compressed files, which releases before 0.6.0 would report as damaged. */
 const COMPRESSED_VERSION = 3;
+/** Has parts, which releases before 0.14.0 would leave out of a restore. */
+const PARTS_VERSION = 4;
 const MAX_MANIFEST_BYTES = 256 << 20;
 
 /** Which data a backup holds. Keys have no keyspace prefix. */
@@ -25,6 +27,16 @@ export interface Scope extends KeyRange {
   readonly keyspace: string | undefined;
   /** The column family of raw data. */
   readonly cf: string;
+}
+
+export const DIMENSIONS = ["mode", "keyspace", "cf"] as const;
+export type Dimension = (typeof DIMENSIONS)[number];
+
+/** A backup of another scope, in a folder of the directory. */
+export interface Part {
+  readonly folder: string;
+  /** The digest of its manifest. */
+  readonly sha256: string;
 }
 
 export interface Manifest extends Scope {
@@ -36,6 +48,10 @@ export interface Manifest extends Scope {
   readonly base: BaseReference | undefined;
   /** The id of the mark that the backup has left in its regions (`marks.ts`). */
   readonly mark?: bigint;
+  /** The backup also covers the scopes that differ from its own in these (`coverage.ts`). */
+  readonly spans?: readonly Dimension[] | undefined;
+  /** Absent if there are none. */
+  readonly parts?: readonly Part[] | undefined;
   /** In key order. Their ranges cover the backup's range exactly. */
   readonly files: readonly FileInfo[];
 }
@@ -52,12 +68,13 @@ export interface Backup extends Manifest {
 }
 
 export function encodeManifest(manifest: Manifest, digest: Digest): Uint8Array {
-  const { id, apiVersion, mode, keyspace, cf, base } = manifest;
+  const { id, apiVersion, mode, keyspace, cf, base, spans, parts } = manifest;
   const hasExpiry = mode === "transactional" && manifest.files.some(({ expiring }) => expiring > 0);
   const isCompressed = manifest.files.some(({ dataBytes }) => dataBytes !== undefined);
+  const ownVersion = isCompressed ? COMPRESSED_VERSION : hasExpiry ? VERSION_WITH_EXPIRY : VERSION;
   const body = {
     format: FORMAT,
-    version: isCompressed ? COMPRESSED_VERSION : hasExpiry ? VERSION_WITH_EXPIRY : VERSION,
+    version: parts === undefined ? ownVersion : PARTS_VERSION,
     id,
     clusterId: String(manifest.clusterId),
     apiVersion,
@@ -68,6 +85,8 @@ export function encodeManifest(manifest: Manifest, digest: Digest): Uint8Array {
     timestamp: String(manifest.timestamp),
     base,
     mark: manifest.mark?.toString(),
+    spans: spans?.join() || undefined,
+    parts,
     files: manifest.files.map((file) => ({ ...file, ...hexRange(file) })),
   };
   const sealed = { ...body, sha256: checksumOf(body, digest) };
@@ -90,8 +109,8 @@ export async function readManifest(
   if (body["format"] !== FORMAT) fail("is not the manifest of a Rutile backup");
   const fields = new Fields(body, fail);
   const version = fields.number("version");
-  if (version < VERSION || version > COMPRESSED_VERSION) {
-    refuse(`${directory.path} has backup format ${version}; this release reads formats 1 to 3`);
+  if (version < VERSION || version > PARTS_VERSION) {
+    refuse(`${directory.path} has backup format ${version}; this release reads formats 1 to 4`);
   }
   const checksum = checksumOf(body, digest);
   if (sha256 !== checksum) fail("fails its checksum");
@@ -134,9 +153,19 @@ function manifestOf(fields: Fields): Manifest {
     timestamp: Timestamp(fields.u64("timestamp")),
     base: base && { path: base.text("path"), sha256: base.text("sha256") },
     ...(fields.has("mark") ? { mark: fields.u64("mark") } : {}),
+    ...(fields.has("spans") && { spans: spansOf(fields.text("spans")) }),
+    ...(fields.has("parts") && { parts: fields.list("parts").map(partOf) }),
     files: fields.list("files").map((file) => fileOf(file, DATA_FILE)),
   };
 }
+
+const spansOf = (text: string): Dimension[] =>
+  DIMENSIONS.filter((one) => text.split(",").includes(one));
+
+const partOf = (part: Fields): Part => ({
+  folder: part.text("folder", /^[a-z][a-z\d-]*$/),
+  sha256: part.text("sha256"),
+});
 
 export const fileOf = (file: Fields, names: RegExp): FileInfo => ({
   name: file.text("name", names),

@@ -13,7 +13,11 @@ import { eitherOf, Ending } from "../calls/signals.ts";
 import type { Scope } from "./manifest.ts";
 import { BackupError, backoffOf, type Calling, refuse, type Run } from "./ports.ts";
 import { isBarrierTooOld, isTooFarAhead } from "../calls/error-texts.ts";
+import { V1_WITH_TTL } from "../../base/keyspace.ts";
+import type { KeyRange } from "../../base/range.ts";
+import { GetAllKeyspacesRequest, KeyspaceState } from "../../protocol/gen/keyspacepb.ts";
 
+const PAGE_KEYSPACES = 256;
 const RELEASE_WITHIN_MS = 3000;
 const MAX_RENEWAL_MS = 60_000;
 
@@ -21,6 +25,10 @@ export interface ClusterInfo {
   readonly clusterId: bigint;
   readonly apiVersion: number;
   readonly stores: number;
+  /** With API version 1 and `storage.enable-ttl`, the stores serve no transactions. */
+  readonly isRawOnly: boolean;
+  /** False if a store returns the entries of transactions to raw scans. */
+  readonly separatesKinds: boolean;
   /** False if a store runs release 0.1.0, which ignores expiry times and cannot ingest. */
   readonly isUpgraded: boolean;
   readonly hasChangeFeed: boolean;
@@ -45,6 +53,8 @@ export async function clusterInfo(run: Calling, cluster: Cluster): Promise<Clust
     clusterId: await cluster.placement.clusterId(backoff),
     apiVersion: stores.some(({ apiVersion }) => apiVersion === 2) ? 2 : 1,
     stores: stores.length,
+    isRawOnly: stores.some(({ apiVersion }) => apiVersion === V1_WITH_TTL),
+    separatesKinds: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "separate_kinds")),
     isUpgraded: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "ingestion")),
     hasChangeFeed: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "change_feed")),
     ingestsTables: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "table_ingestion")),
@@ -54,14 +64,39 @@ export async function clusterInfo(run: Calling, cluster: Cluster): Promise<Clust
   };
 }
 
+/** The keyspaces that have not been archived. */
+export async function* keyspacesOf(
+  run: Calling,
+): AsyncGenerator<{ readonly id: number; readonly name: string; readonly isDisabled: boolean }> {
+  const cluster = run.connect("transactional", undefined);
+  for (let value = 0; ;) {
+    const startKeyspace = { case: "startId", value } as const;
+    const { keyspaces } = await callPd(
+      cluster,
+      backoffOf(run, cluster),
+      "GetAllKeyspaces",
+      (header) => GetAllKeyspacesRequest.make({ header, startKeyspace, limit: PAGE_KEYSPACES }),
+    );
+    for (const { name, state, keyspace } of keyspaces) {
+      const id = typeof keyspace?.value === "number" ? keyspace.value : 0;
+      if (state <= KeyspaceState.DISABLED)
+        yield { id, name, isDisabled: state === KeyspaceState.DISABLED };
+      value = id + 1;
+    }
+    if (keyspaces.length < PAGE_KEYSPACES) return;
+  }
+}
+
+export const isTidbRange = ({ start, end }: KeyRange): boolean =>
+  /^[mt]/.test(start) && end !== EMPTY_KEY && end <= prefixEnd(start[0] as Key);
+
 /** On API V2, only TiDB's transactional keys lie outside the keyspaces. */
 export function checkKeyspace({ apiVersion }: ClusterInfo, scope: Scope): void {
-  const { keyspace, mode, start, end } = scope;
+  const { keyspace, mode } = scope;
   if (apiVersion === 1 && keyspace !== undefined) {
     refuse("API version mismatch: --keyspace needs API V2, but the cluster uses API V1");
   }
-  const isTidb = /^[mt]/.test(start) && end !== EMPTY_KEY && end <= prefixEnd(start[0] as Key);
-  if (apiVersion === 2 && keyspace === undefined && (mode === "raw" || !isTidb)) {
+  if (apiVersion === 2 && keyspace === undefined && (mode === "raw" || !isTidbRange(scope))) {
     refuse("the cluster uses API V2: name a keyspace with --keyspace");
   }
 }

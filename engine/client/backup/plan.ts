@@ -4,7 +4,16 @@ import type { Timestamp } from "../../base/timestamp.ts";
 import { basesOf, openBackup, type Stored } from "./chain.ts";
 import { ClusterData } from "./cluster-data.ts";
 import { DATA_FILE, DataFileReader, type FileInfo, MAX_FILE_BYTES } from "./data-file.ts";
-import { type Backup, byStart, MANIFEST, PLAN, readManifest, type Scope } from "./manifest.ts";
+import {
+  type Backup,
+  byStart,
+  type Dimension,
+  MANIFEST,
+  type Part,
+  PLAN,
+  readManifest,
+  type Scope,
+} from "./manifest.ts";
 import { checkKeyspace, clusterInfo } from "./pd-calls.ts";
 import { runPhase } from "./phase.ts";
 import { BackupError, type Directory, refuse, type Run } from "./ports.ts";
@@ -17,6 +26,8 @@ export interface BackupRequest {
   readonly keyspace?: string | undefined;
   readonly cf?: string | undefined;
   readonly range?: KeyRange | undefined;
+  /** Is recorded in a new backup. The host takes the parts that this calls for. */
+  readonly spans?: readonly Dimension[] | undefined;
   readonly timestamp?: Timestamp | undefined;
   /** The first is the base of an incremental backup; the others locate its own bases. */
   readonly bases: readonly Directory[];
@@ -30,8 +41,8 @@ export interface BackupRequest {
   readonly onWays?: ((ways: Ways) => void) | undefined;
   /** Tells how many files of earlier runs differ from the cluster, if any do. */
   readonly onOutdated?: (files: number) => void;
-  /** Lets the host add files. Every run calls it between the plan and the data files. */
-  readonly onPlanned?: (plan: Stored) => Promise<void>;
+  /** Lets the host add files and parts. Every run calls it between the plan and the data files. */
+  readonly onPlanned?: (plan: Stored) => Promise<readonly Part[] | void>;
   /** Called before the manifest is written, while the barrier still holds back GC. */
   readonly onCopied?: (backup: Stored) => Promise<void>;
 }
@@ -80,6 +91,7 @@ export async function planBackup(run: Run, request: BackupRequest): Promise<Back
     apiVersion,
     timestamp,
     base: base && { path: directory.pathTo(base.directory), sha256: base.sha256 },
+    spans: request.spans,
     files: [],
     directory,
   };
@@ -88,7 +100,10 @@ export async function planBackup(run: Run, request: BackupRequest): Promise<Back
   return { state, plan, bases, data, now, hasNewStores: info.hasStoreBackups, hasBackupMarks };
 }
 
-async function existingBackup(run: Run, request: BackupRequest): Promise<Backup | undefined> {
+export async function existingBackup(
+  run: Run,
+  request: BackupRequest,
+): Promise<Backup | undefined> {
   const { directory } = request;
   const names = await directory.list();
   if (names.length === 0) return undefined;
@@ -102,7 +117,7 @@ async function existingBackup(run: Run, request: BackupRequest): Promise<Backup 
   );
 }
 
-function scopeOf(request: BackupRequest, model: Stored | undefined): Scope {
+export function scopeOf(request: BackupRequest, model: Stored | undefined): Scope {
   const { start, end } = request.range ?? model ?? EVERYWHERE;
   const scope: Scope = {
     mode: request.mode ?? model?.mode ?? "transactional",

@@ -2,9 +2,9 @@
  * Restores a chain of backups (docs/operate/backup.md). All checks come before the first write. A
  * restore keeps no record of its progress: a resumed one writes the keys that the target lacks.
  * It uploads data files, and sends the entries of those that the stores do not take in batches.
- * With `replace`, it commits the differences between the target and the backup in transactions.
+ * With `replace`, it makes up the differences between the target and the backup as ordinary writes.
  */
-import type { Key } from "../../base/bytes.ts";
+import { type Key, keyToBytes } from "../../base/bytes.ts";
 import { EVERYWHERE, hullOf, isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import { physicalOf, type Timestamp } from "../../base/timestamp.ts";
 import { NEEDS_LEVEL } from "../../mvcc/expiry.ts";
@@ -17,6 +17,7 @@ import { buildFiles } from "./data-file.ts";
 import {
   count,
   type Entries,
+  type Entry,
   nextChunk,
   quoted,
   sizeOf,
@@ -32,6 +33,8 @@ import { type Progress, refuse, type Run, type Totals } from "./ports.ts";
 import { requireNoLocks, requireTtl, splitAndScatter } from "./target.ts";
 import { commitEntries } from "./transactions.ts";
 import { verifyRanges } from "./verify.ts";
+import type { ColumnFamily } from "../../storage/types.ts";
+import { RawClient } from "../raw/raw-client.ts";
 
 const BATCH_KEYS = 1024;
 /** For each range that is being restored. */
@@ -51,7 +54,7 @@ export interface RestoreRequest {
   readonly addPrefix: Key;
   /** The default is the backup's keyspace. */
   readonly keyspace?: string | undefined;
-  /** Makes a range of transactional keys equal to the backup, whatever it holds. */
+  /** Makes a range equal to the backup, whatever it holds. */
   readonly replace?: boolean;
   /**
    * Moves the cluster's time ahead to the backup's, however far, and even if values then expire
@@ -62,6 +65,8 @@ export interface RestoreRequest {
   readonly verify: boolean;
   /** Tells how the data files have reached the stores. */
   readonly onWays?: ((ways: RestoreWays) => void) | undefined;
+  /** Awaited after the checks, before anything in the target changes. */
+  readonly afterCheck?: (() => Promise<void>) | undefined;
   /** Awaited between the checks of the target and the first write. */
   readonly beforeWrite?: (() => Promise<void>) | undefined;
 }
@@ -85,6 +90,7 @@ interface TargetRegion extends KeyRange {
 export async function restoreBackup(run: Run, request: RestoreRequest): Promise<RestoreResult> {
   const restore = new Restore(run, request);
   const { keys: present } = await restore.check();
+  await request.afterCheck?.();
   return { ...(await restore.write()), present };
 }
 
@@ -106,7 +112,6 @@ class Restore {
     this.#request = request;
     this.#data = new ClusterData(run, { ...backup, keyspace });
     this.#range = within(request.range ?? EVERYWHERE, backup);
-    if (request.replace === true && this.#data.isRaw) refuse("--replace needs transactional data");
     if (isEmptyRange(this.#range)) refuse("the key range lies outside that of the backup");
     this.#regions = divide(request.chain, this.#range, run.sizes.regionBytes).map((range) => ({
       ...withPrefix(prefix, range),
@@ -186,20 +191,18 @@ class Restore {
 
   async #replace(commitTs: Timestamp): Promise<Omit<RestoreResult, "present">> {
     const [run, data] = [this.#run, this.#data];
-    const client = new TxnClient(data.cluster);
-    const options = { timeoutMs: run.timeoutMs, signal: run.stop };
-    const nowMs = physicalOf(commitTs);
+    const now = physicalOf(commitTs) / (data.isRaw ? 1000 : 1);
     const compared = this.#comparedAt(commitTs);
     let deleted = 0;
     const replaceRegion = async (region: TargetRegion, progress: Progress): Promise<void> => {
       const changes = differences(compared, region, { keys: 0, bytes: 0 }, (saved, found) => {
-        const isLive = saved !== undefined && (saved.expiresAt === 0 || saved.expiresAt > nowMs);
+        const isLive = saved !== undefined && (saved.expiresAt === 0 || saved.expiresAt > now);
         if (isLive) return saved;
         if (saved !== undefined) this.#expired += 1;
         return found && { key: found.key, value: undefined, expiresAt: 0 };
       });
       for await (const batch of batchesOf(changes, run.sizes.batchBytes)) {
-        await commitEntries(client, options, batch);
+        await this.#change(batch, commitTs);
         const puts = batch.filter(({ value }) => value !== undefined);
         count(puts, progress);
         deleted += batch.length - puts.length;
@@ -210,6 +213,20 @@ class Restore {
     return { keys, bytes, deleted, expired: this.#expired, commitTs };
   }
 
+  /** Puts and deletes, as any client would. */
+  async #change(batch: readonly Entry[], commitTs: Timestamp): Promise<void> {
+    const [run, data, [{ cf }]] = [this.#run, this.#data, this.#request.chain];
+    const options = { timeoutMs: run.timeoutMs, signal: run.stop };
+    if (!data.isRaw) return void (await commitEntries(new TxnClient(data.cluster), options, batch));
+    const gone = batch.filter(({ value }) => value === undefined).map(({ key }) => keyToBytes(key));
+    await data.ingest(
+      batch.filter(({ value }) => value !== undefined),
+      commitTs,
+    );
+    const columnFamily = cf as ColumnFamily;
+    await new RawClient(data.cluster).batchDelete(gone, { ...options, columnFamily });
+  }
+
   async #checkRegion(region: TargetRegion, progress: Progress): Promise<void> {
     const data = this.#data;
     const now = await data.now();
@@ -217,7 +234,7 @@ class Restore {
     const first = (await nextChunk(data.scan(region, now)))?.[0];
     if (first === undefined) return;
     if (!this.#request.resume) {
-      const advice = `--resume continues an interrupted restore${data.isRaw ? "" : "; --replace overwrites a range"}`;
+      const advice = "--resume continues an interrupted restore; --replace overwrites a range";
       refuse(`the target is not empty: it holds key ${quoted(first.key)} (${advice})`);
     }
     region.state = "complete";

@@ -1,6 +1,6 @@
 /** The part `client-errors`: each story draws one of these operations. */
 import { Key, keyFromBytes } from "../../../engine/base/bytes.ts";
-import { keysLeftOut } from "../../../engine/client/backup/left-out.ts";
+import { keysLeftOut } from "../../../engine/client/backup/coverage.ts";
 import { restoreBackup } from "../../../engine/client/backup/restore.ts";
 import { collect } from "../../../engine/client/gc/collector.ts";
 import type { RawClient } from "../../../engine/client/raw/raw-client.ts";

@@ -7,7 +7,7 @@ import { composeTimestamp, physicalOf } from "../../../engine/base/timestamp.ts"
 import { takeBackup } from "../../../engine/client/backup/backup.ts";
 import { type Chain, openChain } from "../../../engine/client/backup/chain.ts";
 import { DATA_FILE } from "../../../engine/client/backup/data-file.ts";
-import { keysLeftOut } from "../../../engine/client/backup/left-out.ts";
+import { keysLeftOut } from "../../../engine/client/backup/coverage.ts";
 import { MANIFEST, PLAN } from "../../../engine/client/backup/manifest.ts";
 import { timestampAbove } from "../../../engine/client/backup/pd-calls.ts";
 import { BackupError, type Directory, type Run } from "../../../engine/client/backup/ports.ts";

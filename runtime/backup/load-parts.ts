@@ -1,0 +1,96 @@
+/** Restores a backup with its parts. All are checked before the first of them is written. */
+import { EVERYWHERE, isEmptyRange, within } from "../../engine/base/range.ts";
+import type { Chain } from "../../engine/client/backup/chain.ts";
+import { describeScope } from "../../engine/client/backup/coverage.ts";
+import { lastSegmentNumber } from "../../engine/client/backup/log-segment.ts";
+import type { Scope } from "../../engine/client/backup/manifest.ts";
+import { BackupError, type Directory, refuse, type Run } from "../../engine/client/backup/ports.ts";
+import type { RestoreResult } from "../../engine/client/backup/restore.ts";
+import { type ClusterFile, readClusterFile } from "./cluster-file.ts";
+import { type Loaded, loadBackup, type LoadRequest } from "./load.ts";
+import { openParts } from "./parts.ts";
+
+export interface PartsRequest extends Omit<LoadRequest, "afterCheck"> {
+  /** Where the bases have moved. */
+  readonly bases: readonly Directory[];
+  /** Selects one kind of keys. */
+  readonly mode?: Scope["mode"] | undefined;
+  /** Selects one keyspace. If the backup has all keyspaces, `keyspace` selects one too. */
+  readonly fromKeyspace?: string | undefined;
+  /** May refuse the restore, or create its keyspaces. No key has been written yet. */
+  readonly prepare?: (file: ClusterFile | undefined, scopes: readonly Scope[]) => Promise<void>;
+}
+
+export async function loadParts(run: Run, request: PartsRequest): Promise<Loaded> {
+  const { chain, bases, prepare } = request;
+  const selected = select([chain, ...(await openParts(chain, bases, run.digest))], request);
+  const file = await readClusterFile(chain[0]);
+  await prepare?.(
+    file,
+    selected.map(([scope]) => scope),
+  );
+  const needed = request.replace === true ? selected : await withoutEmpty(selected);
+  const done: Loaded[] = [];
+  let checked = 0;
+  const loadFrom = async (index: number): Promise<void> => {
+    checked = index;
+    const part = needed[index];
+    if (part === undefined) return;
+    const afterCheck = (): Promise<void> => loadFrom(index + 1);
+    done.unshift(await loadBackup(run, { ...request, chain: part, afterCheck }));
+  };
+  await loadFrom(0).catch((error: unknown) => {
+    const [part] = needed[checked] ?? [];
+    const isOfPart = part !== undefined && selected.length > 1 && error instanceof BackupError;
+    if (!isOfPart || error.reason !== "refused") throw error;
+    const others = request.isEmbedded ? "" : ", --raw or --keyspace";
+    refuse(
+      `cannot restore the ${describeScope(part)}: ${error.message}. To restore less, add --transactional${others}`,
+    );
+  });
+  const indexes = {
+    collections: done.flatMap((one) => one.indexes.collections),
+    unchecked: done.find((one) => one.indexes.unchecked !== undefined)?.indexes.unchecked,
+  };
+  const [first] = done as [Loaded];
+  const leftOut = needed[0] === chain ? first.leftOut : (file?.leftOut ?? []);
+  return { ...first, file, leftOut, result: sumOf(done.map(({ result }) => result)), indexes };
+}
+
+function select(chains: readonly [Chain, ...Chain[]], request: PartsRequest): readonly Chain[] {
+  const [[{ directory, spans }]] = chains;
+  const { mode, range = EVERYWHERE } = request;
+  const keyspace =
+    request.fromKeyspace ??
+    (spans?.includes("keyspace") && chains[0][0].apiVersion === 2 ? request.keyspace : undefined);
+  const named = chains.filter(([one]) => keyspace === undefined || one.keyspace === keyspace);
+  if (named.length === 0) {
+    refuse(
+      `${directory.path} has no keyspace ${keyspace}: --from-keyspace names the one to restore, and --keyspace its target`,
+    );
+  }
+  const ofKind = named.filter(([one]) => mode === undefined || one.mode === mode);
+  if (ofKind.length === 0) refuse(`${directory.path} has no ${mode} keys`);
+  const inRange = ofKind.filter(([one]) => !isEmptyRange(within(one, range)));
+  return inRange.length > 0 ? inRange : ofKind;
+}
+
+/** An empty scope asks nothing of the target, which may have such keys, or may not serve any. */
+async function withoutEmpty(chains: readonly Chain[]): Promise<readonly Chain[]> {
+  const left: Chain[] = [];
+  for (const chain of chains) {
+    const hasPuts = chain.some(({ files }) => files.some(({ puts }) => puts > 0));
+    if (hasPuts || (await lastSegmentNumber(chain[0])) > 0) left.push(chain);
+  }
+  return left.length > 0 ? left : chains.slice(0, 1);
+}
+
+const sumOf = (results: readonly RestoreResult[]): RestoreResult =>
+  results.reduce((a, b) => ({
+    keys: a.keys + b.keys,
+    bytes: a.bytes + b.bytes,
+    present: a.present + b.present,
+    expired: a.expired + b.expired,
+    ...(a.deleted !== undefined && { deleted: a.deleted + (b.deleted ?? 0) }),
+    commitTs: a.commitTs < b.commitTs ? a.commitTs : b.commitTs,
+  }));
