@@ -41,6 +41,10 @@ export const GROUPS: readonly Group[] = [
     IX8: ["client/collection-releases", "check counts the writes that bypass"],
     IX12: ["client/collection-releases", "an interrupted build is continued"],
   }),
+  unkept("The scenario `protocol-transactions` makes these calls, but no failing seed is kept.", {
+    V02: ["store/other-kind", "only in the log"],
+    V03: ["store/other-kind", "looks like a version"],
+  }),
   simulated("The test runs seeds of a changed scenario, which a schedule cannot name.", {
     Y50: ["sim/client-bursts", "bursts share their lookups"],
     Y51: ["sim/client-bursts", "bursts share their lookups"],

@@ -1,0 +1,61 @@
+import * as assert from "uvu/assert";
+import { Key } from "../../engine/base/bytes.ts";
+import { Ticket } from "../../engine/base/ids.ts";
+import { Timestamp } from "../../engine/base/timestamp.ts";
+import { encodeKey, versionKey } from "../../engine/mvcc/keys.ts";
+import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
+import type { TikvCall } from "../../engine/protocol/services.ts";
+import { suite } from "../harness.ts";
+import { commitCall, getCall, prewriteCall, said } from "./calls.ts";
+import { RunningCluster } from "./clients.ts";
+
+const test = suite("store: raw and transactional keys");
+
+const LONG = "t".repeat(300);
+
+const deleteAll = (store: RunningCluster): TikvCall => ({
+  method: "RawDeleteRange",
+  request: kv.RawDeleteRangeRequest.make({ context: store.context() }),
+});
+
+function rawKeysOf(store: RunningCluster): string[] {
+  const request = kv.RawScanRequest.make({ context: store.context(), limit: 9 });
+  const { kvs } = store.send({ method: "RawScan", request }).response as kv.RawScanResponse;
+  return kvs.map(({ key }) => key);
+}
+
+test("a raw range deletion spares a prewrite that is only in the log", () => {
+  const store = new RunningCluster(1);
+  const node = store.nodes[0]!;
+  const call = prewriteCall(store.context(), "k", LONG, 10n);
+  node.inbox.push({ type: "request", ticket: Ticket(1e6), call });
+  // The deletion arrives in the step after the one that has proposed the prewrite.
+  const perform = store.perform.bind(store);
+  store.perform = (_, effects) => {
+    store.perform = perform;
+    node.inbox.push({ type: "request", ticket: Ticket(1e6 + 1), call: deleteAll(store) });
+    perform(node, effects);
+  };
+  store.run(500);
+  assert.is(said(store.send(commitCall(store.context(), "k", 10n, 20n))), "done");
+  assert.match(said(store.send(getCall(store.context(), "k", 30n))), LONG);
+  const { error } = store.send(deleteAll(store)).response as kv.RawDeleteRangeResponse;
+  assert.match(error, "holds transactional data");
+});
+
+test("a raw key that looks like a version stays raw, also under UnsafeDestroyRange", () => {
+  const store = new RunningCluster(1);
+  const lookalike = versionKey(encodeKey(Key("k")), Timestamp(9n));
+  store.put([lookalike], LONG);
+  store.send(prewriteCall(store.context(), "k", LONG, 10n));
+  store.send(commitCall(store.context(), "k", 10n, 20n));
+  assert.equal(rawKeysOf(store), [lookalike]);
+  const request = kv.UnsafeDestroyRangeRequest.make({ startKey: Key("a"), endKey: Key("z") });
+  const destroy = (): string =>
+    (store.send({ method: "UnsafeDestroyRange", request }).response as { error: string }).error;
+  assert.match(destroy(), "holds raw keys");
+  store.delete([lookalike]);
+  assert.equal([rawKeysOf(store), destroy()], [[], ""]);
+});
+
+test.run();
