@@ -242,8 +242,9 @@ function countAdded(work: () => void): number {
   return count;
 }
 
-test("on a slow disk the file of raw keys has the same entries", () => {
+test("on a slow disk the file of raw keys has the same entries, and none of a transaction", () => {
   const store = new Store();
+  for (const key of keys(600).filter((_, i) => i % 10 === 0)) store.write(key, 1, 300);
   for (const step of [1, 2, 3, 7])
     store.put(
       keys(600).filter((_, i) => i % step === 0),
