@@ -1,6 +1,6 @@
 /**
- * Saves and restores resource groups, placement rules, region labels and etcd keys. A restore adds what the
- * target lacks and never replaces what it has.
+ * Saves and restores resource groups, placement rules, region labels and etcd keys. A restore adds
+ * what the target lacks and never replaces what it has.
  */
 import { isDeepStrictEqual } from "node:util";
 import { hex, Key, keyFromBytes, prefixEnd } from "../../engine/base/bytes.ts";

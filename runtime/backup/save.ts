@@ -65,7 +65,7 @@ export function saveBackup(run: Run, request: SaveRequest): Promise<readonly [Ch
   });
 }
 
-/** The request of a `--follow`. A new log is refused if the backup spans keys that it would lack. */
+/** The request of a `--follow`. A new log is refused if it would lack some of the keys. */
 export async function logRequest(run: Run, request: SaveRequest): Promise<BackupRequest> {
   const coverage = await coverageOf(run, { ...request, resume: true });
   const { existing, scope } = coverage;
