@@ -56,7 +56,7 @@ const oracleOutage = (kind: OracleOutage, members: readonly number[]): Partial<S
   safetyMs: 38_000,
 });
 
-/** The stores return before or after the 20 s in which a new leader of PD waits for them. */
+/** The stores return before or after the Rust client has used up its attempts. */
 const STORES_AFTER_PD: Partial<Scenario> = {
   ...OUTAGE,
   cluster: { stores: [3], members: [1, 3], replicas: [3] },

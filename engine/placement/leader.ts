@@ -14,7 +14,6 @@ import { applied, leaseReadIndex, leaseTime } from "../raft/query.ts";
 import { NOBODY } from "../raft/roles.ts";
 import type { RaftEffect, Role } from "../raft/types.ts";
 import type { Answer } from "./answer.ts";
-import { answerAnywhere, isAnsweredAnywhere } from "./calls/anywhere.ts";
 import { answer, answerApplied, checkCluster } from "./calls/calls.ts";
 import { memberOf } from "./catalog/peers.ts";
 import { clusterIdFrom } from "./catalog/catalog.ts";
@@ -31,7 +30,7 @@ import type { Proposal, Turn } from "./turn.ts";
 import { refusalOf } from "./schedule/jobs/bulk-jobs.ts";
 import { awaitRemoval } from "./admin/removals.ts";
 import { deliver } from "./deliver.ts";
-import { awaitsReport, longestHoldMs } from "./waiting-lookups.ts";
+import { awaitsReport } from "./waiting-lookups.ts";
 
 /** Clients ask another member when an error contains this text. */
 export const NOT_LEADER = "not leader";
@@ -269,7 +268,6 @@ export function serve(turn: Turn): void {
 }
 
 function answerHeld(turn: Turn, call: Held["call"]): Answer {
-  if (isAnsweredAnywhere(call.method)) return answerAnywhere(turn.draft, call.method);
   const refusal = checkCluster(turn.draft.catalog, call);
   return refusal ?? withContext(turn, (context) => answer(context, call));
 }
@@ -284,8 +282,8 @@ export function expireHeld(turn: Turn): void {
   const held: Held[] = [];
   const message = `${NOT_LEADER}: leadership is not confirmed`;
   for (const waiting of itemsOf(leadership.held)) {
-    const { ticket, call, sinceMs } = waiting;
-    if (nowMs < sinceMs + longestHoldMs(config, call)) held.push(waiting);
+    const { ticket, sinceMs } = waiting;
+    if (nowMs < sinceMs + config.holdMs) held.push(waiting);
     else turn.effects.push({ type: "refuse", ticket, code: UNAVAILABLE, message });
   }
   keepHeld(turn, queueOf(held));

@@ -6,7 +6,6 @@
 import { assert } from "../base/assert.ts";
 import type { LogIndex, PeerId, Term, Ticket } from "../base/ids.ts";
 import type { Now } from "../base/time.ts";
-import type { Key } from "../base/bytes.ts";
 import * as idMap from "../base/id-map.ts";
 import type { IdMap } from "../base/id-map.ts";
 import * as tree from "../base/tree.ts";
@@ -136,8 +135,6 @@ export interface Leadership {
   readonly waiters: readonly Waiter[];
   /** The queue is in order of arrival. */
   readonly held: Queue<Held>;
-  /** The key of the latest lookup that has waited for a store (`waiting-lookups.ts`). */
-  readonly awaitedKey: Key | undefined;
 }
 
 /** The state of a new leader, which answers no call until it is `ready`. */
@@ -162,7 +159,6 @@ export function win(term: Term, catalog: Catalog, now: Now): Leadership {
     recording: false,
     waiters: [],
     held: queueOf(),
-    awaitedKey: undefined,
   };
 }
 
@@ -215,7 +211,6 @@ export function withHeld(leadership: Leadership, held: Queue<Held>): Leadership 
     recording: leadership.recording,
     waiters: leadership.waiters,
     held,
-    awaitedKey: leadership.awaitedKey,
   };
 }
 
@@ -241,7 +236,6 @@ export function withScheduling(leadership: Leadership, scheduling: Scheduling): 
     recording: leadership.recording,
     waiters: leadership.waiters,
     held: leadership.held,
-    awaitedKey: leadership.awaitedKey,
   };
 }
 
@@ -268,7 +262,6 @@ export function withOracle(leadership: Leadership, oracle: Oracle): Leadership {
     recording: leadership.recording,
     waiters: leadership.waiters,
     held: leadership.held,
-    awaitedKey: leadership.awaitedKey,
   };
 }
 

@@ -46,7 +46,6 @@ import { followClock, reportClocks } from "./clock.ts";
 import { sendClock } from "./member-clocks.ts";
 import { accessProblem } from "./calls/access.ts";
 import { deliver } from "./deliver.ts";
-import { awaitsReport, noteLookup } from "./waiting-lookups.ts";
 
 export interface Step {
   readonly state: PlacementState;
@@ -137,8 +136,7 @@ function settle(turn: Turn): void {
 
 function onRequest(turn: Turn, ticket: Ticket, call: PlacementCall): void {
   const { catalog, leadership } = turn.draft;
-  const waiting = { ticket, call, sinceMs: turn.now.monotonicMs };
-  if (isAnsweredAnywhere(call.method) && !awaitsReport(turn, waiting)) {
+  if (isAnsweredAnywhere(call.method)) {
     const answer =
       catalog.clusterId === undefined
         ? refuse(UNAVAILABLE, "server not started")
@@ -150,8 +148,7 @@ function onRequest(turn: Turn, ticket: Ticket, call: PlacementCall): void {
     deliver(turn, ticket, call, refuse(UNAVAILABLE, NOT_LEADER));
     return;
   }
-  keepHeld(turn, enqueue(leadership.held, waiting));
-  noteLookup(turn, call);
+  keepHeld(turn, enqueue(leadership.held, { ticket, call, sinceMs: turn.now.monotonicMs }));
 }
 
 function onCancelled(turn: Turn, ticket: Ticket): void {

@@ -92,14 +92,7 @@ type Methods = PdMethods &
   };
 type WatchMethods = Pick<Methods, "EtcdWatch" | "Watch" | "WatchGlobalConfig" | "WatchKeyspaces">;
 
-export type PlacementCall = CallOf<Methods> & { readonly caller?: Caller };
-
-/** What the gRPC headers of a call say. Only `GetRegion` and `GetMembers` need it. */
-export interface Caller {
-  readonly userAgent: string;
-  /** Infinite for a call without a deadline. */
-  readonly timeoutMs: number;
-}
+export type PlacementCall = CallOf<Methods>;
 export type PlacementReply = ReplyOf<Methods>;
 export type WatchCall = CallOf<WatchMethods>;
 export type WatchReply = ReplyOf<WatchMethods>;

@@ -62,6 +62,12 @@ export class CallChecks<Call extends RpcCall> {
     };
   }
 
+  /** The status that refuses a unary call, if it is not allowed. */
+  denial(call: Call, request: unknown): status.Status | undefined {
+    const verdict = this.#ports.decide(call, this.#ports.rightsOf(call), call.method.path, request);
+    return verdict.type === "allowed" ? undefined : statusOf(verdict);
+  }
+
   close(): void {
     if (this.#timer !== undefined) this.#ports.timers.clear(this.#timer);
   }

@@ -7,8 +7,10 @@ import { type CallerClass, checkCaller } from "../../engine/access/authorize.ts"
 import { METHOD_CLASSES } from "../../engine/access/methods.ts";
 import { statusOf } from "../../engine/access/verdict.ts";
 import type { AccessPolicy } from "../../engine/protocol/gen/accesspb.ts";
+import type { Status } from "../../engine/protocol/status.ts";
 import type { LogSettings } from "../config/log.ts";
 import type { PermissionSettings } from "../config/permissions.ts";
+import type { ServerCall } from "../grpc/server-call.ts";
 import type { ServedService } from "../grpc/server.ts";
 import { type Answer, HttpError, json, type Routes } from "../http/server.ts";
 import type { Logger } from "../log.ts";
@@ -21,6 +23,8 @@ import { routeClass } from "./routes.ts";
 
 export interface Guard {
   services(services: readonly ServedService[]): readonly ServedService[];
+  /** For a unary call that is answered outside `services`: the status that refuses it, if any. */
+  denial(call: ServerCall, request: unknown): Status | undefined;
   /** `only` is the class of all these routes. */
   routes(routes: Routes, only?: CallerClass): Routes;
   /** Whether `socket` may speak the protocol between nodes. If not, it is closed. */
@@ -33,6 +37,7 @@ const MAX_LOGGED_LENGTH = 2048;
 
 const OPEN: Guard = {
   services: (services) => services,
+  denial: () => undefined,
   routes: (routes) => routes,
   admitsPeer: () => true,
   close: () => undefined,
@@ -56,6 +61,7 @@ export function createGuard(
           if (!METHOD_CLASSES.has(path)) logger.log("error", UNCLASSIFIED, { call: path });
         return { service, handler: checks.before(handler) };
       }),
+    denial: (call, request) => checks.denial(call, request),
     routes: (routes, only) =>
       new Map(
         Array.from(routes, ([route, answer]) => {

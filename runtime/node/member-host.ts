@@ -18,8 +18,6 @@ import { createDriver, type Driver, type Pacing } from "../driver.ts";
 import { hideNodeFiles } from "../files/git-ignore.ts";
 import type { NodeDisk } from "../files/node-disk.ts";
 import { describeError, type Logger } from "../log.ts";
-import type { Caller } from "../../engine/placement/types.ts";
-import { ServerCall } from "../grpc/server-call.ts";
 import { Requests } from "../service/requests.ts";
 import { Streams } from "../service/streams.ts";
 import { closeLog } from "./close-log.ts";
@@ -94,9 +92,9 @@ export class MemberHost {
       lost: (cause) => this.#end(cause),
     });
     this.requests = new Requests({
-      request: (ticket, method, request, carrier) => {
+      request: (ticket, method, request) => {
         // The service tables pair each method with its request.
-        const call = { method, request, caller: callerOf(method, carrier) } as PlacementCall;
+        const call = { method, request } as PlacementCall;
         options.called?.(call);
         this.driver.push({ type: "request", ticket, call });
       },
@@ -161,11 +159,4 @@ export class MemberHost {
         unreachable(effect);
     }
   }
-}
-
-/** The leader decides by the caller's headers whether a lookup and its reconnection wait. */
-function callerOf(method: string, carrier: object | undefined): Caller | undefined {
-  if (method !== "GetRegion" && method !== "GetMembers") return undefined;
-  if (!(carrier instanceof ServerCall)) return undefined;
-  return { userAgent: carrier.headers["user-agent"] ?? "", timeoutMs: carrier.timeoutMs };
 }

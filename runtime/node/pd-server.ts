@@ -8,6 +8,7 @@ import { createWire, MAX_PEER_ITEMS } from "../../engine/base/wire.ts";
 import * as engine from "../../engine/placement/index.ts";
 import type { PlacementInput, PlacementState } from "../../engine/placement/index.ts";
 import { HEALTH_SERVICE, PD_SERVICE } from "../../engine/protocol/services.ts";
+import { lastIndex } from "../../engine/raft/query.ts";
 import { parseAddress } from "../network/address.ts";
 import type { PdSettings } from "../config/pd.ts";
 import { watchCertificates } from "../network/certificate-reload.ts";
@@ -48,6 +49,7 @@ import { startJoining } from "./join.ts";
 import { transferLeader } from "../pd-api/member-changes.ts";
 import { withCurrentUrls } from "./member-urls.ts";
 import { SELF } from "../../engine/service/leader-route.ts";
+import { createLookups, type Lookups, withLookups } from "./pd-lookups.ts";
 import { placementServices } from "./pd-services.ts";
 import type { Scattered } from "../../engine/placement/admin-types.ts";
 import { auditLogProblem } from "../access/audit.ts";
@@ -102,6 +104,7 @@ async function startOnDisk(
   const stop = async (): Promise<void> => {
     stopWatching();
     await member.resign();
+    await sleep(member.lingerMs);
     for (const listener of listening.listeners) listener.stop();
     await member.stop();
     await disk.close();
@@ -124,6 +127,7 @@ class Member {
   readonly #health: Health;
   readonly #forwarder: Forwarder;
   readonly #guard: Guard;
+  readonly #lookups: Lookups;
   readonly #grpc: GrpcServer;
   readonly #http: HttpServer;
   readonly #peerHttp: HttpServer;
@@ -174,6 +178,7 @@ class Member {
       cluster: () => engine.catalogOf(this.#driver.state).clusterId,
     });
     this.#guard = createGuard(settings, () => engine.accessPolicyOf(this.#driver.state), logger);
+    this.#lookups = createLookups(settings, this.#host, this.#guard, logger);
     const calls = new LatencyTable();
     this.#grpc = this.#serve(calls);
     this.#transport = this.#connectMembers();
@@ -224,6 +229,7 @@ class Member {
   }
 
   start(): void {
+    if (lastIndex(this.#driver.state.raft) > 0) this.#lookups.restarted();
     this.#host.start();
     this.#health.set(true);
     this.#heat.start(this.#logger);
@@ -254,6 +260,10 @@ class Member {
     await Promise.race([transfer, sleep(RESIGN_MS, undefined, { ref: false })]);
   }
 
+  get lingerMs(): number {
+    return this.#lookups.lingerMs();
+  }
+
   get lostFiles(): string | undefined {
     return this.#host.files.cause;
   }
@@ -280,11 +290,12 @@ class Member {
       const leader = engine.leaderOf(this.#driver.state);
       return leader && this.#members.clientUrls(leader.name)[0];
     };
+    const services = this.#guard.services([
+      ...placementServices(this.#host.requests, this.#host.watches, this.#forwarder, findLeader),
+      { service: HEALTH_SERVICE, handler: this.#health.handler },
+    ]);
     return createGrpcServer({
-      services: this.#guard.services([
-        ...placementServices(this.#host.requests, this.#host.watches, this.#forwarder, findLeader),
-        { service: HEALTH_SERVICE, handler: this.#health.handler },
-      ]),
+      services: withLookups(this.#lookups, services),
       maxMessageBytes: MAX_MESSAGE_BYTES,
       rejected: rejectionLog(this.#logger),
       observe: ({ path, clientStreaming }, code, milliseconds) => {

@@ -32,7 +32,6 @@ import { watchRepeatedWork } from "./progress/repeated-work.ts";
 import { watchStarvation } from "./progress/starvation.ts";
 import { watchOperators } from "./scheduling.ts";
 import { watchBorders } from "./borders.ts";
-import { watchLookups } from "./lookups.ts";
 import { watchRoutes } from "./routes.ts";
 import { watchLoadSplits } from "./load-splits.ts";
 import { watchFormats } from "./feature-level.ts";
@@ -84,7 +83,6 @@ export const CHECKERS: readonly ((world: World) => void)[] = [
   watchStarvation,
   watchOperators,
   watchRoutes,
-  watchLookups,
   watchBorders,
   watchLoadSplits,
   watchRemovedVoters,

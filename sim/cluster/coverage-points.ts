@@ -108,7 +108,7 @@ export const COVERAGE_POINTS = {
   "connect refused": "a client cannot connect to a server that runs",
   "connect to a dead server": "a client's call is unsent, because its server is down",
   "command unsent": "a store that stops ends a batch stream without having read a command",
-  "lookup waited for a store": "a lookup of the Rust client times out while no voter has reported",
+  "lookup was protected": "the Rust client is sent to the stand-in, or refused a timestamp",
   "request queued": "a request waits for admission",
   "store overloaded": "an overloaded store refuses a request of a spike",
   "rollback behind a waiting lock": "a rollback arrives while its lock waits for admission",

@@ -1,101 +1,128 @@
 /**
- * A client that looks regions up as TiKV's Rust client does: ten attempts without a pause, and a
- * reconnection between them at most once a second. The check `lookups` judges PD's answers.
- * Every second client has Go's user agent, so PD must not make it wait for a store.
+ * A client that finds the store for a commit as TiKV's clients for Rust and Python do, which skip
+ * the keys if that fails. The check `lookups` fails if a server could have prevented that.
+ * Every second client has no traits, and must never be sent to the stand-in.
  */
 import { Key } from "../../engine/base/bytes.ts";
-import type { PlacementCall } from "../../engine/placement/types.ts";
-import {
-  GetMembersRequest,
-  GetRegionRequest,
-  RequestHeader,
-} from "../../engine/protocol/gen/pdpb.ts";
-import type { PdReply } from "../../engine/protocol/services.ts";
-import { pick } from "../base/random.ts";
+import { NO_TRAITS, recognizeClient } from "../../engine/protocol/clients.ts";
+import { Context, PrewriteRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
+import type { PrewriteResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
+import type { Peer } from "../../engine/protocol/gen/metapb.ts";
+import type * as pd from "../../engine/protocol/gen/pdpb.ts";
+import { TIKV_SERVICE } from "../../engine/protocol/services.ts";
+import { STAND_IN_ID } from "../../engine/service/safe-lookups/stand-in.ts";
+import { pick, type Random } from "../base/random.ts";
 import { countOutcome } from "../checkers/history.ts";
-import { RUST_USER_AGENT } from "../checkers/lookups.ts";
+import { checkName, passed, violated } from "../checkers/verdict.ts";
+import { acceptsConnections, serverAt } from "../cluster/service/safe-lookups.ts";
 import type { Machine } from "../kernel/world.ts";
 import type { Counts, WorkloadDefinition } from "./definition.ts";
+import { type Failure, RustConnection } from "./rust-connection.ts";
 import { type Script, ScriptClient } from "./script-client.ts";
 
-const ATTEMPTS = 10;
-const RECONNECTION_INTERVAL_US = 1_000_000;
+const LOOKUPS = checkName("lookups");
+const PYTHON = recognizeClient({ "user-agent": "tonic/0.10.2" }).traits;
 /** The client's default, and two that a program may choose. */
-const TIMEOUTS_MS = [2000, 500, 400];
-/** A reconnection has no deadline. Its connection breaks after this time in place of one. */
-const CONNECTION_US = 25_000_000;
+const TIMEOUTS_MS = [2000, 500, 200];
+/** A call to a store that gets a region error is repeated so often, each time with a lookup. */
+const REPEATS = 10;
 
 export const RUST_LOOKUPS: WorkloadDefinition<Counts<"rustLookups">> = {
   count: ({ rustLookups = 0 }) => rustLookups,
   client: (context) =>
     new ScriptClient(context, (client) => {
-      const connection = new Connection(
-        client,
-        context.index % 2 ? "grpc-go/1.54.0" : RUST_USER_AGENT,
-      );
+      const committer = new Committer(client, context.index % 2 === 0);
       return client.operate(context.thinkUs, function* ({ number, random }) {
         const key = Key(`${pick(random, ["a", "k", "s"])}/${client.name}/${number}`);
-        const isFound = yield* connection.lookUp(key, pick(random, TIMEOUTS_MS));
-        countOutcome(client.world, client.name, "lookup", isFound ? "ok" : "refused");
+        const isSent = yield* committer.commit(key, pick(random, TIMEOUTS_MS), random);
+        countOutcome(client.world, client.name, "lookup", isSent ? "ok" : "refused");
       });
     }),
 };
 
-class Connection {
+class Committer {
   readonly #client: ScriptClient;
-  readonly #userAgent: string;
-  #leader: Machine | undefined;
-  #connectedUs = Number.NEGATIVE_INFINITY;
+  readonly #skipsKeys: boolean;
+  readonly #pd: RustConnection;
+  #isConnected = false;
 
-  constructor(client: ScriptClient, userAgent: string) {
+  constructor(client: ScriptClient, skipsKeys: boolean) {
     this.#client = client;
-    this.#userAgent = userAgent;
+    this.#skipsKeys = skipsKeys;
+    this.#pd = new RustConnection(client, skipsKeys ? PYTHON : NO_TRAITS);
   }
 
-  /** Returns whether one of the attempts has got a route. */
-  *lookUp(regionKey: Key, timeoutMs: number): Script<boolean> {
-    for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-      const header = RequestHeader.make({ clusterId: this.#client.clusterId });
-      const request = GetRegionRequest.make({ header, regionKey });
-      const reply =
-        this.#leader &&
-        (yield* this.#call(this.#leader, { method: "GetRegion", request }, timeoutMs));
-      if (reply?.method === "GetRegion" && reply.response.region !== undefined) return true;
-      const isDue = this.#client.world.timeUs > this.#connectedUs + RECONNECTION_INTERVAL_US;
-      if (isDue && !(yield* this.#reconnect())) return false;
+  /** Returns whether it has reached a store, and has got a commit timestamp. */
+  *commit(regionKey: Key, timeoutMs: number, random: Random): Script<boolean> {
+    this.#isConnected ||= yield* this.#pd.connect();
+    for (let repeat = 0; this.#isConnected && repeat <= REPEATS; repeat++) {
+      const wasDown = this.#downStores();
+      const route = yield* this.#pd.retry<pd.GetRegionResponse>(
+        "GetRegion",
+        { regionKey },
+        timeoutMs,
+        ({ region }) => region !== undefined,
+      );
+      if (typeof route === "string") return yield* this.#skip(route);
+      const leader = route.leader!;
+      if (!this.#skipsKeys) {
+        this.#judge(leader.storeId === STAND_IN_ID, "has no traits, but is sent to the stand-in");
+        return true;
+      }
+      const named = this.#client.world.stores.find(({ id }) => id === leader.storeId);
+      this.#judge(wasDown(named), "gets a route to a store that is down");
+      // A follower's hint can name any peer.
+      const peer = pick(random, [leader, leader, ...route.region!.peers.slice(0, 1)]);
+      const reached = yield* this.#reach(peer, timeoutMs);
+      if (reached === "store") return yield* this.#getsTimestamp();
+      if (reached !== "standIn") return yield* this.#skip(reached);
     }
     return false;
   }
 
-  /** Asks the members for the leader, and then the leader itself. */
-  *#reconnect(): Script<boolean> {
-    const { world } = this.#client;
-    // The member that has just failed comes last.
-    const others = world.members.filter((member) => member !== this.#leader);
-    for (const member of [...others, ...(this.#leader ? [this.#leader] : [])]) {
-      const leader = yield* this.#leaderNamedBy(member);
-      if (leader === undefined) continue;
-      if ((yield* this.#leaderNamedBy(leader)) === undefined) return false;
-      [this.#leader, this.#connectedUs] = [leader, world.timeUs];
-      return true;
-    }
+  /** Makes a first connection to the store of `peer`. */
+  *#reach(peer: Peer, timeoutMs: number): Script<"store" | "standIn" | Failure> {
+    const wasDown = this.#downStores();
+    const fields = { storeId: peer.storeId };
+    const found = yield* this.#pd.retry<pd.GetStoreResponse>("GetStore", fields, timeoutMs);
+    if (typeof found === "string") return found;
+    const server = serverAt(this.#client.world, found.store!.address);
+    this.#judge(
+      server === undefined || wasDown(server),
+      "gets the address of a store that is down",
+    );
+    if (server?.kind !== "placement") return "store";
+    const request = PrewriteRequest.make({ context: Context.make({ peer }) });
+    const method = TIKV_SERVICE.methods.KvPrewrite;
+    const answer = yield* this.#pd.call<PrewriteResponse>(server, method, request, timeoutMs);
+    this.#judge(answer !== undefined && !answer.regionError, "is not refused by the stand-in");
+    return "standIn";
+  }
+
+  *#skip(failure: Failure): Script<boolean> {
+    if (!this.#skipsKeys) return false;
+    const isPreventable = failure === "refused" || failure === "noLeader";
+    this.#judge(isPreventable, `skips a key although a member runs: ${failure}`);
+    const isAcknowledged = failure === "allMembersDown" && (yield* this.#getsTimestamp());
+    this.#judge(isAcknowledged, "gets a timestamp for a commit that has skipped a key");
     return false;
   }
 
-  *#leaderNamedBy(member: Machine): Script<Machine | undefined> {
-    const call = { method: "GetMembers", request: GetMembersRequest.make() } as const;
-    const reply = yield* this.#call(member, call, Number.POSITIVE_INFINITY);
-    if (reply?.method !== "GetMembers") return undefined;
-    const { header, leader } = reply.response;
-    this.#client.clusterId ||= header?.clusterId ?? 0n;
-    // The members' ids count from 1, and 0 stands for no leader.
-    return this.#client.world.members[Number(leader?.memberId ?? 0n) - 1];
+  *#getsTimestamp(): Script<boolean> {
+    return typeof (yield* this.#pd.retry("Tso", { count: 1 }, Infinity)) !== "string";
   }
 
-  *#call(member: Machine, call: PlacementCall, timeoutMs: number): Script<PdReply | undefined> {
-    const caller = { userAgent: this.#userAgent, timeoutMs };
-    const timeoutUs = Math.min(timeoutMs * 1000, CONNECTION_US);
-    const outcome = yield* this.#client.call(member, { ...call, caller }, timeoutUs);
-    return outcome.type === "reply" ? (outcome.reply as PdReply) : undefined;
+  /** The result tells whether a store has been down from now until it is asked. */
+  #downStores(): (server: Machine | undefined) => boolean {
+    const down = this.#client.world.stores.filter((store) => !acceptsConnections(store));
+    const starts = new Map<Machine, number>(down.map((store) => [store, store.starts]));
+    return (server) =>
+      server !== undefined && starts.get(server) === server.starts && !acceptsConnections(server);
+  }
+
+  #judge(isWrong: boolean, problem: string): void {
+    const { world, name } = this.#client;
+    if (isWrong) violated(world, LOOKUPS, `${name} ${problem}`, { nodes: [name] });
+    else passed(world, LOOKUPS);
   }
 }

@@ -47,6 +47,11 @@ export class ScriptClient implements Client {
     if (tag === this.#tag) this.#script.next(outcome);
   }
 
+  /** Ends the current sleep. */
+  interrupt(): void {
+    this.wake(this.#tag);
+  }
+
   /** Runs one operation after another, until the world stops its clients or `body` gives false. */
   *operate(thinkUs: number, body: (operation: Operation) => Script<boolean | void> | void): Script {
     const { world, name } = this;

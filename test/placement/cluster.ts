@@ -2,7 +2,6 @@
  * A whole placement driver in memory, for the tests of this room: members with the real Raft and
  * storage over simulated disks, a network through the codec, clocks that can be set, crashes.
  */
-import type { Caller } from "../../engine/placement/types.ts";
 import { assert } from "../../engine/base/assert.ts";
 import { PeerId, Ticket } from "../../engine/base/ids.ts";
 import type { Now } from "../../engine/base/time.ts";
@@ -204,10 +203,10 @@ export class Cluster {
     return acting()!.id;
   }
 
-  send<M extends Method>(id: number, method: M, request: Sent<M>, caller?: Caller): number {
+  send<M extends Method>(id: number, method: M, request: Sent<M>): number {
     this.#ticket += 1;
     const ticket = Ticket(this.#ticket);
-    const call = { method, request, caller } as unknown as PlacementCall;
+    const call = { method, request } as unknown as PlacementCall;
     this.node(id).inputs.push({ type: "request", ticket, call });
     return ticket;
   }

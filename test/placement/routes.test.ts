@@ -2,7 +2,6 @@ import * as assert from "uvu/assert";
 import { inspect, storeStatuses } from "../../engine/placement/admin/queries.ts";
 import { SURVEY_PAGE_REGIONS } from "../../engine/placement/calls/region.ts";
 import { regions } from "../../engine/placement/index.ts";
-import type { Caller } from "../../engine/placement/types.ts";
 import type { Peer } from "../../engine/protocol/gen/metapb.ts";
 import { StoreStats } from "../../engine/protocol/gen/pdpb.ts";
 import type { GetMembersResponse, GetRegionResponse } from "../../engine/protocol/gen/pdpb.ts";
@@ -17,8 +16,6 @@ const test = suite("placement/routes");
 const peersOf = (id: number): Peer[] => [learner(id, 4), voter(id + 1, 1), voter(id + 2, 2)];
 const LEFT = regionOf({ id: 10, end: "m", version: 2, confVer: 3, peers: peersOf(11) });
 const RIGHT = regionOf({ id: 2, start: "m", version: 2, confVer: 3, peers: peersOf(21) });
-const RUST: Caller = { userAgent: "tonic/0.10.2", timeoutMs: 2000 };
-const RECONNECTING: Caller = { ...RUST, timeoutMs: Infinity };
 const ALL_KEYS = { startKey: key(""), endKey: key("") };
 
 /** Both regions are recorded in the catalog, and were led from store 1. */
@@ -56,26 +53,15 @@ function namedStores(cluster: Cluster): (number | undefined)[] {
 }
 
 /** Sends a `GetRegion`. The result returns its answer, if there is one yet. */
-function lookUp(
-  cluster: Cluster,
-  at: string,
-  caller?: Caller,
-): () => GetRegionResponse | undefined {
+function lookUp(cluster: Cluster, at: string): () => GetRegionResponse | undefined {
   const request = { header: cluster.header(), regionKey: key(at), needBuckets: false };
-  const ticket = cluster.send(cluster.leader(), "GetRegion", request, caller);
+  const ticket = cluster.send(cluster.leader(), "GetRegion", request);
   return () => {
     const answer = cluster.answers.get(ticket);
     if (answer === undefined) return undefined;
     assert.ok(answer.type === "reply" && answer.reply.method === "GetRegion");
     return answer.reply.response;
   };
-}
-
-/** Sends a `GetMembers`. The result returns the type of its answer, if there is one yet. */
-function reconnect(cluster: Cluster, caller: Caller, id = 1): () => string | undefined {
-  const ticket = cluster.send(id, "GetMembers", { header: undefined }, caller);
-  cluster.run(10);
-  return () => cluster.answers.get(ticket)?.type;
 }
 
 function storeReports(cluster: Cluster, storeId: number): void {
@@ -108,88 +94,13 @@ for (const [event, [members, restarted]] of Object.entries(EVENTS))
     assert.ok(survey.regions.every(({ leader }) => leader?.storeId === 1));
   });
 
-test("Rust's lookup waits until a voter's store is known to run, and names that one", () => {
+test("a lookup names the voter whose store is known to run, until the leader reports", () => {
   const cluster = withTwoRegions(1);
   restart(cluster, [1]);
-  const answer = lookUp(cluster, "x", RUST);
-  storeReports(cluster, 4);
-  cluster.run(100);
-  assert.is(answer(), undefined, "a learner cannot lead");
-  storeReports(cluster, 2);
-  assert.is(answer()?.leader?.storeId, 2);
+  for (const store of [2, 4]) storeReports(cluster, store);
   assert.equal(namedStores(cluster), [2]);
   for (const region of [LEFT, RIGHT]) heartbeat(cluster, { region, leader: region.peers[1]! });
   assert.equal(namedStores(cluster), [1]);
-});
-
-test("a lookup among silent stores is never refused, and gets a voter after 20 s", () => {
-  const cluster = withTwoRegions(1);
-  restart(cluster, [1]);
-  const answer = lookUp(cluster, "x", { ...RUST, timeoutMs: 60_000 });
-  cluster.run(19_000);
-  assert.is(answer(), undefined);
-  cluster.run(1100);
-  assert.is(answer()?.leader?.storeId, 1);
-});
-
-test("Rust's reconnection waits as long as its lookup would, so that no more attempts fail", () => {
-  for (const end of ["a report", "the time"]) {
-    const cluster = withTwoRegions(1);
-    restart(cluster, [1]);
-    assert.is(reconnect(cluster, RECONNECTING)(), "reply", "no lookup has waited yet");
-    lookUp(cluster, "x", RUST);
-    cluster.run(2000);
-    const answer = reconnect(cluster, RECONNECTING);
-    cluster.run(15_000);
-    assert.is(answer(), undefined);
-    for (const other of [RUST, { userAgent: "grpc-go/1.54.0", timeoutMs: Infinity }])
-      assert.is(reconnect(cluster, other)(), "reply", JSON.stringify(other));
-    if (end === "a report") storeReports(cluster, 2);
-    else cluster.run(3100);
-    assert.is(answer(), "reply", end);
-  }
-});
-
-test("with a short timeout, Rust waits for a report during three of its attempts", () => {
-  for (const [isReported, store] of [
-    [true, 2],
-    [false, 1],
-  ] as const) {
-    const cluster = withTwoRegions(1);
-    restart(cluster, [1]);
-    const answer = lookUp(cluster, "x", { ...RUST, timeoutMs: 300 });
-    cluster.run(900);
-    assert.is(answer(), undefined);
-    assert.is(reconnect(cluster, RECONNECTING)(), "reply");
-    if (isReported) storeReports(cluster, 2);
-    else cluster.run(290);
-    assert.is(answer()?.leader?.storeId, store);
-  }
-});
-
-test("only a client that needs the wait for a store has it", () => {
-  const cluster = withTwoRegions(1);
-  restart(cluster, [1]);
-  const agents = ["rutile", "grpc-go/1.54.0", "grpc-java-netty/1.48.0", ""];
-  const others = agents.map((userAgent) => ({ userAgent, timeoutMs: 2000 }));
-  for (const caller of [undefined, ...others]) {
-    const answer = lookUp(cluster, "x", caller);
-    cluster.run(10);
-    assert.is(answer()?.leader?.storeId, 1, JSON.stringify(caller));
-  }
-  assert.is(reconnect(cluster, RECONNECTING)(), "reply");
-});
-
-test("a leader that steps down refuses the calls that wait, so that they ask its successor", () => {
-  const cluster = withTwoRegions(3);
-  restart(cluster, [1, 2, 3]);
-  const leader = cluster.leader();
-  lookUp(cluster, "x", RUST);
-  const answer = reconnect(cluster, RECONNECTING, leader);
-  assert.is(answer(), undefined);
-  for (const id of [1, 2, 3]) if (id !== leader) cluster.crash(id);
-  cluster.run(4000);
-  assert.is(answer(), "refuse");
 });
 
 test("GetRegion waits for the new region of a split, and delays no other lookup", () => {
@@ -211,16 +122,6 @@ test("a region that stays missing is answered as not found", () => {
   cluster.run(700);
   assert.is(answer()?.header?.error, undefined);
   assert.ok(answer() !== undefined && answer()?.region === undefined);
-});
-
-test("Rust's lookup of a missing region waits until its deadline, as a failure costs an attempt", () => {
-  const cluster = bootstrapped();
-  heartbeat(cluster, { region: RIGHT, leader: RIGHT.peers[1]! });
-  const answer = lookUp(cluster, "a", RUST);
-  cluster.run(1900);
-  assert.is(answer(), undefined);
-  heartbeat(cluster, { region: LEFT, leader: LEFT.peers[2]! });
-  assert.equal(answer()?.leader, LEFT.peers[2]);
 });
 
 test("a region without a quorum hides a running store's count of leaders only for 20 s", () => {

@@ -6,6 +6,7 @@ import type { PlantedBug } from "./bug.ts";
 import { OVERLOAD_BUGS } from "./overload.ts";
 import { BURST_BUGS } from "./bursts.ts";
 import { MEMBERSHIP_BUGS } from "./membership.ts";
+import { LOOKUP_BUGS } from "./lookups.ts";
 import { PLACEMENT_BUGS } from "./placement.ts";
 import { RAFT_BUGS } from "./raft.ts";
 import { STORAGE_BUGS } from "./storage.ts";
@@ -276,6 +277,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
   ...LOCK_BUGS,
   ...SERIALIZABLE_BUGS,
   ...PLACEMENT_BUGS,
+  ...LOOKUP_BUGS,
   ...MERGE_BUGS,
   ...RESOURCE_BUGS,
   ...RECOVERY_BUGS,

@@ -237,68 +237,12 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/placement/calls/routes.ts",
-        find: 'if (info === undefined) return "region";',
-        replace: "if (info === undefined) return undefined;",
+        file: "engine/placement/waiting-lookups.ts",
+        find: "sinceMs + config.holdMs / 2",
+        replace: "sinceMs",
       },
     ],
     scenarios: ["swarm"],
-  },
-  {
-    id: "P45",
-    name: "a new leader refuses the lookups that wait for a store",
-    source: "Rutile 0.12.0",
-    tier: 1,
-    edits: [
-      {
-        file: "engine/placement/leader.ts",
-        find: "sinceMs + longestHoldMs(config, call)",
-        replace: "sinceMs + Math.min(config.holdMs, longestHoldMs(config, call))",
-      },
-    ],
-    scenarios: ["outages"],
-  },
-  {
-    id: "P46",
-    name: "a wait for a store uses up the attempts of the Rust client's lookup",
-    source: "the Rust client's ten attempts",
-    tier: 1,
-    edits: [
-      {
-        file: "engine/placement/waiting-lookups.ts",
-        find: "amend(turn, { awaitedKey: regionKey })",
-        replace: "amend(turn, { awaitedKey: undefined })",
-      },
-    ],
-    scenarios: ["outages"],
-  },
-  {
-    id: "P47",
-    name: "every client's lookup waits for a store",
-    source: "Rutile 0.12.0",
-    tier: 1,
-    edits: [
-      {
-        file: "engine/placement/waiting-lookups.ts",
-        find: "!isRustClient(caller)) return false;",
-        replace: '!isRustClient(caller)) return method === "GetRegion";',
-      },
-    ],
-    scenarios: ["outages"],
-  },
-  {
-    id: "P48",
-    name: "a new leader gives the Python client a voter whose store is down",
-    source: "a candidate of Rutile 0.12.0",
-    tier: 1,
-    edits: [
-      {
-        file: "engine/placement/calls/routes.ts",
-        find: "voters.length > 1 &&",
-        replace: "voters.length > 100 &&",
-      },
-    ],
-    scenarios: ["outages"],
   },
   {
     id: "P43",

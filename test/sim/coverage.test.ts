@@ -172,7 +172,7 @@ const ELSEWHERE: Readonly<Partial<Record<CoveragePoint, string>>> = {
   "table reused by a snapshot": "test/store/whole-tables.test.ts",
   "store overloaded": "test/sim/overload.test.ts",
   "rollback behind a waiting lock": "test/sim/overload.test.ts",
-  "lookup waited for a store": "test/sim/lookups.test.ts",
+  "lookup was protected": "test/sim/lookups.test.ts",
   "request queued": "a batch of overload",
   "connect refused": "a batch of connections",
   "connect to a dead server": "test/sim/mechanisms.test.ts",

@@ -7,11 +7,11 @@ import { QUICK } from "./running.ts";
 
 const test = suite("sim: lookups");
 
-test("the Rust client's lookups wait for stores that return after PD, and pass their check", async () => {
+test("the Rust client skips no key while the stores return after PD", async () => {
   const variants = OUTAGES.filter(({ name }) => name === "stores that return after PD");
   const { violation, checks, marks } = await runSeed({ ...outages, variants }, "1", drain, QUICK);
   assert.is(violation?.text, undefined);
-  assert.ok(marks.has("lookup waited for a store"));
+  assert.ok(marks.has("lookup was protected"));
   assert.ok(checks.has("lookups"));
 });
 

@@ -20,7 +20,6 @@ import {
   replicaIn,
   isQuorum,
 } from "../published/step.ts";
-import { isFromRust } from "../lookups.ts";
 import { type Grace, graceBound, longestGrace } from "./grace.ts";
 
 const AUDIT_MS = 500;
@@ -57,9 +56,7 @@ export function* overdueOnPlacement(step: PlacementStep, graceOf: Grace): Overdu
   const awaited = leader === 0 ? undefined : memberOf(leader);
   yield* overdueInRaft(after.raft, nowMs, graceOf(step, after.delays, config.electionMs, awaited));
   for (const { call, sinceMs } of itemsOf(after.leadership?.held ?? queueOf<never>())) {
-    const { holdMs, storeDisconnectedMs } = after.config;
-    const limitMs = holdMs + (isFromRust(call) ? storeDisconnectedMs : 0);
-    if (nowMs > sinceMs + limitMs) yield `a ${call.method} held since ${sinceMs}`;
+    if (nowMs > sinceMs + after.config.holdMs) yield `a ${call.method} held since ${sinceMs}`;
   }
   for (const { index } of after.leadership?.waiters ?? []) {
     if (index <= after.applied.index) yield `a waiter for applied entry ${index}`;

@@ -63,6 +63,10 @@ export class SimulatedCall implements RpcCall {
     return this.header.traits;
   }
 
+  get timeoutMs(): number {
+    return this.header.timeoutMs ?? Infinity;
+  }
+
   get ended(): boolean {
     return this.#ended || this.#output.isClosed?.() === true;
   }

@@ -1,0 +1,91 @@
+/** Each removes a protection of the clients that skip keys. */
+import type { PlantedBug } from "./bug.ts";
+
+const SAFE_LOOKUPS = "engine/service/safe-lookups/safe-lookups.ts";
+
+export const LOOKUP_BUGS: readonly PlantedBug[] = [
+  {
+    id: "P45",
+    name: "a member refuses the lookups of a Rust client that cannot yet reconnect",
+    source: "TiKV's PD",
+    tier: 1,
+    edits: [
+      {
+        file: SAFE_LOOKUPS,
+        find: "if (this.#untilReconnectionMs(call) > 0) return giveUp",
+        replace: "if (this.#untilReconnectionMs(call) > 9999) return giveUp",
+      },
+    ],
+    scenarios: ["outages"],
+  },
+  {
+    id: "P46",
+    name: "a member without a leader lets the Rust client's reconnection fail",
+    source: "TiKV's PD",
+    tier: 1,
+    edits: [
+      {
+        file: SAFE_LOOKUPS,
+        find: "withFallback(outcome.response, this.#ports.ownName)",
+        replace: 'withFallback(outcome.response, "")',
+      },
+    ],
+    scenarios: ["outages"],
+  },
+  {
+    id: "P47",
+    name: "every client is sent to the stand-in",
+    source: "a protection without its trait",
+    tier: 1,
+    edits: [
+      {
+        file: SAFE_LOOKUPS,
+        find: "if (!this.#ports.traitsOf(call).skipsKeysWithoutRoute) return false;",
+        replace: "",
+      },
+    ],
+    scenarios: ["outages"],
+  },
+  {
+    id: "P48",
+    name: "the Python client gets a route to a store that is down",
+    source: "Rutile 0.13.0",
+    tier: 1,
+    edits: [
+      {
+        file: SAFE_LOOKUPS,
+        find: "settle(accepts ? () => call.reply(route) : fail)",
+        replace: "settle(() => call.reply(route))",
+      },
+    ],
+    scenarios: ["outages"],
+  },
+  {
+    id: "P49",
+    name: "after a follower's hint, the Python client gets the address of a store that is down",
+    source: "Rutile 0.13.0",
+    tier: 1,
+    edits: [
+      {
+        file: SAFE_LOOKUPS,
+        find: "settle(accepts ? () => call.reply(standIn.storeReply(store)) : fail)",
+        replace: "settle(() => call.reply(standIn.storeReply(store)))",
+      },
+    ],
+    scenarios: ["outages"],
+  },
+  {
+    id: "P50",
+    name: "a commit that has skipped keys while PD was down gets its timestamp",
+    source: "Rutile 0.13.0",
+    tier: 1,
+    edits: [
+      {
+        file: SAFE_LOOKUPS,
+        find: "timers.nowMs() < this.#noTimestampsUntilMs",
+        replace: "timers.nowMs() < this.#noTimestampsUntilMs - 9999",
+      },
+    ],
+    scenarios: ["outages"],
+  },
+];
