@@ -21,6 +21,7 @@ import type { Timers } from "./ports.ts";
 import type { Handler, RpcCall } from "./rpc.ts";
 
 const BATCH_PATH = TIKV_SERVICE.methods.BatchCommands.path;
+const SCAN_PATH = TIKV_SERVICE.methods.RawScan.path;
 const TIKV_PREFIX = `/${TIKV_SERVICE.name}/`;
 const RECHECK_MS = 250;
 const TOO_MANY = `a message has at most ${MAX_COMMANDS} commands`;
@@ -80,9 +81,11 @@ export class CallChecks<Call extends RpcCall> {
       if (!call.ended) handler.message(call, verdict.request);
       return;
     }
-    const reply = path.startsWith(TIKV_PREFIX)
-      ? refusalReply(path.slice(TIKV_PREFIX.length) as TikvCall["method"], verdict)
-      : undefined;
+    const isIgnored = path === SCAN_PATH && call.traits?.ignoresScanErrors === true;
+    const reply =
+      path.startsWith(TIKV_PREFIX) && !isIgnored
+        ? refusalReply(path.slice(TIKV_PREFIX.length) as TikvCall["method"], verdict)
+        : undefined;
     const { code, message: text } = statusOf(verdict);
     if (reply === undefined) call.abort(code, text);
     else call.reply(reply.response);

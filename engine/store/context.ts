@@ -3,10 +3,13 @@
  * with its state, which only it changes, and with the subsystems that it uses.
  */
 import { nextTicket, type Ticket } from "../base/ids.ts";
+import type { Delays } from "../raft/delays.ts";
 import type { Turn } from "../region/turn.ts";
 import type { StoreConfig, StoreEffect } from "./types.ts";
 
 export interface BaseTurn extends Turn {
+  /** Only `leases/` assigns it. */
+  readonly delays: Delays;
   readonly storeConfig: StoreConfig;
   readonly effects: StoreEffect[];
   lastTicket: Ticket;

@@ -1,7 +1,6 @@
 /** Connects the protection of lookups (`engine/service/safe-lookups/`) to a member's services. */
 import { storeById } from "../../engine/placement/catalog/stores.ts";
 import * as engine from "../../engine/placement/index.ts";
-import { recognizeClient } from "../../engine/protocol/clients.ts";
 import { protectionLog } from "../../engine/protocol/protections.ts";
 import { PD_SERVICE, TIKV_SERVICE, type TikvCall } from "../../engine/protocol/services.ts";
 import { SafeLookups } from "../../engine/service/safe-lookups/safe-lookups.ts";
@@ -28,7 +27,6 @@ export const createLookups = (
     timers: BACKGROUND_TIMERS,
     member: requests,
     ownName: name,
-    traitsOf: ({ headers }) => recognizeClient(headers).traits,
     ownAddress: ({ headers }) => headers[":authority"] ?? new URL(clientUrls[0]!).host,
     leads: () => engine.isLeader(driver.state),
     storeOf: (id) => storeById(engine.catalogOf(driver.state).stores, id),

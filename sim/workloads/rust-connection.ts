@@ -8,7 +8,7 @@ import { PD_SERVICE } from "../../engine/protocol/services.ts";
 import { OK } from "../../engine/protocol/status.ts";
 import type { RpcCall } from "../../engine/service/rpc.ts";
 import { dial } from "../cluster/service/dial.ts";
-import { acceptsConnections, lookupServiceOf } from "../cluster/service/safe-lookups.ts";
+import { acceptsConnections, lookupHandlers } from "../cluster/service/safe-lookups.ts";
 import { serverOf } from "../cluster/service/server.ts";
 import { memberAt } from "../kernel/endpoints.ts";
 import type { PlacementMachine } from "../kernel/world.ts";
@@ -25,6 +25,8 @@ export type Failure = "refused" | "noLeader" | "allMembersDown" | "memberCrashed
 
 export class RustConnection {
   readonly #client: ScriptClient;
+  readonly #traits: Traits | undefined;
+  readonly #handlerOf: ReturnType<typeof lookupHandlers>;
   #members: pd.GetMembersResponse | undefined;
   #member: PlacementMachine | undefined;
   #incarnation = 0;
@@ -32,9 +34,10 @@ export class RustConnection {
   /** All requests for timestamps share a stream, which only a reconnection opens again. */
   #hasTimestampStream = false;
 
-  constructor(client: ScriptClient, traits: Traits) {
+  constructor(client: ScriptClient, traits: Traits | undefined) {
     this.#client = client;
-    lookupServiceOf(client.world).traits.set(client.node, traits);
+    this.#traits = traits;
+    this.#handlerOf = lookupHandlers(client.world);
   }
 
   /** False if no member names a leader. */
@@ -86,20 +89,14 @@ export class RustConnection {
     const { world, node } = this.#client;
     const name = path.slice(path.lastIndexOf("/") + 1);
     const method = { path, clientStreaming: false, serverStreaming: false };
-    const header = { name, method, caller: node, timeoutMs };
+    const header = { name, method, caller: node, timeoutMs, traits: this.#traits };
     let [response, isOk] = [undefined as Response | undefined, false];
     const stream = dial(
       world,
       node,
       member,
       name,
-      (output) =>
-        serverOf(world, member).accept(
-          node,
-          header,
-          output,
-          lookupServiceOf(world).handlerOf(member),
-        ),
+      (output) => serverOf(world, member).accept(node, header, output, this.#handlerOf(member)),
       {
         message: (message) => (response = message as Response),
         ended: ({ code }) => {

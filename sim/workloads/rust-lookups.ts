@@ -4,7 +4,7 @@
  * Every second client has no traits, and must never be sent to the stand-in.
  */
 import { Key } from "../../engine/base/bytes.ts";
-import { NO_TRAITS, recognizeClient } from "../../engine/protocol/clients.ts";
+import { recognizeClient } from "../../engine/protocol/clients.ts";
 import { Context, PrewriteRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { PrewriteResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { Peer } from "../../engine/protocol/gen/metapb.ts";
@@ -49,7 +49,7 @@ class Committer {
   constructor(client: ScriptClient, skipsKeys: boolean) {
     this.#client = client;
     this.#skipsKeys = skipsKeys;
-    this.#pd = new RustConnection(client, skipsKeys ? PYTHON : NO_TRAITS);
+    this.#pd = new RustConnection(client, skipsKeys ? PYTHON : undefined);
   }
 
   /** Returns whether it has reached a store, and has got a commit timestamp. */

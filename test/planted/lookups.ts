@@ -40,7 +40,7 @@ export const LOOKUP_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: SAFE_LOOKUPS,
-        find: "if (!this.#ports.traitsOf(call).skipsKeysWithoutRoute) return false;",
+        find: "if (call.traits?.skipsKeysWithoutRoute !== true) return false;",
         replace: "",
       },
     ],

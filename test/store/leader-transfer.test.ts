@@ -1,5 +1,6 @@
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
+import { recognizeClient } from "../../engine/protocol/clients.ts";
 import { RawPutRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { suite } from "../harness.ts";
 import { bytes, contextOf } from "./calls.ts";
@@ -40,6 +41,24 @@ test("a write during a transfer gets NotLeader without a hint, which every clien
   assert.equal(error?.notLeader, { regionId: replica.region.id, leader: undefined });
   assert.is(error?.serverIsBusy, undefined);
   assert.is(cluster.get("a"), "left");
+});
+
+test("a follower names a dead leader to all clients but those that would keep that route", () => {
+  const cluster = new MergeCluster();
+  const [{ node, replica }, follower] = [cluster.leaderAt("a"), cluster.follower()];
+  const context = { ...contextOf(replica), peer: undefined };
+  const hintFor = (agent: string): number | undefined => {
+    const { traits } = recognizeClient({ "user-agent": agent });
+    const request = RawPutRequest.make({ context, key: Key("a") });
+    const reply = cluster.call(follower, { method: "RawPut", request, traits });
+    assert.ok(reply.method === "RawPut" && reply.response.regionError?.notLeader);
+    return reply.response.regionError.notLeader.leader?.storeId;
+  };
+  const { store } = node.state!.identity!;
+  assert.is(hintFor("tonic/0.10.2"), store);
+  cluster.crash(node);
+  follower.inbox.push({ type: "unreachable", store });
+  assert.equal([hintFor("tonic/0.10.2"), hintFor("grpc-go/1.54.0")], [undefined, store]);
 });
 
 test("a transfer is aborted after an election timeout although reads keep coming", () => {

@@ -17,7 +17,7 @@
  * 4. A commit that has skipped keys while all members were down gets no timestamp.
  * 5. The calls of all other clients pass unchanged.
  */
-import type { Traits } from "../../protocol/clients.ts";
+import { NO_TRAITS, type Traits } from "../../protocol/clients.ts";
 import type { Context } from "../../protocol/gen/kvrpcpb.ts";
 import { Store } from "../../protocol/gen/metapb.ts";
 import * as pd from "../../protocol/gen/pdpb.ts";
@@ -47,7 +47,6 @@ export interface LookupPorts<Call> {
   readonly timers: Timers;
   readonly member: Server;
   readonly ownName: string;
-  traitsOf(call: Call): Traits;
   /** The address by which the caller has reached this member. */
   ownAddress(call: Call): string;
   leads(): boolean;
@@ -109,7 +108,7 @@ export class SafeLookups<Call extends RpcCall & { readonly timeoutMs: number }> 
 
   /** Answers a call that was meant for a store. */
   answerAsStandIn(call: Call, method: TikvCall["method"], request: { context?: Context }): void {
-    const { skipsKeysWithoutRoute, ignoresScanErrors } = this.#ports.traitsOf(call);
+    const { skipsKeysWithoutRoute, ignoresScanErrors } = call.traits ?? NO_TRAITS;
     if (!skipsKeysWithoutRoute)
       return call.end(status.UNIMPLEMENTED, `unknown method ${call.method.path}`);
     const { waits, error } = standIn.refusalFor(request.context?.peer);
@@ -128,7 +127,7 @@ export class SafeLookups<Call extends RpcCall & { readonly timeoutMs: number }> 
     if (path === Tso.path) return this.#withholdsTimestamps(call);
     const isLookup = path === GetRegion.path || path === GetRegionByID.path;
     if (!isLookup && path !== GetStore.path && path !== GetMembers.path) return false;
-    if (!this.#ports.traitsOf(call).skipsKeysWithoutRoute) return false;
+    if (call.traits?.skipsKeysWithoutRoute !== true) return false;
     if (isLookup)
       this.#lookUp(call, path === GetRegion.path ? "GetRegion" : "GetRegionByID", request);
     else if (path === GetStore.path) this.#getStore(call, request as pd.GetStoreRequest);

@@ -19,6 +19,7 @@ import {
   staleCommand,
   storeNotMatch,
 } from "../../region/errors.ts";
+import { protectionLog } from "../../protocol/protections.ts";
 import { closedFor } from "../../region/flashback.ts";
 import type { Replica } from "../../region/replica.ts";
 import { refusedByMerge } from "../../region/merge/propose.ts";
@@ -58,8 +59,17 @@ export function admit(
     replica === undefined ? undefined : (closedFor(replica, call) ?? refusedByMerge(replica, call));
   const error = checkContext(turn, replica, context, byLeader) ?? closed;
   if (error === undefined) return replica;
-  answerError(turn, ticket, call, error);
+  answerError(turn, ticket, call, withSafeHint(turn, call, error));
   return undefined;
+}
+
+/** A client that would keep the route to a dead leader gets no hint of one, and so asks PD. */
+function withSafeHint(turn: AdmissionTurn, { traits }: TikvCall, error: RegionError): RegionError {
+  const hint = error.notLeader;
+  if (traits?.keepsUnconnectedRoute !== true || hint?.leader === undefined) return error;
+  if (!turn.delays.unreachable.includes(hint.leader.storeId)) return error;
+  turn.effects.push(protectionLog("keepsUnconnectedRoute"));
+  return notLeader(hint.regionId, undefined);
 }
 
 /** Refuses a request that names another cluster, whose store once had this address. */

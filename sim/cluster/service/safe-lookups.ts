@@ -1,7 +1,6 @@
 /** Puts `engine/service/safe-lookups/` in front of the members, as `runtime/node/` does. */
 import { storeById } from "../../../engine/placement/catalog/stores.ts";
 import { catalogOf, isLeader } from "../../../engine/placement/index.ts";
-import { NO_TRAITS, type Traits } from "../../../engine/protocol/clients.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { choosing, type Handler } from "../../../engine/service/rpc.ts";
 import { SafeLookups } from "../../../engine/service/safe-lookups/safe-lookups.ts";
@@ -15,12 +14,6 @@ import { serverOf } from "./server.ts";
 
 const PROBE_MS = 1;
 
-export interface LookupService {
-  /** By the client's node. */
-  readonly traits: Map<number, Traits>;
-  handlerOf(member: PlacementMachine): Handler<SimulatedCall>;
-}
-
 export const acceptsConnections = (machine: Machine): boolean =>
   isAlive(machine) && machine.state !== undefined;
 
@@ -28,25 +21,25 @@ export const serverAt = (world: World, address: string): Machine | undefined =>
   world.stores.find(({ config }) => config.address === address) ??
   world.members.find(({ name }) => name === address);
 
+type HandlerOf = (member: PlacementMachine) => Handler<SimulatedCall>;
+
 /** The first use must precede every restart of a member. */
-export const lookupServiceOf: PerRun<LookupService> = perRun((world) => {
-  const traits = new Map<number, Traits>();
+export const lookupHandlers: PerRun<HandlerOf> = perRun((world) => {
   const handlers = new Map<Machine, Handler<SimulatedCall>>();
   const serve = (member: PlacementMachine, isRestart: boolean): Handler<SimulatedCall> => {
-    const handler = createHandler(world, member, traits, isRestart);
+    const handler = createHandler(world, member, isRestart);
     handlers.set(member, handler);
     return handler;
   };
   on(world, SERVER_OPENED, (_, machine) => {
     if (machine.kind === "placement") serve(machine, machine.starts > 1);
   });
-  return { traits, handlerOf: (member) => handlers.get(member) ?? serve(member, false) };
+  return (member) => handlers.get(member) ?? serve(member, false);
 });
 
 function createHandler(
   world: World,
   member: PlacementMachine,
-  traits: LookupService["traits"],
   isRestart: boolean,
 ): Handler<SimulatedCall> {
   const { timers, requests } = serverOf(world, member);
@@ -54,7 +47,6 @@ function createHandler(
     timers,
     member: requests,
     ownName: member.config.members.find(({ id }) => id === member.id)?.name ?? member.name,
-    traitsOf: ({ header }) => traits.get(header.caller) ?? NO_TRAITS,
     ownAddress: () => member.name,
     leads: () => member.state !== undefined && isLeader(member.state),
     storeOf: (id) => member.state && storeById(catalogOf(member.state).stores, id),
