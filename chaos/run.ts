@@ -2,6 +2,7 @@
 import { awakeMs, suspendedMs } from "./clock.ts";
 import { Cluster, type Size } from "./cluster/cluster.ts";
 import { resolveLocks } from "./cluster/locks.ts";
+import type { Protection } from "./cluster/protections.ts";
 import type { Settings } from "./cluster/settings.ts";
 import { RunFailure } from "./failure.ts";
 import { type Acted, type Draw, type Injected, Injection } from "./faults/injection.ts";
@@ -47,6 +48,7 @@ export interface Result extends Injected {
   readonly outputs: ReadonlyMap<Step, Buffer>;
   /** Whether a relay was there and has seen no request of the program. */
   readonly wasUnused: boolean;
+  readonly protections: ReadonlySet<Protection>;
   /** For how long this process has stood still during the run. */
   readonly suspendedMs: number;
   readonly ms: number;
@@ -104,6 +106,7 @@ export class Run {
         ...this.#injection.result(failure !== undefined),
         failure,
         wasUnused,
+        protections: await this.#cluster.protections(),
         outputs: this.#outputs,
         suspendedMs: stoodStillMs,
         ms: this.progress.ms,

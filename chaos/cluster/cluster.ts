@@ -12,6 +12,7 @@ import type { Workspace } from "../processes/workspace.ts";
 import type { Intercept } from "../relay/exchange.ts";
 import { HOST, Relay } from "../relay/relay.ts";
 import { type Ports, reservePorts } from "./ports.ts";
+import { type Protection, readProtections } from "./protections.ts";
 import {
   DEFAULT_SETTINGS,
   memberConfig,
@@ -144,6 +145,11 @@ export class Cluster {
       : undefined;
   }
 
+  protections(): Promise<ReadonlySet<Protection>> {
+    const nodes = [...this.members, ...this.stores];
+    return readProtections(nodes.map(({ name }) => `${join(this.#workspace.directory, name)}.log`));
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true;
     clearInterval(this.#spaceTimer);
@@ -216,7 +222,7 @@ export class Cluster {
 
   #fileFlags(name: string): readonly string[] {
     const path = join(this.#workspace.directory, name);
-    return [`--data-dir=${path}`, `--log-file=${path}.log`];
+    return [`--data-dir=${path}`, `--log-file=${path}.log`, "--log-level=info"];
   }
 
   /** Returns the file's path. */

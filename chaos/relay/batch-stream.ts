@@ -5,7 +5,7 @@ import { TIKV_SERVICE, type TikvReply } from "../../engine/protocol/services.ts"
 import type { ClientStream, GrpcClient } from "../../runtime/grpc/client.ts";
 import type { ServerCall } from "../../runtime/grpc/server-call.ts";
 import { OK, UNAVAILABLE } from "../../runtime/grpc/status.ts";
-import { clientOf, type Failure, LOST, type Outcome, type Pass, SEND_ALONE } from "./exchange.ts";
+import { type Failure, LOST, type Outcome, type Pass, SEND_ALONE } from "./exchange.ts";
 
 /** A stream fails beyond these, and its client repeats its calls. */
 const MAX_CALLS = 65_536;
@@ -77,8 +77,10 @@ export class BatchStream {
         this.#forwarded.set(id, resolve);
         return this.#store.send(message);
       });
-    const client = clientOf(this.#client.headers["user-agent"]);
-    const outcome = await this.#pass({ call, client, isBatched: true, isOpen, forward });
+    const outcome = await this.#pass(
+      { call, isBatched: true, isOpen, forward },
+      this.#client.headers,
+    );
     const wasOpen = this.#open.delete(id);
     if (wasOpen && outcome.ok) {
       const reply = { method: call.method, response: outcome.response } as TikvReply;

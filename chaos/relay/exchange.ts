@@ -1,4 +1,9 @@
 /** What the relay shows of a call, whether it came alone or in `BatchCommands`. */
+import {
+  type ClientHeaders,
+  type ClientName,
+  recognizeClient,
+} from "../../engine/protocol/clients.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import type { UnaryResult } from "../../runtime/grpc/client.ts";
 import { UNAVAILABLE } from "../../runtime/grpc/status.ts";
@@ -31,19 +36,25 @@ export interface Exchange {
 /** Decides what the client gets. Never rejects. */
 export type Intercept = (exchange: Exchange) => Promise<Outcome>;
 
-export type Pass = (part: Omit<Exchange, "store" | "send">) => Promise<Outcome>;
+export type Pass = (
+  part: Omit<Exchange, "store" | "send" | "client">,
+  headers: ClientHeaders,
+) => Promise<Outcome>;
 
-/** By the header `user-agent`, which the client's library for gRPC sets. */
-const AGENTS: readonly { readonly pattern: RegExp; readonly client: Client }[] = [
-  { pattern: /\bgrpc-go\//, client: "go" },
-  { pattern: /\btonic\//, client: "rust" },
-  { pattern: /\bgrpc-java\b/, client: "java" },
-  { pattern: /^rutile\//, client: "rutile" },
-  { pattern: /^rutile$/, client: "oldRutile" },
-];
+const REPEATS_LIKE: Readonly<Record<ClientName, Client>> = {
+  "rust-0.1": "rust",
+  "rust-0.3": "rust",
+  "rust-0.4": "rust",
+  go: "go",
+  java: "java",
+  c: "other",
+  rutile: "rutile",
+  "rutile-0.12": "oldRutile",
+  other: "other",
+};
 
-export const clientOf = (agent = ""): Client =>
-  AGENTS.find(({ pattern }) => pattern.test(agent))?.client ?? "other";
+export const clientOf = (headers: ClientHeaders): Client =>
+  REPEATS_LIKE[recognizeClient(headers).name];
 
 export const isSuccess = (outcome: Outcome): boolean =>
   outcome.ok && hasSucceeded(outcome.response as object);

@@ -4,6 +4,7 @@
  */
 import { connect, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { ClientHeaders } from "../../engine/protocol/clients.ts";
 import type { BatchCommandsRequest } from "../../engine/protocol/gen/tikvpb.ts";
 import * as services from "../../engine/protocol/services.ts";
 import { forwarding, type ForwardingPorts } from "../../engine/service/forwarding.ts";
@@ -11,6 +12,7 @@ import { type CallOptions, createGrpcClient, type GrpcClient } from "../../runti
 import { choosing, type Handler, type ServerCall } from "../../runtime/grpc/server-call.ts";
 import { createGrpcServer, type GrpcServer } from "../../runtime/grpc/server.ts";
 import { listen, type Listener, type Listening } from "../../runtime/network/demux.ts";
+import { accepts } from "../../runtime/network/probes.ts";
 import { methodName } from "../../runtime/service/handler.ts";
 import { RunFailure } from "../failure.ts";
 import { BatchStream } from "./batch-stream.ts";
@@ -33,8 +35,10 @@ const OTHERS = [
 export const HOST = "127.0.0.1";
 /** The store passes such a call on to the relay of its target, which then intercepts it. */
 const FORWARD_HEADER = "tikv-forwarded-host";
+/** By these a store recognises the client. */
+const CLIENT_HEADERS: readonly (keyof ClientHeaders)[] = ["user-agent", "grpc-accept-encoding"];
 /** The headers that a store reads. */
-const HEADERS = [FORWARD_HEADER, "features", "rutile-hops"];
+const HEADERS = [FORWARD_HEADER, "features", "rutile-hops", ...CLIENT_HEADERS];
 const MAX_MESSAGE_BYTES = 256 << 20;
 const OWN_CALL: CallOptions = { timeoutMs: 10_000 };
 const LOOK_EVERY_MS = 20;
@@ -55,13 +59,15 @@ export class Relay {
   constructor(index: number, storePort: number, intercept: Intercept) {
     const store = (this.#store = createGrpcClient(`${HOST}:${storePort}`));
     this.#storePort = storePort;
-    const send: Exchange["send"] = async ({ method, request }) =>
-      this.#isDown
-        ? LOST
-        : store.unary<unknown, unknown>(TIKV_SERVICE.methods[method], request, OWN_CALL);
-    const pass: Pass = (part) => {
+    const pass: Pass = (part, headers) => {
+      const send: Exchange["send"] = async (call) => {
+        // A copy of the client's own call must get the same treatment as the original.
+        const metadata = call === part.call ? pick(headers, CLIENT_HEADERS) : {};
+        const [method, options] = [TIKV_SERVICE.methods[call.method], { ...OWN_CALL, metadata }];
+        return this.#isDown ? LOST : store.unary<unknown, unknown>(method, call.request, options);
+      };
       this.calls += 1;
-      return intercept({ ...part, store: index, send });
+      return intercept({ ...part, client: clientOf(headers), store: index, send });
     };
     const unchanged = passingHandler(store, () => (this.calls += 1));
     const unary = unaryHandler(store, pass);
@@ -117,7 +123,7 @@ export class Relay {
     if (this.#isReopening || this.#port === undefined) return;
     this.#isReopening = true;
     while (!this.#isDown && this.#listener === undefined) {
-      if (await accepts(this.#storePort)) await this.#bind(this.#port);
+      if (await accepts(`${HOST}:${this.#storePort}`, undefined)) await this.#bind(this.#port);
       if (this.#listener === undefined) await sleep(LOOK_EVERY_MS);
     }
     this.#isReopening = false;
@@ -138,12 +144,6 @@ export class Relay {
   }
 }
 
-const accepts = (port: number): Promise<boolean> =>
-  new Promise((resolve) => {
-    const socket = connect({ host: HOST, port }, () => socket.destroy());
-    socket.on("error", () => undefined).once("close", (hadError) => resolve(!hadError));
-  });
-
 function passingHandler(store: GrpcClient, onCall?: () => void): Handler {
   const dial: ForwardingPorts<ServerCall>["dial"] = (call, _, events) => {
     onCall?.();
@@ -160,9 +160,8 @@ function unaryHandler(store: GrpcClient, pass: Pass): Handler {
     const call = { method: methodName(method.path), request } as services.TikvCall;
     const forward = async (): Promise<Outcome> =>
       client.ended ? LOST : store.unary(method, request, { ...optionsOf(client), signal });
-    const sender = clientOf(client.headers["user-agent"]);
     const isOpen = (): boolean => !client.ended;
-    const outcome = await pass({ call, client: sender, isBatched: false, isOpen, forward });
+    const outcome = await pass({ call, isBatched: false, isOpen, forward }, client.headers);
     if (outcome.ok) client.reply(outcome.response);
     else client.end(outcome.code, outcome.message);
   };
@@ -182,9 +181,11 @@ function batchHandler(store: GrpcClient, pass: Pass): Handler {
   };
 }
 
+const pick = (headers: object, names: readonly string[]): Record<string, string> =>
+  Object.fromEntries(Object.entries(headers).filter(([name]) => names.includes(name)));
+
 function optionsOf({ headers, timeoutMs, startedAt }: ServerCall): CallOptions {
-  const given = HEADERS.filter((name) => headers[name] !== undefined);
-  const metadata = Object.fromEntries(given.map((name) => [name, headers[name]!]));
+  const metadata = pick(headers, HEADERS);
   if (timeoutMs === Infinity) return { metadata };
   return { metadata, timeoutMs: Math.max(1, Math.ceil(startedAt + timeoutMs - performance.now())) };
 }

@@ -1,4 +1,5 @@
 /** Applies a saved schedule several times, and tells how often it fails. */
+import { describeProtections, type Protection } from "../cluster/protections.ts";
 import { RunFailure } from "../failure.ts";
 import { headline } from "../report.ts";
 import type { Result } from "../run.ts";
@@ -16,6 +17,7 @@ export async function replay(runner: Runner, schedule: Schedule, path: string): 
   let firstFailed: Result | undefined;
   let failures = 0;
   let withFaults = 0;
+  const protections = new Set<Protection>();
   for (let i = 1; i <= repeats; i++) {
     const result = await reruns.replayOnce(runner, `replay ${i}`, schedule);
     const isFirstFailure = result.failure !== undefined && firstFailed === undefined;
@@ -24,6 +26,7 @@ export async function replay(runner: Runner, schedule: Schedule, path: string): 
     // The output of the run that saved the schedule stays, as that failure may be rare.
     if (isFirstFailure) keepOutput(runner, beside(out ?? path, ".replay.log"), result);
     if (result.wasUnused) throw new RunFailure(noRequestAdvice(result));
+    for (const protection of result.protections) protections.add(protection);
     if (result.faults.length > 0) withFaults += 1;
     if (result.failure === undefined) continue;
     runner.hasFailed = true;
@@ -31,6 +34,7 @@ export async function replay(runner: Runner, schedule: Schedule, path: string): 
     failures += 1;
   }
   if (failures === 0 && withFaults === 0) throw new RunFailure(NO_FAULT_ADVICE);
+  for (const line of describeProtections(protections)) terminal.say(line);
   terminal.say(reruns.describeRepeats(failures, repeats));
   if (firstFailed === undefined) return PASSED;
   const finding = { result: firstFailed, schedule, path: out ?? path };

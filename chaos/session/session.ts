@@ -1,4 +1,5 @@
 /** All that one command does: it serves, runs seeds or replays a schedule. */
+import { describeProtections } from "../cluster/protections.ts";
 import { constants } from "node:os";
 import { RunFailure } from "../failure.ts";
 import { drawing } from "../faults/draws.ts";
@@ -60,5 +61,6 @@ async function serve(runner: Runner, serving: { isOn: boolean }): Promise<number
   const stopped = { ...result, wasUnused: false };
   terminal.say(headline("Stopped", stopped) + runner.explain(stopped));
   for (const line of describeCoverage(result.coverage)) terminal.say(line);
+  for (const line of describeProtections(result.protections)) terminal.say(line);
   return result.failure === undefined ? PASSED : FAILED;
 }

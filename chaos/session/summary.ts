@@ -1,4 +1,5 @@
 /** Adds up the runs of the seeds, and groups their failures by the kinds of faults that acted. */
+import { describeProtections, type Protection } from "../cluster/protections.ts";
 import { addCoverage, describeCoverage, NO_COVERAGE } from "../faults/coverage.ts";
 import { type Kind, KINDS } from "../faults/kinds.ts";
 import { counted, describeCounts } from "../report.ts";
@@ -16,6 +17,7 @@ export class Summary {
   #lateRequests = 0;
   #coverage = NO_COVERAGE;
   readonly #counts = new Map<Kind, number>();
+  readonly #protections = new Set<Protection>();
   readonly #failedSeeds = new Map<string, number[]>();
   readonly #seedsWithoutVerdict: number[] = [];
 
@@ -31,6 +33,7 @@ export class Summary {
   add(seed: number, result: Result): void {
     this.#coverage = addCoverage(this.#coverage, result.coverage);
     this.#lateRequests += result.lateRequests;
+    for (const protection of result.protections) this.#protections.add(protection);
     for (const [kind, count] of result.counts)
       this.#counts.set(kind, (this.#counts.get(kind) ?? 0) + count);
     if (result.failure === undefined) this.#passed += 1;
@@ -49,6 +52,7 @@ export class Summary {
     return [
       ...describeCoverage(this.#coverage),
       ...(this.#lateRequests > 0 ? [late] : []),
+      ...describeProtections(this.#protections),
       ...this.#verdictLines(),
     ];
   }

@@ -30,7 +30,10 @@ test("a client is known by its library for gRPC", () => {
     "grpc-java-netty/1.48.0",
     undefined,
   ];
-  assert.equal(agents.map(clientOf), ["go", "rust", "rutile", "java", "other"]);
+  assert.equal(
+    agents.map((agent) => clientOf({ "user-agent": agent })),
+    ["go", "rust", "rutile", "java", "other"],
+  );
 });
 
 test("client-go's commit loses its connection, and its repeat gets a final error", async () => {
@@ -88,7 +91,7 @@ test("rutile/client sends its call alone, and is told that the outage outlasts i
 });
 
 test("rutile/client up to 0.12.0 cannot be told so, and gets the real outage", async () => {
-  const client = clientOf("rutile");
+  const client = clientOf({ "user-agent": "rutile" });
   const reading = relayOf(replaying([FAILED_READ]), client);
   const txn = relayOf(replaying([LOST_COMMIT]), client).begin("one-phase");
   for (let i = 0; i < 30; i++) {

@@ -34,6 +34,7 @@ const passed = (...kinds: Kind[]): Result => ({
   lateRequests: 0,
   coverage: NO_COVERAGE,
   outputs: new Map([["program", Buffer.from(`first line\n${"later line\n".repeat(5000)}`)]]),
+  protections: new Set(),
   wasUnused: false,
   suspendedMs: 0,
   ms: 60_000,

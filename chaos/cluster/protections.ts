@@ -1,0 +1,54 @@
+/** Finds in the nodes' logs where Rutile has protected a client from a defect, unlike TiKV. */
+import { createReadStream, existsSync } from "node:fs";
+import { createInterface } from "node:readline";
+import type { Traits } from "../../engine/protocol/clients.ts";
+import { PROTECTED } from "../../engine/protocol/protections.ts";
+
+export type Protection = keyof Traits;
+
+/** What would have happened on TiKV. */
+const DEFECTS: Readonly<Record<Protection, string>> = {
+  skipsKeysWithoutRoute:
+    "Rust, Python: a lookup failed, after which a commit or raw batch skips keys and reports success",
+  keepsUnconnectedRoute:
+    "Rust, Python: a route led to a store that was down. The client keeps it, and Python's commits then skip keys",
+  locksAtNewTimestamp:
+    "Rust, Python: a key was locked at a later time than it was read, which loses an update",
+  takesExpiryForRollback:
+    "Rust: it met an expired pessimistic lock, and would roll back a part of a commit",
+  splitsOnePhaseCommit:
+    "Rust: it requested one-phase commit in several regions, which can store a part of a commit",
+  commitsMissingSecondaries:
+    "Rust: cleanup_locks would commit an asynchronous commit that lacks a key",
+  cleansUpUnchecked: "Python: a reader would roll back a part of a committed transaction",
+  rollsBackUnchecked: "Rust, Python: a rollback after a failed commit would undo a part of it",
+  stallsAtMissingPrimary: "Rust: it would never resolve a lock whose primary key was not written",
+  scansDownFromEmptyKey: "Rust: a reverse scan without an upper end would omit the last region",
+  dropsLastRegion: "Java: a scan of a snapshot without an end would omit the last region",
+  stopsAtFirstRegion: "Rust: a raw scan without an end would stop after one region",
+  ignoresScanErrors:
+    "Python: a raw scan would get a region error, which it takes for an empty region",
+  misreadsOpenEnds: "Rust: a raw scan would leave its range, repeat keys or omit regions",
+};
+
+const PROTECTIONS = Object.keys(DEFECTS) as readonly Protection[];
+
+/** The logs may be text or JSON. */
+export async function readProtections(logs: readonly string[]): Promise<ReadonlySet<Protection>> {
+  const found = new Set<Protection>();
+  for (const path of logs.filter((one) => existsSync(one)))
+    for await (const line of createInterface({ input: createReadStream(path) })) {
+      const named = line.includes(PROTECTED) && PROTECTIONS.find((one) => line.includes(one));
+      if (named) found.add(named);
+    }
+  return found;
+}
+
+/** The lines for a summary, or none. */
+export function describeProtections(acted: ReadonlySet<Protection>): readonly string[] {
+  if (acted.size === 0) return [];
+  return [
+    "Rutile protected the client from its own defects. TiKV does not, so the program may fail there (docs/reference/client-defects.md):",
+    ...PROTECTIONS.filter((one) => acted.has(one)).map((one) => `  ${DEFECTS[one]}`),
+  ];
+}
