@@ -72,7 +72,7 @@ test("a refused swap can have taken effect only if it was repeated", () => {
 
 const during = (kind: Outage["kind"], seen: keyof Observed, ...more: (keyof Observed)[]) => {
   const span = { fromMs: 0, toMs: 9 };
-  const observed: Observed = { withoutPd: [], refusedLookups: [], unconnectedStores: [] };
+  const observed: Observed = { withoutPd: [], refusedLookups: [] };
   for (const name of [seen, ...more]) observed[name].push(span);
   return { outages: [{ kind, ...span }], observed };
 };
@@ -92,7 +92,6 @@ test("a skipped key needs its client, a fault that left PD without a leader, and
     { observed: { ...cause.observed, withoutPd: [{ fromMs: 5, toMs: 9 }] } },
     during("blackout", "withoutPd", "refusedLookups"),
     during("store-kill", "withoutPd"),
-    during("store-kill", "unconnectedStores"),
   ])
     assert.is(judged(rest), "wrong", JSON.stringify(rest));
 });
@@ -104,16 +103,10 @@ test("an outage of PD does not excuse a call that has gone on for long after it"
   assert.equal([isExcused(2000), isExcused(20_000)], [true, false]);
 });
 
-test("a store's fault excuses Python's skipped key only before its first connection", () => {
+test("a store's fault excuses no skipped key of Python", () => {
   const judged = (rest: Partial<History>) =>
     judge(registers, ["batch-put v0 a/0/0: ok"], {}, { language: "Python", ...rest });
-  const cause = during("store-kill", "unconnectedStores");
-  assert.is(judged(cause), DEFECTS.skippedKeys);
-  for (const rest of [
-    { ...cause, observed: { ...cause.observed, unconnectedStores: [] } },
-    during("store-pause", "unconnectedStores"),
-    during("blackout", "unconnectedStores", "refusedLookups"),
-  ])
+  for (const rest of [during("store-kill", "withoutPd"), during("blackout", "refusedLookups")])
     assert.is(judged(rest), "wrong", JSON.stringify(rest));
 });
 

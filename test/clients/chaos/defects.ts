@@ -19,7 +19,6 @@ export const DEFECTS = {
 } as const;
 
 const PD_FAULTS: readonly Kind[] = ["pd-kill", "pd-restart", "pd-pause"];
-const STORE_STOPS: readonly Kind[] = ["store-kill", "store-restart"];
 
 /**
  * A call that has skipped keys for want of PD ends soon after PD is back. Ten attempts that a
@@ -31,20 +30,19 @@ const isRustOrPython = ({ language }: History): boolean => /Rust|Python/.test(la
 const succeeded = ({ answer }: Attempt): boolean => answer === "success";
 
 /**
- * Whether the client would have failed to find or reach a store on TiKV too. That needs an injected
- * fault, and its observed effect during the call: PD had no leader, or a store was down that Python
- * had yet to connect to. A lookup that a serving PD has refused is Rutile's own failure.
+ * Whether the client would have failed to find a store on TiKV too. That needs an injected
+ * fault, and its observed effect during the call: PD had no leader. A lookup that a serving PD has
+ * refused is Rutile's own failure.
  */
 function maySkip(history: History, call: Call): boolean {
-  const { language, outages, observed } = history;
+  const { outages, observed } = history;
   const occurs = (spans: readonly Span[]): boolean => spans.some((span) => overlap(span, call));
   const isInjected = (group: readonly Kind[]): boolean =>
     occurs(outages.filter(({ kind }) => kind === "blackout" || group.includes(kind)));
   if (!isRustOrPython(history) || observed === undefined) return false;
   if (occurs(observed.refusedLookups)) return false;
   const ending = { fromMs: Math.max(call.fromMs, call.toMs - MAX_ENDING_MS), toMs: call.toMs };
-  if (isInjected(PD_FAULTS) && observed.withoutPd.some((gap) => overlap(gap, ending))) return true;
-  return language === "Python" && isInjected(STORE_STOPS) && occurs(observed.unconnectedStores);
+  return isInjected(PD_FAULTS) && observed.withoutPd.some((gap) => overlap(gap, ending));
 }
 
 /** The client has reported a key as absent, although no store has answered a read of it. */

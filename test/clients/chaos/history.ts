@@ -32,8 +32,6 @@ export interface Observed {
   readonly withoutPd: Span[];
   /** A leader that served other calls has refused a lookup, which TiKV's PD never does. */
   readonly refusedLookups: Span[];
-  /** A store was down, and the Python client had never been connected to it. */
-  readonly unconnectedStores: Span[];
 }
 
 export interface History {

@@ -9,7 +9,6 @@ import { type Node, withNodes } from "../../../bench/cluster/nodes.ts";
 import { splitAt } from "../../../bench/cluster/split.ts";
 import { CURRENT_CLI, type Release, releasedCli } from "../../../bench/released.ts";
 import { Key } from "../../../engine/base/bytes.ts";
-import { DEFAULT_CONFIG } from "../../../engine/placement/config.ts";
 import { eventually } from "../../runtime/eventually.ts";
 import { findClients, type RealClient } from "../real-client.ts";
 import { createTally } from "../tally.ts";
@@ -107,24 +106,23 @@ function test(nodeCli: string, seconds: number, isRaw: boolean): Promise<void> {
       for (const writer of writers) writer.isPaused = true;
       await eventually("a pause", () => !writers.some(({ isWriting }) => isWriting), RECOVERY_MS);
       await Promise.all(nodes.all.map((node) => node.kill()));
-      let startedMs = await startLeader(pd, nodeCli);
+      await startLeader(pd, nodeCli);
       for (const writer of writers) writer.isPaused = false;
       if (values.twice) {
         await sleep(seconds * 500);
         await pd.kill();
-        startedMs = await startLeader(pd, nodeCli);
+        await startLeader(pd, nodeCli);
       }
       // A client that is still connecting when PD is killed reports an error, and ends.
       connect("after");
       await sleep(seconds * (values.twice ? 500 : 1000));
       const returning = stores.slice(values["without-first"] ? 1 : 0);
       await Promise.all(returning.map((store) => store.start(nodeCli)));
-      const waitEndMs = startedMs + DEFAULT_CONFIG.storeDisconnectedMs;
       const backMs = performance.now();
       // A client that does not recover is reported below.
       await allWrite(backMs).catch(() => undefined);
       for (const writer of writers) writer.end();
-      for (const writer of writers) await judge(writer, auditor, { waitEndMs, backMs });
+      for (const writer of writers) await judge(writer, auditor, backMs);
     } finally {
       for (const writer of writers) writer.end();
       await auditor.close();
@@ -138,34 +136,22 @@ async function hasThreeVoters(pd: Node): Promise<boolean> {
   return peers.filter(({ role, role_name }) => !role && role_name !== "Learner").length === 3;
 }
 
-/** Returns a time before the election. */
-async function startLeader(pd: Node, nodeCli: string): Promise<number> {
-  const startedMs = performance.now();
+async function startLeader(pd: Node, nodeCli: string): Promise<void> {
   await pd.start(nodeCli);
   const hasLeader = async (): Promise<boolean> =>
     (await pd.api<{ name?: string }>("leader").catch(() => undefined))?.name !== undefined;
   await eventually("a leader of PD", hasLeader, RECOVERY_MS);
-  return startedMs;
 }
 
-/** PD waits for the stores at least until `waitEndMs`. They have returned at `backMs`. */
-async function judge(
-  writer: Writer,
-  auditor: Auditor,
-  { waitEndMs, backMs }: { readonly waitEndMs: number; readonly backMs: number },
-): Promise<void> {
+/** The stores have returned at `backMs`. */
+async function judge(writer: Writer, auditor: Auditor, backMs: number): Promise<void> {
   const keysOf = ({ words }: Call): readonly string[] => words.slice(-2);
   const acknowledged = writer.writes.filter(({ outcome }) => outcome === "ok");
   const stored = await auditor.read(acknowledged.flatMap(keysOf));
   const lost = acknowledged.filter((write) => !keysOf(write).every((key) => stored.has(key)));
   const errors = writer.writes.length - acknowledged.length;
   const title = `${writer.title}: ${lost.length} of ${acknowledged.length} lost, ${errors} errors`;
-  // Python skips the keys of a store to which its first connection fails, also on TiKV.
-  const isPython = writer.program.client.language === "Python";
-  const isDefect =
-    isPython && lost.every(({ fromMs, toMs }) => toMs >= waitEndMs && fromMs < backMs);
   if (!writer.hasWrittenSince(backMs)) tally.failed(title, "the client has not recovered");
   else if (lost.length === 0) tally.passed(title);
-  else if (isDefect) tally.passed(`${title} (known defect: a failed first connection)`);
   else tally.failed(title, `the first lost write is ${lost[0]!.words.join(" ")}`);
 }

@@ -1,6 +1,6 @@
 /**
  * Observes what a fault of nodes really takes away from the clients. The kind of a fault does not
- * tell that: PD serves on without a follower, and a client may be connected to a store already.
+ * tell that: PD serves on without a follower.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Cluster, Node } from "../../../chaos/cluster/cluster.ts";
@@ -21,10 +21,8 @@ const LOOKUP = { timeoutMs: 2000 };
 const { GetMembers, GetRegion, IsBootstrapped } = PD_SERVICE.methods;
 
 export class OutageProbe {
-  readonly observed: Observed = { withoutPd: [], refusedLookups: [], unconnectedStores: [] };
+  readonly observed: Observed = { withoutPd: [], refusedLookups: [] };
   readonly #cluster: Cluster;
-  /** The indexes of the stores that a request of the Python client has reached. */
-  readonly #connected = new Set<number>();
   #servedMs = performance.now();
   #isStopped = false;
 
@@ -35,15 +33,10 @@ export class OutageProbe {
   start(): void {
     this.#servedMs = performance.now();
     for (const member of this.#cluster.members) void this.#probeMember(member);
-    void this.#probeStores();
   }
 
   stop(): void {
     this.#isStopped = true;
-  }
-
-  notePythonRequest(store: number): void {
-    this.#connected.add(store);
   }
 
   async #probeMember({ statusAddress }: Node): Promise<void> {
@@ -78,16 +71,6 @@ export class OutageProbe {
     const stillServes = (await this.#serves(client, header)) && !this.#isStopped;
     if (stillServes && this.observed.withoutPd.length === gaps)
       this.observed.refusedLookups.push({ fromMs, toMs: performance.now() });
-  }
-
-  async #probeStores(): Promise<void> {
-    const isDown = ({ process }: Node, store: number): boolean =>
-      process?.listening() !== true && !this.#connected.has(store);
-    for (let fromMs = performance.now(), wasDown = false; !this.#isStopped; await sleep(PAUSE_MS)) {
-      const [toMs, isAnyDown] = [performance.now(), this.#cluster.stores.some(isDown)];
-      if (wasDown || isAnyDown) this.observed.unconnectedStores.push({ fromMs, toMs });
-      [fromMs, wasDown] = [toMs, isAnyDown];
-    }
   }
 }
 

@@ -231,7 +231,6 @@ export class Run {
     const trial = this.#trialOf(keys) ?? this.#owners.get(startTs);
     if (trial !== undefined && startTs !== undefined) this.#owners.set(startTs, trial);
     trial?.history.attempts.push(attempt);
-    if (trial?.history.language === "Python") this.#probe.notePythonRequest(exchange.store);
     const outcome = await this.#injector.intercept(exchange);
     attempt.toMs = performance.now();
     if (outcome.ok && exchange.isOpen()) {
