@@ -44,7 +44,7 @@ class Member {
     },
     member: {
       ask: (_, __, waiter) => {
-        const refusal = this.answer as Partial<status.Status> | undefined;
+        const refusal: Partial<status.Status> | undefined = this.answer;
         if (refusal?.code !== undefined) waiter.refused(refusal.code, refusal.message!);
         else if (this.answer !== undefined) waiter.answered(this.answer);
         return Ticket(1);
