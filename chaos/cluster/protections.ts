@@ -16,8 +16,6 @@ const DEFECTS: Readonly<Record<Protection, string>> = {
     "Rust, Python: a key was locked at a later time than it was read, which loses an update",
   takesExpiryForRollback:
     "Rust: it met an expired pessimistic lock, and would roll back a part of a commit",
-  splitsOnePhaseCommit:
-    "Rust: it requested one-phase commit in several regions, which can store a part of a commit",
   commitsMissingSecondaries:
     "Rust: cleanup_locks would commit an asynchronous commit that lacks a key",
   cleansUpUnchecked: "Python: a reader would roll back a part of a committed transaction",

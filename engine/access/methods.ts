@@ -28,7 +28,7 @@ const SERVICES: Readonly<Record<string, Classes>> = {
   // Each command of a batch is checked as a call of its own. `STORE_METHODS` has their classes.
   "tikvpb.Tikv": { anyone: "BatchCommands" },
   "import_sstpb.ImportSST": {
-    admin: "Write DuplicateDetect",
+    admin: "Write RawWrite DuplicateDetect",
     change: `
       SwitchMode Ingest MultiIngest AddForcePartitionRange RemoveForcePartitionRange
       Download SetDownloadSpeedLimit`,

@@ -1,11 +1,13 @@
 /** The scheduling commands of an administrator. Each is answered by one `admin_done`. */
 import type { Key } from "../base/bytes.ts";
 import type { KeyRange } from "../base/range.ts";
+import type { CheckerName } from "./policy/checkers.ts";
 import type { PolicyChange } from "./policy/policy.ts";
 
 export type ScheduleOrder =
   /** Replicated. All changes are applied, or none. */
   | { readonly type: "change_policy"; readonly changes: readonly PolicyChange[] }
+  | { readonly type: "pause_checker"; readonly checker: CheckerName; readonly ms: number }
   /** Replaces a running operator of a lower priority. */
   | { readonly type: "add_operator"; readonly region: number; readonly request: OperatorRequest }
   /** Region 0 stands for all regions. */

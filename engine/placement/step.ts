@@ -173,6 +173,7 @@ function onAdmin(turn: Turn, ticket: Ticket, order: AdminOrder): void {
     case "set_store_state":
       return onStoreStateOrder(turn, ticket, order);
     case "change_policy":
+    case "pause_checker":
     case "add_operator":
     case "cancel_operator":
     case "scatter_regions":

@@ -20,8 +20,8 @@ const READS: ReadonlyMap<string, CallerClass> = new Map([
 const ADMIN_RESOURCES: readonly string[] = [
   ...words("/config /dashboard /recovery"),
   ...words(`
-    admin cluster config feature-level gc hotspot labels leader members operators permissions
-    region regions scheduler-config schedulers stats store stores`).map(
+    admin checker cluster config feature-level gc hotspot labels leader members operators
+    permissions region regions scheduler-config schedulers stats store stores`).map(
     (name) => `/pd/api/v1/${name}`,
   ),
   ...words("affinity-groups gc keyspaces").map((name) => `/pd/api/v2/${name}`),

@@ -17,6 +17,7 @@ import { operatorRoutes } from "./operators.ts";
 import { regionLabelRoutes } from "./region-labels.ts";
 import { regionSchedulingRoutes } from "./region-scheduling.ts";
 import { ruleGroupRoutes, ruleRoutes } from "./rules.ts";
+import { checkerRoutes } from "./checkers.ts";
 import { schedulerRoutes } from "./schedulers.ts";
 import { storePolicyRoutes } from "./store-policy.ts";
 import { storeRoutes } from "./stores.ts";
@@ -48,6 +49,7 @@ const ON_LEADER: Resources = [
   ruleGroupRoutes,
   ruleRoutes,
   schedulerRoutes,
+  checkerRoutes,
   storePolicyRoutes,
   timestampRoutes,
 ];

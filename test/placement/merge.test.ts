@@ -107,6 +107,13 @@ test("after the interval, a small region merges into its smaller neighbour", () 
   assert.is(pd.run(100), "");
 });
 
+test("a paused merge checker starts no merge until its pause ends", () => {
+  const pd = new Fixture([100, 5, 200]);
+  assert.is(pd.order({ type: "pause_checker", checker: "merge", ms: 6000 }), "");
+  assert.is(pd.run(5500), "");
+  assert.is(pd.run(2000), "10+20 20+10");
+});
+
 test("hot regions merge only if their stores are lightly loaded, and PD would split them again", () => {
   const interval = { startTimestamp: 0, endTimestamp: 3 };
   const peerStats = [10, 20].map((regionId) => pdpb.PeerStat.make({ regionId, writtenKeys: 150 }));

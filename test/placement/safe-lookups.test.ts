@@ -2,7 +2,7 @@ import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import { Ticket } from "../../engine/base/ids.ts";
 import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
-import { recognizeClient } from "../../engine/protocol/clients.ts";
+import { recognizeClient, type Traits } from "../../engine/protocol/clients.ts";
 import { Context, type GetResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { Peer, Region, Store } from "../../engine/protocol/gen/metapb.ts";
 import * as pd from "../../engine/protocol/gen/pdpb.ts";
@@ -33,6 +33,7 @@ class Member {
   denial: status.Status | undefined;
   isStoreUp = true;
   leads = true;
+  traits: Traits | undefined = PYTHON;
   #nowMs = 0;
   readonly #timers = new Set<{ readonly atMs: number; readonly run: () => void }>();
   readonly #connection = { outbox: { unsentBytes: 0 } };
@@ -65,7 +66,10 @@ class Member {
       if (timer.atMs <= this.#nowMs && this.#timers.delete(timer)) timer.run();
   }
 
-  send(method: "GetRegion" | "GetRegionByID" | "GetStore" | "Tso", request: object = {}): Call {
+  send(
+    method: "GetRegion" | "GetRegionByID" | "GetStore" | "GetMembers" | "Tso",
+    request: object = {},
+  ): Call {
     const call = this.#open(PD_SERVICE.methods[method]);
     this.lookups.before({ message: () => call.reply("passed on") }).message(call, request);
     return call;
@@ -89,7 +93,7 @@ class Member {
   #open(method: RpcCall["method"]): Call {
     const end = (code: number): void => void Object.assign(call, { ended: true, code });
     const reply = (response: unknown): void => void Object.assign(call, { ended: true, response });
-    const fields = { method, connection: this.#connection, traits: PYTHON, timeoutMs: 2000 };
+    const fields = { method, connection: this.#connection, traits: this.traits, timeoutMs: 2000 };
     const call = { ...fields, ended: false, end, abort: end, reply } as unknown as Call;
     return call;
   }
@@ -145,6 +149,42 @@ test("only a transactional client is kept from a region with a raw boundary", ()
 
 test("the stand-in fails Python's raw scan with a status, as it ignores a region error", () => {
   assert.is(new Member().callStandIn("RawScan", LEADER).code, status.UNAVAILABLE);
+});
+
+test("the lookup of a client without the trait is passed on", () => {
+  const member = Object.assign(new Member(), { traits: undefined, isStoreUp: false });
+  assert.is(member.send("GetRegion").response, "passed on");
+});
+
+test("the address of a store that is down is replaced by the stand-in's", () => {
+  const addresses = [true, false].map((isStoreUp) => {
+    const call = Object.assign(new Member(), { isStoreUp }).send("GetStore", { storeId: 1 });
+    return (call.response as pd.GetStoreResponse).store?.address;
+  });
+  assert.equal(addresses, ["store:1", "pd:1"]);
+});
+
+test("a reconnection ends at the answering member if it finds no leader", () => {
+  const members = ["other", "pd"].map((name) => pd.Member.make({ name, clientUrls: [name] }));
+  const urls = [members[0], pd.Member.make()].map((leader) => {
+    const answer = pd.GetMembersResponse.make({
+      header: pd.ResponseHeader.make(),
+      members,
+      leader,
+    });
+    const call = Object.assign(new Member(), { answer }).send("GetMembers");
+    return (call.response as pd.GetMembersResponse).leader?.clientUrls;
+  });
+  assert.equal(urls, [["other", "pd"], ["pd"]]);
+});
+
+test("a member that has just restarted refuses timestamps at once", () => {
+  const member = new Member();
+  member.lookups.restarted();
+  member.send("GetRegion");
+  assert.is(member.send("Tso").code, status.UNAVAILABLE);
+  member.pass(1500);
+  assert.is(member.send("Tso").response, "passed on");
 });
 
 test.run();

@@ -127,6 +127,14 @@ export const GROUPS: readonly Group[] = [
     PF4: ["store/unsafe-recovery", "the only survivor is damaged"],
     PF5: ["store/passing-faults", "a start refuses a wrong read"],
   }),
+  unreached("Only one variant of the scenario `outages` has a client that skips keys.", {
+    P45: ["placement/safe-lookups", "a follower refuses a lookup or a timestamp only once"],
+    P46: ["placement/safe-lookups", "a reconnection ends at the answering member"],
+    P47: ["placement/safe-lookups", "a client without the trait is passed on"],
+    P48: ["placement/safe-lookups", "a lookup that cannot succeed gets a route"],
+    P49: ["placement/safe-lookups", "the address of a store that is down"],
+    P50: ["placement/safe-lookups", "a member that has just restarted"],
+  }),
   unreached("It needs one order of elections, membership changes, restarts and lost data.", {
     R06: ["raft/liveness", "a member of a later term answers an earlier leader"],
     R04: ["raft/bugs", "truncating two configuration entries in two steps"],

@@ -5,7 +5,12 @@ import { Ticket } from "../../engine/base/ids.ts";
 import { createWire } from "../../engine/base/wire.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
 import { Pair, SSTMeta } from "../../engine/protocol/gen/import_sstpb.ts";
-import { ScanRequest, type ScanResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
+import {
+  RawGetRequest,
+  type RawGetResponse,
+  ScanRequest,
+  type ScanResponse,
+} from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { ImportCall } from "../../engine/protocol/services.ts";
 import type { StreamInput } from "../../engine/protocol/stream.ts";
 import { decodeEntry } from "../../engine/region/command.ts";
@@ -59,6 +64,24 @@ class Store extends RunningCluster {
       { ...STREAM, event: "message", call: { method: "Write", request: { chunk: batch } } },
       { ...STREAM, event: last },
     );
+  }
+
+  rawWrite(keys: readonly string[], ttl = 0n): string {
+    const { regionId, regionEpoch } = this.context();
+    const meta = { case: "meta", value: SSTMeta.make({ uuid, regionId, regionEpoch }) } as const;
+    const pairs = keys.map((key) => Pair.make({ key: Key(key), value: bytes(`raw ${key}`) }));
+    const batch = { case: "batch", value: { ttl, pairs } } as const;
+    return this.stream(
+      { ...STREAM, event: "opened", call: { method: "RawWrite", request: { chunk: meta } } },
+      { ...STREAM, event: "message", call: { method: "RawWrite", request: { chunk: batch } } },
+      { ...STREAM, event: "half_closed" },
+    );
+  }
+
+  rawGet(key: string): string {
+    const request = RawGetRequest.make({ context: this.context(), key: Key(key) });
+    const { response } = this.send({ method: "RawGet", request });
+    return Buffer.from((response as RawGetResponse).value).toString();
   }
 
   ingest(): string {
@@ -348,6 +371,25 @@ test("a scan finds ingested keys in a range that it has found empty", () => {
   assert.is(store.nodes[0]!.state!.emptyRanges.ranges.length, 1);
   assert.is(store.write(["k0050"], 20n) + store.ingest(), "");
   assert.equal(scanned(), ["k0050"]);
+});
+
+test("RawWrite's pairs are ingested as tables, or else through the log", () => {
+  for (const takesLog of [false, true]) {
+    const store = withTables(3);
+    const keys = numberedKeys(1200);
+    assert.match(store.rawWrite(["b", "a"]), /out of order/);
+    assert.match(store.rawWrite(["a"], 10n), /enable-ttl/);
+    assert.is(store.rawWrite(keys), "");
+    assert.is(store.rawGet(keys[0]!), "");
+    const { imports } = store.leaderAt("").node.state!;
+    Object.assign(imports.uploads[0]!, { takesLog });
+    assert.is(
+      store.entriesOf(() => store.ingest()),
+      takesLog ? 3 : 1,
+    );
+    for (const key of [keys[0]!, keys[600]!, keys.at(-1)!])
+      assert.is(store.rawGet(key), `raw ${key}`);
+  }
 });
 
 test.run();

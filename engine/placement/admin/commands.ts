@@ -10,6 +10,7 @@ import { isLive } from "../policy/region-labels.ts";
 import { type Growth, growthOf, sizeProblem } from "../catalog/policy-size.ts";
 import { changeProblem } from "../policy/validate.ts";
 import { settingsOf, NEEDS_UPGRADE } from "../schedule/cluster/view.ts";
+import { pauseChecker } from "../schedule/checkers/pauses.ts";
 import { tickScheduling } from "../schedule/coordinator.ts";
 import { splitJobProblem, startSplitJob } from "../schedule/jobs/split-jobs.ts";
 import { isDue, setTimer } from "../schedule/timers.ts";
@@ -53,6 +54,9 @@ export function onScheduleOrder(turn: Turn, ticket: Ticket, order: ScheduleOrder
         });
         return undefined;
       }
+      case "pause_checker":
+        pauseChecker(context, order.checker, order.ms);
+        return done(undefined);
       case "add_operator":
         return done(addAdminOperator(context, order.region, order.request));
       case "cancel_operator": {

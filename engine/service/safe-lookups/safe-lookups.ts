@@ -227,7 +227,7 @@ export class SafeLookups<Call extends RpcCall & { readonly timeoutMs: number }> 
     return session;
   }
 
-  /** Runs `late` shortly before the call's deadline, unless the result has run an answer by then. */
+  /** Runs `late` shortly before the call's deadline, unless the result has been called. */
   #byDeadline(call: Call, late: () => void): (answer: () => void) => void {
     const { timers } = this.#ports;
     const timer = timers.set(patienceMs(call), () => call.ended || late());

@@ -20,7 +20,7 @@ const CAUSES = {
   otherCluster: { waits: false, text: "PD now belongs to another cluster: connect again" },
   denied: {
     waits: false,
-    text: "permission denied: the certificate's name is not a user. Add it with rutile ctl user add",
+    text: "permission denied: the certificate has no user. Add one with rutile ctl user add",
   },
   rawBorder: {
     waits: false,

@@ -16,12 +16,11 @@ import { appendFile, fileProblem } from "./files.ts";
 import type { UploadedVersion } from "./frames.ts";
 import { answerCaller, discard, ownTicket, setJob, takeUploads } from "./jobs.ts";
 import { safePointProblem, UNKNOWN_SAFE_POINT } from "./safe-point.ts";
-import { MAX_JOBS } from "./service.ts";
 import type { Caller, WriteJob } from "./state.ts";
 import { levelProblem } from "../admission/old-levels.ts";
 import { ingestionProblem, isLimitedToLog } from "./old-levels.ts";
 import type { ImportTurn } from "./turn.ts";
-import { appendVersions, emptyUpload, hasRoomForUpload, UUID_BYTES } from "./write.ts";
+import { appendVersions, emptyUpload, hasRoomForUpload, MAX_JOBS, UUID_BYTES } from "./write.ts";
 
 const MAX_MUTATIONS = 4096;
 

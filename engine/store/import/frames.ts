@@ -31,19 +31,36 @@ export interface UploadedVersion {
   readonly expiresAtMs: number;
 }
 
-/** A frame has at most `frameBytes` of keys and values, or a single pair. */
-export function encodeFrames(
+export const encodeFrames = (
   versions: readonly UploadedVersion[],
   frameBytes: number,
   offset: number,
+): Uint8Array => inFrames(versions, frameBytes, offset, encodeFrame);
+
+/** A frame of raw pairs is one section. */
+export const encodeRawFrames = (
+  pairs: readonly StagedRecord[],
+  frameBytes: number,
+  offset: number,
+): Uint8Array =>
+  inFrames(pairs, frameBytes, offset, (records, at) =>
+    encodeSections([{ cf: "default", records }], at),
+  );
+
+/** A frame has at most `frameBytes` of keys and values, or a single pair. */
+function inFrames<Pair extends Pick<UploadedVersion, "key" | "value">>(
+  pairs: readonly Pair[],
+  frameBytes: number,
+  offset: number,
+  encode: (pairs: readonly Pair[], offset: number) => Uint8Array,
 ): Uint8Array {
   const chunks: Uint8Array[] = [];
-  for (let start = 0, end = 0; start < versions.length; start = end) {
-    for (let bytes = 0; end < versions.length && end - start < FRAME_PAIRS; end++) {
-      bytes += versions[end]!.key.length + (versions[end]!.value?.length ?? 0);
+  for (let start = 0, end = 0; start < pairs.length; start = end) {
+    for (let bytes = 0; end < pairs.length && end - start < FRAME_PAIRS; end++) {
+      bytes += pairs[end]!.key.length + (pairs[end]!.value?.length ?? 0);
       if (bytes > frameBytes && end > start) break;
     }
-    chunks.push(encodeFrame(versions.slice(start, end), offset));
+    chunks.push(encode(pairs.slice(start, end), offset));
     offset += chunks.at(-1)!.length;
   }
   return chunks.length === 1 ? chunks[0]! : concatBytes(chunks);

@@ -13,10 +13,13 @@ import { INVALID_ARGUMENT } from "../../protocol/status.ts";
 import { containsKey, epochOf } from "../../region/descriptor.ts";
 import { epochNotMatch, keyNotInRegion, serverIsBusy } from "../../region/errors.ts";
 import { tryRead } from "../../region/try-read.ts";
+import type { DiskReader } from "../../storage/disk.ts";
+import { readSection } from "../../storage/lsm/jobs/staging-file.ts";
 import { checkContext } from "../admission/checks.ts";
 import { throttlingOf } from "../flow/control.ts";
 import { discard, end, finish, keepUpload, setJob, submitBatch, takeUploads } from "./jobs.ts";
 import { readFrame } from "./frames.ts";
+import { submitRawSection } from "./raw-log.ts";
 import { abandonTables, advanceTables, beginTables, takesTables } from "./tables.ts";
 import { safePointProblem } from "./safe-point.ts";
 import type { IngestJob, Upload } from "./state.ts";
@@ -87,22 +90,30 @@ export function ingestNext(turn: ImportTurn, job: IngestJob): void {
   const waits = upload.restore !== undefined && !upload.takesLog && writeStall(turn) !== undefined;
   if (waits && now - job.activeAt < MAX_STALL_MS)
     return setJob(turn, { ...job, retryAt: now + RETRY_MS, tables: undefined });
-  if (upload.isRaw || upload.restore !== undefined)
+  // The sender of unary chunks falls back to plain batches by itself.
+  if ((upload.isRaw && job.caller !== undefined) || upload.restore !== undefined)
     return fail(turn, job, failure("the pairs cannot be ingested as tables now"));
-  const read = tryRead(turn, "import", job.stream, ({ disk }) => readFrame(disk, upload), true);
+  const read = tryRead(turn, "import", job.stream, ({ disk }) => readNext(disk, upload), true);
   if (read.type === "pending") return;
   const frame = read.type === "value" ? read.value : undefined;
   if (frame === undefined) {
     return fail(turn, job, failure("the staging file is corrupt: write the upload again"));
   }
-  submitBatch(turn, { ...job, batchEnd: frame.end }, { ...frame.request, context: job.context });
+  const reading = { ...job, batchEnd: frame.end };
+  if ("records" in frame) return submitRawSection(turn, reading, frame);
+  submitBatch(turn, reading, { ...frame.request, context: job.context });
 }
+
+const readNext = (disk: DiskReader, upload: Upload) =>
+  upload.isRaw
+    ? readSection(disk, { file: upload.file!, bytes: upload.bytes }, upload.ingested)
+    : readFrame(disk, upload);
 
 /** The reply to a batch, to the check before tables are built, or to their entry. */
 export function onBatchIngested(
   turn: ImportTurn,
   given: IngestJob,
-  response: ImportResponse,
+  response: Pick<ImportResponse, "error" | "regionError">,
 ): void {
   const now = turn.now.monotonicMs;
   const error = response.error === "" ? response.regionError : failure(response.error);

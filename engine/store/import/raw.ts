@@ -8,6 +8,7 @@ import type { Ticket } from "../../base/ids.ts";
 import { composeTimestamp } from "../../base/timestamp.ts";
 import type { RawBatchPutRequest, UploadedFile } from "../../protocol/gen/kvrpcpb.ts";
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
+import type { RawCommand } from "../../raw/command.ts";
 import { MAY_BE_TRANSACTIONAL, sharesFamilies, wireKey } from "../../raw/keys.ts";
 import { commandsOf, type RawWrite } from "../../raw/request.ts";
 import { encodeValue } from "../../raw/value.ts";
@@ -17,11 +18,12 @@ import { admit } from "../admission/checks.ts";
 import { isRawInside } from "../admission/keys.ts";
 import { continueUpload } from "./direct.ts";
 import { appendFile, contentProblem } from "./files.ts";
+import { encodeRawFrames } from "./frames.ts";
 import { abort, answerCaller } from "./jobs.ts";
 import { isLimitedToLog } from "./old-levels.ts";
-import type { Caller } from "./state.ts";
+import type { Caller, WriteJob } from "./state.ts";
 import type { ImportTurn } from "./turn.ts";
-import { appendBytes } from "./write.ts";
+import { appendBytes, readNext } from "./write.ts";
 import { rawSeconds, rawTimeMs } from "../timestamps/raw-clock.ts";
 import { isRecordKey } from "../../mvcc/keys.ts";
 
@@ -35,7 +37,7 @@ export function takeRawUpload(
   if (chunk === undefined || cf !== "" || isLimitedToLog(turn)) return false;
   const replica = admit(turn, ticket, call, context, true);
   if (replica === undefined || !isRawInside(turn, replica, ticket, call)) return true;
-  const { raw, maxKeyBytes, maxEntryBytes } = turn.regionConfig;
+  const { raw } = turn.regionConfig;
   const translated = commandsOf(call, raw, rawSeconds(turn));
   if (!translated.ok) {
     reply(turn, ticket, translated.reply);
@@ -47,16 +49,28 @@ export function takeRawUpload(
     return true;
   }
   const job = continueUpload(turn, caller, chunk, pairs.length);
-  if (job === undefined) return true;
+  if (job !== undefined) appendRawCommands(turn, job, translated.commands);
+  return true;
+}
+
+/** `commands` are puts, at least one. */
+export function appendRawCommands(
+  turn: ImportTurn,
+  job: WriteJob,
+  commands: readonly RawCommand[],
+): void {
+  const { raw, maxKeyBytes, maxEntryBytes, batchBytes } = turn.regionConfig;
   const records: StagedRecord[] = [];
-  for (const command of translated.commands) {
+  let { takesLog } = job.upload;
+  for (const command of commands) {
     if (command.type !== "put") continue;
     const { key, value, expiresAt } = command;
     const previous = records.at(-1)?.key ?? job.upload.keys?.[1];
     const fits = key.length <= maxKeyBytes && key.length + value.length < maxEntryBytes;
     if (sharesFamilies(raw) && isRecordKey("default", key)) {
-      abort(turn, job, INVALID_ARGUMENT, MAY_BE_TRANSACTIONAL);
-      return true;
+      if (job.caller !== undefined) return abort(turn, job, INVALID_ARGUMENT, MAY_BE_TRANSACTIONAL);
+      // A plain write finds out whether the key belongs to a transaction.
+      takesLog = true;
     }
     if (!fits || (previous !== undefined && key <= previous)) {
       abort(
@@ -65,16 +79,19 @@ export function takeRawUpload(
         INVALID_ARGUMENT,
         `the pair of key ${hex(key)} is too large or out of order`,
       );
-      return true;
+      return;
     }
     records.push({ key, value: encodeValue(value, expiresAt, raw.ttlEnabled) });
   }
   const keys = [job.upload.keys?.[0] ?? records[0]!.key, records.at(-1)!.key] as const;
-  const upload = { ...job.upload, keys, pairs: job.upload.pairs + records.length };
-  appendBytes(turn, { ...job, upload }, [
-    encodeSections([{ cf: "default", records }], upload.bytes),
-  ]);
-  return true;
+  const upload = { ...job.upload, keys, takesLog, pairs: job.upload.pairs + records.length };
+  if (!job.stages) return readNext(turn, { ...job, upload });
+  // Only the pairs of a stream may take the log, and so need frames that fit in an entry.
+  const bytes =
+    job.caller === undefined
+      ? encodeRawFrames(records, Math.min(batchBytes, maxEntryBytes / 16), upload.bytes)
+      : encodeSections([{ cf: "default", records }], upload.bytes);
+  appendBytes(turn, { ...job, upload }, [bytes]);
 }
 
 function takeRawFile(

@@ -13,16 +13,16 @@ import { beginDetect, detectNextSlice, onLeadershipChecked } from "./detect.ts";
 import { beginIngest, ingestNext, onBatchIngested } from "./ingest.ts";
 import { abort, discard, end, finish, FIRST_BATCH_TICKET, setJob, takeUploads } from "./jobs.ts";
 import type { ImportJob } from "./state.ts";
+import { onRawWriteMessage } from "./raw-stream.ts";
 import { tickReceiving } from "./receive.ts";
 import { tickResends } from "./resend.ts";
 import { tickSending } from "./send.ts";
 import { canAdvanceTables } from "./tables.ts";
-import { beginWrite, finishWrite, onWriteMessage } from "./write.ts";
+import { beginWrite, finishWrite, MAX_JOBS, onWriteMessage } from "./write.ts";
 import { isRawOnly } from "../../raw/keys.ts";
 import { ingestionProblem } from "./old-levels.ts";
 import type { ImportTurn } from "./turn.ts";
 
-export const MAX_JOBS = 256;
 /** Calls without progress, and uploads that are not ingested, are dropped after this time. */
 const IDLE_MS = 600_000;
 
@@ -36,7 +36,8 @@ export function onImportStream(turn: ImportTurn, input: StreamInput<ImportCall>)
   } else if (job.type === "write" && input.event === "half_closed") finishWrite(turn, job);
   else if (job.type === "write" && input.event === "message" && input.call.method === "Write") {
     onWriteMessage(turn, job, input.call.request);
-  }
+  } else if (job.type === "write" && input.event === "message" && input.call.method === "RawWrite")
+    onRawWriteMessage(turn, job, input.call.request);
 }
 
 /** A job stays until the fate of its ingest entry is known. */
@@ -49,13 +50,12 @@ function cancel(turn: ImportTurn, job: ImportJob, code: number, message: string)
 }
 
 function onOpened(turn: ImportTurn, stream: Ticket, { method, request }: ImportCall): void {
-  const isProbe =
-    method === "SwitchMode" || (method === "MultiIngest" && request.ssts.length === 0);
-  const rejection = rejectionOf(turn, isProbe);
+  const rejection = rejectionOf(turn, method === "Write" || method === "DuplicateDetect");
   if (rejection !== undefined) return end(turn, stream, ...rejection);
   switch (method) {
     case "Write":
-      return beginWrite(turn, stream, request);
+    case "RawWrite":
+      return beginWrite(turn, stream, request, method === "RawWrite");
     case "Ingest":
       return beginIngest(turn, { stream, method }, request.context, [
         request.sst ?? SSTMeta.make(),
@@ -74,10 +74,9 @@ function onOpened(turn: ImportTurn, stream: Ticket, { method, request }: ImportC
   }
 }
 
-/** BR sends its probes before raw restores too. */
 function rejectionOf(
   turn: ImportTurn,
-  isProbe: boolean,
+  isTransactional: boolean,
 ): [code: number, message: string] | undefined {
   const { failure } = turn.disk;
   if (failure !== undefined)
@@ -85,10 +84,10 @@ function rejectionOf(
   if (turn.identity === undefined || !turn.disk.opened) {
     return [status.UNAVAILABLE, "the store is starting"];
   }
-  if (isRawOnly(turn.regionConfig.raw) && !isProbe) {
+  if (isRawOnly(turn.regionConfig.raw) && isTransactional) {
     return [
       status.FAILED_PRECONDITION,
-      "ingestion is not supported when storage.enable-ttl is set",
+      "transactional ingestion is not supported when storage.enable-ttl is set",
     ];
   }
   const problem = ingestionProblem(turn);
@@ -124,6 +123,8 @@ export function collectBatchReplies(turn: ImportTurn): void {
     const job = turn.imports.jobs.find(({ awaits }) => awaits === effect.ticket);
     if (job === undefined) continue;
     if (effect.type === "refuse") abort(turn, job, effect.code, effect.message);
+    else if (effect.reply.method === "RawBatchPut" && job.type === "ingest")
+      onBatchIngested(turn, job, effect.reply.response);
     else if (effect.reply.method !== "KvImport") continue;
     else if (job.type === "ingest") onBatchIngested(turn, job, effect.reply.response);
     else if (job.type === "detect") onLeadershipChecked(turn, job, effect.reply.response);

@@ -4,6 +4,7 @@ import type { RegionId, Ticket } from "../../base/ids.ts";
 import { MAX_TIMESTAMP } from "../../base/timestamp.ts";
 import {
   Pair_OP,
+  type RawWriteRequest,
   type SSTMeta,
   type WriteRequest,
   WriteResponse,
@@ -23,6 +24,7 @@ import type { Upload, WriteJob } from "./state.ts";
 import { apiVersionOf } from "../admission/api-version.ts";
 import type { ImportTurn } from "./turn.ts";
 
+export const MAX_JOBS = 256;
 export const MAX_UPLOADS = 1024;
 export const UUID_BYTES = 16;
 /** What a log entry needs for one pair, besides the value and two copies of the key. */
@@ -45,7 +47,12 @@ export const emptyUpload = (turn: ImportTurn, meta: SSTMeta): Upload => ({
   activeAt: turn.now.monotonicMs,
 });
 
-export function beginWrite(turn: ImportTurn, stream: Ticket, { chunk }: WriteRequest): void {
+export function beginWrite(
+  turn: ImportTurn,
+  stream: Ticket,
+  { chunk }: WriteRequest | RawWriteRequest,
+  isRaw: boolean,
+): void {
   const meta = chunk?.case === "meta" ? chunk.value : undefined;
   if (meta?.uuid.length !== UUID_BYTES || ![0, apiVersionOf(turn)].includes(meta.apiVersion)) {
     const text = `the first message must be a meta with the store's API version and a ${UUID_BYTES}-byte uuid`;
@@ -56,7 +63,7 @@ export function beginWrite(turn: ImportTurn, stream: Ticket, { chunk }: WriteReq
   }
   const raft = turn.replicas.get(meta.regionId as RegionId)?.raft;
   const stages = raft !== undefined && (isLeader(raft) || leader(raft) === undefined);
-  const upload = emptyUpload(turn, meta);
+  const upload = { ...emptyUpload(turn, meta), isRaw };
   const { activeAt } = upload;
   readNext(turn, { type: "write", stream, awaits: undefined, activeAt, upload, stages });
 }
@@ -135,12 +142,12 @@ export function onAppended(
 
 export function finishWrite(turn: ImportTurn, { stream, upload }: WriteJob): void {
   if (upload.file !== undefined) keepUpload(turn, upload);
-  const meta = { ...upload.meta, cfName: "write", length: upload.bytes };
+  const meta = { ...upload.meta, cfName: upload.isRaw ? "default" : "write", length: upload.bytes };
   const response = WriteResponse.make({ metas: upload.keys === undefined ? [] : [meta] });
-  finish(turn, stream, { method: "Write", response });
+  finish(turn, stream, { method: upload.isRaw ? "RawWrite" : "Write", response });
 }
 
-function readNext(turn: ImportTurn, job: WriteJob): void {
+export function readNext(turn: ImportTurn, job: WriteJob): void {
   setJob(turn, { ...job, awaits: undefined, activeAt: turn.now.monotonicMs });
   turn.effects.push(readStream(job.stream));
 }

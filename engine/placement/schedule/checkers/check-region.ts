@@ -4,6 +4,7 @@ import { PeerRole } from "../../../protocol/gen/metapb.ts";
 import { isJoint } from "../../catalog/peer.ts";
 import type { RegionInfo } from "../../catalog/registry.ts";
 import { fitWithoutBlockedVoters } from "./full-stores.ts";
+import { isPaused } from "./pauses.ts";
 import { checkRules, removeBlockedLearner } from "./rule-checker.ts";
 import { checkBoundaries } from "./split-checker.ts";
 import type { CheckerContext } from "./state.ts";
@@ -29,9 +30,9 @@ export function checkRegion(context: CheckerContext, info: RegionInfo): boolean 
   )
     return false;
   const isIdle = runningOperator(context, info.region.id) === undefined;
-  const split = isIdle ? checkBoundaries(view, info) : undefined;
+  const split = isIdle && !isPaused(context, "split") ? checkBoundaries(view, info) : undefined;
   if (split !== undefined) return addOperator(context, info, split) === undefined;
-  if (isIdle && !hasRoom(context, "replica")) return false;
+  if (isPaused(context, "rule") || (isIdle && !hasRoom(context, "replica"))) return false;
   const fit = fitWithoutBlockedVoters(context, info);
   const plan = (isIdle ? checkRules : removeBlockedLearner)(context, info, fit);
   if (plan === undefined && isIdle) noteUnrepaired(context, info, fit);

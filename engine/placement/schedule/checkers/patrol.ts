@@ -4,6 +4,7 @@ import * as tree from "../../../base/tree.ts";
 import { TICK_MS } from "../../config.ts";
 import { checkRegion, isWellPlaced } from "./check-region.ts";
 import { checkMerge, pruneSplits } from "./merge-checker.ts";
+import { isPaused } from "./pauses.ts";
 import type { CheckerContext } from "./state.ts";
 import { viewOf } from "../cluster/view.ts";
 import { runningOperator } from "../operators/controller.ts";
@@ -27,6 +28,7 @@ export function patrol(context: CheckerContext): void {
   const { registry } = context.leadership;
   const { scheduling } = context;
   const cursor = tree.seek(registry.byStart, scheduling.patrolKey);
+  const merges = !isPaused(context, "merge");
   let started = 0;
   let checked = 0;
   for (let left = count; cursor.valid && left > 0; cursor.next(), left--) {
@@ -38,7 +40,8 @@ export function patrol(context: CheckerContext): void {
     if (runningOperator(context, info.region.id) !== undefined) continue;
     const needsCheck = !isWellPlaced(view, info);
     if (needsCheck) checked += 1;
-    if ((needsCheck && checkRegion(context, info)) || checkMerge(context, info)) started += 1;
+    if ((needsCheck && checkRegion(context, info)) || (merges && checkMerge(context, info)))
+      started += 1;
   }
   context.scheduling.patrolKey = cursor.valid ? cursor.key : EMPTY_KEY;
   pruneSplits(context);

@@ -39,6 +39,13 @@ export async function importServiceRound(round: TxnRound): Promise<void> {
   ] as const) {
     round.expectIfCalm(method, await call({ method, request: {} }), {});
   }
+  // Raw pairs would disturb the round's versions, so this stream stages nothing.
+  const rawMeta = SSTMeta.make({ uuid: Key(round.id.padEnd(16)), regionId: replica.region.id });
+  const rawWritten = await call(
+    { method: "RawWrite", request: { chunk: { case: "meta", value: rawMeta } } },
+    { method: "RawWrite", request: { chunk: { case: "batch", value: { ttl: 0n, pairs: [] } } } },
+  );
+  round.expectIfCalm("an empty RawWrite", rawWritten, { metas: [] });
   const write = (chunk: WriteRequest["chunk"]): ImportCall => ({
     method: "Write",
     request: { chunk },

@@ -12,6 +12,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.concurrent.Executors;
+import org.tikv.common.PDChecker;
 import org.tikv.common.exception.RawCASConflictException;
 import org.tikv.common.util.Pair;
 import org.tikv.raw.RawKVClient;
@@ -44,12 +45,35 @@ final class Operations {
             "a delete range removes its start, all between, and not its end",
             Operations::deleteRange)
         .add("a value of one mebibyte comes back whole", Operations::largeValue)
+        .add("ingested pairs are got", Operations::ingest)
+        .add("a checker of PD is paused and resumed", Operations::pauseChecker)
         .check(client);
   }
 
   private static void putGet(RawKVClient client) {
     client.put(key("put"), bytes("value"));
     expectAt(client, key("put"), bytes("value"));
+  }
+
+  private static void ingest(RawKVClient client) {
+    var sorted = new ArrayList<Pair<ByteString, ByteString>>();
+    for (int i = 1000; i < 3000; i++) sorted.add(Pair.create(key("ingest/" + i), bytes("v" + i)));
+    client.ingest(sorted);
+    for (int i = 1000; i < 3000; i += 333) expectAt(client, key("ingest/" + i), bytes("v" + i));
+  }
+
+  private static void pauseChecker(RawKVClient client) {
+    var pd = client.getSession().getPDClient();
+    pd.keepPauseChecker(PDChecker.Merge);
+    // Another thread sends the request.
+    long endMs = System.currentTimeMillis() + Main.PATIENCE_MS;
+    boolean wasPaused = false;
+    while (!wasPaused && System.currentTimeMillis() < endMs)
+      wasPaused = pd.isCheckerPaused(PDChecker.Merge);
+    pd.stopKeepPauseChecker(PDChecker.Merge);
+    pd.resumeChecker(PDChecker.Merge);
+    expect(wasPaused, true);
+    expect(pd.isCheckerPaused(PDChecker.Merge), false);
   }
 
   private static void getMissing(RawKVClient client) {
