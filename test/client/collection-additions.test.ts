@@ -252,7 +252,8 @@ test("`writeAs` stores what the previous release reads, with the entries of the 
       });
       const at = new Date(5);
       await collection(prefix, second).put(client, [1], { cents: 400, at, shelf: "A" });
-      await stepOne.put(client, [1], { cents: 350, at, shelf: "B" });
+      await failure(stepOne.put(client, [1], { cents: 350, at, shelf: "B" }), "misuse", /shelf/);
+      await stepOne.put(client, [1], { cents: 350, at });
       assert.equal(await before.get(client, [1]), { euros: 3.5, at });
       const { entries } = await stepOne.indexes.byShelf.page(client, { prefix: ["none"] });
       assert.equal(entries, [{ key: [1], value: { cents: 350, at, shelf: "none" } }]);

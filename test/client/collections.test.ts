@@ -378,7 +378,7 @@ test("a put may leave out a field that has a default", () =>
     assert.equal(await idsOf(users.indexes.byAge.scan(client, { prefix: [7] })), [1]);
   }));
 
-test("mistakes in a declaration are refused, and a subspace warns of indexes", async () => {
+test("mistakes in a declaration are refused, also the indexes of a subspace", () => {
   const types = { key: ["integer"], value: codecs.json<Parcel>() };
   const of = () => undefined;
   const mistakes = [
@@ -392,9 +392,7 @@ test("mistakes in a declaration are refused, and a subspace warns of indexes", a
   ] as const;
   for (const [mistake, text] of mistakes)
     assert.throws(() => collection("x", { ...types, ...mistake } as never), text);
-  const warning = new Promise<Error>((resolve) => process.once("warning", resolve));
-  subspace("x", { ...types, indexes: {} } as never);
-  assert.match((await warning).message, /"indexes".*collection\(\)/);
+  assert.throws(() => subspace("x", { ...types, indexes: {} } as never), /collection\(\)/);
 });
 
 test.run();

@@ -28,15 +28,13 @@ for (const [name, library] of Object.entries(LIBRARIES)) {
       const results: unknown[] = [];
       const value = codec(observed(objectOf(drawn.fields).build(library), results));
       const reader = spaceOf(value, { output, version: 2, migrations: { 2: (old) => [old] } });
-      for (const version of [undefined, 1]) {
-        await spaceOf(value, { output, version }).putInput(client, [1], drawn.input);
-        if (version === 1) assert.is(results.length, 1);
-        const [expected] = results.splice(0);
-        deepStrictEqual(await reader.get(client, [1]), [expected]);
-        await reader.putOutput(client, [1], [expected]);
-        deepStrictEqual(await reader.get(client, [1]), [expected]);
-        assert.equal(results, []);
-      }
+      await spaceOf(value, { output, version: 1 }).putInput(client, [1], drawn.input);
+      assert.is(results.length, 1);
+      const [expected] = results.splice(0);
+      deepStrictEqual(await reader.get(client, [1]), [expected]);
+      await reader.putOutput(client, [1], [expected]);
+      deepStrictEqual(await reader.get(client, [1]), [expected]);
+      assert.equal(results, []);
     });
     const numRuns = Number(process.env["RUNS"] ?? 20);
     assert.equal(await warningsOf(() => fc.assert(property, { numRuns })), []);
@@ -70,11 +68,9 @@ test("a removed field is erased, and no password is hashed again", async () => {
   let hashes = 0;
   const form = z.object({ password: text.transform(() => `hash ${++hashes}`), card: text });
   const output = z.object({ password: text });
-  const cell = { bytes: new Uint8Array(0) };
+  const stored = '{"password":"hash 1","card":"4111"},{"transformed":[["password"]],"output":{}}';
+  const cell = { bytes: codecs.text.encode(`[ "rutile/output",${stored}]`) };
   const client = clientOf(cell);
-  const before = spaceOf(form, { output: output.extend({ card: text }) });
-  await before.putInput(client, [1], { password: "secret", card: "4111" });
-  hashes = 0;
   const after = spaceOf(form.extend({ terms: z.literal(true) }), { output, version: 1 });
   deepStrictEqual(await after.get(client, [1]), { password: "hash 1" });
   await after.putOutput(client, [1], await after.get(client, [1]));
@@ -111,54 +107,26 @@ test("a missing or faulty migration fails the read, and is named", async () => {
   await rejects(read({ 2: () => ({}) }), misuse(/price: .* convert it in `migrations`/));
 });
 
-test("an invalid declaration without migrations is ignored as in 0.9.0, with one warning", async () => {
-  async function ignored(value: unknown, fields: object, message: RegExp): Promise<void> {
-    const cell = { bytes: new Uint8Array(0) };
-    const client = clientOf(cell);
-    await spaceOf(value).put(client, [1], "a");
-    const { bytes } = cell;
-    const warnings = await warningsOf(async () => {
-      const space = spaceOf(value, fields);
-      assert.is(await space.get(client, [1]), "a");
-      await space.put(client, [1], "a");
-    });
-    deepStrictEqual(cell.bytes, bytes);
-    assert.is(warnings.length, 1);
-    assert.match(warnings[0]!, message);
-  }
-  for (const version of [0, 1.5, "1", 1e9])
-    await ignored(codecs.json(), { version }, /version must/);
-  for (const own of [{ owner: "ada" }, { onChange: String }, { hooks: [String] }, { migrated: 1 }])
-    await ignored(codecs.json(), { version: 1, ...own }, /a field of a subspace/);
-  for (const migrations of ["./sql", false, [], { directory: "sql" }, [{ id: 1, name: "first" }]])
-    await ignored(codecs.json(), { migrations }, /version must/);
-  await ignored(codecs.json(), { version: "1.2.0", migrate: String }, /version must/);
-  const records = ["1.sql", { file: "1.sql" }, ["a"], true, new Date(0)].map((one) => ({ 1: one }));
-  for (const migrations of [[], ["1.sql", "2.sql"], ...records])
-    await ignored(codecs.json(), { version: 2, migrations }, /migrations\S* must/);
-  await ignored(text, { version: 1, migrations: {} }, /needs `output`/);
-  await ignored(codecs.json(), { version: 1, output: {} }, /Standard Schema/);
-  await ignored(codecs.text, { version: 1 }, /needs a schema, codecs.json/);
-  for (const value of [text, codecs.msgpack(text)])
-    await ignored(value, { version: 1 }, /needs `output`/);
-});
-
 const toCents = { 1: (old: any) => ({ price: 100 * old.price }) };
 
-test("an invalid declaration with migrations is refused", () => {
+test("an invalid declaration is refused", () => {
   function refused(value: unknown, fields: object, message: RegExp): void {
     throws(() => spaceOf(value, fields), misuse(message));
   }
   const valid = { version: 1, migrations: toCents };
   for (const version of [undefined, 0, 1.5, "1", 1n, 1e9])
     refused(codecs.json(), { ...valid, version }, /version must/);
-  const steps = [{ 0: String }, { 2: String }, { v1: String }, { 1: priced }, { 1: undefined }];
+  for (const version of [0, "1.2.0"]) refused(codecs.json(), { version }, /version must/);
+  refused(codecs.json(), { version: 2, migrations: "./sql" }, /migrations must/);
+  refused(priced, { version: 1 }, /needs `output`.*a field of your own/);
+  refused(priced, { owner: "ada" }, /no field "owner"/);
+  const steps = [{ "-1": String }, { 2: String }, { v1: String }, { 1: priced }, { 1: undefined }];
   for (const migrations of [[String], [{ up: String }], String, new Map([[1, String]]), ...steps])
     refused(codecs.json(), { version: 1, migrations }, /migrations\S* must/);
   for (const value of [priced, codecs.json(priced), codecs.msgpack(priced)])
     refused(value, valid, /needs `output`/);
   refused(priced, { ...valid, output: codecs.json(priced) }, /output must be a Standard Schema/);
-  refused(priced, { ...valid, ouptut: priced }, /a field of a subspace .* "ouptut"/);
+  refused(priced, { ...valid, ouptut: priced }, /no field "ouptut": use `output`/);
   refused(codecs.text, valid, /needs a schema, codecs.json/);
   for (const misplaced of [
     { version: 1, migration: toCents },
@@ -169,7 +137,7 @@ test("an invalid declaration with migrations is refused", () => {
     { Version: 1, Migrations: toCents },
     { options: valid },
   ])
-    refused(codecs.json(), misplaced, /unknown field .* declare migrations as/);
+    refused(codecs.json(), misplaced, /a subspace has no field/);
   const types = { key: ["integer"], value: priced };
   throws(() => (subspace as any)("any", types, valid), misuse(/third argument/));
   for (const codec of CODECS) throws(() => (codec as any)(priced, valid), misuse(/second arg/));
@@ -187,7 +155,7 @@ test("with migrations, an application's codec that stores no version does not wr
     const client = clientOf({});
     await spaceOf(value).put(client, [1], { price: 3 });
     const space = spaceOf(value, { version: 1, migrations: toCents });
-    if (value !== own) await rejects(space.get(client, [1]), misuse(message));
+    await rejects(space.get(client, [1]), misuse(message));
     for (const put of ["put", "putInput", "putOutput"] as const)
       await rejects(space[put](client, [1], { price: 500 }), misuse(message));
     const corrected = spaceOf(priced, { output: priced, version: 1, migrations: toCents });
@@ -195,7 +163,7 @@ test("with migrations, an application's codec that stores no version does not wr
   }
 });
 
-test("with migrations, an application's codec reads its other rows, and stores empty values", async () => {
+test("with migrations, an application's codec may bypass the format only for empty values", async () => {
   const json = codecs.json();
   const own = {
     encode: (value: unknown) => (value === null ? new Uint8Array(0) : json.encode(value)),
@@ -207,17 +175,12 @@ test("with migrations, an application's codec reads its other rows, and stores e
   };
   const client = clientOf({});
   const space = spaceOf(own, { version: 1, migrations: toCents });
-  const warnings = await warningsOf(async () => {
-    for (const row of ["cents=300", '{"price":3}']) {
-      await spaceOf(codecs.text).put(client, [1], row);
-      await space.put(client, [1], await space.get(client, [1]));
-      deepStrictEqual(await space.get(client, [1]), { price: 300 });
-    }
-    await space.put(client, [1], null);
-    assert.is(await space.get(client, [1]), null);
-  });
-  assert.is(warnings.length, 1);
-  assert.match(warnings[0]!, "applies no migration");
+  await spaceOf(codecs.text).put(client, [1], "euros=3");
+  await rejects(space.get(client, [1]), misuse(/its migrations cannot run/));
+  await spaceOf(codecs.text).put(client, [1], '{"price":3}');
+  deepStrictEqual(await space.get(client, [1]), { price: 300 });
+  await space.put(client, [1], null);
+  assert.is(await space.get(client, [1]), null);
 });
 
 test("a gap in the migrations fails only the reads that need the missing one", async () => {
@@ -231,39 +194,34 @@ test("a gap in the migrations fails only the reads that need the missing one", a
   assert.is(await space.get(client, [1]), "3");
 });
 
-test("an ignored declaration still applies `output`, and refuses a value with a version", async () => {
-  const client = clientOf({});
-  await warningsOf(async () => {
-    const trimmed = spaceOf(codecs.text, { version: 1, output: text.trim() });
-    await trimmed.putOutput(client, [1], " a ");
-    assert.is(await trimmed.get(client, [1]), "a");
-    await spaceOf(codecs.json(), { version: 1 }).put(client, [1], "a");
-    // This must also compile.
-    const own = { key: ["integer"], value: text, version: "1.2" } as const;
-    for (const space of [subspace("any", own), spaceOf(text, { version: 1 })])
-      await rejects(space.get(client, [1]), misuse(/has version 1/));
-  });
-});
-
-test("a version without `migrations` reads the values of 0.9.0, but skips no stored version", async () => {
+test("a version without `migrations` skips no stored version", async () => {
   const client = clientOf({});
   const space = spaceOf(codecs.json(), { version: 3 });
   await spaceOf(codecs.json()).put(client, [1], "a");
-  const warnings = await warningsOf(async () => assert.is(await space.get(client, [1]), "a"));
-  assert.match(warnings.join(), "for version 3: declare `migrations`");
+  await rejects(space.get(client, [1]), misuse(/add migrations\[2\]/));
   await spaceOf(codecs.json(), { version: 2 }).put(client, [1], "a");
   await rejects(space.get(client, [1]), misuse(/add migrations\[3\]/));
 });
 
 test("no call transforms a value twice", async () => {
   const client = clientOf({});
-  await spaceOf(inEuros).putInput(client, [1], { price: 3 });
   const space = spaceOf(inEuros, { output: priced, version: 1 });
+  await space.putInput(client, [1], { price: 3 });
   deepStrictEqual(await space.get(client, [1]), { price: 300 });
   await rejects(space.put(client, [1], { price: 300 }), misuse(/putInput/));
   const wrong = spaceOf(inEuros, { output: inEuros, version: 1 });
   await rejects(wrong.get(client, [1]), misuse(/move the transforms/));
   await rejects(wrong.put(client, [1], { price: 3 }), misuse(/change price: move the transforms/));
+});
+
+test("a value that may be an input or a result is read only as migrations[0] says", async () => {
+  const client = clientOf({});
+  await spaceOf(priced).put(client, [1], { price: 3 });
+  const read = (migrations: SubspaceOptions["migrations"]) =>
+    spaceOf(inEuros, { output: priced, version: 1, migrations }).get(client, [1]);
+  await rejects(read(undefined), misuse(/an input of the schema or a result.*migrations\[0\]/));
+  deepStrictEqual(await read({ 0: (input) => inEuros.parse(input) }), { price: 300 });
+  deepStrictEqual(await read({ 0: (result) => result }), { price: 3 });
 });
 
 test("a write is refused unless its types come back", async () => {

@@ -7,7 +7,7 @@ import { z } from "zod";
 import { codecs, subspace } from "../../runtime/client/index.ts";
 import { suite } from "../harness.ts";
 import { IN_PLACE, LIBRARIES } from "./schema-shapes.ts";
-import { clientOf, warningsOf } from "./schema-support.ts";
+import { clientOf } from "./schema-support.ts";
 
 const test = suite("client: writes with schemas");
 
@@ -72,10 +72,11 @@ for (const [name, l] of Object.entries(LIBRARIES)) {
   test(`${name}: a transform in place applies once, also if the write is repeated`, async () => {
     const anyTransform = fc.constantFrom(...IN_PLACE);
     const property = fc.asyncProperty(anyWrite, anyTransform, fc.nat(20), async (write, one, n) => {
-      const { around, call } = write;
+      const { around } = write;
+      const call = write.call === "put" ? "putInput" : write.call;
       const schema = enclosed(around, l.transform(l.unknown(), one.convert));
-      const output = write.hasOutput || call === "putOutput" ? z.unknown() : undefined;
-      const space = subspace("any", { key, value: codecs[write.codec]<unknown>(schema), output });
+      const value = codecs[write.codec]<unknown>(schema);
+      const space = subspace("any", { key, value, output: z.unknown(), version: 1 });
       const expected = (): unknown => nested(around, one.convert(one.input(n)));
       const given = call === "putOutput" ? expected() : nested(around, one.input(n));
       const client = clientOf({});
@@ -83,39 +84,22 @@ for (const [name, l] of Object.entries(LIBRARIES)) {
       await space[call](client, [1], given);
       deepStrictEqual(await space.get(client, [1]), expected());
     });
-    await warningsOf(() => fc.assert(property, { numRuns }));
+    await fc.assert(property, { numRuns });
   });
 }
 
-test("an instance loses its class where the schema does not demand it", () => {
-  const doubled = type({ x: "number" }).pipe((point) => Object.assign(point, { x: point.x * 2 }));
-  const cases: [any, unknown, unknown][] = [
-    [z.unknown(), new Point(), { x: 1 }],
-    [type({ x: "number" }), new Point(), { x: 1 }],
-    [doubled, new Point(), { x: 2 }],
-    [z.date(), new Day(5), new Date(5)],
+test("a write is refused if an instance would lose its class", async () => {
+  const cases: [any, unknown][] = [
+    [z.unknown(), new Point()],
+    [type({ x: "number" }), new Point()],
+    [z.instanceof(Money).nullable().catch(null), new Money()],
   ];
-  for (const [schema, value, expected] of cases) {
-    const codec = codecs.json(schema);
-    deepStrictEqual(codec.decode(codec.encode(value)), expected);
-  }
-});
-
-test("a lost class is also refused behind a fallback, after a transform, and by `output`", async () => {
-  const fallback = codecs.json(z.instanceof(Money).nullable().catch(null));
-  assert.throws(() => fallback.encode(new Money()), /the Money in the value as String/);
-  const day = codecs.json(z.number().transform((ms) => new Day(ms)));
-  assert.throws(() => day.encode(5), /the Day in the value as Date/);
+  for (const [schema, value] of cases)
+    assert.throws(() => codecs.json(schema).encode(value), /store plain data/);
   for (const value of [codecs.json(), codecs.json(z.unknown())]) {
     const sums = subspace("sums", { key, value, output: z.instanceof(Money) });
-    await rejects(sums.putOutput(clientOf({}), [1], new Money()), /Money/);
+    await rejects(sums.putOutput(clientOf({}), [1], new Money()), /store plain data/);
   }
-});
-
-test("a value that has lost its class in release 0.7.0 still opens", () => {
-  const bytes = Buffer.from('[ "rutile/output",{"sum":"250"},{"derived":[["sum"]]}]');
-  const codec = codecs.json(z.object({ sum: z.instanceof(Money) }));
-  deepStrictEqual(codec.decode(bytes), { sum: "250" });
 });
 
 test.run();

@@ -1,7 +1,6 @@
-/** Mistakes that earlier releases accept get a warning, and others an error with the remedy. */
-import { execFileSync } from "node:child_process";
+/** Mistakes in the calls of a subspace fail before they have an effect, and name the remedy. */
 import * as assert from "uvu/assert";
-import { codecs, subspace } from "rutile/client";
+import { codecs, collection, subspace } from "rutile/client";
 import { open } from "rutile/embedded";
 import { suite } from "../harness.ts";
 import { warningsOf } from "./schema-support.ts";
@@ -36,37 +35,47 @@ test("a call that asks for more than its transaction gives is refused", () =>
     assert.is(await notes.clear(client, strict), 1);
   }).then((warnings) => assert.equal(warnings, [])));
 
-test("clear warns once of each bound that is present and undefined", async () => {
-  const warnings = await warningsWith(async ({ client }) => {
-    for (const id of [1, 2, 3]) await notes.put(client, [id], "a");
-    assert.is(await notes.clear(client, { start: [3], end: undefined }), 1);
-    assert.is(await notes.clear(client, { end: undefined }), 2);
-    await client.transaction((t) => notes.clear(t, { prefix: undefined, start: null as never }));
-    await notes.clear(client, { prefix: undefined });
-    await notes.clear(client);
-  });
-  assert.is(warnings.length, 3);
-  assert.match(warnings[0]!, "all keys within its other bounds, because end is undefined");
-  assert.match(warnings[1]!, "the whole subspace, because prefix is undefined");
-  assert.match(warnings[2]!, "the whole subspace, because start is null");
-});
+test("an undefined prefix is refused in each call, and any undefined bound in a deletion", () =>
+  warningsWith(async ({ client }) => {
+    const byText = { key: ["string"], of: (text: string) => [text] as const } as const;
+    const texts = collection("texts", {
+      key: ["integer"],
+      value: codecs.text,
+      indexes: { byText },
+    });
+    const refused = async (name: string, call: () => Promise<unknown>): Promise<void> =>
+      assert.match((await fails((async () => await call())(), "misuse")).message, `${name} is `);
+    for (const space of [notes, texts]) {
+      for (const id of [1, 2]) await space.put(client, [id], "a");
+      for (const name of ["prefix", "start", "end"])
+        for (const options of [{ [name]: undefined }, { start: [2] as const, [name]: null }]) {
+          await refused(name, () => space.clear(client, options));
+          await refused(name, () => client.transaction((t) => space.clear(t, options)));
+        }
+      await refused("prefix", () => space.watch(client, { prefix: undefined }).next());
+      const harmless = { start: undefined, end: undefined, cursor: undefined, limit: undefined };
+      assert.is((await space.page(client, harmless)).entries.length, 2);
+      assert.is((await space.page(client, { prefix: [1], start: [2] })).entries.length, 0);
+      await fails(space.page(client, { start: [2], end: [1], reverse: true }), "misuse");
+      await fails(space.put(client, [3], "a", { ttlSeconds: 1 } as never), "misuse");
+      await fails(space.get(client, [1], { own: 1 } as never), "misuse");
+    }
+    for (const list of [notes, texts, texts.indexes.byText]) {
+      await refused("prefix", () => list.scan(client, { prefix: undefined }).next());
+      await refused("prefix", () => list.page(client, { prefix: undefined }));
+    }
+    await refused("prefix", () => texts.count(client, { prefix: undefined }));
+    assert.is(await notes.clear(client), 2);
+  }).then((warnings) => assert.equal(warnings, [])));
 
-/** Each warning comes once in a process, and another test file may have caused it already. */
-const DECLARE = `
-const { codecs, subspace } = await import(${JSON.stringify(import.meta.resolve("rutile/client"))});
-process.emitWarning = (text) => console.log(text);
-for (const fields of JSON.parse(process.argv[1]))
-  subspace("a", { key: ["string"], value: codecs.text, ...fields });`;
-
-test("a declaration warns once of fields that were meant for the subspace", () => {
-  const own = { name: "a", description: "b", schemaVersion: 2, ttl: null };
-  const fields = [own, { schema: {} }, { expireInMs: 5 }, { verison: 2 }, { verison: 2 }];
-  const args = ["--input-type=module", "-e", DECLARE, JSON.stringify(fields)];
-  assert.equal(execFileSync(process.execPath, args, { encoding: "utf8" }).trim().split("\n"), [
-    'subspace ignores the field "schema": pass the schema as `value`',
-    'subspace ignores the field "expireInMs": pass expireInMs to each put or insert',
-    'subspace ignores the field "verison": use `version`',
-  ]);
+test("a declaration with an unknown field is refused", () => {
+  const declare = (fields: object) => () =>
+    subspace("a", { key: ["string"], value: codecs.text, ...fields });
+  assert.throws(declare({ schema: {} }), /"schema": pass the schema as `value`/);
+  assert.throws(declare({ expireInMs: 5 }), /pass expireInMs to each put or insert/);
+  assert.throws(declare({ verison: 2 }), /use `version`/);
+  assert.throws(declare({ name: "a" }), /its fields are key, value/);
+  assert.not.throws(declare({ ttl: undefined }));
 });
 
 test("errors name the remedy for a wrong first argument and an ended transaction", () =>

@@ -1,7 +1,7 @@
 import { equal, is } from "uvu/assert";
 import { suite } from "../harness.ts";
 import { correctionOf } from "./corrections.ts";
-import { differences, REFUSED, type Transcript } from "./transcript.ts";
+import { differences, type Transcript } from "./transcript.ts";
 
 const test = suite("releases/differences");
 
@@ -18,28 +18,19 @@ test("only an added field is no difference", () => {
     is(differences(caseOf(null), other).length, 1);
 });
 
-test("a correction needs its release, its direction and the promised result", () => {
-  const isCorrected = (version: string, call: string, before: unknown, after: unknown): boolean => {
-    const older = { call, result: before, promised: "right" };
-    const difference = { name: "one", earlier: [], older, newer: { ...older, result: after } };
-    return correctionOf(version, difference) !== undefined;
+test("a correction needs its release and its direction", () => {
+  const isCorrected = (version: string, call: string, before: string, after: string): boolean => {
+    const [older, newer] = [before, after].map((line) => ({ call, result: [line] }));
+    return (
+      correctionOf(version, { name: "one", earlier: [], older: older!, newer: newer! }) !==
+      undefined
+    );
   };
-  is(isCorrected("0.5.0", "put", REFUSED, "right"), true);
-  is(isCorrected("0.5.0", "put", REFUSED, "wrong"), false);
-  is(isCorrected("0.6.0", "put", "right", REFUSED), false);
-  for (const call of ["rename a", "read after a change of a", "transform in place a"]) {
-    is(isCorrected("0.7.0", call, "wrong", "right"), true);
-    is(isCorrected("0.7.0", call, "right", REFUSED), false);
-  }
-  is(isCorrected("0.7.0", "pass on an instance of a", "wrong", "right"), false);
-  const warning = 'warns: a read of key "a" has dropped the stored field "b"';
-  is(isCorrected("0.11.0", "put", ["bytes"], [warning, "bytes"]), true);
-  is(isCorrected("0.11.0", "put", ["bytes"], [warning, "other bytes"]), false);
-  is(isCorrected("0.11.0", "get", ["value"], [warning, "value"]), false);
-  const line = "ctl config set max-replicas 1";
-  is(isCorrected("0.6.0", line, { status: 4 }, { status: 0 }), true);
-  is(isCorrected("0.6.0", line, { status: 0 }, { status: 4 }), false);
-  is(isCorrected("0.5.0", line, { status: 4 }, { status: 0 }), false);
+  const refusal = "[ 'misuse', 'a schema that transforms values needs a version' ]";
+  is(isCorrected("0.13.0", "get with clock", "value", refusal), true);
+  is(isCorrected("0.13.0", "get with date", "value", refusal), false);
+  is(isCorrected("0.13.0", "get with clock", refusal, "value"), false);
+  is(isCorrected("0.14.0", "get with clock", "value", refusal), false);
 });
 
 test.run();

@@ -2,9 +2,8 @@
  * `record.js CLI DIRECTORY SEED SIZE [PROGRAM...]` runs programs on one build, and writes their
  * transcripts to `transcripts.json` in the directory. Each build needs a process of its own.
  */
-import { readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import semver from "semver";
 import { randomOf } from "../../sim/base/random.ts";
 import { sample } from "../../sim/specification/arguments.ts";
 import { backups } from "./backups.ts";
@@ -13,7 +12,7 @@ import { calls } from "./calls.ts";
 import { ctl } from "./ctl.ts";
 import { schemas } from "./schemas.ts";
 import type { Transcript } from "./transcript.ts";
-import { typed, TYPED_SINCE } from "./typed/program.ts";
+import { typed } from "./typed/program.ts";
 
 /** `ctl` is last, because it removes the cluster's placement member. */
 const PROGRAMS: Readonly<Record<string, Program>> = { schemas, typed, calls, backups, ctl };
@@ -22,7 +21,6 @@ const [cli, directory, seed, size, ...only] = process.argv.slice(2);
 if (!only.every((name) => name in PROGRAMS))
   throw new Error(`the programs are ${Object.keys(PROGRAMS).join(", ")}`);
 const build = new Build(cli!, directory!);
-const { version } = JSON.parse(readFileSync(join(cli!, "../../../package.json"), "utf8"));
 process.once("SIGTERM", () => void build.stop().finally(() => process.exit(1)));
 const transcripts: Record<string, Transcript> = {};
 const save = (): void =>
@@ -30,7 +28,6 @@ const save = (): void =>
 try {
   for (const [name, program] of Object.entries(PROGRAMS)) {
     if (only.length > 0 && !only.includes(name)) continue;
-    if (program === typed && semver.lt(version, TYPED_SINCE)) continue;
     const transcript: Transcript = (transcripts[name] = {});
     const begin = (title: string): Case => {
       const random = randomOf(`${seed}/${name}/${title}`);

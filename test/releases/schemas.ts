@@ -1,210 +1,137 @@
-/**
- * Programs with schemas: generated ones, and fixed ones across restarts and changes of a schema.
- */
+/** Writes, reads and updates through subspaces with generated schemas. */
+import { inspect } from "node:util";
+import { type Arbitrary, array, constant, constantFrom, integer, oneof, record } from "fast-check";
 import { z } from "zod";
-import type { StandardSchema, Subspace } from "../../runtime/client/index.ts";
 import type { Program } from "./build.ts";
-import { generatedSchemas, shown } from "./generated-schemas.ts";
-import { anyMigration } from "./migrations.ts";
 import { failureOf } from "./recording-client.ts";
-import { REFUSED } from "./transcript.ts";
 
-type Space = Subspace<readonly [number], any, any>;
-
-/** Each case has one key. */
-interface Tools {
-  /** A new subspace remembers nothing, as after a restart. */
-  readonly space: (schema: StandardSchema, output?: StandardSchema) => Space;
-  readonly get: (from: Space) => Promise<any>;
-  readonly put: (to: Space, value: unknown) => Promise<void>;
-  /** Uses `put` in the releases that have no `putInput`. */
-  readonly putInput: (to: Space, value: unknown) => Promise<void>;
-  /** Later calls use the client of another database. */
-  readonly switchClient: () => void;
+interface Field {
+  readonly name: string;
+  readonly schema: z.ZodType;
+  readonly input: Arbitrary<unknown>;
 }
 
-interface FixedCase {
-  readonly call: string;
-  readonly promised?: string;
-  readonly run: (tools: Tools) => Promise<unknown>;
-}
+const CASES = 200;
+/** The fields that need a version. */
+const TRANSFORMING = /parsed date|stringbool|scaled|split/;
 
-type Convert = (text: string) => unknown;
-
-const CONVERSIONS: Readonly<Record<string, Convert>> = {
-  path: (text) => `/images/${text}`,
-  checkbox: (text) => text === "a &b",
-  words: (text) => text.split(" "),
-  escape: (text) => text.replaceAll("&", "&amp;"),
-};
-
-const form = z.object({ name: z.string(), field: z.string() });
-const inField = (convert: Convert) => form.extend({ field: z.string().transform(convert) });
-
-const PLACES: Readonly<Record<string, (convert: Convert) => StandardSchema>> = {
-  "a field": inField,
-  "an object": (convert) => form.transform((one) => ({ ...one, field: convert(one.field) })),
-  preprocess: (convert) => z.preprocess((one) => one, inField(convert)),
-  "a transform of unknown": (convert) =>
-    z.unknown().transform((one) => inField(convert).parse(one)),
-  "another library": (convert) => ({
-    "~standard": { version: 1, validate: inField(convert)["~standard"].validate },
-  }),
-};
-
-const RENAMINGS: readonly FixedCase[] = Object.entries(PLACES).flatMap(([place, schemaOf]) =>
-  Object.entries(CONVERSIONS).flatMap(([name, convert]) =>
-    ["after a restart", "with another client", "with an output schema"].map((how): FixedCase => ({
-      call: `rename ${how}, ${name} in ${place}`,
-      promised: shown({ name: "band", field: convert("a &b") }),
-      async run({ space, get, put, putInput, switchClient }) {
-        const output = how === "with an output schema" ? z.looseObject({}) : undefined;
-        await putInput(space(schemaOf(convert), output), { name: "ring", field: "a &b" });
-        const items = space(schemaOf(convert), output);
-        const item = await get(items);
-        if (how === "with another client") switchClient();
-        await put(items, { ...item, name: "band" });
-        return get(items);
-      },
-    })),
-  ),
-);
-
-/** Writes `input` with the `writer`'s schema and `output`, and reads it with the `reader`'s. */
-const roundTrip =
-  (input: () => unknown, writer: Parameters<Tools["space"]>, reader = writer): FixedCase["run"] =>
-  async ({ space, get, putInput }) => {
-    await putInput(space(...writer), input());
-    return get(space(...reader));
-  };
-
-function invoicesAt(percent: number): Parameters<Tools["space"]> {
-  const output = z.object({ net: z.number(), tax: z.number() });
-  const taxed = z
-    .object({ net: z.number() })
-    .transform(({ net }) => ({ net, tax: (net * percent) / 100 }));
-  return [taxed.pipe(output), output];
-}
-
-function tasksWith(more: z.ZodRawShape): Parameters<Tools["space"]> {
-  const priority = z.enum(["low", "high"]).transform((text) => text.length);
-  return [z.object({ priority, ...more }), z.object({ priority: z.number(), ...more })];
-}
-
-class Money {
-  readonly cents = 250;
-}
-
-const nextDay = z.date().transform((day) => {
-  day.setUTCDate(day.getUTCDate() + 1);
-  return day;
+const field = (name: string, schema: z.ZodType, input: Arbitrary<unknown>): Field => ({
+  name,
+  schema,
+  input,
 });
+const anyNumber = integer({ min: 1, max: 28 });
+const anyText = constantFrom("", "a", " B ", "x=1,y");
+const anyDate = anyNumber.map((day) => new Date(Date.UTC(2031, 1, day)));
+const anyDateText = anyDate.map((date) => date.toISOString());
 
-const signup = z.object({ name: z.string(), terms: z.literal(true) });
-
-const FIXED: readonly FixedCase[] = [
-  {
-    call: "migrate by removal beside a field for new inputs",
-    promised: shown({ name: "Ada", plan: "legacy" }),
-    run: roundTrip(
-      () => ({ name: "Ada", terms: true }),
-      [signup, signup],
-      [
-        signup.transform(({ name }) => ({ name, plan: "trial" })),
-        z.object({ name: z.string(), plan: z.string().default("legacy") }),
-      ],
-    ),
-  },
-  ...RENAMINGS,
-  {
-    call: "read after a change of the tax rate",
-    promised: shown({ net: 1000, tax: 190 }),
-    run: roundTrip(() => ({ net: 1000 }), invoicesAt(19), invoicesAt(21)),
-  },
-  {
-    call: "read after a change that adds a default",
-    promised: shown({ priority: 4, note: "" }),
-    run: roundTrip(
-      () => ({ priority: "high" }),
-      tasksWith({}),
-      tasksWith({ note: z.string().default("") }),
-    ),
-  },
-  {
-    call: "transform in place a date",
-    promised: shown({ due: new Date("1970-01-02") }),
-    run: roundTrip(() => ({ due: new Date(0) }), [z.object({ due: nextDay })]),
-  },
-  ...[z.object({ name: z.string() }), z.never()].map((output) => ({
-    call: `write a value that does not match the output schema ${output.type}`,
-    run: roundTrip(() => ({ name: "ring", field: "gold" }), [form, output]),
-  })),
-  ...[new Money(), Float32Array.of(1, 2)].flatMap((field) => [
-    {
-      call: `demand an instance of ${field.constructor.name}`,
-      promised: REFUSED,
-      run: roundTrip(
-        () => ({ field }),
-        [z.object({ field: z.instanceof(field.constructor as never) })],
-      ),
-    },
-    {
-      call: `pass on an instance of ${field.constructor.name}`,
-      run: roundTrip(() => ({ field }), [z.object({ field: z.unknown() })]),
-    },
-  ]),
+/** Their outputs can be compared with `<=`. */
+const ORDERED: readonly Field[] = [
+  field("number", z.number(), anyNumber),
+  field("coerced number", z.coerce.number(), anyNumber.map(String)),
+  field("date", z.date(), anyDate),
+  field("coerced date", z.coerce.date(), oneof(anyDate, anyDateText)),
+  field(
+    "parsed date",
+    z.string().transform((text) => new Date(text)),
+    anyDateText,
+  ),
 ];
 
-const MIGRATIONS = 100;
+const LEAVES: readonly Field[] = [
+  ...ORDERED,
+  field("text", z.string().min(1), anyText),
+  field("trimmed", z.string().trim().toLowerCase(), anyText),
+  field("enum", z.enum(["a", ""]), anyText),
+  field("default", z.number().default(7), oneof(anyNumber, constant(undefined))),
+  field("catch", z.number().catch(0), oneof(anyNumber, anyText)),
+  field("coerced bigint", z.coerce.bigint(), anyNumber.map(String)),
+  field("stringbool", z.stringbool(), constantFrom("yes", "false")),
+  field(
+    "scaled",
+    z.number().transform((n) => n * 1000),
+    anyNumber,
+  ),
+  field(
+    "split",
+    z.string().transform((text) => text.split(",")),
+    anyText,
+  ),
+];
 
-/** Reads a value after a change of its schemas, and again after a backfill. */
-const migrations: Program = async (build, begin, size) => {
-  const { codecs, subspace } = await build.client();
-  const { client, close } = await (await build.embedded()).open(":memory:");
-  try {
-    for (let i = 0; i < MIGRATIONS * size; i++) {
-      const { draw, observed } = begin(`migration ${i}`);
-      const { title, codec, before, after, input, expected } = draw(anyMigration);
-      const spaceOf = ([schema, output]: typeof before): Space =>
-        subspace("items", { key: ["integer"], value: codecs[codec](schema), output });
-      const [old, items] = [spaceOf(before), spaceOf(after)];
-      const migrate = async (): Promise<unknown> => {
-        await old["putInput" in old ? "putInput" : "put"](client, [i], input);
-        const read: unknown = await items.get(client, [i]);
-        await items["putOutput" in items ? "putOutput" : "put"](client, [i], read);
-        return [read, await items.get(client, [i])];
-      };
-      const result = await migrate().then(shown, failureOf);
-      observed.push({ call: title, result, promised: shown([expected, expected]) });
-    }
-  } finally {
-    await close();
-  }
-};
+const WRAPPERS: readonly ((inner: Field) => Field)[] = [
+  ({ name, schema, input }) => field(`[${name}]`, z.array(schema), array(input, { maxLength: 2 })),
+  ({ name, schema, input }) =>
+    field(`${name} or null`, schema.nullable(), oneof(input, constant(null))),
+  ({ name, schema, input }) =>
+    field(
+      `{ a: ${name} }`,
+      z.object({ a: schema }),
+      input.map((a) => ({ a, stripped: 1 })),
+    ),
+];
+
+const anyField: Arbitrary<Field> = record({
+  leaf: constantFrom(...LEAVES),
+  wrappers: array(constantFrom(...WRAPPERS), { maxLength: 2 }),
+}).map(({ leaf, wrappers }) => wrappers.reduce((inner, wrap) => wrap(inner), leaf));
+
+/** Names the classes too. */
+const shown = (value: unknown): string =>
+  inspect(value, { depth: null, sorted: true, breakLength: Infinity, compact: true });
 
 export const schemas: Program = async (build, begin, size) => {
-  await generatedSchemas(build, begin, size);
-  await migrations(build, begin, size);
   const { codecs, subspace } = await build.client();
-  const { open } = await build.embedded();
-  const [first, second] = [await open(":memory:"), await open(":memory:")];
+  const database = await (await build.embedded()).open(":memory:");
+  const { client } = database;
   try {
-    for (const codec of ["json", "msgpack"] as const) {
-      for (const { call: title, promised, run } of FIXED) {
-        const call = `${title} (${codec})`;
-        let { client } = first;
-        const result = await run({
-          space: (schema, output) =>
-            subspace(call, { key: ["integer"], value: codecs[codec](schema), output }),
-          get: (from) => from.get(client, [0]),
-          put: (to, value) => to.put(client, [0], value),
-          putInput: (to, value) => to["putInput" in to ? "putInput" : "put"](client, [0], value),
-          switchClient: () => void (client = second.client),
-        }).then(shown, failureOf);
-        begin(call).observed.push({ call, result, promised });
-      }
+    for (let i = 0; i < CASES * size; i++) {
+      const { draw, observed } = begin(String(i));
+      const [item, bound] = [draw(anyField), draw(constantFrom(...ORDERED))];
+      const [codec, hasRule] = [
+        draw(constantFrom("json", "msgpack")),
+        draw(constantFrom(true, false)),
+      ];
+      const fields = z.object({ item: item.schema, low: bound.schema, high: bound.schema });
+      const schema = hasRule
+        ? fields.refine(({ low, high }) => Number(low) <= Number(high))
+        : fields;
+      const name = `${codec} { item: ${item.name}; low ${hasRule ? "<=" : "and"} high: ${bound.name} }`;
+      const transforms = TRANSFORMING.test(name);
+      const space = subspace(`schema ${i}`, {
+        key: ["integer"],
+        value: codecs[codec](schema),
+        ...(transforms && { output: z.unknown(), version: 1 }),
+      });
+      type Row = z.input<typeof schema>;
+
+      /** Returns whether it has succeeded. */
+      const attempt = async (call: string, write: () => Promise<unknown>): Promise<boolean> => {
+        const failure = await write().then(() => undefined, failureOf);
+        const unreadable = (error: unknown): string => `the read ${failureOf(error)}`;
+        const result = failure ?? (await space.get(client, [0]).then(shown, unreadable));
+        observed.push({ call: `${call} in ${name}`, result });
+        return failure === undefined;
+      };
+
+      const row = { item: draw(item.input), low: draw(bound.input), high: draw(bound.input) };
+      if (
+        !(await attempt(`put ${shown(row)}`, () =>
+          space[transforms ? "putInput" : "put"](client, [0], row),
+        ))
+      )
+        continue;
+      const changes = [{}, { high: draw(bound.input) }, { item: draw(item.input) }];
+      const change = changes[draw(constantFrom(0, 1, 1, 1, 2))];
+      await attempt(`update ${shown(change)}`, () =>
+        client.transaction(async (t) => {
+          const read = (await space.get(t, [0]))!;
+          if (transforms) await space.putInput(t, [0], { ...row, ...change });
+          else await space.put(t, [0], { ...read, ...change } as Row);
+        }),
+      );
     }
   } finally {
-    await Promise.all([first.close(), second.close()]);
+    await database.close();
   }
 };

@@ -5,8 +5,6 @@ export interface Observation {
   readonly call: string;
   /** A JSON value without times, ids or addresses. */
   result: unknown;
-  /** What the manual promises, if the program can compute it. Only corrections use it. */
-  readonly promised?: unknown;
 }
 
 /** By name, the cases of a program. No case depends on the results of another. */
@@ -19,9 +17,6 @@ export interface Difference {
   readonly older: Observation;
   readonly newer: Observation;
 }
-
-/** The result of a write that a schema rejects. */
-export const REFUSED = "fails: misuse";
 
 const MISSING: Observation = { call: "(no call)", result: null };
 

@@ -1,6 +1,6 @@
 /** Shows a value as bytes, and with `--decode` as the JSON or MessagePack that it holds. */
 import { pack } from "../../../runtime/client/typed/built-ins.ts";
-import { codecs, jsonFormat, MSGPACK } from "../../../runtime/client/typed/codecs.ts";
+import { codecs, JSON_FORMAT, MSGPACK } from "../../../runtime/client/typed/codecs.ts";
 import {
   decodeStored,
   type Format,
@@ -36,7 +36,7 @@ function decodeJson(bytes: Uint8Array): unknown {
 }
 
 const FORMATS: Readonly<Record<"json" | "msgpack", Format>> = {
-  json: { ...jsonFormat(false), decode: decodeJson },
+  json: { ...JSON_FORMAT, decode: decodeJson },
   msgpack: MSGPACK,
 };
 

@@ -24,6 +24,20 @@ export const needsOldRecord = (
 ): boolean =>
   stored.length > 0 && (type !== "insert" || options.pessimistic === true || buffer.overrides(key));
 
+/** Whether the old record may have fields that the program does not know, and must keep. */
+export const mayErase = ({ type, layout, key }: RecordWrite): boolean =>
+  type === "put" && layout.codec.mayErase?.(key) === true;
+
+/** `next` with those fields. */
+export function withUnknownFields(
+  write: RecordWrite,
+  old: Pair | undefined,
+  next: Pair | undefined,
+): Pair | undefined {
+  if (old === undefined || next === undefined || !mayErase(write)) return next;
+  return { ...next, value: write.layout.codec.carryOver!(write.key, old.value, next.value) };
+}
+
 /** The layout of `write` must declare all indexes of `stored`. */
 export function changesOfWrite(
   { reads }: TransactionInternals,

@@ -25,6 +25,10 @@ export interface RecordCodec<Value = unknown> {
   versionOf(bytes: Uint8Array): number;
   /** For `writeAs`: converts a result of `decode` to an earlier version, and encodes that. */
   encodeOlder?(this: void, record: Key, value: Value): Uint8Array;
+  /** Whether `decode` may have left out stored fields of this record. */
+  mayErase?(record: Key): boolean;
+  /** Adds what `decode` leaves out of `old` to `bytes`, or throws. That changes no entry. */
+  carryOver?(record: Key, old: Uint8Array, bytes: Uint8Array): Uint8Array;
 }
 
 /** The function that a program has declared. */

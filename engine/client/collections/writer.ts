@@ -39,7 +39,13 @@ import type { IndexLayout, Layout } from "./layout.ts";
 import { checkMigration } from "./migration-check.ts";
 import { ReadAhead, uniqueEntriesOf } from "./read-ahead.ts";
 import type { RecordRead } from "./read-observer.ts";
-import { changesOfWrite, needsOldRecord, type RecordWrite } from "./record-write.ts";
+import {
+  changesOfWrite,
+  mayErase,
+  needsOldRecord,
+  withUnknownFields,
+  type RecordWrite,
+} from "./record-write.ts";
 import { newestSnapshot, ReliedDefinitions } from "./relied-definitions.ts";
 import { ReplacedPairs } from "./replaced-pairs.ts";
 import { mismatchOf, type StoredIndex, storedOf } from "./stored-index.ts";
@@ -166,7 +172,7 @@ export class Writer {
       this.#readAhead ??= new ReadAhead(this.parts, this.replaced);
       await this.#readAhead.fetch(write, others, stored, options);
     }
-    const needsOld = needsOldRecord(this.parts, write, stored);
+    const needsOld = needsOldRecord(this.parts, write, stored) || mayErase(write);
     const old = needsOld ? await this.replaced.read(key, options) : undefined;
     const ms = write.options.expireInMs;
     const { cluster, backoff } = this.parts;
@@ -174,6 +180,7 @@ export class Writer {
     const expiresAtMs = expires ? await commonExpiry(cluster.placement, backoff(options), ms!) : 0;
     const next = bytes && { key, value: bytes, expiresAtMs };
     const changes = changesOfWrite(this.parts, write, stored, { old, next });
+    const whole = withUnknownFields(write, old, next);
     const unique = uniqueEntriesOf(changes);
     if (unique.length >= MIN_SHARED_READS) {
       if (this.#isPessimistic) await this.replaced.lock(unique, options);
@@ -184,7 +191,7 @@ export class Writer {
       entries.push(change.index.isUnique ? await this.#decide(change, key, options) : change);
     if (this.#isPessimistic)
       await this.#t.lockKeys([key, ...entries.map(({ entry }) => entry)].map(keyToBytes), options);
-    await this.#buffer(write, next, entries);
+    await this.#buffer(write, whole, entries);
   }
 
   /** Step 1. It warns once for each unique index that the program declares in vain. */

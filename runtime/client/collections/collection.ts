@@ -11,7 +11,7 @@ import type { RetryOptions, TxnClient } from "../../../engine/client/txn/txn-cli
 import type { PutOptions } from "../../../engine/client/writes/transaction-options.ts";
 import { type Codec, isText } from "../typed/codecs.ts";
 import type { StandardSchema } from "../typed/schema.ts";
-import { checked, warnOfUndefinedBounds } from "../typed/subspace-mistakes.ts";
+import { checked } from "../typed/subspace-mistakes.ts";
 import { boundsOf } from "../typed/subspace-range.ts";
 import type { SubspaceClearOptions, SubspaceScanOptions } from "../typed/subspace-types.ts";
 import { SubspaceReads } from "../typed/subspace-reads.ts";
@@ -61,7 +61,6 @@ export class Collection<Key, Value, Input = Value, Indexes = {}> extends Subspac
   /** The declared indexes. */
   readonly indexes: { readonly [Name in keyof Indexes]: Index<Indexes[Name], Key, Value> };
   readonly #declaration: Declaration;
-  readonly #warnedBounds = new Set<string>();
 
   constructor(declaration: Declaration) {
     const { format, values, layout } = declaration;
@@ -128,7 +127,6 @@ export class Collection<Key, Value, Input = Value, Indexes = {}> extends Subspac
     refuseIgnored("clear", options, DELETE_RANGE_RULES);
     const { layout, format } = this.#declaration;
     const range = boundsOf(format, options, DELETE_RANGE_RULES);
-    warnOfUndefinedBounds(options, this.#warnedBounds);
     const { prefix: _prefix, start: _start, end: _end, ...retry } = options;
     return await records.clearRecords(checked(to, "delete"), layout, range, retry);
   }

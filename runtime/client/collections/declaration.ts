@@ -10,7 +10,7 @@ import { type KeyPart, TupleFormat } from "../typed/tuple.ts";
 import { versionOf } from "../typed/version-header.ts";
 import { IndexElements } from "./index-elements.ts";
 import type { EachIndexOptions, KeyedIndexOptions, KeyTypes } from "./types.ts";
-import { checkFields, type DeclaredValues, olderEncoderOf, valuesOf } from "./values.ts";
+import { checkFields, type DeclaredValues, encodersOf, valuesOf } from "./values.ts";
 
 interface Declared extends DeclaredValues {
   readonly key: KeyTypes;
@@ -56,12 +56,8 @@ export class Declaration {
         version,
         versionOf,
         checkKey: (record) => void this.keyOf(record),
-        // The bytes are a copy, because the caller may change its own before they are written.
-        encode: (key, value) => new Uint8Array(values.encode(keyToBytes(key), value, undefined)),
         decode: (key, bytes) => values.decode(key, bytes),
-        ...(!isAbsent(declared.writeAs) && {
-          encodeOlder: olderEncoderOf(declared, version, values),
-        }),
+        ...encodersOf(declared, version, values),
       },
       indexes: Object.entries(indexes).map(([name, index]) => this.#schemaOf(name, index)),
     });

@@ -2,14 +2,19 @@
 import { type Key, keyToBytes } from "../../../engine/base/bytes.ts";
 import { isAbsent, misuse } from "../../../engine/client/arguments.ts";
 import { keyMisuse } from "../../../engine/client/collections/errors.ts";
+import type { RecordCodec } from "../../../engine/client/collections/schema.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import { isRecord } from "../../../engine/client/options.ts";
-import { type Codec, codecs } from "../typed/codecs.ts";
+import type { Codec } from "../typed/codecs.ts";
+import { copyOf, differences, pathText } from "../typed/fields.ts";
+import { formatCodecOf } from "../typed/format-codec.ts";
 import { migrationsOf, runStep } from "../typed/migrations.ts";
-import { isBytesCodec, isSchema, type StandardSchema } from "../typed/schema.ts";
-import { SubspaceValues } from "../typed/subspace-values.ts";
+import { hadPartialRead } from "../typed/partial-reads.ts";
+import { MOVE_TRANSFORMS, UPGRADE } from "../typed/remedies.ts";
+import type { StandardSchema } from "../typed/schema.ts";
+import { codecOf, SubspaceValues } from "../typed/subspace-values.ts";
+import { erasure } from "../typed/unknown-fields.ts";
 import { versionOf } from "../typed/version-header.ts";
-import { formatCodecOf, MOVE_TRANSFORMS, UPGRADE } from "../typed/versioned-codec.ts";
 import type { CollectionOptions, WriteAs } from "./types.ts";
 
 export interface DeclaredValues extends CollectionOptions {
@@ -28,13 +33,46 @@ export function checkFields(what: string, declared: unknown, fields: readonly st
   if (unknown !== undefined) misuse(`a field of ${what}`, `one of ${fields.join(", ")}`, unknown);
 }
 
-const codecOf = ({ value }: DeclaredValues): Codec<unknown> =>
-  isSchema(value) && !isBytesCodec(value) ? codecs.json(value) : (value as Codec<unknown>);
+/** The part of the engine's codec that writes values. */
+export function encodersOf(
+  declared: DeclaredValues,
+  version: number,
+  values: SubspaceValues<unknown, unknown>,
+): Pick<RecordCodec, "encode" | "encodeOlder" | "mayErase" | "carryOver"> {
+  const encodeOlder = isAbsent(declared.writeAs)
+    ? undefined
+    : olderEncoderOf(declared, version, values);
+  // The previous version has no place for a field that even this one does not know.
+  function refuseErasure(record: Key, bytes: Uint8Array): void {
+    const key = keyToBytes(record);
+    const partial = values.partialReadOf(key, bytes);
+    if (partial === undefined) return;
+    const why = "`writeAs` stores an earlier version";
+    throw keyMisuse(key, "cannot be given this value", erasure(partial, why));
+  }
+  return {
+    encode(record, value) {
+      // The bytes are a copy, because the caller may change its own before they are written.
+      const bytes = new Uint8Array(values.encode(keyToBytes(record), value, undefined));
+      if (encodeOlder !== undefined) refuseErasure(record, bytes);
+      return bytes;
+    },
+    ...(encodeOlder && { encodeOlder }),
+    mayErase: hadPartialRead,
+    carryOver(record, old, bytes) {
+      if (encodeOlder === undefined)
+        return new Uint8Array(values.carryOver(keyToBytes(record), old, bytes, undefined));
+      refuseErasure(record, old);
+      return bytes;
+    },
+  };
+}
 
 /**
- * Checks `writeAs`. The function that it returns refuses a value that `values` cannot read back.
+ * Checks `writeAs`. The function that it returns refuses a value that `values` would not read back
+ * as it is.
  */
-export function olderEncoderOf(
+function olderEncoderOf(
   declared: DeclaredValues,
   current: number,
   values: SubspaceValues<unknown, unknown>,
@@ -53,9 +91,9 @@ export function olderEncoderOf(
     if (step === undefined)
       misuse(`migrations[${next}]`, "a function, which reads what `writeAs` writes", step);
   }
-  const codec = codecOf(declared);
+  const codec = codecOf<unknown, unknown>(declared.value);
   const output = formatCodecOf(codec)?.schema && ANY_VALUE;
-  const older = new SubspaceValues(codec, { output, version, migrations: {} });
+  const older = new SubspaceValues(codec, output, migrationsOf({ version }));
   return (record, value) => {
     const key = keyToBytes(record);
     const failing = <T>(problem: string, step: () => T): T => {
@@ -70,52 +108,54 @@ export function olderEncoderOf(
         );
       }
     };
-    const converted = failing("`writeAs.convert` fails", () => runStep("it", convert, value));
-    return failing("the result of `writeAs.convert` cannot be stored and read back", () => {
-      const bytes = new Uint8Array(older.encode(key, converted, output && "output"));
-      if (versionOf(bytes) !== version) throw new Error("the codec stores no version");
-      values.decode(key, bytes);
-      return bytes;
-    });
+    // The conversion may change its argument.
+    const converted = failing("`writeAs.convert` fails", () =>
+      runStep("it", convert, copyOf(value)),
+    );
+    const [bytes, read] = failing(
+      "the result of `writeAs.convert` cannot be stored and read back",
+      () => {
+        const stored = new Uint8Array(older.encode(key, converted, output && "output"));
+        if (versionOf(stored) !== version) throw new Error("the codec stores no version");
+        return [stored, values.decode(key, stored)] as const;
+      },
+    );
+    const [lost] = differences(value, read);
+    if (lost === undefined) return bytes;
+    throw keyMisuse(
+      key,
+      `cannot be given this value: with \`writeAs\`, a read would not return ${pathText(lost)} ` +
+        "as it is written. Store such a value only once no process has `writeAs`, or let " +
+        "`writeAs.convert` and the migration keep it",
+    );
   };
 }
 
-/** The schema is that of the stored value, so it is also `output`, and nothing is inferred. */
+/** The schema is that of the stored value, so it is also `output`. */
 export function valuesOf(
   declared: DeclaredValues,
   version: number,
 ): SubspaceValues<unknown, unknown> {
   const { migrations } = declared;
-  const codec = codecOf(declared);
+  const codec = codecOf<unknown, unknown>(declared.value);
   const format = formatCodecOf(codec);
   // Only JSON and MessagePack can store a version. Values without one count as version 1 later.
-  if (format === undefined && isAbsent(declared.version) && isAbsent(migrations))
-    return new SubspaceValues(codec, {});
-  const options = { output: format?.schema, version, migrations: migrations ?? {} };
-  migrationsOf(options);
-  return new CollectionValues(codec, options);
+  const isImplicit = isAbsent(declared.version);
+  if (format === undefined && isImplicit && isAbsent(migrations))
+    return new SubspaceValues(codec, undefined, undefined);
+  const steps = migrationsOf({ version, migrations }, isImplicit);
+  return new CollectionValues<unknown, unknown>(declared.value, format?.schema, steps);
 }
 
 /** A collection has other remedies than a subspace: it lacks `output`, and has `writeAs`. */
-class CollectionValues extends SubspaceValues<unknown, unknown> {
-  override decode(key: Uint8Array | Key, bytes: Uint8Array): unknown {
-    try {
-      return super.decode(key, bytes);
-    } catch (error) {
-      if (error instanceof Error && error.message.endsWith(UPGRADE))
-        error.message +=
-          ". To read a new version but write an old one, declare the new version with `writeAs`";
-      throw error;
-    }
-  }
-
-  override encode(...given: Parameters<SubspaceValues<unknown, unknown>["encode"]>): Uint8Array {
-    try {
-      return super.encode(...given);
-    } catch (error) {
-      if (error instanceof Error)
-        error.message = error.message.replace(MOVE_TRANSFORMS, "apply transforms before the put");
-      throw error;
-    }
+class CollectionValues<Value, Input> extends SubspaceValues<Value, Input> {
+  protected override failure(key: Uint8Array, problem: string, cause: unknown): ClientError {
+    const error = super.failure(key, problem, cause);
+    const ofTransforms = "remove the transforms from the schema, and apply them before the put";
+    error.message = error.message.replace(MOVE_TRANSFORMS, ofTransforms);
+    if (error.message.endsWith(UPGRADE))
+      error.message +=
+        ". To read a new version but write an old one, declare the new version with `writeAs`";
+    return error;
   }
 }

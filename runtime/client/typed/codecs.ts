@@ -1,14 +1,13 @@
 /** How the values of a subspace become bytes. */
 import { misuse } from "../../../engine/client/arguments.ts";
+import { ClientError } from "../../../engine/client/errors.ts";
+import { isRecord } from "../../../engine/client/options.ts";
 import { decodeMsgpack, encodeMsgpack } from "./msgpack.ts";
-import { checkedCodec } from "./inference/checked-codec.ts";
 import { encodeEnvelope, type Format, TAG } from "./envelope.ts";
 import { isPlainObject, isValidDate, MAX_PLAIN_DEPTH, tagOf } from "./fields.ts";
-import { refuseMigrationsIn } from "./migrations.ts";
+import { formatCodec } from "./format-codec.ts";
 import { isSchema, type StandardSchema } from "./schema.ts";
-import { uncheckedCodec } from "./unchecked-codec.ts";
 import { withHeader } from "./version-header.ts";
-import { versionedCodec } from "./versioned-codec.ts";
 
 /** Converts values of one type. An error of either function becomes `misuse` with the key. */
 export interface Codec<Value, Input = Value> {
@@ -26,7 +25,7 @@ export interface Codecs {
   readonly bytes: Codec<Uint8Array>;
   /** An empty value, for an index whose keys hold everything. */
   readonly none: Codec<undefined>;
-  /** `JSON.stringify` and `JSON.parse`. */
+  /** `JSON.stringify` and `JSON.parse`. Without a schema, `NaN` and the like are refused. */
   readonly json: <Value, Input = Value>(
     schema?: StandardSchema<Input, Value>,
   ) => Codec<Value, Input>;
@@ -65,12 +64,14 @@ const hasGetters = (value: object): boolean =>
 /** True only if `jsonOf` would find nothing in `value`. Its callback costs more than this walk. */
 function needsNoCheck(value: unknown, depth: number): boolean {
   if (typeof value === "number") return Number.isFinite(value);
-  if (typeof value !== "object") return typeof value !== "function" && typeof value !== "bigint";
+  if (typeof value !== "object")
+    return typeof value === "string" || typeof value === "boolean" || value === undefined;
   if (value === null) return true;
   if (depth === MAX_PLAIN_DEPTH) return false;
   if ("toJSON" in value) return isValidDate(value);
   if (Array.isArray(value)) {
-    for (const item of value) if (!needsNoCheck(item, depth + 1)) return false;
+    for (const item of value)
+      if (item === undefined || !needsNoCheck(item, depth + 1)) return false;
     return true;
   }
   if (!isPlainObject(value)) return false;
@@ -78,44 +79,47 @@ function needsNoCheck(value: unknown, depth: number): boolean {
   return true;
 }
 
-/** `changed` is told of each field that comes back as something else. */
-function jsonOf(value: unknown, changed: (how: string) => void): string {
-  function check(this: Readonly<Record<string, unknown>>, key: string, field: unknown): unknown {
-    if (typeof field === "number" && !Number.isFinite(field)) changed(`${field} as null`);
-    if (typeof field !== "object") return field;
-    if (field === null) {
-      if (tagOf(this[key]) === "Date") changed("an invalid Date as null");
-    } else if (ArrayBuffer.isView(field) && "length" in field)
-      changed("a typed array as an object");
-    else if (!BOXED.has(tagOf(field))) refuseOpaque(field);
-    return field;
+/**
+ * Says what JSON would make of a field, if that is neither the field nor its `toJSON()`. An
+ * undefined field of an object equals a missing one. `field` is the result of `toJSON()`.
+ */
+function changeOf(given: unknown, field: unknown, isItem: boolean): string | undefined {
+  if (typeof field === "number") return Number.isFinite(field) ? undefined : `${field} as null`;
+  if (typeof field === "function" || typeof field === "symbol") return `no ${typeof field}`;
+  if (field === undefined) return isItem ? "undefined in an array as null" : undefined;
+  if (ArrayBuffer.isView(given)) return "bytes as an object";
+  return field === null && tagOf(given) === "Date" ? "an invalid Date as null" : undefined;
+}
+
+function checkJson(this: Readonly<Record<string, unknown>>, name: string, field: unknown): unknown {
+  const change = changeOf(this[name], field, Array.isArray(this));
+  if (change !== undefined) {
+    const place = name === "" ? "" : ` (in ${JSON.stringify(name)})`;
+    const remedy = "correct the value, or use a schema or codecs.msgpack";
+    throw new ClientError("misuse", `JSON would store ${change}${place}: ${remedy}`);
   }
+  if (typeof field === "object" && field !== null && !BOXED.has(tagOf(field))) refuseOpaque(field);
+  return field;
+}
+
+function jsonOf(value: unknown): string {
   const text: string | undefined = needsNoCheck(value, 0)
     ? JSON.stringify(value)
-    : JSON.stringify(value, check);
+    : JSON.stringify(value, checkJson);
   return text ?? misuse("a value", "something that JSON can hold", value);
 }
 
-/** With a schema, an envelope keeps what JSON would change, so there is nothing to warn of. */
-export function jsonFormat(warns: boolean): Format {
-  const warned = new Set<string>();
-  const changed = (how: string): void => {
-    if (warns && !warned.has(how))
-      process.emitWarning(`codecs.json stores ${how}`, "RutileWarning");
-    warned.add(how);
-  };
-  return {
-    encode: (value, header = "") => encoder.encode(header + jsonOf(value, changed)),
-    encodeExact(value, types, header = "") {
-      const text = JSON.stringify(value);
-      if (types.length === 0) return encoder.encode(header + text);
-      return encoder.encode(`${header}[ "${TAG}",${text},{"types":${JSON.stringify(types)}}]`);
-    },
-    decode: (bytes) => JSON.parse(decoder.decode(bytes)) as unknown,
-    envelopeHeader: encoder.encode("[ "),
-    nativeTypes: [],
-  };
-}
+export const JSON_FORMAT: Format = {
+  encode: (value, header = "") => encoder.encode(header + jsonOf(value)),
+  encodeExact(value, types, header = "") {
+    const text = JSON.stringify(value);
+    if (types.length === 0) return encoder.encode(header + text);
+    return encoder.encode(`${header}[ "${TAG}",${text},{"types":${JSON.stringify(types)}}]`);
+  },
+  decode: (bytes) => JSON.parse(decoder.decode(bytes)) as unknown,
+  envelopeHeader: encoder.encode("[ "),
+  nativeTypes: [],
+};
 
 /** Refuses what MessagePack would not give back. The encoder has limited the depth. */
 function checkMsgpack(value: unknown): void {
@@ -132,7 +136,11 @@ function checkMsgpack(value: unknown): void {
     if (tagOf(value) !== "Uint8Array") misuse("bytes", "a Uint8Array", tagOf(value));
   } else {
     refuseOpaque(value);
-    if (Array.isArray(value)) return Object.values(value).forEach(checkMsgpack);
+    if (Array.isArray(value)) {
+      if (value.includes(undefined))
+        misuse("an item of an array", "defined, because MessagePack would store null", undefined);
+      return Object.values(value).forEach(checkMsgpack);
+    }
     const names = Object.keys(value);
     for (const name of names) checkMsgpack(name);
     for (const name of names) checkMsgpack((value as Record<string, unknown>)[name]);
@@ -161,11 +169,11 @@ function withSchema<Value, Input>(
   schema: StandardSchema<Input, Value> | undefined,
   rest: readonly unknown[],
 ): Codec<Value, Input> {
-  refuseMigrationsIn("the second argument of a codec", rest[0]);
-  if (schema === undefined)
-    return versionedCodec(format, schema, (codec) => uncheckedCodec(format, codec));
-  if (!isSchema(schema)) misuse("the argument of a codec", "a Standard Schema", schema);
-  return versionedCodec(format, schema, (codec) => checkedCodec(schema, format, codec));
+  if (isRecord(rest[0]))
+    misuse("the second argument of a codec", "left out (declare it in the subspace)", rest[0]);
+  if (schema !== undefined && !isSchema(schema))
+    misuse("the argument of a codec", "a Standard Schema", schema);
+  return formatCodec(format, schema);
 }
 
 /** The codecs for `subspace`. */
@@ -185,6 +193,6 @@ export const codecs: Codecs = {
       value === undefined ? new Uint8Array(0) : misuse("a value", "undefined", value),
     decode: () => undefined,
   },
-  json: (schema, ...rest) => withSchema(jsonFormat(schema === undefined), schema, rest),
+  json: (schema, ...rest) => withSchema(JSON_FORMAT, schema, rest),
   msgpack: (schema, ...rest) => withSchema(MSGPACK, schema, rest),
 };

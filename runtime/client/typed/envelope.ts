@@ -4,33 +4,23 @@
  * encoder never writes, so no value of a user can be taken for it.
  */
 import { type Types, unpack } from "./built-ins.ts";
-import { type Path, withFields } from "./fields.ts";
+import { copyOf, fieldAt, type Path, setField } from "./fields.ts";
 
-/** The fields that a read takes as they are stored, and not from the schema. */
-export interface FinalFields {
-  /** A transform has replaced the input's field. */
-  readonly transformed: readonly Path[];
-  /** The schema has computed or removed them, perhaps depending on other fields. */
-  readonly derived: readonly Path[];
-  /** Times that the schema sets whatever the input says. */
-  readonly times: readonly Path[];
-}
-
-type Lists = Partial<FinalFields & { readonly types: Types }>;
-
-/** Empty lists are left out. */
-export interface Notes extends Lists {
-  /**
-   * Records that the subspace's `output` schema alone can read the value. For such a read, the
-   * lists in this note replace those beside it.
-   */
-  readonly output?: Lists & {
-    /** The fields that the writer's `output` has added to the value. */
+/** Empty lists are left out. `docs/design/formats.md` has the notes that no read needs. */
+export interface Notes {
+  readonly types?: Types;
+  /** In releases up to 0.13.0, the fields that a transform has replaced. */
+  readonly transformed?: readonly Path[];
+  /** Likewise, those that it has computed or removed. */
+  readonly derived?: readonly Path[];
+  /** Likewise, those that it has taken from the clock. */
+  readonly times?: readonly Path[];
+  /** Marks a value without a version as a result of the subspace's schema `output`. */
+  readonly output?: {
+    /** Replaces the list beside this note. */
+    readonly types?: Types;
+    /** In releases up to 0.13.0, the fields that `output` has added to the value. */
     readonly defaults?: readonly (readonly [Path, unknown])[];
-    /** The fields that it would have changed or removed. A read returns them as they are stored. */
-    readonly kept?: readonly Path[];
-    /** Those of `kept` that come from an earlier schema, and that `putOutput` keeps too. */
-    readonly undecided?: readonly Path[];
   };
 }
 
@@ -71,7 +61,7 @@ export function encodeEnvelope(format: Format, value: unknown, notes: Notes): Ui
   return bytes;
 }
 
-export const hasEnvelopeHeader = (format: Format, bytes: Uint8Array): boolean =>
+const hasEnvelopeHeader = (format: Format, bytes: Uint8Array): boolean =>
   bytes[0] === format.envelopeHeader[0] &&
   format.envelopeHeader.every((byte, at) => bytes[at] === byte);
 
@@ -88,6 +78,18 @@ export function decodeStored(format: Format, bytes: Uint8Array): Stored {
  */
 export function recordedValue({ value, notes }: Stored): unknown {
   if (notes === undefined) return value;
-  const { types = notes?.types ?? [], defaults = [] } = notes?.output ?? {};
-  return unpack(defaults.length === 0 ? value : withFields(value, defaults), types);
+  const { types = notes.types ?? [], defaults = [] } = notes.output ?? {};
+  let complete = value;
+  for (const [path, field] of defaults) complete = setField(complete, path, field);
+  return unpack(complete, types);
+}
+
+/**
+ * Releases 0.6.0 to 0.11.0 stored no undefined field. If the schema demanded one, they listed it as
+ * `derived`.
+ */
+export function withUndefinedFields(value: unknown, derived: readonly Path[]): unknown {
+  let copy = copyOf(value);
+  for (const path of derived) copy = setField(copy, path, fieldAt(copy, path));
+  return copy;
 }

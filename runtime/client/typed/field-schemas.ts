@@ -4,7 +4,7 @@
  */
 import { fieldAt, type Path } from "./fields.ts";
 import { isSchema, reproduces, type StandardSchema } from "./schema.ts";
-import { stepsOf } from "./schema-structure.ts";
+import { childrenOf, isFallback } from "./schema-structure.ts";
 import { traitsOf } from "./schema-traits.ts";
 
 /** A field of a result, which its own schema can check alone. */
@@ -41,9 +41,9 @@ function fieldSchemaAt(root: StandardSchema, output: unknown, path: Path): Field
   let value = output;
   let depth = 0;
   for (const name of path) {
-    const [step] = stepsOf(schema);
-    if (step?.type !== "children") break;
-    const child: unknown = step.child(name);
+    const children = childrenOf(schema);
+    if (children === undefined) break;
+    const child: unknown = children(name);
     const field = fieldAt(value, [name]);
     if (field === undefined && !isSchema(child)) return undefined;
     if (field === undefined || !isSchema(child)) break;
@@ -72,4 +72,11 @@ function explainsChanges({ schema, path, value, paths }: FieldSchema, input: unk
   const isAddedOrRemoved = (at: Path): boolean =>
     (fieldAt(given, at) ?? null) === null || fieldAt(value, at) === undefined;
   return paths.every(isAddedOrRemoved) || traitsOf(schema).replacesValues;
+}
+
+/** Whether the schema declares a value to use in place of this field if the field is invalid. */
+export function hasFallback(schema: StandardSchema, path: Path): boolean {
+  if (isFallback(schema)) return true;
+  const child: unknown = path.length > 0 && childrenOf(schema)?.(path[0]!);
+  return isSchema(child) && hasFallback(child, path.slice(1));
 }

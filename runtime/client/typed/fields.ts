@@ -1,4 +1,4 @@
-/** The fields of a value by path: finding, comparing and replacing them. No value is changed. */
+/** The fields of a value by path: finding, copying and comparing them. */
 
 /** Property names and array indexes, from the root. */
 export type Path = readonly (string | number)[];
@@ -23,12 +23,6 @@ export function isPlain(value: unknown): value is Fields {
   return Object.prototype.toString.call(value) === "[object Object]";
 }
 
-/** Leaves out getters, which may name something that is not yet defined. */
-export const entriesWithoutGetters = (value: object): readonly (readonly [string, unknown])[] =>
-  Object.entries(Object.getOwnPropertyDescriptors(value))
-    .filter(([, property]) => property.enumerable === true && property.get === undefined)
-    .map(([name, property]) => [name, property.value]);
-
 /** False also for an instance of a subclass, and for a date with a `toJSON` of its own. */
 export const isValidDate = (value: object): boolean =>
   Object.getPrototypeOf(value) === Date.prototype &&
@@ -52,12 +46,6 @@ export function isPlainData(value: unknown, depth: number = 0): boolean {
   if (prototype !== Object.prototype || !isPlain(value)) return false;
   for (const name in value) if (!isPlainData(value[name], depth + 1)) return false;
   return true;
-}
-
-/** The fields of a plain object or the items of an array. Other values have none. */
-export function childrenOf(value: unknown): readonly (readonly [string | number, unknown])[] {
-  if (Array.isArray(value)) return [...value.entries()];
-  return isPlain(value) ? Object.entries(value) : [];
 }
 
 const childOf = (value: unknown, name: string | number): unknown =>
@@ -111,43 +99,12 @@ export function copyOf(value: unknown): unknown {
   return tagOf(value) === "Date" ? new Date(Number(value)) : value;
 }
 
-/** A copy with other fields. Undefined removes a field. A path that has no parent is ignored. */
-export function withFields(
-  value: unknown,
-  fields: readonly (readonly [Path, unknown])[],
-  depth: number = 0,
-): unknown {
-  const whole = fields.find(([path]) => path.length === depth);
-  if (whole !== undefined) return whole[1];
-  if (fields.length === 0 || !(Array.isArray(value) || isPlain(value))) return value;
-  if (fields.length === 1 && !Array.isArray(value)) {
-    // One field in each item of a list is the usual case, and needs no grouping.
-    const name = fields[0]![0][depth]!;
-    const one = withFields(childOf(value, name), fields, depth + 1);
-    if (one !== undefined) {
-      const copy: Record<string | number, unknown> = {};
-      for (const key of Object.keys(value)) define(copy, key, key === name ? one : value[key]);
-      if (typeof name === "number" || !Object.hasOwn(copy, name)) define(copy, name, one);
-      return copy;
-    }
-  }
-  const groups = new Map<string | number, (readonly [Path, unknown])[]>();
-  for (const field of fields) {
-    const name = field[0][depth]!;
-    if (groups.get(name)?.push(field) === undefined) groups.set(name, [field]);
-  }
-  const child = (name: string | number): unknown => {
-    const group = groups.get(name);
-    const old = childOf(value, name);
-    return group === undefined ? old : withFields(old, group, depth + 1);
-  };
-  if (Array.isArray(value)) return Array.from(value, (_, index) => child(index));
-  const copy: Record<string | number, unknown> = {};
-  for (const name of new Set([...Object.keys(value), ...groups.keys()])) {
-    const one = child(name);
-    if (one !== undefined || !groups.has(name)) define(copy, name, one);
-  }
-  return copy;
+/** Changes `value`, and returns it, or `field` for the empty path. A missing parent is ignored. */
+export function setField(value: unknown, path: Path, field: unknown): unknown {
+  if (path.length === 0) return field;
+  const parent = fieldAt(value, path.slice(0, -1));
+  if (isPlain(parent) || Array.isArray(parent)) define(parent as {}, path.at(-1)!, field);
+  return value;
 }
 
 /** An assignment to an inherited name, such as `__proto__`, may not define a property. */
@@ -177,9 +134,9 @@ interface Comparison {
 }
 
 /** The smallest fields in which two values differ. An undefined field equals a missing one. */
-export function differences(a: unknown, b: unknown, prefix: Path = []): Path[] {
+export function differences(a: unknown, b: unknown): Path[] {
   const found: Path[] = [];
-  compare(a, b, { found, path: [...prefix], limit: Infinity, hasHidden: undefined });
+  compare(a, b, { found, path: [], limit: Infinity, hasHidden: undefined });
   return found;
 }
 
@@ -257,31 +214,5 @@ export function contentOf(instance: object): unknown {
   const { toJSON } = instance as { readonly toJSON?: unknown };
   return typeof toJSON === "function" ? toJSON.call(instance) : { ...instance };
 }
-
-/** A set of paths, each of which also stands for everything below it. */
-export class PathSet {
-  readonly #paths: readonly Path[];
-  /** Built at the first lookup, because most sets of a write get none. */
-  #indexes: Map<string, number> | undefined;
-
-  constructor(paths: readonly Path[]) {
-    this.#paths = [...paths];
-  }
-
-  /** The index of the outermost path that is `path` or contains it. */
-  indexOf(path: Path): number | undefined {
-    if (this.#paths.length === 0) return undefined;
-    this.#indexes ??= new Map(this.#paths.map((one, index) => [JSON.stringify(one), index]));
-    for (let length = 0; length <= path.length; length++) {
-      const index = this.#indexes.get(JSON.stringify(path.slice(0, length)));
-      if (index !== undefined) return index;
-    }
-    return undefined;
-  }
-}
-
-/** Equal for paths that differ only in the indexes of arrays. */
-export const shapeOf = (path: Path): string =>
-  JSON.stringify(path.map((name) => (typeof name === "number" ? 0 : name)));
 
 export const pathText = (path: Path): string => (path.length === 0 ? "the value" : path.join("."));

@@ -66,7 +66,7 @@ export function resultOf(schema: StandardSchema, value: unknown): Result {
 }
 
 /** As `resultOf`, but `value` stays as it is. */
-export function resultKeepingInput(schema: StandardSchema, value: unknown): Result {
+function resultKeepingInput(schema: StandardSchema, value: unknown): Result {
   if (!traitsOf(schema).changesInput) return resultOf(schema, value);
   let issues: Result["issues"];
   const output = undoingChanges(value, () => {
@@ -84,19 +84,6 @@ export function validated(schema: StandardSchema, value: unknown): unknown {
   return result.value;
 }
 
-/** As `validated`, but the schema may change `value`. */
-export function validatedInPlace(schema: StandardSchema, value: unknown): unknown {
-  const result = resultOf(schema, value);
-  if (result.issues !== undefined) throw errorOf(result.issues);
-  return result.value;
-}
-
-/** As `accepts`, but `value` stays as it is. */
-export const passes = (schema: StandardSchema, value: unknown): boolean =>
-  traitsOf(schema).changesInput
-    ? undoingChanges(value, () => accepts(schema, value))
-    : accepts(schema, value);
-
 export function accepts(schema: StandardSchema, value: unknown): boolean {
   try {
     return resultOf(schema, value).issues === undefined;
@@ -105,12 +92,16 @@ export function accepts(schema: StandardSchema, value: unknown): boolean {
   }
 }
 
-/** If so, it does not matter whether the value is taken for an input or an output. */
-export function reproduces(schema: StandardSchema, output: unknown): boolean {
+/** Whether the schema makes `expected` of `input`, which it may change. */
+export function gives(schema: StandardSchema, input: unknown, expected: unknown): boolean {
   try {
-    const { issues, value } = resultOf(schema, copyOf(output));
-    return issues === undefined && isSame(value, output);
+    const { issues, value } = resultOf(schema, input);
+    return issues === undefined && isSame(value, expected);
   } catch {
     return false;
   }
 }
+
+/** If so, it does not matter whether the value is taken for an input or an output. */
+export const reproduces = (schema: StandardSchema, output: unknown): boolean =>
+  gives(schema, copyOf(output), output);

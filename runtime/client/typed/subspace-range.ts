@@ -20,16 +20,14 @@ export const SUBSPACE_FORMAT: unique symbol = Symbol.for("rutile.Subspace.format
 /** Undefined if `value` is not a subspace. */
 export function rangeOfSubspace(value: unknown): KeyRange | undefined {
   const subspace = value as { readonly [SUBSPACE_FORMAT]?: TupleFormat } | undefined;
-  const prefix = subspace?.[SUBSPACE_FORMAT]?.packPrefix([], "prefix");
-  if (prefix === undefined) return undefined;
-  const start = keyFromBytes(prefix);
-  return { start, end: afterTuple(start) };
+  const start = subspace?.[SUBSPACE_FORMAT]?.packLeading([], "prefix");
+  return start === undefined ? undefined : { start, end: afterTuple(start) };
 }
 
 /** No element begins with this byte. A collection keeps its indexes from here on. */
 export const afterRecords = (prefix: Key): Key => `${prefix}\xfe` as Key;
 
-/** It only refuses: the client warns of unknown options. */
+const BOUNDS = ["prefix", "start", "end"] as const;
 const OPTIONS = new OptionChecker(TXN_CLIENT_RULES, undefined);
 
 /** The bounds for the client. `after` gives the end of the keys that begin with a tuple. */
@@ -41,16 +39,21 @@ export function rangeOptionsOf(
 ): Record<"prefix" | "start" | "end", Uint8Array> {
   if (!isRecord(options)) misuse("options", "an object", options);
   const { prefix: leading, start: lower, end: upper, after: _, ...others } = options;
-  // The client is given all bounds, and would take a misnamed one for the caller's own field.
+  // The client is given all bounds, so it could not refuse one that is undefined by mistake.
+  for (const name of BOUNDS)
+    if (name in options && isAbsent(options[name])) Reflect.set(others, name, options[name]);
   OPTIONS.check(others, rules);
   const prefix = format.packLeading(leading ?? [], "prefix");
   const start = format.packLeading(lower ?? [], "start");
   const last = after(prefix);
-  const end = isAbsent(upper) ? last : format.packLeading(upper, "end");
+  const given = isAbsent(upper) ? undefined : format.packLeading(upper, "end");
+  if (given !== undefined && start > given)
+    misuse("start", "at most `end`, also with `reverse`", lower);
+  const end = given !== undefined && given < last ? given : last;
   return {
     prefix: keyToBytes(prefix),
-    start: keyToBytes(start < last ? start : last),
-    end: keyToBytes(end < last ? end : last),
+    start: keyToBytes(start < end ? start : end),
+    end: keyToBytes(end),
   };
 }
 

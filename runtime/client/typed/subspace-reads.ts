@@ -68,7 +68,7 @@ export class SubspaceReads<Key, Value> {
     if (this.#observerOf?.(reader, true))
       return (await this.getWithCommitTs(reader, key, options))?.value;
     const packed = this.pack(key);
-    return this.#decodeIfAny(packed, await reader.get(packed, options));
+    return this.#decodeIfAny(packed, await reader.get(packed, options), reader);
   }
 
   /** As `get`, with the timestamp of the commit that wrote the value. */
@@ -84,7 +84,7 @@ export class SubspaceReads<Key, Value> {
       reader.getWithCommitTs(packed, options),
     );
     observer?.remember(keyFromBytes(packed), found);
-    return found && { ...found, value: this.#values.decode(packed, found.value) };
+    return found && { ...found, value: this.#values.decode(packed, found.value, reader) };
   }
 
   /** Whether the key exists. */
@@ -112,7 +112,7 @@ export class SubspaceReads<Key, Value> {
     const observer = this.#observerOf?.(reader, false);
     const read = { keys: [keyFromBytes(packed)], takesLock: true, options };
     const found = await inTurn(observer, read, () => reader.getForUpdate(packed, options));
-    return this.#decodeIfAny(packed, found);
+    return this.#decodeIfAny(packed, found, reader);
   }
 
   /** The values in the order of `keys`, with undefined for those that do not exist. */
@@ -129,7 +129,7 @@ export class SubspaceReads<Key, Value> {
       getPairs(reader, packed, options, needCommitTs),
     );
     if (observer) for (const key of packed) observer.remember(key, found.get(key));
-    return packed.map((key) => this.#decodeIfAny(key, found.get(key)?.value));
+    return packed.map((key) => this.#decodeIfAny(key, found.get(key)?.value, reader));
   }
 
   /** The entries of a range, in key order or its reverse. */
@@ -154,7 +154,7 @@ export class SubspaceReads<Key, Value> {
       for await (const pair of observer ? begunInTurn(observer, options, pairs) : pairs) {
         const key = keyFromBytes(pair.key);
         observer?.remember(key, pair);
-        yield this.#entryOf(key, pair.value, pair.expiresAtMs);
+        yield this.#entryOf(key, pair.value, pair.expiresAtMs, reader);
       }
       return;
     }
@@ -163,7 +163,7 @@ export class SubspaceReads<Key, Value> {
       for (const pair of page) {
         pages.observeUpTo(pair.key);
         observer?.remember(pair.key, pair);
-        yield this.#entryOf(pair.key, pair.value, pair.expiresAtMs);
+        yield this.#entryOf(pair.key, pair.value, pair.expiresAtMs, reader);
       }
     }
   }
@@ -215,8 +215,13 @@ export class SubspaceReads<Key, Value> {
     }
   }
 
-  #entryOf(key: Packed, bytes: Uint8Array, expiresAtMs: number | undefined): Entry<Key, Value> {
-    const entry = { key: this.#keyOf(key), value: this.#values.decode(key, bytes) };
+  #entryOf(
+    key: Packed,
+    bytes: Uint8Array,
+    expiresAtMs: number | undefined,
+    from: object,
+  ): Entry<Key, Value> {
+    const entry = { key: this.#keyOf(key), value: this.#values.decode(key, bytes, from) };
     return withExpiry(entry, expiresAtMs);
   }
 
@@ -226,8 +231,12 @@ export class SubspaceReads<Key, Value> {
     throw keyMisuse(keyToBytes(packed), "does not have the subspace's key types");
   }
 
-  #decodeIfAny(key: Uint8Array | Packed, bytes: Uint8Array | undefined): Value | undefined {
-    return bytes === undefined ? undefined : this.#values.decode(key, bytes);
+  #decodeIfAny(
+    key: Uint8Array | Packed,
+    bytes: Uint8Array | undefined,
+    from?: object,
+  ): Value | undefined {
+    return bytes === undefined ? undefined : this.#values.decode(key, bytes, from);
   }
 
   /** The change that replaces a value of an old shape is valid, and must be delivered. */

@@ -7,11 +7,14 @@ import type { KeyPrefix } from "./tuple.ts";
 
 /** What a subspace declares beside `key` and `value`. */
 export interface SubspaceOptions {
-  /** The schema of stored values. It checks reads, `putOutput` and `insertOutput`. */
+  /** The schema of stored values, if the subspace has a version or `value` transforms its input. */
   readonly output?: StandardSchema | undefined;
   /** An integer from 1, which is stored with each value. */
   readonly version?: number | undefined;
-  /** For each version, the function that converts a value of the one before. */
+  /**
+   * For each version, the function that converts a value of the one before. That for 0 gets only
+   * the values that may be inputs of the schema, as release 0.5.0 stored them.
+   */
   readonly migrations?: Readonly<Record<number, (old: any) => unknown>> | undefined;
 }
 

@@ -1,152 +1,186 @@
-/**
- * Calls the codec of a subspace with what the subspace declares, and names the key in errors.
- * Releases up to 0.9.0 ignored the field `version`, so it may be a program's own, and an invalid
- * declaration only gets a warning. One with migrations is refused: its writes would have the new
- * shape and no version, and be converted again once the declaration is corrected.
- */
+/** Calls the codec of a subspace with what the subspace declares, and names the key in errors. */
 import { type Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
-import { isAbsent, misuse } from "../../../engine/client/arguments.ts";
-import { keyText } from "../../../engine/client/bytes.ts";
+import { isAbsent, isObject, misuse } from "../../../engine/client/arguments.ts";
 import { keyMisuse } from "../../../engine/client/collections/errors.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
-import { type CodecCall, during, type Side } from "./codec-call.ts";
+import { type CodecCall, during, type PartialRead, type Side } from "./codec-call.ts";
 import { type Codec, codecs } from "./codecs.ts";
-import { checkedOutput } from "./inference/checked-codec.ts";
-import { UndecidedFields } from "./inference/undecided-fields.ts";
-import { hasMigrations, type Migrations, migrationsOf } from "./migrations.ts";
-import { isBytesCodec, isSchema, type StandardSchema } from "./schema.ts";
-import { warnOfIgnoredFields } from "./subspace-mistakes.ts";
-import type { SubspaceOptions } from "./subspace-types.ts";
-import { needsOutput } from "./versioned-codec.ts";
+import { formatCodecOf } from "./format-codec.ts";
+import type { Migrations } from "./migrations.ts";
+import { hadPartialRead, notePartialRead, remember } from "./partial-reads.ts";
+import { NEEDS_OUTPUT } from "./remedies.ts";
+import { isBytesCodec, isSchema, reproduces, type StandardSchema, validated } from "./schema.ts";
 
+/** Where the result of a read comes from, if it lacks stored fields. */
+interface Source {
+  readonly key: Key;
+  readonly bytes: Uint8Array;
+  /** The schema or codec of the subspace, and its version. */
+  readonly reader: object;
+  readonly version: number | undefined;
+}
+
+const REFUSED = "cannot be given this value";
 const NEEDS_FORMAT =
-  "a subspace with a version needs a schema, codecs.json, codecs.msgpack or a codec that calls one";
-const NEEDS_OUTPUT =
-  "a subspace with a version and a schema needs `output`, the schema of its stored values. If " +
-  "`value` transforms nothing, pass the same schema as both";
-const IGNORED = "ignores `version` and `migrations`";
-const NOT_MIGRATED =
-  "applies no migration to values that its codec reads without codecs.json or codecs.msgpack";
+  "a subspace with a version needs a schema, codecs.json, codecs.msgpack or a codec that passes " +
+  "each value through one";
 const WITHOUT_FORMAT: readonly object[] = [codecs.text, codecs.bytes, codecs.none];
+
+const sources = new WeakMap<object, Source>();
+
+export const codecOf = <Value, Input>(
+  given: Codec<Value, Input> | StandardSchema<Input, Value>,
+): Codec<Value, Input> =>
+  isSchema(given) && !isBytesCodec(given) ? codecs.json(given) : (given as Codec<Value, Input>);
 
 export class SubspaceValues<Value, Input> {
   readonly #codec: Codec<Value, Input>;
+  readonly #isWrapped: boolean;
+  /** The same for all subspaces that a program makes of one schema or codec. */
+  readonly #reader: object;
   readonly #output: StandardSchema | undefined;
-  /** `#output`, if it is a schema. */
-  readonly #outputSchema: StandardSchema | undefined;
-  readonly #undecided: UndecidedFields | undefined;
   readonly #migrations: Migrations | undefined;
   /**
    * Without a schema and a version, a subspace reads values of any version. If it wrote one back,
    * the value would lose its version, and be converted a second time.
    */
   #hasReadVersion = false;
-  #hasWarned = false;
-  /** The problem of a declaration that is ignored. */
-  readonly #problem: string | undefined;
-  readonly #hasMigrations: boolean;
 
-  constructor(given: Codec<Value, Input> | StandardSchema<Input, Value>, options: SubspaceOptions) {
-    const codec =
-      isSchema(given) && !isBytesCodec(given) ? codecs.json(given) : (given as Codec<Value, Input>);
+  constructor(
+    given: Codec<Value, Input> | StandardSchema<Input, Value>,
+    output: StandardSchema | undefined,
+    migrations: Migrations | undefined,
+  ) {
+    const codec = codecOf(given);
     if (typeof codec?.encode !== "function" || typeof codec.decode !== "function")
       misuse("value", "a codec such as codecs.text or codecs.json(), or a schema", codec);
-    warnOfIgnoredFields(options);
-    const { output } = options;
+    if (!isAbsent(output) && !isSchema(output)) misuse("output", "a Standard Schema", output);
+    const format = formatCodecOf(codec);
     this.#codec = codec;
-    this.#output = output;
-    this.#outputSchema = isSchema(output) ? output : undefined;
-    this.#undecided = this.#outputSchema && UndecidedFields.of(this.#outputSchema);
-    this.#hasMigrations = hasMigrations(options);
-    try {
-      const migrations = migrationsOf(options);
-      if (migrations === undefined) return;
-      if (!isAbsent(output) && !isSchema(output)) misuse("output", "a Standard Schema", output);
-      this.#migrations = migrations;
-    } catch (error) {
-      if (this.#hasMigrations || !(error instanceof ClientError)) throw error;
-      this.#problem = error.message;
-    }
-    if (!this.#hasMigrations) return;
+    this.#isWrapped = format === undefined;
+    this.#reader = given;
+    this.#output = output ?? undefined;
+    this.#migrations = migrations;
+    if (migrations === undefined) return;
     // An application's codec shows these mistakes only when it is called.
-    if (isAbsent(output) && needsOutput(codec)) throw new ClientError("misuse", NEEDS_OUTPUT);
+    if (isAbsent(output) && format?.schema) throw new ClientError("misuse", NEEDS_OUTPUT);
     if (WITHOUT_FORMAT.includes(codec)) throw new ClientError("misuse", NEEDS_FORMAT);
   }
 
+  /** If `value` is what a read of another key has returned, its unknown fields move with it. */
   encode(key: Uint8Array, value: Input | Value, side: Side | undefined): Uint8Array {
     try {
-      if (this.#hasReadVersion)
-        throw new Error("the subspace has read a value with a version: declare that `version`");
-      const needsCheck = side === "output" && !isAbsent(this.#output);
-      if (this.#migrations !== undefined) {
-        const call = this.#callOf(key, side);
-        const bytes = this.#encode(call, value);
-        // A codec that stores the version has also applied `output`.
-        if (call.storedVersion !== undefined || !needsCheck) return bytes;
-      }
-      const given = needsCheck ? checkedOutput(this.#output, key, value) : value;
-      return this.#encode(this.#callOf(key, side, needsCheck), given);
+      const source = this.#sourceOf(value);
+      const hasMoved = source !== undefined && source.key !== keyFromBytes(key);
+      return this.#encode(value, side, hasMoved ? this.#read(source.bytes).partial : undefined);
     } catch (error) {
-      throw keyMisuse(key, "cannot be given this value", error);
+      throw this.failure(key, REFUSED, error);
     }
   }
 
-  decode(key: Uint8Array | Key, bytes: Uint8Array): Value {
-    const call = this.#callOf(key);
+  /** `from` is the transaction, snapshot or client of the read. */
+  decode(key: Uint8Array | Key, bytes: Uint8Array, from?: object): Value {
+    const call = this.#callOf(undefined, undefined);
+    let value: Value;
     try {
-      const value = this.#run(call, () => this.#codec.decode(bytes));
-      // An application's codec may have rows of another format, and a read stores nothing.
-      if (bypassesFormat(call))
-        this.#warnOnce(call, this.#hasMigrations ? NOT_MIGRATED : `${IGNORED}: ${NEEDS_FORMAT}`);
-      return value;
+      value = this.#decode(call, bytes);
     } catch (error) {
-      throw keyMisuse(call.key, "has a value that the codec cannot decode", error);
+      const bytesOfKey = typeof key === "string" ? keyToBytes(key) : key;
+      throw this.failure(bytesOfKey, "has a value that the codec cannot decode", error);
+    }
+    if (call.partial === undefined && !hadPartialRead(key)) return value;
+    const packed = typeof key === "string" ? key : keyFromBytes(key);
+    if (from !== undefined) remember(from, packed, bytes);
+    if (call.partial === undefined) return value;
+    notePartialRead(packed);
+    const version = this.#migrations?.version;
+    if (isObject(value)) sources.set(value, { key: packed, bytes, reader: this.#reader, version });
+    return value;
+  }
+
+  /** Adds the fields of `old` that the schema does not know to `bytes`, which `encode` has made. */
+  carryOver(
+    key: Uint8Array,
+    old: Uint8Array,
+    bytes: Uint8Array,
+    side: Side | undefined,
+  ): Uint8Array {
+    try {
+      const { partial } = this.#read(old);
+      if (partial === undefined) return bytes;
+      const next = this.#read(bytes);
+      // A value that has moved here has brought its own fields.
+      if (next.partial !== undefined) return bytes;
+      return this.#encode(next.value, side && "output", partial);
+    } catch (error) {
+      throw this.failure(key, REFUSED, error);
     }
   }
 
-  #encode(call: CodecCall, value: unknown): Uint8Array {
-    const bytes = this.#run(call, () => this.#codec.encode(value as Input));
-    if (!bypassesFormat(call)) return bytes;
+  /** What the read of `bytes` leaves out, if anything. It fails as a write of `key`. */
+  partialReadOf(key: Uint8Array, bytes: Uint8Array): PartialRead | undefined {
+    try {
+      return this.#read(bytes).partial;
+    } catch (error) {
+      throw this.failure(key, REFUSED, error);
+    }
+  }
+
+  protected failure(key: Uint8Array, problem: string, cause: unknown): ClientError {
+    return keyMisuse(key, problem, cause);
+  }
+
+  #sourceOf(value: unknown): Source | undefined {
+    const source = isObject(value) ? sources.get(value) : undefined;
+    const isOwn = source?.reader === this.#reader && source.version === this.#migrations?.version;
+    return isOwn ? source : undefined;
+  }
+
+  #encode(value: unknown, side: Side | undefined, replaced: PartialRead | undefined): Uint8Array {
+    if (this.#hasReadVersion)
+      throw new Error("the subspace has read a value with a version: declare that `version`");
+    // A codec of JSON or MessagePack applies `output` itself.
+    const appliesOutput = this.#isWrapped && this.#migrations === undefined && side === "output";
+    const given = appliesOutput && this.#output ? checkedOutput(this.#output, value) : value;
+    const call = this.#callOf(side, replaced);
+    const bytes = during(call, () => this.#codec.encode(given as Input));
     // No format reads an empty value, so no migration can ever convert it a second time.
-    if (!this.#hasMigrations || bytes.length > 0) this.#onInvalid(call, NEEDS_FORMAT);
+    if (bypassesFormat(call) && bytes.length > 0) throw new Error(NEEDS_FORMAT);
     return bytes;
   }
 
-  #run<Result>(call: CodecCall, body: () => Result): Result {
-    if (this.#problem !== undefined) this.#warnOnce(call, `${IGNORED}: ${this.#problem}`);
-    let result: Result;
+  #decode(call: CodecCall, bytes: Uint8Array): Value {
+    const value = during(call, () => this.#codec.decode(bytes));
+    if (call.migrations === undefined) this.#hasReadVersion ||= (call.storedVersion ?? 0) > 0;
+    else if (bypassesFormat(call) && bytes.length > 0 && call.migrations.steps.size > 0)
+      throw new Error(`its migrations cannot run: ${NEEDS_FORMAT}`);
+    return value;
+  }
+
+  /** A read on behalf of a write. */
+  #read(bytes: Uint8Array): { readonly value: Value; readonly partial: PartialRead | undefined } {
+    const call = this.#callOf(undefined, undefined);
     try {
-      result = during(call, body);
-    } finally {
-      if (call.lacksOutput === true) this.#onInvalid(call, NEEDS_OUTPUT);
+      return { value: this.#decode(call, bytes), partial: call.partial };
+    } catch (error) {
+      const problem = error instanceof Error ? error.message : String(error);
+      const text = "it may erase fields of the stored value, which this program cannot read";
+      throw new Error(`${text} (${problem}). To replace it anyway, delete it first`, {
+        cause: error,
+      });
     }
-    const { migrations, storedVersion } = call;
-    if (migrations === undefined) this.#hasReadVersion ||= (storedVersion ?? 0) > 0;
-    else if (storedVersion === 0 && migrations.version > 1 && migrations.steps === undefined)
-      this.#warnOnce(
-        call,
-        `takes values without a version for version ${migrations.version}: declare \`migrations\``,
-      );
-    return result;
   }
 
-  #onInvalid(call: CodecCall, problem: string): void {
-    if (this.#hasMigrations) throw new Error(problem);
-    this.#warnOnce(call, `${IGNORED}: ${problem}`);
-  }
-
-  #warnOnce(call: CodecCall, message: string): void {
-    if (this.#hasWarned) return;
-    this.#hasWarned = true;
-    process.emitWarning(
-      `the subspace of key ${keyText(keyFromBytes(call.key))} ${message}`,
-      "RutileWarning",
-    );
-  }
-
-  #callOf(key: Uint8Array | Key, side?: Side, isChecked: boolean = false): CodecCall {
-    const output = this.#outputSchema;
-    return new Call(key, this.#codec, output, this.#undecided, this.#migrations, side, isChecked);
+  #callOf(side: Side | undefined, replaced: PartialRead | undefined): CodecCall {
+    return {
+      codec: this.#codec,
+      output: this.#output,
+      migrations: this.#migrations,
+      side,
+      replaced,
+      storedVersion: undefined,
+      partial: undefined,
+    };
   }
 }
 
@@ -154,38 +188,8 @@ export class SubspaceValues<Value, Input> {
 const bypassesFormat = ({ migrations, storedVersion }: CodecCall): boolean =>
   migrations !== undefined && storedVersion === undefined;
 
-/** Few reads need the bytes of their key, so these are made on demand. */
-class Call implements CodecCall {
-  readonly #key: Uint8Array | Key;
-  readonly codec: object;
-  readonly output: StandardSchema | undefined;
-  readonly undecided: UndecidedFields | undefined;
-  readonly migrations: Migrations | undefined;
-  readonly side: Side | undefined;
-  readonly isChecked: boolean;
-  storedVersion: number | undefined = undefined;
-  lacksOutput = false;
-  isInferred = false;
-
-  constructor(
-    key: Uint8Array | Key,
-    codec: object,
-    output: StandardSchema | undefined,
-    undecided: UndecidedFields | undefined,
-    migrations: Migrations | undefined,
-    side: Side | undefined,
-    isChecked: boolean,
-  ) {
-    this.#key = key;
-    this.codec = codec;
-    this.output = output;
-    this.undecided = undecided;
-    this.migrations = migrations;
-    this.side = side;
-    this.isChecked = isChecked;
-  }
-
-  get key(): Uint8Array {
-    return typeof this.#key === "string" ? keyToBytes(this.#key) : this.#key;
-  }
+function checkedOutput(output: StandardSchema, given: unknown): unknown {
+  const value = validated(output, given);
+  if (reproduces(output, value)) return value;
+  throw new Error("`output` must accept its own result unchanged: remove its transforms");
 }

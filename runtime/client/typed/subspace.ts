@@ -2,17 +2,25 @@
  * Typed keys and values under one prefix. A subspace only encodes and decodes: it is given the
  * transaction, snapshot or client with each call, so it works with every kind of connection.
  */
+import { keyFromBytes } from "../../../engine/base/bytes.ts";
 import { listOf, misuse } from "../../../engine/client/arguments.ts";
 import { refuseIgnored } from "../../../engine/client/delete-options.ts";
 import { DELETE_RANGE_RULES, isRecord } from "../../../engine/client/options.ts";
+import { INTERNALS } from "../../../engine/client/reads/internals.ts";
+import type { TransactionInternals } from "../../../engine/client/txn/internals.ts";
 import type { Transaction } from "../../../engine/client/txn/transaction.ts";
 import type { PutOptions } from "../../../engine/client/writes/transaction-options.ts";
-import type { RetryOptions, TxnClient } from "../../../engine/client/txn/txn-client.ts";
+import {
+  type RetryOptions,
+  type TxnClient,
+  withoutExpiry,
+} from "../../../engine/client/txn/txn-client.ts";
 import type { Side } from "./codec-call.ts";
 import type { Codec } from "./codecs.ts";
-import { refuseMigrationsIn } from "./migrations.ts";
+import { migrationsOf } from "./migrations.ts";
+import { forgetAll, hadPartialRead, recall, remember } from "./partial-reads.ts";
 import type { StandardSchema } from "./schema.ts";
-import { checked, warnOfUndefinedBounds } from "./subspace-mistakes.ts";
+import { checked, refuseUnknownFields } from "./subspace-mistakes.ts";
 import { rangeOptionsOf } from "./subspace-range.ts";
 import { SubspaceReads } from "./subspace-reads.ts";
 import type { SubspaceClearOptions, SubspaceOptions } from "./subspace-types.ts";
@@ -25,7 +33,7 @@ import { afterTuple, type KeyOf, type KeyPart, type KeyPartTypes, TupleFormat } 
  */
 export function subspace<const Types extends readonly (keyof KeyPartTypes)[], Value, Input = Value>(
   prefix: string | readonly KeyPart[],
-  types: (SubspaceOptions | Pick<SubspaceOptions, "output">) & {
+  types: SubspaceOptions & {
     readonly key: Types;
     readonly value: Codec<Value, Input>;
   },
@@ -33,7 +41,7 @@ export function subspace<const Types extends readonly (keyof KeyPartTypes)[], Va
 /** A Standard Schema as `value` stands for `codecs.json(schema)`. */
 export function subspace<const Types extends readonly (keyof KeyPartTypes)[], Value, Input>(
   prefix: string | readonly KeyPart[],
-  types: (SubspaceOptions | Pick<SubspaceOptions, "output">) & {
+  types: SubspaceOptions & {
     readonly key: Types;
     readonly value: StandardSchema<Input, Value>;
   },
@@ -41,14 +49,20 @@ export function subspace<const Types extends readonly (keyof KeyPartTypes)[], Va
 /** The implementation of both. */
 export function subspace<Value, Input>(
   prefix: string | readonly KeyPart[],
-  types: (SubspaceOptions | Pick<SubspaceOptions, "output">) & {
+  types: SubspaceOptions & {
     readonly key: readonly (keyof KeyPartTypes)[];
     readonly value: Codec<Value, Input> | StandardSchema<Input, Value>;
   },
 ): Subspace<unknown, Value, Input> {
   if (!isRecord(types)) misuse("the types of a subspace", "{ key, value }", types);
-  if (arguments.length > 2) refuseMigrationsIn("the third argument of subspace", arguments[2]);
-  const values = new SubspaceValues(types.value, types);
+  if (isRecord(arguments[2]))
+    misuse(
+      "the third argument of subspace",
+      "left out (its fields belong in the second)",
+      arguments[2],
+    );
+  refuseUnknownFields(types);
+  const values = new SubspaceValues(types.value, types.output, migrationsOf(types));
   const elements = typeof prefix === "string" ? [prefix] : listOf("prefix", prefix);
   if (elements.length === 0)
     misuse("prefix", "a string or an array with at least one element", prefix);
@@ -59,7 +73,6 @@ export function subspace<Value, Input>(
 export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Value> {
   readonly #format: TupleFormat;
   readonly #values: SubspaceValues<Value, Input>;
-  readonly #warnedBounds = new Set<string>();
 
   constructor(format: TupleFormat, values: SubspaceValues<Value, Input>) {
     super(format, values);
@@ -68,8 +81,8 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
   }
 
   /**
-   * Writes the key in a transaction, or through a client in a transaction of its own. With a schema
-   * that changes or rejects its own output, this is deprecated: use `putInput` or `putOutput`.
+   * Writes the key in a transaction, or through a client in a transaction of its own. A schema that
+   * transforms values needs a version, and `putInput` or `putOutput`.
    */
   async put(
     to: Transaction | TxnClient,
@@ -77,7 +90,7 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
     value: Input | Value,
     options: RetryOptions & PutOptions = {},
   ): Promise<void> {
-    await checked(to, "put").put(...this.#encode(key, value), options);
+    await this.#put(to, key, value, undefined, options);
   }
 
   /** As `put`, for an input of the schema. All its transforms are applied. */
@@ -87,7 +100,7 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
     value: Input,
     options: RetryOptions & PutOptions = {},
   ): Promise<void> {
-    await checked(to, "put").put(...this.#encode(key, value, "input"), options);
+    await this.#put(to, key, value, "input", options);
   }
 
   /**
@@ -100,7 +113,7 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
     value: Value,
     options: RetryOptions & PutOptions = {},
   ): Promise<void> {
-    await checked(to, "put").put(...this.#encode(key, value, "output"), options);
+    await this.#put(to, key, value, "output", options);
   }
 
   /** An existing key fails with `exists`, at the latest in the commit. */
@@ -110,7 +123,7 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
     value: Input | Value,
     options: PutOptions = {},
   ): Promise<void> {
-    await checked(to, "insert").insert(...this.#encode(key, value), options);
+    await this.#insert(to, key, value, undefined, options);
   }
 
   /** As `insert`, with the value of `putInput`. */
@@ -120,7 +133,7 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
     value: Input,
     options: PutOptions = {},
   ): Promise<void> {
-    await checked(to, "insert").insert(...this.#encode(key, value, "input"), options);
+    await this.#insert(to, key, value, "input", options);
   }
 
   /** As `insert`, with the value of `putOutput`. */
@@ -130,12 +143,13 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
     value: Value,
     options: PutOptions = {},
   ): Promise<void> {
-    await checked(to, "insert").insert(...this.#encode(key, value, "output"), options);
+    await this.#insert(to, key, value, "output", options);
   }
 
   /** As `put`. A key that does not exist is no error. */
   async delete(to: Transaction | TxnClient, key: Key, options: RetryOptions = {}): Promise<void> {
-    await checked(to, "delete").delete(this.pack(key), options);
+    const packed = this.pack(key);
+    await noted(to, packed, undefined, checked(to, "delete").delete(packed, options));
   }
 
   /**
@@ -152,17 +166,77 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
       ...rangeOptionsOf(this.#format, options, DELETE_RANGE_RULES, afterTuple),
     };
     checked(to, "delete");
-    warnOfUndefinedBounds(options, this.#warnedBounds);
     if ("deleteRange" in to) return await to.deleteRange(range);
     const keys: Uint8Array[] = [];
     for await (const { key } of to.scan({ ...range, keysOnly: true })) keys.push(key);
     const { prefix: _prefix, start: _start, end: _end, ...call } = options;
+    forgetAll(to);
     for (const key of keys) await to.delete(key, call);
     return keys.length;
   }
 
-  #encode(key: Key, value: Input | Value, side?: Side): [Uint8Array, Uint8Array] {
+  #insert(
+    to: Transaction,
+    key: Key,
+    value: Input | Value,
+    side: Side | undefined,
+    options: PutOptions,
+  ): Promise<void> {
+    checked(to, "insert");
     const packed = this.pack(key);
-    return [packed, this.#values.encode(packed, value, side)];
+    const bytes = this.#values.encode(packed, value, side);
+    return noted(to, packed, bytes, to.insert(packed, bytes, options));
   }
+
+  #put(
+    to: Transaction | TxnClient,
+    key: Key,
+    value: Input | Value,
+    side: Side | undefined,
+    options: RetryOptions & PutOptions,
+  ): Promise<void> {
+    checked(to, "put");
+    const packed = this.pack(key);
+    const bytes = this.#values.encode(packed, value, side);
+    if (!hadPartialRead(packed)) return to.put(packed, bytes, options);
+    // The stored value may have fields that the schema does not know.
+    const replace = async (t: Transaction | TxnClient): Promise<void> => {
+      const { bytes: old } = recall(t, keyFromBytes(packed)) ?? {
+        bytes: await readForWrite(t, packed, options),
+      };
+      const whole = old === undefined ? bytes : this.#values.carryOver(packed, old, bytes, side);
+      await noted(t, packed, whole, t.put(packed, whole, options));
+    };
+    return "transaction" in to ? to.transaction(replace, withoutExpiry(options)) : replace(to);
+  }
+}
+
+/** Lets a later put of the transaction know what `write` leaves in the key. */
+async function noted(
+  to: object,
+  key: Uint8Array,
+  bytes: Uint8Array | undefined,
+  write: Promise<void>,
+): Promise<void> {
+  if (hadPartialRead(key)) remember(to, keyFromBytes(key), bytes);
+  try {
+    await write;
+  } catch (error) {
+    forgetAll(to);
+    throw error;
+  }
+}
+
+/** A pessimistic transaction replaces the newest value, and any other that of its snapshot. */
+function readForWrite(
+  from: Transaction | TxnClient,
+  key: Uint8Array,
+  options: PutOptions,
+): Promise<Uint8Array | undefined> {
+  const internals = (from as { [INTERNALS]?: () => TransactionInternals })[INTERNALS]?.();
+  const { timeoutMs, signal } = options;
+  const call = { timeoutMs, signal };
+  return internals?.options.pessimistic === true
+    ? (from as Transaction).getForUpdate(key, call)
+    : from.get(key, call);
 }

@@ -104,7 +104,7 @@ export class TupleFormat {
     return packed as Key;
   }
 
-  /** As `packLeading`. Other releases of the package call it too (`subspace-range.ts`). */
+  /** As `packLeading`, in bytes. */
   packPrefix(elements: unknown, name: string): Uint8Array {
     return keyToBytes(this.packLeading(elements, name));
   }

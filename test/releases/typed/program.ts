@@ -1,10 +1,8 @@
-/** Compares subspaces exactly, which releases before 0.10.0 are too different for. */
+/** Compares subspaces exactly. */
 import type { Program } from "../build.ts";
 import { keys } from "./keys.ts";
 import { reads } from "./reads.ts";
 import { values } from "./values.ts";
-
-export const TYPED_SINCE = "0.10.0";
 
 export const typed: Program = async (build, begin, size) => {
   for (const program of [keys, values, reads]) await program(build, begin, size);

@@ -43,8 +43,8 @@ const keyOf = (id: number): [string, number] => [id < ROWS ? "a" : "é", id - 5]
 const anyBound = fc.oneof(anyId.map(keyOf), fc.constantFrom(["a"], ["é"], []));
 const rarely = <T>(arbitrary: fc.Arbitrary<T>): fc.Arbitrary<T | undefined> =>
   fc.oneof({ weight: 2, arbitrary: fc.constant(undefined) }, arbitrary);
+const anyPrefix = fc.constantFrom({}, {}, {}, { prefix: ["a"] }, { prefix: ["é"] });
 const anyOptions = fc.record({
-  prefix: rarely(fc.constantFrom(["a"], ["é"])),
   start: rarely(anyBound),
   end: rarely(anyBound),
   after: rarely(anyBound),
@@ -59,8 +59,8 @@ const anyMistake = fc.oneof(
 const anyMode = fc.constantFrom(
   { isolation: "serializable" },
   { isolation: "serializable", pessimistic: true },
-  { pessimistic: true },
-  {},
+  { isolation: "snapshot", pessimistic: true },
+  { isolation: "snapshot" },
 );
 
 export const reads: Program = async (build, begin, size) => {
@@ -79,7 +79,7 @@ export const reads: Program = async (build, begin, size) => {
         draw(anyMode),
         draw(fc.constantFrom("none", "none", ...Object.keys(WRAPPERS))),
       ];
-      const options: object = { ...draw(anyOptions), ...draw(anyMistake) };
+      const options: object = { ...draw(anyPrefix), ...draw(anyOptions), ...draw(anyMistake) };
       const [own, other, taken] = [
         draw(anyId),
         draw(anyId),

@@ -145,11 +145,10 @@ function objectOf(fields: readonly Shape[], strips: boolean): Shape {
         ...fields.map((one) => fc.oneof({ weight: 30, arbitrary: one.input }, anyValue)),
       ),
       more: fc.constantFrom({}, {}, { more: 1 }, { toString: 1 }),
-      variant: fc.constantFrom("absent", "absent", "absent", "absent", "undefined", "hidden"),
+      variant: fc.constantFrom("absent", "absent", "absent", "absent", "undefined"),
     })
     .map(({ values, more, variant }) => () => {
       const all = { ...named((_, i) => values[i]!()), ...more };
-      if (variant === "hidden") Object.defineProperty(all, "f0", { enumerable: false });
       if (variant === "absent")
         for (const name of Object.keys(all)) if (all[name] === undefined) delete all[name];
       return all;

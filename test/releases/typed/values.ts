@@ -1,5 +1,4 @@
 /** The stored bytes, results, errors and warnings of generated values and schemas. */
-import { inspect } from "node:util";
 import fc from "fast-check";
 import type { Program } from "../build.ts";
 import { latin1, observe, shown } from "./observing.ts";
@@ -8,6 +7,7 @@ import { anyRow } from "./schemas.ts";
 
 const SCHEMAS = 400;
 const VALUES = 300;
+const ENVELOPE = /^.{2,4}rutile\/output.*/s;
 
 const anyCodec = fc.constantFrom("json", "json", "msgpack");
 const anyHeader = fc
@@ -26,10 +26,13 @@ function cellOf(): any {
 
 export const values: Program = async (build, begin, size) => {
   const { codecs, subspace } = await build.client();
-  const spaceOf = (options: any): any => subspace("rows", { key: [], ...options });
+  // A process notes the keys whose values have unknown fields, so each case has its own key.
+  let cases = 0;
+  const spaceOf = (options: any): any => subspace(`rows ${cases}`, { key: [], ...options });
 
   for (let i = 0; i < VALUES * size; i++) {
     const { draw, observed } = begin(`value ${i}`);
+    cases += 1;
     const [codec, version] = [draw(anyCodec), draw(fc.constantFrom(undefined, 1, 999_999_999))];
     const space = spaceOf({ value: codecs[codec](), version });
     const cell = cellOf();
@@ -45,6 +48,7 @@ export const values: Program = async (build, begin, size) => {
 
   for (let i = 0; i < SCHEMAS * size; i++) {
     const { draw, observed } = begin(`schema ${i}`);
+    cases += 1;
     const [row, next] = [draw(anyRow), draw(anyRow)];
     const [library, codec] = [draw(fc.constantFrom(...LIBRARIES)), draw(anyCodec)];
     const mode = draw(fc.constantFrom("plain", "plain", "output", "version"));
@@ -64,15 +68,13 @@ export const values: Program = async (build, begin, size) => {
     });
     if (!isDeclared) continue;
     const cell = cellOf();
+    // Releases may differ in the notes of an envelope without a version. The next read checks it.
+    const stored = (): unknown => latin1(cell.bytes)!.replace(ENVELOPE, "an envelope");
     const write = (method: string, value: unknown): Promise<boolean> =>
-      observe(
-        observed,
-        `${method} ${inspect(value, { showHidden: true, depth: null, breakLength: Infinity })}`,
-        async () => {
-          await space[method](cell, [], value);
-          return { stored: latin1(cell.bytes), value };
-        },
-      );
+      observe(observed, `${method} ${shown(value)}`, async () => {
+        await space[method](cell, [], value);
+        return { stored: stored(), value };
+      });
     for (const method of ["put", "putInput", "putOutput"]) {
       if (!(await write(method, draw(row.input)()))) continue;
       let read: unknown;
@@ -86,7 +88,7 @@ export const values: Program = async (build, begin, size) => {
       await unchecked.put(cell, [], draw(row.input)());
       const read: unknown = await space.get(cell, []);
       await space.put(cell, [], read);
-      return [read, latin1(cell.bytes)];
+      return [read, stored()];
     });
   }
 };

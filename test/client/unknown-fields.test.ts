@@ -1,0 +1,225 @@
+/** A process that writes a record back keeps the fields that its schema does not know. */
+import { deepStrictEqual, rejects } from "node:assert/strict";
+import { type } from "arktype";
+import * as v from "valibot";
+import { z } from "zod";
+import { z as z3 } from "zod/v3";
+import { codecs, collection, subspace, type TxnClient } from "rutile/client";
+import { open } from "rutile/embedded";
+import { suite } from "../harness.ts";
+import { LIBRARIES } from "./schema-shapes.ts";
+
+const test = suite("client: unknown fields");
+
+const key = ["integer"] as const;
+const byName = { key: ["string"], of: (user: any) => [user.name ?? ""] } as const;
+const ERASES = { reason: "misuse", message: /would erase the stored field "[\w.]*phone"/ };
+
+type Declare = (prefix: string, value: any, schema: any) => any;
+
+const KINDS: Readonly<Record<string, Declare>> = {
+  subspace: (prefix, value) => subspace(prefix, { key, value }),
+  versioned: (prefix, value, output) => subspace(prefix, { key, value, output, version: 1 }),
+  collection: (prefix, value) => collection(prefix, { key, value }),
+  indexed: (prefix, value) => collection(prefix, { key, value, indexes: { byName } as never }),
+};
+
+let prefixes = 0;
+
+/** The same records with the schema, and with one that knows all fields. */
+function releases(schema: any, declare = KINDS["collection"]!, codec = codecs.json): any[] {
+  const prefix = `unknown fields ${++prefixes}`;
+  return [schema, z.unknown()].map((one) => declare(prefix, codec(one), one));
+}
+
+async function withClient(body: (client: TxnClient) => Promise<void>): Promise<void> {
+  const { client, close } = await open(":memory:");
+  await body(client).finally(close);
+}
+
+/** Returns what is stored after `change` was applied to the read of `stored`. */
+async function updated(
+  client: TxnClient,
+  schema: any,
+  stored: unknown,
+  change: (read: any) => unknown,
+): Promise<unknown> {
+  const [older, newer] = releases(schema);
+  await newer.put(client, [1], stored);
+  await client.transaction(async (t) => older.put(t, [1], change(await older.get(t, [1]))));
+  return await newer.get(client, [1]);
+}
+
+const person = z.object({ name: z.string() });
+const [ada, bob] = [
+  { name: "Ada", phone: "1" },
+  { name: "Bob", phone: "2" },
+];
+
+for (const [name, l] of Object.entries(LIBRARIES)) {
+  test(`${name}: each way to update a record keeps its unknown fields, with their types`, () =>
+    withClient(async (client) => {
+      const text = l.base("string");
+      const schema = l.object({ name: text, home: l.object({ town: text }) });
+      const stored = { ...ada, since: new Date(5), home: { town: "Leeds", zip: 5n } };
+      for (const declare of Object.values(KINDS)) {
+        for (const codec of [codecs.json, codecs.msgpack]) {
+          const [older, newer] = releases(schema, declare, codec);
+          const rename = async (from: object, to: object): Promise<void> => {
+            const read = await older.get(from, [1]);
+            deepStrictEqual(read, { name: "Ada", home: { town: "Leeds" } });
+            await older.put(to, [1], JSON.parse(JSON.stringify({ ...read, name: "Eve" })));
+          };
+          for (const update of [
+            () => rename(client, client),
+            () => client.transaction((t) => rename(t, t)),
+            () => client.transaction((t) => rename(client, t), { pessimistic: true }),
+          ]) {
+            await newer.put(client, [1], stored);
+            await update();
+            deepStrictEqual(await newer.get(client, [1]), { ...stored, name: "Eve" });
+          }
+        }
+      }
+    }));
+}
+
+for (const [kind, declare] of Object.entries(KINDS)) {
+  test(`${kind}: the fields are those of the value that is replaced, not of an earlier read`, () =>
+    withClient(async (client) => {
+      const [older, newer] = releases(person, declare);
+      await newer.put(client, [1], ada);
+      const read = await older.get(client, [1]);
+      await newer.put(client, [1], { ...ada, phone: "9" });
+      await older.put(client, [1], read, { expireInMs: 60_000 });
+      deepStrictEqual(await newer.get(client, [1]), { ...ada, phone: "9" });
+      await client.transaction(async (t) => {
+        await older.get(t, [1]);
+        await Promise.all([older.put(t, [1], { name: "Eve" }), older.delete(t, [1])]);
+        deepStrictEqual(await older.get(t, [1]), undefined);
+        await older.put(t, [1], { name: "Bob" });
+      });
+      deepStrictEqual(await newer.get(client, [1]), { name: "Bob" });
+    }));
+
+  test(`${kind}: a result that moves to another key keeps its fields`, () =>
+    withClient(async (client) => {
+      const [older, newer] = releases(person, declare);
+      await Promise.all([ada, bob].map((user, id) => newer.put(client, [id], user)));
+      await client.transaction(async (t) => {
+        const [first, second] = await older.batchGet(t, [[0], [1]]);
+        await older.put(t, [1], first);
+        await older.insert(t, [2], second);
+      });
+      deepStrictEqual(await newer.batchGet(client, [[1], [2]]), [ada, bob]);
+    }));
+
+  test(`${kind}: a long scan forgets no key`, () =>
+    withClient(async (client) => {
+      const [older, newer] = releases(person, declare);
+      const ids = Array.from({ length: 1100 }, (_, id) => [id]);
+      await client.transaction((t) => Promise.all(ids.map((id) => newer.put(t, id, ada))));
+      await client.transaction(async (t) => {
+        await older.page(t, { limit: ids.length });
+        await older.put(t, [0], { name: "Eve" });
+      });
+      deepStrictEqual(await newer.get(client, [0]), { ...ada, name: "Eve" });
+    }));
+}
+
+test("an item keeps its fields unless it is changed, and then the write is refused", () =>
+  withClient(async (client) => {
+    const eve = { name: "Eve" };
+    const update = (change: (read: any) => unknown, stored: unknown = [ada, bob]) =>
+      updated(client, z.array(person), stored, change);
+    deepStrictEqual(await update((all) => [...all, eve]), [ada, bob, eve]);
+    deepStrictEqual(await update(([a, b]) => [eve, b, a]), [eve, bob, ada]);
+    deepStrictEqual(await update((all) => all.slice(1)), [bob]);
+    deepStrictEqual(await update(([a]) => [a, { name: "Joy" }], [ada, eve]), [
+      ada,
+      { name: "Joy" },
+    ]);
+    await rejects(
+      update(([a]) => [a, eve]),
+      ERASES,
+    );
+    const twins = [ada, { ...ada, phone: "9" }];
+    deepStrictEqual(await update((all) => all, twins), twins);
+    await rejects(
+      update((all) => all.slice(1), twins),
+      ERASES,
+    );
+  }));
+
+test("fields are kept in maps, sets, records and tuples, and if the schema deletes them in place", () =>
+  withClient(async (client) => {
+    const same = (read: unknown): unknown => read;
+    const cases: [any, unknown][] = [
+      [z.object({ all: z.set(person) }), { all: new Set([ada]) }],
+      [z.record(z.string(), person), { ada, bob }],
+      [v.tuple([v.string()]), ["Ada", "1"]],
+      [z.any().transform((one) => (delete one.phone, one)), ada],
+      [z.object({}), JSON.parse('{"__proto__":{"a":1}}')],
+    ];
+    for (const [schema, stored] of cases)
+      deepStrictEqual(await updated(client, schema, stored, same), stored);
+    const renamed = await updated(client, z.map(z.int(), person), new Map([[1, ada]]), (map) =>
+      map.set(1, { name: "Eve" }),
+    );
+    deepStrictEqual(renamed, new Map([[1, { ...ada, name: "Eve" }]]));
+    const optional = z.object({ owner: person.optional() });
+    deepStrictEqual(await updated(client, optional, { owner: ada }, () => ({})), {});
+  }));
+
+test("fields do not pass to another option of a union", () =>
+  withClient(async (client) => {
+    const options = (l: any) =>
+      ["a", "b"].map((is) => l.object({ is: l.literal(is), name: l.string() }));
+    const ofArkType = (is: string, more: object = {}) =>
+      type.raw({ "+": "delete", is, name: "string", ...more });
+    for (const schema of [
+      z.discriminatedUnion("is", options(z) as never),
+      z.union(options(z) as never),
+      z3.discriminatedUnion("is", options(z3) as never),
+      v.variant("is", options(v)),
+      ofArkType("'a'").or(ofArkType("'b'", { "b?": "number" })),
+    ]) {
+      const update = (change: object) =>
+        updated(client, schema, { is: "a", ...ada }, (read) => ({ ...read, ...change }));
+      deepStrictEqual(await update({ name: "Eve" }), { is: "a", ...ada, name: "Eve" });
+      await rejects(update({ is: "b" }), ERASES);
+    }
+  }));
+
+test("only a version that is declared removes a field", () =>
+  withClient(async (client) => {
+    const plain = subspace("removed field", { key, value: codecs.json() });
+    for (const [more, expected] of [
+      [{}, ada],
+      [{ version: 2, migrations: { 2: (old: unknown) => old } }, { name: "Ada" }],
+    ] as const) {
+      await client.put(plain.pack([1]), JSON.stringify(ada));
+      const users = collection("removed field", { key, value: person, ...more });
+      await users.put(client, [1], (await users.get(client, [1]))!);
+      deepStrictEqual(await plain.get(client, [1]), expected);
+    }
+  }));
+
+test("`writeAs` refuses a write that would lose a value", () =>
+  withClient(async (client) => {
+    const version2 = { key, version: 2, migrations: { 2: (old: unknown) => old } };
+    const writeAs = { version: 1, convert: ({ name }: any) => ({ name }) };
+    const value = person.extend({ phone: z.string().optional(), rank: z.int().default(1) });
+    const users = collection("write as", { ...version2, value, writeAs });
+    await users.put(client, [1], { name: "Ada" });
+    await rejects(users.put(client, [1], ada), /with `writeAs`, a read would not return phone/);
+    await rejects(users.put(client, [1], { name: "Ada", rank: 2 }), /would not return rank/);
+    await collection("write as", { ...version2, value }).put(client, [1], ada);
+    const older = collection("write as", { ...version2, value: person, writeAs });
+    const read = (await older.get(client, [1]))!;
+    await rejects(older.put(client, [1], { ...read }), ERASES);
+    await rejects(older.put(client, [2], read), ERASES);
+    deepStrictEqual(await users.get(client, [1]), { ...ada, rank: 1 });
+  }));
+
+test.run();
