@@ -4,6 +4,7 @@ import * as assert from "uvu/assert";
 import { loadSchedule } from "../../chaos/schedule.ts";
 import { suite } from "../harness.ts";
 import { chaosSchedules } from "./fixture.ts";
+import { KINDS } from "../../chaos/faults/kinds.ts";
 
 const test = suite("upgrade/chaos schedules");
 
@@ -19,5 +20,11 @@ for (const { name, path } of chaosSchedules()) {
       assert.equal({ ...fault, ...saved.faults[i] }, fault);
   });
 }
+
+test("each kind of fault is in a schedule of release 0.13.0", () => {
+  const ofRelease = chaosSchedules().filter(({ name }) => name.startsWith("0.13.0/"));
+  const kinds = ofRelease.flatMap(({ path }) => loadSchedule(path).faults.map(({ kind }) => kind));
+  assert.equal(new Set(kinds), new Set(KINDS));
+});
 
 test.run();
