@@ -9,16 +9,19 @@
 import { isDeepStrictEqual } from "node:util";
 import { inRange, type Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
+import { definitionKeyOf } from "../../engine/client/collections/layout.ts";
+import type { Spoiling } from "../../engine/client/collections/marks.ts";
+import { possiblePrefixes, unlessDenied } from "../../engine/client/collections/nesting.ts";
+import { comparable } from "../../engine/client/collections/stored-index.ts";
 import {
   collectionText,
   type DefinedIndex,
   type Definition,
-  definitionKeyOf,
   DefinitionReader,
   entriesOf,
   type IndexesToBuild,
+  namesOf,
   parseDefinition,
-  possiblePrefixes,
   progressKeyOf,
   type Target,
   toBuild,
@@ -43,6 +46,8 @@ interface FileIndex {
 interface Collection {
   readonly prefix: Key;
   inFile?: readonly FileIndex[];
+  /** The file's definition, unless the target keeps its own. It is stored after all other keys. */
+  definition?: Uint8Array | undefined;
   inTarget?: Definition | undefined;
   /** Whether the target has records that the file's entries may not describe. */
   hasOtherRecords?: boolean;
@@ -78,6 +83,7 @@ export class ImportedCollections {
       const collection = definition && this.#collectionOf(prefix);
       if (definition === undefined || collection === undefined) continue;
       collection.inFile = definition.map((index) => ({ index, entries: entriesOf(prefix, index) }));
+      collection.definition = new Uint8Array(value);
     }
   }
 
@@ -85,19 +91,41 @@ export class ImportedCollections {
   async compare(target: Target, batch: readonly NumberedPair[]): Promise<void> {
     const prefixes = batch.map(({ key }) => possiblePrefixes(key));
     await this.#readDefinitions(target, new Set(prefixes.flat()));
+    const replaced: Collection[] = [];
     for (const [i, pair] of batch.entries()) {
       for (const prefix of prefixes[i]!) {
         const collection = this.#collections.get(prefix);
         if (collection === undefined) continue;
-        if (pair.key === definitionKeyOf(prefix))
-          await this.#compareDefinitions(target, collection, pair.line);
-        else notePair(collection, pair);
+        if (pair.key !== definitionKeyOf(prefix)) notePair(collection, pair);
+        else if (collection.inFile === undefined) continue;
+        else if (this.#overwrite || collection.inTarget === undefined) replaced.push(collection);
+        else this.#keepDefinition(collection, pair.line);
       }
     }
+    await this.#findOtherRecords(target, replaced);
   }
 
   withoutKept(pairs: readonly NumberedPair[]): readonly NumberedPair[] {
     return pairs.filter(({ key }) => !this.#keptKeys.has(key));
+  }
+
+  /** Whether `whileMarked` stores this pair, which is a definition. */
+  isStoredLast({ key }: NumberedPair): boolean {
+    if (!key.endsWith("\xfe")) return false;
+    return this.#collections.get(key.slice(0, -1) as Key)?.definition !== undefined;
+  }
+
+  /** For `whileMarked`, after the second pass. */
+  spoiling(): Spoiling[] {
+    return [...this.#collections.values()]
+      .filter(({ isChanged }) => isChanged)
+      .map((collection) => ({
+        prefix: collection.prefix,
+        during: namesOf(collection.inTarget ?? []),
+        after: namesOf(this.#indexesOf(collection)).filter((name) => !staysRight(collection, name)),
+        definition: collection.definition,
+      }))
+      .filter(({ during, definition }) => during.length > 0 || definition !== undefined);
   }
 
   /** Follows `compare` of the batch that has these pairs. */
@@ -137,14 +165,29 @@ export class ImportedCollections {
     }
   }
 
-  async #compareDefinitions(target: Target, collection: Collection, line: number): Promise<void> {
-    const { prefix, inFile, inTarget } = collection;
-    if (inFile === undefined) return;
-    if (this.#overwrite || inTarget === undefined) {
-      collection.hasOtherRecords =
-        (await this.#reader.ifGranted(hasRecords(target, prefix))) ?? true;
-      return;
+  /** One scan passes all collections before the next key of the target, which is often empty. */
+  async #findOtherRecords(target: Target, collections: readonly Collection[]): Promise<void> {
+    const sorted = collections.toSorted((a, b) => (a.prefix < b.prefix ? -1 : 1));
+    const ends = sorted.map(({ prefix }) => definitionKeyOf(prefix));
+    const lastEnd = ends.reduce((a, b) => (a < b ? b : a), "" as Key);
+    // Null if the target has no further key, and undefined if that is unknown.
+    let next: Key | null | undefined;
+    let maySpan = true;
+    for (const [i, collection] of sorted.entries()) {
+      const { prefix } = collection;
+      if (maySpan && next !== null && (next === undefined || next < prefix))
+        next = await firstKey(target, prefix, lastEnd).catch(unlessDenied);
+      // A grant may cover the collections, and not the keys between them.
+      maySpan &&= next !== undefined;
+      const first = maySpan
+        ? next
+        : await this.#reader.ifGranted(firstKey(target, prefix, ends[i]!));
+      collection.hasOtherRecords = first === undefined || (first !== null && first < ends[i]!);
     }
+  }
+
+  #keepDefinition(collection: Collection, line: number): void {
+    const { prefix, inFile = [], inTarget = [] } = collection;
     const saved = inFile.map(({ index }) => index);
     if (!isDeepStrictEqual(declarationsOf(saved), declarationsOf(inTarget))) {
       throw new CommandError(
@@ -152,6 +195,7 @@ export class ImportedCollections {
         `line ${line}: collection ${collectionText(prefix)} has ${describe(saved)} in the file, but ${describe(inTarget)} in the target (build or drop indexes until they agree, or replace the definition with --overwrite)`,
       );
     }
+    collection.definition = undefined;
     this.#keptKeys.add(definitionKeyOf(prefix));
     for (const index of saved) this.#keptKeys.add(progressKeyOf(prefix, index));
   }
@@ -185,7 +229,10 @@ function staysRight(collection: Collection, name: string): boolean {
   if (saved === undefined || hasOtherRecords === true) return false;
   const present = inTarget?.find((index) => index.name === name);
   // The entries of an unfinished build are incomplete, and another version may compute others.
-  if (present !== undefined && !isDeepStrictEqual({ ...present, id: 0 }, { ...saved.index, id: 0 }))
+  if (
+    present !== undefined &&
+    !isDeepStrictEqual(withoutHistory(present), withoutHistory(saved.index))
+  )
     return false;
   if (present !== undefined && present.state !== "ready") return false;
   const { pointsTo } = saved;
@@ -193,18 +240,21 @@ function staysRight(collection: Collection, name: string): boolean {
   return records.first <= pointsTo.first && pointsTo.last <= records.last;
 }
 
-async function hasRecords({ client, options }: Target, prefix: Key): Promise<boolean> {
-  const [start, end] = [keyToBytes(prefix), keyToBytes(definitionKeyOf(prefix))];
-  const scan = client.scan({ ...options, start, end, limit: 1, keysOnly: true });
-  return (await scan.next().finally(() => scan.return())).done !== true;
+async function firstKey({ client, options }: Target, from: Key, to: Key): Promise<Key | null> {
+  const [start, end] = [keyToBytes(from), keyToBytes(to)];
+  for await (const { key } of client.scan({ ...options, start, end, limit: 1, keysOnly: true }))
+    return keyFromBytes(key);
+  return null;
 }
+
+const withoutHistory = (index: DefinedIndex): object => ({ ...index, id: 0, repaired: 0 });
 
 /** What programs declare, without the fields that record the history of one database. */
 const declarationsOf = (definition: Definition): ReadonlyMap<string, object> =>
   new Map(
-    definition.map((index) => [
-      index.name,
-      { ...index, id: 0, state: 0, version: 0, minVersion: 0 },
+    definition.map(({ name, key, unique }) => [
+      name,
+      { key: Array.isArray(key) ? comparable(key) : key, unique },
     ]),
   );
 

@@ -5,6 +5,7 @@
 import { createReadStream, existsSync, statSync } from "node:fs";
 import { EVERYWHERE } from "../../engine/base/range.ts";
 import { physicalOf } from "../../engine/base/timestamp.ts";
+import { whileMarked } from "../../engine/client/collections/marks.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import {
   indexClauses,
@@ -68,10 +69,9 @@ export async function importKeys(path: string, flags: ImportFlags): Promise<void
         status,
       };
       const largest = await check(job, new RepeatFinder(digests));
-      // An import that stops has written only a part of each collection.
-      indexes = collections.indexesToBuild("stopped");
-      await write(job, largest);
       indexes = collections.indexesToBuild("complete");
+      indexWarnings(indexes, "import").forEach(warn);
+      await writeMarked(job, largest);
     });
   } catch (error) {
     if (error instanceof CommandError || error instanceof ClientError)
@@ -80,7 +80,6 @@ export async function importKeys(path: string, flags: ImportFlags): Promise<void
   } finally {
     copy?.close();
     digests.close();
-    if (status.progress !== NOTHING_IMPORTED) indexWarnings(indexes, "import").forEach(warn);
   }
   const phrases = [`imported ${plural(counts.keys, "key")}`];
   if (counts.present > 0) phrases.push(`${plural(counts.present, "key")} already present`);
@@ -128,6 +127,24 @@ async function check(job: Job, repeats: RepeatFinder): Promise<NumberedPair | un
   return largest;
 }
 
+/** Marks the indexes of the target first. An import that has written nothing leaves no mark. */
+async function writeMarked(job: Job, largest: NumberedPair | undefined): Promise<void> {
+  const { data, collections, counts, status } = job;
+  if (data.target === undefined) return await write(job, largest);
+  const spoiling = collections.spoiling();
+  const attempt = (): Promise<{ readonly error: unknown } | void> =>
+    write(job, largest).catch((error: unknown) => {
+      if (status.progress === NOTHING_IMPORTED) return { error };
+      // It has written only a part of each collection.
+      indexWarnings(collections.indexesToBuild("stopped"), "import").forEach(warn);
+      throw error;
+    });
+  const { client, options } = data.target;
+  const refusal = await whileMarked(client, spoiling, options, attempt, (failed) => !failed);
+  if (refusal) throw refusal.error;
+  counts.keys += spoiling.filter(({ definition }) => definition !== undefined).length;
+}
+
 /**
  * No call tells a store's limit of a write's size. So the largest pair is written first: if it is
  * refused, nothing is written, and otherwise all others fit.
@@ -145,8 +162,9 @@ async function write(job: Job, largest: NumberedPair | undefined): Promise<void>
     if (!overwrite && written > 0) [writtenLine, counts.keys] = [largest.line, 1];
   }
   for await (const batch of job.read()) {
-    const live = batch.filter((pair) => job.isLive(pair) && pair.line !== writtenLine);
-    const expired = batch.filter((pair) => !job.isLive(pair));
+    const plain = batch.filter((pair) => !job.collections.isStoredLast(pair));
+    const live = plain.filter((pair) => job.isLive(pair) && pair.line !== writtenLine);
+    const expired = plain.filter((pair) => !job.isLive(pair));
     const [first, last] = [batch[0]!.line, batch.at(-1)!.line];
     const lines = first === last ? `line ${first}` : `lines ${first} to ${last}`;
     status.progress = `the import stopped in ${lines}`;

@@ -1,18 +1,20 @@
 /**
  * What a restore and an import know of collections (docs/design/formats.md). Both write records and
  * entries as plain keys, and cannot compute an entry, because only the application has the
- * functions of its indexes. So they read the definitions, and name the indexes that need a `build`.
+ * functions of its indexes. So they read the definitions to mark and name the indexes that need a
+ * `build`.
  */
 import { type Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
-import { tuplePrefixes, tupleText } from "../../engine/base/tuple-text.ts";
+import { tupleText } from "../../engine/base/tuple-text.ts";
 import { isPermissionDenied } from "../../engine/client/calls/error-texts.ts";
+import { buildCallOf } from "../../engine/client/collections/errors.ts";
+import { definitionKeyOf } from "../../engine/client/collections/layout.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import { isRecord } from "../../engine/client/options.ts";
 import type { ReadOptions } from "../../engine/client/reads/snapshot.ts";
 import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { isText } from "../client/typed/codecs.ts";
-import { afterRecords } from "../client/typed/subspace-range.ts";
 import { afterTuple, TupleFormat } from "../client/typed/tuple.ts";
 import { plural } from "../text.ts";
 
@@ -44,20 +46,10 @@ export interface IndexesToBuild {
 
 export const NO_INDEXES: IndexesToBuild = { collections: [] };
 
-/** Each element of a key costs one read, so a collection with a longer prefix is not looked for. */
-const MAX_PREFIX_ELEMENTS = 32;
-/** An entry has at most 7,000 bytes, so a collection with a longer prefix has no entries. */
-const MAX_PREFIX_BYTES = 7000;
 /** A user who may read nothing would otherwise be refused once for each key. */
 const MAX_REFUSALS = 64;
 /** The warnings name so many collections. The JSON output has all. */
 const MAX_NAMED_COLLECTIONS = 20;
-
-/** The prefixes of the collections to which `key` may belong. */
-export const possiblePrefixes = (key: Key): Key[] =>
-  tuplePrefixes(key, MAX_PREFIX_ELEMENTS).filter(({ length }) => length < MAX_PREFIX_BYTES);
-
-export const definitionKeyOf = (prefix: Key): Key => afterRecords(prefix);
 
 export function entriesOf(prefix: Key, index: DefinedIndex): KeyRange {
   const start = new TupleFormat([index.name], [], definitionKeyOf(prefix)).packKey([]);
@@ -66,6 +58,8 @@ export function entriesOf(prefix: Key, index: DefinedIndex): KeyRange {
 
 export const progressKeyOf = (prefix: Key, index: DefinedIndex): Key =>
   new TupleFormat([0, index.name], [], definitionKeyOf(prefix)).packKey([]);
+
+export const namesOf = (indexes: Definition): string[] => indexes.map(({ name }) => name);
 
 export const collectionText = (prefix: Key): string => tupleText(prefix)!;
 
@@ -142,12 +136,8 @@ export function indexWarnings(
   command: "restore" | "import",
 ): string[] {
   const warnings = collections.slice(0, MAX_NAMED_COLLECTIONS).map(({ prefix, indexes }) => {
-    const calls = indexes.map(({ name, state }) => {
-      // The first call continues at the stored position, which may lie after the written records.
-      const twice = state === "ready" ? "" : " twice (its last build is unfinished)";
-      return `indexes.${name}.build(client)${twice}`;
-    });
-    return `after this ${command}, indexes of collection ${collectionText(prefix)} may miss records and accept duplicates: call ${calls.join(", ")}`;
+    const calls = indexes.map(({ name }) => buildCallOf(name)).join(", ");
+    return `this ${command} spoils indexes of collection ${collectionText(prefix)}, which then refuse calls whose answer could be wrong: after its end, call ${calls}`;
   });
   const more = collections.length - warnings.length;
   if (more > 0)

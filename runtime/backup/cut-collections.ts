@@ -8,43 +8,90 @@ import { entriesIn } from "../../engine/client/backup/chain-files.ts";
 import type { Chain } from "../../engine/client/backup/chain.ts";
 import { withPrefix } from "../../engine/client/backup/entries.ts";
 import { BackupError, type Run } from "../../engine/client/backup/ports.ts";
-import type { RestoreRequest } from "../../engine/client/backup/restore.ts";
+import {
+  restoreBackup,
+  type RestoreRequest,
+  type RestoreResult,
+} from "../../engine/client/backup/restore.ts";
+import { definitionKeyOf } from "../../engine/client/collections/layout.ts";
+import { type Spoiling, whileMarked } from "../../engine/client/collections/marks.ts";
+import { possiblePrefixes } from "../../engine/client/collections/nesting.ts";
 import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import {
   type AffectedCollection,
   type DefinedIndex,
-  type Definition,
-  definitionKeyOf,
   DefinitionReader,
   entriesOf,
   type IndexesToBuild,
+  indexWarnings,
+  type Target,
+  namesOf,
   NO_INDEXES,
   parseDefinition,
-  possiblePrefixes,
   toBuild,
 } from "./collection-definitions.ts";
 
-/** `restored` is the chain as of the restored time, which has only the keys of the range. */
-export async function indexesCutBy(
+interface Cut {
+  readonly indexes: IndexesToBuild;
+  readonly spoiling: readonly Spoiling[];
+  readonly target?: Target;
+}
+
+const NO_CUT: Cut = { indexes: NO_INDEXES, spoiling: [] };
+
+/**
+ * Restores the chain `restored`, after it has announced and marked the indexes that this spoils.
+ */
+export async function restoreWithMarks(
   run: Run,
   request: RestoreRequest,
   restored: Chain,
-): Promise<IndexesToBuild> {
+  warn: (text: string) => void,
+): Promise<{ readonly result: RestoreResult; readonly indexes: IndexesToBuild }> {
+  let cut = NO_CUT;
+  const definitionKeys = (): Key[] =>
+    cut.spoiling
+      .filter(({ definition }) => definition)
+      .map(({ prefix }) => definitionKeyOf(prefix));
+  const hasChanged = ({ keys, present, deleted = 0 }: RestoreResult): boolean =>
+    keys + present + deleted + definitionKeys().length > 0;
+  const result = await restoreBackup(run, {
+    ...request,
+    chain: restored,
+    async keysToSkip() {
+      cut = await cutBy(run, request, restored);
+      return definitionKeys();
+    },
+    aroundWrites(write) {
+      const { indexes, spoiling, target } = cut;
+      indexWarnings(indexes, "restore").forEach(warn);
+      if (target === undefined) return write();
+      return whileMarked(target.client, spoiling, target.options, write, hasChanged);
+    },
+  });
+  if (hasChanged(result)) return { result, indexes: cut.indexes };
+  if (cut.spoiling.length > 0) warn("no key has changed, so no index needs a build");
+  return { result, indexes: NO_INDEXES };
+}
+
+/** `restored` is the chain as of the restored time, which has only the keys of the range. */
+async function cutBy(run: Run, request: RestoreRequest, restored: Chain): Promise<Cut> {
   const [backup] = request.chain;
   const { addPrefix, keyspace = backup.keyspace } = request;
   const range = withPrefix(addPrefix, within(request.range ?? EVERYWHERE, backup));
   const prefixes = [...new Set([range.start, range.end].flatMap(possiblePrefixes))].filter(
     (prefix) => isCut(range, [{ start: prefix, end: `${prefix}\xff` as Key }]),
   );
-  if (backup.mode === "raw" || prefixes.length === 0) return NO_INDEXES;
+  if (backup.mode === "raw" || prefixes.length === 0) return NO_CUT;
   const reader = new DefinitionReader();
   const client = new TxnClient(run.connect(backup.mode, keyspace));
   const options = { timeoutMs: run.timeoutMs, signal: run.stop };
   const present = await reader.read({ client, options }, prefixes);
   const collections: AffectedCollection[] = [];
+  const spoiling: Spoiling[] = [];
   for (const prefix of prefixes) {
     const key = definitionKeyOf(prefix);
-    const saved = (chain: Chain): Promise<Definition | undefined> =>
+    const saved = (chain: Chain): Promise<Uint8Array | undefined> =>
       savedDefinition(run, chain, addPrefix, key).catch((error: unknown) => {
         // A damaged file outside the range does not stop a restore.
         if (!(error instanceof BackupError)) throw error;
@@ -52,15 +99,26 @@ export async function indexesCutBy(
         return undefined;
       });
     // The definition that the target will have, or else the one that its programs expect.
-    const definition = inRange(key, range.start, range.end)
-      ? ((await saved(restored)) ?? present.get(prefix))
-      : (present.get(prefix) ?? (await saved(request.chain)));
+    const isInRange = inRange(key, range.start, range.end);
+    const bytes = isInRange ? await saved(restored) : undefined;
+    const definition =
+      parseDefinition(bytes) ??
+      present.get(prefix) ??
+      (isInRange ? undefined : parseDefinition(await saved(request.chain)));
     const records = { start: prefix, end: keyAfter(key) };
     const isAffected = (index: DefinedIndex): boolean =>
       isCut(range, [records, entriesOf(prefix, index)]);
-    collections.push({ prefix, indexes: definition?.filter(isAffected) ?? [] });
+    const indexes = definition?.filter(isAffected) ?? [];
+    if (indexes.length === 0) continue;
+    collections.push({ prefix, indexes });
+    const after = namesOf(indexes);
+    const during = namesOf(
+      (present.get(prefix) ?? []).filter((one) => isInRange || isAffected(one)),
+    );
+    spoiling.push({ prefix, during, after, definition: parseDefinition(bytes) && bytes });
   }
-  return toBuild(collections, reader.unchecked);
+  const indexes = toBuild(collections, reader.unchecked);
+  return { indexes, spoiling, target: { client, options } };
 }
 
 /** Whether `range` has some keys of `parts`, and not all. */
@@ -77,12 +135,12 @@ async function savedDefinition(
   chain: Chain,
   addPrefix: Key,
   targetKey: Key,
-): Promise<Definition | undefined> {
+): Promise<Uint8Array | undefined> {
   if (!hasPrefix(targetKey, addPrefix)) return undefined;
   const start = targetKey.slice(addPrefix.length) as Key;
   const range = within({ start, end: keyAfter(start) }, chain[0]);
   if (isEmptyRange(range)) return undefined;
   for await (const [entry] of entriesIn(run, chain, range))
-    if (entry !== undefined) return parseDefinition(entry.value);
+    if (entry !== undefined) return entry.value?.slice();
   return undefined;
 }

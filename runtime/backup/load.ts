@@ -4,15 +4,11 @@ import type { Timestamp } from "../../engine/base/timestamp.ts";
 import { quoted } from "../../engine/client/backup/entries.ts";
 import { lastSegmentNumber } from "../../engine/client/backup/log-segment.ts";
 import { refuse, type Run } from "../../engine/client/backup/ports.ts";
-import {
-  restoreBackup,
-  type RestoreRequest,
-  type RestoreResult,
-} from "../../engine/client/backup/restore.ts";
+import type { RestoreRequest, RestoreResult } from "../../engine/client/backup/restore.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import { CLUSTER_FILE, type ClusterFile, countsOf, readClusterFile } from "./cluster-file.ts";
-import { type IndexesToBuild, indexWarnings, NO_INDEXES } from "./collection-definitions.ts";
-import { indexesCutBy } from "./cut-collections.ts";
+import type { IndexesToBuild } from "./collection-definitions.ts";
+import { restoreWithMarks } from "./cut-collections.ts";
 import { type Point, withPoint } from "./point.ts";
 import { leadOf, leftOutOf } from "./warnings.ts";
 
@@ -75,18 +71,7 @@ export async function loadBackup(run: Run, given: LoadRequest): Promise<Loaded> 
   const isSnapshot = at === "snapshot" || (at === "latest" && !hasLog);
   const write = async ({ chain, inexact }: Point) => {
     const [{ timestamp }] = chain;
-    let indexes = NO_INDEXES;
-    const beforeWrite = async (): Promise<void> => {
-      indexes = await indexesCutBy(run, request, chain);
-    };
-    try {
-      const result = await restoreBackup(run, { ...request, chain, beforeWrite });
-      if (result.keys + result.present + (result.deleted ?? 0) === 0) indexes = NO_INDEXES;
-      return { result, timestamp, inexact, indexes };
-    } finally {
-      // A restore that fails may have written some of its keys.
-      indexWarnings(indexes, "restore").forEach(warn);
-    }
+    return { ...(await restoreWithMarks(run, request, chain, warn)), timestamp, inexact };
   };
   const written = await (isSnapshot
     ? write({ chain: request.chain, inexact: [] })

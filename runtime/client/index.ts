@@ -57,6 +57,7 @@ export type { Index } from "./collections/collection-index.ts";
 export type {
   BuildOptions,
   BuildProgress,
+  DuplicateRecord,
   IndexCheck,
   MaintenanceOptions,
 } from "../../engine/client/collections/types.ts";

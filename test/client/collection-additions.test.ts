@@ -66,6 +66,7 @@ test("a record may have 1,000 entries, and a build or a `clear` bounds those of 
     const done: number[] = [];
     await tickets.indexes.byTag.build(client, { onProgress: ({ records }) => done.push(records) });
     assert.equal([done, await tickets.indexes.byTag.count(client)], [[3, 4], 4000]);
+    await tickets.indexes.byAlias.build(client);
     const more = tickets.put(client, [1, "p"], { tags: [...tags, "more"] });
     await failure(more, "misuse", /`ofEach` of index byTag.*1000 different entries/);
     seen.calls.length = 0;
@@ -177,6 +178,8 @@ test("`count` agrees with `scan` for all bounds, and fetches no records", () =>
     await given.clock.sleep(200, undefined);
     const { ports, seen } = observed(given);
     const client = cluster.clientOf(ports);
+    // The connection's first call takes a sample of the records.
+    await byDepot.count(client);
     const cases: [list: any, bounds: object, count: number][] = [
       [parcels, {}, 8],
       [parcels, { start: [2], end: [5], pageSize: 2 }, 3],

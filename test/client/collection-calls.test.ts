@@ -252,7 +252,7 @@ test("concurrent writes of a transaction and `clear` share their round trips", a
       const { ports, seen } = observed(given);
       const client = cluster.clientOf(ports);
       const [{ parcels }, { plain }] = [releases(), releases()];
-      for (const one of [parcels, plain]) await one.put(client, [-1], { code: "first" });
+      for (const one of [parcels, parcels, plain]) await one.put(client, [-1], { code: "first" });
       const each = (write: (t: Transaction, id: number) => Promise<unknown>) => () =>
         client.transaction((t) => Promise.all(ids.map((id) => write(t, id))), { pessimistic });
       const steps = {
@@ -292,41 +292,14 @@ test("a scan of an index and waiting writes fetch a few MiB of records at a time
       seen.calls
         .splice(0)
         .flatMap((one) => (one.method === "KvBatchGet" ? [one.request.keys.length] : []));
+    await files.indexes.bySize.count(client);
+    assert.equal(fetched().length, 2, "the sample reads its entries, and one batch of records");
     for await (const _ of files.indexes.bySize.scan(client)) break;
     assert.equal(fetched(), [4]);
     assert.equal(await idsOf(files.indexes.bySize.scan(client)), ids);
     assert.equal(fetched(), [4, 4, 1]);
     await client.transaction((t) => Promise.all(ids.map((id) => files.delete(t, [id]))));
     assert.ok(Math.max(...fetched()) <= 4);
-  }));
-
-test("a write warns once of a unique index that is not ready, and names the remedy", () =>
-  cluster.run(async (other, given) => {
-    const { plain, parcels } = releases();
-    const { byCode } = parcels.indexes;
-    const warningsOf = async (write: (client: typeof other) => Promise<unknown>) => {
-      const { ports, seen } = observed(given);
-      await write(cluster.clientOf(ports));
-      return seen.warnings.join("\n");
-    };
-    const once =
-      /^[^\n]*duplicates.*unique index byCode .* call indexes.byCode.build\(client\)[^\n]*$/;
-    await plain.put(other, [0], { code: "a" });
-    const twice = async (client: typeof other) => {
-      for (const id of [1, 2]) await parcels.put(client, [id], { code: `b${id}` });
-    };
-    assert.match(await warningsOf(twice), once);
-    await parcels.put(other, [3], { code: "a" });
-    await failure(byCode.build(other), "exists", /Duplicates/);
-    assert.match(await warningsOf(twice), once);
-    await parcels.delete(other, [3]);
-    const afterBuild = await warningsOf(async (client) => {
-      // This caches the definition from before the end of the build.
-      await failure(byCode.get(client, ["a"]), "refused", /not ready/);
-      await byCode.build(other);
-      await twice(client);
-    });
-    assert.is(afterBuild, "");
   }));
 
 test("right after another connection has deleted all keys, any releases find a new collection", async () => {

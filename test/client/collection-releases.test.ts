@@ -217,7 +217,11 @@ test("a collection adopts a subspace, and its unique index stays unfinished on d
       /,3\] has the same value as .*,1\] in the unique index byCode/,
     );
     await failure(byCode.get(client, ["b"]), "refused", /not ready/);
-    assert.equal(await byCode.check(client), { ...EXACT, duplicates: 1 });
+    assert.equal(await byCode.check(client), {
+      ...EXACT,
+      duplicates: 1,
+      duplicateRecords: [{ elements: ["a"], key: [3], owner: [1] }],
+    });
     await parcels.delete(client, [1]);
     await byCode.build(client);
     assert.equal(await idsOf(byCode.scan(client)), [3, 2]);
@@ -233,17 +237,16 @@ test("check counts the writes that bypass the collection, and build repairs them
     await bypass.put(client, [2], { code: "c2", depot: "y" });
     await bypass.put(client, [3], { code: "c3", depot: "x" }, { expireInMs: 50_000 });
     assert.equal(await byDepot.check(client), { missing: 2, stale: 2, duplicates: 0 });
-    assert.equal(await idsOf(byDepot.scan(client, { prefix: ["x"] })), [3]);
+    await failure(idsOf(byDepot.scan(client)), "refused", /,2\].*bypassed.*build/);
+    assert.equal(await byDepot.build(client), { records: 2, added: 2, removed: 2 });
     await parcels.put(client, [4], { code: "c1" });
-    assert.equal(await byDepot.build(client), { records: 3, added: 2, removed: 2 });
     assert.equal(await byDepot.check(client), EXACT);
-    // The entry of the value belongs to another record, and must stay.
-    await bypass.put(client, [5], { code: "c2" });
-    await parcels.delete(client, [5]);
-    assert.equal((await byCode.get(client, ["c2"]))?.key, [2]);
     await bypass.put(client, [5], { code: "c2" });
     await failure(byCode.build(client), "exists", /Duplicates in all: 1/);
-    await failure(byCode.get(client, ["c2"]), "refused", /not ready/);
+    await failure(byCode.get(client, ["c2"]), "refused", /has found duplicates/);
+    // The entry of the value belongs to another record, and must stay.
+    await parcels.delete(client, [5]);
+    assert.equal(await byCode.check(client), EXACT);
   }));
 
 test("an interrupted build is continued, and concurrent builds share the work", () =>
@@ -346,7 +349,7 @@ test("a record that a migration rejects fails no call for other records", () =>
     await failure(newer.get(other, [1]), "misuse", /no code/);
     const raised = secondVersion(prefix, (old) => ({ code: checked(old).code.toUpperCase() }));
     const write = raised.put(cluster.clientOf(ports), [4], { code: "B" });
-    await failure(write, "refused", /a migration changes its entries.*build.*or drop it/);
+    await failure(write, "refused", /a migration changes its entries.*build/);
   }));
 
 test("an index that is replaced before a migration lets all writes go on", () =>

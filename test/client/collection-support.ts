@@ -7,9 +7,12 @@ import {
   codecs,
   type Collection,
   collection,
+  type PutOptions,
   type Subspace,
   subspace,
+  type Transaction,
   type TransactionOptions,
+  type TxnClient,
 } from "../../runtime/client/index.ts";
 
 export type Parcel = { code: string; depot?: string };
@@ -28,21 +31,38 @@ interface Releases {
   plain: With<never>;
   older: With<"byCode">;
   parcels: With<"byCode" | "byDepot">;
-  bypass: Subspace<Key, Parcel>;
+  /** Reads the records. */
+  space: Subspace<Key, Parcel>;
+  bypass: Bypass;
+}
+
+/** Writes of plain keys. */
+interface Bypass {
+  put(to: Transaction | TxnClient, key: Key, value: Parcel, options?: PutOptions): Promise<void>;
+  delete(to: Transaction | TxnClient, key: Key): Promise<void>;
+  /** Deletes all keys of the collection. */
+  clear(client: TxnClient): Promise<number>;
 }
 
 let prefixes = 0;
 
-/** Three releases of one collection, and a subspace that bypasses them. */
+/** Three releases of one collection, and writes that bypass them. */
 export function releases(): Releases {
   const prefix = `parcels${++prefixes}`;
   const types = { key: ["integer"], value: codecs.json<Parcel>() } as const;
+  const space = subspace(prefix, { ...types, version: 1 });
   return {
     prefix,
     plain: collection(prefix, types),
     older: collection(prefix, { ...types, indexes: { byCode } }),
     parcels: collection(prefix, { ...types, indexes: { byCode, byDepot } }),
-    bypass: subspace(prefix, { ...types, version: 1 }),
+    space,
+    bypass: {
+      put: (to, key, value, options) =>
+        to.put(space.pack(key), `rutile/v1 ${JSON.stringify(value)}`, options),
+      delete: (to, key) => to.delete(space.pack(key)),
+      clear: (client) => client.deleteRange({ prefix: `\x02${prefix}\0` }),
+    },
   };
 }
 

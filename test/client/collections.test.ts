@@ -189,7 +189,7 @@ test("a write reads no record twice, and the definition only if no old record sh
       value: codecs.json<number>(),
       indexes: { byValue: { key: ["integer"], of: (value) => [value] } },
     });
-    await items.put(client, [1], 1);
+    for (const value of [0, 1]) await items.put(client, [1], value); // The second takes the sample.
     const requestsOf = async (
       body: (t: Transaction) => Promise<unknown>,
       scans = false,
@@ -228,13 +228,13 @@ test("a write reads no record twice, and the definition only if no old record sh
 
 test("clear deletes the entries, and a watch sees only records", () =>
   cluster.run(async (client) => {
-    const { parcels, bypass } = releases();
+    const { parcels, space: reader } = releases();
     const from = await client.timestamp();
     await client.transaction(async (t) => {
       for (let id = 0; id < 300; id++)
         await parcels.insert(t, [id], { code: `c${id}`, depot: "a" });
     });
-    for (const space of [parcels, bypass]) {
+    for (const space of [parcels, reader]) {
       const events = space.watch(client, { from });
       assert.is((await events.next()).value?.changes.length, 300);
       await events.return();
@@ -242,7 +242,7 @@ test("clear deletes the entries, and a watch sees only records", () =>
     await failure(parcels.clear(client, { limit: 1 } as never), "misuse", /deleted nothing/);
     assert.is(await client.transaction((t) => parcels.clear(t, { end: [10] })), 10);
     assert.is(await parcels.clear(client, { end: [299] }), 289);
-    assert.equal(await idsOf(bypass.scan(client)), [299]);
+    assert.equal(await idsOf(reader.scan(client)), [299]);
     assert.equal(await parcels.indexes.byDepot.check(client), EXACT);
   }));
 
@@ -257,7 +257,7 @@ test("after a deletion of all keys, the collection is new again", () =>
   }));
 
 test("pages list each row once, in both directions, and the last has no cursor", async () => {
-  const { parcels, bypass } = releases();
+  const { parcels, bypass, space } = releases();
   const depotOf = (id: number): string => "abc"[id % 3]!;
   const ids = Array.from({ length: 12 }, (_, id) => id);
   await cluster.run(async (client) => {
@@ -268,7 +268,7 @@ test("pages list each row once, in both directions, and the last has no cursor",
   const live = ids.filter((id) => id !== 4 && id !== 10);
   const lists: [list: object, bounds: object, ids: number[]][] = [
     [parcels, {}, live],
-    [bypass, { start: [2], end: [8] }, [2, 3, 5, 6, 7]],
+    [space, { start: [2], end: [8] }, [2, 3, 5, 6, 7]],
     [parcels.indexes.byDepot, { prefix: ["a"] }, [0, 3, 6, 9]],
     [parcels.indexes.byDepot, { start: ["b"] }, [1, 7, 2, 5, 8, 11]],
   ];

@@ -1,4 +1,4 @@
-/** Restores and imports of a part of a collection name the indexes that they leave wrong. */
+/** Restores and imports of a part of a collection mark the indexes that they leave wrong. */
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -51,6 +51,17 @@ async function changedSinceBackup() {
 const namedIn = (warnings: readonly string[] = []) =>
   [...warnings.join().matchAll(/indexes\.(\w+)\.build/g)].map((match) => match[1]);
 
+/** The indexes that refuse a count because of their mark. */
+async function markedIn(client: Database["client"]): Promise<string[]> {
+  const names: string[] = [];
+  for (const [name, index] of Object.entries(orders.indexes))
+    await index.count(client).catch((error: Error) => {
+      assert.match(error.message, /marked for a repair/);
+      names.push(name);
+    });
+  return names;
+}
+
 const RANGES = {
   "one tenant": [{ prefix: bytes(ACME) }, ["byCode", "bySize"]],
   "all records": [{ start: bytes(ORDERS), end: bytes(`${ORDERS}\xfe`) }, ["byCode", "bySize"]],
@@ -60,21 +71,30 @@ const RANGES = {
   "all but one index": [{ start: "", end: bytes(`${ORDERS}\xfe\x02bySize\0`) }, ["bySize"]],
   "the collection": [{ prefix: bytes(ORDERS) }, []],
   "all keys": [{ start: "", end: "" }, []],
-  "no key that differs": [{ prefix: bytes(`${ORDERS}\x02nobody\0`) }, []],
 } as const;
 
 for (const [what, [range, names]] of Object.entries(RANGES)) {
   test(`a restore of ${what} names [${names.join()}], and those builds repair all indexes`, async () => {
     const { path, backup } = await changedSinceBackup();
-    const { warnings } = await restore(backup, path, { ...range, replace: true });
+    const { warnings } = await restore(backup, path, { ...range, replace: true, verify: true });
     assert.equal(namedIn(warnings), names);
     await using(path, async ({ client }) => {
+      assert.equal(await markedIn(client), names);
       for (const name of names) await orders.indexes[name].build(client);
+      assert.equal(await markedIn(client), []);
       for (const index of Object.values(orders.indexes))
         assert.equal(await index.check(client), EXACT);
     });
   });
 }
+
+test("a restore that changes no key leaves no mark", async () => {
+  const { path, backup } = await changedSinceBackup();
+  const prefix = bytes(`${ORDERS}\x02nobody\0`);
+  const { warnings } = await restore(backup, path, { prefix, replace: true });
+  assert.match(warnings!.join(), /no index needs a build/);
+  await using(path, async ({ client }) => assert.equal(await markedIn(client), []));
+});
 
 test("the build after a restore reports the duplicates that the restore has made", async () => {
   const { path, backup } = await changedSinceBackup();
@@ -143,6 +163,7 @@ test("an import accepts an equal definition, and the indexes stay right", async 
   const { status, stdout, stderr } = imported(await exportedLines(), path);
   assert.equal([status, stdout, stderr], [0, "imported 12 keys; 3 keys already present\n", ""]);
   await using(path, async ({ client }) => {
+    assert.equal(await markedIn(client), []);
     for (const index of Object.values(orders.indexes))
       assert.equal(await index.check(client), EXACT);
   });
@@ -168,6 +189,18 @@ test("an import of records names the target's indexes, unless it writes nothing"
   assert.is(JSON.parse(first.stdout).indexesToBuild.length, 2);
   assert.equal(namedIn([first.stderr]), ["byCode", "bySize"]);
   assert.is(imported(records, path).stderr, "");
+  await using(path, async ({ client }) =>
+    assert.equal(await markedIn(client), ["byCode", "bySize"]),
+  );
+});
+
+test("an import that brings its definition marks the index whose entries it lacks", async () => {
+  const path = scratch();
+  assert.match(
+    imported((await exportedLines()).slice(0, 9), path).stdout,
+    /^imported 9 keys; 1 index/,
+  );
+  await using(path, async ({ client }) => assert.equal(await markedIn(client), ["bySize"]));
 });
 
 /** The warnings of an import of `lines` that writes all of them. */

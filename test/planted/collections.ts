@@ -53,7 +53,7 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
   bug(
     "IX5",
     "a build or a drop does not wait for the leases",
-    "maintenance.ts",
+    "leases.ts",
     "passedMs <= LEASE_MS;",
     "passedMs < 0;",
   ),
@@ -61,8 +61,8 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
     "IX6",
     "a unique index becomes ready with duplicates",
     "maintenance.ts",
-    "??= batch.duplicates[0];",
-    "??= batch.duplicates[-1];",
+    "found.count += batch.duplicates.length;",
+    "found.count += 0;",
   ),
   bug(
     "IX7",
@@ -81,7 +81,7 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
   bug(
     "IX9",
     "a writer that lacks an index skips it",
-    "writer.ts",
+    "record-write.ts",
     "problem ??= mismatchOf(layout, stored);",
     "if (layout.indexes.has(stored.name)) problem ??= mismatchOf(layout, stored);",
     {
@@ -150,5 +150,40 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
     "records.ts",
     "writer.inTurn(layout, read, start)",
     "writer.inTurn(layout, { ...read, keys: [] }, start)",
+  ),
+  bug(
+    "IX18",
+    "a put is accepted under a unique index that is not built",
+    "stored-index.ts",
+    "if (isStaged) return false;",
+    "if (isStaged || name) return false;",
+  ),
+  bug(
+    "IX19",
+    "the sample of an index confirms no suspect",
+    "samples.ts",
+    "suspects.slice(0, MAX_SUSPECTS)",
+    "suspects.slice(MAX_SUSPECTS)",
+  ),
+  bug(
+    "IX20",
+    "a put claims a value in a marked index",
+    "writer.ts",
+    "if (stored.spoiled !== undefined) throw",
+    "if (stored.spoiled === null) throw",
+  ),
+  bug(
+    "IX21",
+    "a put claims a value that has a note of duplicates",
+    "writer.ts",
+    "stored.hasDuplicates && (await",
+    "!stored.hasDuplicates && (await",
+  ),
+  bug(
+    "IX22",
+    "a clear deletes the records of an inner collection",
+    "nesting.ts",
+    "inner.has(prefix)",
+    "inner.has(prefix) && i < 0",
   ),
 ];

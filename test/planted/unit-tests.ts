@@ -40,6 +40,11 @@ export const GROUPS: readonly Group[] = [
   unkept("The scenario `collections` makes these calls, but no failing seed is kept.", {
     IX8: ["client/collection-releases", "check counts the writes that bypass"],
     IX12: ["client/collection-releases", "an interrupted build is continued"],
+    IX18: ["client/collection-refusals", "an unbuilt unique index refuses puts"],
+    IX19: ["client/collection-refusals", "a changed `of` refuses"],
+    IX20: ["client/collection-refusals", "a marked index answers lookups"],
+    IX21: ["client/collection-refusals", "a repair names its duplicates"],
+    IX22: ["client/collection-refusals", "nested prefixes are refused"],
   }),
   unkept("The scenario `protocol-transactions` makes these calls, but no failing seed is kept.", {
     V02: ["store/other-kind", "only in the log"],

@@ -38,7 +38,7 @@ type Parcel = { code: number; depot: number };
 function declare(version: number, names: readonly Name[]) {
   const depotOf = (p: any): number => (version === 1 ? p.depot : p.place.depot);
   const all = {
-    byCode: { key: ["integer"], of: (p: any) => [p.code], unique: true },
+    byCode: { key: ["integer"], of: (p: any) => [p.code], unique: true, staged: version === 2 },
     byDepot: { key: ["integer"], of: (p: any) => (depotOf(p) === 0 ? undefined : [depotOf(p)]) },
   };
   const parcels: Collection<

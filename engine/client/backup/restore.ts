@@ -4,7 +4,7 @@
  * It uploads data files, and sends the entries of those that the stores do not take in batches.
  * With `replace`, it makes up the differences between the target and the backup as ordinary writes.
  */
-import { type Key, keyToBytes } from "../../base/bytes.ts";
+import { inRange, type Key, keyAfter, keyToBytes } from "../../base/bytes.ts";
 import { EVERYWHERE, hullOf, isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import { physicalOf, type Timestamp } from "../../base/timestamp.ts";
 import { NEEDS_LEVEL } from "../../mvcc/expiry.ts";
@@ -67,8 +67,11 @@ export interface RestoreRequest {
   readonly onWays?: ((ways: RestoreWays) => void) | undefined;
   /** Awaited after the checks, before anything in the target changes. */
   readonly afterCheck?: (() => Promise<void>) | undefined;
-  /** Awaited between the checks of the target and the first write. */
-  readonly beforeWrite?: (() => Promise<void>) | undefined;
+  /** Keys of the target that the caller writes itself. They are not checked or verified either. */
+  readonly keysToSkip?: (() => Promise<readonly Key[]>) | undefined;
+  /** Called after all checks, to run the writes. */
+  readonly aroundWrites?:
+    ((write: () => Promise<RestoreResult>) => Promise<RestoreResult>) | undefined;
 }
 
 export interface RestoreResult extends Totals {
@@ -91,7 +94,7 @@ export async function restoreBackup(run: Run, request: RestoreRequest): Promise<
   const restore = new Restore(run, request);
   const { keys: present } = await restore.check();
   await request.afterCheck?.();
-  return { ...(await restore.write()), present };
+  return await restore.write(present);
 }
 
 class Restore {
@@ -100,7 +103,7 @@ class Restore {
   readonly #data: ClusterData;
   /** The bounds are keys as the backup has them. */
   readonly #range: KeyRange;
-  readonly #regions: readonly TargetRegion[];
+  #regions: readonly TargetRegion[];
   #uploads: FileUploads | undefined;
   #expired = 0;
   #hasNewStores = false;
@@ -141,6 +144,8 @@ class Restore {
     }
     const { replace = false, addPrefix } = this.#request;
     if (!replace) this.#uploads = await FileUploads.open(data, chain, addPrefix);
+    for (const key of (await this.#request.keysToSkip?.()) ?? [])
+      this.#regions = this.#regions.flatMap((region) => withoutKey(region, key));
     await checkFiles(run, chain, this.#range, this.#uploads?.isIntact);
     if (replace) return { keys: 0, bytes: 0 };
     return runPhase(run, "checking target", this.#regions, (region, progress) =>
@@ -158,7 +163,7 @@ class Restore {
     );
   }
 
-  async write(): Promise<Omit<RestoreResult, "present">> {
+  async write(present: number): Promise<RestoreResult> {
     const [run, data, { chain, verify }] = [this.#run, this.#data, this.#request];
     const allowFarAhead = this.#request.allowsEarlyExpiry === true;
     const move = { check: () => this.#checkExpiry(), allowFarAhead };
@@ -166,7 +171,6 @@ class Restore {
       ? data.now()
       : timestampAbove(run, data.cluster, chain[0].timestamp, move));
     const work = async (): Promise<Omit<RestoreResult, "present">> => {
-      await this.#request.beforeWrite?.();
       if (this.#request.replace === true) return this.#replace(commitTs);
       const regions = this.#regions.filter(({ state }) => state !== "complete");
       const borders = regions.slice(1).map(({ start }) => start);
@@ -184,9 +188,11 @@ class Restore {
       if (verify) await verifyRanges(this.#comparedAt(await data.now()), this.#regions);
       return { keys, bytes, expired: this.#expired, commitTs };
     };
-    if (data.isRaw) return work();
+    const all = async (): Promise<RestoreResult> => ({ ...(await work()), present });
+    const write = (): Promise<RestoreResult> => this.#request.aroundWrites?.(all) ?? all();
+    if (data.isRaw) return write();
     const barrier = new GcBarrier(run, data.cluster, `rutile-restore-${commitTs}`, commitTs - 1n);
-    return barrier.holdDuring(work).finally(() => barrier.release());
+    return barrier.holdDuring(write).finally(() => barrier.release());
   }
 
   async #replace(commitTs: Timestamp): Promise<Omit<RestoreResult, "present">> {
@@ -307,6 +313,15 @@ function divide(chain: Chain, range: KeyRange, regionBytes: number): KeyRange[] 
     bytes += dataSizeOf(file);
   }
   return starts.map((start, i) => ({ start, end: starts[i + 1] ?? range.end }));
+}
+
+function withoutKey(region: TargetRegion, key: Key): TargetRegion[] {
+  if (!inRange(key, region.start, region.end)) return [region];
+  const parts = [
+    { ...region, end: key },
+    { ...region, start: keyAfter(key) },
+  ];
+  return parts.filter((part) => !isEmptyRange(part));
 }
 
 /** A batch has at most `maxBytes`, or a single entry. */

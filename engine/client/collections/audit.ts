@@ -19,6 +19,13 @@ export interface RecordAudit {
   readonly duplicates: readonly Duplicate[];
 }
 
+/** The counts of `check`, and the first duplicates. */
+export interface IndexAudit extends Omit<IndexCheck, "duplicateRecords"> {
+  readonly listed: readonly Duplicate[];
+}
+
+const MAX_LISTED_DUPLICATES = 1000;
+
 export async function auditRecords(
   index: IndexLayout,
   reader: Reader,
@@ -71,7 +78,7 @@ export async function staleEntries(
   return stale;
 }
 
-export const isMigrated = ({ collection }: IndexLayout, record: Pair): boolean =>
+const isMigrated = ({ collection }: IndexLayout, record: Pair): boolean =>
   Math.max(1, collection.codec.versionOf(record.value)) < collection.version;
 
 /** Whether a migration seems to change the entry of one of `records`. */
@@ -112,21 +119,24 @@ export async function checkIndex(
   given: Snapshot | TxnClient,
   index: IndexLayout,
   { timeoutMs, signal, priority }: MaintenanceOptions = {},
-): Promise<IndexCheck> {
+): Promise<IndexAudit> {
   internalsOf(given);
   const { collection } = index;
   const from = isolated(given);
   const options = { timeoutMs, signal, priority };
+  const retry = { ...options, isolation: "snapshot" } as const;
   const counts = { missing: 0, stale: 0, duplicates: 0 };
+  const listed: Duplicate[] = [];
   const audit = (reader: Reader, batch: readonly Pair[]) =>
     auditRecords(index, reader, batch, options);
-  for await (const found of inBatches(from, { ...collection.records }, options, audit, [index])) {
+  for await (const found of inBatches(from, { ...collection.records }, retry, audit, [index])) {
     counts.missing += found.missing.size;
     counts.duplicates += found.duplicates.length;
+    listed.push(...found.duplicates.slice(0, MAX_LISTED_DUPLICATES - listed.length));
   }
   const stale = (reader: Reader, batch: readonly Pair[]) =>
     staleEntries(index, reader, batch, options);
-  for await (const keys of inBatches(from, { ...index.entries }, options, stale))
+  for await (const keys of inBatches(from, { ...index.entries }, retry, stale))
     counts.stale += keys.length;
-  return counts;
+  return { ...counts, listed };
 }

@@ -23,7 +23,7 @@ export interface Batch {
 export const BATCH_KEYS = 256;
 /** A count decodes nothing, so larger pages save round trips without blocking the process. */
 export const COUNT_KEYS = 4096;
-const BATCH_BYTES = 1 << 20;
+export const BATCH_BYTES: number = 1 << 20;
 /** A batch of records ends once they have this many entries from `ofEach`. */
 const BATCH_ENTRIES = 2048;
 
@@ -117,7 +117,7 @@ export async function* inBatches<Given extends Reader, Result>(
   }
 }
 
-function withFewEntries(batch: Batch, indexes: readonly IndexLayout[]): Batch {
+export function withFewEntries(batch: Batch, indexes: readonly IndexLayout[]): Batch {
   const several = indexes.filter(({ kind }) => kind === "ofEach");
   let entries = 0;
   for (const [i, record] of several.length === 0 ? [] : batch.pairs.entries()) {

@@ -8,6 +8,8 @@ export interface EntryChange {
   readonly type: "put" | "delete";
   readonly index: IndexLayout;
   readonly entry: Key;
+  /** Whether only the new record has the entry. */
+  readonly isNew: boolean;
 }
 
 export interface Replacement {
@@ -45,9 +47,11 @@ export function changesOf(
     const from = old && index.entriesOfStored(old.key, before);
     const to = next && index.entriesOf(next.key, after);
     for (const entry of from ?? [])
-      if (to?.has(entry) !== true) changes.push({ type: "delete", index, entry });
-    for (const entry of to ?? [])
-      if (!mayKeep || from?.has(entry) !== true) changes.push({ type: "put", index, entry });
+      if (to?.has(entry) !== true) changes.push({ type: "delete", index, entry, isNew: false });
+    for (const entry of to ?? []) {
+      const isNew = from?.has(entry) !== true;
+      if (isNew || !mayKeep) changes.push({ type: "put", index, entry, isNew });
+    }
   }
   return changes;
 }

@@ -6,7 +6,8 @@ import type { Key } from "../../base/bytes.ts";
 import { SharedLookups } from "../calls/shared-lookups.ts";
 import type { Cluster } from "../routing/cluster.ts";
 import type { Definition } from "./definition.ts";
-import type { Layout } from "./layout.ts";
+import type { Verdict } from "./function-check.ts";
+import type { IndexLayout, Layout } from "./layout.ts";
 
 const STATE: unique symbol = Symbol("collections");
 /** A program may have a collection for each tenant. Forgetting one costs only a further read. */
@@ -19,8 +20,10 @@ export class ConnectionState {
   readonly definitionReads: SharedLookups<string, Definition> = new SharedLookups();
   /** The size of the largest recent record, by the prefix of its collection. */
   readonly recordBytes: Map<Key, number> = new Map();
-  /** The unique indexes of which a write has warned, by the start of their entries. */
-  readonly warned: Map<Key, true> = new Map();
+  /** The running samples of indexes, and their results (`function-check.ts`). */
+  readonly samples: SharedLookups<Key, Verdict> = new SharedLookups();
+  readonly verdictOfSource: Map<Key, Verdict> = new Map();
+  readonly verdictOfIndex: WeakMap<IndexLayout, Verdict> = new WeakMap();
 }
 
 export function stateOf(cluster: Cluster & { [STATE]?: ConnectionState }): ConnectionState {

@@ -16,7 +16,8 @@
  * 2. A transaction that writes a record maintains every index of its definition, in any state. If
  *    its program cannot, the write is refused.
  * 3. Therefore a ready index has exactly the entries of the live records at every timestamp, and a
- *    ready unique index has at most one record for each value.
+ *    ready unique index has at most one record for each value. The exceptions are stored too: the
+ *    mark of a spoiled index (`marks.ts`), and the notes of duplicates (`maintenance.ts`).
  *
  * **A deleted definition.** Whoever deletes all keys, as tests do, waits for no lease, and the next
  * writer may define other indexes at once. So a call relies on a lease from before its own
@@ -34,18 +35,22 @@ import type { Cluster } from "../routing/cluster.ts";
 import type { Transaction } from "../txn/transaction.ts";
 import type { RetryOptions, TxnClient } from "../txn/txn-client.ts";
 import { isExact } from "./audit.ts";
-import { firstKey, type Reader } from "./batches.ts";
+import { firstKey, type Reader, stepOptions } from "./batches.ts";
 import type { IndexLayout, Layout } from "./layout.ts";
+import { refuseNesting } from "./nesting.ts";
 import { decodeDefinition, encodeDefinition, newIndex } from "./stored-index.ts";
-import { type StoredIndex, storedOf } from "./stored-index.ts";
+import { type StoredDefinition, type StoredIndex, storedOf } from "./stored-index.ts";
 
 /** Part of the stored format, because all releases that share a collection must agree on it. */
 export const LEASE_MS = 1000;
 export const LEASE_TIMESTAMPS: bigint = BigInt(LEASE_MS * LOGICAL_COUNT);
 
+const MAX_DROPPED = 64;
+
 export interface Definition extends SchemaLease {
   /** Undefined before the first write. */
   readonly indexes: readonly StoredIndex[] | undefined;
+  readonly dropped?: StoredDefinition["dropped"];
   /** The definition is known to hold from this timestamp to `readTs`. */
   readonly from: bigint;
 }
@@ -79,8 +84,8 @@ export async function readDefinition(
   // Nobody waits for a client that has found no definition, or has read at the greatest timestamp.
   const isLeased = !notFound && readTs <= cluster.placement.latest;
   const until = Timestamp(isLeased ? readTs + LEASE_TIMESTAMPS : 1n);
-  const indexes = notFound ? undefined : decodeDefinition(layout.title, value);
-  const definition = { indexes, from: commitTs > 0n ? commitTs : readTs, readTs, until };
+  const stored = notFound ? { indexes: undefined } : decodeDefinition(layout.title, value);
+  const definition = { ...stored, from: commitTs > 0n ? commitTs : readTs, readTs, until };
   if (isLeased) cluster.schemaLeases.set(key, definition);
   return definition;
 }
@@ -93,10 +98,14 @@ export function createDefinition(
   accepts: (index: StoredIndex) => boolean,
 ): Promise<void> {
   const key = keyToBytes(layout.definitionKey);
-  return client.transaction(async (t) => {
-    if ((await t.get(key, options)) !== undefined) return;
-    await t.put(key, encodeDefinition((await initialIndexes(t, layout, options)).filter(accepts)));
-  }, options);
+  return client.transaction(
+    async (t) => {
+      if ((await t.get(key, options)) !== undefined) return;
+      const indexes = (await initialIndexes(t, layout, options)).filter(accepts);
+      await t.put(key, encodeDefinition({ indexes }));
+    },
+    { ...options, isolation: "snapshot" },
+  );
 }
 
 /**
@@ -111,23 +120,31 @@ export function changeIndex(
   const key = keyToBytes(layout.definitionKey);
   return client.transaction(async (t) => {
     const bytes = await t.get(key, options);
-    const before = bytes
+    const { indexes: before, dropped = [] }: StoredDefinition = bytes
       ? decodeDefinition(layout.title, bytes)
-      : await initialIndexes(t, layout, options);
+      : { indexes: await initialIndexes(t, layout, options) };
     const old = storedOf(before, name);
     const changed = change(old, t);
     assert(isStep(old, changed), "an index changes its state by one step");
-    if (bytes !== undefined && JSON.stringify(changed) === JSON.stringify(old)) return old;
     const others = before.filter((one) => one !== old);
-    await t.put(key, encodeDefinition(changed ? [...others, changed] : others));
+    const staysDropped = changed === undefined && (old?.unique ?? true);
+    const encoded = encodeDefinition({
+      indexes: changed ? [...others, changed] : others,
+      dropped: [...dropped.filter((one) => one !== name), ...(staysDropped ? [name] : [])].slice(
+        -MAX_DROPPED,
+      ),
+    });
+    const isSame = JSON.stringify(changed) === JSON.stringify(old);
+    if (bytes !== undefined && isSame && staysDropped === dropped.includes(name)) return old;
+    await t.put(key, encoded);
     return changed;
   }, options);
 }
 
 /**
- * The declared indexes that are exact although no definition is stored. Records without entries
- * are those of a subspace. Records with entries come from writes that have overlapped a deletion
- * of all keys, so they are few.
+ * The declared indexes that are exact although no definition is stored, and are not staged. Records
+ * without entries are those of a subspace. Records with entries come from writes that have
+ * overlapped a deletion of all keys, so they are few.
  */
 export async function exactWithoutDefinition(
   reader: Reader,
@@ -135,15 +152,15 @@ export async function exactWithoutDefinition(
   options: ReadOptions,
 ): Promise<readonly IndexLayout[]> {
   const isEmpty = (await firstKey(reader, layout.records, options)) === undefined;
-  if (isEmpty) return [...layout.indexes.values()];
+  const inForce = [...layout.indexes.values()].filter(({ isStaged }) => !isStaged);
+  if (isEmpty) return inForce;
   const entries = {
     start: keyAfter(layout.definitionKey),
     end: `${layout.records.start}\xff` as Key,
   };
   if ((await firstKey(reader, entries, options)) === undefined) return [];
   const exact: IndexLayout[] = [];
-  for (const index of layout.indexes.values())
-    if (await isExact(index, reader, options)) exact.push(index);
+  for (const index of inForce) if (await isExact(index, reader, options)) exact.push(index);
   return exact;
 }
 
@@ -152,6 +169,7 @@ async function initialIndexes(
   layout: Layout,
   options: ReadOptions,
 ): Promise<readonly StoredIndex[]> {
+  await refuseNesting(t, layout, stepOptions(options));
   const exact = await exactWithoutDefinition(t, layout, options);
   return exact.map((index) => newIndex(index, t.startTs, "ready"));
 }

@@ -1,14 +1,12 @@
 /** The reads of an index. Each scans entries, and then fetches the records that they point to. */
-import type { Key } from "../../base/bytes.ts";
+import { type Key, keyAfter } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import type { Pair } from "../bytes.ts";
 import type { ReadOptions, ScanOptions, SnapshotOptions } from "../reads/snapshot.ts";
 import type { TxnClient } from "../txn/txn-client.ts";
-import { isMigrated } from "./audit.ts";
 import { BATCH_KEYS, COUNT_KEYS, rangeAfter, type Reader } from "./batches.ts";
 import { FetchSize } from "./fetch-size.ts";
 import type { IndexLayout } from "./layout.ts";
-import { changedByMigration } from "./migration-check.ts";
 import { type View, viewOf } from "./view.ts";
 
 /** A record that an index lists. */
@@ -30,9 +28,12 @@ export async function getByIndex<Value>(
   key: Key,
   options: ReadOptions & SnapshotOptions = {},
 ): Promise<Row<Value> | undefined> {
-  const view = await viewOf(from, index, options);
+  const range = { start: key, end: keyAfter(key) };
+  const view = await viewOf(from, { index, range, isLookup: true }, options);
   const entries = [...(await view.getPairs([key])).values()];
-  return (await rowsOf(view, entries, undefined))[0] as Row<Value> | undefined;
+  const [row] = await rowsOf(view, entries, undefined);
+  if (row === undefined) await view.requireComplete();
+  return row as Row<Value> | undefined;
 }
 
 /** Yields the records of a range of entries, in batches of a few MiB. */
@@ -43,7 +44,7 @@ export async function* scanIndex<Value>(
   options: Options = {},
 ): AsyncGenerator<readonly Row<Value>[], void, undefined> {
   const { reverse, pageSize = BATCH_KEYS } = options;
-  const view = await viewOf(from, index, options);
+  const view = await viewOf(from, { index, range }, options);
   const size = new FetchSize(view.cluster, index.collection);
   for (let rest = range, left = options.limit ?? Infinity; left > 0;) {
     const limit = Math.min(left, pageSize);
@@ -66,7 +67,7 @@ export async function pageOfIndex<Value>(
   options: Options & { readonly limit: number },
 ): Promise<{ readonly rows: readonly Row<Value>[]; readonly last: Key | undefined }> {
   const { reverse, limit } = options;
-  const view = await viewOf(from, index, options);
+  const view = await viewOf(from, { index, range }, options);
   const size = new FetchSize(view.cluster, index.collection, limit);
   const rows: Row<Value>[] = [];
   for (let last: Key | undefined; ;) {
@@ -91,7 +92,7 @@ export async function countEntries(
   options: Options = {},
 ): Promise<number> {
   const { reverse, limit = Infinity, pageSize = COUNT_KEYS } = options;
-  const view = await viewOf(from, index, options);
+  const view = await viewOf(from, { index, range }, options);
   await view.confirm();
   let count = 0;
   for (let rest = range; count < limit;) {
@@ -124,7 +125,7 @@ function* partsOf(entries: readonly Pair[], size: FetchSize): Generator<readonly
   while (at < entries.length);
 }
 
-/** Skips entries that disagree with their record, which only a bypassing write leaves. */
+/** Skips entries whose record a bypassing write has deleted. */
 async function rowsOf(
   view: View,
   entries: readonly Pair[],
@@ -148,7 +149,7 @@ async function rowsOf(
     }
     // The index's function also fails for a key of other types, whose entry may be right.
     index.collection.codec.checkKey(key);
-    if (view.isOfEarlierVersion && isMigrated(index, record)) throw changedByMigration(index);
+    await view.suspect({ record: key, entry: entries[i]!.key });
   }
   return rows;
 }

@@ -8,6 +8,7 @@
  *     0xfe, a unique index's name, the elements          the record's key
  *     0xfe, another index's name, the elements, the key  the record's key
  *     0xfe, 0, an index's name                           the progress of its build, as JSON
+ *     0xfe, 0, an index's name, 0, the elements          a note of duplicates: a timestamp
  */
 import { assert } from "../../base/assert.ts";
 import { type Key, keyFromBytes, keyToBytes } from "../../base/bytes.ts";
@@ -17,12 +18,14 @@ import { keyMisuse } from "./errors.ts";
 import type { CollectionSchema, IndexKind, IndexSchema, RecordCodec } from "./schema.ts";
 
 /** Stores accept such a key by default. They would also refuse the deletion of a longer one. */
-const MAX_ENTRY_BYTES = 7000;
+export const MAX_ENTRY_BYTES = 7000;
 /** The entries of one record in one index. A build must write them in one transaction. */
 export const MAX_ENTRIES = 1000;
 
 const PACKED_ZERO = "\x14";
 const NO_ENTRIES: ReadonlySet<Key> = new Set();
+
+export const definitionKeyOf = (prefix: Key): Key => `${prefix}\xfe` as Key;
 
 export class Layout<Value = unknown> {
   /** For messages. */
@@ -38,7 +41,7 @@ export class Layout<Value = unknown> {
     this.title = `collection ${keyText(prefix)}`;
     this.codec = codec;
     this.version = codec.version;
-    this.definitionKey = `${prefix}\xfe` as Key;
+    this.definitionKey = definitionKeyOf(prefix);
     this.records = { start: prefix, end: this.definitionKey };
     this.indexes = new Map(indexes.map((index) => [index.name, new IndexLayout(this, index)]));
     this.uniqueIndexes = [...this.indexes.values()].filter(({ isUnique }) => isUnique);
@@ -54,6 +57,12 @@ export class Layout<Value = unknown> {
   progressKeyOf(index: string): Key {
     return (this.definitionKey + PACKED_ZERO + packName(index)) as Key;
   }
+
+  /** The range of the notes of the values that several records have in a unique index. */
+  notesOf(index: string): KeyRange {
+    const start = (this.progressKeyOf(index) + PACKED_ZERO) as Key;
+    return { start, end: `${start}\xff` as Key };
+  }
 }
 
 export class IndexLayout<Value = unknown> {
@@ -63,7 +72,9 @@ export class IndexLayout<Value = unknown> {
   readonly title: string;
   readonly types: readonly string[];
   readonly isUnique: boolean;
+  readonly isStaged: boolean;
   readonly kind: IndexKind;
+  readonly source: string;
   readonly entries: KeyRange;
   readonly #schema: IndexSchema<Value>;
 
@@ -73,7 +84,9 @@ export class IndexLayout<Value = unknown> {
     this.title = `index ${schema.name} of ${collection.title}`;
     this.types = schema.types;
     this.isUnique = schema.isUnique;
+    this.isStaged = schema.isStaged;
     this.kind = schema.kind;
+    this.source = schema.source;
     this.entries = collection.entriesOf(schema.name);
     this.#schema = schema;
   }
@@ -121,6 +134,12 @@ export class IndexLayout<Value = unknown> {
     const { codec } = this.collection;
     codec.checkKey(record.key);
     return this.entriesOfStored(record.key, codec.decode(record.key, record.value));
+  }
+
+  /** The key that notes duplicates of `entry`. Notes have the order of their entries. */
+  noteOf(entry: Key): Key {
+    const { start } = this.collection.notesOf(this.name);
+    return (start + entry.slice(this.entries.start.length)) as Key;
   }
 
   /** The value of the record's entries. */

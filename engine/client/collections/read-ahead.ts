@@ -10,7 +10,10 @@
 import type { Key } from "../../base/bytes.ts";
 import { isAbsent } from "../arguments.ts";
 import type { Pair } from "../bytes.ts";
+import { TIMEOUT_MS } from "../calls/backoff.ts";
+import { ClientError } from "../errors.ts";
 import type { ReadOptions } from "../reads/snapshot.ts";
+import { TARGET_BYTES } from "../routing/reply-size.ts";
 import type { TransactionInternals } from "../txn/internals.ts";
 import { MAX_STEP_KEYS } from "../writes/lock-batches.ts";
 import type { EntryChange } from "./changes.ts";
@@ -21,14 +24,18 @@ import type { StoredIndex } from "./stored-index.ts";
 
 /** Bounds the waiting calls that one batch looks at, and so the time for which it computes. */
 const MAX_WRITES = 4096;
+/** A batch ends after so many calls in a row that do not fit it, so that its search stays short. */
+const MAX_PASSED = 64;
+/** No request can bound its reply in bytes, and small records may be followed by large ones. */
+const MAX_RECORDS_PER_READ = 128;
+/** The share of a write's timeout that the batch may take. The write then reads for itself. */
+const SHARE_OF_TIMEOUT = 0.25;
 /** A write with `expireInMs` gets its time later. That time differs from any stored one. */
 const LATER_EXPIRY = -1;
 
 interface Batch {
   /** The first one runs now. */
   readonly writes: readonly RecordWrite[];
-  /** The keys of the old records that the writes need. */
-  readonly records: readonly Key[];
   readonly stored: readonly StoredIndex[];
   readonly size: FetchSize;
 }
@@ -65,17 +72,27 @@ export class ReadAhead {
     if (writes.length === 1) return;
     const fetched = (this.#replaced.fetched ??= new Map());
     for (const write of writes.slice(1)) this.#batches.set(write, fetched);
-    const reading = writes.filter((write) => needsOldRecord(this.#parts, write, stored));
-    const batch = { writes, records: reading.map(({ key }) => key), stored, size };
-    if (this.#parts.options.pessimistic === true) await this.#lock(batch, options);
-    else await this.#read(batch, options);
+    const isPessimistic = this.#parts.options.pessimistic === true;
+    if (isPessimistic) await this.#replaced.lock([first.key], options);
+    const shortest = Math.min(...writes.map((write) => write.options.timeoutMs ?? TIMEOUT_MS));
+    const shared = { ...options, timeoutMs: Math.max(1, SHARE_OF_TIMEOUT * shortest) };
+    const batch = { writes, stored, size };
+    try {
+      await (isPessimistic ? this.#lock(batch, shared) : this.#read(batch, shared));
+    } catch (error) {
+      // The lock or the store that was in the way may concern only another write.
+      if (!(error instanceof ClientError) || error.reason !== "timeout") throw error;
+    }
   }
 
   /** Reads the old records, then the unique entries, and then the records that own those. */
-  async #read({ writes, records, stored, size }: Batch, options: ReadOptions): Promise<void> {
+  async #read(batch: Batch, options: ReadOptions): Promise<void> {
+    const { stored, size } = batch;
     const replaced = this.#replaced;
-    await replaced.fetch(records, options);
-    if (records.length > 0) size.observe(records.map((key) => replaced.peek(key)));
+    const writes = await this.#readOld(batch, async (keys) => {
+      await replaced.fetch(keys, options);
+      return keys.map((key) => replaced.peek(key));
+    });
     const planned = writes.flatMap((write) =>
       this.#expectedChanges(write, stored, replaced.peek(write.key)).map((change) => ({
         change,
@@ -89,7 +106,7 @@ export class ReadAhead {
       return owner === undefined || owner === write.key ? [] : [owner];
     });
     if (owners.length === 0) return;
-    const some = owners.slice(0, size.records);
+    const some = owners.slice(0, Math.min(size.records, MAX_RECORDS_PER_READ));
     await replaced.fetch(some, options);
     size.observe(some.map((key) => replaced.peek(key)));
   }
@@ -97,11 +114,15 @@ export class ReadAhead {
   /**
    * The old records name entries that must be locked with them, so it first reads them unlocked.
    */
-  async #lock({ writes, records, stored, size }: Batch, options: ReadOptions): Promise<void> {
+  async #lock(batch: Batch, options: ReadOptions): Promise<void> {
+    const { stored } = batch;
     const replaced = this.#replaced;
-    await replaced.lock([writes[0]!.key], options);
-    const old = await replaced.readUnlocked(records, options);
-    if (records.length > 0) size.observe(old.values());
+    const old: Fetched = new Map();
+    const writes = await this.#readOld(batch, async (keys) => {
+      const found = await replaced.readUnlocked(keys, options);
+      for (const [key, pair] of found) old.set(key, pair);
+      return [...found.values()];
+    });
     const locked: Key[] = [];
     const read: Key[] = [];
     for (const write of writes) {
@@ -119,7 +140,27 @@ export class ReadAhead {
     if (await replaced.lockIfFree(locked, options)) await replaced.fetch(read, options);
   }
 
-  /** The first write fetches with its own options, which must not prolong the wait of another. */
+  /**
+   * Reads the old records of the writes in steps, and ends the batch once they fill `TARGET_BYTES`.
+   * Returns the writes that stay in it.
+   */
+  async #readOld(
+    { writes, stored, size }: Batch,
+    read: (keys: readonly Key[]) => Promise<readonly (Pair | undefined)[]>,
+  ): Promise<readonly RecordWrite[]> {
+    let [at, bytes] = [0, 0];
+    while (at < writes.length && bytes < TARGET_BYTES) {
+      const step = writes.slice(at, (at += MAX_RECORDS_PER_READ));
+      const reading = step.filter((write) => needsOldRecord(this.#parts, write, stored));
+      if (reading.length === 0) continue;
+      const pairs = await read(reading.map(({ key }) => key));
+      size.observe(pairs);
+      for (const pair of pairs) bytes += pair?.value.length ?? 0;
+    }
+    for (const left of writes.slice(at)) this.#batches.delete(left);
+    return writes.slice(0, at);
+  }
+
   #batchOf(
     first: RecordWrite,
     following: Iterable<RecordWrite | undefined>,
@@ -132,17 +173,17 @@ export class ReadAhead {
     const fits = (write: RecordWrite): boolean =>
       write.layout.records.start === first.layout.records.start &&
       !this.#batches.has(write) &&
-      write.options.timeoutMs === first.options.timeoutMs &&
       (!isPessimistic || write.options.signal === first.options.signal);
     const batch = [first];
     let unread = isUnread(first) ? 1 : 0;
-    let seen = 0;
+    let [seen, passed] = [0, 0];
     for (const write of following) {
       if (++seen === MAX_WRITES) break;
       if (write !== undefined && fits(write)) {
         if (isUnread(write) && ++unread > maxUnread) break;
         batch.push(write);
-      } else if (isPessimistic) break;
+        passed = 0;
+      } else if (isPessimistic || ++passed === MAX_PASSED) break;
     }
     return batch;
   }

@@ -4,8 +4,9 @@ import type { Pair } from "../bytes.ts";
 import type { TransactionInternals } from "../txn/internals.ts";
 import type { PutOptions } from "../writes/transaction-options.ts";
 import { changesOf, type EntryChange } from "./changes.ts";
+import { callBuild } from "./errors.ts";
 import type { Layout } from "./layout.ts";
-import type { StoredIndex } from "./stored-index.ts";
+import { mismatchOf, type StoredDefinition, type StoredIndex, unbuiltIn } from "./stored-index.ts";
 
 export interface RecordWrite {
   readonly type: "put" | "insert" | "delete";
@@ -14,6 +15,22 @@ export interface RecordWrite {
   /** Undefined for a deletion. */
   readonly bytes: Uint8Array | undefined;
   readonly options: PutOptions;
+}
+
+/** Why the write must be refused under `definition`, if it must. A deletion makes no duplicate. */
+export function problemOfWrite(
+  { type, layout }: RecordWrite,
+  definition: StoredDefinition,
+): string | undefined {
+  let problem: string | undefined;
+  for (const stored of definition.indexes) problem ??= mismatchOf(layout, stored);
+  if (problem !== undefined || type === "delete") return problem;
+  const unbuilt = unbuiltIn(layout, definition);
+  return (
+    unbuilt &&
+    `the unique ${unbuilt.title} is not built, so this write could store a duplicate: ` +
+      `${callBuild(unbuilt)}, or declare it with \`staged: true\` until all processes have it`
+  );
 }
 
 /** An optimistic insert need not read the old record: its commit fails if there is one. */

@@ -11,8 +11,10 @@ import { COUNT_KEYS, inBatches, isClient, isTransaction, type Reader } from "./b
 import { stepOptions } from "./batches.ts";
 import { encodeRecord } from "./changes.ts";
 import type { Layout } from "./layout.ts";
+import { ownRecords } from "./nesting.ts";
 import type { ReadObserver } from "./read-observer.ts";
 import type { RecordWrite } from "./record-write.ts";
+import { newestSnapshot } from "./relied-definitions.ts";
 import { internalsOf } from "./targets.ts";
 import { existingWriter, writerOf } from "./writer.ts";
 
@@ -57,15 +59,20 @@ export async function clearRecords(
   options: RetryOptions = {},
 ): Promise<number> {
   internalsOf(to);
-  const remove = async (t: Transaction, records: readonly Pair[]): Promise<number> => {
-    await writerOf(t).deleteAll(layout, records, stepOptions(options));
+  const remove = async (t: Transaction, pairs: readonly Pair[]): Promise<number> => {
+    const [writer, step] = [writerOf(t), stepOptions(options)];
+    const records = await ownRecords(newestSnapshot(writer.parts), layout, pairs, step);
+    await writer.deleteAll(layout, records, step);
     return records.length;
   };
   const clear = async (): Promise<number> => {
     const indexes = [...layout.indexes.values()];
+    // A record that is created during a batch need not fail it.
+    const retry = isClient(to)
+      ? { ...options, isolation: options.isolation ?? "snapshot" }
+      : options;
     let deleted = 0;
-    for await (const count of inBatches(to, { ...range }, options, remove, indexes))
-      deleted += count;
+    for await (const count of inBatches(to, { ...range }, retry, remove, indexes)) deleted += count;
     return deleted;
   };
   // In a transaction, the scan and its deletions are one call in the order of the writes.

@@ -14,15 +14,15 @@ import { stateOf } from "./connection-state.ts";
 import { cachedDefinition, createDefinition, type Definition } from "./definition.ts";
 import { LEASE_TIMESTAMPS, readDefinition } from "./definition.ts";
 import type { IndexLayout, Layout } from "./layout.ts";
-import { mismatchOf, type StoredIndex } from "./stored-index.ts";
+import { mismatchOf, type StoredDefinition, type StoredIndex } from "./stored-index.ts";
 
 /** Says why a caller cannot work with these indexes, if it cannot. */
-type ProblemOf = (indexes: readonly StoredIndex[]) => string | undefined;
+type ProblemOf = (definition: StoredDefinition) => string | undefined;
 
 export class ReliedDefinitions {
   readonly #parts: TransactionInternals;
   /** The indexes that the transaction's writes maintain, by the key of their definition. */
-  readonly #written = new Map<Key, readonly StoredIndex[]>();
+  readonly #written = new Map<Key, StoredDefinition>();
   #read: Set<IndexLayout> | undefined;
 
   constructor(parts: TransactionInternals) {
@@ -31,7 +31,7 @@ export class ReliedDefinitions {
 
   /** Undefined unless the transaction has written to the collection. */
   maintainedIn(layout: Layout): readonly StoredIndex[] | undefined {
-    return this.#written.get(layout.definitionKey);
+    return this.#written.get(layout.definitionKey)?.indexes;
   }
 
   /**
@@ -45,13 +45,13 @@ export class ReliedDefinitions {
     problemOf: ProblemOf,
     cached?: Definition,
   ): Promise<readonly StoredIndex[]> {
-    const earlier = this.maintainedIn(layout);
+    const earlier = this.#written.get(layout.definitionKey);
     if (earlier !== undefined) return accepted(earlier, problemOf);
-    const isUsable = cached !== undefined && problemOf(cached.indexes!) === undefined;
+    const isUsable = cached !== undefined && problemOf(cached as StoredDefinition) === undefined;
     const definition = isUsable ? cached : await this.#load(layout, options);
-    const indexes = accepted(definition.indexes!, problemOf);
+    const indexes = accepted(definition as StoredDefinition, problemOf);
     assert(this.maintainedIn(layout) === undefined, "a transaction's writes run one at a time");
-    this.#written.set(layout.definitionKey, indexes);
+    this.#written.set(layout.definitionKey, definition as StoredDefinition);
     this.#require(layout, definition, (current) =>
       idsOf(current.indexes) === idsOf(indexes)
         ? undefined
@@ -147,14 +147,15 @@ export class ReliedDefinitions {
 export const newestSnapshot = ({ cluster, snapshotAt }: TransactionInternals): Snapshot =>
   snapshotAt(Timestamp(cluster.placement.latest));
 
-function accepted(indexes: readonly StoredIndex[], problemOf: ProblemOf): readonly StoredIndex[] {
-  const problem = problemOf(indexes);
+function accepted(definition: StoredDefinition, problemOf: ProblemOf): readonly StoredIndex[] {
+  const problem = problemOf(definition);
   if (problem !== undefined) throw new ClientError("refused", problem);
-  return indexes;
+  return definition.indexes;
 }
 
+/** What decides how a write treats each index. */
 const idsOf = (indexes: Definition["indexes"]): string | undefined =>
   indexes
-    ?.map(({ id, name }) => `${id} ${name}`)
+    ?.map((one) => [one.id, one.name, one.repaired, one.hasDuplicates, !one.spoiled].join())
     .toSorted((a, b) => (a < b ? -1 : 1))
     .join();

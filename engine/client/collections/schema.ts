@@ -39,7 +39,11 @@ export interface IndexSchema<Value = unknown> {
   /** The names of the types of the elements. They are only stored and compared. */
   readonly types: readonly string[];
   readonly isUnique: boolean;
+  /** The program does not rely on the index before it is built. */
+  readonly isStaged: boolean;
   readonly kind: IndexKind;
+  /** The text of the function. Declarations with the same text share a check of that function. */
+  readonly source: string;
   /**
    * The packed elements of each entry of a record, which may repeat. No result may be a prefix of a
    * different one. Only the kind `ofEach` may return several.

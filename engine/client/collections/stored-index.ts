@@ -20,20 +20,35 @@ export interface StoredIndex {
   readonly version: number;
   /** Earlier versions compute other entries, because a migration changes the indexed elements. */
   readonly minVersion: number;
+  /** The timestamp of the last repair that has changed entries. Connections then check again. */
+  readonly repaired?: string | undefined;
+  /** The last build has reached all records, and has noted values that several of them have. */
+  readonly hasDuplicates?: true | undefined;
+  /** Set while entries may be missing or stale (`marks.ts`). */
+  readonly spoiled?: Mark | undefined;
+}
+
+/** For each writer of plain keys, the timestamp up to which it writes or has written. */
+export type Mark = Readonly<Record<string, string>>;
+
+export interface StoredDefinition {
+  readonly indexes: readonly StoredIndex[];
+  /** The names of the unique indexes that were dropped last. Programs may still declare them. */
+  readonly dropped?: readonly string[] | undefined;
 }
 
 export const parseJson = (bytes: Uint8Array): unknown =>
   JSON.parse(readUtf8(bytes, 0, bytes.length) ?? "");
 
 /** `title` names the collection in errors. */
-export function decodeDefinition(title: string, bytes: Uint8Array): readonly StoredIndex[] {
-  const { format, indexes } = parseJson(bytes) as { format: number; indexes: StoredIndex[] };
-  if (format === FORMAT) return indexes;
+export function decodeDefinition(title: string, bytes: Uint8Array): StoredDefinition {
+  const { format, indexes, dropped } = parseJson(bytes) as StoredDefinition & { format: number };
+  if (format === FORMAT) return { indexes, dropped };
   throw new ClientError("refused", `${title} has format ${format}: upgrade Rutile's client`);
 }
 
-export const encodeDefinition = (indexes: readonly StoredIndex[]): string =>
-  JSON.stringify({ format: FORMAT, indexes });
+export const encodeDefinition = ({ indexes, dropped }: StoredDefinition): string =>
+  JSON.stringify({ format: FORMAT, indexes, dropped: dropped?.length ? dropped : undefined });
 
 export function newIndex(index: IndexLayout, startTs: bigint, state: IndexState): StoredIndex {
   const { name, isUnique: unique } = index;
@@ -61,9 +76,27 @@ export function mismatchOf(layout: Layout, stored: StoredIndex): string | undefi
   return `${has} with the key [${types}]${each} and unique: ${unique}, which this program declares differently: use a new name, or ${drop}`;
 }
 
+/**
+ * The first unique index that the program relies on, although a write cannot be checked against it.
+ * A build knows all values only when it has reached all records.
+ */
+export function unbuiltIn(layout: Layout, stored: StoredDefinition): IndexLayout | undefined {
+  return layout.uniqueIndexes.find(({ name, isStaged }) => {
+    if (isStaged) return false;
+    const index = storedOf(stored.indexes, name);
+    if (index === undefined) return stored.dropped?.includes(name) !== true;
+    const knowsAll = index.hasDuplicates === true && index.spoiled === undefined;
+    return index.state === "building" && !knowsAll;
+  });
+}
+
+/** Whether the index has the entries of all records, except those of noted duplicates. */
+export const isComplete = ({ state, spoiled }: StoredIndex): boolean =>
+  state === "ready" && spoiled === undefined;
+
 const keyOf = ({ types, kind }: IndexLayout): readonly string[] =>
   kind === "of" ? types : [...types, kind];
 
 /** Release 0.13.0 stored `ofKey` after the types if `of` had a second parameter. */
-const comparable = (key: readonly string[]): string =>
+export const comparable = (key: readonly string[]): string =>
   (key.at(-1) === "ofKey" ? key.slice(0, -1) : key).join();

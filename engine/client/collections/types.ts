@@ -6,6 +6,8 @@ import type { ReadOptions } from "../reads/snapshot.ts";
 export interface MaintenanceOptions extends ReadOptions {
   /** Its share of a busy store. Default: that of the connection. */
   readonly priority?: Priority | undefined;
+  /** Allows a `build` or a `drop` inside a transaction's function, of which it is no part. */
+  readonly separate?: boolean | undefined;
 }
 
 /** The options of `build`. */
@@ -25,11 +27,23 @@ export interface BuildProgress {
 }
 
 /** How an index differs from its records. */
-export interface IndexCheck {
+export interface IndexCheck<Elements = readonly unknown[], Key = readonly unknown[]> {
   /** Records that lack their entry, or whose entry has another expiry. */
   readonly missing: number;
   /** Entries that belong to no record. */
   readonly stale: number;
   /** Records whose unique value has the entry of another record. */
   readonly duplicates: number;
+  /** The first 1,000 of `duplicates`. It is left out if there are none. */
+  readonly duplicateRecords?: readonly DuplicateRecord<Elements, Key>[];
+}
+
+/** A record that has the same value in a unique index as another one. */
+export interface DuplicateRecord<Elements = readonly unknown[], Key = readonly unknown[]> {
+  /** The value that both have. */
+  readonly elements: Elements;
+  /** The key of the record that lacks the entry. */
+  readonly key: Key;
+  /** The key of the record that has the entry. */
+  readonly owner: Key;
 }

@@ -13,14 +13,15 @@ import { inView } from "../txn/internal-options.ts";
 import type { TxnClient } from "../txn/txn-client.ts";
 import { getPairs } from "../txn/unconverted-reads.ts";
 import type { Buffer } from "../writes/buffer.ts";
-import { type Batch, isClient, isolated, isTransaction, readBatch } from "./batches.ts";
+import { type Batch, firstKey, isClient, isolated, isTransaction, readBatch } from "./batches.ts";
 import { type Reader, stepOptions } from "./batches.ts";
 import { cachedDefinition, type Definition, exactWithoutDefinition } from "./definition.ts";
 import { mayBeDeleted, predates, readDefinition } from "./definition.ts";
-import { callBuild } from "./errors.ts";
+import { callBuild, notedError, spoiledError } from "./errors.ts";
+import { checkFunction, checkSuspect, hasPassed } from "./function-check.ts";
 import type { IndexLayout } from "./layout.ts";
-import { checkMigration } from "./migration-check.ts";
-import { mismatchOf, storedOf } from "./stored-index.ts";
+import type { Check, Suspect } from "./samples.ts";
+import { isComplete, mismatchOf, type StoredIndex, storedOf } from "./stored-index.ts";
 import { internalsOf } from "./targets.ts";
 import { type Writer, writerOf } from "./writer.ts";
 
@@ -34,10 +35,17 @@ interface OwnState {
   readonly writes: Buffer;
 }
 
-/** Throws `refused` unless the index is ready at the timestamp of `from`. */
+/** The entries that a call reads. A lookup is right as soon as it finds a record. */
+export interface Query {
+  readonly index: IndexLayout;
+  readonly range: KeyRange;
+  readonly isLookup?: true;
+}
+
+/** Throws `refused` unless the index can answer `query` at the timestamp of `from`. */
 export async function viewOf(
   from: Reader | TxnClient,
-  index: IndexLayout,
+  query: Query,
   given: ReadOptions & SnapshotOptions,
 ): Promise<View> {
   internalsOf(from);
@@ -45,15 +53,15 @@ export async function viewOf(
   const reader = isolated(isClient(from) ? await from.snapshot(undefined, given) : from);
   if (!isTransaction(reader)) {
     const { cluster } = internalsOf(reader);
-    return await new View(index, reader, cluster, reader.timestamp, options, undefined).open();
+    return await new View(query, reader, cluster, reader.timestamp, options, undefined).open();
   }
   const writer = writerOf(reader);
   const { cluster, buffer, backoff, startTs } = writer.parts;
-  const own = await writer.inTurn(index.collection, { options }, () =>
+  const own = await writer.inTurn(query.index.collection, { options }, () =>
     Promise.resolve({ writer, writes: buffer.copy() }),
   );
   const timestamp = isFixed(writer) ? startTs : await cluster.placement.timestamp(backoff(options));
-  return await new View(index, reader, cluster, timestamp, options, own).open();
+  return await new View(query, reader, cluster, timestamp, options, own).open();
 }
 
 export class View {
@@ -61,8 +69,9 @@ export class View {
   readonly cluster: Cluster;
   /** Undefined unless the reader is a transaction. */
   readonly own: OwnState | undefined;
-  /** Whether only an earlier version of the collection has built the index. */
-  isOfEarlierVersion = false;
+  readonly #query: Query;
+  /** Undefined in a collection without a definition. */
+  #stored: StoredIndex | undefined;
   readonly #reader: Reader;
   readonly #timestamp: Timestamp;
   readonly #options: ReadOptions;
@@ -75,14 +84,15 @@ export class View {
   #unconfirmed: Definition | undefined;
 
   constructor(
-    index: IndexLayout,
+    query: Query,
     reader: Reader,
     cluster: Cluster,
     timestamp: Timestamp,
     options: ReadOptions,
     own: OwnState | undefined,
   ) {
-    this.index = index;
+    this.index = query.index;
+    this.#query = query;
     this.cluster = cluster;
     this.own = own;
     this.#reader = reader;
@@ -95,7 +105,10 @@ export class View {
   async open(): Promise<this> {
     const cached = cachedDefinition(this.cluster, this.index.collection);
     const covers = cached && cached.from <= this.#timestamp && this.#timestamp <= cached.until;
-    const isUsable = covers === true && problemOf(this.index, cached) === undefined;
+    const isUsable =
+      covers === true &&
+      problemOf(this.index, cached) === undefined &&
+      isComplete(storedOf(cached.indexes, this.index.name)!);
     await this.#accept(isUsable ? cached : await this.#readDefinition());
     if (isUsable && mayBeDeleted(this.cluster, cached, this.#timestamp)) this.#unconfirmed = cached;
     return this;
@@ -129,6 +142,24 @@ export class View {
     return entries;
   }
 
+  /** Throws `refused` if the index may lack a record. A lookup that finds none must call this. */
+  async requireComplete(): Promise<void> {
+    const { cluster, index } = this;
+    const stored = this.#stored;
+    if (stored?.spoiled !== undefined) throw spoiledError(index);
+    if (stored && !hasPassed({ cluster, index, stored }))
+      await checkFunction(this.#checkOf(stored));
+  }
+
+  /**
+   * Throws `refused` unless the transaction's writes explain why an entry and its record differ.
+   */
+  async suspect(suspect: Suspect): Promise<void> {
+    const stored = this.#stored;
+    if (stored === undefined || this.own?.writes.overrides(suspect.record) === true) return;
+    if (isComplete(stored)) await checkSuspect(this.#checkOf(stored), suspect);
+  }
+
   getPairs(keys: readonly Key[]): Promise<Pairs> {
     const needCommitTs = this.#unconfirmed !== undefined;
     return getPairs(this.#reader, keys, this.#inView, needCommitTs);
@@ -139,7 +170,7 @@ export class View {
   }
 
   async #accept(definition: Definition): Promise<void> {
-    const { index, cluster } = this;
+    const { index } = this;
     const layout = index.collection;
     const isNew =
       definition.indexes === undefined &&
@@ -147,10 +178,18 @@ export class View {
     const problem = isNew ? undefined : problemOf(index, definition);
     if (problem !== undefined) throw new ClientError("refused", problem);
     if (this.own !== undefined) checkTransaction(this.own.writer, index, definition);
-    const stored = storedOf(definition.indexes, index.name);
-    this.isOfEarlierVersion = stored !== undefined && stored.version < layout.version;
-    if (this.isOfEarlierVersion)
-      await checkMigration(cluster, index, stored!, this.#plain(), this.#plainOptions());
+    this.#stored = storedOf(definition.indexes, index.name);
+    const { range, isLookup } = this.#query;
+    if (isLookup !== true) await this.requireComplete();
+    if (this.#stored?.hasDuplicates !== true) return;
+    const notes = { start: index.noteOf(range.start), end: index.noteOf(range.end) };
+    if ((await firstKey(this.#plain(), notes, this.#plainOptions())) !== undefined)
+      throw notedError(index);
+  }
+
+  #checkOf(stored: StoredIndex): Check {
+    const { cluster, index } = this;
+    return { cluster, index, stored, snapshot: this.#plain(), options: this.#plainOptions() };
   }
 
   #readDefinition(): Promise<Definition> {
@@ -188,5 +227,8 @@ function checkTransaction({ definitions }: Writer, index: IndexLayout, lease: De
     const text = `${index.title} was not ready for this transaction's writes: ${callBuild(index)}`;
     throw new ClientError("refused", text);
   }
-  definitions.forRead(index, lease, (current) => problemOf(index, current) === undefined);
+  definitions.forRead(index, lease, (current) => {
+    const isMarked = storedOf(current.indexes, index.name)?.spoiled && !stored?.spoiled;
+    return problemOf(index, current) === undefined && !isMarked;
+  });
 }

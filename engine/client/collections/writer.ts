@@ -9,7 +9,8 @@
  *
  * **Steps.** Writes run one at a time, in the order of their calls. Only the last step changes the
  * buffer, so a write that fails leaves nothing behind.
- * 1. Get the stored indexes, which must stay the same until the commit.
+ * 1. Get the stored indexes, which must stay the same until the commit, and check the program's
+ *    functions against them (`function-check.ts`).
  * 2. Read the old record, and compute the changes of its entries (`changes.ts`).
  * 3. Read the unique entries among them, to see which record has each value.
  * 4. In a pessimistic transaction, lock all keys.
@@ -32,23 +33,24 @@ import type { Transaction } from "../txn/transaction.ts";
 import { stepOptions } from "./batches.ts";
 import { CallQueue } from "./call-queue.ts";
 import type { EntryChange } from "./changes.ts";
-import { note, stateOf } from "./connection-state.ts";
 import { mayBeDeleted, predates } from "./definition.ts";
-import { callBuild, duplicateError } from "./errors.ts";
+import { duplicateError, notedError, spoiledError } from "./errors.ts";
+import { checkFunction, checkSuspect, hasPassed } from "./function-check.ts";
 import type { IndexLayout, Layout } from "./layout.ts";
-import { checkMigration } from "./migration-check.ts";
 import { ReadAhead, uniqueEntriesOf } from "./read-ahead.ts";
 import type { RecordRead } from "./read-observer.ts";
 import {
   changesOfWrite,
   mayErase,
   needsOldRecord,
+  problemOfWrite,
   withUnknownFields,
   type RecordWrite,
 } from "./record-write.ts";
 import { newestSnapshot, ReliedDefinitions } from "./relied-definitions.ts";
 import { ReplacedPairs } from "./replaced-pairs.ts";
-import { mismatchOf, type StoredIndex, storedOf } from "./stored-index.ts";
+import type { Check, Suspect } from "./samples.ts";
+import { isComplete, type StoredDefinition, type StoredIndex, storedOf } from "./stored-index.ts";
 import { internalsOf } from "./targets.ts";
 
 /** A lock stands for the deletion of an entry that must stay, and conflicts as that would. */
@@ -83,6 +85,8 @@ export class Writer {
   /** The writes go through its public methods, where a simulation records them. */
   readonly #t: Transaction;
   readonly #isPessimistic: boolean;
+  /** The declarations whose functions have passed their check in this transaction. */
+  readonly #checked = new Set<Layout>();
   #readAhead: ReadAhead | undefined;
   #isHalfWritten = false;
 
@@ -194,58 +198,67 @@ export class Writer {
     await this.#buffer(write, whole, entries);
   }
 
-  /** Step 1. It warns once for each unique index that the program declares in vain. */
+  /** Step 1. */
   async #indexesFor(write: RecordWrite, options: ReadOptions): Promise<readonly StoredIndex[]> {
     const { layout } = write;
     const { cluster } = this.parts;
     const isFirst = this.definitions.maintainedIn(layout) === undefined;
     const cached = isFirst ? this.definitions.freshInCache(layout) : undefined;
-    // A warning must not rest on the cache, because a build may have ended since.
-    let isCurrent = cached !== undefined && this.#toWarnOf(layout, cached.indexes!).length === 0;
+    // A refusal must not rest on the cache, because a build may have cleared the mark since.
+    let isCurrent = cached?.indexes!.every(({ spoiled }) => spoiled === undefined) === true;
     if (isCurrent && mayBeDeleted(cluster, cached!, this.parts.startTs)) {
       // Only an optimistic write gets a commit timestamp with the old record that it reads anyway.
       const reads = !this.#isPessimistic && needsOldRecord(this.parts, write, cached!.indexes!);
       const old = reads ? await this.replaced.read(write.key, options) : undefined;
       isCurrent = predates(old, cached!);
     }
-    const problemOf = (all: readonly StoredIndex[]) => firstMismatch(layout, all);
+    const problemOf = (definition: StoredDefinition) => problemOfWrite(write, definition);
     const known = isCurrent ? cached : undefined;
-    const stored = await this.definitions.forWrite(layout, options, problemOf, known);
-    for (const index of this.#toWarnOf(layout, stored)) {
-      note(stateOf(cluster).warned, index.entries.start, true);
-      cluster.options.warnOnce(
-        `may store duplicates, because the unique ${index.title} is not ready: ` +
-          `${callBuild(index)} once all processes declare it, or remove its declaration`,
-      );
+    const all = await this.definitions.forWrite(layout, options, problemOf, known);
+    if (this.#checked.has(layout)) return all;
+    for (const stored of all) {
+      const index = layout.indexes.get(stored.name)!;
+      if (isComplete(stored) && !hasPassed({ cluster, index, stored }))
+        await checkFunction(this.#checkOf(index, stored, options));
     }
-    return stored;
+    this.#checked.add(layout);
+    return all;
   }
 
-  /**
-   * An index that is being built does not know the values of the records that it has not reached.
-   */
-  #toWarnOf(layout: Layout, stored: readonly StoredIndex[]): readonly IndexLayout[] {
-    return layout.uniqueIndexes.filter(
-      ({ name, entries }) =>
-        storedOf(stored, name)?.state !== "ready" &&
-        !stateOf(this.parts.cluster).warned.has(entries.start),
-    );
+  #checkOf(index: IndexLayout, stored: StoredIndex, given: ReadOptions): Check {
+    const { cluster, signal } = this.parts;
+    const options = { ...given, signal: given.signal ?? signal };
+    return { cluster, index, stored, snapshot: newestSnapshot(this.parts), options };
   }
 
   /** Checks the change of a unique entry against the record that has the entry now. */
   async #decide(change: EntryChange, record: Key, options: ReadOptions): Promise<EntryWrite> {
-    const { type, index, entry } = change;
+    const { type, index, entry, isNew } = change;
     const stored = storedOf(this.definitions.maintainedIn(index.collection), index.name)!;
-    // An older record with the same value may have its entry under another key.
-    if (type === "put" && stored.state === "ready" && stored.version < index.collection.version)
-      await checkMigration(this.parts.cluster, index, stored, newestSnapshot(this.parts), options);
+    const suspect = async (one: Suspect): Promise<void> => {
+      this.#checked.delete(index.collection);
+      if (isComplete(stored)) await checkSuspect(this.#checkOf(index, stored, options), one);
+    };
     const found = await this.replaced.read(entry, options);
     const owner = found && index.recordOf(found);
-    if (owner === undefined || owner === record) return change;
-    if (type === "delete") return { ...change, type: "lock" };
-    if (await this.#hasEntry(change, owner, options))
-      throw duplicateError(index, { entry, record, owner });
+    if (!isNew && owner !== record) await suspect({ record });
+    if (owner !== undefined && owner !== record) {
+      if (type === "delete") return { ...change, type: "lock" };
+      if (await this.#hasEntry(change, owner, options))
+        throw duplicateError(index, { entry, record, owner });
+      await suspect({ record: owner, entry });
+    }
+    const isInForce = stored.state === "ready" || (stored.state === "building" && !index.isStaged);
+    if (!isNew || !isInForce) return change;
+    // In both cases another record may have the value without its entry.
+    if (stored.spoiled !== undefined) throw spoiledError(index);
+    if (stored.hasDuplicates && (await this.#isNoted(change, options))) throw notedError(index);
     return change;
+  }
+
+  async #isNoted({ index, entry }: EntryChange, options: ReadOptions): Promise<boolean> {
+    const backoff = this.parts.backoff(options);
+    return (await newestSnapshot(this.parts).getKey(backoff, index.noteOf(entry))) !== undefined;
   }
 
   /** False if the entry is stale, which only a write that has bypassed the collection causes. */
@@ -287,10 +300,4 @@ export class Writer {
       throw error;
     }
   }
-}
-
-function firstMismatch(layout: Layout, indexes: readonly StoredIndex[]): string | undefined {
-  let problem: string | undefined;
-  for (const stored of indexes) problem ??= mismatchOf(layout, stored);
-  return problem;
 }

@@ -12,7 +12,10 @@ import { type Body, mayPass, type RetryOptions } from "./retries.ts";
 import type { ScanOptions } from "../reads/snapshot.ts";
 import type { Transaction } from "./transaction.ts";
 
-/** A range, given as `prefix` or as `start` and `end`, and the options of each transaction. No bound may be undefined. `isolation` is `snapshot` by default, because a batch depends on no other key. */
+/**
+ * A range, given as `prefix` or as `start` and `end`, and the options of each transaction. No bound
+ * may be undefined. `isolation` is `snapshot` by default, because a batch depends on no other key.
+ */
 export interface DeleteRangeOptions extends RetryOptions {
   /** Only keys that begin with it; `start` and `end` narrow the range further. */
   readonly prefix?: BytesLike;

@@ -15,7 +15,13 @@ import type {
   MaintenanceOptions,
 } from "../../../engine/client/collections/types.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
-import { CALL_RULES, PRIORITY_RULE, rule, SCAN_RULES } from "../../../engine/client/options.ts";
+import {
+  CALL_RULES,
+  PRIORITY_RULE,
+  RETRY_RULES,
+  rule,
+  SCAN_RULES,
+} from "../../../engine/client/options.ts";
 import type { ReadOptions, Snapshot } from "../../../engine/client/reads/snapshot.ts";
 import type { SnapshotOptions } from "../../../engine/client/reads/snapshot.ts";
 import type { Transaction } from "../../../engine/client/txn/transaction.ts";
@@ -28,7 +34,12 @@ import { afterTuple, type TupleFormat } from "../typed/tuple.ts";
 import { type Declaration, OPTIONS } from "./declaration.ts";
 
 const onProgress = rule("a function", (value) => typeof value === "function", "progress");
-const MAINTENANCE_RULES = { ...CALL_RULES, priority: PRIORITY_RULE, onProgress };
+const MAINTENANCE_RULES = {
+  ...CALL_RULES,
+  priority: PRIORITY_RULE,
+  separate: RETRY_RULES["separate"]!,
+  onProgress,
+};
 
 /** An index of a collection. Its reads return records, in the order of the indexed elements. */
 export class Index<Elements, Key, Value> {
@@ -106,17 +117,27 @@ export class Index<Elements, Key, Value> {
   /**
    * Registers the index, and fills it under traffic, or repairs it. Writers that lack the index are
    * refused from then on. A repeated call continues an interrupted one. With duplicates in a unique
-   * index, it fails with `exists`, and the index is not ready.
+   * index, it fails with `exists` and names the first 100. An index that was ready still serves all
+   * other values.
    */
   async build(client: TxnClient, options: BuildOptions = {}): Promise<BuildProgress> {
     checkMaintenance(client, options);
     return await buildIndex(client, this.#index, options);
   }
 
-  /** Counts what differs from the records, as after writes that have bypassed the collection. */
-  async check(from: Snapshot | TxnClient, options: MaintenanceOptions = {}): Promise<IndexCheck> {
+  /** Counts what differs from the records, and lists the duplicates in a unique index. */
+  async check(
+    from: Snapshot | TxnClient,
+    options: MaintenanceOptions = {},
+  ): Promise<IndexCheck<Elements, Key>> {
     OPTIONS.check(options, CALL_RULES);
-    return await checkIndex(checked(from, "scan"), this.#index, options);
+    const { listed, ...counts } = await checkIndex(checked(from, "scan"), this.#index, options);
+    const duplicateRecords = listed.map(({ entry, record, owner }) => ({
+      elements: this.#format.unpackKey(entry) as Elements,
+      key: this.#declaration.keyOf(record) as Key,
+      owner: this.#declaration.keyOf(owner) as Key,
+    }));
+    return listed.length === 0 ? counts : { ...counts, duplicateRecords };
   }
 
   /** Removes the index and its entries. Writers that lack it are accepted again. */

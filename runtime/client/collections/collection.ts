@@ -118,7 +118,8 @@ export class Collection<Key, Value, Input = Value, Indexes = {}> extends Subspac
 
   /**
    * Deletes the records of a range, by default all, and returns their number. A client uses several
-   * transactions, each of which also deletes the entries of its records.
+   * transactions, each of which also deletes the entries of its records. Keys of other types, and
+   * the records of a collection with a longer prefix, stay.
    */
   async clear(
     to: Transaction | TxnClient,

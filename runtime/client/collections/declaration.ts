@@ -74,14 +74,15 @@ export class Declaration {
   }
 
   #schemaOf(name: string, declared: DeclaredIndex): IndexSchema {
-    checkFields(`index ${name}`, declared, ["key", "of", "ofEach", "unique"]);
-    const { key, of, ofEach, unique } = declared;
+    checkFields(`index ${name}`, declared, ["key", "of", "ofEach", "unique", "staged"]);
+    const { key, of, ofEach, unique, staged } = declared;
     const isEach = !isAbsent(ofEach);
     const select = isEach ? ofEach : of;
     if (isEach && !isAbsent(of)) misuse(`\`of\` of index ${name}`, "left out beside `ofEach`", of);
     if (typeof select !== "function")
       misuse(`\`${isEach ? "ofEach" : "of"}\` of index ${name}`, "a function", select);
     if (typeof (unique ?? false) !== "boolean") misuse("unique", "true or false", unique);
+    if (typeof (staged ?? false) !== "boolean") misuse("staged", "true or false", staged);
     const kind = isEach ? "ofEach" : "of";
     const elements = new IndexElements(key, select);
     return {
@@ -89,7 +90,9 @@ export class Declaration {
       // Both types have one encoding.
       types: key.map((type) => (type === "bigint" ? "integer" : type)),
       isUnique: unique === true,
+      isStaged: staged === true,
       kind,
+      source: Function.prototype.toString.call(select),
       elementsOf: (record, value) => elements[kind](value, this.keyOf(record)),
     };
   }

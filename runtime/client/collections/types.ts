@@ -15,6 +15,8 @@ export interface IndexOptions<Types extends KeyTypes, Value, Key = any> {
   readonly of: (value: Value, key: Key) => Elements<KeyOf<Types>> | undefined;
   /** Allows at most one record for each result of `of`. */
   readonly unique?: boolean | undefined;
+  /** The index is not in force until its `build`, so the previous release can still write. */
+  readonly staged?: boolean | undefined;
 }
 
 /** Another name of `IndexOptions`. */
@@ -35,6 +37,8 @@ export interface EachIndexOptions<Types extends KeyTypes, Value, Key = any> {
   readonly ofEach: (value: Value, key: Key) => readonly Elements<KeyOf<Types>>[] | undefined;
   /** Allows at most one record for each of the entries. */
   readonly unique?: boolean | undefined;
+  /** The index is not in force until its `build`, so the previous release can still write. */
+  readonly staged?: boolean | undefined;
 }
 
 /** Step 1 of a rolling deployment: the collection reads all versions, and writes an earlier one. */

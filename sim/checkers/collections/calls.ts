@@ -56,7 +56,7 @@ export type Observation =
   | { readonly type: "commit"; readonly writes: Writes }
   /** `writes` are all that its transaction has tried. */
   | { readonly type: "duplicate"; readonly write: Writes[number]; readonly writes: Writes }
-  | { readonly type: "refused write" }
+  | { readonly type: "refused write" | "unready write" }
   | { readonly type: "built" | "found duplicates" | "dropped"; readonly index: IndexName }
   | { readonly type: "checked"; readonly index: IndexName; readonly isExact: boolean };
 
@@ -95,6 +95,15 @@ export function judgeCall(history: CollectionHistory, call: Call): Verdict[] {
       return ever(WRITES, "a write is refused, but declares all indexes", ({ definition }) =>
         [...(definition?.keys() ?? [])].some((index) => !call.release.indexes.includes(index)),
       );
+    case "unready write":
+      return ever(
+        WRITES,
+        "a write is refused, but its unique indexes are ready",
+        ({ definition }) =>
+          call.release.indexes.some(
+            (index) => isRelied(call.release, index) && definition?.get(index) !== "ready",
+          ),
+      );
     case "built":
       return ever(MAINTENANCE, `${call.index} is built, but was never ready`, (state) =>
         isReady(state, call.index),
@@ -130,6 +139,9 @@ export function judgeCall(history: CollectionHistory, call: Call): Verdict[] {
 const isReady = ({ definition, records }: State, index: IndexName): boolean =>
   definition === undefined ? records.size === 0 : definition.get(index) === "ready";
 
+const isRelied = ({ staged }: Release, index: IndexName): boolean =>
+  INDEXES[index].isUnique && staged?.includes(index) !== true;
+
 function judgeRead(history: CollectionHistory, call: CallOf<"read">): Verdict[] {
   const { ts, query, answer, writes, release } = call;
   const { index } = query;
@@ -137,7 +149,8 @@ function judgeRead(history: CollectionHistory, call: CallOf<"read">): Verdict[] 
   const verdicts: Verdict[] = [];
   if (answer === "not maintained") return verdicts;
   if (index !== undefined && answer === "not ready") {
-    const isWrong = isReady(state, index);
+    const isStaged = state.definition === undefined && release.staged?.includes(index) === true;
+    const isWrong = isReady(state, index) && !isStaged;
     return [
       { check: READINESS, problem: isWrong ? `the ready ${index} refuses a read` : undefined },
     ];

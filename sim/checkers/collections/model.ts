@@ -44,6 +44,8 @@ export interface Release {
   /** The version that it stores. It is lower with `writeAs`. */
   readonly writes: 1 | 2;
   readonly indexes: readonly IndexName[];
+  /** Those of `indexes` that it declares as staged. */
+  readonly staged?: readonly IndexName[];
 }
 
 export interface StoredRecord {

@@ -22,9 +22,9 @@ export type ReleaseName = "no indexes" | "two indexes" | "five indexes" | "write
 export const RELEASES: Readonly<Record<ReleaseName, Release>> = {
   "no indexes": { version: 1, writes: 1, indexes: [] },
   "two indexes": { version: 1, writes: 1, indexes: FIRST },
-  "five indexes": { version: 1, writes: 1, indexes: LATER },
+  "five indexes": { version: 1, writes: 1, indexes: LATER, staged: ["byAlias"] },
   // Version 1 cannot store a rank, so the entry in `byRank` is not that of the given value.
-  writeAs: { version: 2, writes: 1, indexes: [...LATER, "byRank"] },
+  writeAs: { version: 2, writes: 1, indexes: [...LATER, "byRank"], staged: ["byAlias"] },
   "version 2": { version: 2, writes: 2, indexes: [...LATER, "byRank"] },
 };
 
@@ -37,11 +37,14 @@ export const idOf = (collection: string, record: Key): string =>
 export const encoded = (version: number, parcel: Parcel): Uint8Array =>
   keyToBytes(valueText(version, parcel) as Key);
 
-/** `migrate` is applied to a value of version 1, after its rank is set. */
+/**
+ * `migrate` gets a value of version 1, after its rank is set. `change` gets each indexed element.
+ */
 export function layoutOf(
   collection: string,
-  { version, writes, indexes }: Release,
+  { version, writes, indexes, staged = [] }: Release,
   migrate: (parcel: Parcel) => Parcel = (parcel) => parcel,
+  change: (element: string) => string = (element) => element,
 ): Layout {
   const codec: RecordCodec<Parcel> = {
     version,
@@ -61,8 +64,16 @@ export function layoutOf(
     indexes: indexes.map((name) => {
       const { kind, isUnique, of } = INDEXES[name];
       const elementsOf = (record: Key, parcel: Parcel): string[] =>
-        of(parcel, idOf(collection, record)).map(packed);
-      return { name, types: ["string"], isUnique, kind, elementsOf };
+        of(parcel, idOf(collection, record)).map((element) => packed(change(element)));
+      return {
+        name,
+        types: ["string"],
+        isUnique,
+        isStaged: staged.includes(name),
+        kind,
+        source: "",
+        elementsOf,
+      };
     }),
   });
 }

@@ -1,88 +1,142 @@
 /**
- * Operations of the workload `collections` that leave the ordinary path: writes of plain keys, a
- * migration that changes entries, and wrong calls. An index is then wrong for a time, as the manual
- * allows. Each has a collection of
- * its own, and knows every answer in advance.
+ * Operations of the workload `collections` that leave the ordinary path: writes of plain keys,
+ * functions and migrations that change entries, and wrong calls. An index must then refuse what it
+ * cannot answer, until a build.
  */
-import { keyToBytes } from "../../../engine/base/bytes.ts";
-import { checkIndex } from "../../../engine/client/collections/audit.ts";
-import { scanIndex } from "../../../engine/client/collections/index-reads.ts";
-import type { Layout } from "../../../engine/client/collections/layout.ts";
-import { buildIndex } from "../../../engine/client/collections/maintenance.ts";
-import { deleteRecord, putRecord } from "../../../engine/client/collections/records.ts";
+import { type Key, keyToBytes } from "../../../engine/base/bytes.ts";
+import { dropIndex } from "../../../engine/client/collections/maintenance.ts";
+import { whileMarked } from "../../../engine/client/collections/marks.ts";
+import { clearRecords, putRecord } from "../../../engine/client/collections/records.ts";
 import { below, pick } from "../../base/random.ts";
-import {
-  entryPrefix,
-  type IndexName,
-  type Parcel,
-  recordKey,
-} from "../../checkers/collections/model.ts";
-import { precondition } from "../../checkers/preconditions.ts";
-import { checkName } from "../../checkers/verdict.ts";
-import { expect } from "../calls.ts";
+import { definitionKey, packed, recordKey } from "../../checkers/collections/model.ts";
 import { failureOf, TIMEOUT } from "../library.ts";
-import { rangeOf } from "./queries.ts";
-import { encoded, idOf, layoutOf, RELEASES } from "./releases.ts";
+import { OwnCollection, parcelWith } from "./own-collection.ts";
+import { encoded, layoutOf, RELEASES } from "./releases.ts";
 import type { User } from "./user.ts";
 
-const REPAIRS = checkName("index repairs");
+const TWO = RELEASES["two indexes"];
 
 /** The limits of docs/reference/limits.md. */
 const MAX_ENTRIES = 1000;
 const MAX_ENTRY_BYTES = 7000;
-/** A connection gives no more warnings than these. */
-const MAX_WARNINGS = 100;
 
-const parcelWith = (code: string, depot = "east"): Parcel => ({
-  stamp: "",
-  code,
-  depot,
-  tags: [],
-  aliases: [],
-  rank: 0,
-});
+/** A unique index is added to records that have no entries, and then removed. */
+export async function stage(user: User): Promise<void> {
+  const own = new OwnCollection(user);
+  const layout = layoutOf(own.name, TWO);
+  const staged = layoutOf(own.name, { ...TWO, staged: TWO.indexes });
+  const previous = layoutOf(own.name, RELEASES["no indexes"]);
+  const isAdopted = below(user.random, 2) === 0;
+  await (isAdopted ? own.putPlain("a", parcelWith("1")) : own.put(staged, "a", parcelWith("1")));
+  await own.expectSuccess(
+    "a put without the staged index",
+    own.put(previous, "b", parcelWith("2")),
+  );
+  await own.expectFailure(
+    "a put before the build",
+    own.put(layout, "c", parcelWith("1")),
+    "refused",
+  );
+  await own.expectFailure("a read before the build", own.ids(staged, "byCode"), "refused");
+  await own.expectSuccess("a build", own.build(staged, "byCode"));
+  await own.expectFailure("a staged duplicate", own.put(staged, "c", parcelWith("1")), "exists");
+  await dropIndex(user.txn, layout, "byCode", TIMEOUT);
+  await own.expectSuccess("a put after the drop", own.put(layout, "c", parcelWith("1")));
+}
 
-/** Records that were written as plain keys are adopted, or spoil an index that is ready. */
+/** Plain writes leave a stale entry, or a duplicate. */
 export async function repair(user: User): Promise<void> {
   const own = new OwnCollection(user);
-  const layout = layoutOf(own.name, RELEASES["two indexes"]);
-  const isAdopted = below(user.random, 3) === 0;
-  await (isAdopted ? own.putPlain("a", parcelWith("1")) : own.put(layout, "a", parcelWith("1")));
+  const layout = layoutOf(own.name, TWO);
+  await own.put(layout, "a", parcelWith("1"));
   await own.put(layout, "b", parcelWith("2"));
-  const isWarned = user.warnings.some((text) => text.includes(own.name) && /byCode/.test(text));
-  const { world } = user.context;
-  if (
-    precondition(
-      world,
-      "collections",
-      "the client still warns",
-      user.warnings.length < MAX_WARNINGS,
-    )
-  )
-    own.expectEqual("the search for a warning", [isWarned], [isAdopted]);
-  if (isAdopted) {
-    await own.expectFailure("a read of adopted records", own.ids(layout, "byCode"), "refused");
-    await own.build(layout, "byCode");
-    return own.expectEqual("a scan after the build", await own.ids(layout, "byCode"), ["a", "b"]);
+  if (below(user.random, 3) === 0) {
+    // The entry 1 becomes stale, and record a lacks the entry 3.
+    await own.putPlain("a", parcelWith("3"));
+    await own.expectFailure("a scan over a stale entry", own.ids(layout, "byCode"), "refused");
+    await own.expectFailure("a lookup after that scan", own.find(layout, "3"), "refused");
+    await own.expectSuccess("a build", own.build(layout, "byCode"));
+    return own.expectEqual("a scan after the build", await own.ids(layout, "byCode"), ["b", "a"]);
   }
-  // The entry 1 becomes stale, and record a lacks the entry 3.
-  await own.putPlain("a", parcelWith("3"));
-  own.expectEqual("a scan over a stale entry", await own.ids(layout, "byCode"), ["b"]);
-  if (below(user.random, 2) === 0) {
-    await own.putPlain("c", parcelWith("2"));
-    own.expectEqual("a check", await own.check(layout, "byCode"), [1, 1, 1]);
-    await own.expectFailure("a build with duplicates", own.build(layout, "byCode"), "exists");
-    await own.expectFailure("a read after that build", own.ids(layout, "byCode"), "refused");
-    // The entry 2 belongs to record b, and must stay.
-    await deleteRecord(user.txn, layout, recordKey(own.name, "c"), TIMEOUT);
-    own.expectEqual("a check after a deletion", await own.check(layout, "byCode"), [0, 0, 0]);
-  } else {
-    // A stale entry does not keep its value from another record.
-    await own.expectSuccess("a put over a stale entry", own.put(layout, "b", parcelWith("1")));
-  }
+  await own.putPlain("c", parcelWith("2"));
+  own.expectEqual("a check", await own.check(layout, "byCode"), [0, 0, 1]);
+  await own.expectFailure("a build with duplicates", own.build(layout, "byCode"), "exists");
+  await own.expectSuccess("a lookup of another value", own.find(layout, "4"));
+  await own.expectFailure("a scan over the duplicate", own.ids(layout, "byCode"), "refused");
+  // Record c lacks its entry in the other index too.
+  await own.build(layout, "byDepot");
+  const [deleted, kept] = pick(user.random, [
+    ["b", "c"],
+    ["c", "b"],
+  ] as const);
+  await own.delete(layout, deleted);
+  const claim = own.put(layout, "d", parcelWith("2"));
+  await own.expectFailure("a put of the duplicate", claim, kept === "b" ? "exists" : "refused");
   await own.expectSuccess("a build", own.build(layout, "byCode"));
-  own.expectEqual("a check after the build", await own.check(layout, "byCode"), [0, 0, 0]);
-  own.expectEqual("a scan after the build", await own.ids(layout, "byCode"), ["b", "a"]);
+  own.expectEqual("a scan after the build", await own.ids(layout, "byCode"), ["a", kept]);
+}
+
+/** Writes a record as a partial restore does, while a build may run. */
+export async function restore(user: User): Promise<void> {
+  const own = new OwnCollection(user);
+  const layout = layoutOf(own.name, TWO);
+  for (const id of ["a", "b"]) await own.put(layout, id, parcelWith(id));
+  const prefix = packed(own.name) as Key;
+  const isBuilding = below(user.random, 2) === 0;
+  await whileMarked(
+    user.txn,
+    [{ prefix, during: TWO.indexes, after: TWO.indexes }],
+    TIMEOUT,
+    async () => {
+      if (isBuilding) await failureOf(own.build(layout, "byCode"));
+      await own.putPlain("c", parcelWith("c"));
+    },
+  );
+  await own.expectFailure("a lookup of the restored record", own.find(layout, "c"), "refused");
+  await own.expectFailure("a put of its value", own.put(layout, "d", parcelWith("c")), "refused");
+  own.expectEqual("a lookup of another record", await own.find(layout, "a"), ["a"]);
+  await own.expectSuccess("a build", own.build(layout, "byCode"));
+  own.expectEqual("a scan after the build", await own.ids(layout, "byCode"), ["a", "b", "c"]);
+}
+
+/** A release changes the function of an index, and keeps its name. */
+export async function changeFunction(user: User): Promise<void> {
+  const own = new OwnCollection(user);
+  const older = layoutOf(own.name, TWO);
+  const newer = layoutOf(own.name, TWO, undefined, (element) => element.toLowerCase());
+  await own.put(older, "a", parcelWith("A"));
+  await own.put(older, "b", parcelWith("b"));
+  await own.expectFailure(
+    "a put of the changed value",
+    own.put(newer, "c", parcelWith("a")),
+    "refused",
+  );
+  await own.expectFailure("a lookup of the changed value", own.find(newer, "a"), "refused");
+  await own.expectSuccess("a build", own.build(newer, "byCode"));
+  own.expectEqual("a lookup after the build", await own.find(newer, "a"), ["a"]);
+  await own.expectFailure(
+    "a put of the old function",
+    own.put(older, "c", parcelWith("A")),
+    "refused",
+  );
+}
+
+/** A collection lies among the records of another, as an earlier release has allowed. */
+export async function nest(user: User): Promise<void> {
+  const { txn } = user;
+  const own = new OwnCollection(user);
+  const outer = layoutOf(own.name, RELEASES["no indexes"]);
+  // Its prefix has two elements.
+  const name = `${own.name}\0\x02inner`;
+  const key = recordKey(name, "a");
+  await own.put(outer, "a", parcelWith("1"));
+  const put = putRecord(txn, layoutOf(name, TWO), key, parcelWith("1"), TIMEOUT);
+  await own.expectFailure("the first put under a nested prefix", put, "misuse");
+  await txn.put(keyToBytes(definitionKey(name)), '{"format":1,"indexes":[]}', TIMEOUT);
+  await txn.put(keyToBytes(key), encoded(1, parcelWith("1")), TIMEOUT);
+  await clearRecords(txn, outer, outer.records, TIMEOUT);
+  const isKept = (await txn.get(keyToBytes(key), TIMEOUT)) !== undefined;
+  own.expectEqual("the search for the inner record after a clear", [isKept], [true]);
 }
 
 /** Version 2 computes other entries for the records of version 1. */
@@ -128,65 +182,4 @@ export async function makeMistakes(user: User): Promise<void> {
   await own.expectFailure("a commit during a put", t.commit(TIMEOUT), "misuse");
   await running;
   own.expectEqual("a scan after the mistakes", await own.ids(layout, "byCode"), ["a"]);
-}
-
-class OwnCollection {
-  readonly name: string;
-  readonly #user: User;
-
-  constructor(user: User) {
-    this.#user = user;
-    this.name = `own ${user.operation}.`;
-  }
-
-  put(layout: Layout, id: string, parcel: Parcel): Promise<void> {
-    return putRecord(this.#user.txn, layout, recordKey(this.name, id), parcel, TIMEOUT);
-  }
-
-  putPlain(id: string, parcel: Parcel): Promise<void> {
-    return this.#user.txn.put(keyToBytes(recordKey(this.name, id)), encoded(1, parcel), TIMEOUT);
-  }
-
-  build(layout: Layout, index: IndexName): Promise<unknown> {
-    return buildIndex(this.#user.txn, layout.indexes.get(index)!, TIMEOUT);
-  }
-
-  /** The numbers of missing entries, stale entries and duplicates. */
-  async check(layout: Layout, index: IndexName): Promise<number[]> {
-    const found = await checkIndex(this.#user.txn, layout.indexes.get(index)!, TIMEOUT);
-    return [found.missing, found.stale, found.duplicates];
-  }
-
-  async ids(layout: Layout, index: IndexName): Promise<string[]> {
-    const range = rangeOf(entryPrefix(this.name, index), undefined);
-    const ids: string[] = [];
-    for await (const rows of scanIndex(this.#user.txn, layout.indexes.get(index)!, range, TIMEOUT))
-      ids.push(...rows.map(({ key }) => idOf(this.name, key)));
-    return ids;
-  }
-
-  expectEqual(what: string, actual: readonly unknown[], wanted: readonly unknown[]): void {
-    const problem = `gets [${actual.join()}] from ${what} in "${this.name}", not [${wanted.join()}]`;
-    expect(this.#user.context, REPAIRS, actual.join() === wanted.join(), problem);
-  }
-
-  expectSuccess(what: string, call: Promise<unknown>): Promise<void> {
-    return this.expectFailure(what, call, undefined);
-  }
-
-  /** Any other failure may be that of a fault, and ends the operation. */
-  async expectFailure(
-    what: string,
-    call: Promise<unknown>,
-    reason: "refused" | "exists" | "misuse" | undefined,
-  ): Promise<void> {
-    const failure = await failureOf(call);
-    const isJudged =
-      failure === undefined ||
-      failure.reason === "exists" ||
-      failure.reason === "misuse" ||
-      (failure.reason === "refused" && failure.message.includes("index"));
-    if (!isJudged) throw failure;
-    this.expectEqual(what, [failure?.reason ?? "success"], [reason ?? "success"]);
-  }
 }

@@ -138,6 +138,8 @@ async function inTransaction(
     await t.rollback();
     if (failsWith(error, "refused", /has the index/))
       await reportUntilNow(user, t.startTs, { type: "refused write" });
+    if (failsWith(error, "refused", /is not (built|ready)/))
+      await reportUntilNow(user, t.startTs, { type: "unready write" });
     throw error;
   });
   await t.commit(TIMEOUT);

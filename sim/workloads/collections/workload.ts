@@ -18,7 +18,7 @@ import { type ClientContext, sharedState, type WorkloadDefinition } from "../def
 import { failureOf, mixOf, restartingLibrary } from "../library.ts";
 import { build, check, drop, wipe } from "./maintenance.ts";
 import { LATER_VERSION, layoutOf, type ReleaseName, RELEASES } from "./releases.ts";
-import { makeMistakes, migrate, repair } from "./repairs.ts";
+import { changeFunction, makeMistakes, migrate, nest, repair, restore, stage } from "./repairs.ts";
 import { clear, load, readSnapshot, transact, writeDirectly } from "./transactions.ts";
 import { type Activity, IDS, type User } from "./user.ts";
 
@@ -63,6 +63,10 @@ const OPERATIONS = {
   load,
   repair,
   migrate,
+  stage,
+  restore,
+  "change a function": changeFunction,
+  nest,
   "make mistakes": makeMistakes,
 } as const;
 
@@ -84,6 +88,10 @@ const OPERATORS: Weighted<Kind> = [
 const REPAIRS: Weighted<Kind> = [
   [2, "repair"],
   [1, "migrate"],
+  [1, "stage"],
+  [2, "restore"],
+  [1, "change a function"],
+  [1, "nest"],
   [1, "make mistakes"],
 ];
 
