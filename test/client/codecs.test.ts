@@ -1,5 +1,4 @@
-/** A codec returns what it was given, refuses it, or warns. What is stored stays readable. */
-import { once } from "node:events";
+/** A codec returns what it was given, or refuses it. What is stored stays readable. */
 import { encode } from "@msgpack/msgpack";
 import fc from "fast-check";
 import { deepStrictEqual } from "node:assert";
@@ -46,12 +45,6 @@ test("values that round-tripped before are still accepted", () => {
     assert.equal(codec.decode(codec.encode(value)), [{ x: 1 }, {}, {}, "half \ud800", null]);
   assert.is(json.decode(json.encode(new URL("https://a.example"))), "https://a.example/");
   deepStrictEqual(msgpack.decode(msgpack.encode(Buffer.of(7))), Uint8Array.of(7));
-});
-
-test("JSON warns of a number that becomes null", async () => {
-  const warning = once(process, "warning");
-  assert.equal(json.decode(json.encode([NaN])), [null]);
-  assert.match(String(await warning), "codecs.json stores NaN as null");
 });
 
 test("MessagePack reads the key __proto__ and a leading U+FEFF, as earlier releases stored them", () => {

@@ -12,7 +12,7 @@ import { LIBRARIES } from "./schema-shapes.ts";
 const test = suite("client: unknown fields");
 
 const key = ["integer"] as const;
-const byName = { key: ["string"], of: (user: any) => [user.name ?? ""] } as const;
+const byName = { key: ["string"], of: (user: any) => [user.name ?? ""] as const } as const;
 const ERASES = { reason: "misuse", message: /would erase the stored field "[\w.]*phone"/ };
 
 type Declare = (prefix: string, value: any, schema: any) => any;
@@ -21,7 +21,7 @@ const KINDS: Readonly<Record<string, Declare>> = {
   subspace: (prefix, value) => subspace(prefix, { key, value }),
   versioned: (prefix, value, output) => subspace(prefix, { key, value, output, version: 1 }),
   collection: (prefix, value) => collection(prefix, { key, value }),
-  indexed: (prefix, value) => collection(prefix, { key, value, indexes: { byName } as never }),
+  indexed: (prefix, value) => collection(prefix, { key, value, indexes: { byName } }),
 };
 
 let prefixes = 0;

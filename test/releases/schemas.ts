@@ -103,7 +103,6 @@ export const schemas: Program = async (build, begin, size) => {
         value: codecs[codec](schema),
         ...(transforms && { output: z.unknown(), version: 1 }),
       });
-      type Row = z.input<typeof schema>;
 
       /** Returns whether it has succeeded. */
       const attempt = async (call: string, write: () => Promise<unknown>): Promise<boolean> => {
@@ -127,7 +126,7 @@ export const schemas: Program = async (build, begin, size) => {
         client.transaction(async (t) => {
           const read = (await space.get(t, [0]))!;
           if (transforms) await space.putInput(t, [0], { ...row, ...change });
-          else await space.put(t, [0], { ...read, ...change } as Row);
+          else await space.put(t, [0], { ...read, ...change });
         }),
       );
     }

@@ -10,15 +10,14 @@ type Any = any;
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
 const keyOf = (text: string): Key => text.slice(ROOT.length).split("/") as unknown as Key;
 const nameOf = (key: Key): Uint8Array => bytesOf(ROOT + key.join("/"));
-const elementsOf = (text: string | undefined): Any =>
-  text && keyOf(text).filter((element) => element !== "");
+const elementsOf = (text: string): Any => keyOf(text).filter((element) => element !== "");
 
 /** Going forward, `after` skips all keys that begin with its elements, so it is given both. */
 const rangeOf = ({ prefix, start, end, after, keysOnly: _, ...rest }: Any): Any => ({
   ...rest,
-  prefix: elementsOf(prefix),
-  start: elementsOf(start),
-  end: elementsOf(end),
+  ...(prefix && { prefix: elementsOf(prefix) }),
+  ...(start && { start: elementsOf(start) }),
+  ...(end && { end: elementsOf(end) }),
   ...(after && { after: rest.reverse ? elementsOf(after) : keyOf(after) }),
 });
 
