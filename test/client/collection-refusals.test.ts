@@ -2,7 +2,7 @@
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
 import { MARK_MS, whileMarked } from "../../engine/client/collections/marks.ts";
-import { codecs, collection, type TxnClient } from "../../runtime/client/index.ts";
+import { codecs, collection, subspace, type TxnClient } from "../../runtime/client/index.ts";
 import { suite } from "../harness.ts";
 import {
   EXACT,
@@ -224,12 +224,31 @@ test("nested prefixes are refused, and `clear` leaves the records that already l
     const [late, early] = pairOf("shop");
     await early.put(client, [1], "Ada");
     await failure(late.put(client, ["theme", 1], "dark"), "misuse", /mix with .*"users"/);
+    const around = subspace("shop", { key: ["string"], value });
+    await failure(around.clear(client), "misuse", /records of collection \["shop","users"\]/);
     // As an earlier release has stored them.
     await client.put(Buffer.from("\x02shop\0\xfe", "latin1"), '{"format":1,"indexes":[]}');
     await late.put(client, ["theme", 1], "dark");
     await early.put(client, [2], "Bob");
     assert.is(await late.clear(client), 1);
     assert.equal(await idsOf(early.scan(client)), [1, 2]);
+  }));
+
+test("a subspace cannot write in a collection while that has a stored index", () =>
+  cluster.run(async (client) => {
+    const { older, space } = releases();
+    await space.put(client, [1], { code: "a" });
+    await older.indexes.byCode.build(client);
+    const writes = [
+      () => space.put(client, [2], { code: "a" }),
+      () => client.transaction((t) => space.insert(t, [2], { code: "a" })),
+      () => space.delete(client, [1]),
+      () => space.clear(client, { start: [1] }),
+      () => space.clear(client),
+    ];
+    for (const write of writes) await failure(write(), "misuse", /bypass the index byCode/);
+    await older.indexes.byCode.drop(client);
+    for (const write of [0, 2, 3, 4]) await writes[write]!();
   }));
 
 test("waiting writes share bounded reads, whatever their timeouts", () =>

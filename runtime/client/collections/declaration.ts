@@ -5,6 +5,7 @@ import { keyMisuse } from "../../../engine/client/collections/errors.ts";
 import { Layout } from "../../../engine/client/collections/layout.ts";
 import type { IndexSchema } from "../../../engine/client/collections/schema.ts";
 import { isRecord, OptionChecker, TXN_CLIENT_RULES } from "../../../engine/client/options.ts";
+import { noteIndexedCollection } from "../typed/collection-guard.ts";
 import type { SubspaceValues } from "../typed/subspace-values.ts";
 import { type KeyPart, TupleFormat } from "../typed/tuple.ts";
 import { versionOf } from "../typed/version-header.ts";
@@ -61,6 +62,7 @@ export class Declaration {
       },
       indexes: Object.entries(indexes).map(([name, index]) => this.#schemaOf(name, index)),
     });
+    if (this.layout.indexes.size > 0) noteIndexedCollection(this.layout.records.start);
     for (const [name, { key, unique }] of Object.entries(indexes)) {
       const types = unique === true ? key : [...key, ...declared.key];
       this.entryFormats.set(name, new TupleFormat([name], types, this.layout.definitionKey));

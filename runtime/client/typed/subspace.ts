@@ -4,6 +4,7 @@
  */
 import { keyFromBytes } from "../../../engine/base/bytes.ts";
 import { listOf, misuse } from "../../../engine/client/arguments.ts";
+import { stepOptions } from "../../../engine/client/collections/batches.ts";
 import { refuseIgnored } from "../../../engine/client/delete-options.ts";
 import { DELETE_RANGE_RULES, isRecord } from "../../../engine/client/options.ts";
 import { INTERNALS } from "../../../engine/client/reads/internals.ts";
@@ -16,6 +17,7 @@ import {
   withoutExpiry,
 } from "../../../engine/client/txn/txn-client.ts";
 import type { Side } from "./codec-call.ts";
+import { outsideIndexes, refuseCollectionsAmong } from "./collection-guard.ts";
 import type { Codec } from "./codecs.ts";
 import { migrationsOf } from "./migrations.ts";
 import { forgetAll, hadPartialRead, recall, remember } from "./partial-reads.ts";
@@ -149,7 +151,9 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
   /** As `put`. A key that does not exist is no error. */
   async delete(to: Transaction | TxnClient, key: Key, options: RetryOptions = {}): Promise<void> {
     const packed = this.pack(key);
-    await noted(to, packed, undefined, checked(to, "delete").delete(packed, options));
+    await outsideIndexes(checked(to, "delete"), packed, options, () =>
+      noted(to, packed, undefined, to.delete(packed, options)),
+    );
   }
 
   /**
@@ -161,18 +165,23 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
     options: SubspaceClearOptions<Key> = {},
   ): Promise<number> {
     refuseIgnored("clear", options, DELETE_RANGE_RULES);
-    const range = {
-      ...options,
-      ...rangeOptionsOf(this.#format, options, DELETE_RANGE_RULES, afterTuple),
-    };
-    checked(to, "delete");
-    if ("deleteRange" in to) return await to.deleteRange(range);
-    const keys: Uint8Array[] = [];
-    for await (const { key } of to.scan({ ...range, keysOnly: true })) keys.push(key);
-    const { prefix: _prefix, start: _start, end: _end, ...call } = options;
-    forgetAll(to);
-    for (const key of keys) await to.delete(key, call);
-    return keys.length;
+    const bounds = rangeOptionsOf(this.#format, options, DELETE_RANGE_RULES, afterTuple);
+    const range = { ...options, ...bounds };
+    const own = this.#format.packLeading([], "prefix");
+    return await outsideIndexes(checked(to, "delete"), bounds.prefix, options, async () => {
+      if ("deleteRange" in to) {
+        const scan = to.scan({ ...stepOptions(options), ...bounds, keysOnly: true });
+        await refuseCollectionsAmong(to, own, scan, options);
+        return await to.deleteRange(range);
+      }
+      const pairs = [];
+      for await (const pair of to.scan({ ...range, keysOnly: true })) pairs.push(pair);
+      await refuseCollectionsAmong(to, own, pairs, options);
+      const { prefix: _prefix, start: _start, end: _end, ...call } = options;
+      forgetAll(to);
+      for (const { key } of pairs) await to.delete(key, call);
+      return pairs.length;
+    });
   }
 
   #insert(
@@ -185,7 +194,9 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
     checked(to, "insert");
     const packed = this.pack(key);
     const bytes = this.#values.encode(packed, value, side);
-    return noted(to, packed, bytes, to.insert(packed, bytes, options));
+    return outsideIndexes(to, packed, options, () =>
+      noted(to, packed, bytes, to.insert(packed, bytes, options)),
+    );
   }
 
   #put(
@@ -198,7 +209,8 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
     checked(to, "put");
     const packed = this.pack(key);
     const bytes = this.#values.encode(packed, value, side);
-    if (!hadPartialRead(packed)) return to.put(packed, bytes, options);
+    if (!hadPartialRead(packed))
+      return outsideIndexes(to, packed, options, () => to.put(packed, bytes, options));
     // The stored value may have fields that the schema does not know.
     const replace = async (t: Transaction | TxnClient): Promise<void> => {
       const { bytes: old } = recall(t, keyFromBytes(packed)) ?? {
@@ -207,7 +219,9 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
       const whole = old === undefined ? bytes : this.#values.carryOver(packed, old, bytes, side);
       await noted(t, packed, whole, t.put(packed, whole, options));
     };
-    return "transaction" in to ? to.transaction(replace, withoutExpiry(options)) : replace(to);
+    return outsideIndexes(to, packed, options, () =>
+      "transaction" in to ? to.transaction(replace, withoutExpiry(options)) : replace(to),
+    );
   }
 }
 
