@@ -162,7 +162,9 @@ test("the master key is replaced at a restart with --stores, and encryption can 
   const second = `${cluster.stores[0]!.name}/store-index-1`;
   assert.ok(filesIn(second).length >= 2);
   assert.equal([...withMarker(cluster.stores[0]!.name), ...withMarker(second)], []);
-  await startWith(`[security.encryption]\n${keyTable("master-key", "new")}`);
+  await startWith(
+    `[security.encryption]\ndata-encryption-method = "plaintext"\n${keyTable("master-key", "new")}`,
+  );
   assert.equal(await balances(), expected);
   await transfer(1);
   await Promise.all(nodes().map((node) => node.stop()));
