@@ -87,7 +87,7 @@ function changeOf(given: unknown, field: unknown, isItem: boolean): string | und
   if (typeof field === "number") return Number.isFinite(field) ? undefined : `${field} as null`;
   if (typeof field === "function" || typeof field === "symbol") return `no ${typeof field}`;
   if (field === undefined) return isItem ? "undefined in an array as null" : undefined;
-  if (ArrayBuffer.isView(given)) return "bytes as an object";
+  if (ArrayBuffer.isView(given) && "length" in given) return "bytes as an object";
   return field === null && tagOf(given) === "Date" ? "an invalid Date as null" : undefined;
 }
 
