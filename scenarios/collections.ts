@@ -35,5 +35,16 @@ export const collections: Scenario = {
         workload: { ...scenario.workload, collections: { ...CLIENTS, isLarge: true } },
       }),
     },
+    {
+      name: "edge cases",
+      weight: 2,
+      change: (scenario) => ({
+        ...scenario,
+        workload: { ...scenario.workload, collections: { ...CLIENTS, hasEdgeCases: true } },
+        faults: [],
+        // Each edge case begins at once, and the run waits for its end.
+        safetyMs: 200,
+      }),
+    },
   ],
 };

@@ -26,6 +26,7 @@ export const RELEASED_BUGS: readonly PlantedBug[] = [
       'refuseIgnored("deleteRange", options, DELETE_RANGE_RULES);',
       "void refuseIgnored;",
     ),
+    edit("client/options", 'NARROWING.has(name) && "start" in rules', "NARROWING.size === 0"),
   ),
   bug(
     "I02",

@@ -30,11 +30,13 @@ export const parcelWith = (code: string, depot = "east"): Parcel => ({
   rank: 0,
 });
 
+type Owner = Pick<User, "txn" | "context" | "operation">;
+
 export class OwnCollection {
   readonly name: string;
-  readonly #user: User;
+  readonly #user: Owner;
 
-  constructor(user: User) {
+  constructor(user: Owner) {
     this.#user = user;
     this.name = `own ${user.operation}.`;
   }

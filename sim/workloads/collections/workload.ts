@@ -16,6 +16,7 @@ import { outcomeOf, splitAt } from "../calls.ts";
 import { lockAudit } from "../contenders.ts";
 import { type ClientContext, sharedState, type WorkloadDefinition } from "../definition.ts";
 import { failureOf, mixOf, restartingLibrary } from "../library.ts";
+import { edgeCaseClient, STORIES } from "./edge-cases/client.ts";
 import { build, check, drop, wipe } from "./maintenance.ts";
 import { LATER_VERSION, layoutOf, type ReleaseName, RELEASES } from "./releases.ts";
 import { changeFunction, makeMistakes, migrate, nest, repair, restore, stage } from "./repairs.ts";
@@ -30,6 +31,8 @@ interface Params {
     readonly operators: number;
     /** Whether the collections get more records than a build takes in one batch. */
     readonly isLarge?: boolean;
+    /** Replaces all those clients by the edge cases, which tolerate no fault. */
+    readonly hasEdgeCases?: boolean;
   };
 }
 
@@ -105,8 +108,16 @@ const CERTAIN_FAILURES: ReadonlySet<string> = new Set([
 ]);
 
 export const COLLECTIONS: WorkloadDefinition<Params> = {
-  count: ({ collections }) => (collections ? collections.users + collections.operators + 1 : 0),
-  client: collectionClient,
+  count: ({ collections }) =>
+    collections?.hasEdgeCases === true
+      ? STORIES.length
+      : collections
+        ? collections.users + collections.operators + 1
+        : 0,
+  client: (context) =>
+    context.workload.collections!.hasEdgeCases === true
+      ? edgeCaseClient(context, STORIES[context.index]!)
+      : collectionClient(context),
   audit: lockAudit,
 };
 

@@ -1,0 +1,141 @@
+/**
+ * What an edge case works with. Random traffic seldom reaches the branches for unusual definitions,
+ * sizes and orders, and judges no costs. So each edge case has a collection and a connection of its
+ * own, steers a rival by its requests, and knows every answer. No fault excuses a failure here.
+ */
+import { type Key, keyFromBytes, keyToBytes } from "../../../../engine/base/bytes.ts";
+import type { Layout } from "../../../../engine/client/collections/layout.ts";
+import { putRecord } from "../../../../engine/client/collections/records.ts";
+import type { Ports } from "../../../../engine/client/ports.ts";
+import type { Transaction } from "../../../../engine/client/txn/transaction.ts";
+import type { TxnClient } from "../../../../engine/client/txn/txn-client.ts";
+import type { TikvCall } from "../../../../engine/protocol/services.ts";
+import { definitionKey, type Parcel, recordKey } from "../../../checkers/collections/model.ts";
+import { checkName } from "../../../checkers/verdict.ts";
+import { expect } from "../../calls.ts";
+import type { ClientContext } from "../../definition.ts";
+import { failureOf, libraryOf } from "../../library.ts";
+import { OwnCollection, parcelWith } from "../own-collection.ts";
+import { layoutOf, type ReleaseName, RELEASES } from "../releases.ts";
+
+const EDGE_CASES = checkName("collection edge cases");
+
+export type Story = (edge: EdgeCase) => Promise<void>;
+
+/** The definition as docs/design/formats.md describes it. */
+export interface StoredJson {
+  readonly format: number;
+  readonly indexes: readonly { readonly name: string }[];
+}
+
+export class EdgeCase extends OwnCollection {
+  readonly txn: TxnClient;
+  /** Another connection, whose requests are neither counted nor intercepted. */
+  readonly rival: TxnClient;
+  /** The release with `byCode`, which is unique, and `byDepot`. */
+  readonly layout: Layout;
+  readonly clock: Ports["clock"];
+  readonly #context: ClientContext;
+  readonly #link: Link;
+
+  constructor(context: ClientContext, ports: Ports, operation: string) {
+    const link: Link = { calls: [], before: undefined };
+    const tikv: Ports["transport"]["tikv"] = async (address, call, options) => {
+      link.calls.push(call);
+      if (link.before?.when(call) === true) await link.before.run();
+      return await ports.transport.tikv(address, call, options);
+    };
+    const { txn } = libraryOf(context.world, { ...ports, transport: { ...ports.transport, tikv } });
+    super({ txn, context, operation });
+    this.txn = txn;
+    this.rival = libraryOf(context.world, ports).txn;
+    this.layout = this.release("two indexes");
+    this.clock = ports.clock;
+    this.#context = context;
+    this.#link = link;
+  }
+
+  release(name: ReleaseName): Layout {
+    return layoutOf(this.name, RELEASES[name]);
+  }
+
+  key(id: string): Key {
+    return recordKey(this.name, id);
+  }
+
+  /** Puts a record whose code is its id, unless `fields` has another. */
+  write(
+    to: Transaction | TxnClient,
+    id: string,
+    fields: Partial<Parcel> = {},
+    layout: Layout = this.layout,
+  ): Promise<void> {
+    return putRecord(to, layout, this.key(id), { ...parcelWith(id), ...fields });
+  }
+
+  async fill(ids: Iterable<string>): Promise<void> {
+    for (const id of ids) await this.write(this.txn, id);
+  }
+
+  /** Changes the stored definition as a plain key. `this.txn` forgets its lease if it does that. */
+  async editDefinition(
+    by: TxnClient,
+    edit: (old: StoredJson) => StoredJson | undefined,
+  ): Promise<void> {
+    const key = keyToBytes(definitionKey(this.name));
+    const next = edit(JSON.parse(keyFromBytes((await by.get(key))!)) as StoredJson);
+    await (next === undefined ? by.delete(key) : by.put(key, JSON.stringify(next)));
+  }
+
+  editIndex(by: TxnClient, name: string, fields: object): Promise<void> {
+    return this.editDefinition(by, ({ format, indexes }) => ({
+      format,
+      indexes: indexes.map((index) => (index.name === name ? { ...index, ...fields } : index)),
+    }));
+  }
+
+  /** Until the next call, `run` comes before each request of `this.txn` that `when` selects. */
+  intercept(when: (call: TikvCall) => boolean, run: () => Promise<unknown>): void {
+    this.#link.before = { when, run };
+  }
+
+  /** The requests that `this.txn` sends during `work`. */
+  async requestsOf(work: () => Promise<unknown>): Promise<readonly TikvCall[]> {
+    const first = this.#link.calls.length;
+    await work();
+    return this.#link.calls.slice(first);
+  }
+
+  expect(holds: boolean, problem: string): void {
+    expect(this.#context, EDGE_CASES, holds, `${problem} in "${this.name}"`);
+  }
+
+  expectAtMost(what: string, count: number, most: number): void {
+    this.expect(count <= most, `needs ${count} ${what}, not at most ${most},`);
+  }
+
+  /** `outcome` is matched against "ok", or the reason and the message of the error. */
+  async expectOutcome(what: string, call: Promise<unknown>, outcome: RegExp): Promise<void> {
+    const failure = await failureOf(call);
+    const text = failure === undefined ? "ok" : `${failure.reason}: ${failure.message}`;
+    this.expect(outcome.test(text), `gets "${text}" from ${what}, not ${String(outcome)},`);
+  }
+}
+
+interface Link {
+  readonly calls: TikvCall[];
+  before:
+    | { readonly when: (call: TikvCall) => boolean; readonly run: () => Promise<unknown> }
+    | undefined;
+}
+
+/** How many of `calls` read `key` by itself or in a batch. */
+export const readsOf = (calls: readonly TikvCall[], key: Key): number =>
+  calls.filter(
+    ({ method, request }) =>
+      (method === "KvGet" && request.key === key) ||
+      (method === "KvBatchGet" && request.keys.includes(key)),
+  ).length;
+
+export const countOf = (calls: readonly TikvCall[], method: TikvCall["method"]): number =>
+  calls.filter((call) => call.method === method).length;
