@@ -324,13 +324,16 @@ function queue({ site }: Context): Promise<void> {
       for (const [i, key] of keys.entries())
         await t.put(key, valueOf("sorted", 4 * (batch * batchRows + i) + 1));
     });
-    await site.txn.transaction(async (t) => {
-      const found: string[] = [];
-      for await (const { key } of t.scan({ prefix: `${DATA_PREFIX}unsent/`, limit: batchRows }))
-        found.push(keyFromBytes(key));
-      site.expect(found.join() === keys.join(), "the queue has the jobs of its last batch");
-      for (const key of found) await t.delete(key);
-    });
+    await site.txn.transaction(
+      async (t) => {
+        const found: string[] = [];
+        for await (const { key } of t.scan({ prefix: `${DATA_PREFIX}unsent/`, limit: batchRows }))
+          found.push(keyFromBytes(key));
+        site.expect(found.join() === keys.join(), "the queue has the jobs of its last batch");
+        for (const key of found) await t.delete(key);
+      },
+      { isolation: "snapshot" },
+    );
   });
 }
 
