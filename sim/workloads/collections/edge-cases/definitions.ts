@@ -33,7 +33,7 @@ const count = (
 const declaredAs =
   (fields: object, outcome: RegExp): Story =>
   async (e) => {
-    await e.fill("a");
+    await e.writeAll("a");
     await e.editIndex(e.txn, "byCode", fields);
     await e.expectOutcome("a put", e.write(e.txn, "b"), outcome);
     await e.expectOutcome("a read", e.ids(e.layout, "byCode"), outcome);
@@ -41,7 +41,7 @@ const declaredAs =
   };
 
 async function otherPrograms(e: EdgeCase): Promise<void> {
-  await e.fill("a");
+  await e.writeAll("a");
   const lacking = e.write(e.txn, "b", {}, e.release("no indexes"));
   await e.expectOutcome("a put without the index", lacking, /^refused: .*this program lacks/);
   await e.editDefinition(e.txn, (old) => ({ ...old, format: 99 }));
@@ -93,7 +93,7 @@ async function twoFirstWriters(e: EdgeCase): Promise<void> {
 const afterDeletion =
   (call: (e: EdgeCase) => Promise<unknown>): Story =>
   async (e) => {
-    await e.fill("ab");
+    await e.writeAll("ab");
     await e.ids(e.layout, "byCode");
     await e.rival.deleteRange({ prefix: packed(e.name) });
     await e.write(e.rival, "a", {}, e.release("no indexes"));
@@ -108,7 +108,7 @@ const afterDeletion =
 const overtakenBuild =
   (fields: object): Story =>
   async (e) => {
-    await e.fill("a");
+    await e.writeAll("a");
     let isDue = false;
     e.intercept(
       () => isDue,
@@ -126,7 +126,7 @@ const overtakenBuild =
 const overtakenDrop =
   (change: (e: EdgeCase) => Promise<void>, outcome: RegExp): Story =>
   async (e) => {
-    await e.fill("a");
+    await e.writeAll("a");
     const dropping = e.expectOutcome(
       "an overtaken drop",
       dropIndex(e.txn, e.layout, "byDepot"),
@@ -138,7 +138,7 @@ const overtakenDrop =
 
 /** A drop was interrupted, so the build must begin anew. */
 async function buildAfterDrop(e: EdgeCase): Promise<void> {
-  await e.fill("ab");
+  await e.writeAll("ab");
   await e.editIndex(e.txn, "byCode", { state: "dropping" });
   await e.expectOutcome("a read during a drop", e.ids(e.layout, "byCode"), NOT_READY);
   await e.expectOutcome("a build after half a drop", e.build(e.layout, "byCode"), OK);
@@ -149,7 +149,7 @@ async function buildAfterDrop(e: EdgeCase): Promise<void> {
 
 async function transactionAcrossBuild(e: EdgeCase): Promise<void> {
   const later = e.release("five indexes");
-  await e.fill("a");
+  await e.writeAll("a");
   const t = await e.txn.begin({ isolation: "read_committed" });
   await e.write(t, "b", { tags: ["cold"] }, later);
   await buildIndex(e.rival, later.indexes.get("byTag")!);
@@ -163,7 +163,7 @@ async function transactionAcrossBuild(e: EdgeCase): Promise<void> {
 
 /** Only a serializable transaction depends on an index that it has read. */
 async function transactionsAcrossDrop(e: EdgeCase): Promise<void> {
-  await e.fill("a");
+  await e.writeAll("a");
   const [strict, weak] = [await e.txn.begin(), await e.txn.begin({ isolation: "snapshot" })];
   for (const [i, t] of [strict, weak].entries()) {
     await count(e, t, "byDepot");

@@ -73,7 +73,7 @@ export class EdgeCase extends OwnCollection {
     return putRecord(to, layout, this.key(id), { ...parcelWith(id), ...fields });
   }
 
-  async fill(ids: Iterable<string>): Promise<void> {
+  async writeAll(ids: Iterable<string>): Promise<void> {
     for (const id of ids) await this.write(this.txn, id);
   }
 

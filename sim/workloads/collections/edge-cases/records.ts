@@ -35,7 +35,7 @@ async function page(e: EdgeCase, from: Transaction | TxnClient, limit: number): 
 }
 
 async function pages(e: EdgeCase): Promise<void> {
-  await e.fill("abcde");
+  await e.writeAll("abcde");
   e.expectEqual("a page of all records", await page(e, e.txn, 5), [..."abcde", "end"]);
   e.expectEqual("a first page", await page(e, e.txn, 2), ["a", "b", "more"]);
   for (const id of "bc") await e.txn.delete(keyToBytes(e.key(id)));
@@ -55,7 +55,7 @@ async function expiringEntry(e: EdgeCase): Promise<void> {
 
 async function largeRecords(e: EdgeCase): Promise<void> {
   for (const id of "ab") await e.write(e.txn, id, { stamp: "x".repeat(LARGE_BYTES) });
-  await e.fill("c");
+  await e.writeAll("c");
   const done: number[] = [];
   const onProgress = ({ records }: { records: number }): void => void done.push(records);
   await buildIndex(e.txn, e.layout.indexes.get("byDepot")!, { onProgress });
@@ -67,7 +67,7 @@ const inserts =
   async (e) => {
     const insert = (t: Transaction, id: string, code: string): Promise<void> =>
       insertRecord(t, e.layout, e.key(id), parcelWith(code));
-    await e.fill("ab");
+    await e.writeAll("ab");
     const body = async (t: Transaction): Promise<void> => {
       await e.write(t, "c");
       const failure = await failureOf(insert(t, "c", "b"));
@@ -86,7 +86,7 @@ const inserts =
 
 /** The write replaces a newer record than the snapshot's, whose entry the snapshot still has. */
 async function countOverNewerRecord(e: EdgeCase): Promise<void> {
-  await e.fill("ab");
+  await e.writeAll("ab");
   const t = await e.txn.begin({ pessimistic: true, isolation: "snapshot" });
   await e.write(e.rival, "a", { depot: "north" });
   await e.write(t, "a", { depot: "west" });
@@ -99,7 +99,7 @@ async function countOverNewerRecord(e: EdgeCase): Promise<void> {
 
 /** A rival's lock holds up a put, and so the calls that must follow it. */
 async function orderOfCalls(e: EdgeCase): Promise<void> {
-  await e.fill("ab");
+  await e.writeAll("ab");
   const holder = await e.rival.begin({ pessimistic: true });
   await holder.lockKeys([keyToBytes(e.key("a"))]);
   const t = await e.txn.begin({ pessimistic: true, isolation: "snapshot" });
@@ -130,7 +130,7 @@ async function orderOfCalls(e: EdgeCase): Promise<void> {
 async function conflictingBatches(e: EdgeCase): Promise<void> {
   const clear = (): Promise<number> =>
     clearRecords(e.txn, e.layout, e.layout.records, { attempts: 1 });
-  await e.fill("abc");
+  await e.writeAll("abc");
   let conflicts = Infinity;
   e.intercept(
     ({ method }) => method === "KvPrewrite" && conflicts-- > 0,
@@ -148,7 +148,7 @@ async function conflictingBatches(e: EdgeCase): Promise<void> {
 
 async function readsBeforeWrites(e: EdgeCase): Promise<void> {
   const key: Key = e.key("a");
-  await e.fill("ab");
+  await e.writeAll("ab");
   await page(e, e.txn, 2);
   for (const read of [
     (t: Transaction) => readRecord(t, e.layout, key),
@@ -170,7 +170,7 @@ const concurrentWrites =
   (pessimistic: boolean): Story =>
   async (e) => {
     const ids = [..."abcdefghijkl"];
-    await e.fill(ids);
+    await e.writeAll(ids);
     const body = (t: Transaction): Promise<unknown> =>
       Promise.all(ids.map((id) => e.write(t, id, { code: `new ${id}`, depot: "west" })));
     const calls = await e.requestsOf(() => e.txn.transaction(body, { pessimistic }));
