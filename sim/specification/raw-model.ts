@@ -13,7 +13,7 @@ export interface RawHost {
   readonly hasTtl: boolean;
   /** How many requests of the client have had no reply. */
   unanswered(): number;
-  /** How far the clock of a store may be from true time. */
+  /** How far the time by which raw values expire may be from true time. */
   clockErrorMs(): number;
 }
 

@@ -20,6 +20,7 @@ import type { ClientContext, Counts, ExtremeParams, WorkloadDefinition } from ".
 import { DelayedWrites } from "./delayed-writes.ts";
 import { untilItSucceeds } from "./leftovers.ts";
 import { failureOf, libraryOf } from "./library.ts";
+import { HAND_OVER_MS } from "../../engine/store/timestamps/raw-clock.ts";
 
 /** A client uses this think time when it runs beside other workloads. */
 const THINK_US = 100_000;
@@ -42,6 +43,9 @@ export const RANGE_DELETES: WorkloadDefinition<Counts<"rangeDeleters">> = {
   features: { "range deletion": { enable: { rangeDeleters: 1 }, happened: /^raw: deleteRange$/ } },
 };
 
+/** A new leader of PD begins at the end of the window that its predecessor has stored. */
+const ORACLE_WINDOW_MS = 3000;
+
 const allRanges = perRun((): RawKeys[] => []);
 
 function rawClient(context: ClientContext, isAlone: boolean, hasExtremes = false): Client {
@@ -62,9 +66,11 @@ function rawClient(context: ClientContext, isAlone: boolean, hasExtremes = false
       clockErrorMs: () =>
         faultLog(world).some(({ event }) => event.type.startsWith("clock_"))
           ? Infinity
-          : Math.max(
-              ...world.stores.map(({ clock }) => Math.abs(wallErrorUs(clock, world.timeUs))),
-            ) / 1000,
+          : (faultLog(world).length > 0 ? ORACLE_WINDOW_MS : HAND_OVER_MS) +
+            Math.max(
+              ...world.members.map(({ clock }) => Math.abs(wallErrorUs(clock, world.timeUs))),
+            ) /
+              1000,
     };
     const caller = callerOf(context, libraryOf(world, ports), new History());
     const ranges: RawKeys[] = [];

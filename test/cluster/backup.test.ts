@@ -174,8 +174,7 @@ test("raw data keeps its expiry, over TLS", async () => {
     rutile({ endpoints: cluster.pd }, line, "--cacert", ca, "--cert", cert, "--key", key);
   try {
     await client.put("session", "1", { ttlSeconds: 1000, ...PATIENT });
-    await secure("backup raw").ends(4, "transactions are not supported");
-    await secure("backup raw --raw").ends(0, "1 raw key");
+    await secure("backup raw").ends(0, "1 raw key");
     await secure("restore raw --add-prefix copy/ --verify").ends(0, "restored 1 key");
     const [original = 0, copy = 0] = [
       await client.ttl("session"),

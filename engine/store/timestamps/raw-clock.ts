@@ -9,7 +9,7 @@ import type { TimestampsTurn } from "./turn.ts";
 type Clocked = Pick<TimestampsTurn, "timestamps" | "now">;
 
 /** A new leader's time may lag its predecessor's by the delay of a TSO response, and by drift. */
-const HAND_OVER_MS = 100;
+export const HAND_OVER_MS = 100;
 
 const timeOf = ({ offsetMs, floorMs }: RawClock, monotonicMs: number): number =>
   Math.max(floorMs, monotonicMs + offsetMs);

@@ -12,7 +12,7 @@ export interface StoreAttempt extends Attempt {
   isRejected: boolean;
   /** The store's `max_ts` when the reply arrived, unless it had restarted. */
   maxTs: bigint | undefined;
-  /** The store's wall clock at the request and at the reply. */
+  /** The store's time for raw values at the request and at the reply. */
   readonly sentMs: number;
   answeredMs: number;
 }

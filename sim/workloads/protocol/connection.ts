@@ -18,6 +18,7 @@ import { answerOf, endpointsOf } from "../../kernel/endpoints.ts";
 import { clientState } from "../../cluster/client-state.ts";
 import { firstKeyspace } from "../../cluster/keyspaces.ts";
 import type { ClientContext, Counts } from "../definition.ts";
+import { rawTimeMs } from "../../../engine/store/timestamps/raw-clock.ts";
 
 const CALL_US = 1_500_000;
 
@@ -118,7 +119,7 @@ export class Connection {
       return { ok: false, reason: "refused", code: UNAVAILABLE, message: "no such host" };
     if (recording === undefined) return answerOf(await this.call(store, call));
     const { incarnation } = store;
-    const wallMs = (): number => readClock(store.clock, this.world.timeUs).wallMs;
+    const rawMs = (): number => rawTimeOf(this.world, store);
     const attempt: StoreAttempt = {
       call: recording.call,
       start: this.position(),
@@ -127,7 +128,7 @@ export class Connection {
       bounds: recording.bounds,
       isRejected: false,
       maxTs: undefined,
-      sentMs: wallMs(),
+      sentMs: rawMs(),
       answeredMs: Infinity,
     };
     recording.attempts.push(attempt);
@@ -141,7 +142,7 @@ export class Connection {
     attempt.response = response;
     attempt.isRejected = outcome.type === "refused" || regionError !== undefined;
     attempt.end = this.position();
-    attempt.answeredMs = wallMs();
+    attempt.answeredMs = rawMs();
     if (store.incarnation === incarnation)
       attempt.maxTs = store.state?.timestamps.concurrency.maxTs;
     if (
@@ -174,4 +175,16 @@ export function isUndetermined(outcome: Outcome): boolean {
   return (
     (outcome.reply.response as Partial<GetResponse>).regionError?.undeterminedResult !== undefined
   );
+}
+
+/** The time by which raw values expire on `store`. Until it has one, that of another store. */
+function rawTimeOf({ stores, timeUs }: World, store: StoreMachine): number {
+  const timed = [store, ...stores].find(({ state }) => state?.timestamps.rawClock !== undefined);
+  if (timed === undefined) return readClock(store.clock, timeUs).wallMs;
+  const { timestamps, config } = timed.state!;
+  return rawTimeMs({
+    timestamps,
+    regionConfig: config.region,
+    now: readClock(timed.clock, timeUs),
+  });
 }
