@@ -44,7 +44,7 @@ export const RANGE_DELETES: WorkloadDefinition<Counts<"rangeDeleters">> = {
 };
 
 /** A new leader of PD begins at the end of the window that its predecessor has stored. */
-const ORACLE_WINDOW_MS = 3000;
+const ORACLE_WINDOW_MS = 1000;
 
 const allRanges = perRun((): RawKeys[] => []);
 

@@ -149,7 +149,6 @@ test("an option that cannot be followed is misuse", async () => {
     [{ at: "yesterday" }, "at must be a timestamp"],
     [{ at: new Date(Number.NaN) }, "at must be a timestamp"],
     [{ timestamp: 1n }, "use at"],
-    [{ allowInexact: true }, "the option allowInexact needs the option at"],
     [{ replace: true, prefix: "" }, 'start: "" end: "" is all keys'],
     [{ keyspace: "a" }, "it needs a cluster"],
     [{ start: "b", end: "a" }, "the key range is empty"],

@@ -124,7 +124,7 @@ export class LogBackup {
 
   /** Starts the command until it reports. On a slow machine it may time out before that. */
   async #follow(): Promise<void> {
-    const flags = `--keyspace shop --follow --json --flush-interval 2s --gc-ttl 10m --timeout ${FOLLOW_TIMEOUT_MS}ms`;
+    const flags = `--keyspace shop --transactional --follow --json --flush-interval 2s --gc-ttl 10m --timeout ${FOLLOW_TIMEOUT_MS}ms`;
     const log = join(this.#cluster.directory, "follow.log");
     for (let attempts = 0; attempts < PATIENCE_MS / FOLLOW_TIMEOUT_MS; attempts++) {
       const follower = (this.#follower = this.#rutile("backup", flags.split(" ")));
