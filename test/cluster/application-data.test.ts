@@ -146,7 +146,7 @@ test("a prefix is restored to an earlier time in place, and a watch sees it", as
   await links.put(client, [5000], "added");
   await other.put(client, [1], Uint8Array.of(1));
   const from = await client.timestamp();
-  await rutile(`backup undo --timestamp ${before} ${SHOP}`);
+  await rutile(`backup undo --transactional --timestamp ${before} ${SHOP}`);
   assert.match(await rutile(`restore undo ${LINKS}`, 4), /key \["links",0\].*--replace/);
   assert.match(await rutile("restore undo --replace --prefix=", 2), "needs --prefix");
   assert.match(
