@@ -4,7 +4,8 @@ import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { withNodes } from "../../bench/cluster/nodes.ts";
-import { CURRENT_CLI, type Release, releasedCli } from "../../bench/released.ts";
+import { type Release, releasedCli } from "../../bench/released.ts";
+import { expiringAt } from "../../engine/client/txn/internal-options.ts";
 import { codecs, collection, type TxnClient } from "../../runtime/client/index.ts";
 import { open } from "../../runtime/embedded/index.ts";
 import { skip, suite } from "../harness.ts";
@@ -28,7 +29,7 @@ type Use = (client: TxnClient, collections: Collections) => Promise<void>;
 
 interface Copy {
   readonly facts: CollectionFacts;
-  /** Opens the copy with this build or with the one at `cli`, and closes it after `body`. */
+  /** Runs `body` on the copy with this build, or with the one at `cli`. */
   readonly use: (body: Use, cli?: string) => Promise<void>;
   readonly advanceClock: (ms: number) => void;
 }
@@ -40,16 +41,38 @@ const withCopy = (release: Release, body: (copy: Copy) => Promise<void>): Promis
     const facts = JSON.parse(
       readFileSync(join(directory, "facts.json"), "utf8"),
     ) as CollectionFacts;
-    const use = async (useIt: Use, cli = CURRENT_CLI): Promise<void> => {
-      const libraries = await librariesOf(pathToFileURL(cli));
-      const { client, close } = await libraries.open(join(directory, "data"));
-      await useIt(client, collectionsOf(libraries)).finally(close);
+    const use = async (useIt: Use, cli?: string): Promise<void> => {
+      const { client, close } = await open(join(directory, "data"));
+      const own = collectionsOf({ codecs, collection, open });
+      await (cli === undefined ? useIt(client, own) : useInRelease(client, cli, useIt)).finally(
+        close,
+      );
     };
     const { now } = Date;
     let offsetMs = facts.writtenMs - now();
     Date.now = () => now() + offsetMs;
     const advanceClock = (ms: number): void => void (offsetMs += ms);
     await body({ facts, use, advanceClock }).finally(() => (Date.now = now));
+  });
+
+/** A release cannot open a directory that this build has written, so it gets a copy of the keys. */
+async function useInRelease(client: TxnClient, cli: string, body: Use): Promise<void> {
+  const libraries = await librariesOf(pathToFileURL(cli));
+  const old = await libraries.open(":memory:");
+  try {
+    await replaceKeys(old.client, client);
+    await body(old.client, collectionsOf(libraries));
+    await replaceKeys(client, old.client);
+  } finally {
+    await old.close();
+  }
+}
+
+const replaceKeys = (to: TxnClient, from: TxnClient): Promise<void> =>
+  to.transaction(async (t) => {
+    for await (const { key } of t.scan()) await t.delete(key);
+    for await (const { key, value, expiresAtMs = 0 } of from.scan())
+      await t.put(key, value, expiringAt(expiresAtMs));
   });
 
 async function keysOf(scan: AsyncIterable<{ key: readonly unknown[] }>): Promise<unknown[]> {
