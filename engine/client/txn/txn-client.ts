@@ -93,7 +93,7 @@ export class TxnClient {
   begin(options: TransactionOptions & ReadOptions & ReplicaOptions = {}): Promise<Transaction> {
     return this.#cluster.trace("begin", undefined, () =>
       isNested(this.#cluster.ports, this, options)
-        ? this.#begin(options, undefined).then(Transaction.markAsNested)
+        ? this.#begin(options, undefined).then((t) => Transaction.markAsNested(t))
         : this.#begin(options, undefined),
     );
   }

@@ -36,11 +36,14 @@ async function page(e: EdgeCase, from: Transaction | TxnClient, limit: number): 
 
 async function pages(e: EdgeCase): Promise<void> {
   await e.writeAll("abcde");
-  e.expectEqual("a page of all records", await page(e, e.txn, 5), [..."abcde", "end"]);
+  e.expectEqual("a page of all records", await page(e, e.txn, 5), [..."abcde".split(""), "end"]);
   e.expectEqual("a first page", await page(e, e.txn, 2), ["a", "b", "more"]);
   for (const id of "bc") await e.txn.delete(keyToBytes(e.key(id)));
   e.expectEqual("a page over stale entries", await page(e, e.txn, 2), ["a", "d", "more"]);
-  e.expectEqual("a last page over stale entries", await page(e, e.txn, 3), [..."ade", "end"]);
+  e.expectEqual("a last page over stale entries", await page(e, e.txn, 3), [
+    ..."ade".split(""),
+    "end",
+  ]);
 }
 
 async function expiringEntry(e: EdgeCase): Promise<void> {
@@ -80,7 +83,7 @@ const inserts =
       ]);
     };
     await e.txn.transaction(body, { pessimistic });
-    e.expectEqual("a scan after inserts", await e.ids(e.layout, "byCode"), [..."dbca"]);
+    e.expectEqual("a scan after inserts", await e.ids(e.layout, "byCode"), "dbca".split(""));
     e.expectEqual("a check after inserts", await e.check(e.layout, "byCode"), EXACT);
   };
 
@@ -169,7 +172,7 @@ async function readsBeforeWrites(e: EdgeCase): Promise<void> {
 const concurrentWrites =
   (pessimistic: boolean): Story =>
   async (e) => {
-    const ids = [..."abcdefghijkl"];
+    const ids = "abcdefghijkl".split("");
     await e.writeAll(ids);
     const body = (t: Transaction): Promise<unknown> =>
       Promise.all(ids.map((id) => e.write(t, id, { code: `new ${id}`, depot: "west" })));
