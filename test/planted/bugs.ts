@@ -23,6 +23,7 @@ import { PERMISSION_BUGS } from "./permissions.ts";
 import { ENCRYPTION_BUGS } from "./encryption.ts";
 import { APPLICATION_BUGS } from "./applications.ts";
 import { OTHER_CLIENT_BUGS } from "./other-clients.ts";
+import { PROTECTION_BUGS } from "./protections.ts";
 import { BACKUP_BUGS } from "./backups.ts";
 import { PUSH_DOWN_BUGS } from "./push-down.ts";
 import { WHOLE_TABLE_BUGS } from "./whole-tables.ts";
@@ -287,6 +288,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
   ...BACKUP_BUGS,
   ...APPLICATION_BUGS,
   ...OTHER_CLIENT_BUGS,
+  ...PROTECTION_BUGS,
   ...FEED_BUGS,
   ...PROTOCOL_BUGS,
   ...READ_BUGS,

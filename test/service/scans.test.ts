@@ -1,0 +1,107 @@
+import * as assert from "uvu/assert";
+import { Key } from "../../engine/base/bytes.ts";
+import { recognizeClient, type Traits } from "../../engine/protocol/clients.ts";
+import {
+  Context,
+  KeyError,
+  KvPair,
+  RawScanRequest,
+  RawScanResponse,
+} from "../../engine/protocol/gen/kvrpcpb.ts";
+import { RegionEpoch } from "../../engine/protocol/gen/metapb.ts";
+import { serverIsBusy } from "../../engine/region/errors.ts";
+import * as idMap from "../../engine/base/id-map.ts";
+import * as tree from "../../engine/base/tree.ts";
+import type { AdmittedWaiter } from "../../engine/service/admission/entry.ts";
+import { ScanGuard } from "../../engine/service/scans/guard.ts";
+import { borderAbove } from "../../engine/service/scans/top-region.ts";
+import type { StoreState } from "../../engine/store/index.ts";
+import { suite } from "../harness.ts";
+import { ManualTimers, RecordingServer } from "./fakes.ts";
+
+const test = suite("service/scans");
+
+const PYTHON = recognizeClient({ "user-agent": "tonic/0.10.2" }).traits;
+const RUST = recognizeClient({
+  "user-agent": "tonic/0.10.2",
+  "grpc-accept-encoding": "gzip",
+}).traits;
+
+const epoch = (version: number): RegionEpoch => RegionEpoch.make({ version });
+const pairsOf = (keys: string): KvPair[] => [...keys].map((key) => KvPair.make({ key: Key(key) }));
+
+/** A store whose only replica is of region 1, at version 2, and ends at "m". */
+const STATE = {
+  config: { region: { raw: {} } },
+  replicas: {
+    byStart: tree.set(tree.empty<number>(), Key(""), 1),
+    byId: idMap.set(idMap.empty<object>(), 1, {
+      region: { id: 1, startKey: "", endKey: "m", regionEpoch: epoch(2), peers: [{ id: 1 }] },
+      peer: { id: 1 },
+      raft: { role: { type: "follower" } },
+    }),
+  },
+} as unknown as StoreState;
+
+/** What the client gets for a scan from "a", if the store answers each part with `response`. */
+function scan(
+  traits: Traits,
+  version: number,
+  fields: Partial<RawScanRequest>,
+  response: Partial<RawScanResponse>,
+): string {
+  const timers = new ManualTimers();
+  const guard = new ScanGuard({
+    server: new RecordingServer(),
+    timers,
+    state: () => STATE,
+    log: () => undefined,
+  });
+  const queue = {
+    admit: (_method: string, _request: unknown, part: AdmittedWaiter) =>
+      part.answered(RawScanResponse.make(response)),
+  };
+  const context = Context.make({ regionId: 1, regionEpoch: epoch(version) });
+  const request = RawScanRequest.make({ context, startKey: Key("a"), limit: 3, ...fields });
+  let outcome = "nothing";
+  const waiter: AdmittedWaiter = {
+    call: {},
+    ended: false,
+    ticket: undefined,
+    answered: (reply) => (outcome = (reply as RawScanResponse).kvs.map(({ key }) => key).join("")),
+    refused: (_, message) => (outcome = message),
+  };
+  guard.admit(queue, { method: "RawScan", request }, waiter, traits);
+  timers.advance(2000);
+  return outcome;
+}
+
+test("Python's scan fails when the store is overloaded", () => {
+  assert.match(scan(PYTHON, 2, {}, { regionError: serverIsBusy("full", 0) }), /incomplete.*busy/);
+});
+
+test("on a route that the store has never seen, Python gets only a full or an empty reply", () => {
+  const to = { endKey: Key("k") };
+  assert.is(scan(PYTHON, 1, to, { kvs: pairsOf("abc") }), "abc");
+  assert.is(scan(PYTHON, 1, to, {}), "");
+  assert.match(scan(PYTHON, 1, to, { kvs: pairsOf("ab") }), /route is outdated.*connect again/);
+});
+
+test("Rust's scan without an end fails if the store lacks a later region", () => {
+  assert.match(scan(RUST, 2, {}, { kvs: pairsOf("ab") }), /no replica.*give the range an end/);
+  assert.is(scan(RUST, 2, {}, { kvs: pairsOf("abc") }), "abc");
+});
+
+test("a pair with an error fails the scan", () => {
+  const kvs = [KvPair.make({ error: KeyError.make({ abort: "invalid cf name" }) })];
+  for (const traits of [PYTHON, RUST]) assert.is(scan(traits, 2, {}, { kvs }), "invalid cf name");
+});
+
+test("the last region's border lies above the scan's keys, and its length has a bound", () => {
+  const top = (bytes: number): Key => Key("\xff".repeat(bytes));
+  assert.is(borderAbove([Key("z"), top(32)]), top(40));
+  assert.is(borderAbove([top(40)]), top(80));
+  assert.is(borderAbove([top(1000)]), undefined);
+});
+
+test.run();
