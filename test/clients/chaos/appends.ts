@@ -2,16 +2,14 @@
  * The transactional workload. Each transaction appends its number to the same keys, so the values
  * show which transactions have committed, in which order, and whether wholly.
  */
-import { DEFECTS, hasLostUpdate, hasResolvedUndecided } from "./defects.ts";
-import { hasCommitted, hasSkippedCommit, hasSkippedRead } from "./defects.ts";
+import { DEFECTS, hasCommitted, hasSkippedCommit, hasSkippedRead } from "./defects.ts";
 import { describeCall, type History, isRead, keysRead, type Verdict } from "./history.ts";
 import type { Workload } from "./history.ts";
 import type { Call } from "./program.ts";
 
-function keys({ id, mode, language }: History): readonly string[] {
+function keys({ id, mode }: History): readonly string[] {
   const all = [`a/${id}/0`, `a/${id}/1`, `z/${id}/2`];
-  // Rust requests one-phase commit in every region, and a fault can split any two keys.
-  return mode.includes("one-phase") ? all.slice(0, language === "Rust" ? 1 : 2) : all;
+  return mode.includes("one-phase") ? all.slice(0, 2) : all;
 }
 
 const suffixOf = ({ words }: Call): string => words[2]!;
@@ -27,12 +25,8 @@ function judge(history: History, stored: ReadonlyMap<string, string>): Verdict {
   for (const write of writes) {
     const lacking = all.filter((key) => !listOf(stored.get(key)).includes(suffixOf(write)));
     if (lacking.length === 0 || (lacking.length === all.length && write.outcome !== "ok")) continue;
-    const unexplained = lacking.filter((key) => !hasLostUpdate(history, write, key));
-    const isStoresLoss = unexplained.some((key) => hasCommitted(history, write, key));
+    const isStoresLoss = lacking.some((key) => hasCommitted(history, write, key));
     if (!isStoresLoss && hasSkippedCommit(history, write, all)) defects.add(DEFECTS.skippedKeys);
-    else if (unexplained.length === 0) defects.add(DEFECTS.secondLock);
-    else if (!isStoresLoss && hasResolvedUndecided(history, write))
-      defects.add(DEFECTS.resolvedLock);
     else problems.push(`${lacking.join(" and ")} lost ${describeCall(write)}`);
     excused.add(suffixOf(write));
   }

@@ -3,7 +3,6 @@
  */
 import { readFileSync } from "node:fs";
 import * as assert from "uvu/assert";
-import { Action } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { suite } from "../../harness.ts";
 import { appends } from "./appends.ts";
 import { DEFECTS, hasSkippedWrite } from "./defects.ts";
@@ -110,74 +109,21 @@ test("a store's fault excuses no skipped key of Python", () => {
     assert.is(judged(rest), "wrong", JSON.stringify(rest));
 });
 
-test("a partial commit is excused only by Rust's rollback after an undecided status", () => {
-  const at = (fromMs: number, method: string, request: object, response?: object) =>
-    ({ call: { method, request }, keys: [], fromMs, toMs: fromMs, response }) as unknown as Attempt;
-  const judged = ({ language = "Rust", action = 0, lockTs = 7n, commitVersion = 0n, ms = 2 }) => {
-    const attempts = [
-      at(0, "KvPrewrite", { startVersion: 7n, mutations: [{ value: Buffer.from("0,") }] }),
-      at(1, "KvCheckTxnStatus", { lockTs }, { action }),
-      at(ms, "KvResolveLock", { startVersion: 7n, commitVersion }),
-    ];
-    const rest = { language, attempts } as Partial<History>;
-    return judge(appends, ["append m 0,: ok"], { "a/0/0": "0," }, rest);
-  };
-  const action = Action.TTLExpirePessimisticRollback;
-  assert.is(judged({ action }), DEFECTS.resolvedLock);
-  for (const other of [
-    { language: "Go" },
-    { action: Action.TTLExpireRollback },
-    { lockTs: 8n },
-    { commitVersion: 9n },
-    { ms: 0 },
-  ])
-    assert.is(judged({ action, ...other }), "wrong");
-});
-
 /** A request of the transaction `startVersion`, which appends "0,". */
 function served(method: string, startVersion: bigint, keys: string[], fromMs = 0, toMs = fromMs) {
   const request = { startVersion, commitVersion: 0n, mutations: [{ value: Buffer.from("0,") }] };
   return { call: { method, request }, keys, fromMs, toMs, answer: "success" } as unknown as Attempt;
 }
 
-test("neither a skipped key nor a rollback excuses the loss of a committed key", () => {
+test("a skipped key does not excuse the loss of a committed key", () => {
   const [first, second] = KEYS as [string, string];
-  const committed = ["KvPrewrite", "KvCommit"].map((method) => served(method, 7n, [first, second]));
-  const response = { action: Action.TTLExpirePessimisticRollback };
-  const rollback = [
-    { ...served("KvCheckTxnStatus", 7n, []), response },
-    served("KvResolveLock", 7n, [], 1),
-  ];
-  const causes: [string, Partial<History>][] = [
-    [DEFECTS.skippedKeys, during("pd-kill", "withoutPd")],
-    [DEFECTS.resolvedLock, { attempts: [...committed, ...rollback] }],
-  ];
-  for (const [defect, cause] of causes) {
-    const rest = { language: "Rust" as const, attempts: committed, ...cause };
-    const judged = (stored: Record<string, string>) =>
-      judge(appends, ["append m 0,: ok"], stored, rest);
-    assert.is(judged({ [first]: "0,", [second]: "0," }), defect);
-    assert.is(judged({ [first]: "0," }), "wrong");
-    assert.is(judged({}), "wrong");
-  }
-});
-
-test("a lost update is excused by two locks of another transaction, and not by one that waits", () => {
-  const lock = (fromMs: number, toMs: number) =>
-    served("KvPessimisticLock", 8n, KEYS, fromMs, toMs);
-  const judged = (...locks: Attempt[]) =>
-    judge(
-      appends,
-      ["append m 0,: ok"],
-      {},
-      {
-        language: "Rust",
-        attempts: [served("KvPrewrite", 7n, KEYS, 2), served("KvCommit", 7n, KEYS, 3), ...locks],
-        outages: [{ kind: "store-kill", fromMs: 0, toMs: 9 }],
-      },
-    );
-  assert.is(judged(lock(0, 1), lock(4, 5)), DEFECTS.secondLock);
-  assert.is(judged(lock(0, 5)), "wrong");
+  const attempts = ["KvPrewrite", "KvCommit"].map((method) => served(method, 7n, [first, second]));
+  const rest = { language: "Rust" as const, attempts, ...during("pd-kill", "withoutPd") };
+  const judged = (stored: Record<string, string>) =>
+    judge(appends, ["append m 0,: ok"], stored, rest);
+  assert.is(judged({ [first]: "0,", [second]: "0," }), DEFECTS.skippedKeys);
+  assert.is(judged({ [first]: "0," }), "wrong");
+  assert.is(judged({}), "wrong");
 });
 
 test("each defect that excuses a failure is listed", () => {

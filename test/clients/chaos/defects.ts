@@ -3,15 +3,12 @@
  * from the relays or from the error that it is this defect and no other failure.
  */
 import type { Kind } from "../../../chaos/faults/kinds.ts";
-import { Action, type CheckTxnStatusResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { type Attempt, attemptsOf, type History, overlap, type Span } from "./history.ts";
 import type { Call } from "./program.ts";
 
 /** Words from the defect's row in the list. */
 export const DEFECTS = {
   skippedKeys: "skips that region's keys",
-  secondLock: "Locks a key a second time",
-  resolvedLock: "takes an expired pessimistic lock for a rollback",
   refusedScan: "takes a region error for an empty region",
   lateWrite: "can arrive late",
   missingPrimary: "whose primary was never written",
@@ -103,51 +100,6 @@ export function hasSkippedCommit(history: History, write: Call, keys: readonly s
   return (
     maySkip(history, write) &&
     (lacksPrewrite ? isAcknowledged || commits.length > 0 : lacksCommit && isAcknowledged)
-  );
-}
-
-/**
- * `write` has changed the key between two locks of another transaction, after a leader was lost.
- */
-export function hasLostUpdate(history: History, write: Call, key: string): boolean {
-  const isFor = (one: Attempt): boolean => one.keys.includes(key) && succeeded(one);
-  const prewrite = requestsOf(history, write, "KvPrewrite").find(isFor);
-  if (prewrite === undefined || !isRustOrPython(history)) return false;
-  const locks = history.attempts.filter(
-    (one) =>
-      one.call.method === "KvPessimisticLock" &&
-      isFor(one) &&
-      startTsOf(one) !== startTsOf(prewrite),
-  );
-  return locks.some((first) =>
-    locks.some(
-      (second) =>
-        startTsOf(second) === startTsOf(first) &&
-        first.toMs <= second.fromMs &&
-        first.fromMs < prewrite.fromMs &&
-        prewrite.fromMs < second.toMs &&
-        history.outages.some((one) => overlap(one, { fromMs: first.fromMs, toMs: second.toMs })),
-    ),
-  );
-}
-
-/** The answers to `CheckTxnStatus` after which a pessimistic transaction can still commit. */
-const UNDECIDED: readonly unknown[] = [
-  Action.TTLExpirePessimisticRollback,
-  Action.LockNotExistDoNothing,
-];
-
-/** The client has rolled back the locks of `write` after such an answer. */
-export function hasResolvedUndecided(history: History, write: Call): boolean {
-  const checks = requestsOf(history, write, "KvCheckTxnStatus").filter(({ response }) =>
-    UNDECIDED.includes((response as CheckTxnStatusResponse | undefined)?.action),
-  );
-  const isRollback = ({ call, fromMs }: Attempt): boolean =>
-    call.method === "KvResolveLock" &&
-    call.request.commitVersion === 0n &&
-    checks.some(({ toMs }) => toMs <= fromMs);
-  return (
-    history.language === "Rust" && requestsOf(history, write, "KvResolveLock").some(isRollback)
   );
 }
 

@@ -38,7 +38,7 @@ export interface Plan {
 const NODE_FAULTS: readonly Kind[] = [...GROUPS.crashes, ...GROUPS.pauses, ...GROUPS.blackouts];
 /** These take long and exclude each other, so each is aimed at only one mode of a client. */
 const SLOW: readonly Kind[] = ["merge", "move", ...GROUPS.elections, ...NODE_FAULTS];
-/** Rust's raw scans and Java's snapshot scans go wrong in the last region, so it stays empty. */
+/** The last region stays empty, because stores up to 0.13.0 do not protect scans in it. */
 export const BORDERS: readonly Key[] = ["m", "zz"].map(Key);
 /** The next kind begins when at most so many trials still wait for their fault. */
 const MAX_AIMED = 6;

@@ -105,7 +105,7 @@ function writesOf({ calls }: History): number {
 
 async function judge(trial: Trial, isRaw: boolean): Promise<void> {
   const { history, program } = trial;
-  // Python's raw scan omits keys after each change of a leader. Its other reads show all writes.
+  // Stores up to 0.13.0 let Python's raw scan omit keys. Its other reads show all writes.
   if (isRaw && history.language === "Python") {
     const others = history.calls.filter(({ words }) => words[0] !== "scan");
     history.calls.splice(0, Infinity, ...others);
