@@ -28,7 +28,6 @@ import { type Novelty, noveltyOf } from "./checkers/search/novelty.ts";
 import { checkInserts } from "./workloads/audit.ts";
 import { hasDrawnFaults, type Progress, runSafetyPhase } from "./runs/safety-phase.ts";
 import { featureUses, type FeatureUses } from "./runs/swarm-features.ts";
-import { allows } from "../engine/base/features.ts";
 import { awaitBalance } from "./liveness/balance.ts";
 import { startAdministrator } from "./workloads/administrator.ts";
 import { startDataCentres } from "./workloads/data-centres.ts";
@@ -169,9 +168,9 @@ async function runPhases(
   const recoveredUs = world.timeUs;
   await built.finish("afterRecovery");
   if (!isOver(world)) await replaceMachine(world, scenario.livenessMs);
-  const balances = world.knobs.balances && allows(world.knobs.featureLevel, "scheduling");
+
   // Waiting for the schedulers to rest would cost more than a short run itself.
-  if (!isOver(world) && balances && scenario.length !== "short") {
+  if (!isOver(world) && world.knobs.balances && scenario.length !== "short") {
     await awaitBalance(world, scenario.livenessMs);
     if (!isOver(world)) admin?.finish();
   }

@@ -6,7 +6,7 @@ import type { Catalog } from "./catalog/catalog.ts";
 import type { Command, Refusal } from "./catalog/command.ts";
 import type { Leadership } from "./leadership.ts";
 import type { PlacementReply } from "./types.ts";
-import { allows, BASE_LEVEL, type Feature, levelOfTag } from "../base/features.ts";
+import { levelOfTag } from "../base/features.ts";
 import type { FeatureLevel } from "../base/features.ts";
 import type { PeerId } from "../base/ids.ts";
 import { StoreState } from "../protocol/gen/metapb.ts";
@@ -56,9 +56,6 @@ export { header, noteProblem };
 
 export const LATER: Answer = { type: "later" };
 
-/** The field `feature_level` of replies to stores. It is not sent at the base level. */
-export const levelField = ({ level }: Catalog): number => (level === BASE_LEVEL ? 0 : level);
-
 /**
  * Complete only on the leader. A silent member may have been rolled back, so its report expires.
  */
@@ -82,23 +79,6 @@ export function supportedLevels(levels: Levels, nowMs: number): readonly NodeSup
       )
       .map(({ id, gitHash }): NodeSupport => ({ kind: "store", id, level: levelOfTag(gitHash) })),
   ];
-}
-
-/** What makes the cluster allow `feature`, which it does not. Names one node that is in the way. */
-export function levelRemedy(levels: Levels, now: Now, feature: Feature): string {
-  const lacking = supportedLevels(levels, now.monotonicMs).filter(
-    ({ level }) => !allows(level, feature),
-  );
-  const node = lacking.find(({ isSilent }) => isSilent !== true) ?? lacking[0];
-  if (node === undefined) return "the level is about to rise, so try again";
-  const { kind, id, isSilent } = node;
-  const member =
-    levels.catalog.peers.find((peer) => memberOf(peer.id) === id)?.address ??
-    levels.config.members.find((one) => one.id === id);
-  const name = `${kind} ${kind === "member" ? (member?.name ?? id) : id}`;
-  return isSilent === true
-    ? `${name} has not reported its level: start it, or restore its connection`
-    : `upgrade all nodes, including ${name}`;
 }
 
 /** Whole seconds of the leader's wall clock: times to live are dates. */

@@ -1,5 +1,4 @@
 /** Makes the oracle follow the members' clocks, and reports the clocks that are wrong. */
-import { allows } from "../base/features.ts";
 import type { Term } from "../base/ids.ts";
 import { withoutProblems, withProblem } from "../base/problems.ts";
 import type { Now } from "../base/time.ts";
@@ -64,27 +63,20 @@ export function beginIfReady({ draft, now, effects }: Turn, appliedTerm: Term): 
   effects.push({ type: "log", level: "warn", message, fields: { seconds: secondsOf(waitMs) } });
 }
 
-/** The command that saves a window, with as much of `StoredWindow` as the level allows. */
+/** The command that saves a window. */
 export function windowCommand(
   { draft, now }: Turn,
   { offsetMs, doubtMs, followed }: TimeEstimate,
   end: number,
   lengthMs: number,
 ): Command {
-  const [type, { level }] = ["save_window", draft.catalog] as const;
-  const stored = Math.ceil(offsetMs - doubtMs) || 0;
-  if (allows(level, "window_lengths")) {
-    const slowClock = slowestClock(draft, now, followed.wallMs + doubtMs);
-    return {
-      type,
-      end,
-      offsetMs: stored,
-      known: { lengthMs, doubtMs: Math.floor(doubtMs), ...(slowClock && { slowClock }) },
-    };
-  }
-  return allows(level, "clock_offset") && stored > 0
-    ? { type, end, offsetMs: stored }
-    : { type, end };
+  const slowClock = slowestClock(draft, now, followed.wallMs + doubtMs);
+  return {
+    type: "save_window",
+    end,
+    offsetMs: Math.ceil(offsetMs - doubtMs) || 0,
+    known: { lengthMs, doubtMs: Math.floor(doubtMs), ...(slowClock && { slowClock }) },
+  };
 }
 
 /** Precedes every use of the oracle in a step. */

@@ -3,7 +3,6 @@
  * its driver, and one that missed a join is told by the others' hello messages. These records give
  * only addresses. Who votes is decided by the Raft log alone.
  */
-import { allows } from "../base/features.ts";
 import type { PeerId } from "../base/ids.ts";
 import { addressOf, describePeer, findPeer, memberOf } from "./catalog/peers.ts";
 import type { MemberPeer } from "./catalog/peers.ts";
@@ -37,9 +36,8 @@ export function otherMembers({ catalog, config, discovery }: PlacementState): re
   return [...new Set(ids)].filter((id) => id !== config.id);
 }
 
-export function onDiscovered(turn: Turn, level: number, members: readonly Member[]): void {
-  const { draft } = turn;
-  if (!needsDiscovery(draft) || !allows(level, "placement_membership")) return;
+export function onDiscovered(turn: Turn, members: readonly Member[]): void {
+  if (!needsDiscovery(turn.draft)) return;
   remember(
     turn,
     members.map((member) => ({
@@ -63,10 +61,10 @@ export function learnAddresses(turn: Turn, peers: readonly MemberPeer[]): void {
 /** A removal that any member has applied is committed, so it is final for this directory. */
 export function checkRemoved(turn: Turn, peers: readonly MemberPeer[]): void {
   const { draft } = turn;
-  const { config, discovery, raft, storage } = draft;
+  const { config, discovery, raft } = draft;
   if (draft.joining !== undefined || discovery.removed || raft.role === "leader") return;
   const own = findPeer(peers, config.id);
-  if (own === undefined || !allows(storage.log.level, "placement_membership")) return;
+  if (own === undefined) return;
   if (own.id < raft.config.id || (own.id === raft.config.id && own.role !== "removed")) return;
   draft.discovery = { ...discovery, removed: true };
   turn.effects.push({

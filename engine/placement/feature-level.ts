@@ -1,8 +1,13 @@
 /**
  * The leader raises the cluster's feature level when every member and every store that is not a
  * tombstone supports the higher one. Each member records the level in its own log.
+ *
+ * The catalog of a new cluster, or of a release before 0.11.0, is below `OLDEST_LEVEL`. Its leader
+ * raises it ahead of all its other commands, whose effects depend on the level. It need not ask the
+ * nodes: a member starts on such a directory only while no older node runs
+ * (`runtime/node/older-nodes.ts`).
  */
-import type { FeatureLevel, PeerLevels } from "../base/features.ts";
+import { type FeatureLevel, OLDEST_LEVEL, type PeerLevels } from "../base/features.ts";
 import { nextTicket, type PeerId } from "../base/ids.ts";
 import { withLevel } from "../storage/state.ts";
 import { supportedLevels } from "./answer.ts";
@@ -44,15 +49,21 @@ export function recordLevel(turn: Turn, level: FeatureLevel): void {
   tellStorage(turn, { type: "log", ticket: draft.ticket, records: [] });
 }
 
+/** Call just before the turn's commands are proposed. */
 export function proposeLevel(turn: Turn): void {
-  const { draft, now } = turn;
+  const { draft, now, proposals } = turn;
   const { catalog, config, leadership } = draft;
-  if (catalog.level >= maxLevelOf(config) || leadership?.ready !== true || turn.dropped) return;
+  if (catalog.level >= maxLevelOf(config) || leadership?.ready !== true) return;
+  if (turn.dropped && proposals.length === 0) return;
+  const pending = [...leadership.waiters, ...proposals];
+  if (pending.some(({ purpose }) => purpose.type === "level")) return;
   // An entry that is not applied yet may add an older node, and a logged raise cannot be undone.
-  if (leadership.waiters.some(changesNodes) || turn.proposals.some(changesNodes)) return;
-  const level = Math.min(...supportedLevels(draft, now.monotonicMs).map((node) => node.level));
-  if (level <= catalog.level) return;
-  turn.proposals.push({ command: { type: "raise_level", level }, purpose: { type: "membership" } });
+  const supported = pending.some(changesNodes)
+    ? catalog.level
+    : Math.min(...supportedLevels(draft, now.monotonicMs).map((node) => node.level));
+  const level = Math.max(OLDEST_LEVEL, supported);
+  if (level > catalog.level)
+    proposals.unshift({ command: { type: "raise_level", level }, purpose: { type: "level" } });
 }
 
 const changesNodes = ({ purpose }: { readonly purpose: Purpose }): boolean =>

@@ -21,6 +21,6 @@ export function tickRaft({ draft, now: { monotonicMs: now }, raftInputs }: Turn)
   draft.tickedAt = now;
   draft.delays = withLateTick(draft.delays, now, stallMs, electionMs);
   if (stallMs >= heartbeatMs) draft.raft = withStall(draft.raft, now, stallMs);
-  draft.promises = updatePromises(draft.promises, electionMs, draft.storage.log.level, now);
+  draft.promises = updatePromises(draft.promises, electionMs, now);
   raftInputs.push({ type: "tick", graceMs: graceOf(draft, now) });
 }

@@ -150,6 +150,7 @@ function withdraw(turn: Turn, leadership: Leadership, purpose: Purpose): void {
     case "client_gc":
     case "lease_expiry":
     case "pre_alloc":
+    case "level":
     case "membership":
       return undefined;
     default:
@@ -210,6 +211,7 @@ function conclude(turn: Turn, purpose: Purpose, outcome: Outcome): void {
     case "client_gc":
     case "lease_expiry":
     case "pre_alloc":
+    case "level":
     case "membership":
       return undefined;
     case "cluster":

@@ -71,6 +71,7 @@ export type Purpose =
   | { readonly type: "pre_alloc" }
   /** A directory replaces a lost one. */
   | { readonly type: "membership" }
+  | { readonly type: "level" }
   | { readonly type: "cluster" }
   | { readonly type: "window"; readonly end: number }
   | { readonly type: "ids" }

@@ -34,7 +34,7 @@ const hasStepped = ({ sent }: MemberClocks, now: Now): boolean =>
 /** Sends the wall clock at intervals, and at once after a step. */
 export function sendClock({ draft, now, effects }: Turn): void {
   const { catalog, config, discovery } = draft;
-  if (catalog.peers.length < 2 || !allows(catalog.level, "member_clocks")) return;
+  if (catalog.peers.length < 2) return;
   const clocks = discovery.clocks ?? NO_CLOCKS;
   const isStep = hasStepped(clocks, now);
   if (!isStep && now.monotonicMs - (clocks.sent?.monotonicMs ?? -Infinity) < SEND_EVERY_MS) return;
@@ -104,6 +104,7 @@ export function agreedNow(state: PlacementState, now: Now): AgreedNow {
 
 /** Whether a majority's clocks are known, so that this member's own cannot decide alone. */
 export function knowsClocks({ catalog, config, discovery }: PlacementState): boolean {
+  // In a new cluster, members of level 11 send their clocks only after this leader has raised it.
   if (!allows(catalog.level, "member_clocks")) return true;
   const voters = catalog.peers.filter(({ role }) => role === "voter").map(({ id }) => memberOf(id));
   const known = voters.filter((id) => id === config.id || discovery.clocks?.heard.has(id));

@@ -23,7 +23,6 @@ import type { Purpose } from "./leadership.ts";
 import { MAX_MEMBER_BYTES, textBytes } from "./limits.ts";
 import { leavesOnlyNewMembers } from "./new-members.ts";
 import type { Turn } from "./turn.ts";
-import { allows } from "../base/features.ts";
 
 /**
  * Removes the lost peer of `member`. A sentence where there is nothing to remove; else the order is
@@ -46,7 +45,7 @@ export function removeMember(
   const heardMs = raft.peers.find(({ peer: id }) => id === peer.id)?.heardMs;
   // This one leads, or has just heard the other: what is there is not lost.
   const isRunning = heardMs === undefined || now.monotonicMs - heardMs < config.raft.electionMs;
-  if (isRunning && !(running && allows(draft.catalog.level, "placement_membership"))) {
+  if (isRunning && !running) {
     return `member ${member} is still reachable: only a lost member can be removed`;
   }
   if (!isRunning || !leavesOnlyNewMembers(turn, peer.id)) proposeRemoval(turn, peer.id, ticket);
@@ -97,7 +96,7 @@ export function admitJoining(
   address: MemberAddress,
 ): void {
   const { catalog, config, wire } = turn.draft;
-  if (directory === 0 || !mayChange(turn) || !allows(catalog.level, "placement_membership")) return;
+  if (directory === 0 || !mayChange(turn)) return;
   const previous = peerOfMember(turn, member);
   if (previous !== undefined && previous.role !== "removed") return;
   if (previous === undefined && catalog.peers.length >= MAX_MEMBERS) {
@@ -122,11 +121,9 @@ export function admitJoining(
     .filter((peer) => peer !== previous)
     .map((peer): MemberPeer => {
       // The record is more recent than this member's flags.
-      if (peer.address !== undefined && allows(catalog.level, "member_moves")) return peer;
+      if (peer.address !== undefined) return peer;
       const known = describePeer(peer, config.members);
-      return known === undefined
-        ? peer
-        : { ...peer, address: addressOf(known, peer.address?.joined ?? false) };
+      return known === undefined ? peer : { ...peer, address: addressOf(known, false) };
     });
   peers.push({ id, directory, role: "learner", address });
   propose(turn, joinChange(id, peers, wire), { type: "membership" });

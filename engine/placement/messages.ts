@@ -1,6 +1,5 @@
 /** Routes the messages of other members. */
 import { unreachable } from "../base/assert.ts";
-import { allows } from "../base/features.ts";
 import type { PeerId } from "../base/ids.ts";
 import { findPeer, generationOf, peerOf } from "./catalog/peers.ts";
 import { checkRemoved, findMember, learnAddresses } from "./discovery.ts";
@@ -63,7 +62,5 @@ function receiveHello(
 
 /** A removed member receives no more entries, so it campaigns until it is told. */
 function notifyIfRemoved(turn: Turn, member: PeerId): void {
-  const { level, peers } = turn.draft.catalog;
-  if (allows(level, "placement_membership") && findPeer(peers, member)?.role === "removed")
-    greet(turn, member);
+  if (findPeer(turn.draft.catalog.peers, member)?.role === "removed") greet(turn, member);
 }

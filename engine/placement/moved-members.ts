@@ -2,7 +2,6 @@
  * Keeps the members' recorded URLs current. A member whose own URLs differ from its record sends
  * them with each `hello`, until it has applied the leader's correction.
  */
-import { allows } from "../base/features.ts";
 import type { PeerId } from "../base/ids.ts";
 import { addressOf, findPeer, type MemberAddress } from "./catalog/peers.ts";
 import { MAX_MEMBER_BYTES, textBytes } from "./limits.ts";
@@ -12,7 +11,7 @@ import type { Turn } from "./turn.ts";
 /** This member's address, if the catalog records another and can be corrected. */
 export function unrecordedAddress({ catalog, config }: PlacementState): MemberAddress | undefined {
   const recorded = findPeer(catalog.peers, config.id)?.address;
-  if (recorded === undefined || !allows(catalog.level, "member_moves")) return undefined;
+  if (recorded === undefined) return undefined;
   const self = config.members.find(({ id }) => id === config.id)!;
   const own = addressOf(self, recorded.joined);
   return canReplace(recorded, own) ? own : undefined;
@@ -26,7 +25,7 @@ export function recordAddress(
   address: MemberAddress,
 ): void {
   const { catalog, leadership } = turn.draft;
-  if (leadership?.ready !== true || !allows(catalog.level, "member_moves")) return;
+  if (leadership?.ready !== true) return;
   const peer = findPeer(catalog.peers, member);
   if (peer?.address === undefined || peer.role === "removed" || peer.directory !== directory)
     return;

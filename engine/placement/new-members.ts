@@ -2,16 +2,15 @@
  * Stores and clients learn of a new member by asking the members that they know. So a running
  * member is not removed until they have had the time to learn of one that remains.
  */
-import { allows } from "../base/features.ts";
 import type { PeerId } from "../base/ids.ts";
 import { memberOf } from "./catalog/peers.ts";
 import type { Turn } from "./turn.ts";
 
 /**
  * A client reads the members every 5 s, and a store with its first call after that time, at most a
- * heartbeat of 3 s later. Releases up to 0.5.0 read them every 10 s.
+ * heartbeat of 3 s later.
  */
-const [LEARNING_MS, OLD_LEARNING_MS] = [8000, 13_000];
+const LEARNING_MS = 8000;
 
 /** Notes since when this member has listed each peer that has joined. Call at each tick. */
 export function noteNewMembers({ draft, now }: Turn): void {
@@ -27,7 +26,6 @@ export function noteNewMembers({ draft, now }: Turn): void {
 /** Whether, beside `leaving`, voters are running and all of them are too new to be known. */
 export function leavesOnlyNewMembers({ draft, now }: Turn, leaving: PeerId): boolean {
   const { catalog, config, discovery, raft } = draft;
-  const learningMs = allows(catalog.level, "window_lengths") ? LEARNING_MS : OLD_LEARNING_MS;
   const isRunning = (id: PeerId): boolean =>
     memberOf(id) === config.id ||
     raft.peers.some(
@@ -41,7 +39,7 @@ export function leavesOnlyNewMembers({ draft, now }: Turn, leaving: PeerId): boo
     others.every(
       ({ id, address }) =>
         address?.joined === true &&
-        now.monotonicMs - (discovery.listedSince?.get(id) ?? Infinity) < learningMs,
+        now.monotonicMs - (discovery.listedSince?.get(id) ?? Infinity) < LEARNING_MS,
     )
   );
 }

@@ -28,7 +28,7 @@ import type { PlacementState } from "./state.ts";
 import { amend, withContext, keepHeld, turnOf } from "./turn.ts";
 import type { Turn } from "./turn.ts";
 import type { AdminOrder, PlacementCall, PlacementEffect, PlacementInput } from "./types.ts";
-import { BASE_LEVELS } from "../base/features.ts";
+import { OLDEST_LEVELS } from "../base/features.ts";
 import { enqueue, itemsOf, queueOf } from "../base/queue.ts";
 import { onMemberLevels, proposeLevel, recordLevel } from "./feature-level.ts";
 import { checkRemoved, onDiscovered } from "./discovery.ts";
@@ -94,10 +94,10 @@ function handle(turn: Turn, input: PlacementInput): void {
       return expireHeld(turn);
     case "received":
       turn.draft.delays = withReachability(turn.draft.delays, input.from, true);
-      onMemberLevels(turn, input.from, input.levels ?? BASE_LEVELS);
+      onMemberLevels(turn, input.from, input.levels ?? OLDEST_LEVELS);
       return onReceived(turn, input.from, input.message);
     case "discovered":
-      return onDiscovered(turn, input.level, input.members);
+      return onDiscovered(turn, input.members);
     case "request":
       return onRequest(turn, input.ticket, input.call);
     case "cancelled":
@@ -183,7 +183,7 @@ function onAdmin(turn: Turn, ticket: Ticket, order: AdminOrder): void {
       return onKeyspaceOrder(turn, ticket, order.command);
     case "access": {
       const change = { ...order.change, wallMs: Math.max(0, Math.floor(turn.now.wallMs)) };
-      const problem = accessProblem(turn.draft, turn.now, change);
+      const problem = accessProblem(turn.draft.catalog, change);
       if (problem !== undefined) return done(problem);
       const purpose = { type: "admin", ticket } as const;
       return void turn.proposals.push({ command: { type: "access", change }, purpose });

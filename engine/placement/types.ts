@@ -156,7 +156,7 @@ export type PlacementInput =
   /** Answered by exactly one `admin_done` with this ticket. */
   | { readonly type: "admin"; readonly ticket: Ticket; readonly order: AdminOrder }
   /** The members of the cluster to join, while `needsDiscovery`. */
-  | { readonly type: "discovered"; readonly level: number; readonly members: readonly Member[] }
+  | { readonly type: "discovered"; readonly members: readonly Member[] }
   | { readonly type: "unreachable"; readonly member: PeerId }
   | StreamInput<WatchCall>
   | DiskInput;

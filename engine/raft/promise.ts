@@ -4,12 +4,9 @@
  *
  * 1. A response states the length of its promise, or promises `DEFAULT_PROMISE_MS`. The leader
  *    counts on `LEASE_PERCENT` of that at most.
- * 2. Below feature level 5 no response states a length, so a node with a shorter election timeout
- *    keeps the default promise.
- * 3. A node states more than the default only after it has stored that length. After a start it
+ * 2. A node states more than the default only after it has stored that length. After a start it
  *    votes for nobody for the stored length, whatever its election timeout is now.
  */
-import { allows, type FeatureLevel } from "../base/features.ts";
 import { draftOf, type RaftState } from "./state.ts";
 import type { RaftConfig, RaftMessage } from "./types.ts";
 
@@ -29,7 +26,7 @@ export interface Promises {
   readonly extraMs: number;
   /** The longest promise that a start must keep. At least the default. */
   readonly storedMs: number;
-  /** When the promises of an earlier start or level have expired. Infinity below level 5. */
+  /** When the promises of an earlier start have expired. Infinity until the first tick. */
   readonly earlierUntil: number;
 }
 
@@ -47,11 +44,10 @@ export const promisesAtStart = (
 export function updatePromises(
   old: Promises,
   electionMs: number,
-  level: FeatureLevel,
+
   nowMs: number,
   storedMs: number = old.storedMs,
 ): Promises {
-  if (!allows(level, "promise_lengths")) return old;
   const earlierUntil = Math.min(old.earlierUntil, nowMs + old.storedMs);
   const extraMs = nowMs < earlierUntil ? old.extraMs : 0;
   if (earlierUntil === old.earlierUntil && extraMs === old.extraMs && storedMs === old.storedMs)

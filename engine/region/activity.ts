@@ -30,8 +30,6 @@ export interface AwakeReplica {
   readonly region: RegionId;
   /** When the replica last had work of any kind. */
   readonly busyAt: number;
-  /** The last index of its log at `busyAt`. */
-  readonly lastIndex: number;
   /** When the replica last had a client's request or an operator step. */
   readonly requestedAt: number;
   /** When the replica left the wake queue, or `NEVER_MS` if it woke without being queued. */

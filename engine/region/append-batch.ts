@@ -1,12 +1,12 @@
 /**
  * One message for the appends and acknowledgements that a step sends to one store, in all regions.
- * Feature level 4. It starts with the byte 1, which no msgpack tuple does. Records follow, in which
+ * It starts with the byte 1, which no msgpack tuple does. Records follow, in which
  * numbers are varints, `sentAt` is a little-endian double, and keys and data have a length first.
  *
  *   record    kind, region, from, to, confVer, version, term, sentAt, then by kind:
  *   0 append  startKey, endKey, previousIndex, previousTerm, commit, count, (term, type, data)…
  *   1 accept  index
- *   2 accept  index, promiseMs (feature level 5)
+ *   2 accept  index, promiseMs
  *
  * An acknowledgement has no range, because it never creates a replica.
  */

@@ -3,7 +3,6 @@
  * replica records the highest timestamp of such a removal (`Region.collectedTs`). As part of the
  * descriptor it is flushed together with GC's deletes, and travels with snapshots.
  */
-import { allows } from "../base/features.ts";
 import { highestSafePoint } from "../base/keyspace.ts";
 import type { KeyRange } from "../base/range.ts";
 import { MAX_TIMESTAMP } from "../base/timestamp.ts";
@@ -24,7 +23,7 @@ export const collectedAtMost = ({ safePoint, keyspaceSafePoints }: Turn): bigint
 /** When that bound has risen from `before`, the replicas without a record keep the earlier one. */
 export function beginRecording(turn: Turn, before: bigint | undefined): void {
   const now = collectedAtMost(turn) ?? 0n;
-  if (now === 0n || now === before || !allows(turn.level, "store_backups")) return;
+  if (now === 0n || now === before) return;
   for (const replica of turn.replicas.all()) {
     if (replica.region.collectedTs !== UNRECORDED || !isInitialized(replica.region)) continue;
     record(turn, replica, before === 0n ? 1n : (before ?? now));
@@ -53,10 +52,8 @@ export function mergedCollectedTs(target: Region, source: Region | undefined): b
 }
 
 /** Unsafe recovery may have lost any commit, and knows no timestamp above all of them. */
-export const withLostData = (turn: Turn, region: Region): Region =>
-  allows(turn.level, "store_backups")
-    ? Region.make({ ...region, collectedTs: MAX_TIMESTAMP })
-    : region;
+export const withLostData = (region: Region): Region =>
+  Region.make({ ...region, collectedTs: MAX_TIMESTAMP });
 
 /** Whether each change of the encoded `range` since the snapshot of `baseTs` has its version. */
 export function hasAllChanges(

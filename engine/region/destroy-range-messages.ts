@@ -1,6 +1,5 @@
 /**
  * The messages by which a store has the leaders of its regions execute an `UnsafeDestroyRange`.
- * Feature level 3.
  *
  *   destroy_range_request   [20, id, startKey, endKey, [[region, version], …]]
  *   destroy_range_response  [21, id, startKey, endKey, error]

@@ -1,6 +1,6 @@
 /**
- * The messages of leases between stores, each for many regions. Feature level 2; `support`, level
- * 4; `promiseMs`, level 5.
+ * The messages of leases between stores, each for many regions. Only a new store of level 11
+ * sends them without `support`, until it has learned the cluster's level.
  *
  *   hibernate_request   [6, timestamp, [[region, term, index], …], support?]
  *     support           [start, sentAt, isHeard, acknowledged start, acknowledged number]

@@ -1,7 +1,6 @@
 /**
  * Changes of a region's members: proposing what the placement driver orders, and applying it.
  */
-import { allows } from "../base/features.ts";
 import type { PeerId, StoreId } from "../base/ids.ts";
 import type { Decoded } from "../base/wire.ts";
 import { type Peer, PeerRole, Region, RegionEpoch } from "../protocol/gen/metapb.ts";
@@ -92,7 +91,7 @@ export function applyMembers(
   turn.events.push({ type: "epoch_changed", region: regionId(replica), cause: "members" });
   const pending = settle(turn, replica.pending, entry, undefined);
   const changed = withReplica(replica, { region, configuration, pending });
-  if (isLeader(replica.raft) && allows(turn.level, "removal_notices")) {
+  if (isLeader(replica.raft)) {
     // The leader no longer replicates to them, so they would not learn that the entry is committed.
     for (const { id, storeId } of replica.region.peers) {
       if (id !== replica.peer.id && peerById(region, id as PeerId) === undefined)

@@ -4,16 +4,14 @@
  * replaced until it has applied the split, or knows that no region needs it
  * (`store/replicas/pending-splits.ts`).
  */
-import { allows } from "../base/features.ts";
 import { type LogIndex, nextIndex, type Term } from "../base/ids.ts";
 import { LogPosition, type Region } from "../protocol/gen/metapb.ts";
-import { entryAt, slice, termAt } from "../raft/log.ts";
+import { entryAt, termAt } from "../raft/log.ts";
 import { type SplitEntry, tupleEntryIn } from "./command.ts";
 import { epochOf, peerById, peerIdOf } from "./descriptor.ts";
 import { isMergeSource } from "./merge/state.ts";
 import { type Replica, withReplica } from "./replica.ts";
 import type { Turn } from "./turn.ts";
-import { needsNoTable } from "./damage.ts";
 
 export interface PendingSplit {
   readonly index: LogIndex;
@@ -24,12 +22,9 @@ export interface PendingSplit {
 /** A descriptor records the splits of this many terms. */
 export const MAX_SPLIT_TERMS = 16;
 
-/**
- * The first such split. A removed or incomplete replica has none. Below feature level 9 no swap can
- * be deferred, so a quarantined replica has it only if it can get there without reading a table.
- */
+/** The first such split. A removed or incomplete replica has none. */
 export function pendingSplit(
-  { wire, level }: Pick<Turn, "wire" | "level">,
+  { wire }: Pick<Turn, "wire">,
   { raft, region, peer, applied, damaged, dismissedSplit }: Replica,
   leastVersion: number = epochOf(region).version,
 ): PendingSplit | undefined {
@@ -43,11 +38,7 @@ export function pendingSplit(
     const { type, term, data } = entryAt(log, index);
     const entry = type === "normal" ? tupleEntryIn(data, wire) : undefined;
     if (entry?.type !== "split" || entry.version < leastVersion) continue;
-    const isReachable =
-      damaged === undefined ||
-      allows(level, "unreadable_tables") ||
-      slice(log, nextIndex(applied), index).every((one) => needsNoTable(one, wire));
-    return isReachable ? { index, term, entry } : undefined;
+    return { index, term, entry };
   }
   return undefined;
 }
@@ -57,7 +48,7 @@ export function pendingSplit(
  * The source of a merge can also lose them to its target, so only a split after a rollback counts.
  */
 export const splitProvenByLaterRegion = (
-  turn: Pick<Turn, "wire" | "level">,
+  turn: Pick<Turn, "wire">,
   replica: Replica,
 ): PendingSplit | undefined =>
   pendingSplit(

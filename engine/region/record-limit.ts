@@ -2,7 +2,6 @@
  * Bounds the records of raw writes (`applied-writes.ts`) of a whole store. The replicas of a region
  * must forget alike, so its leader decides, and proposes an entry.
  */
-import { allows } from "../base/features.ts";
 import { isLeader } from "../raft/query.ts";
 import { countedSlots, FEW_SLOTS, PERIOD_SECONDS, timeThatLeaves } from "./applied-writes.ts";
 import { encodeEntry } from "./command.ts";
@@ -46,7 +45,7 @@ export function limitRecords(turn: Turn, nowSeconds: number): void {
 function proposeForgetting(turn: Turn, replica: Replica, kept: number): boolean {
   const { raft, damaged, merge, pending, appliedWrites } = replica;
   if (!isLeader(raft) || (damaged ?? merge) !== undefined) return false;
-  if (appliedWrites === undefined || !allows(turn.level, "applied_writes")) return false;
+  if (appliedWrites === undefined) return false;
   // Any proposal without a client may be such an entry.
   if (pending.some(({ callers }) => callers.length === 0)) return false;
   const untilUs = timeThatLeaves(appliedWrites, kept);

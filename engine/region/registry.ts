@@ -160,7 +160,6 @@ export class Registry {
       this.activity = withAwake(this.activity, {
         region,
         busyAt: 0,
-        lastIndex: -1,
         requestedAt: NEVER_MS,
         dequeuedAt: NEVER_MS,
       });

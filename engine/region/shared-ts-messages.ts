@@ -1,5 +1,5 @@
 /**
- * The messages of the resolved ts that a store's unchanged regions share. Feature level 4.
+ * The messages of the resolved ts that a store's unchanged regions share.
  *
  *   shared_ts      [8, start, series, number, timestamp, [removed region, …], [added, …]]
  *     added        [region, version, index]

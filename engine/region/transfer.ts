@@ -9,7 +9,6 @@
 import { assert } from "../base/assert.ts";
 import { EMPTY_BYTES } from "../base/bytes.ts";
 import { type Crc32, joinedCrc32 } from "../base/checksum.ts";
-import { allows, type FeatureLevel } from "../base/features.ts";
 import type { DiskOperation, DiskReader } from "../storage/disk.ts";
 import { tableFile } from "../storage/table/file.ts";
 import type { TableMeta } from "../storage/table/types.ts";
@@ -82,9 +81,8 @@ export const postponed = <W extends Window>(window: W, now: number): W => ({
 });
 
 /** A received table under this store's number. Its checksums still depend on its first number. */
-export function renumbered(received: TableMeta, number: number, level: FeatureLevel): TableMeta {
-  const { writtenAs = received.number, ...table } = received;
-  return { ...table, number, ...(allows(level, "unreadable_tables") && { writtenAs }) };
+export function renumbered(received: TableMeta, number: number): TableMeta {
+  return { ...received, number, writtenAs: received.writtenAs ?? received.number };
 }
 
 /** Where a piece lies. */
@@ -159,8 +157,7 @@ export const AFTER_HEAD: Receipt = { wanted: 1, table: 0, received: 0, crc32: 0,
 const NOTICE_MS = 250;
 
 /** Whether to tell the sender that a write goes on, `quietMs` after its start or last notice. */
-export const isNoticeDue = (level: FeatureLevel, quietMs: number): boolean =>
-  quietMs >= NOTICE_MS && allows(level, "piece_receipts");
+export const isNoticeDue = (quietMs: number): boolean => quietMs >= NOTICE_MS;
 
 export const creations = (tables: readonly TableMeta[]): readonly DiskOperation[] =>
   tables.length === 0

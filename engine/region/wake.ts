@@ -153,7 +153,6 @@ export function markBusy(turn: Turn, replica: Replica): void {
   replicas.activity = withAwake(replicas.activity, {
     region: regionId(replica),
     busyAt: now.monotonicMs,
-    lastIndex: replica.raft.log.last,
     requestedAt: old?.requestedAt ?? NEVER_MS,
     dequeuedAt: old?.dequeuedAt ?? (isQueued(turn, replica) ? now.monotonicMs : NEVER_MS),
   });
@@ -188,8 +187,8 @@ export function wakeForRequest(turn: Turn, replica: Replica): Replica {
     // It has waited long enough, but a client asks all peers: keep the random part of the timeout.
     current = resume(turn, replica, withElectionAt(raft, now + raft.timeoutMs - electionMs));
   }
-  const { region, busyAt, lastIndex, dequeuedAt } = awakeEntry(turn, current) as AwakeReplica;
-  const requested = { region, busyAt, lastIndex, requestedAt: now, dequeuedAt };
+  const { region, busyAt, dequeuedAt } = awakeEntry(turn, current) as AwakeReplica;
+  const requested = { region, busyAt, requestedAt: now, dequeuedAt };
   turn.replicas.activity = withAwake(turn.replicas.activity, requested);
   return current;
 }

@@ -6,6 +6,7 @@
  * in the page cache, and what was recovered from them must not be lost later. A sync does not
  * suffice for the last write (`tails.ts`).
  */
+import { OLDEST_LEVEL } from "../base/features.ts";
 import { LogIndex, Ticket } from "../base/ids.ts";
 import { idKey } from "../base/big-endian.ts";
 import type { LogEffect } from "../base/log.ts";
@@ -286,7 +287,7 @@ function logOf(replay: Replay): LogState {
     sequence: replay.sequence,
     chain: replay.chain,
     seed: replay.seed,
-    level: replay.level,
+    level: Math.max(OLDEST_LEVEL, replay.level),
     segmentLevel: replay.level,
     groups: groups.done(),
   };

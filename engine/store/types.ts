@@ -135,7 +135,7 @@ export interface StoreConfig {
   readonly statusAddress: string;
   /** Semantic version told to the placement driver. */
   readonly version: string;
-  /** The highest feature level that this store supports; by default that of the build. */
+  /** The simulator lowers it to run a store of the previous level. Otherwise it is the build's. */
   readonly maxLevel?: FeatureLevel;
   readonly labels: readonly { readonly key: string; readonly value: string }[];
   /** Bytes the store may use, as told to the placement driver; 0 for its share of the disk. */

@@ -33,7 +33,7 @@ export function memberConfig(inMemory: boolean): PlacementConfig {
     storage: { ...DEFAULT_CONFIG.storage, segmentBytes: 64 << 10 },
     maxReplicas: 1,
     allowsFakeClock: inMemory,
-    // A new database saves its first window at feature level 1, which has no lengths.
+    // Releases up to 0.13.0 saved the first window of a database without its length.
     hasFixedWindow: true,
     isEmbedded: true,
   };

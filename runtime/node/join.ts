@@ -1,5 +1,5 @@
 /** `--join`: fetches the members of a running cluster for as long as the engine needs them. */
-import { allows, BASE_LEVEL } from "../../engine/base/features.ts";
+import { BASE_LEVEL, OLDEST_LEVEL, tooOld, UPGRADE_WAYS } from "../../engine/base/features.ts";
 import { needsDiscovery } from "../../engine/placement/index.ts";
 import type { Member, PlacementInput, PlacementState } from "../../engine/placement/index.ts";
 import { memberId } from "../config/member-id.ts";
@@ -20,11 +20,7 @@ export function startJoining(
   const reported = new Map<string, string>();
   const ask = async (url: string): Promise<void> => {
     const { level, members } = parseMembers(await pageAt(url, "/pd/api/v1/members", tls));
-    if (!allows(level, "placement_membership")) {
-      throw new Error(
-        `the cluster is at feature level ${level}: start or upgrade all its nodes first`,
-      );
-    }
+    if (level < OLDEST_LEVEL) throw new Error(`${tooOld("the cluster", level)}. ${UPGRADE_WAYS}`);
     const taken = members.find((member) => member.name === name)?.peerUrls.join(",");
     // A member that has a log may have moved. The others recognize it by its directory.
     const isNew = driver.state.raft.log.last === 0;
@@ -33,7 +29,7 @@ export function startJoining(
         `the cluster has a member ${name} at ${taken}: choose another --name, or remove that member`,
       );
     }
-    driver.push({ type: "discovered", level, members });
+    driver.push({ type: "discovered", members });
   };
   const poll = (): void => {
     if (!needsDiscovery(driver.state)) return clearInterval(timer);

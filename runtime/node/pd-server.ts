@@ -46,6 +46,7 @@ import { createForwarder } from "../service/forwarder.ts";
 import type { Forwarder } from "../service/forwarder.ts";
 import { methodName } from "../service/handler.ts";
 import { startJoining } from "./join.ts";
+import { awaitNoOlderNodes } from "./older-nodes.ts";
 import { transferLeader } from "../pd-api/member-changes.ts";
 import { withCurrentUrls } from "./member-urls.ts";
 import { SELF } from "../../engine/service/leader-route.ts";
@@ -83,6 +84,7 @@ async function startOnDisk(
 ): Promise<Started> {
   const opened = openMember(disk, settings.placement);
   if (typeof opened === "string") return { ok: false, detail: opened };
+  await awaitNoOlderNodes(disk, opened.state, settings.tls, logger);
   const member = new Member(settings, opened, logger, failed);
   const ports = [
     ...settings.clientListen.map((address) => ({ address, protocols: member.clientPort() })),

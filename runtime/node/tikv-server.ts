@@ -4,7 +4,6 @@
  */
 import type { Socket } from "node:net";
 import { coprocessorOf } from "../../engine/coprocessor/job.ts";
-import { allows } from "../../engine/base/features.ts";
 import type { StoreId } from "../../engine/base/ids.ts";
 import {
   CHANGE_DATA_SERVICE,
@@ -55,7 +54,7 @@ import { auditLogProblem } from "../access/audit.ts";
 import { createGuard, type Guard } from "../access/guard.ts";
 import { openNodeDisk } from "../files/node-keys.ts";
 import { every } from "../periodic.ts";
-import { fitTimeouts, olderTimeouts } from "./older-timeouts.ts";
+import { awaitUpgradedPd } from "./older-nodes.ts";
 import { PieceSender, type SendPiece } from "./piece-sender.ts";
 import { ProcessorLoad } from "./processor-load.ts";
 import { type OpenedStore, openStore, StoreHost } from "./store-host.ts";
@@ -86,6 +85,7 @@ async function startOnDisk(
 ): Promise<Started> {
   const plugins = await findPlugins(pluginSettings(settings.file), logger);
   if (!plugins.ok) return plugins;
+  await awaitUpgradedPd(disk, settings, logger);
   // Bind the ports first: the store registers its actual address with PD.
   let store: Store | undefined;
   const give = (socket: Socket, to: { accept(socket: Socket): void } | undefined): void => {
@@ -119,7 +119,7 @@ async function startOnDisk(
   // Nobody knows a port that the system has chosen, and another process could get it.
   const isPortKnown = settings.addr.port !== 0;
   if (isPortKnown) bound.listener.stop();
-  const opened = await openBesideOlder(settings, disk, { ...config, plugins: files }, logger);
+  const opened = openStore(disk, { ...config, plugins: files });
   if (typeof opened === "string") return refused(opened);
   const client = isPortKnown ? await listen(settings.addr, clientPort, settings.tls) : bound;
   if (!client.ok) return refused(client.detail);
@@ -144,30 +144,6 @@ async function startOnDisk(
     return logger.log("info", "the store has stopped");
   };
   return { ok: true, node: { endpoints, stop, page: (target) => running.http.get(target) } };
-}
-
-async function openBesideOlder(
-  { pdEndpoints, tls }: TikvSettings,
-  disk: FileDisk,
-  config: engine.StoreConfig,
-  logger: Logger,
-): Promise<OpenedStore | string> {
-  const opened = openStore(disk, config);
-  if (typeof opened === "string" || allows(opened.state.storage.log.level, "promise_lengths"))
-    return opened;
-  const { region } = config;
-  const fitted = fitTimeouts(region.raft, await olderTimeouts(pdEndpoints, config.address, tls));
-  if (fitted === undefined) return opened;
-  logger.log(
-    "warn",
-    "stores of an older release have other election timeouts; until its next start this store uses these",
-    {
-      election_timeout_ms: fitted.electionMs,
-      lease_ms: fitted.leaseMs,
-    },
-  );
-  // Opening changes nothing before its effects are performed.
-  return openStore(disk, { ...config, region: { ...region, raft: { ...region.raft, ...fitted } } });
 }
 
 class Store {
@@ -291,8 +267,7 @@ class Store {
 
   #send({ to, message, range }: SendEffect): void {
     const io = this.#host.meter.countOf(message);
-    if (!engine.isPiece(message))
-      return this.#messages.send(to, message, this.#driver.state.storage.log.level, io);
+    if (!engine.isPiece(message)) return this.#messages.send(to, message, io);
     this.#inTransit.add(message);
     const settled = (): void => void this.#inTransit.delete(message);
     const send: SendPiece = (bytes, release) => {

@@ -28,7 +28,6 @@ import type { Address } from "../network/address.ts";
 import { afterLookup, lookup } from "../network/lookup.ts";
 import { connectTo } from "../network/tls.ts";
 import type { NodeTls } from "../network/tls.ts";
-import { allows, BASE_LEVEL } from "../../engine/base/features.ts";
 import { every } from "../periodic.ts";
 import { encodeLevels, encodeKeepalive } from "./levels.ts";
 import { encodePreamble, levelsOf } from "./preamble.ts";
@@ -49,7 +48,7 @@ export interface PieceBody {
   readonly bytes: Uint8Array;
   /** Called once the socket has taken the bytes; perhaps never, if they are dropped. */
   readonly release: () => void;
-  /** Called once it has arrived or is lost. Below level 7: once the socket has taken it. */
+  /** Called once it has arrived or is lost.  */
   readonly settled?: () => void;
 }
 
@@ -153,8 +152,7 @@ class Peer {
   #saturated = false;
   /** Keepalives missed since the last one was received. */
   #missing = 0;
-  /** The level that the peer supports, and the one last announced to it on this connection. */
-  #supported = 0;
+  /** The level that was last announced on this connection. */
   #announced = 0;
   /** For each piece that awaits its receipt, oldest first. */
   readonly #unsettled: (() => void)[] = [];
@@ -184,20 +182,16 @@ class Peer {
   sendPiece(head: Uint8Array, { bytes, release, settled = () => undefined }: PieceBody): void {
     const length = head.length + bytes.length;
     if (!this.#admits(length)) return settled();
-    const hasReceipt = allows(levelsOf(this.#options.self()).active, "piece_receipts");
-    const taken = (): void => {
-      release();
-      if (!hasReceipt) settled();
-    };
+
     if (this.#connected) {
       this.#enqueue(head, length);
       this.#flush();
-      this.#socket?.write(bytes, taken);
+      this.#socket?.write(bytes, release);
     } else {
       this.#enqueue(Buffer.concat([head, bytes]));
-      taken();
+      release();
     }
-    if (!hasReceipt) return;
+
     this.#unsettled.push(settled);
     this.#enqueue(RECEIPT_REQUEST);
   }
@@ -273,7 +267,6 @@ class Peer {
   #announceLevels(socket: Socket): void {
     const levels = levelsOf(this.#options.self());
     if (levels.active === this.#announced) return;
-    if (levels.active === BASE_LEVEL && this.#supported <= BASE_LEVEL) return;
     this.#announced = levels.active;
     const message = encodeLevels(levels);
     socket.write(Buffer.of(0, 0, 0, message.length, ...message));
@@ -308,7 +301,6 @@ class Peer {
       this.#connected = true;
       this.#connectedAt = performance.now();
       this.#missing = 0;
-      this.#supported = 0;
       this.#announced = 0;
       socket.write(encodePreamble(self, this.#id));
       this.#flush();
@@ -323,10 +315,7 @@ class Peer {
     });
     socket.on("data", (answers: Buffer) => {
       this.#missing = 0;
-      for (const byte of answers) {
-        if (byte === RECEIPT[0]) this.#unsettled.shift()?.();
-        else this.#supported = byte;
-      }
+      for (const byte of answers) if (byte === RECEIPT[0]) this.#unsettled.shift()?.();
     });
   }
 

@@ -1,5 +1,5 @@
 /** The first bytes of a connection between nodes. `network.ts` shows their layout. */
-import { BASE_LEVELS, type PeerLevels } from "../../engine/base/features.ts";
+import { OLDEST_LEVELS, type PeerLevels } from "../../engine/base/features.ts";
 import { PEER_MAGIC } from "../network/demux.ts";
 import { checkLevel } from "./levels.ts";
 
@@ -14,7 +14,7 @@ export interface Self {
   readonly levels?: PeerLevels;
 }
 
-export const levelsOf = (self: Self): PeerLevels => self.levels ?? BASE_LEVELS;
+export const levelsOf = (self: Self): PeerLevels => self.levels ?? OLDEST_LEVELS;
 
 export const PREAMBLE_BYTES = 32;
 

@@ -1,10 +1,10 @@
 /** The receiving side of a connection between nodes. `network.ts` describes its bytes. */
 import type { Socket } from "node:net";
-import { BASE_LEVELS, type PeerLevels } from "../../engine/base/features.ts";
+import type { PeerLevels } from "../../engine/base/features.ts";
 import type { Logger } from "../log.ts";
 import { FrameSplitter, MAX_FRAME_BYTES } from "../network/frame.ts";
 import { readBorrowed } from "../network/socket-reads.ts";
-import { checkLevel, decodeLevels, encodeKeepalive } from "./levels.ts";
+import { checkLevels, decodeLevels, encodeKeepalive } from "./levels.ts";
 import { checkPreamble, levelsOf, PREAMBLE_BYTES, type Self } from "./preamble.ts";
 import { isReceiptRequest, RECEIPT } from "./receipts.ts";
 
@@ -25,7 +25,7 @@ export function receiveFrom(
   const splitter = new FrameSplitter(MAX_FRAME_BYTES);
   let head: Buffer = Buffer.alloc(0);
   let from = 0;
-  let levels = BASE_LEVELS;
+  let levels: PeerLevels | undefined;
   let unsupported: string | undefined;
   const take = (frame: Uint8Array): boolean => {
     if (isReceiptRequest(frame)) {
@@ -33,9 +33,12 @@ export function receiveFrom(
       return true;
     }
     const announced = decodeLevels(frame);
-    if (announced === undefined) return options.received(from, frame, levels);
+    // Messages without levels are dropped. A new node of level 11 announces its own only after our
+    // first keepalive, and release 0.1.0 never does.
+    if (announced === undefined)
+      return levels === undefined || options.received(from, frame, levels);
     levels = announced;
-    unsupported = checkLevel(levels.active, levelsOf(options.self()));
+    unsupported = checkLevels(levels, levelsOf(options.self()));
     return unsupported === undefined;
   };
   const refuse = (reason: string): void => {

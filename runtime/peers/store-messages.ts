@@ -2,7 +2,6 @@
  * Encodes a store's messages for the transport: the appends of a step as one batch for each store.
  */
 import { EMPTY_BYTES } from "../../engine/base/bytes.ts";
-import { allows, type FeatureLevel } from "../../engine/base/features.ts";
 import { createWire, type Decoded, MAX_PEER_ITEMS } from "../../engine/base/wire.ts";
 import { createWriter, writtenBuffers } from "../../engine/protocol/writer.ts";
 import {
@@ -53,10 +52,10 @@ export class StoreMessages {
   send(
     to: number,
     message: StoreMessage,
-    level: FeatureLevel,
+
     io: IoCount = this.#uncounted,
   ): void {
-    if (!fitsAppendBatch(message) || !allows(level, "append_batches")) {
+    if (!fitsAppendBatch(message)) {
       this.#flush(to);
       const bytes = lendStoreMessage(message, this.#wire);
       countMessage(io, bytes.length);

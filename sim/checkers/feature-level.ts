@@ -4,20 +4,10 @@
  */
 import { readU32 } from "../../engine/base/big-endian.ts";
 import { hex, keyFromBytes } from "../../engine/base/bytes.ts";
-import { BASE_LEVEL, type FeatureLevel, levelOfTag } from "../../engine/base/features.ts";
+import { type FeatureLevel, levelOfTag } from "../../engine/base/features.ts";
 import type { WriteEffect } from "../../engine/storage/disk.ts";
 import { FRAME_BYTES, HEADER_BYTES } from "../../engine/storage/frame.ts";
 import type { Machine, World } from "../kernel/world.ts";
-import { BASE_FORMATS } from "./base-formats.ts";
-import { LEVEL_2_FORMATS } from "./level-2-formats.ts";
-import { LEVEL_3_FORMATS } from "./level-3-formats.ts";
-import { LEVEL_4_FORMATS } from "./level-4-formats.ts";
-import { LEVEL_5_FORMATS } from "./level-5-formats.ts";
-import { LEVEL_6_FORMATS } from "./level-6-formats.ts";
-import { LEVEL_7_FORMATS } from "./level-7-formats.ts";
-import { LEVEL_8_FORMATS } from "./level-8-formats.ts";
-import { LEVEL_9_FORMATS } from "./level-9-formats.ts";
-import { LEVEL_10_FORMATS } from "./level-10-formats.ts";
 import { LEVEL_11_FORMATS } from "./level-11-formats.ts";
 import type { LevelFormats, Shape } from "./shapes.ts";
 import { runCodec } from "./failures.ts";
@@ -27,19 +17,7 @@ import { goneServers, leftOutOf } from "../cluster/left-out.ts";
 import { on } from "../kernel/run-state.ts";
 import { MESSAGE_SENT, EFFECT_STARTING } from "../kernel/events.ts";
 
-const RELEASED: ReadonlyMap<FeatureLevel, LevelFormats> = new Map([
-  [1, BASE_FORMATS],
-  [2, LEVEL_2_FORMATS],
-  [3, LEVEL_3_FORMATS],
-  [4, LEVEL_4_FORMATS],
-  [5, LEVEL_5_FORMATS],
-  [6, LEVEL_6_FORMATS],
-  [7, LEVEL_7_FORMATS],
-  [8, LEVEL_8_FORMATS],
-  [9, LEVEL_9_FORMATS],
-  [10, LEVEL_10_FORMATS],
-  [11, LEVEL_11_FORMATS],
-]);
+const RELEASED: ReadonlyMap<FeatureLevel, LevelFormats> = new Map([[11, LEVEL_11_FORMATS]]);
 
 export const isOldBuild = ({ knobs }: World, { config }: Machine): boolean =>
   config.maxLevel === knobs.firstLevel;
@@ -53,12 +31,11 @@ export const isUpgrading = (world: World): boolean =>
 
 /**
  * The formats that the nodes are limited to: during an upgrade, and throughout a run at a released
- * level above 1. Undefined if they may use all of this build's.
+ * level. Undefined if they may use all of this build's.
  */
 function frozenFormats(world: World): LevelFormats | undefined {
   const { featureLevel, firstLevel } = world.knobs;
-  if (isUpgrading(world)) return RELEASED.get(firstLevel);
-  return featureLevel === BASE_LEVEL ? undefined : RELEASED.get(featureLevel);
+  return RELEASED.get(isUpgrading(world) ? firstLevel : featureLevel);
 }
 
 export function watchFormats(world: World): void {
@@ -90,7 +67,7 @@ export function checkWrite(world: World, machine: Machine, { operations }: Write
       file.startsWith(prefix),
     );
     if (kind === undefined) continue;
-    if (kind === "log" && formats.preallocates && bytes.every((byte) => byte === 0)) continue;
+    if (kind === "log" && bytes.every((byte) => byte === 0)) continue;
     const magic: string = keyFromBytes(bytes.subarray(0, 8));
     let at = magic.startsWith("RUTILE") ? HEADER_BYTES : 0;
     if (at > 0 && (kind === "catalog" || !formats.magic[kind].includes(magic)))
@@ -143,7 +120,7 @@ export const hasLostOldStore = ({ members, stores, knobs }: World): boolean =>
     state?.catalog.stores.some(
       (store) =>
         isSurvivor(store) &&
-        levelOfTag(store.gitHash) === (knobs.upgrades ? knobs.firstLevel : BASE_LEVEL) &&
+        levelOfTag(store.gitHash) < knobs.featureLevel &&
         stores.every(({ id }) => id !== store.id),
     ),
   );

@@ -268,7 +268,7 @@ const POLICY = tuple(
   LABEL_RULES,
 );
 
-const LEVEL = is(2, 3, 4, 5, 6, 7, 8, 9, 10, 11);
+const LEVEL = is(1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11);
 const ADDRESS = tuple(atom, list(atom), list(atom), atom);
 const PEERS = list(endingWith([atom, atom, is(0, 1, 2)], ADDRESS));
 const WINDOW = [...atoms(3), orNil(flat(2))];
@@ -363,10 +363,10 @@ export const LEVEL_11_FORMATS: LevelFormats = {
   },
   catalogChunk: CATALOG_CHUNK,
   fileName: /^((log|table|catalog)-\d{16}|manifest-\d{16}(\.tmp)?|current-\d+-\d+)$/,
-  preallocates: true,
+
   magic: {
     // A segment's version is its level plus one.
-    log: Array.from({ length: 11 }, (_, i) => `RUTILEL${String.fromCharCode(i + 2)}`),
+    log: ["RUTILEL\x0c"],
     manifest: ["RUTILEM\x01"],
     table: ["RUTILET\x01", "RUTILET\x02"],
   },

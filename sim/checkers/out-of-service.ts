@@ -2,17 +2,13 @@
  * A replica leaves service only for a cause that the simulator has injected. The engine repairs it
  * by itself, and other checkers pass it over, so they would never notice a needless quarantine.
  */
-import { allows } from "../../engine/base/features.ts";
 import * as idMap from "../../engine/base/id-map.ts";
-import { entryAt, termAt } from "../../engine/raft/log.ts";
-import { PeerId, previousIndex } from "../../engine/base/ids.ts";
+import { PeerId } from "../../engine/base/ids.ts";
 import { overlaps, isInitialized, peerById } from "../../engine/region/descriptor.ts";
 import type { Region } from "../../engine/protocol/gen/metapb.ts";
 import { isDetached } from "../../engine/region/detached.ts";
-import { ingestionIn, needsTables } from "../../engine/region/ingest.ts";
-import { type Replica, regionId, storeOf } from "../../engine/region/replica.ts";
+import { type Replica, storeOf } from "../../engine/region/replica.ts";
 import { durableSequence, sequenceOfNow } from "../../engine/storage/log/state.ts";
-import { isSameIngestion } from "../../engine/storage/lsm/staged.ts";
 import type { StoreState } from "../../engine/store/state.ts";
 import { ensure } from "../base/collections.ts";
 import {
@@ -26,9 +22,8 @@ import {
   REPLICA_CHANGED,
   REPLICA_DETACHED,
   STORE_STEPPED,
-  SERVER_OPENED,
 } from "../kernel/events.ts";
-import { on, perRun } from "../kernel/run-state.ts";
+import { on } from "../kernel/run-state.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { historiesOf } from "./durability/acknowledged.ts";
 import { DURABLE_COPIES, isInEveryQuorum } from "./durability/quorums.ts";
@@ -38,29 +33,20 @@ import { passed, violated, skipped } from "./verdict.ts";
 import { archiveOf } from "./version-archive.ts";
 import { faultLog } from "../cluster/fault-log.ts";
 
-/** The feature level of each store before its current step. */
-const levelsBefore = perRun(() => new Map<StoreMachine, number>());
-
 export function watchReplicasOutOfService(world: World): void {
   const damaged = damagedReplicas(world);
   const repairBatches = new Map<DamagedReplica, number>();
   on(world, REPLICA_CHANGED, (_, machine, before, replica) => {
-    if (before !== undefined && before.raft.log !== replica.raft.log)
-      noteOldIngestions(world, machine, before, replica);
     if (replica.damaged === undefined) return;
     if (replica.damaged !== before?.damaged || replica.region !== before.region)
       checkDamage(world, machine, replica);
   });
-  on(world, SERVER_OPENED, (_, machine) => {
-    if (machine.kind === "store") levelsBefore(world).delete(machine);
-  });
   on(world, STORE_STEPPED, (_, { machine, after }) => {
     const { log } = after.storage;
-    levelsBefore(world).set(machine, log.level);
     for (const one of damaged) {
       if (one.store !== machine.id || one.repairedAt !== Infinity) continue;
       // The records of the repair, or of the replica's removal, must be synced too.
-      if (mayBeQuarantined(world, after, one)) repairBatches.delete(one);
+      if (mayBeQuarantined(after, one)) repairBatches.delete(one);
       else if (ensure(repairBatches, one, () => sequenceOfNow(log)) <= durableSequence(log))
         one.repairedAt = world.events;
     }
@@ -140,43 +126,14 @@ function watchUnsafeRecovery(world: World): void {
   });
 }
 
-function noteOldIngestions(
-  world: World,
-  machine: StoreMachine,
-  before: Replica,
-  replica: Replica,
-): void {
-  const { log: stored, tree } = machine.state!.storage;
-  if (allows(Math.min(stored.level, levelsBefore(world).get(machine) ?? 1), "required_tables"))
-    return;
-  const [{ region }, { log }] = [replica, replica.raft];
-  for (let index = log.last; index > log.base; index = previousIndex(index)) {
-    const entry = entryAt(log, index);
-    if (termAt(before.raft.log, index) === entry.term) return;
-    const missingTables = ingestionIn(regionId(replica), entry, world.wire);
-    if (!missingTables || tree.staged.some((one) => isSameIngestion(one, missingTables))) continue;
-    skipped(world, DURABLE_COPIES, "an ingestion is logged without tables below level 9");
-    damagedReplicas(world).push({ store: machine.id, region, missingTables, repairedAt: Infinity });
-  }
-}
-
 /** Now or after a restart: the manifest records a repair only with the next flush. */
-const mayBeQuarantined = (
-  { wire }: World,
-  { storage, replicas }: StoreState,
-  { region, missingTables }: DamagedReplica,
-): boolean =>
+const mayBeQuarantined = ({ storage, replicas }: StoreState, { region }: DamagedReplica): boolean =>
   [...storage.tree.quarantined].some((id) =>
     overlaps(idMap.get(replicas.byId, id)?.region ?? region, region),
   ) ||
   idMap
     .values(replicas.byId)
-    .some(
-      (replica) =>
-        overlaps(replica.region, region) &&
-        (replica.damaged !== undefined ||
-          (missingTables !== undefined && needsTables(replica, missingTables, wire))),
-    );
+    .some((replica) => overlaps(replica.region, region) && replica.damaged !== undefined);
 
 /**
  * Whether the faults explain why a replica gives up its data. An unreadable table alone does not.
@@ -206,13 +163,8 @@ export function checkDamage(world: World, machine: StoreMachine, replica: Replic
       ? wasDamagedSince(world, machine.id, region, Infinity)
       : corrupted.has(file) || misread.has(file);
   if (isInjected) {
-    const level = Math.min(
-      machine.state!.storage.log.level,
-      levelsBefore(world).get(machine) ?? Infinity,
-    );
     const isComplete =
-      allows(level, "unreadable_tables") &&
-      (damaged.cause !== undefined || !mayBeIncomplete(world, machine, region, file));
+      damaged.cause !== undefined || !mayBeIncomplete(world, machine, region, file);
     const isPassing = isComplete && !corrupted.has(file);
     const store = machine.id;
     damagedReplicas(world).push({ store, region, isComplete, isPassing, repairedAt: Infinity });

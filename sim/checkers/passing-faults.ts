@@ -2,7 +2,6 @@
  * A passing fault leaves no damage: a running store whose disk is intact ends each quarantine by
  * itself, even if another replica could send a snapshot.
  */
-import { allows } from "../../engine/base/features.ts";
 import type { Damaged } from "../../engine/region/replica.ts";
 import { MAX_REREAD_MS, REREAD_MS } from "../../engine/store/disk/damage.ts";
 import { replicasOf } from "../cluster/replicas.ts";
@@ -10,7 +9,6 @@ import { REPLICA_CHANGED, STORE_STEPPED } from "../kernel/events.ts";
 import { on } from "../kernel/run-state.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { checkName, passed, violated } from "./verdict.ts";
-import { chosenLevel } from "../cluster/chosen-level.ts";
 
 const CHECK = checkName("passing faults");
 /** Counted in ticks at which the store waits for no disk, so pauses and slow disks do not count. */
@@ -53,9 +51,6 @@ export function watchPassingFaults(world: World): void {
     if (!isFaulty && (disk.busy || after.waiters.bytes > 0)) return;
     if (!after.disk.opened || after.disk.failure !== undefined) return;
     for (const { damaged, region, raft } of quarantined) {
-      // Older levels can record neither a deferred swap nor the need of an ingestion's tables.
-      if (damaged!.cause === undefined && !allows(chosenLevel(world), "unreadable_tables"))
-        continue;
       // After a slow failure the store pauses, and a pause of its process can look like one.
       const { rereadMs, rereadAt } = after.disk;
       const isExcused = isFaulty || raft.restoring !== undefined;

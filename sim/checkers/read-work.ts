@@ -74,7 +74,7 @@ function appliesPastDamage(world: World, { machine, before, after }: StoreTransi
   const applies = (replica: Replica): boolean =>
     replica.damaged !== undefined &&
     (idMap.get(after.replicas.byId, regionId(replica))?.applied ?? 0) > replica.applied &&
-    pendingSplit({ wire: world.wire, level: after.storage.log.level }, replica) !== undefined;
+    pendingSplit(world, replica) !== undefined;
   return faults.some(({ region }) =>
     idMap.values(before.replicas.byId).some((one) => overlaps(one.region, region) && applies(one)),
   );

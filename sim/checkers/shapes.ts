@@ -49,8 +49,6 @@ export interface LevelFormats {
   /** A chunk of a `catalog-<number>` file. */
   readonly catalogChunk: Shape;
   readonly fileName: RegExp;
-  /** Whether a log segment may be extended with zeros. */
-  readonly preallocates?: boolean;
   /** The first eight bytes of a log segment and of a manifest, and the last eight of a table. */
   readonly magic: Readonly<Record<"log" | "manifest" | "table", readonly string[]>>;
 }

@@ -59,7 +59,7 @@ export function checkIngestProposals(step: StoreStep, before: Replica, after: Re
   }
 }
 
-/** Even below level 9, a replica may lack only tables that it has not reported as staged. */
+/** A replica may lack only tables that it has not reported as staged. */
 export function checkLackingTables(world: World, machine: StoreMachine, replica: Replica): void {
   const { promises } = stagingChecker(world);
   const { damaged, applied, peer, region } = replica;

@@ -48,7 +48,7 @@ export interface ArchivedGap extends KeyRange {
   readonly addedAt: OracleTime;
   /** False if it may have changed no version. */
   readonly isCertain: boolean;
-  /** False below feature level 3, where regions keep no list of gaps. */
+  /** Whether its entry adds it to the region's list of gaps. */
   readonly isRecorded: boolean;
 }
 

@@ -5,14 +5,10 @@
 import { Key } from "../../engine/base/bytes.ts";
 import { overlaps, containsKey } from "../../engine/region/descriptor.ts";
 import type { Region } from "../../engine/protocol/gen/metapb.ts";
-import type { IngestionId } from "../../engine/storage/lsm/types.ts";
 import { type PerRun, perRun } from "../kernel/run-state.ts";
 import type { World } from "../kernel/world.ts";
 
-/**
- * Mutable: a replica that was quarantined for a file that a fault has harmed, or that has logged an
- * ingestion without its tables, as it must beside a release below feature level 9.
- */
+/** Mutable: a replica that was quarantined for a file that a fault has harmed. */
 export interface DamagedReplica {
   readonly store: number;
   readonly region: Region;
@@ -20,7 +16,6 @@ export interface DamagedReplica {
   readonly isComplete?: boolean;
   /** It is complete, and its file is intact. So it is no lost copy, and withholds no fault. */
   readonly isPassing?: boolean;
-  readonly missingTables?: IngestionId;
   /** The number of the event in which its repair became durable. */
   repairedAt: number;
 }

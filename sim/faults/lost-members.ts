@@ -13,7 +13,6 @@ import { between, pick } from "../base/random.ts";
 import { later } from "../cluster/later.ts";
 import { schedule } from "../kernel/event-queue.ts";
 import { withJoin } from "../kernel/machines/first-start.ts";
-import { allows } from "../../engine/base/features.ts";
 import { leaderOf, order } from "../cluster/admin.ts";
 import type { TimedFault } from "./definition.ts";
 import { groupChecker } from "../checkers/group.ts";
@@ -106,14 +105,7 @@ function erase(
 const RETRY_US = 1_000_000;
 
 const wipeable = (world: World): readonly PlacementMachine[] =>
-  world.members.filter(
-    (machine) =>
-      machine.status !== "broken" &&
-      !isBeingRemoved(machine) &&
-      // No member can join before the feature level has risen, which needs all founders.
-      (world.knobs.founders === 0 ||
-        allows(machine.state?.catalog.level ?? 0, "placement_membership")),
-  );
+  world.members.filter((machine) => machine.status !== "broken" && !isBeingRemoved(machine));
 
 /**
  * Returns true if the leader no longer counts on a lost disk of `machine`. Otherwise it orders the

@@ -10,7 +10,7 @@ import { schedule } from "./event-queue.ts";
 import { departureUs } from "./timing.ts";
 import { messageType } from "../network/lanes.ts";
 import { transmit } from "../network/network.ts";
-import { BASE_LEVELS, type PeerLevels } from "../../engine/base/features.ts";
+import { OLDEST_LEVELS, type PeerLevels } from "../../engine/base/features.ts";
 import { REQUEST_SENT, PACKET_SENT } from "./events.ts";
 import { emit } from "./run-state.ts";
 import type { MessageType } from "../network/state.ts";
@@ -32,7 +32,7 @@ export function sendMessage(
   type: string,
   payload: Payload,
   message: StoreMessage | PlacementMessage,
-  levels: PeerLevels = BASE_LEVELS,
+  levels: PeerLevels = OLDEST_LEVELS,
 ): void {
   const bytes = sizeOf(payload);
   const packet = {

@@ -8,7 +8,7 @@ import { type Decisions, seededDraws, settle } from "../base/decisions/decisions
 import type { Scenario } from "./scenario.ts";
 import { CALM } from "../network/network.ts";
 import { chance, MEDIAN, pick, type Choice } from "../base/random.ts";
-import { allows, BASE_LEVEL, LATEST_LEVEL } from "../../engine/base/features.ts";
+import { LATEST_LEVEL, OLDEST_LEVEL } from "../../engine/base/features.ts";
 import { DEFAULT_CONFIG } from "../../engine/placement/config.ts";
 import { DEFAULT_SETTINGS } from "../../engine/placement/policy/settings.ts";
 import { DEFAULT_STORE } from "../../engine/store/defaults.ts";
@@ -52,23 +52,26 @@ function fixedKnobs(decisions: Decisions, scenario: Scenario): Partial<Knobs> {
   return { ...(productionTimers ? PRODUCTION_TIMERS : {}), ...knobs, productionTimers };
 }
 
-/** An upgrade starts from any earlier level. */
+/** An upgrade starts from any earlier level. A saved schedule may name one that is too old. */
 function drawLevels(
   decisions: Decisions,
-  { faults, workload }: Scenario,
+  { faults }: Scenario,
 ): Pick<Knobs, "featureLevel" | "upgrades" | "firstLevel"> {
-  const featureLevel = settle(decisions, "featureLevel", LATEST_LEVEL, LATEST_LEVEL);
+  const featureLevel = Math.max(
+    OLDEST_LEVEL,
+    settle(decisions, "featureLevel", LATEST_LEVEL, LATEST_LEVEL),
+  );
   const upgrades = faults.some(({ type }) => type === "upgrade");
   if (!upgrades) return { featureLevel, upgrades, firstLevel: featureLevel };
   const earlier = Array.from(
-    { length: Math.max(1, featureLevel - BASE_LEVEL) },
-    (_, i) => BASE_LEVEL + i,
-  ).filter((level) => workload.keyspaces !== true || allows(level, "keyspaces"));
+    { length: Math.max(1, featureLevel - OLDEST_LEVEL) },
+    (_, i) => OLDEST_LEVEL + i,
+  );
   const drawn = pick(seededDraws(decisions, "knob/firstLevel"), earlier);
   return {
     featureLevel,
     upgrades,
-    firstLevel: settle(decisions, "firstLevel", drawn, earlier[0]!),
+    firstLevel: Math.max(OLDEST_LEVEL, settle(decisions, "firstLevel", drawn, earlier[0]!)),
   };
 }
 

@@ -1,10 +1,8 @@
 /** Makes client calls, and checks the error and the duration of each against the manual. */
 import { keyFromBytes } from "../../engine/base/bytes.ts";
-import type { Feature } from "../../engine/base/features.ts";
 import type { ClientError, FailureReason } from "../../engine/client/errors.ts";
 import type { Signal } from "../../engine/client/ports.ts";
 import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
-import { NEEDS_LEVEL } from "../../engine/mvcc/expiry.ts";
 import { type Defined, type Drawn, withoutUndefinedBounds } from "./arguments.ts";
 import { type Arbitrary, oneof, record } from "./fast-check.ts";
 import type { Causes, History, Span } from "./history.ts";
@@ -26,8 +24,6 @@ export interface Host {
   boundMs(sinceMs: number): number | undefined;
   /** Versions below it need not be kept. */
   safePoint(): bigint;
-  /** Whether PD must still assume nodes that refuse `feature`; by default, expiry and watches. */
-  hasOldNodes(feature?: Feature): boolean;
   /** Whether no fault, split or GC can take a lock from its holder. */
   readonly isUndisturbed: boolean;
   /** Whether no fault, split or GC can have delayed a call that began then. */
@@ -261,16 +257,9 @@ export class Caller {
     observed: Partial<Record<FailureReason, boolean>>,
   ): boolean {
     const { host } = this;
-    // A refusal that follows a lost attempt does not tell what that attempt has done.
-    const lacksLevel =
-      !host.isUndisturbed &&
-      rule.errors?.includes("refused") === true &&
-      error.message.includes(NEEDS_LEVEL);
     const causes: Partial<Record<FailureReason, boolean>> = {
       ...observed,
-      refused:
-        lacksLevel ||
-        (this.history.hasFlashback && error.message.includes("in flashback progress")),
+      refused: this.history.hasFlashback && error.message.includes("in flashback progress"),
     };
     const isRolledBack =
       rule.takesLock === true &&

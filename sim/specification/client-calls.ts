@@ -1,5 +1,4 @@
 /** A generator for each method of a client and of a snapshot. */
-import type { Feature } from "../../engine/base/features.ts";
 import type { Snapshot } from "../../engine/client/reads/snapshot.ts";
 import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import {
@@ -72,8 +71,8 @@ const RETRY = {
 };
 
 /** Returns the rule for a call that runs transactions of its own. */
-const writeRule = ({ host }: Caller, needs: Feature | false, stages: number): Rule => ({
-  errors: ["conflict", "deadlock", "undetermined", needs && host.hasOldNodes(needs) && "refused"],
+const writeRule = (stages: number): Rule => ({
+  errors: ["conflict", "deadlock", "undetermined"],
   stages,
   graceMs: COMMIT_GRACE_MS,
 });
@@ -134,7 +133,7 @@ export async function writeAlone(
     size === undefined ? size : newValue(caller, size, attempt.span, options.expireInMs);
   attempt.writes.set(key, { value, expires, isOptional: false });
   // By default it has the time of a beginning and of a commit.
-  const rule = writeRule(caller, expires && "expiry", options.timeoutMs === undefined ? 3 : 1);
+  const rule = writeRule(options.timeoutMs === undefined ? 3 : 1);
   const writing = caller.call(what, options, rule, (given) =>
     value === undefined ? caller.client.delete(key, given) : caller.client.put(key, value, given),
   );
@@ -158,9 +157,8 @@ export async function deleteRange(
   claim.ranges.push(has);
   let result: RangeDeletion["result"] = "failed";
   try {
-    const needs = options.isolation === "serializable" && "change_scans";
     // After a reply, a lock, a rollback, a turn and the next beginning may each use up their time.
-    const rule = { ...writeRule(caller, needs, UNSEEN_STAGES), stagesPerReply: 6 };
+    const rule = { ...writeRule(UNSEEN_STAGES), stagesPerReply: 6 };
     result = await caller.call(what, options, rule, (given) => caller.client.deleteRange(given));
   } catch (error) {
     expectRival(caller, what, claim, error);
@@ -190,7 +188,7 @@ export function commit(
   { reader: t, attempt, name }: Open,
   options: CommitOptions,
 ): Promise<bigint | undefined> {
-  const errors = commitErrors(caller, attempt);
+  const errors = commitErrors(attempt);
   attempt.commitStart = caller.history.entries.length;
   const rule = { errors, defaultMs: 40_000, graceMs: COMMIT_GRACE_MS, readTs: t.startTs };
   return caller.call(describe(`${name}.commit`, options), options, rule, (given) =>

@@ -254,14 +254,10 @@ const STEPS: Record<Exclude<keyof Transaction, "startTs" | Ending> | "think", Ge
 export const anyBody: Arbitrary<Step<Open>[]> = array(anyOf(STEPS), { minLength: 1, maxLength: 5 });
 
 /** The errors of a commit. Only a transaction that writes or locks can have them. */
-export function commitErrors(
-  caller: Caller,
-  { locks, conditions, options }: Attempt,
-): (FailureReason | false)[] {
+export function commitErrors({ locks, conditions, options }: Attempt): (FailureReason | false)[] {
   const hasInserts = options.pessimistic !== true && conditions.size > 0;
-  const mayRefuse = caller.host.hasOldNodes();
   if (locks.size === 0) return [];
-  return ["conflict", "undetermined", hasInserts && "exists", mayRefuse && "refused"];
+  return ["conflict", "undetermined", hasInserts && "exists"];
 }
 
 /** Enters an attempt into the history. `error` is undefined if it has committed. */
@@ -347,7 +343,7 @@ export async function transaction(
           [span, next] = [caller.open(), claimedNow(caller)];
           lap(Infinity);
         }
-        errors.splice(0, Infinity, ...commitErrors(caller, last));
+        errors.splice(0, Infinity, ...commitErrors(last));
         last.commitStart = caller.history.entries.length;
         hasReturned = true;
         return runs;

@@ -16,8 +16,7 @@ import { backUp, backUpLog, type User } from "./copies.ts";
 import type { ClientContext, WorkloadDefinition } from "./definition.ts";
 import { OwnRange } from "./own-range.ts";
 import { libraryOf, PATIENCE } from "./library.ts";
-import { acceptsSharedLocks, withSharedLocks } from "./shared-locks.ts";
-import { precondition } from "../checkers/preconditions.ts";
+import { withSharedLocks } from "./shared-locks.ts";
 
 type Run = (user: User, random: Random) => Promise<unknown>;
 
@@ -25,9 +24,7 @@ const generated = (kind: string): Run => {
   const [, { arbitrary }] = [...OPERATIONS.watches, ...OPERATIONS.calls].find(
     ([, one]) => one.kind === kind,
   )!;
-  return async ({ caller }, random) =>
-    (kind === "watch" && caller.host.hasOldNodes()) ||
-    sample(arbitrary, () => random.int32())(caller, undefined);
+  return async ({ caller }, random) => sample(arbitrary, () => random.int32())(caller, undefined);
 };
 
 const split: Run = async ({ cluster, caller }, random) =>
@@ -47,10 +44,8 @@ const lock: Run = async ({ world, cluster, caller, context }, random) => {
   if (key === primary) return;
   const { history, host } = caller;
   if (![...history.roots].some((root) => key.startsWith(root))) history.foreign.add(key);
-  const shares =
-    isShared &&
-    precondition(world, "shared locks", "all stores accept them", acceptsSharedLocks(world));
-  const ports = withSharedLocks(cluster.ports, (one) => shares && one === key);
+
+  const ports = withSharedLocks(cluster.ports, (one) => isShared && one === key);
   const mode = { pessimistic: true, asyncCommit: false, onePC: false, lockTtlMs: 300, ...PATIENCE };
   const holder = callerOf(context, libraryOf(world, ports), history);
   await transaction(holder, "transaction", mode, [

@@ -1,6 +1,5 @@
 /** Gives workloads a `Caller`, whose calls the specification (`specification/`) judges. */
 import { keyFromBytes } from "../../engine/base/bytes.ts";
-import { allows } from "../../engine/base/features.ts";
 import { Ending } from "../../engine/client/calls/signals.ts";
 import { causeLog } from "../checkers/client/causes.ts";
 import { isQuietSince } from "../checkers/client/ended-transactions.ts";
@@ -67,7 +66,6 @@ export function callerOf(
   const { hasBounds = false, flashbackUsers } = workload as BoundParams & Counts<"flashbackUsers">;
   // A flashback closes whole regions, which may hold the keys of any caller.
   if (flashbackUsers !== undefined && flashbackUsers > 0) history.hasFlashback = true;
-  let level = 0;
   const log = causeLog(world);
   const host: Host = {
     nowMs: () => EPOCH_MS + world.timeUs / 1000,
@@ -87,10 +85,6 @@ export function callerOf(
     replies: () => log.replies(node),
     waitedMs: (sinceMs, method) => requests.waitedMs((sinceMs - EPOCH_MS) * 1000, method),
     count: (what) => passed(world, checkName(`causes of ${what}`)),
-    hasOldNodes(feature = "expiry") {
-      for (const { state } of world.members) level = Math.max(level, state?.catalog.level ?? 0);
-      return !allows(level, feature);
-    },
     // The liveness phase may stop servers.
     isQuietSince: (sinceMs) =>
       hasBounds && world.phase === "safety" && isQuietSince(world, (sinceMs - EPOCH_MS) * 1000),

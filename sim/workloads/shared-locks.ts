@@ -4,7 +4,6 @@
  * timestamp, the value that it had under the lock.
  */
 import { keyFromBytes } from "../../engine/base/bytes.ts";
-import { allows } from "../../engine/base/features.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { Op } from "../../engine/protocol/gen/kvrpcpb.ts";
@@ -78,14 +77,6 @@ async function insertChild(
     const problem = `locked ${key} with ${value}, but it has ${atCommit} at commit ${commitTs}`;
     expect({ world, name }, "shared locks", atCommit === value, problem);
   }
-}
-
-/** A run may start at feature level 1, and each store learns of an upgrade in its own time. */
-export function acceptsSharedLocks({ stores }: World): boolean {
-  const levels = stores.flatMap(({ state }) =>
-    state === undefined || state.replicas.byId.size === 0 ? [] : state.storage.log.level,
-  );
-  return levels.length > 0 && levels.every((level) => allows(level, "shared_locks"));
 }
 
 /** The client library takes only exclusive locks, so its requests are rewritten. */

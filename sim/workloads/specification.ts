@@ -68,7 +68,6 @@ function specificationClient(context: ClientContext<Params>): Client {
     return operate(role === "calls" ? thinkUs : 4 * thinkUs, async (random, number) => {
       omitsUndefined = number % 2 === 0;
       const { kind, arbitrary } = pickNamed(random, "kind", operations, (one) => one.kind);
-      if (kind.startsWith("watch") && caller.host.hasOldNodes()) return;
       const step = sample(arbitrary, () => random.int32(), hasExtremes);
       await counted(world, caller, `client: ${kind}`, step(caller, undefined));
     });

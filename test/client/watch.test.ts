@@ -2,10 +2,13 @@ import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";
 import { Backoff } from "../../engine/client/calls/backoff.ts";
+import type { Ports } from "../../engine/client/ports.ts";
+import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { Cluster, REPEATABLE } from "../../engine/client/routing/cluster.ts";
 import { DeleteRangeRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
-import { ClientError, type TxnClient, type WatchEvent } from "../../runtime/client/index.ts";
+import { ClientError, type WatchEvent } from "../../runtime/client/index.ts";
 import type { WatchOptions } from "../../runtime/client/index.ts";
+import { endpointsOf } from "../../sim/kernel/endpoints.ts";
 import { abandonLock } from "../../sim/workloads/feed/writer.ts";
 import { simulate } from "../../simhost/simulation/index.ts";
 import { suite } from "../harness.ts";
@@ -93,13 +96,24 @@ test("a watch clears abandoned locks, pages a backlog, holds GC for a time, and 
   });
 });
 
-test("below feature level 3 a watch fails before it delivers its snapshot", async () => {
+test("a watch fails before it delivers its snapshot if the cluster has no change feed", () => {
   const simulated = new SimulatedCluster("watch", 1);
-  for (const member of simulated.world.members) member.config = { ...member.config, maxLevel: 2 };
-  await simulated.run(async (txn) => {
+  return simulated.run(async (txn, ports) => {
     await put(txn, { k: "v" });
-    const first = txn.watch({ snapshot: true, timeoutMs: 2000 }).next();
-    assert.match(await first.then(() => "a snapshot", String), "needs feature level 3");
+    const transport: Ports["transport"] = {
+      tikv: (...call) => ports.transport.tikv(...call),
+      async pd(...call) {
+        const answer = await ports.transport.pd(...call);
+        if (answer.ok && answer.reply.method === "IsBootstrapped")
+          Object.assign(answer.reply.response, { featureLevel: 2 });
+        return answer;
+      },
+    };
+    const older = new TxnClient(
+      new Cluster({ ...ports, transport }, endpointsOf(simulated.world), "transactional"),
+    );
+    const first = older.watch({ snapshot: true, timeoutMs: 2000 }).next();
+    assert.instance(await first.catch((error: unknown) => error), ClientError);
   });
 });
 

@@ -29,7 +29,7 @@ test("the variants without TLS serve", () => {
 });
 
 test("a machine's package is replaced only while its nodes are stopped", () => {
-  const released = releasedCli("0.4.0") ?? skip(NO_HISTORY);
+  const released = releasedCli("0.12.0") ?? skip("the history lacks release 0.12.0");
   const cwd = mkdtempSync(join(tmpdir(), "rutile-packages-"));
   const npm = (...args: string[]): string =>
     execFileSync("npm", [...args, "--loglevel=error", "--no-audit"], { cwd, encoding: "utf8" });
@@ -50,7 +50,7 @@ test("a machine's package is replaced only while its nodes are stopped", () => {
     const newPackage = install(join(DEPLOY, ".."), bundled, "unused");
     const script = new URL("deploy/systemd-update.js", import.meta.url);
     const args = [join(cwd, "global"), released, newPackage];
-    assert.is(runIsolated(script, args, TIMEOUT_MS), "updated from 0.4.0\n");
+    assert.is(runIsolated(script, args, TIMEOUT_MS), "updated from 0.12.0\n");
   } finally {
     rmSync(cwd, { recursive: true });
   }

@@ -1,10 +1,10 @@
 /** Upgrades a cluster of a release node by node, under a bank load. */
 import { readFileSync } from "node:fs";
 import * as assert from "uvu/assert";
-import { type Node, withNodes } from "../../bench/cluster/nodes.ts";
+import { type Node, type Nodes, withNodes } from "../../bench/cluster/nodes.ts";
 import { CURRENT_CLI, type Release, releasedCli, RELEASES } from "../../bench/released.ts";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
-import { skip, type Suite } from "../harness.ts";
+import { skip } from "../harness.ts";
 import { ctlWith } from "../runtime/ctl-command.ts";
 import { eventually } from "../runtime/eventually.ts";
 import { withBank } from "../upgrade/bank.ts";
@@ -27,20 +27,30 @@ export const cliOf = (release: Release): string =>
   releasedCli(release) ??
   skip(`the history lacks release ${release}, and ${RELEASES[release].variable} is not set`);
 
-async function upgradeFrom(release: Release): Promise<void> {
+/** Starts three stores and `count` members of a release, and waits until they are a cluster. */
+export async function startRelease(
+  nodes: Nodes,
+  release: Release,
+  count: 1 | 3 = 3,
+): Promise<{ members: Node[]; stores: Node[] }> {
+  const members = await nodes.founders(["pd1", "pd2", "pd3"].slice(0, count));
+  const stores = await Promise.all(["s1", "s2", "s3"].map((name) => nodes.store(name, members)));
+  await Promise.all(nodes.all.map((node) => node.launch(cliOf(release))));
+  await eventually("the region has three voters", () => isReplicated(members[0]!));
+  await eventually(
+    "the cluster has the level of the release",
+    async () => ((await members[0]!.level()) ?? 1) === RELEASES[release].level,
+  );
+  return { members, stores };
+}
+
+export async function upgradeNodeByNode(release: Release): Promise<void> {
   const released = cliOf(release);
   const { level } = RELEASES[release];
   await withNodes(async (nodes) => {
-    const members = await nodes.founders(["pd1", "pd2", "pd3"]);
-    const stores = await Promise.all(["s1", "s2", "s3"].map((name) => nodes.store(name, members)));
+    const { members, stores } = await startRelease(nodes, release);
     const [pd1, pd2, pd3] = members as [Node, Node, Node];
     const [s1, s2, s3] = stores as [Node, Node, Node];
-    await Promise.all(nodes.all.map((node) => node.launch(released)));
-    await eventually("the region has three voters", () => isReplicated(pd1));
-    await eventually(
-      "the cluster has the level of the release",
-      async () => ((await pd1.level()) ?? 1) === level,
-    );
     await withBank(
       members.map(({ address }) => address),
       async (audit) => {
@@ -56,18 +66,14 @@ async function upgradeFrom(release: Release): Promise<void> {
         };
         await audit();
         const ctl = ctlWith(`--pd=${pd1.address}`);
-        if (level >= 3) {
-          await ctl.says(
-            `may-stop ${s1.address} pd1 --wait 1m`,
-            /^0 .*yes: store \d+, member pd1/s,
-          );
-          await ctl.says(`store remove ${s1.address}`, /^4 .*add a store first/);
-          const status = level === LATEST_LEVEL ? 0 : 1;
-          await ctl.says(
-            "feature-level --wait 1ms",
-            new RegExp(`^${status} .*feature level ${level}\\b`, "s"),
-          );
-        }
+
+        await ctl.says(`may-stop ${s1.address} pd1 --wait 1m`, /^0 .*yes: store \d+, member pd1/s);
+        await ctl.says(`store remove ${s1.address}`, /^4 .*add a store first/);
+        const status = level === LATEST_LEVEL ? 0 : 1;
+        await ctl.says(
+          "feature-level --wait 1ms",
+          new RegExp(`^${status} .*feature level ${level}\\b`, "s"),
+        );
         for (const some of [[s1], [pd1, s2], [pd2, s3]]) await restart(CURRENT_CLI, ...some);
         await eventually("a new member leads", async () => {
           if ((await pd1.api<{ name?: string }>("leader")).name === "pd3")
@@ -105,14 +111,4 @@ async function upgradeFrom(release: Release): Promise<void> {
       },
     );
   });
-}
-
-export function testUpgrades(test: Suite, releases: readonly Release[]): void {
-  for (const release of releases) {
-    const limit =
-      RELEASES[release].level === LATEST_LEVEL
-        ? "at any time, as they have this build's level"
-        : "until the level rises; then it is refused";
-    test(`nodes of ${release} upgrade and roll back ${limit}`, () => upgradeFrom(release));
-  }
 }

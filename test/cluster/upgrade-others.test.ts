@@ -1,4 +1,4 @@
-/** Upgrades from the releases between the oldest and the newest, and their backup commands. */
+/** Upgrades from releases between the oldest and the newest, and their backup commands. */
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -10,13 +10,20 @@ import { addPlacement } from "../backup/placement.ts";
 import { suite } from "../harness.ts";
 import { withNodes } from "../../bench/cluster/nodes.ts";
 import { eventually } from "../runtime/eventually.ts";
-import { ALL_RELEASES, cliOf, testUpgrades } from "./rolling-upgrade.ts";
+import { cliOf, upgradeNodeByNode } from "./rolling-upgrade.ts";
+import { upgradeStopped } from "./stopped-upgrade.ts";
 
 const test = suite("cluster/upgrade-others");
 
 const run = promisify(execFile);
 
-testUpgrades(test, ALL_RELEASES.slice(1, -1));
+for (const release of ["0.8.0", "0.10.0"] as const) {
+  test(`one upgraded node of ${release} waits and goes back, and all upgrade after a kill`, () =>
+    upgradeStopped(release));
+}
+
+test("nodes of 0.11.0 upgrade and roll back until the level rises", () =>
+  upgradeNodeByNode("0.11.0"));
 
 test("this build backs up a cluster of 0.2.0, and 0.2.0 restores that backup", async () => {
   const released = cliOf("0.2.0");

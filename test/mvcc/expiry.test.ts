@@ -5,7 +5,6 @@ import { Key } from "../../engine/base/bytes.ts";
 import { expiryProblem } from "../../engine/mvcc/expiry.ts";
 import { ImportRequest, KvPair, Mutation, Op } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { ScanRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
-import { levelProblem } from "../../engine/store/admission/old-levels.ts";
 import { suite } from "../harness.ts";
 import { Store } from "./store.ts";
 import { parseLine, parseTs, tell } from "./words.ts";
@@ -109,17 +108,16 @@ test("an import stores the expiry, and a batch that differs only in it is no rep
   }
 });
 
-test("a store refuses an expiry below level 4, out of range, or on another operation", () => {
-  const problem = (level: number, op: Op, expiresAtMs: number): string | undefined => {
+test("a store refuses an expiry out of range, or on another operation", () => {
+  const problem = (op: Op, expiresAtMs: number): string | undefined => {
     const mutations = [Mutation.make(), Mutation.make({ op, expiresAtMs })];
-    return levelProblem(level, mutations) ?? expiryProblem(mutations);
+    return expiryProblem(mutations);
   };
-  assert.is(problem(4, Op.ExpiringPut, 1), undefined);
-  assert.is(problem(3, Op.Put, 0), undefined);
-  assert.match(problem(3, Op.ExpiringInsert, 1) ?? "", "feature level 4");
-  assert.is(problem(4, Op.ExpiringPut, 0), "expires_at_ms is 0");
-  assert.is(problem(4, Op.ExpiringPut, 2 ** 46), `expires_at_ms is ${2 ** 46}`);
-  assert.is(problem(4, Op.Put, 1), "Put cannot have expires_at_ms");
+  assert.is(problem(Op.ExpiringPut, 1), undefined);
+  assert.is(problem(Op.Put, 0), undefined);
+  assert.is(problem(Op.ExpiringPut, 0), "expires_at_ms is 0");
+  assert.is(problem(Op.ExpiringPut, 2 ** 46), `expires_at_ms is ${2 ** 46}`);
+  assert.is(problem(Op.Put, 1), "Put cannot have expires_at_ms");
 });
 
 test("BR refuses a value with an expiry, and names its key", () => {

@@ -76,7 +76,7 @@ for (const size of [1, 3]) {
   });
 
   test(`no time passes when the clocks of ${size} members are put right`, () => {
-    const cluster = bootstrapped(size);
+    const cluster = bootstrapped(size, 2);
     for (const ms of [8000, 50 * 365 * DAY]) {
       keepsTime(cluster, () => step(cluster, -ms));
       keepsTime(cluster, () => step(cluster, ms));
@@ -123,15 +123,14 @@ test("beside a stopped member, a clock that is known or proved to be slow does n
     leadsAfterOutage(known, () => {}),
     [0, 0],
   );
-  for (const maxLevel of [5, 6]) {
-    for (const ms of [-HOUR, HOUR]) {
-      const cluster = withExpiry(bootstrapped(3, 1, { maxLevel }));
-      assert.equal(
-        leadsAfterOutage(cluster, () => (cluster.node(1).wallOffsetMs = ms)),
-        [0, 0],
-      );
-      assert.match(problemsOf(cluster), "member pd-1: it is 3600 s");
-    }
+
+  for (const ms of [-HOUR, HOUR]) {
+    const cluster = withExpiry(bootstrapped(3));
+    assert.equal(
+      leadsAfterOutage(cluster, () => (cluster.node(1).wallOffsetMs = ms)),
+      [0, 0],
+    );
+    assert.match(problemsOf(cluster), "member pd-1: it is 3600 s");
   }
 });
 

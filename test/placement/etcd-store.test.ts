@@ -1,6 +1,5 @@
 import * as assert from "uvu/assert";
 import { Key, keyFromBytes } from "../../engine/base/bytes.ts";
-import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import * as tree from "../../engine/base/tree.ts";
 import { applyEtcd } from "../../engine/placement/etcd/apply.ts";
 import { etcdOf, SAFE_POINT_KEY } from "../../engine/placement/etcd/gc-keys.ts";
@@ -19,7 +18,6 @@ import { RangeRequest, type RequestOp } from "../../engine/protocol/gen/etcdserv
 import { AdvanceTxnSafePointRequest } from "../../engine/protocol/gen/pdpb.ts";
 import { suite } from "../harness.ts";
 import { bootstrapped, type Cluster } from "./cluster.ts";
-import { storeOf } from "./region-kit.ts";
 
 const test = suite("placement/etcd store");
 
@@ -47,28 +45,6 @@ test("an invalid transaction is refused and changes nothing", () => {
   assert.match(run(cluster, ...Array.from({ length: 129 }, (_, i) => put(`${i}`))), "too many");
   assert.is(etcdOf(cluster.stateOf(1).catalog).revision, 1);
   assert.equal(get(cluster, "a"), []);
-});
-
-test("a refusal names the old node, or else the member that has not been heard", () => {
-  const cluster = bootstrapped(3, 1, { maxLevel: 1 });
-  cluster.call("PutStore", { store: storeOf(9, { gitHash: "" }) });
-  cluster.isolated.add(3);
-  for (const id of [1, 2, 3]) cluster.crash(id);
-  for (const id of [1, 2, 3]) cluster.settings.set(id, { maxLevel: LATEST_LEVEL });
-  for (const id of [1, 2, 3]) cluster.start(id);
-  assert.match(run(cluster, put("a")), "upgrade all nodes, including store 9");
-  cluster.call("PutStore", { store: storeOf(9) });
-  const { name } = cluster.config(3).members[2]!;
-  assert.match(run(cluster, put("a")), `feature level 2: member ${name} has not reported`);
-  cluster.isolated.clear();
-  cluster.until(() => run(cluster, put("a")) === "ok");
-});
-
-test("writes are refused at the base feature level", () => {
-  const cluster = bootstrapped(1, 1, { maxLevel: 1 });
-  assert.match(run(cluster, put("a")), "feature level 2: upgrade all nodes, including member");
-  assert.is(cluster.ask(1, "LeaseGrant", { id: 0n, ttl: 5 }).type, "refuse");
-  assert.is(cluster.stateOf(1).catalog.etcd, undefined);
 });
 
 test("history, stored bytes and reads are bounded", () => {

@@ -70,8 +70,7 @@ test("a store of the other API version is refused", () => {
   assert.match(v2.header?.error?.message ?? "", "storage.api-version = 2, the cluster has 1");
 });
 
-test("nothing is created below the feature level, with a taken id or with an invalid config", () => {
-  assert.match(create(bootstrapped(1, 1, { maxLevel: 1 }), 1, "a"), "feature level 2");
+test("nothing is created with a taken id or with an invalid config", () => {
   const cluster = v2Cluster();
   assert.match(create(cluster, 1, "d"), "which a has");
   assert.match(create(cluster, 1 << 24, "d"), "at most 16777215");
@@ -152,10 +151,10 @@ test("a keyspace's safe point moves alone and is published, with either API vers
     const { kvs } = cluster.call("Range", RangeRequest.make(prefixSpan("/" as Key)));
     return kvs.map(({ key, value }) => `${key}=${keyFromBytes(value)}`);
   };
-  const [v1, level2] = [bootstrapped(), bootstrapped(1, 1, { maxLevel: 2 })];
-  for (const cluster of [v1, level2]) create(cluster, 1, "a");
+  const v1 = bootstrapped();
+  create(v1, 1, "a");
   const own = ["/keyspaces/tidb/1/tidb/store/gcworker/saved_safe_point=90"];
-  assert.equal([v1, v2Cluster(), level2].map(published), [own, own, []]);
+  assert.equal([v1, v2Cluster()].map(published), [own, own]);
   assert.is(v1.stateOf(1).catalog.safePoints.transaction, 0n);
 });
 

@@ -2,7 +2,6 @@
 import { setImmediate as drain } from "node:timers/promises";
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import { PeerId } from "../../engine/base/ids.ts";
 import { Backoff } from "../../engine/client/calls/backoff.ts";
 import { LeaderClient } from "../../engine/client/pd/leader-client.ts";
@@ -19,8 +18,8 @@ import { Cluster } from "./cluster.ts";
 const test = suite("placement/new members");
 
 /** Member 1 has founded the cluster alone, and member 2 has not started yet. */
-function founded(maxLevel: number): Cluster {
-  const cluster = new Cluster(2, 1, { maxLevel });
+function founded(): Cluster {
+  const cluster = new Cluster(2, 1);
   const { members } = cluster.config(1);
   cluster.settings.set(1, { members: members.slice(0, 1) });
   cluster.settings.set(2, { members: members.slice(1), joins: true });
@@ -38,8 +37,8 @@ class Site {
   readonly ports: Ports;
   #waiting: (() => boolean)[] = [];
 
-  constructor(maxLevel: number = LATEST_LEVEL) {
-    this.cluster = founded(maxLevel);
+  constructor() {
+    this.cluster = founded();
     const { cluster } = this;
     const nowMs = (): number => cluster.nowMs;
     const after = (ms: number, run: () => void): void => {
@@ -102,7 +101,7 @@ class Site {
     const state = cluster.stateOf(1);
     cluster.start(2);
     const members = membersOf(state);
-    cluster.node(2).inputs.push({ type: "discovered", level: state.catalog.level, members });
+    cluster.node(2).inputs.push({ type: "discovered", members });
     await this.until(() => cluster.stateOf(2).catalog.peers[1]?.role === "voter");
   }
 
@@ -160,29 +159,27 @@ test("one removal waits at a time, and it is refused when its leader steps down"
   assert.is(site.cluster.stateOf(2).catalog.peers[0]?.role, "voter");
 });
 
-test("from level 9, all catalogs record the URLs of members that move, whichever leads", async () => {
-  for (const maxLevel of [8, 9]) {
-    const site = new Site(maxLevel);
-    const { cluster } = site;
-    await site.join();
-    const before = membersOf(cluster.stateOf(1));
-    const moved = before.map((one) => ({
-      ...one,
-      peerUrls: [`http://new-${one.id}:1`],
-      clientUrls: [`http://new-${one.id}:2`],
-    }));
-    for (const one of moved) cluster.settings.set(one.id, { members: [one], joins: one.id === 2 });
-    const restart = (): void => {
-      for (const id of [1, 2]) cluster.crash(id);
-      for (const id of [1, 2]) cluster.start(id);
-      cluster.run(6000);
-    };
-    restart();
-    cluster.isolated.add(1);
-    restart();
-    const known = [membersOf(cluster.stateOf(2))[0], membersOf(cluster.stateOf(1))[1]];
-    assert.equal(known, maxLevel === 9 ? moved : before);
-  }
+test("all catalogs record the URLs of members that move, whichever leads", async () => {
+  const site = new Site();
+  const { cluster } = site;
+  await site.join();
+  const before = membersOf(cluster.stateOf(1));
+  const moved = before.map((one) => ({
+    ...one,
+    peerUrls: [`http://new-${one.id}:1`],
+    clientUrls: [`http://new-${one.id}:2`],
+  }));
+  for (const one of moved) cluster.settings.set(one.id, { members: [one], joins: one.id === 2 });
+  const restart = (): void => {
+    for (const id of [1, 2]) cluster.crash(id);
+    for (const id of [1, 2]) cluster.start(id);
+    cluster.run(6000);
+  };
+  restart();
+  cluster.isolated.add(1);
+  restart();
+  const known = [membersOf(cluster.stateOf(2))[0], membersOf(cluster.stateOf(1))[1]];
+  assert.equal(known, moved);
 });
 
 test("after any moves and restarts, each catalog has each member's last URLs", async () => {

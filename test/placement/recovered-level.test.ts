@@ -1,7 +1,6 @@
 /** `recover-pd` raises the feature level past what a store may support only with consent. */
 import { equal, is, match } from "uvu/assert";
-import { EMPTY_POLICY } from "../../engine/access/policy.ts";
-import { buildTag, LATEST_LEVEL } from "../../engine/base/features.ts";
+import { LATEST_LEVEL, OLDEST_LEVEL, buildTag } from "../../engine/base/features.ts";
 import type { Catalog } from "../../engine/placement/catalog/catalog.ts";
 import { collectorScopes } from "../../engine/placement/collector-scopes.ts";
 import { missingConsent } from "../../engine/placement/recovery/consent.ts";
@@ -41,27 +40,33 @@ const CASES: readonly (readonly [
   refusal: string,
   yieldsToConsent?: true,
 ])[] = [
-  ["old stores, PD at their level", 2, 2, [running(1, 2), stopped(2)], ""],
-  ["upgraded stores that run", 2, 3, [running(1, 3), running(2, 3)], ""],
-  ["stopped stores at PD's level", 3, 3, [stopped(1)], ""],
+  ["old stores, PD at their level", 11, 11, [running(1, 11), stopped(2)], ""],
+  ["upgraded stores that run", 11, 12, [running(1, 12), running(2, 12)], ""],
+  ["stopped stores at PD's level", 12, 12, [stopped(1)], ""],
   [
     "an old store that runs",
-    2,
-    3,
-    [running(1, 3), running(2, 2)],
-    "store 2 .*max-feature-level = 2",
+    11,
+    12,
+    [running(1, 12), running(2, 11)],
+    "store 2 .*max-feature-level = 11",
   ],
-  ["a stopped store", 2, 3, [running(1, 3), stopped(2)], "it: 2. .*max-feature-level = 2", true],
-  ["a missing store", 2, 3, [running(1, 3)], "it: 2. Pass --raise-feature-level", true],
   [
-    "stores at level 1",
-    1,
-    3,
-    [running(1, 3), running(2, 3)],
-    "at level 3, which release 0.1.0",
+    "a stopped store",
+    11,
+    12,
+    [running(1, 12), stopped(2)],
+    "it: 2. .*max-feature-level = 11",
     true,
   ],
-  ["PD below the stores' level", 3, 2, [running(1, 3), running(2, 3)], "at least 3"],
+  ["a missing store", 11, 12, [running(1, 12)], "it: 2. Pass --raise-feature-level", true],
+  [
+    "running stores below level 11",
+    8,
+    12,
+    [running(1, 8), running(2, 8)],
+    "Start the stores with this release",
+  ],
+  ["PD below the stores' level", 12, 11, [running(1, 12), running(2, 12)], "at least 12"],
 ];
 
 for (const [title, used, level, stores, refusal, yieldsToConsent] of CASES) {
@@ -81,50 +86,51 @@ for (const [title, used, level, stores, refusal, yieldsToConsent] of CASES) {
 
 test("stopped and missing stores hold the level until they register, and old builds can join", () => {
   const cluster = new Cluster(1, 1);
-  cluster.settings.set(1, { maxLevel: 2 });
+  cluster.settings.set(1, { maxLevel: OLDEST_LEVEL });
   cluster.wipe(1);
   cluster.start(1);
   const level = (): number => cluster.stateOf(cluster.leader()).catalog.level;
-  cluster.until(() => level() === 2);
-  const inventories = inventoriesOf(2, [stopped(1)]);
+  cluster.until(() => level() === OLDEST_LEVEL);
+  const inventories = inventoriesOf(OLDEST_LEVEL, [stopped(1)]);
   const rebuilt = rebuildCatalog(inventories, surveyOf(inventories), { id: 0, ms: 0 });
   cluster.order(1, {
     type: "rebuild_catalog",
-    encoded: RebuiltCatalog.encode(heldAtLevel(rebuilt, 2)),
+    encoded: RebuiltCatalog.encode(heldAtLevel(rebuilt, OLDEST_LEVEL)),
   });
   cluster.settings.clear();
   cluster.crash(1);
   cluster.start(1);
-  for (const store of [running(1, LATEST_LEVEL), running(2, 2), running(2, LATEST_LEVEL)]) {
+  for (const store of [
+    running(1, LATEST_LEVEL),
+    running(2, OLDEST_LEVEL),
+    running(2, LATEST_LEVEL),
+  ]) {
     cluster.run(2000);
-    is(level(), 2);
+    is(level(), OLDEST_LEVEL);
     is(cluster.call("PutStore", { store }).header?.error, undefined);
   }
   cluster.until(() => level() === LATEST_LEVEL);
 });
 
-test("the newest policy of any store is recovered, and needs level 3", () => {
+test("the newest policy of any store is recovered", () => {
   const policyOf = (revision: number, name: string): AccessPolicy =>
     AccessPolicy.make({ revision, users: [{ name, roles: [] }] });
   const policies = [policyOf(5, "revoked"), policyOf(9, "alice"), undefined];
-  const inventories = inventoriesOf(3, [running(1, 3), running(2, 3), stopped(4)]).map(
-    (inventory, i) => ({ ...inventory, policy: policies[i] }),
-  );
+  const inventories = inventoriesOf(LATEST_LEVEL, [
+    running(1, LATEST_LEVEL),
+    running(2, LATEST_LEVEL),
+    stopped(4),
+  ]).map((inventory, i) => ({ ...inventory, policy: policies[i] }));
   const rebuilt = rebuildCatalog(inventories, surveyOf(inventories), { id: 0, ms: 0 });
-  for (const maxLevel of [2, 3]) {
-    const cluster = new Cluster(1, 1);
-    cluster.settings.set(1, { maxLevel });
-    cluster.wipe(1);
-    cluster.start(1);
-    const catalog = (): Catalog => cluster.stateOf(cluster.leader()).catalog;
-    cluster.until(() => catalog().level === maxLevel);
-    cluster.order(1, { type: "rebuild_catalog", encoded: RebuiltCatalog.encode(rebuilt) });
-    cluster.crash(1);
-    cluster.start(1);
-    cluster.run(2000);
-    is(catalog().bootstrapped, maxLevel === 3);
-    equal(catalog().access, maxLevel === 3 ? policies[1] : EMPTY_POLICY);
-  }
+  const cluster = new Cluster(1, 1);
+  const catalog = (): Catalog => cluster.stateOf(cluster.leader()).catalog;
+  cluster.until(() => catalog().level === LATEST_LEVEL);
+  cluster.order(1, { type: "rebuild_catalog", encoded: RebuiltCatalog.encode(rebuilt) });
+  cluster.crash(1);
+  cluster.start(1);
+  cluster.run(2000);
+  is(catalog().bootstrapped, true);
+  equal(catalog().access, policies[1]);
 });
 
 test("with keyspaces, a recovered safe point is unchecked until all locks are resolved", () => {

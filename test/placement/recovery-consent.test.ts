@@ -49,13 +49,6 @@ test("a missing store or key range needs --allow-missing-stores", () => {
   assert.is(refusal({ allowMissingStores: true }, ...partial), "none");
 });
 
-test("a cluster whose stores are all at level 1 needs --raise-feature-level", () => {
-  const old = [1, 2].map((id) => inventory(id, { featureLevel: 1 }));
-  assert.match(refusal({ allowMissingStores: true }, ...old), "--raise-feature-level");
-  assert.is(refusal({ raiseFeatureLevel: true }, ...old), "none");
-  assert.is(refusal({}, old[0]!, inventory(2)), "none");
-});
-
 test("time is skipped only within a minute of the loss, and not while values would expire", () => {
   const LOST_MS = 1_000_000;
   const outcome = (afterMs: number, fields: Partial<StoreInventory>, floorMs = 0): string => {

@@ -1,11 +1,10 @@
 /** Removed stores stay out of the cluster, also without their tombstones. */
 import { equal, is, match } from "uvu/assert";
-import { buildTag } from "../../engine/base/features.ts";
 import { createWire } from "../../engine/base/wire.ts";
 import { decodeCatalog, encodeChunk } from "../../engine/placement/catalog/catalog-codec.ts";
 import { apply, type Catalog } from "../../engine/placement/catalog/catalog.ts";
 import type { AdminOrder } from "../../engine/placement/types.ts";
-import type { Region, Store } from "../../engine/protocol/gen/metapb.ts";
+import type { Region } from "../../engine/protocol/gen/metapb.ts";
 import {
   ErrorType,
   RegionHeartbeatRequest,
@@ -21,16 +20,15 @@ import { regionOf, storeOf, voter } from "./region-kit.ts";
 const test = suite("placement/removed-stores");
 
 const REGION = regionOf({ id: 10, peers: [voter(11, 1)] });
-const storeAt = (id: number): Store => ({ ...storeOf(id), gitHash: buildTag(4) });
 const catalogOf = (cluster: Cluster): Catalog => cluster.stateOf(1).catalog;
 
 /** Stores 1 to 4, which have been silent for long enough to be given up. */
-function started(maxLevel: number): Cluster {
-  const cluster = new Cluster(1, 1, { maxLevel, storeDisconnectedMs: 100 });
+function started(): Cluster {
+  const cluster = new Cluster(1, 1, { storeDisconnectedMs: 100 });
   cluster.call("AllocID", { count: 20 });
-  cluster.call("Bootstrap", { store: storeAt(1), region: REGION });
-  for (const id of [2, 3, 4]) cluster.call("PutStore", { store: storeAt(id) });
-  cluster.until(() => catalogOf(cluster).level === maxLevel);
+  cluster.call("Bootstrap", { store: storeOf(1), region: REGION });
+  for (const id of [2, 3, 4]) cluster.call("PutStore", { store: storeOf(id) });
+
   cluster.run(200);
   return cluster;
 }
@@ -48,12 +46,10 @@ function giveUp(cluster: Cluster, id: number): void {
   removeTombstones(cluster);
 }
 
-function restart(cluster: Cluster, maxLevel: number): void {
-  const config = cluster.config(1);
-  cluster.config = () => ({ ...config, maxLevel });
+function restart(cluster: Cluster): void {
   cluster.crash(1);
   cluster.start(1);
-  cluster.until(() => catalogOf(cluster).level === maxLevel);
+
   cluster.leader();
   cluster.run(200);
 }
@@ -63,7 +59,7 @@ const heartbeat = (cluster: Cluster, storeId: number): StoreHeartbeatResponse =>
     "StoreHeartbeat",
     StoreHeartbeatRequest.make({
       stats: StoreStats.make({ storeId }),
-      evidence: StoreEvidence.make({ address: storeAt(storeId).address, maxId: storeId }),
+      evidence: StoreEvidence.make({ address: storeOf(storeId).address, maxId: storeId }),
     }),
   );
 
@@ -74,27 +70,25 @@ const report = (cluster: Cluster, region: Region): ErrorType | undefined =>
 function assertOut(cluster: Cluster, id: number): void {
   const { removedAsFailed, mustRegister } = heartbeat(cluster, id);
   equal([removedAsFailed, mustRegister], [true, false]);
-  match(cluster.call("PutStore", { store: storeAt(id) }).header!.error!.message, "was removed");
+  match(cluster.call("PutStore", { store: storeOf(id) }).header!.error!.message, "was removed");
   is(report(cluster, { ...REGION, peers: [voter(12, id)] }), ErrorType.STORE_TOMBSTONE);
   is(catalogOf(cluster).stores.filter((store) => store.id === id).length, 0);
 }
 
-for (const level of [2, 3, 4]) {
-  test(`the stores of every unsafe recovery stay out, at level ${level} and after an upgrade`, () => {
-    const cluster = started(level);
-    giveUp(cluster, 1);
-    giveUp(cluster, 2);
-    for (const id of [1, 2]) assertOut(cluster, id);
-    is(catalogOf(cluster).removedStores.length, level === 4 ? 2 : 0);
-    restart(cluster, 4);
-    giveUp(cluster, 3);
-    for (const id of [1, 2, 3]) assertOut(cluster, id);
-    is(heartbeat(cluster, 5).mustRegister, true);
-  });
-}
+test("the stores of every unsafe recovery stay out, also after a restart", () => {
+  const cluster = started();
+  giveUp(cluster, 1);
+  giveUp(cluster, 2);
+  for (const id of [1, 2]) assertOut(cluster, id);
+  is(catalogOf(cluster).removedStores.length, 2);
+  restart(cluster);
+  giveUp(cluster, 3);
+  for (const id of [1, 2, 3]) assertOut(cluster, id);
+  is(heartbeat(cluster, 5).mustRegister, true);
+});
 
 test("a drained store stays out, also if its registration was proposed before the removal", () => {
-  const cluster = started(4);
+  const cluster = started();
   for (const state of ["offline", "tombstone"] as const)
     order(cluster, { type: "set_store_state", store: 4, state });
   removeTombstones(cluster);
@@ -106,15 +100,15 @@ test("a drained store stays out, also if its registration was proposed before th
     [],
   );
   is(
-    read.ok && apply(read.value, { type: "put_store", store: storeAt(4) }).outcome.type,
+    read.ok && apply(read.value, { type: "put_store", store: storeOf(4) }).outcome.type,
     "refused",
   );
-  const wiped = { ...storeAt(4), id: 5 };
+  const wiped = { ...storeOf(4), id: 5 };
   is(cluster.call("PutStore", { store: wiped }).header?.error, undefined);
 });
 
 test("a catalog that knows of no recovery tells a replaced region from an outdated one", () => {
-  const cluster = started(3);
+  const cluster = started();
   const successor = (version: number): Region => ({
     ...regionOf({ id: 12, peers: [voter(13, 2)] }),
     regionEpoch: { confVer: 1, version },

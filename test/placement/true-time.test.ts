@@ -4,7 +4,6 @@
  */
 import fc from "fast-check";
 import * as assert from "uvu/assert";
-import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import { isLeader } from "../../engine/placement/index.ts";
 import { suite } from "../harness.ts";
 import { bootstrapped, type Cluster } from "./cluster.ts";
@@ -89,8 +88,8 @@ class Observer {
   }
 }
 
-function leadsOf(size: number, maxLevel: number, wrong: number, events: Event[]): number[] {
-  const cluster = withExpiry(bootstrapped(size, 1, { maxLevel }));
+function leadsOf(size: number, wrong: number, events: Event[]): number[] {
+  const cluster = withExpiry(bootstrapped(size));
   const observer = new Observer(cluster);
   const shift = (ms: number | undefined): void => {
     if (wrong > 0 && ms !== undefined) cluster.node(wrong).wallOffsetMs = ms;
@@ -125,14 +124,13 @@ function leadsOf(size: number, maxLevel: number, wrong: number, events: Event[])
 const anyEvents = fc.array(anyEvent, { minLength: 2, maxLength: 5 });
 const numRuns = 10;
 
-test("with right clocks, timestamps stay within a second of true time at every level", () => {
-  const anyLevel = fc.constantFrom(4, 5, LATEST_LEVEL);
+test("with right clocks, timestamps stay within a second of true time ", () => {
   const property = fc.property(
     fc.constantFrom(1, 3),
-    anyLevel,
+
     anyEvents,
-    (size, level, events) => {
-      const errorMs = Math.max(...leadsOf(size, level, 0, events).map(Math.abs));
+    (size, events) => {
+      const errorMs = Math.max(...leadsOf(size, 0, events).map(Math.abs));
       assert.ok(errorMs <= 1000, `a timestamp is wrong by ${errorMs} ms`);
     },
   );
@@ -142,7 +140,7 @@ test("with right clocks, timestamps stay within a second of true time at every l
 test("with one wrong clock of three, timestamps never gain on true time", () => {
   const property = fc.property(fc.constantFrom(1, 2, 3), anyEvents, (wrong, events) => {
     let leastMs = Infinity;
-    for (const leadMs of leadsOf(3, LATEST_LEVEL, wrong, events)) {
+    for (const leadMs of leadsOf(3, wrong, events)) {
       leastMs = Math.min(leastMs, leadMs);
       assert.ok(leadMs - leastMs <= 1050, `a value can end ${leadMs - leastMs} ms early`);
     }

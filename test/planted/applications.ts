@@ -174,7 +174,7 @@ export const APPLICATION_BUGS: readonly PlantedBug[] = [
   ),
   bugsOf("design note 035", "swarm-keyspaces")(
     "N35",
-    "a watch reads its snapshot below feature level 3",
+    "a watch reads its snapshot although the cluster has no change feed",
     "client/feed/watch",
     "await awaitChangeFeed(cluster, followed, newBackoff());",
     "await Promise.resolve(awaitChangeFeed);",

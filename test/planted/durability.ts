@@ -10,8 +10,8 @@ export const DURABILITY_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/store/import/missing-tables.ts",
-        find: "isKnown || appendsWithoutTables(turn)",
-        replace: "isKnown || appendsWithoutTables(turn) || at >= 0",
+        find: "if (isKnown) continue;",
+        replace: "if (isKnown || at >= 0) continue;",
       },
     ],
     scenarios: ["rare-states", "lost-servers"],

@@ -10,8 +10,8 @@ export const OPERATION_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/store/scheduler/destroying.ts",
-        find: 'allows(turn.level, "destroy_range_forwarding")',
-        replace: '!allows(turn.level, "destroy_range_forwarding")',
+        find: "    } else {\n      const regions = byLeader",
+        replace: "    } else if (turn.level < 0) {\n      const regions = byLeader",
       },
     ],
     scenarios: ["protocol-scheduler"],

@@ -186,7 +186,7 @@ export const GROUPS: readonly Group[] = [
   unreached("It needs one unusual client: over 16 conflicts, a future read, an early watch.", {
     T58: ["client/default-waits", "conflicts on ever new keys"],
     T27: ["store/max-ts", "a read from the far future is asked back once"],
-    N35: ["client/watch", "below feature level 3 a watch fails"],
+    N35: ["client/watch", "a watch fails before it delivers its snapshot"],
   }),
 ];
 

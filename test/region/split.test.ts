@@ -1,6 +1,6 @@
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
-import { BASE_LEVEL, LATEST_LEVEL } from "../../engine/base/features.ts";
+import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import { LogIndex, PeerId, RegionId, StoreId, Term } from "../../engine/base/ids.ts";
 import { epochOf } from "../../engine/region/descriptor.ts";
 import { type IncomingSnapshot, type Replica, withReplica } from "../../engine/region/replica.ts";
@@ -55,15 +55,13 @@ function splitAfterMessage(
   return { turn, child: turn.replicas.get(CHILD)!, discarded };
 }
 
-for (const level of [BASE_LEVEL, LATEST_LEVEL]) {
-  test(`a newer peer stays, with its snapshot and without the old data (level ${level})`, () => {
-    const { turn, child, discarded } = splitAfterMessage(CHILD_PEER + 10, level);
-    assert.is(child.peer.id, CHILD_PEER + 10);
-    assert.ok(child.incoming);
-    assert.equal(discarded, []);
-    assert.is((turn.data as Workspace).get("default", "a" as Key), undefined);
-  });
-}
+test("a newer peer stays, with its snapshot and without the old data ", () => {
+  const { turn, child, discarded } = splitAfterMessage(CHILD_PEER + 10, LATEST_LEVEL);
+  assert.is(child.peer.id, CHILD_PEER + 10);
+  assert.ok(child.incoming);
+  assert.equal(discarded, []);
+  assert.is((turn.data as Workspace).get("default", "a" as Key), undefined);
+});
 
 test("the same peer gets the data, keeps its term and discards its snapshot files", () => {
   const { turn, child, discarded } = splitAfterMessage(CHILD_PEER, LATEST_LEVEL);

@@ -24,7 +24,6 @@ const HOST: Host = {
   delayMs: () => Infinity,
   boundMs: () => undefined,
   safePoint: () => 0n,
-  hasOldNodes: () => false,
   isUndisturbed: false,
 };
 

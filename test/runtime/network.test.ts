@@ -37,14 +37,13 @@ interface Node {
 async function startNode(
   id: number,
   addresses: Map<number, Address>,
-  options: { cluster?: bigint; port?: number; logger?: Logger; tls?: NodeTls; level?: number } = {},
+  options: { cluster?: bigint; port?: number; logger?: Logger; tls?: NodeTls } = {},
 ): Promise<Node> {
   const received: string[] = [];
   const bufferBytes: number[] = [];
   const unreachable: number[] = [];
-  const levels = { active: options.level ?? 1, supported: options.level ?? 1 };
   const transport = createTransport({
-    self: () => ({ kind: "store", cluster: options.cluster ?? 7n, id, levels }),
+    self: () => ({ kind: "store", cluster: options.cluster ?? 7n, id }),
     resolve: (peer) => Promise.resolve(addresses.get(peer)),
     received(from, bytes) {
       const text = Buffer.from(bytes).toString();
@@ -99,39 +98,37 @@ test("messages arrive in order, whatever their size", async () => {
   b.close();
 });
 
-for (const level of [6, 7]) {
-  test(`at level ${level} a chunk of a catalog is sent again only after it has settled`, async () => {
-    const addresses = new Map<number, Address>();
-    const a = await startNode(1, addresses, { level });
-    const b = await startNode(2, addresses, { level });
-    const chunks = new CatalogChunks();
-    const send = (sequence: number, text: string): void =>
-      chunks.send(
-        a.transport,
-        2,
-        { term: 1, metadata: { index: 1 }, sequence } as CatalogChunk,
-        bytes(text),
-      );
-    send(0, "first");
-    await eventually("it is connected", () => b.received.length === 1);
-    send(1, "second");
-    send(1, "copy");
-    await eventually("a later copy arrives", () => {
-      send(1, "later");
-      return b.received.length > 2;
-    });
-    assert.equal(b.received.slice(0, 3), ["1:first", "1:second", "1:later"]);
-    a.close();
-    b.close();
+test("a chunk of a catalog is sent again only after it has settled", async () => {
+  const addresses = new Map<number, Address>();
+  const a = await startNode(1, addresses);
+  const b = await startNode(2, addresses);
+  const chunks = new CatalogChunks();
+  const send = (sequence: number, text: string): void =>
+    chunks.send(
+      a.transport,
+      2,
+      { term: 1, metadata: { index: 1 }, sequence } as CatalogChunk,
+      bytes(text),
+    );
+  send(0, "first");
+  await eventually("it is connected", () => b.received.length === 1);
+  send(1, "second");
+  send(1, "copy");
+  await eventually("a later copy arrives", () => {
+    send(1, "later");
+    return b.received.length > 2;
   });
-}
+  assert.equal(b.received.slice(0, 3), ["1:first", "1:second", "1:later"]);
+  a.close();
+  b.close();
+});
 
 test("a piece that a proxy has taken is in transit until its connection ends", async () => {
   let holder: Socket | undefined;
   const proxy = createServer((socket) => socket.on("data", () => (holder = socket)));
   await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
   const { port } = proxy.address() as AddressInfo;
-  const a = await startNode(1, new Map([[2, { host: "127.0.0.1", port }]]), { level: 7 });
+  const a = await startNode(1, new Map([[2, { host: "127.0.0.1", port }]]));
   let count = 0;
   const settled = (): void => void (count += 1);
   a.transport.send(2, bytes("head"), { bytes: bytes("body"), release: () => undefined, settled });

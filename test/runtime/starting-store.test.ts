@@ -1,7 +1,6 @@
 /** A store's port is closed while it recovers, so that its callers try another store. */
-import { once } from "node:events";
+import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
-import { type AddressInfo, connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
@@ -13,36 +12,36 @@ import { suite } from "../harness.ts";
 const test = suite("runtime: a starting store");
 const host = "127.0.0.1";
 
-function isOpen(port: number): Promise<boolean> {
-  const socket = connect(port, host);
-  return once(socket, "connect")
-    .then(
-      () => true,
-      () => false,
-    )
-    .finally(() => socket.destroy());
+function isOpen(port: number): boolean {
+  const program = `net.connect(${port}, "${host}", () => process.exit(0))`;
+  return spawnSync(process.execPath, ["-e", program]).status === 0;
 }
 
 test("it accepts connections only after its recovery", async () => {
   const port = await freePort();
-  // At the end of its recovery, a new store asks PD for the timeouts of older stores.
-  let duringRecovery: Promise<boolean> | undefined;
-  const pd = createServer((socket) => {
-    socket.on("error", () => undefined);
-    void (duringRecovery ??= isOpen(port)).then(() => socket.destroy());
-  });
-  await once(pd.listen(0, host), "listening");
-  const pdEndpoints = [`http://${host}:${(pd.address() as AddressInfo).port}`];
+  const pdEndpoints = [`http://${host}:${await freePort()}`];
   const dataDir = mkdtempSync(join(tmpdir(), "rutile-start-"));
   const flags = { pdEndpoints, addr: { host, port }, statusAddr: { host, port: 0 }, dataDir };
   const parsed = tikvSettings(flags, {}, 1);
   assert.ok(parsed.ok);
   const logger = { log: () => undefined, close: () => undefined };
-  const started = await startTikvServer(parsed.settings, logger, assert.unreachable);
+  let duringRecovery: boolean | undefined;
+  const store: typeof parsed.settings.store = (...addresses) => {
+    const config = parsed.settings.store(...addresses);
+    return {
+      ...config,
+      // The recovery reads this, and blocks the thread.
+      get cacheBytes() {
+        duringRecovery ??= isOpen(port);
+        return config.cacheBytes;
+      },
+    };
+  };
+  const started = await startTikvServer({ ...parsed.settings, store }, logger, assert.unreachable);
   assert.ok(started.ok);
-  const seen = [await duringRecovery, await isOpen(port)];
+  const seen = [duringRecovery, isOpen(port)];
   await started.node.stop();
-  pd.close();
+
   rmSync(dataDir, { recursive: true });
   assert.equal(seen, [false, true]);
 });

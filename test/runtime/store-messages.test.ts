@@ -45,20 +45,20 @@ const accept = (region: number) =>
     sentAt: 1.5,
   });
 
-async function framesOf(level: number, sent: readonly (readonly [number, StoreMessage])[]) {
+async function framesOf(sent: readonly (readonly [number, StoreMessage])[]) {
   const frames: { to: number; bytes: Uint8Array; messages: unknown }[] = [];
   const codec: StoreMessages = new StoreMessages((to, view) => {
     const bytes = joined(view).slice();
     const decoded = codec.decode(bytes);
     frames.push({ to, bytes, messages: decoded.ok ? decoded.value : decoded.reason });
   });
-  for (const [to, message] of sent) codec.send(to, message, level);
+  for (const [to, message] of sent) codec.send(to, message);
   await Promise.resolve();
   return frames;
 }
 
 test("the appends and acknowledgements of a step are one message for each store", async () => {
-  const frames = await framesOf(4, [
+  const frames = await framesOf([
     [1, append(10)],
     [2, append(10)],
     [1, accept(11)],
@@ -82,10 +82,7 @@ test("large entries arrive whole among small ones", async () => {
   const sent = [40_000, 3, 50_000, 60_000].map((size, i) =>
     append(10 + i, new Uint8Array(size).fill(1 + i)),
   );
-  const frames = await framesOf(
-    4,
-    sent.map((message) => [1, message] as const),
-  );
+  const frames = await framesOf(sent.map((message) => [1, message] as const));
   assert.equal(
     frames.flatMap(({ messages }) => messages),
     sent,
@@ -94,7 +91,7 @@ test("large entries arrive whole among small ones", async () => {
 
 test("other messages keep their place among the appends", async () => {
   const other: StoreMessage = { type: "disk_full" };
-  const frames = await framesOf(4, [
+  const frames = await framesOf([
     [1, append(10)],
     [1, other],
     [1, append(11)],
@@ -105,25 +102,9 @@ test("other messages keep their place among the appends", async () => {
   );
 });
 
-test("a batch is bounded in bytes, and is not used below feature level 4", async () => {
+test("a batch is bounded in bytes", async () => {
   const large = new Uint8Array(200 << 10);
-  assert.is(
-    (
-      await framesOf(
-        4,
-        [10, 11, 12].map((region) => [1, append(region, large)]),
-      )
-    ).length,
-    2,
-  );
-  const old = await framesOf(3, [
-    [1, append(10)],
-    [1, accept(11)],
-  ]);
-  assert.equal(
-    old.map(({ bytes }) => bytes[0]),
-    [0x99, 0x99],
-  );
+  assert.is((await framesOf([10, 11, 12].map((region) => [1, append(region, large)]))).length, 2);
 });
 
 test.run();

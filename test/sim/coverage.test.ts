@@ -4,6 +4,7 @@
  */
 import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
+import { OLDEST_LEVEL } from "../../engine/base/features.ts";
 import { backups } from "../../scenarios/backups.ts";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import { refusedJobs, requestPath, revokedStreams } from "../../scenarios/request-path.ts";
@@ -49,36 +50,34 @@ async function run(
   return result;
 }
 
-/** Together they use the features of each level, which the upgrade scenarios mostly do not. */
-const BY_LEVEL: Readonly<Record<number, readonly string[]>> = {
-  2: [
-    "administration",
-    "etcd-watches",
-    "full-disks",
-    "joining-members",
-    "keyspaces",
-    "lost-placement",
-    "merges",
-    "unsafe-recovery",
-  ],
-  3: ["administration", "change-feed", "old-copies", "permissions", "table-ingestion"],
-  4: ["change-feed", "lease-support", "unsafe-recovery"],
-  5: ["clock-trouble"],
-  6: ["clock-trouble", "struck-snapshots", "table-ingestion"],
-  7: ["backups", "merges", "swarm-keyspaces"],
-  8: ["table-ingestion", "struck-snapshots"],
-  9: ["table-ingestion"],
-  10: ["latent-damage"],
-};
+/** Together, these write and send each kind of entry, message and file. */
+const AT_OLDEST_LEVEL = [
+  "administration",
+  "backups",
+  "change-feed",
+  "clock-trouble",
+  "etcd-watches",
+  "full-disks",
+  "joining-members",
+  "keyspaces",
+  "latent-damage",
+  "lease-support",
+  "lost-placement",
+  "merges",
+  "old-copies",
+  "permissions",
+  "struck-snapshots",
+  "swarm-keyspaces",
+  "table-ingestion",
+  "unsafe-recovery",
+];
 
-for (const featureLevel of [2, 3, 4, 5, 6, 7, 8, 9, 10]) {
-  for (const name of BY_LEVEL[featureLevel]!) {
-    test(`${name} writes and sends only what the release of level ${featureLevel} reads`, async () => {
-      const schedule = { ...QUICK.schedule, settings: { featureLevel } };
-      const { checks } = await run(byName(SCENARIOS, name), 1, { ...QUICK, schedule });
-      assert.ok((checks.get("feature level") ?? 0) > 1000);
-    });
-  }
+for (const name of AT_OLDEST_LEVEL) {
+  test(`${name} writes and sends only what the release of level ${OLDEST_LEVEL} reads`, async () => {
+    const schedule = { ...QUICK.schedule, settings: { featureLevel: OLDEST_LEVEL } };
+    const { checks } = await run(byName(SCENARIOS, name), 1, { ...QUICK, schedule });
+    assert.ok((checks.get("feature level") ?? 0) > 1000);
+  });
 }
 
 const REQUEST_PATH = [

@@ -32,13 +32,11 @@ import { takeLog } from "../../sim/workloads/backup/keyspace-client.ts";
 import { flashbackRange, flashBackTo } from "../../sim/workloads/flashback.ts";
 import { pdTerm } from "../../sim/workloads/protocol/pd/topology.ts";
 import type { Round } from "../../sim/workloads/protocol/round.ts";
-import { acceptsSharedLocks } from "../../sim/workloads/shared-locks.ts";
 import { SimulatedCluster } from "../client/simulated.ts";
 import { suite } from "../harness.ts";
 import { bytes, commitCall, prewriteCall } from "../store/calls.ts";
 import { numberedKeys } from "../store/clients.ts";
 import { violation } from "./running.ts";
-import { partLevel } from "../../sim/cluster/chosen-level.ts";
 import { deletedParts } from "../../sim/checkers/archiving.ts";
 import { type Acknowledged, historiesOf } from "../../sim/checkers/durability/acknowledged.ts";
 import { lackOfCopy } from "../../sim/checkers/durability/copies.ts";
@@ -205,32 +203,10 @@ test("a new PD leader is noticed in a candidate's term, but a follower's crash e
   assert.is(termOf(["leader", 3], undefined, ["follower", 4]), before);
 });
 
-test("the specification's callers take shared locks only from feature level 2 on", async () => {
-  for (const maxLevel of [1, 2]) {
-    const simulated = new SimulatedCluster("shared locks", 1);
-    for (const server of simulated.world.servers) server.config = { ...server.config, maxLevel };
-    assert.not(acceptsSharedLocks(simulated.world));
-    await simulated.run((txn, { clock }) => txn.get("k").then(() => clock.sleep(3000, undefined)));
-    assert.is(acceptsSharedLocks(simulated.world), maxLevel === 2);
-  }
-});
-
 test("a story of GC may follow one whose closed client has left a live lock", async () => {
   const result = await runSeed(byName(PART_SCENARIOS, "client-errors"), "3002", drain);
   assert.equal(result.missed, []);
   assert.is(result.violation?.text, undefined);
-});
-
-test("a replica may wait for missing tables only if its part has chosen an old level", async () => {
-  const scenario = byName(PART_SCENARIOS, "rare-states");
-  const seed = "1303300003";
-  assert.is((await runSeed(scenario, seed, drain)).violation?.text, undefined);
-  const part: typeof scenario.part = (world) => {
-    const run = scenario.part!(world);
-    delete partLevel(world).level;
-    return run;
-  };
-  assert.is((await runSeed({ ...scenario, part }, seed, drain)).violation?.check, "passing faults");
 });
 
 test("an ingestion is unknown only where its own step deletes its versions", async () => {

@@ -90,7 +90,7 @@ test("an exception of a checker in a part rejects the run", async () => {
 
 test("an exception of an encoder that a checker runs is a violation", async () => {
   const report = await reportOf((world) => {
-    Object.assign(world.knobs, { featureLevel: 5 });
+    Object.assign(world.knobs, { featureLevel: 11 });
     emit(world, MESSAGE_SENT, world.stores[0]!, fail as () => never);
   });
   assert.match(report, /^assertions: store 1: an assertion failed/);

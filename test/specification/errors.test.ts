@@ -1,12 +1,9 @@
 /** The specification accepts an error only where the manual allows it. */
 import * as assert from "uvu/assert";
-import { allows } from "../../engine/base/features.ts";
 import { ClientError, type FailureReason } from "../../engine/client/errors.ts";
 import type { Transaction } from "../../engine/client/txn/transaction.ts";
 import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
-import { NEEDS_LEVEL } from "../../engine/mvcc/expiry.ts";
 import { Caller, type Host, ignore, type Rule } from "../../sim/specification/caller.ts";
-import { deleteRange } from "../../sim/specification/client-calls.ts";
 import { type Attempt, History } from "../../sim/specification/history.ts";
 import { outcomeOf } from "../../sim/specification/outcomes.ts";
 import { rawWrite } from "../../sim/specification/raw-calls.ts";
@@ -24,7 +21,6 @@ const failing = (reason: FailureReason, message = "no"): Promise<never> =>
 async function verdictOf(
   step: (caller: Caller) => Promise<unknown>,
   client: object = {},
-  level = 5,
   overrides: Partial<Host> = {},
 ): Promise<string> {
   const problems: string[] = [];
@@ -36,7 +32,6 @@ async function verdictOf(
     delayMs: () => 0,
     boundMs: () => undefined,
     safePoint: () => 0n,
-    hasOldNodes: (feature = "expiry") => !allows(level, feature),
     isUndisturbed: false,
     ...overrides,
   };
@@ -87,15 +82,6 @@ test("a read may deadlock only in an attempt that may hold locks", async () => {
   assert.match(await verdict(attempt(true, false, "a"), "conflict"), "with conflict");
 });
 
-test("a deleteRange is refused only if it is serializable, and only below level 3", async () => {
-  const client = { deleteRange: () => failing("refused") };
-  const verdict = (isolation: "snapshot" | "serializable", level: number) =>
-    verdictOf((caller) => deleteRange(caller, { prefix: "k", isolation }), client, level);
-  assert.is(await verdict("serializable", 2), "accepted");
-  assert.match(await verdict("serializable", 3), "with refused");
-  assert.match(await verdict("snapshot", 2), "with refused");
-});
-
 test("a flashback excuses only its own refusals", async () => {
   const text = "region 2 is in flashback progress";
   const verdict = (hasFlashback: boolean, reason: FailureReason, message: string) =>
@@ -120,28 +106,12 @@ test("only a call that is sent once is undetermined before its time runs out", a
   assert.match(await verdict({ isSentOnce: true }, "timeout"), "with timeout");
 });
 
-test("a low feature level leaves a commit undetermined only during faults", async () => {
-  const verdict = (errors: FailureReason[], message: string, isUndisturbed = false) =>
-    verdictOf(
-      (caller) => caller.call("put", {}, { errors }, () => failing("undetermined", message)),
-      {},
-      3,
-      { isUndisturbed },
-    );
-  assert.is(await verdict(["undetermined", "refused"], NEEDS_LEVEL), "accepted");
-  assert.match(await verdict(["undetermined", "refused"], NEEDS_LEVEL, true), "with undetermined");
-  assert.match(await verdict(["undetermined", "refused"], "lost"), "with undetermined");
-  assert.match(await verdict(["undetermined"], NEEDS_LEVEL), "with undetermined");
-  assert.match(await verdict(["refused"], NEEDS_LEVEL), "with undetermined");
-});
-
 test("a lock request may find itself rolled back, but only during faults", async () => {
   const text = "PessimisticLockRolledBack { start_ts: 1, key: 6b }";
   const verdict = (takesLock: boolean, message: string, isUndisturbed = false) =>
     verdictOf(
       (caller) => caller.call("delete", {}, { takesLock }, () => failing("conflict", message)),
       {},
-      5,
       { isUndisturbed },
     );
   assert.is(await verdict(true, text), "accepted");
@@ -154,9 +124,13 @@ test("an outcome is refused only once GC has passed its transaction, and never e
   const verdict = (reason: FailureReason, safePoint: bigint) => {
     const error = new ClientError("undetermined", "lost");
     error.outcome = () => failing(reason);
-    return verdictOf((caller) => outcomeOf(caller, error, {}, 7n), {}, 5, {
-      safePoint: () => safePoint,
-    });
+    return verdictOf(
+      (caller) => outcomeOf(caller, error, {}, 7n),
+      {},
+      {
+        safePoint: () => safePoint,
+      },
+    );
   };
   assert.is(await verdict("refused", 8n), "accepted");
   assert.match(await verdict("refused", 7n), "with refused");

@@ -39,7 +39,6 @@ async function verdictOf(
     delayMs: () => 0,
     boundMs: () => undefined,
     safePoint: () => 0n,
-    hasOldNodes: () => false,
     isUndisturbed,
     ...known,
   };

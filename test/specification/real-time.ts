@@ -38,7 +38,6 @@ export async function runSpecification(
     delayMs: (sinceMs) => DELAY_MS + pauses.since(sinceMs),
     boundMs: (sinceMs) => 10_000 + DELAY_MS + pauses.since(sinceMs),
     safePoint: () => 0n,
-    hasOldNodes: () => false,
     isUndisturbed: false,
   };
   const from = await client.timestamp();

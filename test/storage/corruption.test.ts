@@ -1,5 +1,6 @@
 import * as assert from "uvu/assert";
 import { isDeepStrictEqual } from "node:util";
+import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import { createWire } from "../../engine/base/wire.ts";
 import { open } from "../../engine/storage/open.ts";
 import { HEADER_BYTES } from "../../engine/storage/frame.ts";
@@ -154,15 +155,15 @@ test("a batch at the wrong offset, or written over another, is never replayed", 
 test("an unknown format version is refused, and named in the error", () => {
   const { image } = store();
   for (const [file, kind, known] of [
-    [segment(2), "log", "2 to 12"],
+    [segment(2), "log", `2 to ${LATEST_LEVEL + 1}`],
     [MANIFEST, "manifest", 1],
   ] as const) {
     const bytes = image.get(file)!.slice();
-    bytes[7] = 13;
+    bytes[7] = 99;
     const { reason, offset, detail } = refusal(withFile(image, file, bytes));
     assert.is(reason, "unreadable");
     assert.is(offset, 7);
-    assert.is(detail, `version 13 of the ${kind} format is unknown; this program knows ${known}`);
+    assert.is(detail, `version 99 of the ${kind} format is unknown; this program knows ${known}`);
   }
 });
 

@@ -265,7 +265,10 @@ test("a start keeps the data key of a table that is absent or misread", () => {
   rig.settle();
   const disk = new SimulatedDisk();
   const [table] = rig.disk.list().filter((file) => file.startsWith("table"));
-  for (const file of rig.disk.list().toReversed()) {
+  for (const file of rig.disk
+    .list()
+    .filter((one) => rig.disk.size(one) !== 0)
+    .toReversed()) {
     const read = rig.disk.read(file, 0, rig.disk.size(file)!);
     assert.ok(read.ok);
     const layer = layerOf(disk, ON, file === table ? 0 : 100);

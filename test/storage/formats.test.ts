@@ -1,5 +1,6 @@
 /** The formats, byte by byte. A change here changes the on-disk format. */
 import * as assert from "uvu/assert";
+import { BASE_LEVEL } from "../../engine/base/features.ts";
 import { Key, hex } from "../../engine/base/bytes.ts";
 import { suite } from "../harness.ts";
 import { imageOf } from "./image.ts";
@@ -14,7 +15,7 @@ import {
   meta,
   restore,
 } from "./records.ts";
-import { Rig } from "./rig.ts";
+import { IDENTITY, Rig } from "./rig.ts";
 
 const test = suite("storage formats");
 
@@ -57,7 +58,12 @@ const TABLE = meta(9, "a", "d", {
 const golden = (chunks: readonly string[]): string => chunks.join("");
 
 test("a log segment matches its golden bytes", () => {
-  const rig = new Rig().start();
+  const rig = new Rig();
+  rig.open();
+  // The bytes are those of release 0.1.0. A level changes only the version, and so the checksums.
+  rig.state = { ...rig.state, log: { ...rig.state.log, level: BASE_LEVEL } };
+  rig.input({ type: "identify", identity: IDENTITY, salt: 0, ticket: rig.ticket() });
+  rig.turn();
   rig.log(append(2, [entry(1, 1, "one")], hardState(1, 3, 0)), destroy(9, "gone"), begin(4, 5, 5));
   rig.turn();
   rig.freeze(applyStates({ 2: 1, 9: 0 }));

@@ -2,7 +2,6 @@ import * as assert from "uvu/assert";
 import { framesOf } from "../../admin/ctl/frames.ts";
 import { createWire } from "../../engine/base/wire.ts";
 import { open } from "../../engine/storage/open.ts";
-import { withLevel } from "../../engine/storage/state.ts";
 import type { StorageConfig } from "../../engine/storage/types.ts";
 import { generator } from "../disk/random.ts";
 import { suite } from "../harness.ts";
@@ -16,10 +15,9 @@ const SEGMENT = "log-0000000000000001";
 const STEP = 16_384;
 const ZEROS: StorageConfig = { ...CONFIG, segmentBytes: 40_000, preallocateBytes: STEP };
 
-function started(level: number = 3, seed: number = 1): Rig {
+function started(seed: number = 1): Rig {
   const rig = new Rig(ZEROS, generator(seed));
   rig.open();
-  rig.state = withLevel(rig.state, level);
   rig.input({ type: "identify", identity: IDENTITY, salt: 0, ticket: rig.ticket() });
   return rig.turn();
 }
@@ -47,18 +45,16 @@ test("small batches overwrite zeros, which end with the segment and outlast a re
   assert.is(rig.crash().groups[0]?.entries.length, 46);
 });
 
-test("large batches, and a log below level 3, get no zeros", () => {
-  const [large, old] = [started(), started(2)];
-  write(large, 1, 6, 3000);
-  write(old, 1, 6);
-  for (const { disk, state } of [large, old])
-    assert.is(disk.size(SEGMENT), state.log.segments[0]?.size);
+test("large batches get no zeros", () => {
+  const rig = started();
+  write(rig, 1, 6, 3000);
+  assert.is(rig.disk.size(SEGMENT), rig.state.log.segments[0]?.size);
 });
 
 test("a batch torn in the preallocated zeros is truncated, and the log continues", () => {
   const outcomes = new Set<number>();
   for (let seed = 1; seed <= 200; seed++) {
-    const rig = started(3, seed);
+    const rig = started(seed);
     // The next batch lies before the end of the zeros, or passes it.
     const count = seed % 2 === 0 ? 3 : 15;
     write(rig, 1, count);

@@ -25,7 +25,7 @@ class Stores extends RunningCluster {
   constructor(count: number, bulkBytesPerSecond: number = MOST) {
     const load = { ...DEFAULT_LOAD, bulkBytesPerSecond };
     const reads = { ...DEFAULT_STORE.reads, sliceWork: 1000 };
-    super(count, { load, reads }, 5);
+    super(count, { load, reads });
     this.sentBytes = 0;
     this.answered = new Set();
   }

@@ -1,4 +1,5 @@
 /** A running test cluster, with shorthands for calls to the leader of a key. */
+import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import type { Key } from "../../engine/base/bytes.ts";
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
@@ -12,7 +13,11 @@ export class RunningCluster extends Cluster {
   /** The last minimum resolved timestamp of each store. */
   readonly resolved: Map<number, bigint> = new Map();
 
-  constructor(stores: number, change: Partial<StoreConfig> = {}, featureLevel: number = 2) {
+  constructor(
+    stores: number,
+    change: Partial<StoreConfig> = {},
+    featureLevel: number = LATEST_LEVEL,
+  ) {
     super(stores, change);
     const answer = this.placement.answer.bind(this.placement);
     this.placement.answer = (call) => {

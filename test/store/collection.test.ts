@@ -225,26 +225,24 @@ test("an expired value is removed from a region that gets no more writes", () =>
   assert.equal(story.counts("later"), ["1 0", "1 0", "1 0"]);
 });
 
-test("from level 5, a store reports a value that expires when it writes or collects one", () => {
-  for (const level of [4, 5]) {
-    const story = new Story({}, level);
-    const { placement } = story.cluster;
-    const answer = placement.answer.bind(placement);
-    const reports: number[] = [];
-    placement.answer = (call) => {
-      if (call.method === "PutStore" && call.request.store?.hasExpiry === true)
-        reports.push(call.request.store.id);
-      return answer(call);
-    };
-    story.write("lasting", 100n, "v");
-    story.collect(200n);
-    assert.equal(reports, []);
-    story.write("k", 300n, "v", 2 ** 45);
-    story.cluster.run(1000);
-    assert.is(reports.length, level === 5 ? 1 : 0);
-    story.collect(400n);
-    assert.equal([reports.length, new Set(reports).size], level === 5 ? [3, 3] : [0, 0]);
-  }
+test("a store reports a value that expires when it writes or collects one", () => {
+  const story = new Story();
+  const { placement } = story.cluster;
+  const answer = placement.answer.bind(placement);
+  const reports: number[] = [];
+  placement.answer = (call) => {
+    if (call.method === "PutStore" && call.request.store?.hasExpiry === true)
+      reports.push(call.request.store.id);
+    return answer(call);
+  };
+  story.write("lasting", 100n, "v");
+  story.collect(200n);
+  assert.equal(reports, []);
+  story.write("k", 300n, "v", 2 ** 45);
+  story.cluster.run(1000);
+  assert.is(reports.length, 1);
+  story.collect(400n);
+  assert.equal([reports.length, new Set(reports).size], [3, 3]);
 });
 
 test("a read at the maximum timestamp judges expiry by the oracle's time", () => {

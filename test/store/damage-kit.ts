@@ -14,7 +14,6 @@ import { stackOf } from "../../engine/storage/state.ts";
 import { tableFile } from "../../engine/storage/table/file.ts";
 import type { TableMeta } from "../../engine/storage/table/types.ts";
 import { Cluster, testConfig, type Node } from "./harness.ts";
-import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import { MergingPlacement } from "./merge-cluster.ts";
 
 export const bytes = (text: string): Uint8Array => Uint8Array.from(text, (c) => c.charCodeAt(0));
@@ -74,11 +73,11 @@ const SETTINGS = {
 /** A cluster whose data lies in tables, and the nodes of its leader and of a follower. */
 export function filled(
   stores: number,
-  level: number = LATEST_LEVEL,
+
   settings: Partial<StoreConfig> = {},
 ): { cluster: Cluster; leader: Node; follower: Node } {
   const cluster = new Cluster(stores, { ...SETTINGS, ...settings });
-  cluster.placement = Object.assign(new MergingPlacement(), { announcedLevel: level });
+  cluster.placement = new MergingPlacement();
   cluster.run(8000);
   for (let i = 0; i < 100; i++) put(cluster, keyOf(i), valueOf(i));
   cluster.run(1000);

@@ -18,8 +18,8 @@ class Destroyer extends RunningCluster {
   readonly leader: Node;
   readonly followers: readonly [Node, Node];
 
-  constructor(level: number = 3) {
-    super(3, {}, level);
+  constructor() {
+    super(3, {});
     for (const key of ["a", "c", "e"]) {
       this.send(prewriteCall(this.context(), key, "v", LATE));
       assert.is(said(this.send(commitCall(this.context(), key, LATE, LATE + 1n))), "done");
@@ -131,12 +131,6 @@ test("a call ends with an error if the leader does not confirm it, or the disk f
   assert.is(cluster.errorOf(unconfirmed), undefined);
   cluster.run(10_100);
   assert.match(cluster.errorOf(unconfirmed) ?? "", "has not confirmed");
-});
-
-test("nothing is forwarded below feature level 3", () => {
-  const cluster = new Destroyer(2);
-  assert.is(cluster.errorOf(cluster.begin(cluster.followers[0])), "");
-  assert.equal(cluster.values(), ["v", "v", "v"]);
 });
 
 for (const method of ["KvDeleteRange", "UnsafeDestroyRange"] as const) {

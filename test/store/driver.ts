@@ -2,6 +2,7 @@
  * A placement driver that knows just enough for a cluster of a few stores: ids, bootstrap, and one
  * order at a time that grows a region to a replica on every store.
  */
+import { OLDEST_LEVEL } from "../../engine/base/features.ts";
 import { LOGICAL_COUNT, physicalOf, type Timestamp } from "../../engine/base/timestamp.ts";
 import { ConfChangeType } from "../../engine/protocol/gen/eraftpb.ts";
 import { Peer, PeerRole, type Region } from "../../engine/protocol/gen/metapb.ts";
@@ -62,6 +63,7 @@ export class ScriptedPlacement {
         return {
           method,
           response: pdpb.IsBootstrappedResponse.make({
+            featureLevel: OLDEST_LEVEL,
             header,
             bootstrapped: this.bootstrapped !== undefined,
           }),
@@ -119,6 +121,8 @@ export class ScriptedPlacement {
         const gcState = pdpb.GCState.make({ txnSafePoint, gcSafePoint });
         return { method, response: pdpb.GetGCStateResponse.make({ header, gcState }) };
       }
+      case "ScanRegions":
+        return { method, response: pdpb.ScanRegionsResponse.make({ header }) };
       default:
         return { method, response: { header } } as unknown as PdReply;
     }

@@ -47,20 +47,16 @@ test("a commit that is applied in the step of the scan is sent once", () => {
   assert.equal(events.flatMap(linesOf), ["COMMITTED a >1", INITIALIZED]);
 });
 
-test("requests for rounds are accepted from level 8, also on a stream that is open by then", () => {
+test("a store accepts requests for rounds only from a client that can send them", () => {
   for (const sendsResolve of [true, false]) {
-    const store = new Store({}, 1, 7);
-    const announcements = (): number => {
-      const events: Event[] = [];
-      store.read(events);
-      return events.filter(({ acceptsResolve }) => acceptsResolve).length;
-    };
+    const store = new Store();
+    const events: Event[] = [];
     store.request({ complete: true, sendsResolve });
-    assert.is(announcements(), 0);
-    const node = store.nodes[0]!;
-    const { storage } = node.state!;
-    node.state = { ...node.state!, storage: { ...storage, log: { ...storage.log, level: 8 } } };
-    assert.is(announcements(), Number(sendsResolve));
+    store.read(events);
+    assert.is(
+      events.filter((one) => one.acceptsResolve && one.acceptsResolveAll).length,
+      Number(sendsResolve),
+    );
   }
 });
 

@@ -24,7 +24,7 @@ let idle: Cluster | undefined;
 
 /** Tables made for the first snapshots keep their region awake for a while. */
 function idleCluster(): Cluster {
-  const cluster = new RunningCluster(3, HIBERNATING, 4);
+  const cluster = new RunningCluster(3, HIBERNATING);
   cluster.run(12_000);
   return cluster;
 }
@@ -71,7 +71,7 @@ function failoverMs({ cluster, leader, followers }: Group, closesConnections: bo
 
 for (const kind of ["hibernating", "awake"]) {
   test(`overloaded stores keep a leader that is ${kind}`, () => {
-    const stores = kind === "awake" ? group(new RunningCluster(3, {}, 4)) : group();
+    const stores = kind === "awake" ? group(new RunningCluster(3, {})) : group();
     const before = terms(stores);
     overload(stores);
     pause(stores.cluster, [stores.leader], 3000);
@@ -81,14 +81,6 @@ for (const kind of ["hibernating", "awake"]) {
     assert.is(stores.cluster.leaderAt("a").node, stores.leader);
   });
 }
-
-test("the grace needs no feature level", () => {
-  const stores = group(new RunningCluster(3, {}, 1));
-  const before = terms(stores);
-  overload(stores);
-  pause(stores.cluster, [stores.leader], 3000);
-  assert.equal(terms(stores), before);
-});
 
 test("the grace of an overloaded leader does not lengthen its lease", () => {
   const stores = group();

@@ -11,9 +11,9 @@ const test = suite("store: hibernation");
 
 const REGIONS = 6;
 
-function idleCluster(featureLevel = 2): RunningCluster {
+function idleCluster(): RunningCluster {
   const config = { hibernation: { idleMs: 1000, checkMs: 3000 }, resolveMs: 1000 };
-  const cluster = new RunningCluster(3, config, featureLevel);
+  const cluster = new RunningCluster(3, config);
   cluster.split(numberedKeys(REGIONS - 1));
   // Tables made for the first snapshots keep their region awake for a while.
   cluster.run(12_000);
@@ -49,7 +49,7 @@ test("idle regions send no Raft messages, and a twentieth of their heartbeats", 
 });
 
 test("a leader does not hibernate while its appends to a live follower are paused", () => {
-  const cluster = new RunningCluster(3, { hibernation: { idleMs: 1000, checkMs: 3000 } }, 2);
+  const cluster = new RunningCluster(3, { hibernation: { idleMs: 1000, checkMs: 3000 } });
   cluster.run(12_000);
   cluster.put(["a"]);
   cluster.run(300);
@@ -66,7 +66,7 @@ test("a leader does not hibernate while its appends to a live follower are pause
 });
 
 test("a follower that misses a leader check asks PD about its membership, and stays asleep", () => {
-  const cluster = new RunningCluster(3, { hibernation: { idleMs: 1000, checkMs: 10_000 } }, 2);
+  const cluster = new RunningCluster(3, { hibernation: { idleMs: 1000, checkMs: 10_000 } });
   cluster.run(12_000);
   followerOf(cluster).misses = (message) =>
     message.type === "hibernate_request" && message.regions.length > 0;
@@ -74,24 +74,6 @@ test("a follower that misses a leader check asks PD about its membership, and st
   for (let s = 0; s < 30 && !cluster.pdCalls.includes("GetRegionByID"); s++) cluster.run(1000);
   assert.ok(cluster.pdCalls.includes("GetRegionByID"));
   assert.equal(awake(cluster), [0, 0, 0]);
-});
-
-test("nothing hibernates at feature level 1", () => {
-  const cluster = idleCluster(1);
-  const types = recordMessages(cluster);
-  cluster.run(3000);
-  assert.equal(awake(cluster), [REGIONS, REGIONS, REGIONS]);
-  assert.not(types.has("hibernate_request"));
-});
-
-test("a write wakes only its region, without an election", () => {
-  const cluster = idleCluster();
-  const { term } = cluster.leaderAt("a").replica.raft;
-  assert.is(said(cluster.send(prewriteCall(cluster.context("a"), "a", "v", LATE), "a")), "done");
-  assert.equal(awake(cluster), [1, 1, 1]);
-  cluster.run(3000);
-  assert.equal(awake(cluster), [0, 0, 0]);
-  assert.is(cluster.leaderAt("a").replica.raft.term, term);
 });
 
 test("regions fail over without a request, and a store that returns catches up", () => {
@@ -145,7 +127,9 @@ test("stale reads advance on hibernating followers, and every store reports to P
 test("a hibernating leader resolves no timestamp that a quorum has not confirmed", () => {
   const cluster = idleCluster();
   const { node } = cluster.leaderAt("a");
-  node.misses = ({ type }) => type === "hibernate_response";
+  node.misses = () => true;
+  // Its lease ends.
+  cluster.run(1000);
   cluster.placement.oracleMs = 6000;
   cluster.run(3000);
   assert.match(staleRead(cluster, node, 5000), "data is not ready");

@@ -186,10 +186,9 @@ test("invalid, corrupt and outdated uploads are refused and write nothing", () =
   store.send(prewriteCall(store.context(), "b", "v", 5n));
   assert.match(store.write(["a", "b"]) + store.ingest(), "is locked by transaction 5");
   assert.is(store.get("a"), "none");
-  assert.match(new Store(1, {}, 1).write(["a"]), "feature level 2");
 });
 
-const withTables = (stores: number): Store => new Store(stores, { ingestBytes: 1 }, 3);
+const withTables = (stores: number): Store => new Store(stores, { ingestBytes: 1 });
 
 test("tables take one log entry, and survive a crash of every store", () => {
   const store = withTables(3);
@@ -296,35 +295,33 @@ test("a dead follower blocks no ingestion, and catches up after its return", () 
   assert.equal(store.copies("k0600"), [true, true, true]);
 });
 
-for (const level of [8, LATEST_LEVEL]) {
-  test(`level ${level}: no commit rests on the tables of a peer without a log`, () => {
-    const store = new Store(3, { ingestBytes: 1 }, level);
-    const leader = store.leaderAt("").node;
-    const follower = store.nodes.find((node) => node !== leader)!;
-    const { shunned } = store.placement;
-    shunned.set(store.context().regionId, idOf(follower.state!)!);
-    store.run(15_000);
-    follower.misses = ({ type }) => type === "snapshot_chunk";
-    shunned.clear();
-    store.run(15_000);
-    const holders = new Set<number>();
-    leader.misses = (sent) => {
-      if (sent.type === "ingest_ack" && sent.status === "staged") holders.add(sent.from);
-      return false;
-    };
-    assert.is(store.write(numberedKeys(1200)) + store.ingest(), "");
-    // From level 9 on, only the acknowledgement of the entry counts for its commit.
-    assert.equal([holders.size, stagedOn(follower)], [level === 8 ? 1 : 2, 1]);
-    follower.misses = () => true;
-    store.crash(follower);
-    store.start(follower);
-    store.run(1000);
-    assert.equal([follower.state!.replicas.byId.size, stagedOn(follower)], [0, 0]);
-    follower.misses = () => false;
-    store.run(20_000);
-    assert.equal(store.copies("k0600"), [true, true, true]);
-  });
-}
+test("no commit rests on the tables of a peer without a log", () => {
+  const store = new Store(3, { ingestBytes: 1 });
+  const leader = store.leaderAt("").node;
+  const follower = store.nodes.find((node) => node !== leader)!;
+  const { shunned } = store.placement;
+  shunned.set(store.context().regionId, idOf(follower.state!)!);
+  store.run(15_000);
+  follower.misses = ({ type }) => type === "snapshot_chunk";
+  shunned.clear();
+  store.run(15_000);
+  const holders = new Set<number>();
+  leader.misses = (sent) => {
+    if (sent.type === "ingest_ack" && sent.status === "staged") holders.add(sent.from);
+    return false;
+  };
+  assert.is(store.write(numberedKeys(1200)) + store.ingest(), "");
+  // Only the acknowledgement of the entry counts for its commit.
+  assert.equal([holders.size, stagedOn(follower)], [2, 1]);
+  follower.misses = () => true;
+  store.crash(follower);
+  store.start(follower);
+  store.run(1000);
+  assert.equal([follower.state!.replicas.byId.size, stagedOn(follower)], [0, 0]);
+  follower.misses = () => false;
+  store.run(20_000);
+  assert.equal(store.copies("k0600"), [true, true, true]);
+});
 
 test("an upload takes the log without a quorum for its tables, and below a newer version", () => {
   const store = withTables(3);
@@ -354,7 +351,7 @@ test("pairs keep their own timestamps, in tables and through the log", () => {
 });
 
 test("a scan finds ingested keys in a range that it has found empty", () => {
-  const store = new Store(1, {}, 3);
+  const store = new Store(1, {});
   const scanned = (): readonly Key[] => {
     const bounds = { startKey: Key("a"), endKey: Key("z") };
     const request = ScanRequest.make({

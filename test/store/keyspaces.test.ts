@@ -1,5 +1,6 @@
 /** A store with API version 2. */
 import * as assert from "uvu/assert";
+import { OLDEST_LEVEL } from "../../engine/base/features.ts";
 import { EMPTY_KEY, Key } from "../../engine/base/bytes.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";
 import { garbageFilter } from "../../engine/mvcc/garbage-filter.ts";
@@ -19,7 +20,7 @@ const test = suite("store/keyspaces");
 const [ONE, TWO, UNLISTED, RAW] = ["x\0\0\x01k", "x\0\0\x02k", "x\0\0\x03k", "r\0\0\x01k"];
 
 class KeyspacePlacement extends ScriptedPlacement {
-  level = 2;
+  level = OLDEST_LEVEL;
   /** The unified safe point, then those of the keyspaces 1 and 2. */
   points = [0n, 0n, 0n];
 
@@ -43,7 +44,7 @@ class KeyspacePlacement extends ScriptedPlacement {
 class V2Cluster extends Cluster {
   override placement = new KeyspacePlacement();
 
-  constructor(stores: number, level = 2) {
+  constructor(stores: number, level = OLDEST_LEVEL) {
     const { region, space } = testConfig(1);
     super(stores, {
       region: { ...region, raw: { ttlEnabled: true, apiV2: true } },
@@ -79,10 +80,10 @@ function entriesOf({ state, tables }: Node, cf: ColumnFamily): (readonly [Key, U
 const idsOf = (entries: readonly (readonly [Key, unknown])[]): string =>
   entries.map(([key]) => key.charCodeAt(3)).join("");
 
-test("a store does not bootstrap a cluster below the feature level", () => {
-  const cluster = new V2Cluster(1, 0);
-  assert.is(cluster.nodes[0]?.state?.replicas.byId.size, 0);
-  cluster.placement.level = 2;
+test("an empty store writes nothing while the cluster is below the oldest level", () => {
+  const cluster = new V2Cluster(1, OLDEST_LEVEL - 1);
+  assert.is(cluster.nodes[0]?.state?.identity, undefined);
+  cluster.placement.level = OLDEST_LEVEL;
   cluster.run(3000);
   assert.is(cluster.nodes[0]?.state?.replicas.byId.size, 1);
 });

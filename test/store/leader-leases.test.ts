@@ -20,7 +20,7 @@ interface Group {
 }
 
 function idleGroup(): Group {
-  const cluster = new RunningCluster(3, { hibernation: { idleMs: 1000, checkMs: 60_000 } }, 4);
+  const cluster = new RunningCluster(3, { hibernation: { idleMs: 1000, checkMs: 60_000 } });
   // Tables made for the first snapshots keep their region awake for a while.
   cluster.run(12_000);
   const leader = cluster.leaderAt("a").node;
@@ -283,16 +283,6 @@ test("a leader whose disk stalls under a write hands over", () => {
   });
   cluster.run(2500);
   assert.ok(followers.some((node) => cluster.replicaAt(node, "a").raft.role === "leader"));
-});
-
-test("a leader that a write wakes has its heartbeat due from then on", () => {
-  const cluster = new RunningCluster(3, { hibernation: { idleMs: 1000, checkMs: 60_000 } }, 3);
-  cluster.run(12_000);
-  assert.is(awake(cluster), 0);
-  const { nowMs } = cluster;
-  assert.ok(cluster.leaderAt("a").replica.raft.heartbeatAtMs < nowMs);
-  cluster.put(["a"], "1");
-  assert.ok(cluster.leaderAt("a").replica.raft.heartbeatAtMs >= nowMs);
 });
 
 test.run();

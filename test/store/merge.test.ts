@@ -1,5 +1,4 @@
 import * as assert from "uvu/assert";
-import { BASE_LEVEL } from "../../engine/base/features.ts";
 import { composeTimestamp } from "../../engine/base/timestamp.ts";
 import { open, replicas, type StoreMessage } from "../../engine/store/index.ts";
 import { TableCache } from "../../engine/storage/table/cache.ts";
@@ -50,14 +49,6 @@ for (const [source, target] of [
     assert.is(cluster.get(source), "new");
   });
 }
-
-test("no merge begins below its feature level", () => {
-  const cluster = new MergeCluster({}, BASE_LEVEL);
-  const { applied } = cluster.leaderAt("a").replica;
-  cluster.orderMerge("a", "z");
-  cluster.run(4000);
-  assert.is(cluster.leaderAt("a").replica.raft.log.last, applied);
-});
 
 test("a source serves nothing while it waits for a store, and then rolls back", () => {
   const cluster = new MergeCluster();

@@ -176,15 +176,4 @@ test("a store that PD tells to wait serves nothing, names the cause, and registe
   assert.not.match(store.read("k"), /^region/);
 });
 
-test("below level 11 the oracle's time is not logged, so a commit after a jump is unconfirmed", () => {
-  const store = new Store("error", 10);
-  store.setOracle(HOUR_MS);
-  store.commit("k", HOUR_MS);
-  store.restart(HOUR_MS + 1);
-  const { issuedMs, unconfirmedEndMs } = store.placement.registered!;
-  assert.equal([issuedMs, unconfirmedEndMs], [0, HOUR_MS + 1]);
-  assert.not.match(store.read("k"), /^region/);
-  assert.not(store.warnings!.includes(COMMITS_AHEAD));
-});
-
 test.run();

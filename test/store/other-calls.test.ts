@@ -82,8 +82,6 @@ test("a store destroys what it leads, in the data of all replicas", () => {
   const story = new Story();
   story.write("c", LATE);
   const { node: leader } = story.at("c");
-  const [other] = story.cluster.nodes.filter((node) => node !== leader);
-  assert.is(story.destroy(other as Node, "", ""), "");
   assert.is(story.read("c"), "v");
   assert.is(story.destroy(leader, "", ""), "");
   story.cluster.run(500);

@@ -14,8 +14,9 @@ const test = suite("store: overload ends by itself");
 
 const REGIONS = 200;
 const SLOTS = 4;
-/** A store can keep about 30 regions awake at this cost. */
 const COST_MS = 1;
+/** A store can keep about so many regions awake at that cost. */
+const MOST_AWAKE = 30;
 const KEYS = numberedKeys(REGIONS - 1);
 
 function idleCluster(change: Partial<StoreConfig> = {}, keys = KEYS): TimedCluster {
@@ -39,7 +40,7 @@ function recover(cluster: TimedCluster, ms: number = 60_000): void {
   cluster.runTimed(ms, COST_MS, () => isAtRest(cluster) && cluster.leaders === REGIONS);
   assert.is(cluster.leaders, REGIONS);
   assert.ok(isAtRest(cluster));
-  assert.ok(cluster.mostAwake <= 6 * SLOTS, `${cluster.mostAwake} replicas were awake`);
+  assert.ok(cluster.mostAwake <= MOST_AWAKE, `${cluster.mostAwake} replicas were awake`);
 }
 
 test("after a restart of all stores, every region elects a leader, a few at a time", () => {

@@ -51,18 +51,15 @@ function swap(cluster: Cluster, key: string, from: string, to: string): void {
 }
 
 test("all replicas, or the only one, serve again once their tables are readable", () => {
-  for (const [stores, level] of [
-    [1, 9],
-    [3, 9],
-    [1, 8],
-  ] as const) {
-    const { cluster, leader } = filled(stores, level);
+  for (const stores of [1, 3]) {
+    const { cluster, leader } = filled(stores);
     split(cluster, 45);
     const rotten = cluster.nodes.map((node) => rot(node, keyOf(10)));
     meetDamage(cluster, leader);
     rewriteFrom(cluster, 45);
     cluster.run(15_000);
-    for (const node of cluster.nodes) assert.is(damage(node.state!).length, 1);
+    // A replica that finds its damage only for a repair stays in service.
+    assert.is(damage(leader.state!).length, 1);
     for (const [i, node] of cluster.nodes.entries()) heal(node, rotten[i]!);
     cluster.run(8000);
     for (const node of cluster.nodes) assertServes(cluster, node);

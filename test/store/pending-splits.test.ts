@@ -43,7 +43,7 @@ class Stores extends MergeCluster {
   }
 
   hasPendingSplit(node: Node): boolean {
-    return pendingSplit({ wire: this.wire, level: 9 }, this.replicaAt(node, "l")) !== undefined;
+    return pendingSplit({ wire: this.wire }, this.replicaAt(node, "l")) !== undefined;
   }
 
   truncateParentLog(): void {
@@ -144,7 +144,7 @@ test("a later region proves the split of a merge's source only if a rollback pre
   const epoch = epochOf(replica.region);
   const region = { ...replica.region, regionEpoch: { ...epoch, version: epoch.version - 1 } };
   const proven = [replica, source, { ...source, region }].map(
-    (one) => splitProvenByLaterRegion({ wire: stores.wire, level: 9 }, one) !== undefined,
+    (one) => splitProvenByLaterRegion({ wire: stores.wire }, one) !== undefined,
   );
   assert.equal(proven, [true, false, true]);
 });

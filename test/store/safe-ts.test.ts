@@ -1,6 +1,5 @@
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
-import { BASE_LEVEL } from "../../engine/base/features.ts";
 import { composeTimestamp } from "../../engine/base/timestamp.ts";
 import { SplitRegionRequest, StoreSafeTSRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { TsoRequest } from "../../engine/protocol/gen/pdpb.ts";
@@ -46,7 +45,7 @@ function untilRound(cluster: Cluster, { state }: Node, beforeMs: number): void {
 const isSafeTimestamps = ({ type }: StoreMessage): boolean => type === "safe_timestamps";
 
 test("a leader does not resolve a range whose split is committed but not on its disk", () => {
-  const cluster = new RunningCluster(3, { resolveMs: RESOLVE_MS }, BASE_LEVEL);
+  const cluster = new RunningCluster(3, { resolveMs: RESOLVE_MS });
   const { node, replica } = cluster.leaderAt("a");
   untilRound(cluster, node, -100);
   untilRound(cluster, node, 200);
@@ -155,7 +154,7 @@ test("a new replica gets a safe ts without waiting for the next round", () => {
 /** Three regions that hibernate, just after a round. */
 function unchangedRegions(): { cluster: RunningCluster; leader: Node; follower: Node } {
   const hibernation = { idleMs: 1000, checkMs: 600_000 };
-  const cluster = new RunningCluster(3, { resolveMs: RESOLVE_MS, hibernation }, 4);
+  const cluster = new RunningCluster(3, { resolveMs: RESOLVE_MS, hibernation });
   cluster.split(["h", "p"]);
   cluster.run(2 * RESOLVE_MS);
   const leader = cluster.leaderAt("a").node;

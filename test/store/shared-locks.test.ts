@@ -109,16 +109,13 @@ test("of two holders that upgrade, one gets a deadlock and the other the lock", 
   assert.is(store.reply(store.share(30n)), "nothing");
 });
 
-test("holders are bounded, commit in two phases, cannot write and need feature level 2", () => {
+test("holders are bounded, commit in two phases, and cannot write", () => {
   const store = sharedBy(...Array.from({ length: MAX_HOLDERS }, (_, i) => BigInt(i + 1)));
   assert.is(store.reply(store.share(999n)), "nothing");
   for (const more of [{ useAsyncCommit: true }, { tryOnePc: true }, { primaryLock: KEY }]) {
     assert.match(store.prewrite(1n, more), "a secondary key of a plain two-phase commit");
   }
   assert.match(store.prewrite(1n, secondary(kv.Op.Put)), "LockIsShared");
-  const old = new Store(1, {}, 1);
-  assert.match(old.reply(old.share(1n)), "feature level 2");
-  assert.match(old.prewrite(1n), "feature level 2");
 });
 
 test("the record of a shared lock lists its holders in order", () => {

@@ -191,11 +191,4 @@ test("a follower drops partial tables that its leader no longer sends", () => {
   stores.until(() => follower.state!.imports.incoming.length === 0, GIVE_UP_MS + 1000);
 });
 
-test("below feature level 7 a receiver sends only the statuses of release 0.6.0", () => {
-  const stores = Object.assign(new Stores(6), { diskMs: 1500, linkMs: 2 * GIVE_UP_MS });
-  const ticket = stores.beginUpload();
-  stores.until(() => stores.replies.has(ticket));
-  assert.equal([...stores.statuses], ["more", "refused"]);
-});
-
 test.run();

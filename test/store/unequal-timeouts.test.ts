@@ -17,8 +17,8 @@ function restartWith(cluster: RunningCluster, node: Node, electionMs: number): v
 }
 
 /** The first store leads. */
-function clusterWith(timeouts: readonly number[], level: number, change = {}): RunningCluster {
-  const cluster = new RunningCluster(3, change, level);
+function clusterWith(timeouts: readonly number[], change = {}): RunningCluster {
+  const cluster = new RunningCluster(3, change);
   cluster.run(12_000);
   for (const [i, node] of cluster.nodes.entries()) restartWith(cluster, node, timeouts[i]!);
   cluster.run(3 * Math.max(...timeouts));
@@ -68,28 +68,20 @@ for (const [kind, change] of [
   ["awake", {}],
   ["hibernating", HIBERNATING],
 ] as const) {
-  for (const level of [4, 5]) {
-    test(`${kind}, level ${level}: a long lease is cut to the followers' promises`, () => {
-      const { leaseMs, electedMs } = isolateLeader(clusterWith([5000, 1000, 1000], level, change));
-      within(leaseMs, 500, 800);
-      within(electedMs, 850, 5000);
-    });
-  }
-
-  test(`${kind}: followers with a short timeout shorten the lease, and fail over early`, () => {
-    const { leaseMs, electedMs } = isolateLeader(clusterWith([1000, 300, 300], 5, change));
-    within(leaseMs, 50, 240);
-    within(electedMs, 250, 950);
-  });
-
-  test(`${kind}: below level 5 they keep the default promise, which the leader assumes`, () => {
-    const { leaseMs, electedMs } = isolateLeader(clusterWith([1000, 300, 300], 4, change));
+  test(`${kind}: a long lease is cut to the followers' promises`, () => {
+    const { leaseMs, electedMs } = isolateLeader(clusterWith([5000, 1000, 1000], change));
     within(leaseMs, 500, 800);
     within(electedMs, 850, 5000);
   });
 
+  test(`${kind}: followers with a short timeout shorten the lease, and fail over early`, () => {
+    const { leaseMs, electedMs } = isolateLeader(clusterWith([1000, 300, 300], change));
+    within(leaseMs, 50, 240);
+    within(electedMs, 250, 950);
+  });
+
   test(`${kind}: a restart with a shorter timeout keeps the longer promise`, () => {
-    const cluster = clusterWith([5000, 5000, 5000], 5, change);
+    const cluster = clusterWith([5000, 5000, 5000], change);
     const { leaseMs, electedMs } = isolateLeader(cluster, (node) => {
       restartWith(cluster, node, 1000);
       cluster.run(200);
@@ -101,7 +93,7 @@ for (const [kind, change] of [
 }
 
 test("a store forgets the longer promise once it has expired", () => {
-  const cluster = clusterWith([5000, 5000, 5000], 5);
+  const cluster = clusterWith([5000, 5000, 5000]);
   const node = cluster.nodes[1]!;
   restartWith(cluster, node, 1000);
   assert.is(node.state!.promises.extraMs, 4000);
@@ -111,7 +103,7 @@ test("a store forgets the longer promise once it has expired", () => {
 });
 
 test("a store states a longer promise only when that length is durable", () => {
-  const cluster = clusterWith([1000, 1000, 1000], 5);
+  const cluster = clusterWith([1000, 1000, 1000]);
   const node = cluster.nodes[1]!;
   restartWith(cluster, node, 5000);
   cluster.run(500);

@@ -35,7 +35,7 @@ function objectionOf(
 
 test("any two damaged replicas are replaced while their region serves", () => {
   for (const intact of ["leader", "follower"] as const) {
-    const { cluster, [intact]: spared } = filled(3, 10, FAST);
+    const { cluster, [intact]: spared } = filled(3, FAST);
     split(cluster, 45);
     for (const node of cluster.nodes) if (node !== spared) rotStart(node);
     assertServesFor(cluster, 25_000);
@@ -50,7 +50,7 @@ test("any two damaged replicas are replaced while their region serves", () => {
 
 test("without an intact replica the region serves, and its damage is known after a restart", () => {
   for (const stores of [1, 3]) {
-    const { cluster, leader } = filled(stores, 10, FAST);
+    const { cluster, leader } = filled(stores, FAST);
     // This leader learns of its damage only from a follower's request for a snapshot.
     if (stores > 1)
       leader.state = { ...leader.state!, verifier: { ...leader.state!.verifier, dueAt: Infinity } };
@@ -68,7 +68,7 @@ test("without an intact replica the region serves, and its damage is known after
 
 test("followers that wait for their snapshots take over from a leader that fails", () => {
   for (const crashes of [true, false]) {
-    const { cluster, leader } = filled(3, 10, FAST);
+    const { cluster, leader } = filled(3, FAST);
     const followers = cluster.nodes.filter((node) => node !== leader);
     for (const node of followers) {
       node.misses = ({ type }) => type === "snapshot_chunk";
@@ -88,7 +88,7 @@ test("followers that wait for their snapshots take over from a leader that fails
 });
 
 test("a pass spreads over its period, and continues after each restart", () => {
-  const { cluster, leader } = filled(1, 10, { verifyMs: 20_000 });
+  const { cluster, leader } = filled(1, { verifyMs: 20_000 });
   const current = (): typeof NO_VERIFICATION => leader.state!.storage.tree.verification;
   const starts = new Set<number>();
   for (let i = 0; i < 16; i++) {
@@ -106,14 +106,13 @@ test("a pass spreads over its period, and continues after each restart", () => {
   );
 });
 
-test("nothing is verified below level 10, or in an embedded database", () => {
+test("nothing is verified in an embedded database", () => {
   const { verifyMs } = storeConfig(undefined, 64 << 20, 1000);
-  assert.is(filled(1, 10, { verifyMs }).leader.state!.verifier.dueAt, Infinity);
-  assert.is(filled(1, 9, FAST).leader.state!.storage.tree.verifying, NO_VERIFICATION);
+  assert.is(filled(1, { verifyMs }).leader.state!.verifier.dueAt, Infinity);
 });
 
 test("a pass skips the tables that the store may not open, and a later one reads them", () => {
-  const { cluster, leader } = filled(1, 10, FAST);
+  const { cluster, leader } = filled(1, FAST);
   rotStart(leader);
   for (const isDenied of [true, false]) {
     Object.assign(leader.disk, { isDenied: () => isDenied });

@@ -18,7 +18,7 @@ class Stores extends RunningCluster {
   constructor(count: number) {
     const { storage } = testConfig(1);
     const lsm = { ...DEFAULT_LSM, tableBytes: TABLE_BYTES };
-    super(count, { storage: { ...storage, lsm } }, 3);
+    super(count, { storage: { ...storage, lsm } });
   }
 
   get follower(): Node {

@@ -83,25 +83,4 @@ test("unchanged regions whose leases have expired do not share the resolved ts",
   assert.is(store.resolvedTs, before);
 });
 
-test("such rounds are accepted from level 9, also on a stream that is open by then", () => {
-  const store = new Store({}, 1, 8);
-  const counts = (): number[] => {
-    const events: Event[] = [];
-    store.read(events);
-    const value = { regions: [], ts: store.timestamp(), all: true };
-    store.request({ ...WATCH, request: { case: "resolve", value } });
-    store.read(events);
-    return [
-      events.filter(({ acceptsResolveAll }) => acceptsResolveAll).length,
-      events.filter(({ sharedResolvedTs }) => sharedResolvedTs > 0n).length,
-    ];
-  };
-  store.request(WATCH);
-  assert.equal(counts(), [0, 0]);
-  const node = store.nodes[0]!;
-  const { storage } = node.state!;
-  node.state = { ...node.state!, storage: { ...storage, log: { ...storage.log, level: 9 } } };
-  assert.equal(counts(), [1, 1]);
-});
-
 test.run();

@@ -14,9 +14,9 @@ const test = suite("tidb/upgrade");
 
 const PATIENCE_MS = 300_000;
 
-test("TPC-C stays consistent while a cluster of 0.4.0 is upgraded node by node", async () => {
+test("TPC-C stays consistent while a cluster of 0.13.0 is upgraded node by node", async () => {
   const [binary, tpcc] = [tidbBinary(), tpccOrSkip()];
-  const released = releasedCli("0.4.0") ?? skip("the history lacks release 0.4.0");
+  const released = releasedCli("0.13.0") ?? skip("the history lacks release 0.13.0");
   await withNodes(async (nodes) => {
     const pd = await nodes.member("pd");
     const stores = await Promise.all(["s1", "s2", "s3"].map((name) => nodes.store(name, [pd])));

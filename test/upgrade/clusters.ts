@@ -17,6 +17,8 @@ type Pairs = readonly (readonly [string, string])[];
 
 export const CLUSTER_RELEASES: readonly Release[] = ["0.1.0", "0.2.0", "0.3.0", "0.8.0"];
 
+export const MEMBER_NAMES: readonly string[] = ["pd1", "pd2", "pd3"];
+
 export const clusterFixtureOf = (release: Release): string =>
   fileURLToPath(new URL(`../../../test/upgrade/${release}/cluster`, import.meta.url));
 
@@ -46,7 +48,7 @@ export async function clusterNodes(
 ): Promise<{ members: Node[]; stores: Node[] }> {
   const hasKeyspaces = RELEASES[release].level >= 2;
   const preAlloc = hasKeyspaces ? `[keyspace]\npre-alloc = ["${KEYSPACE}"]\n` : "";
-  const members = await nodes.founders(["pd1", "pd2", "pd3"], `[gc]\nenable = false\n${preAlloc}`);
+  const members = await nodes.founders(MEMBER_NAMES, `[gc]\nenable = false\n${preAlloc}`);
   const toml = `[storage]\n${hasKeyspaces ? "api-version = 2" : "enable-ttl = false"}\n${storeToml}`;
   const stores = await Promise.all(
     ["s1", "s2", "s3"].map((one) => nodes.store(one, members, toml)),

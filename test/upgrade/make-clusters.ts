@@ -39,16 +39,17 @@ const options = { timeoutMs: 60_000, signal: undefined };
 const LONG_ELECTIONS = `[raftstore]\nraft-base-tick-interval = "100ms"\nraft-election-timeout-ticks = 150\n`;
 
 async function askPd<Response>(members: readonly Node[], call: PdCall): Promise<Response> {
-  const { name } = await members[0]!.api<{ name?: string }>("leader");
-  const { address } = members.find((member) => member.name === name) ?? fail("PD has no leader");
-  const answer = await transport.pd(address, call, options);
-  return answer.ok ? (answer.reply.response as Response) : fail(`${call.method} has failed`);
+  for (const { address } of members.filter(({ running }) => running)) {
+    const answer = await transport.pd(address, call, options);
+    if (answer.ok) return answer.reply.response as Response;
+  }
+  return fail(`no leader of PD answers ${call.method}`);
 }
 
 await withNodes(async (nodes) => {
   const { members, stores } = await clusterNodes(nodes, release, LONG_ELECTIONS);
   const [pd1, , pd3] = members as [Node, Node, Node];
-  // The first store leads all regions.
+
   await Promise.all([...members, stores[0]!].map((node) => node.launch(cli)));
   const endpoints = members.map(({ address }) => address);
   const cluster = new Cluster(ports, endpoints, "transactional", level >= 2 ? KEYSPACE : undefined);
@@ -89,13 +90,15 @@ await withNodes(async (nodes) => {
         peer: leader,
         apiVersion: keyspaceId === undefined ? kv.APIVersion.V1 : kv.APIVersion.V2,
       });
-      const answer = await transport.tikv(stores[0]!.address, callOf(context), options);
+      const address = await cluster.stores.addressOf(backoff(), leader!.storeId);
+      const answer = await transport.tikv(address!, callOf(context), options);
       if (!answer.ok) return false;
       const { error, regionError } = answer.reply.response as {
         error?: string;
         regionError?: object;
       };
       assert(!error, `${error}`);
+      if (regionError !== undefined) console.error(regionError);
       return regionError === undefined;
     });
   for (const key of [stored("m"), stored("n"), stored("o")]) {
@@ -104,6 +107,12 @@ await withNodes(async (nodes) => {
       request: kv.SplitRegionRequest.make({ context, splitKeys: [key] }),
     }));
   }
+  // The first store leads all regions.
+  if (level >= 2)
+    await api(pd1.address, "config", {
+      "leader-schedule-limit": 0,
+      "hot-region-schedule-limit": 0,
+    });
   await Promise.all(stores.slice(1).map((node) => node.launch(cli)));
   await eventually("every region has three voters", async () => {
     const { regions } = await pd1.api<{

@@ -1,6 +1,5 @@
 /** Connects scheduling to the member's step: an administrator's commands, and the tick. */
 import { unreachable } from "../../base/assert.ts";
-import { allows } from "../../base/features.ts";
 import type { Ticket } from "../../base/ids.ts";
 import { pendingPurposes } from "../quotas.ts";
 import { applyPolicy } from "../catalog/policy.ts";
@@ -9,7 +8,7 @@ import type { PolicyChange } from "../policy/policy.ts";
 import { isLive } from "../policy/region-labels.ts";
 import { type Growth, growthOf, sizeProblem } from "../catalog/policy-size.ts";
 import { changeProblem } from "../policy/validate.ts";
-import { settingsOf, NEEDS_UPGRADE } from "../schedule/cluster/view.ts";
+import { settingsOf } from "../schedule/cluster/view.ts";
 import { pauseChecker } from "../schedule/checkers/pauses.ts";
 import { tickScheduling } from "../schedule/coordinator.ts";
 import { splitJobProblem, startSplitJob } from "../schedule/jobs/split-jobs.ts";
@@ -118,10 +117,7 @@ function expireSettings(turn: Turn, context: ScheduleContext): void {
   });
 }
 
-function temporaryProblem({ level, policy }: Catalog, change: PolicyChange): string | undefined {
-  if (change.type === "set_temporary_settings" && !allows(level, "temporary_settings")) {
-    return `temporary settings are ${NEEDS_UPGRADE}`;
-  }
+function temporaryProblem({ policy }: Catalog, change: PolicyChange): string | undefined {
   if (change.type !== "set_settings") return undefined;
   const hidden = [...(policy.temporary?.keys() ?? [])].find((name) => name in change.settings);
   return hidden && `${hidden} has a temporary value: remove it first, with ttlSecond=0`;
@@ -151,8 +147,6 @@ function withStartTimes(change: PolicyChange, wallMs: number): PolicyChange {
 function policyProblem({ draft }: Turn, changes: readonly PolicyChange[]): string | undefined {
   const { config, wire } = draft;
   let { catalog } = draft;
-  if (!allows(catalog.level, "replicated_config"))
-    return `online configuration is ${NEEDS_UPGRADE}`;
   if (changes.length > MAX_CHANGES) return `at most ${MAX_CHANGES} changes are allowed at once`;
   for (const [i, change] of changes.entries()) {
     const problem =

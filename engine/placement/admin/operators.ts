@@ -10,7 +10,7 @@ import { MAX_REPLICAS } from "../policy/settings.ts";
 import { MAX_SPLIT_KEYS } from "../schedule/checkers/split-checker.ts";
 import { isDown, isPending } from "../schedule/cluster/health.ts";
 import { sharedNodeOf } from "../schedule/cluster/nodes.ts";
-import { canSchedule, viewOf, NEEDS_UPGRADE } from "../schedule/cluster/view.ts";
+import { viewOf } from "../schedule/cluster/view.ts";
 import {
   addOperator,
   finishOperator,
@@ -96,7 +96,6 @@ function stepsFor(
       if (!request.voters.includes(request.leader)) return "the leader must be one of the voters";
       return goalProblem(context, info, request) ?? stepsTo(info, request, request.leader);
     case "split-region": {
-      if (!canSchedule(context)) return `splitting is ${NEEDS_UPGRADE}`;
       if (request.keys.length > MAX_SPLIT_KEYS)
         return `at most ${MAX_SPLIT_KEYS} split keys are allowed`;
       if (request.keys.some((key) => key.length === 0)) return "a split key must not be empty";

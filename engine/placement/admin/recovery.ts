@@ -1,5 +1,4 @@
 /** Checks an administrator's recovery commands, and proposes them. */
-import { allows } from "../../base/features.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { Ticket } from "../../base/ids.ts";
 import type { Now } from "../../base/time.ts";
@@ -62,20 +61,15 @@ function commandOf(context: CallContext, order: RecoveryOrder): RecoveryCommand 
   const { run } = catalog.recovery;
   if (order.type === "abort_recovery")
     return run?.endedMs === 0 ? endRun(run, now, "aborted by the operator") : NOT_RUNNING;
-  if (!allows(catalog.level, "disaster_recovery")) {
-    return "recovery needs feature level 2: upgrade and start all placement members and surviving stores, unset max-feature-level, and remove failed stores with rutile ctl store remove ID --lost --force";
-  }
   if (order.type === "rebuild_catalog") return rebuildCommand(context, order.encoded);
   const detected = catalog.stores.filter(isUnregistered).map(({ id }) => id);
   const forced = catalog.stores.filter(
     (store) => store.physicallyDestroyed && store.state === StoreState.Offline,
   );
   const failedStores = [...new Set([...(order.stores ?? detected), ...forced.map(({ id }) => id)])];
-  // Without the list of removed stores, nothing else keeps their ids once the tombstones are gone.
-  const earlier = allows(catalog.level, "removed_stores") ? [] : (run?.failedStores ?? []);
   const next = RecoveryRun.make({
     number: (run?.number ?? 0) + 1,
-    failedStores: [...new Set([...failedStores, ...earlier])].slice(0, MAX_REMOVED_STORES),
+    failedStores: failedStores.slice(0, MAX_REMOVED_STORES),
     timeoutMs: order.timeoutMs,
     startedMs: wholeMs(now),
   });
@@ -137,8 +131,6 @@ function rebuiltProblem(rebuilt: RebuiltCatalog, level: number): string | undefi
     return "a region lacks its epoch or peers";
   if (stores.some(({ version }) => parseVersion(version) === undefined))
     return "a store has no valid version";
-  if (rebuilt.policy !== undefined && !allows(level, "permissions"))
-    return "users and roles need feature level 3";
   return stores.map((store) => checkLevel(level, store)).find((found) => found !== undefined)
     ?.message;
 }

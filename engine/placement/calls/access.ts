@@ -1,25 +1,14 @@
 /** The access policy at the leader: an administrator's changes, and the stores that poll for it. */
+import type { Catalog } from "../catalog/catalog.ts";
 import { applyChange } from "../../access/policy.ts";
-import { allows } from "../../base/features.ts";
 import * as idMap from "../../base/id-map.ts";
-import type { Now } from "../../base/time.ts";
 import type { AccessChange } from "../../protocol/gen/accesspb.ts";
 import type { GetAccessPolicyRequest } from "../../protocol/gen/pdpb.ts";
 import { storeById } from "../catalog/stores.ts";
-import {
-  type Answer,
-  type CallContext,
-  header,
-  levelRemedy,
-  type Levels,
-  reply,
-} from "../answer.ts";
+import { type Answer, type CallContext, header, reply } from "../answer.ts";
 
 /** Why the change would be refused now. Applying it checks again. */
-export function accessProblem(levels: Levels, now: Now, change: AccessChange): string | undefined {
-  const { catalog } = levels;
-  if (!allows(catalog.level, "permissions"))
-    return `users and roles need feature level 3: ${levelRemedy(levels, now, "permissions")}`;
+export function accessProblem(catalog: Catalog, change: AccessChange): string | undefined {
   const result = applyChange(catalog.access, change);
   return typeof result === "string" ? result : undefined;
 }

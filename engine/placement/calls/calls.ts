@@ -10,7 +10,7 @@ import {
 } from "../../protocol/gen/pdpb.ts";
 import type { PdMethods } from "../../protocol/gen/pdpb.ts";
 import { FAILED_PRECONDITION, UNIMPLEMENTED } from "../../protocol/status.ts";
-import { failure, header, levelField, noteProblem, refuse, reply } from "../answer.ts";
+import { failure, header, noteProblem, refuse, reply } from "../answer.ts";
 import type { Answer, CallContext } from "../answer.ts";
 import * as cluster from "./cluster.ts";
 import { refuseOldBackup } from "./old-backups.ts";
@@ -109,10 +109,9 @@ const HANDLERS: Handlers = {
   LoadKeyspaceByID: ({ catalog }, request) => keyspace.loadKeyspaceById(catalog, request),
   GetAllKeyspaces: ({ catalog }, request) => keyspace.getAllKeyspaces(catalog, request),
 
-  Compact: (context, { revision }) =>
-    proposeEtcd(context, { type: "compact", revision: Math.max(revision, 0) }),
+  Compact: (_, { revision }) => proposeEtcd({ type: "compact", revision: Math.max(revision, 0) }),
   LeaseGrant: leases.grant,
-  LeaseRevoke: (context, { id }) => proposeEtcd(context, { type: "revoke", id, serial: 0 }),
+  LeaseRevoke: (_, { id }) => proposeEtcd({ type: "revoke", id, serial: 0 }),
   LeaseKeepAlive: leases.keepAlive,
   LeaseTimeToLive: leases.timeToLive,
   LeaseLeases: leases.list,
@@ -260,7 +259,7 @@ export function answerApplied(context: CallContext, call: PlacementCall, outcome
     );
     return reply(
       method,
-      PutStoreResponse.make({ header: header(catalog), featureLevel: levelField(catalog) }),
+      PutStoreResponse.make({ header: header(catalog), featureLevel: catalog.level }),
     );
   }
   assert(

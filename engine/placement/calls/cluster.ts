@@ -27,16 +27,7 @@ import { RecoveryPlan } from "../../protocol/gen/recoverypb.ts";
 import { INVALID_ARGUMENT } from "../../protocol/status.ts";
 import { recoveryResponse } from "../recovery/rounds.ts";
 import { isRecovering } from "../catalog/recovery-state.ts";
-import {
-  failure,
-  header,
-  LATER,
-  levelField,
-  noteProblem,
-  propose,
-  refuse,
-  reply,
-} from "../answer.ts";
+import { failure, header, LATER, noteProblem, propose, refuse, reply } from "../answer.ts";
 import type { Answer, CallContext } from "../answer.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import { presentMembers } from "../catalog/peers.ts";
@@ -47,7 +38,6 @@ import { MAX_REPLICAS } from "../policy/settings.ts";
 import { checkLevel, checkStore, checkTtl, storeById } from "../catalog/stores.ts";
 import type { Member } from "../types.ts";
 import { onStoreHeartbeat } from "../schedule/dispatch.ts";
-import { allows } from "../../base/features.ts";
 import { inconsistency } from "../../base/problems.ts";
 import {
   addressResponse,
@@ -152,7 +142,7 @@ export function isBootstrapped(context: CallContext): Answer {
   const { bootstrapped } = context.catalog;
   return reply("IsBootstrapped", {
     header: header(context.catalog),
-    featureLevel: levelField(context.catalog),
+    featureLevel: context.catalog.level,
     bootstrapped,
   });
 }
@@ -179,11 +169,7 @@ export function putStore(context: CallContext, request: PutStoreRequest): Answer
   }
   // The store serves only after this, so it refuses transactions that began below its commits.
   const floor = evidence && floorFor(context, store.id, evidence);
-  if (
-    floor !== undefined &&
-    !hasReached(context, floor) &&
-    allows(context.catalog.level, "directory_marks")
-  )
+  if (floor !== undefined && !hasReached(context, floor))
     return propose({ type: "recovery", command: { type: "raise", floor } });
   const cause = floor && checkCommits(floor, evidence);
   if (cause !== undefined) {
@@ -237,8 +223,7 @@ export function storeHeartbeat(context: CallContext, request: StoreHeartbeatRequ
     return refuse(INVALID_ARGUMENT, "an id or a timestamp in the heartbeat is out of range");
   const store = storeById(catalog.stores, stats.storeId);
   const floor = evidence && floorFor(context, stats.storeId, evidence);
-  if (floor !== undefined && allows(catalog.level, "directory_marks"))
-    return propose({ type: "recovery", command: { type: "raise", floor } });
+  if (floor !== undefined) return propose({ type: "recovery", command: { type: "raise", floor } });
   const forRecovery =
     recoveryResponse(context, stats.storeId, request.recovery) ??
     // A restored catalog may lack the store, or the feature level that it supports.
@@ -284,7 +269,7 @@ export function storeHeartbeat(context: CallContext, request: StoreHeartbeatRequ
     StoreHeartbeatResponse.make({
       header: header(catalog),
       clusterVersion: catalog.clusterVersion,
-      featureLevel: levelField(catalog),
+      featureLevel: catalog.level,
       state: store.nodeState,
       mark: markOf(context),
       recovery: isRecovering(catalog) ? RecoveryPlan.make() : undefined,

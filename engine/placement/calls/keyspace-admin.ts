@@ -1,8 +1,7 @@
 /** Proposes keyspace commands: an administrator's, and those for `keyspace.pre-alloc`. */
-import { allows } from "../../base/features.ts";
+import type { Catalog } from "../catalog/catalog.ts";
 import type { Ticket } from "../../base/ids.ts";
-import type { Now } from "../../base/time.ts";
-import { levelRemedy, type Levels, secondsOf } from "../answer.ts";
+import { secondsOf } from "../answer.ts";
 import type { Turn } from "../turn.ts";
 import {
   applyKeyspace,
@@ -12,21 +11,14 @@ import {
 } from "../keyspaces/keyspaces.ts";
 
 /** Why the command would be refused now. Applying it checks again. */
-export function keyspaceProblem(
-  levels: Levels,
-  now: Now,
-  command: KeyspaceCommand,
-): string | undefined {
-  const { catalog } = levels;
+export function keyspaceProblem(catalog: Catalog, command: KeyspaceCommand): string | undefined {
   if (!catalog.bootstrapped) return "cluster is not bootstrapped";
-  if (!allows(catalog.level, "keyspaces"))
-    return `keyspaces need feature level 2: ${levelRemedy(levels, now, "keyspaces")}`;
   const result = applyKeyspace(catalog.keyspaces, catalog.safePoints, command);
   return typeof result === "string" ? result : undefined;
 }
 
 export function onKeyspaceOrder(turn: Turn, ticket: Ticket, command: KeyspaceCommand): void {
-  const message = keyspaceProblem(turn.draft, turn.now, command);
+  const message = keyspaceProblem(turn.draft.catalog, command);
   if (message !== undefined) turn.effects.push({ type: "admin_done", ticket, ok: false, message });
   else
     turn.proposals.push({
@@ -51,7 +43,7 @@ export function preAllocate(turn: Turn): void {
   for (const name of config.keyspaces) {
     if (keyspaceByName(catalog.keyspaces, name) !== undefined) continue;
     const command = creationOf(name, secondsOf(turn.now));
-    if (keyspaceProblem(turn.draft, turn.now, command) !== undefined) continue;
+    if (keyspaceProblem(catalog, command) !== undefined) continue;
     turn.proposals.push({ command: { type: "keyspace", command }, purpose: { type: "pre_alloc" } });
   }
 }

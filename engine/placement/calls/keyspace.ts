@@ -15,13 +15,13 @@ import { keyspaceById, keyspaceByName, listKeyspaces } from "../keyspaces/keyspa
 type Method = "LoadKeyspace" | "LoadKeyspaceByID" | "UpdateKeyspaceState";
 
 export function loadKeyspace(context: CallContext, name: string): Answer {
-  const { catalog, config, now } = context;
+  const { catalog, config } = context;
   const keyspace = keyspaceByName(catalog.keyspaces, name)?.meta;
   if (keyspace !== undefined) return reply("LoadKeyspace", { header: header(catalog), keyspace });
   if (config.keyspaces?.includes(name) !== true)
     return notFound(catalog, "LoadKeyspace", JSON.stringify(name));
   // Clients retry on this error.
-  const cause = keyspaceProblem(context, now, creationOf(name, 0)) ?? "it is being created";
+  const cause = keyspaceProblem(catalog, creationOf(name, 0)) ?? "it is being created";
   return failed(
     catalog,
     "LoadKeyspace",
@@ -60,7 +60,7 @@ export function updateKeyspaceState(
   if (id === undefined)
     return notFound(catalog, "UpdateKeyspaceState", idOf(request) ?? "by identity");
   const command = { type: "set_state", id, state: request.state, now: secondsOf(now) } as const;
-  const problem = keyspaceProblem(context, now, command);
+  const problem = keyspaceProblem(catalog, command);
   if (problem === undefined) return propose({ type: "keyspace", command });
   return failed(catalog, "UpdateKeyspaceState", ErrorType.UNKNOWN, problem);
 }

@@ -27,7 +27,6 @@ import type { Barrier, SafePointCommand, SafePoints } from "../safe-point.ts";
 import { requestedScope, type ScopedRequest } from "./gc-scope.ts";
 import { keyspaceScopes, safePointsOf, type Scope } from "../catalog/keyspace-gc.ts";
 import { NULL_KEYSPACE_ID } from "../../base/keyspace.ts";
-import { allows } from "../../base/features.ts";
 import { BUILT_IN_COLLECTOR } from "../../protocol/collector.ts";
 import { isApiV2 } from "../catalog/stores.ts";
 import { keyspaceById, listKeyspaces } from "../keyspaces/keyspaces.ts";
@@ -69,7 +68,7 @@ export const updateGcSafePoint = (
     type: "advance_both",
     target: request.safePoint,
     now: secondsOf(context.now),
-    ...checkOf(context, request),
+    ...checkOf(request),
   });
 
 /**
@@ -124,17 +123,11 @@ export const advanceGcSafePoint = (
   proposeFor(context, request, {
     type: "advance_gc",
     target: request.target,
-    ...checkOf(context, request),
+    ...checkOf(request),
   });
 
-const checkOf = (
-  { catalog }: CallContext,
-  request: ScopedRequest,
-): { readonly isUnchecked?: true } =>
-  request.header?.callerComponent !== BUILT_IN_COLLECTOR &&
-  allows(catalog.level, "checked_safe_points")
-    ? { isUnchecked: true }
-    : {};
+const checkOf = (request: ScopedRequest): { readonly isUnchecked?: true } =>
+  request.header?.callerComponent !== BUILT_IN_COLLECTOR ? { isUnchecked: true } : {};
 
 export const advanceTxnSafePoint = (
   context: CallContext,

@@ -1,5 +1,5 @@
 /**
- * The catalog as bytes, for checkpoints and snapshots. At the base feature level it is one tuple:
+ * The catalog as bytes, for checkpoints and snapshots. At level 1 it was written as one tuple:
  *
  *   catalog  [clusterId | nil, nextId, windowEnd, bootstrapped, maxPeerCount, clusterVersion,
  *             [store, …], [region, …],
@@ -8,7 +8,7 @@
  *
  * Catalogs that were written before peers had directories end with `external`.
  *
- * At later levels it is a sequence of chunks, each encoded and decoded in a step of its own:
+ * This build writes a sequence of chunks, each encoded and decoded in a step of its own:
  *
  *   first chunk  [the 11 items above without regions, level, [page, …]]
  *   next chunks  [page, …]
@@ -16,7 +16,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
-import { allows, BASE_LEVEL, LATEST_LEVEL } from "../../base/features.ts";
+import { BASE_LEVEL, LATEST_LEVEL } from "../../base/features.ts";
 import {
   expectBigint,
   expectBoolean,
@@ -55,10 +55,6 @@ export function encodeChunk(
   maxBytes: number,
   wire: Wire,
 ): Chunk {
-  if (!allows(catalog.level, "catalog_sections")) {
-    const regions = REGIONS.page(catalog, EMPTY_KEY, Infinity)?.data;
-    return { bytes: wire.encode(headTuple(catalog, regions)), next: undefined };
-  }
   const pages: unknown[] = [];
   let next: ChunkCursor | undefined;
   for (let i = cursor?.section ?? 0; i < SECTIONS.length && next === undefined; i++) {
@@ -67,7 +63,7 @@ export function encodeChunk(
     if (page !== undefined) pages.push([section.name, page.data]);
     if (page?.next !== undefined) next = { section: i, from: page.next };
   }
-  const value = cursor === undefined ? [...headTuple(catalog, []), catalog.level, pages] : pages;
+  const value = cursor === undefined ? [...headTuple(catalog), catalog.level, pages] : pages;
   return { bytes: wire.encode(value), next };
 }
 
@@ -89,7 +85,7 @@ export const decodeCatalog = (
 export const decodeChunk = (catalog: Catalog, bytes: Uint8Array, wire: Wire): Decoded<Catalog> =>
   wire.decodeWith(bytes, (value) => loadPages(catalog, value));
 
-function headTuple(catalog: Catalog, regions: unknown): readonly unknown[] {
+function headTuple(catalog: Catalog): readonly unknown[] {
   return [
     catalog.clusterId,
     catalog.nextId,
@@ -98,7 +94,7 @@ function headTuple(catalog: Catalog, regions: unknown): readonly unknown[] {
     catalog.maxPeerCount,
     catalog.clusterVersion,
     catalog.stores.map((store) => Store.encode(store)),
-    regions,
+    [],
     safePointsTuple(catalog.safePoints),
     catalog.externalTimestamp,
     catalog.peers.map(peerTuple),

@@ -3,7 +3,6 @@
  */
 import { assert } from "../../base/assert.ts";
 import { type Key, keyFromBytes, keyToBytes, prefixEnd } from "../../base/bytes.ts";
-import { allows } from "../../base/features.ts";
 import {
   DeleteRangeRequest,
   PutRequest,
@@ -18,9 +17,8 @@ import type {
   ResponseHeader,
   TxnResponse,
 } from "../../protocol/gen/etcdserverpb.ts";
-import { FAILED_PRECONDITION } from "../../protocol/status.ts";
 import { readUtf8, utf8Size, writeUtf8 } from "../../protocol/utf8.ts";
-import { type Answer, type CallContext, levelRemedy, propose, refuse } from "../answer.ts";
+import { type Answer, type CallContext, propose } from "../answer.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import { warnRarely } from "../schedule/timers.ts";
 import type { PlacementCall } from "../types.ts";
@@ -52,16 +50,12 @@ export function startKeyCall<R>(context: CallContext, call: KeyCall<R>, request:
       {},
     );
   }
-  if (!isReadOnly(txn)) return proposeEtcd(context, { type: "txn", request: txn });
+  if (!isReadOnly(txn)) return proposeEtcd({ type: "txn", request: txn });
   const ran = runTxn(etcdOf(context.catalog), txn);
   return isError(ran) ? ran : call.reply(context, ran.response, request);
 }
 
-export function proposeEtcd(context: CallContext, command: EtcdCommand): Answer {
-  if (allows(context.catalog.level, "etcd")) return propose({ type: "etcd", command });
-  const remedy = levelRemedy(context, context.now, "etcd");
-  return refuse(FAILED_PRECONDITION, `etcd writes need feature level 2: ${remedy}`);
-}
+export const proposeEtcd = (command: EtcdCommand): Answer => propose({ type: "etcd", command });
 
 export const memberHeader = (catalog: Catalog, member: number, term: number): ResponseHeader => ({
   clusterId: catalog.clusterId ?? 0n,

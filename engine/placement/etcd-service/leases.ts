@@ -29,7 +29,7 @@ export function grant(context: CallContext, { id, ttl }: LeaseGrantRequest): Ans
   const chosen = id === 0n ? newLeaseId(context) : id;
   if (chosen === undefined) return LATER;
   const ttlSeconds = Math.max(ttl, MIN_TTL_SECONDS);
-  return proposeEtcd(context, { type: "grant", id: chosen, ttlSeconds });
+  return proposeEtcd({ type: "grant", id: chosen, ttlSeconds });
 }
 
 /** A timestamp, which no restore or recovery of PD repeats. Undefined until a window is saved. */

@@ -1,6 +1,6 @@
 /** The checks of `recover-pd` before it changes anything. Each returns its refusal, if any. */
 import { escaped } from "../../base/bytes.ts";
-import { BASE_LEVEL, type FeatureLevel, levelOfTag } from "../../base/features.ts";
+import { type FeatureLevel, levelOfTag, OLDEST_LEVEL } from "../../base/features.ts";
 import type { StoreInventory } from "../../protocol/gen/recoverypb.ts";
 import { MAX_LEAD_MS } from "../oracle/time-estimate.ts";
 import type { Survey } from "./rebuild.ts";
@@ -94,14 +94,15 @@ function levelProblem(
   const keep = (kept: FeatureLevel): string =>
     `start the placement members again with empty directories and max-feature-level = ${kept}`;
   const old = stores.find((store) => !isUnregistered(store) && levelOfTag(store.gitHash) < level);
+  if (old !== undefined && levelOfTag(old.gitHash) < OLDEST_LEVEL)
+    return `store ${old.id} supports only feature level ${levelOfTag(old.gitHash)}. Start the stores with this release, or use the placement driver and the command of their release`;
   if (old !== undefined)
     return `store ${old.id} supports only feature level ${levelOfTag(old.gitHash)}, and the placement driver is at level ${level}. Upgrade the store, or ${keep(levelOfTag(old.gitHash))}`;
   if (mayRaise || level === used) return undefined;
   const raise = `the stores are at feature level ${used}, and the recovered cluster would be at level ${level}`;
   const consent = "Pass --raise-feature-level to accept that";
-  if (used === BASE_LEVEL) return `${raise}, which release 0.1.0 cannot join. ${consent}`;
   const unknown = [...stores.filter(isUnregistered).map(({ id }) => id), ...survey.missingStores];
   return unknown.length === 0
     ? undefined
-    : `${raise}, so these stopped or missing stores could join only with a release that supports it: ${unknown.join(", ")}. ${consent}, or ${keep(used)}`;
+    : `${raise}, so these stopped or missing stores could join only with a release that supports it: ${unknown.join(", ")}. ${consent}, or ${keep(Math.max(used, OLDEST_LEVEL))}`;
 }

@@ -4,7 +4,6 @@
  * shows that PD is on an older copy; a store that registers with less than it has returned is.
  * A store also says which timestamps it has got and committed, and the oracle continues above them.
  */
-import { allows } from "../../base/features.ts";
 import * as idMap from "../../base/id-map.ts";
 import { inconsistency } from "../../base/problems.ts";
 import { composeTimestamp, physicalOf, Timestamp } from "../../base/timestamp.ts";
@@ -25,10 +24,10 @@ const RECORD_EVERY_MS = 5000;
 /** A cluster's oracle follows a commit that it may not have issued no further than this. */
 const MAX_UNCONFIRMED_MS = 24 * 3_600_000;
 
-export const markOf = ({ catalog, leadership }: CallContext): CatalogMark | undefined =>
-  allows(catalog.level, "directory_marks")
-    ? { leaderSinceMs: leadership.origin.sinceMs, windowEnd: catalog.windowEnd }
-    : undefined;
+export const markOf = ({ catalog, leadership }: CallContext): CatalogMark => ({
+  leaderSinceMs: leadership.origin.sinceMs,
+  windowEnd: catalog.windowEnd,
+});
 
 export const isValidEvidence = ({
   mark,
@@ -170,7 +169,6 @@ export function recordMarks(turn: Turn): void {
   const { catalog, leadership } = turn.draft;
   const nowMs = turn.now.monotonicMs;
   if (leadership?.ready !== true || nowMs < leadership.origin.recordAtMs) return;
-  if (!allows(catalog.level, "directory_marks")) return;
   amend(turn, { origin: { ...leadership.origin, recordAtMs: nowMs + RECORD_EVERY_MS } });
   const marks = catalog.stores.flatMap(({ id, directoryMark }) => {
     const reported = idMap.get(leadership.lastContact, id)?.directoryMark ?? 0;

@@ -2,7 +2,7 @@
  * Decides the next step of unsafe recovery from one report of every surviving store. A gap is a
  * range that no leader serves. The regions in the gaps are detached, new regions take over their
  * newest data, and the remaining detached replicas are destroyed. A quarantined replica reports
- * each of its intact and damaged ranges. Older stores cannot supply the latter (`keepsDamaged`).
+ * each of its intact and damaged ranges.
  */
 import { EMPTY_KEY } from "../../base/bytes.ts";
 import { gapsIn, intersecting } from "../../base/range-set.ts";
@@ -45,7 +45,6 @@ export function planStep(
   before: Observations,
   elapsedMs: number,
   electionMs: number,
-  keepsDamaged: boolean = true,
 ): RecoveryStep {
   const having = (status: ReplicaStatus): readonly ReportedReplica[] =>
     replicas.filter((replica) => replica.status === status);
@@ -75,7 +74,7 @@ export function planStep(
   const isStopped = running.size === 0 && detach.length === 0;
   // Stores report at different times, so one round can miss a region that is moving.
   const isConfirmed = isStopped && before.isStopped && areEqual(gaps, before.gaps);
-  const sources = detached.filter((one) => (keepsDamaged || !one.damaged) && isInGap(one));
+  const sources = detached.filter(isInGap);
   const needed = new Set(sources.map(nameOf));
   return {
     observations: { waitedMs, gaps, isStopped },

@@ -23,7 +23,6 @@ import {
   isSurvivor,
   isUnregistered,
 } from "../catalog/recovery-state.ts";
-import { allows } from "../../base/features.ts";
 
 /** Clients may have cached versions of a range that only the failed stores knew. */
 const VERSION_MARGIN = 10_000;
@@ -59,7 +58,6 @@ export function tickUnsafeRecovery(turn: Turn): void {
     round.observations,
     now.monotonicMs - round.startedMs,
     electionMs,
-    allows(catalog.level, "unreadable_tables"),
   );
   if (step.isFinished) finish(turn, run, "");
   else startRound(turn, run, round.deadlineMs, replicas, step);

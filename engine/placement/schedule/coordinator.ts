@@ -8,7 +8,7 @@ import { byId, reportedCount, size } from "../catalog/registry.ts";
 import type { SchedulerName } from "../policy/policy.ts";
 import { patrol } from "./checkers/patrol.ts";
 import { minBy } from "./choice.ts";
-import { canSchedule, isSchedulerEnabled, viewOf } from "./cluster/view.ts";
+import { isSchedulerEnabled, viewOf } from "./cluster/view.ts";
 import { isBalancingPaused } from "./filters/filters.ts";
 import { refreshLoads } from "./hot-cache.ts";
 import { continueBulkJobs } from "./jobs/bulk-jobs.ts";
@@ -66,7 +66,6 @@ export function tickScheduling(context: ScheduleContext): void {
   const { settings } = viewOf(context);
   if (isDue(context, "operators")) reviewOperators(context);
   continueBulkJobs(context);
-  if (!canSchedule(context)) return;
   continueSplitJobs(context);
   if (context.scheduling.hot.regions.size > 0 && isDue(context, "hot")) {
     refreshLoads(context);

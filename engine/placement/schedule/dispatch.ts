@@ -2,7 +2,7 @@
 import type { StoreHeartbeatResponse, StoreStats } from "../../protocol/gen/pdpb.ts";
 import type { RegionInfo } from "../catalog/registry.ts";
 import { checkRegion } from "./checkers/check-region.ts";
-import { canSchedule, invalidateView, type StoreInfo } from "./cluster/view.ts";
+import { invalidateView, type StoreInfo } from "./cluster/view.ts";
 import { acceptsLeaders } from "./filters/filters.ts";
 import { recordFlows } from "./hot-cache.ts";
 import { planScatter } from "./jobs/scatter.ts";
@@ -39,7 +39,6 @@ export function onStoreHeartbeat(
   const hasReturned = health === "down" || health === "disconnected";
   if (hasReturned || (stats.capacity > 0 && context.scheduling.view?.meanCapacity === 0))
     invalidateView(context);
-  if (!canSchedule(context)) return {};
   recordFlows(context, stats);
   const { toReport } = activityOf(context, storeId);
   if (toReport.length > 0) updateActivity(context, storeId, { toReport: [] });

@@ -2,21 +2,17 @@
  * A leader with damage cannot repair a follower. That follower still has its log and its vote, so
  * the leader keeps serving. Only a peer that needs a snapshot to catch up quarantines it.
  */
-import { allows } from "../../base/features.ts";
 import type { PeerId } from "../../base/ids.ts";
 import type { TableDamage } from "../../storage/table/types.ts";
 import { regionId, type Replica, storeOf } from "../replica.ts";
 import type { Turn } from "../turn.ts";
 
-const isRepair = ({ level }: Turn, { raft }: Replica, to: PeerId): boolean =>
-  allows(level, "table_verification") &&
+const isRepair = ({ raft }: Replica, to: PeerId): boolean =>
   raft.peers.find(({ peer }) => peer === to)?.state !== "snapshot";
 
 /** A snapshot could not be generated because of `damage`. */
 export function noteDamagedSource(turn: Turn, replica: Replica, damage: TableDamage): void {
-  const isLatent =
-    allows(turn.level, "table_verification") &&
-    replica.outgoing.every(({ to }) => isRepair(turn, replica, to));
+  const isLatent = replica.outgoing.every(({ to }) => isRepair(replica, to));
   if (isLatent) turn.tree.noteLatentDamage(damage);
   else turn.damage.push(damage);
 }
@@ -24,7 +20,7 @@ export function noteDamagedSource(turn: Turn, replica: Replica, damage: TableDam
 /** Returns true after telling `to` that this replica has no intact data for its repair. */
 export function refuseRepair(turn: Turn, replica: Replica, to: PeerId): boolean {
   const store = storeOf(replica, to);
-  if (store === undefined || !isRepair(turn, replica, to)) return false;
+  if (store === undefined || !isRepair(replica, to)) return false;
   if (replica.damaged === undefined && !turn.tree.hasLatentDamage(replica.region)) return false;
   const address = { region: regionId(replica), from: replica.peer.id as PeerId, to };
   const answer = { index: replica.applied, attempt: 0, next: 0, status: "unavailable" } as const;

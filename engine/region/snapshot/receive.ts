@@ -105,7 +105,7 @@ function begin(turn: Turn, replica: Replica, chunk: SnapshotChunk, from: StoreId
     return replica;
   }
   const free = withoutIncoming(turn, replica);
-  const tables = head.tables.map((table) => renumbered(table, turn.tree.reserve(), turn.level));
+  const tables = head.tables.map((table) => renumbered(table, turn.tree.reserve()));
   turn.tree.expect(tables, head.region);
   const ticket = turn.tree.files(regionId(replica), creations(tables));
   return withReplica(free, {
@@ -193,8 +193,7 @@ export function tickReceiving(turn: Turn, replica: Replica): Replica {
   if (!isWanted(replica, incoming.index)) return withoutIncoming(turn, replica);
   const { writing, pieceAt, noticeAt = pieceAt } = incoming;
   const now = turn.now.monotonicMs;
-  if (writing === undefined || !isNoticeDue(turn.level, now - Math.max(pieceAt, noticeAt)))
-    return replica;
+  if (writing === undefined || !isNoticeDue(now - Math.max(pieceAt, noticeAt))) return replica;
   acknowledge(turn, replica, incoming, writing.to, "writing", incoming.wanted);
   return withReplica(replica, { incoming: { ...incoming, noticeAt: now } });
 }

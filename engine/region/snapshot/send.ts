@@ -41,7 +41,6 @@ import {
   slideWindow,
   windowShare,
 } from "../transfer.ts";
-import { sendsWholeTables } from "./limit.ts";
 import type { Turn } from "../turn.ts";
 import type { FileRange, SnapshotAck } from "../types.ts";
 import { buildTable } from "../../storage/lsm/jobs/unwritten.ts";
@@ -165,9 +164,7 @@ function pieceOf(
 
 /** A table that is not on the disk takes a step to build, and goes alone. */
 const windowOf = (turn: Turn, { generation }: Replica): number =>
-  sendsWholeTables(turn) && generation?.source === undefined
-    ? windowShare(MAX_WINDOW, turn.replicas.sendingCount)
-    : 1;
+  generation?.source === undefined ? windowShare(MAX_WINDOW, turn.replicas.sendingCount) : 1;
 
 /** The pieces that have waited for the rate limit. */
 function waitingPieces(turn: Turn, replica: Replica, sending: Sending): Moved | undefined {

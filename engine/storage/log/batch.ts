@@ -83,10 +83,10 @@ export function nextBatch(state: StorageState): BatchWrite {
 }
 
 function markerAfter(state: StorageState, beginsSegment: boolean): Marker | undefined {
-  const { marker, level, sequence } = state.log;
+  const { marker, sequence } = state.log;
   const manifest = state.tree.manifest?.number ?? 0;
   const isDue = beginsSegment || marker?.manifest !== manifest;
-  return isDue && allows(level, "marker_file") ? { batch: sequence + 1, manifest } : marker;
+  return isDue ? { batch: sequence + 1, manifest } : marker;
 }
 
 /**

@@ -5,7 +5,7 @@ import type { DiskOperation, FileName } from "../disk.ts";
 import type { Marker } from "../marker.ts";
 import type { LogRecord } from "../types.ts";
 import type { GroupLog } from "./group.ts";
-import { BASE_LEVEL, type FeatureLevel } from "../../base/features.ts";
+import { BASE_LEVEL, type FeatureLevel, OLDEST_LEVEL } from "../../base/features.ts";
 
 export interface LogState {
   /** Records that no write has taken yet, and the newest ticket among them. */
@@ -85,7 +85,7 @@ export const emptyLog = (): LogState => ({
   sequence: 0,
   chain: 0,
   seed: 0,
-  level: BASE_LEVEL,
+  level: OLDEST_LEVEL,
   segmentLevel: BASE_LEVEL,
   marker: undefined,
   groups: idMap.empty(),

@@ -21,7 +21,6 @@
 import { assert } from "../../base/assert.ts";
 import { idKey } from "../../base/big-endian.ts";
 import { inRange } from "../../base/bytes.ts";
-import { allows } from "../../base/features.ts";
 import { EVERYWHERE, type KeyRange } from "../../base/range.ts";
 import * as tree from "../../base/tree.ts";
 import type { DiskOperation } from "../disk.ts";
@@ -237,12 +236,10 @@ function beginMerge(state: StorageState, merge: Merge, effects: StorageEffect[])
   });
 }
 
-/** The settings for new tables at the store's feature level. Large tables need partitions. */
-function lsmOf({ config, log, tree: { version } }: StorageState): LsmConfig {
-  const compressFrom = firstCompressedLevel(config.lsm, log.level, LAST);
+/** The settings for new tables. */
+function lsmOf({ config, tree: { version } }: StorageState): LsmConfig {
+  const compressFrom = firstCompressedLevel(config.lsm, LAST);
   const lsm = { ...config.lsm, compressFrom };
-  if (!allows(log.level, "partitioned_tables"))
-    return { ...lsm, table: { ...lsm.table, partitionBlocks: undefined } };
   let bytes = 0;
   for (const cf of COLUMN_FAMILIES) for (const level of version.sums[cf]) bytes += level.dataBytes;
   return { ...lsm, tableBytes: tableBytesAt(lsm, bytes) };
@@ -262,7 +259,7 @@ function commonOf(
     tableBytes,
     sliceBytes: config.sliceBytes,
     bytesPerSecond: config.lsm.bytesPerSecond,
-    summarizes: allows(state.log.level, "table_summaries"),
+    summarizes: true,
   };
 }
 

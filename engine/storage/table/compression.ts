@@ -2,26 +2,21 @@
  * Every decision about the compression of tables: which levels have it, which blocks are tried, and
  * which tables are rewritten for it (docs/design/038-bulk-data.md).
  */
-import { allows, type FeatureLevel } from "../../base/features.ts";
 import type { TableMeta, TableOptions } from "./types.ts";
 
 export interface CompressionConfig {
   readonly table: TableOptions;
   /** Tables of this level and those below are compressed; 7 for none. */
   readonly compressFrom: number;
-  /** From feature level 6, those of the last level are compressed in any case. */
+  /** Those of the last level are compressed in any case. */
   readonly compressesLast: boolean;
 }
 
-/** Without summaries, compression would hide the size of regions, so it is then off by default. */
 export const firstCompressedLevel = (
   { compressFrom, compressesLast }: CompressionConfig,
-  featureLevel: FeatureLevel,
+
   lastLevel: number,
-): number =>
-  compressesLast && allows(featureLevel, "table_summaries")
-    ? Math.min(compressFrom, lastLevel)
-    : compressFrom;
+): number => (compressesLast ? Math.min(compressFrom, lastLevel) : compressFrom);
 
 /** The table options for a level. Only long-lived data is worth compressing. */
 export const optionsAt = (

@@ -15,7 +15,6 @@ import type { Replica } from "../../region/replica.ts";
 import { answerError } from "./errors.ts";
 import { wireKey } from "../../raw/keys.ts";
 import { type RawRead, type RawWrite, strayKey, strayRange } from "../../raw/request.ts";
-import { levelProblem } from "./old-levels.ts";
 import type { AdmissionTurn } from "./turn.ts";
 
 /** True if the keys lie in the region. Otherwise answers `KeyNotInRegion`. */
@@ -77,7 +76,7 @@ export function refuseInvalid(
   const locks = method === "KvPrewrite" || method === "KvPessimisticLock" || method === "KvFlush";
   if (!(locks || method === "KvImport") || footprint.type !== "keys") return undefined;
   const { mutations } = call.request;
-  const problem = levelProblem(turn.level, mutations) ?? expiryProblem(mutations);
+  const problem = expiryProblem(mutations);
   if (problem !== undefined)
     return refuseCall(method, { type: "invalid_request", detail: problem });
   const { maxKeyBytes } = turn.regionConfig;

@@ -5,7 +5,6 @@
  */
 import { assert } from "../../base/assert.ts";
 import { keyAfter } from "../../base/bytes.ts";
-import { allows } from "../../base/features.ts";
 import * as idMap from "../../base/id-map.ts";
 import { concerned, ownerless, exposed } from "../../region/damage.ts";
 import { drive } from "../../region/drive.ts";
@@ -116,7 +115,7 @@ function applyPendingSplits(turn: DiskTurn): void {
       returnToService(turn, replica);
       continue;
     }
-    turn.defersSwaps = allows(turn.level, "unreadable_tables");
+    turn.defersSwaps = true;
     drive(turn, withReplica(replica, { damaged: undefined }), { type: "data_recovered" });
     turn.defersSwaps = false;
     turn.damage.push(cause);
@@ -127,11 +126,10 @@ function applyPendingSplits(turn: DiskTurn): void {
   }
 }
 
-/** Below feature level 9 a flush cannot record a deferred swap. */
 export function quarantineLostSwaps(turn: DiskTurn): void {
   const detail = "a compare-and-swap in the log could not read its key";
   for (const { swap, isLost } of turn.deferredSwaps) {
-    if (isLost !== true && allows(turn.level, "unreadable_tables")) continue;
+    if (isLost !== true) continue;
     for (const replica of turn.replicas.overlapping(swap.key, keyAfter(swap.key))) {
       // A memtable that lacks the swap may be frozen already.
       stepDisk(turn, { type: "quarantine", region: regionId(replica) });
@@ -212,7 +210,6 @@ const causesOf = ({ replicas }: DiskTurn): readonly TableDamage[] =>
 
 /** Without this record, the damage is found again only by the next read of it. */
 function recordUnreadable(turn: DiskTurn): void {
-  if (!allows(turn.level, "unreadable_tables")) return;
   const tables = [...new Set(causesOf(turn).map(({ table }) => table))].sort((a, b) => a - b);
   if (tables.join() !== turn.storage.tree.toVerify.join())
     stepDisk(turn, { type: "unreadable", tables });

@@ -4,7 +4,6 @@ import { afterChange } from "../../mvcc/read/empty-ranges.ts";
 import { RegionId, type Ticket } from "../../base/ids.ts";
 import type { Region } from "../../protocol/gen/metapb.ts";
 import { takeRecords } from "../../region/records.ts";
-import { sendsWholeTables } from "../../region/snapshot/limit.ts";
 import type { Persisting, TreePort } from "../../region/turn.ts";
 import type { DiskOperation } from "../../storage/disk.ts";
 import { isDividing } from "../../storage/lsm/excise.ts";
@@ -20,7 +19,6 @@ import { takeTicket } from "../context.ts";
 import type { StoreInput } from "../types.ts";
 import type { DiskTurn } from "./turn.ts";
 import { assert } from "../../base/assert.ts";
-import { allows } from "../../base/features.ts";
 import { encodeSwap, ingestOverSwaps } from "../../region/deferred-swaps.ts";
 import { latentDamage, latentDamageIn, withLatentDamage } from "./latent-damage.ts";
 
@@ -103,10 +101,8 @@ export function freeze(turn: DiskTurn): void {
   stepDisk(turn, {
     type: "freeze",
     ...takeApplyStates(turn),
-    boundaries: sendsWholeTables(turn) ? turn.replicas.boundaries() : [],
-    deferred: allows(turn.level, "unreadable_tables")
-      ? turn.deferredSwaps.map((swap) => encodeSwap(swap, turn.wire))
-      : [],
+    boundaries: turn.replicas.boundaries(),
+    deferred: turn.deferredSwaps.map((swap) => encodeSwap(swap, turn.wire)),
   });
 }
 

@@ -2,8 +2,6 @@
  * Damage that no request has met. Its replicas keep serving, but count as damaged for PD and for
  * `may-stop`. `damage.ts` repeats its reads, and `verification/repair.ts` replaces the replicas.
  */
-import { assert } from "../../base/assert.ts";
-import { allows } from "../../base/features.ts";
 import { keyRangeOf } from "../../base/range-set.ts";
 import { within } from "../../base/range.ts";
 import type { Region } from "../../protocol/gen/metapb.ts";
@@ -45,7 +43,6 @@ export function replicasToRepair({ storage, replicas }: Uses<DiskTurn>): readonl
 
 /** The list with `found`, which joins the damage of the block before it. Logs a new place. */
 export function withLatentDamage(turn: DiskTurn, found: TableDamage): readonly TableDamage[] {
-  assert(allows(turn.level, "table_verification"), "the manifest can record latent damage");
   const known = latentDamage(turn.storage);
   const ofTable = known.filter(({ table }) => table === found.table);
   if (ofTable.some((one) => coverAll([one], found)) || known.length >= 2 * MAX_LATENT) return known;

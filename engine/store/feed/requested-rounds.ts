@@ -4,7 +4,6 @@
  * a watch asks for all, it visits the active ones, and the idle ones share one event. A request
  * that cannot be served is dropped, because the next periodic round covers it.
  */
-import { allows } from "../../base/features.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { RegionId, Ticket } from "../../base/ids.ts";
 import { composeTimestamp, Timestamp } from "../../base/timestamp.ts";
@@ -22,7 +21,7 @@ import { raiseMaxTs } from "../timestamps/max-ts.ts";
 import { requestTimestamp } from "../timestamps/oracle.ts";
 import { handleFeedEvents } from "./live.ts";
 import { canResolve, resolveUpTo } from "./resolve.ts";
-import type { FeedStream, RegionFeed, ResolveRequest, Subscription } from "./state.ts";
+import type { RegionFeed, ResolveRequest, Subscription } from "./state.ts";
 import type { SubscriptionRef, WatchRequest } from "./state.ts";
 import {
   activate,
@@ -48,37 +47,16 @@ const [ROUND_MS, SUBSCRIPTION_MS] = [4, 0.125];
 /** So much unused time is saved, because a delayed round may have to wait for a tick. */
 const BURST_MS = 100;
 
-export const acceptedRequests = (
-  { level }: FeedTurn,
-  sendsResolve: boolean,
-): Pick<FeedStream, "acceptsResolve" | "acceptsResolveAll"> => ({
-  acceptsResolve: sendsResolve && allows(level, "requested_rounds"),
-  acceptsResolveAll: sendsResolve && allows(level, "resolve_all"),
-});
-
-/** Tells the streams that were opened during an upgrade which requests they may now send. */
-export function announceRequestedRounds(turn: FeedTurn): void {
-  const accepted = acceptedRequests(turn, true);
-  for (const stream of idMap.values(turn.feeds.streams)) {
-    const isKnown =
-      stream.acceptsResolve === accepted.acceptsResolve &&
-      stream.acceptsResolveAll === accepted.acceptsResolveAll;
-    if (isKnown || !stream.sendsResolve) continue;
-    setStream(turn, { ...stream, ...accepted });
-    queueNotice(turn, stream.ticket, { regionId: 0, requestId: 0n }, accepted);
-  }
-}
-
 export function onResolveRequest(
   turn: FeedTurn,
   ticket: Ticket,
   requestId: bigint,
   { regions, ts, all }: ChangeDataRequest_Resolve,
 ): void {
-  if (!streamOf(turn, ticket).acceptsResolve) return;
+  if (!streamOf(turn, ticket).sendsResolve) return;
   setStream(turn, { ...streamOf(turn, ticket), sendsNextCommit: true });
   let { waiting, waitingWatches } = turn.feeds.requested;
-  if (all && streamOf(turn, ticket).acceptsResolveAll && waitingWatches.size < MAX_REQUESTS) {
+  if (all && waitingWatches.size < MAX_REQUESTS) {
     const request = { stream: ticket, requestId, ts: Timestamp(ts) };
     waitingWatches = tree.set(waitingWatches, nameOf(ticket, requestId), request);
   }

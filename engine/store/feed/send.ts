@@ -108,7 +108,7 @@ function sendEvents(turn: FeedTurn, ticket: Ticket, limit: number): void {
   const after = streamOf(turn, ticket);
   const stream = {
     ...after,
-    resolved: groupsOf(message.resolved, after.acceptsResolve),
+    resolved: groupsOf(message.resolved, after.sendsResolve),
     ready: queueOf([...ready.slice(at), ...itemsOf(after.ready)]),
   };
   if (message.events.length === 0) setStream(turn, stream);

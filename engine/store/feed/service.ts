@@ -1,7 +1,6 @@
 /** `cdcpb.ChangeData`: streams, and the registration of their subscriptions. */
 import { describeStop } from "../../storage/disk.ts";
 import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
-import { allows } from "../../base/features.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { RegionId, Ticket } from "../../base/ids.ts";
 import { itemsOf, queueOf } from "../../base/queue.ts";
@@ -20,7 +19,7 @@ import type { Replica } from "../../region/replica.ts";
 import { takeTicket } from "../context.ts";
 import { busyError, finalError, regionErrorOf, replayErrorOf } from "./errors.ts";
 import { handleFeedEvents } from "./live.ts";
-import { acceptedRequests, announceRequestedRounds, onResolveRequest } from "./requested-rounds.ts";
+import { onResolveRequest } from "./requested-rounds.ts";
 import { tickRound } from "./resolve.ts";
 import { canSend } from "./send.ts";
 import type { FeedStream } from "./state.ts";
@@ -47,7 +46,7 @@ export function onFeedStream(turn: FeedTurn, input: StreamInput<FeedCall>): void
     const stream = { ...subscriptions.streamOf(turn, ticket), blockedAt: undefined };
     subscriptions.setStream(turn, stream);
     if (!canSend(stream)) return;
-    if (stream.acceptsResolve) subscriptions.sendNow(turn, ticket);
+    if (stream.sendsResolve) subscriptions.sendNow(turn, ticket);
     else setFeeds(turn, { isUrgent: true });
   }
 }
@@ -57,16 +56,13 @@ function onOpened(turn: FeedTurn, ticket: Ticket, { method, request }: FeedCall)
   if (rejection !== undefined)
     return void turn.effects.push(endStream(ticket, UNAVAILABLE, rejection));
   const version = request.header?.ticdcVersion ?? "";
-  const { acceptsResolve, acceptsResolveAll } = acceptedRequests(turn, request.sendsResolve);
   subscriptions.setStream(turn, {
     ticket,
     method,
     batchesResolvedTs: isAtLeast(version, [4, 0, 8]),
     checksClusterId: isAtLeast(version, [5, 3, 0]),
     sendsResolve: request.sendsResolve,
-    acceptsResolve,
-    acceptsResolveAll,
-    sendsNextCommit: acceptsResolve,
+    sendsNextCommit: request.sendsResolve,
     blockedAt: undefined,
     resolved: undefined,
     notices: queueOf(),
@@ -75,11 +71,9 @@ function onOpened(turn: FeedTurn, ticket: Ticket, { method, request }: FeedCall)
   return onRequest(turn, ticket, request);
 }
 
-function rejectionOf({ disk, identity, level }: FeedTurn): string | undefined {
+function rejectionOf({ disk, identity }: FeedTurn): string | undefined {
   if (disk.failure !== undefined) return describeStop(disk.failure.reason, disk.failure.file);
-  if (identity === undefined || !disk.opened) return "the store is starting";
-  if (allows(level, "change_feed")) return undefined;
-  return "the change feed needs feature level 3: upgrade all nodes";
+  return identity === undefined || !disk.opened ? "the store is starting" : undefined;
 }
 
 function isAtLeast(version: string, least: readonly number[]): boolean {
@@ -135,8 +129,12 @@ function register(turn: FeedTurn, stream: FeedStream, request: ChangeDataRequest
     isIdle: false,
   });
   markUnconfirmed(turn, region);
-  const { acceptsResolve, acceptsResolveAll } = stream;
-  const acknowledgement = { ...subscriptions.NO_ROWS, acceptsResolve, acceptsResolveAll };
+  const { sendsResolve } = stream;
+  const acknowledgement = {
+    ...subscriptions.NO_ROWS,
+    acceptsResolve: sendsResolve,
+    acceptsResolveAll: sendsResolve,
+  };
   // A scan may find nothing for a long time. TiKV's clients expect no event before its rows.
   if (request.complete) subscriptions.queueNotice(turn, stream.ticket, request, acknowledgement);
   return setFeeds(turn, { isUrgent: true });
@@ -174,10 +172,9 @@ export function tickFeeds(turn: FeedTurn): void {
   limitUnconfirmed(turn);
   if (turn.feeds.streams.size === 0) return;
   tickRound(turn);
-  announceRequestedRounds(turn);
   for (const stream of idMap.values(turn.feeds.streams)) {
     const { blockedAt = Infinity, ready } = stream;
-    if (stream.acceptsResolve && !stream.sendsNextCommit && ready.length === 0)
+    if (stream.sendsResolve && !stream.sendsNextCommit && ready.length === 0)
       subscriptions.setStream(turn, { ...stream, sendsNextCommit: true });
     if (ready.length === 0 || turn.now.monotonicMs - blockedAt < turn.storeConfig.feed.stallMs)
       continue;

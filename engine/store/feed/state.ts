@@ -101,9 +101,6 @@ export interface FeedStream {
   readonly checksClusterId: boolean;
   /** True if its client can request rounds. */
   readonly sendsResolve: boolean;
-  /** True once the feature level also allows that. */
-  readonly acceptsResolve: boolean;
-  readonly acceptsResolveAll: boolean;
   /**
    * True if the next commit or rollback does not wait for the tick. A request for a round sets it
    * again, and so does a tick without rows.

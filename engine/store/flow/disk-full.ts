@@ -3,7 +3,6 @@
  * leader would use up the reserve that it needs to apply deletes. As in TiKV, a region rejects new
  * data when its leader's disk or a majority's is full, and goes on without a full minority.
  */
-import { allows } from "../../base/features.ts";
 import type { StoreId } from "../../base/ids.ts";
 import { PeerRole, type Region } from "../../protocol/gen/metapb.ts";
 import { storeIdOf } from "../../region/descriptor.ts";
@@ -25,8 +24,7 @@ export const isStoreFull = (turn: FlowTurn, store: StoreId): boolean =>
     ? isDiskFull(turn)
     : turn.now.monotonicMs - (turn.flow.fullStores.get(store) ?? -Infinity) < REPORT_VALID_MS;
 
-const exchangesReports = (turn: FlowTurn): boolean =>
-  allows(turn.level, "space_reclamation") && turn.storeConfig.space.checkMs > 0;
+const exchangesReports = (turn: FlowTurn): boolean => turn.storeConfig.space.checkMs > 0;
 
 /** At every tick: tells the stores that share a region with this one, and forgets old reports. */
 export function reportDiskFull(turn: FlowTurn, isFull: boolean): void {

@@ -17,8 +17,6 @@ import type { UploadedVersion } from "./frames.ts";
 import { answerCaller, discard, ownTicket, setJob, takeUploads } from "./jobs.ts";
 import { safePointProblem, UNKNOWN_SAFE_POINT } from "./safe-point.ts";
 import type { Caller, WriteJob } from "./state.ts";
-import { levelProblem } from "../admission/old-levels.ts";
-import { ingestionProblem, isLimitedToLog } from "./old-levels.ts";
 import type { ImportTurn } from "./turn.ts";
 import { appendVersions, emptyUpload, hasRoomForUpload, MAX_JOBS, UUID_BYTES } from "./write.ts";
 
@@ -32,7 +30,7 @@ export function onImportCall(turn: ImportTurn, ticket: Ticket, request: ImportRe
     const error = readIndexNotReady(replica.region.id, UNKNOWN_SAFE_POINT);
     return answerError(turn, ticket, call, error);
   }
-  const detail = ingestionProblem(turn) ?? problemOf(turn, request) ?? fileProblem(turn, request);
+  const detail = problemOf(turn, request) ?? fileProblem(request);
   const { context, upload: chunk, mutations, commitVersion: commitTs } = request;
   if (detail !== undefined) {
     reply(turn, ticket, refuseCall(call.method, { type: "invalid_request", detail }));
@@ -40,7 +38,7 @@ export function onImportCall(turn: ImportTurn, ticket: Ticket, request: ImportRe
     const caller = { ticket, method: call.method, context: context!, isLast: chunk!.last };
     const job = continueUpload(turn, caller, chunk!, 1, true);
     if (job !== undefined) appendFile(turn, job, request, request.file);
-  } else if (chunk === undefined || isLimitedToLog(turn)) {
+  } else if (chunk === undefined) {
     submitWrite(turn, { type: "transactional", ticket, call }, deadlineOf(turn, context));
   } else {
     const caller = { ticket, method: call.method, context: context!, isLast: chunk.last };
@@ -98,7 +96,5 @@ function problemOf(turn: ImportTurn, request: ImportRequest): string | undefined
     return "only puts and deletes can be ingested";
   }
   const isSorted = mutations.every(({ key }, i) => i === 0 || mutations[i - 1]!.key < key);
-  return isSorted
-    ? (levelProblem(turn.level, mutations) ?? expiryProblem(mutations))
-    : "keys must be in strictly ascending order";
+  return isSorted ? expiryProblem(mutations) : "keys must be in strictly ascending order";
 }

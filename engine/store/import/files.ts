@@ -4,7 +4,6 @@
  * the client sends batches.
  */
 import type { Key } from "../../base/bytes.ts";
-import { allows } from "../../base/features.ts";
 import { isEmptyRange } from "../../base/range.ts";
 import type { ImportRequest, KeyRange, UploadedFile } from "../../protocol/gen/kvrpcpb.ts";
 import { encodeDataFile } from "../../storage/lsm/jobs/staging-file.ts";
@@ -12,11 +11,9 @@ import type { WriteJob } from "./state.ts";
 import type { ImportTurn } from "./turn.ts";
 import { appendBytes, PAIR_OVERHEAD_BYTES } from "./write.ts";
 
-export function fileProblem({ level }: ImportTurn, request: ImportRequest): string | undefined {
+export function fileProblem(request: ImportRequest): string | undefined {
   const { file, range, upload, mutations, commitVersion } = request;
   if (file === undefined) return undefined;
-  if (!allows(level, "file_restores"))
-    return "a data file needs feature level 6: upgrade all nodes";
   if (upload === undefined || range === undefined || mutations.length > 0)
     return "a data file needs an upload and a range, and no mutations";
   return commitVersion === 0n ? "commit_version 0 is invalid" : contentProblem(file, range);

@@ -8,7 +8,6 @@ import { termAt } from "../../raft/log.ts";
 import { ingestionIn } from "../../region/ingest.ts";
 import type { Replica } from "../../region/replica.ts";
 import type { RaftEnvelope } from "../../region/types.ts";
-import { appendsWithoutTables } from "./old-levels.ts";
 import { requestTables } from "./receive.ts";
 import type { ImportTurn } from "./turn.ts";
 
@@ -27,7 +26,7 @@ export function withAppendableEntries(
     const ingestion = ingestionIn(envelope.region, entry, turn.wire);
     if (ingestion === undefined || turn.tree.staged(ingestion) !== undefined) continue;
     const isKnown = entry.index <= raft.commit || termAt(raft.log, entry.index) === entry.term;
-    if (isKnown || appendsWithoutTables(turn)) continue;
+    if (isKnown) continue;
     const continuesLog = termAt(raft.log, message.previousIndex) === message.previousTerm;
     if (at > 0 || !continuesLog || message.term !== raft.term)
       return { ...envelope, message: { ...message, entries: entries.slice(0, at) } };

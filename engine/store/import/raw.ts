@@ -3,7 +3,6 @@
  * tables. If they cannot be ingested the call fails, and the client sends plain batches.
  */
 import { hex } from "../../base/bytes.ts";
-import { allows } from "../../base/features.ts";
 import type { Ticket } from "../../base/ids.ts";
 import { composeTimestamp } from "../../base/timestamp.ts";
 import type { RawBatchPutRequest, UploadedFile } from "../../protocol/gen/kvrpcpb.ts";
@@ -20,7 +19,6 @@ import { continueUpload } from "./direct.ts";
 import { appendFile, contentProblem } from "./files.ts";
 import { encodeRawFrames } from "./frames.ts";
 import { abort, answerCaller } from "./jobs.ts";
-import { isLimitedToLog } from "./old-levels.ts";
 import type { Caller, WriteJob } from "./state.ts";
 import type { ImportTurn } from "./turn.ts";
 import { appendBytes, readNext } from "./write.ts";
@@ -34,7 +32,7 @@ export function takeRawUpload(
   call: Extract<RawWrite, { readonly method: "RawBatchPut" }>,
 ): boolean {
   const { context, upload: chunk, cf, pairs } = call.request;
-  if (chunk === undefined || cf !== "" || isLimitedToLog(turn)) return false;
+  if (chunk === undefined || cf !== "") return false;
   const replica = admit(turn, ticket, call, context, true);
   if (replica === undefined || !isRawInside(turn, replica, ticket, call)) return true;
   const { raw } = turn.regionConfig;
@@ -100,8 +98,6 @@ function takeRawFile(
   { range: stored, upload, pairs }: RawBatchPutRequest,
   file: UploadedFile,
 ): void {
-  if (!allows(turn.level, "raw_file_restores"))
-    return answerCaller(turn, caller, "a raw data file needs feature level 7: upgrade all nodes");
   if (stored === undefined || pairs.length > 0)
     return answerCaller(turn, caller, "a raw data file needs a range, and no pairs");
   const { raw } = turn.regionConfig;

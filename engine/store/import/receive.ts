@@ -4,10 +4,9 @@
  * store has no log of the region. Elapsed time releases nothing.
  */
 import { assert } from "../../base/assert.ts";
-import { allows } from "../../base/features.ts";
 import type { LogIndex, StoreId, Ticket } from "../../base/ids.ts";
 import { leader, term } from "../../raft/query.ts";
-import { isInitialized, peerIdOf } from "../../region/descriptor.ts";
+import { peerIdOf } from "../../region/descriptor.ts";
 import { needsTables } from "../../region/ingest.ts";
 import {
   decodeTables,
@@ -31,7 +30,6 @@ import type { IngestionId, StagedTables } from "../../storage/lsm/types.ts";
 import { totalBytes } from "../../storage/lsm/version.ts";
 import { takeTicket } from "../context.ts";
 import { logRecords, stepDisk } from "../disk/io.ts";
-import { appendsWithoutTables } from "./old-levels.ts";
 import { isSettled, jobOf } from "./send.ts";
 import type { IncomingTables } from "./state.ts";
 import type { ImportTurn } from "./turn.ts";
@@ -95,7 +93,7 @@ function begin(turn: ImportTurn, chunk: IngestChunk, sender: IncomingTables["sen
   if (described.length === 0 || totalBytes(described) > roomBytes) {
     return answer(turn, chunk, sender, REFUSED);
   }
-  const tables = described.map((table) => renumbered(table, turn.tree.reserve(), turn.level));
+  const tables = described.map((table) => renumbered(table, turn.tree.reserve()));
   const staged = { region: chunk.region, term: chunk.term, id: chunk.id, tables };
   const writing = write(turn, creations(tables));
   setIncoming(turn, { ...waiting(turn, staged), sender, receipt: AFTER_HEAD, writing });
@@ -165,7 +163,6 @@ function releaseWithoutReplica(turn: ImportTurn, incoming: IncomingTables): void
   const { staged, absentAt } = incoming;
   // A split may create the replica again, with the log that it had or with the tables' entry.
   if ((turn.replicas.sleeping(staged.region)?.entries.length ?? 0) > 0) return;
-  if (appendsWithoutTables(turn) && turn.replicas.tombstone(staged.region) === undefined) return;
   if (absentAt === undefined) {
     logRecords(turn);
     setIncoming(turn, { ...incoming, absentAt: takeTicket(turn) });
@@ -186,7 +183,7 @@ function tickTransfer(turn: ImportTurn, incoming: IncomingTables): void {
   // After the last piece, the manifest is written.
   const isWriting = writing !== undefined || receipt === undefined;
   if (now - activeAt <= snapshotGiveUpMs) {
-    if (isWriting && isNoticeDue(turn.level, quietMs)) notify("writing");
+    if (isWriting && isNoticeDue(quietMs)) notify("writing");
   } else if (!isWriting && mayContinue(turn, incoming)) {
     if (quietMs >= chunkRetryMs) notify("waiting");
   } else if (receipt !== undefined) refuse(turn, incoming);
@@ -196,9 +193,7 @@ function tickTransfer(turn: ImportTurn, incoming: IncomingTables): void {
 function mayContinue(turn: ImportTurn, { staged, releaseAt }: IncomingTables): boolean {
   const raft = turn.replicas.get(staged.region)?.raft;
   if (raft === undefined || releaseAt !== undefined) return false;
-  return (
-    allows(turn.level, "piece_receipts") && term(raft) === staged.term && leader(raft) !== undefined
-  );
+  return term(raft) === staged.term && leader(raft) !== undefined;
 }
 
 function isObsolete(
@@ -233,13 +228,10 @@ function answer(
   turn: ImportTurn,
   { region, term: at, id }: IngestionId,
   sender: IncomingTables["sender"],
-  given: Answer,
+  { status, next }: Answer,
 ): void {
   const replica = turn.replicas.get(region);
   if (sender === undefined || replica === undefined) return;
-  // Below level 9 a commit rests on this answer, and a replica without data cannot apply entries.
-  const isUnusable = appendsWithoutTables(turn) && !isInitialized(replica.region);
-  const { status, next } = given === STAGED && isUnusable ? REFUSED : given;
   const address = { region, from: peerIdOf(replica.peer), to: sender.peer, term: at, id };
   const message = { type: "ingest_ack", ...address, status, next } as const;
   turn.effects.push({ type: "send", to: sender.store, message });

@@ -20,7 +20,6 @@ import { tickSending } from "./send.ts";
 import { canAdvanceTables } from "./tables.ts";
 import { beginWrite, finishWrite, MAX_JOBS, onWriteMessage } from "./write.ts";
 import { isRawOnly } from "../../raw/keys.ts";
-import { ingestionProblem } from "./old-levels.ts";
 import type { ImportTurn } from "./turn.ts";
 
 /** Calls without progress, and uploads that are not ingested, are dropped after this time. */
@@ -90,8 +89,6 @@ function rejectionOf(
       "transactional ingestion is not supported when storage.enable-ttl is set",
     ];
   }
-  const problem = ingestionProblem(turn);
-  if (problem !== undefined) return [status.UNAVAILABLE, problem];
   if (turn.imports.jobs.length < MAX_JOBS) return undefined;
   return [status.RESOURCE_EXHAUSTED, `${MAX_JOBS} import calls are in progress`];
 }

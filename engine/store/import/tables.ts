@@ -35,7 +35,6 @@ import { searchConflicts } from "./conflicts.ts";
 import { discard, finish, ownTicket, setJob, submitBatch } from "./jobs.ts";
 import { beginSending } from "./send.ts";
 import type { Checking, IngestJob, Sending, Upload } from "./state.ts";
-import { isLimitedToLog } from "./old-levels.ts";
 import type { ImportTurn } from "./turn.ts";
 import { fail } from "../../region/propose.ts";
 
@@ -45,7 +44,7 @@ export function takesTables(turn: ImportTurn, { uploads, context }: IngestJob): 
   const { bytes, ingested, takesLog, keys, isRaw, restore } = uploads[0]!;
   const least =
     isRaw || restore !== undefined ? 0 : (turn.storeConfig.ingestBytes ?? DEFAULT_INGEST_BYTES);
-  if (isLimitedToLog(turn) || takesLog || ingested > 0 || bytes < least) return false;
+  if (takesLog || ingested > 0 || bytes < least) return false;
   // API version 2 checks only the first and the last key here, and has raw keys between TiDB's.
   if (turn.regionConfig.raw.apiV2 === true && keys?.[0][0] !== keys?.[1][0]) return false;
   // Flow control rejects the first batch, and the upload is tried again.

@@ -36,8 +36,8 @@ export function onPromiseDurable(turn: LeasesTurn, ticket: Ticket): void {
 }
 
 function update(turn: LeasesTurn, storedMs?: number): void {
-  const { promises, regionConfig, level, now } = turn;
+  const { promises, regionConfig, now } = turn;
   const owner: Owns<"promises"> = turn;
   const { electionMs } = regionConfig.raft;
-  owner.promises = updatePromises(promises, electionMs, level, now.monotonicMs, storedMs);
+  owner.promises = updatePromises(promises, electionMs, now.monotonicMs, storedMs);
 }

@@ -27,7 +27,6 @@ import type {
 import { type Replica, withRaft } from "../../region/replica.ts";
 import { withStart } from "../../region/support.ts";
 import { recordRoundTrip } from "./grace.ts";
-import { olderProtocol } from "./older-levels.ts";
 import { setLeases } from "./state.ts";
 import type { LeasesTurn } from "./turn.ts";
 
@@ -46,8 +45,7 @@ export function leaseRequest(
     ackedStart: received?.incarnation ?? 0,
     ackedNumber: received?.lastResponse ?? 0,
   };
-  const request = { type: "hibernate_request", ts, regions, support } as const;
-  return olderProtocol(turn)?.request(request) ?? request;
+  return { type: "hibernate_request", ts, regions, support };
 }
 
 /**

@@ -13,7 +13,6 @@ import { hasLease, queueLockScans } from "../resolved-ts/rounds.ts";
 import { safeTsOf } from "../resolved-ts/safe-ts.ts";
 import { isIdle, mustWake, requiredFollowers } from "./idleness.ts";
 import { tickLiveness } from "./liveness.ts";
-import { olderProtocol } from "./older-levels.ts";
 import { tickPromises } from "./promises.ts";
 import { canPoll, expirePolls, pollFollowers } from "./polls.ts";
 import type { LeasesConfig, StoreConfig } from "../types.ts";
@@ -60,7 +59,6 @@ export function pollSettledLeaders(turn: LeasesTurn): void {
   const settled: Replica[] = [];
   for (const replica of turn.replicas.active()) {
     if (requiredFollowers(turn, replica) === undefined || !canPoll(turn, replica)) continue;
-    if (olderProtocol(turn)?.staysAwake(turn, replica) === true) continue;
     if (settled.push(replica) === turn.storeConfig.limits.maxSettled) break;
   }
   pollFollowers(turn, settled, ZERO_TIMESTAMP);

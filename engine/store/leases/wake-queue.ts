@@ -3,7 +3,6 @@
  * Each takes a slot until its region hibernates again. Replicas without a slot wait in a queue and
  * are not ticked. A store with no more replicas than slots needs neither.
  */
-import { allows } from "../../base/features.ts";
 import type { RegionId } from "../../base/ids.ts";
 import { below, seeded } from "../../base/prng.ts";
 import * as idMap from "../../base/id-map.ts";
@@ -178,8 +177,6 @@ function isDone(turn: LeasesTurn, { region, since }: Slot): boolean {
   if (hasLeader && isRequested(turn, replica)) return true;
   // While PD is down or snapshots are behind, more such leaders would only stay awake as well.
   if (isLeader(raft) && (outgoing.length > 0 || !isSynced(turn, replica))) return false;
-  const hibernates =
-    turn.storeConfig.hibernation !== undefined && allows(turn.level, "hibernation");
-  if (hasLeader && !hibernates) return true;
+  if (hasLeader && turn.storeConfig.hibernation === undefined) return true;
   return turn.now.monotonicMs - since >= SLOT_TIMEOUTS * raft.config.electionMs;
 }

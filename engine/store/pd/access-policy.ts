@@ -4,7 +4,6 @@
  * after PD was restored.
  */
 import { EMPTY_POLICY } from "../../access/policy.ts";
-import { allows } from "../../base/features.ts";
 import type { AccessPolicy } from "../../protocol/gen/accesspb.ts";
 import type { GetAccessPolicyResponse } from "../../protocol/gen/pdpb.ts";
 import type { StoreConfig } from "../types.ts";
@@ -26,7 +25,7 @@ export function currentPolicy(
 
 export function pollAccessPolicy(turn: PdTurn): void {
   const { permissions } = turn.storeConfig;
-  if (permissions === undefined || !allows(turn.level, "permissions")) return;
+  if (permissions === undefined) return;
   const { access } = turn.pd;
   const now = turn.now.monotonicMs;
   if (now - access.askedAt < permissions.pollMs || isPdCallPending(turn, PURPOSE)) return;

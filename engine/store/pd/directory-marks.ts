@@ -5,7 +5,6 @@
  * tell which commit timestamps came from it.
  */
 import { assert } from "../../base/assert.ts";
-import { allows } from "../../base/features.ts";
 import type { Ticket } from "../../base/ids.ts";
 import { ZERO_TIMESTAMP, maxTimestamp } from "../../base/timestamp.ts";
 import type { CatalogMark, StoreEvidence } from "../../protocol/gen/recoverypb.ts";
@@ -49,12 +48,7 @@ export function onMark(turn: PdTurn, mark: CatalogMark | undefined): void {
 export function logRecordsWithMark(turn: PdTurn): void {
   if (turn.records.length === 0) return;
   const { last, durable, writing } = turn.pd.marks;
-  if (
-    last === undefined ||
-    last.windowEnd <= durable ||
-    writing !== undefined ||
-    !allows(turn.level, "directory_marks")
-  ) {
+  if (last === undefined || last.windowEnd <= durable || writing !== undefined) {
     stageOracleTime(turn);
     logRecords(turn);
     return;
@@ -72,8 +66,7 @@ export function loggedOracleMs(turn: PdTurn): number {
 
 function stageOracleTime(turn: PdTurn): void {
   const { issuedMs } = turn.pd.times;
-  if (issuedMs > loggedOracleMs(turn) + UNLOGGED_MS && allows(turn.level, "logged_oracle_time"))
-    amendWatermark(turn, { issuedMs });
+  if (issuedMs > loggedOracleMs(turn) + UNLOGGED_MS) amendWatermark(turn, { issuedMs });
 }
 
 export function onMarkDurable({ pd }: PdTurn, ticket: Ticket): void {
@@ -82,8 +75,7 @@ export function onMarkDurable({ pd }: PdTurn, ticket: Ticket): void {
     pd.marks = { ...pd.marks, durable: writing.windowEnd, writing: undefined };
 }
 
-export function evidenceOf(turn: PdTurn): StoreEvidence | undefined {
-  if (!allows(turn.level, "directory_marks")) return undefined;
+export function evidenceOf(turn: PdTurn): StoreEvidence {
   const { last, durable, isReceived } = turn.pd.marks;
   return {
     mark: last,

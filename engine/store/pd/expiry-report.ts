@@ -3,7 +3,6 @@
  * keeps that in the store's record, and refuses backup commands that would drop the expiry
  * (`placement/calls/old-backups.ts`).
  */
-import { allows } from "../../base/features.ts";
 import { isExpiringOp } from "../../mvcc/expiry.ts";
 import type { Mutation } from "../../protocol/gen/kvrpcpb.ts";
 import { PutStoreRequest, type PutStoreResponse } from "../../protocol/gen/pdpb.ts";
@@ -29,7 +28,6 @@ export function noteExpiry(turn: PdTurn): void {
 export function reportExpiry(turn: PdTurn): void {
   const { registration } = turn.pd;
   if (registration.type !== "joined" || registration.expiry !== "seen") return;
-  if (!allows(turn.level, "expiry_reports")) return;
   const store = { ...describeStore(turn), hasExpiry: true };
   const request = PutStoreRequest.make({ header: header(turn), store });
   callPdOnce(turn, { type: "expiry_report" }, { method: "PutStore", request });

@@ -41,7 +41,7 @@ import type { PlacementAnswer } from "../types.ts";
 import { logRecords, stepDisk } from "../disk/io.ts";
 import { callPdOnce } from "./calls.ts";
 import { takeTicket, type Uses } from "../context.ts";
-import { buildTag, LATEST_LEVEL, allows } from "../../base/features.ts";
+import { buildTag, LATEST_LEVEL, OLDEST_LEVEL, tooOld, UPGRADE_WAYS } from "../../base/features.ts";
 import { V1_WITH_TTL, V1_WITHOUT_TTL } from "../../base/keyspace.ts";
 import { APIVersion } from "../../protocol/gen/kvrpcpb.ts";
 import { inconsistency, withoutProblems } from "../../base/problems.ts";
@@ -63,6 +63,7 @@ function callOf(turn: PdTurn, stage: Registration): PdCall | undefined {
     case "find_cluster":
       return { method: "GetMembers", request: GetMembersRequest.make({ header: header(turn) }) };
     case "other_cluster":
+    case "check_level":
       return {
         method: "IsBootstrapped",
         request: IsBootstrappedRequest.make({
@@ -174,15 +175,17 @@ function afterAnswer(
       return method === "IsBootstrapped"
         ? onOtherCluster(turn, stage, response.bootstrapped)
         : undefined;
+    case "check_level":
+      if (method !== "IsBootstrapped" || !isGood(response.header)) return undefined;
+      if (response.featureLevel >= OLDEST_LEVEL) return { ...stage, type: "get_store_id" };
+      noteUnregistered(turn, `${tooOld("the cluster", response.featureLevel)}. ${UPGRADE_WAYS}`);
+      return undefined;
     case "get_store_id":
       return method === "AllocID" && isGood(response.header) && response.id > 0
         ? identify(turn, stage.cluster, response.id as StoreId)
         : undefined;
     case "check_bootstrap":
       if (method !== "IsBootstrapped" || !isGood(response.header)) return undefined;
-      if (turn.regionConfig.raw.apiV2 === true && !allows(response.featureLevel, "keyspaces")) {
-        return awaitLevel(turn, response.bootstrapped, stage.hasWarned === true);
-      }
       return afterCheck(turn, response.bootstrapped);
     case "get_first_ids":
       return method === "AllocID" && isGood(response.header) && response.id > 1
@@ -225,7 +228,7 @@ function stop(turn: PdTurn, reason: string): void {
 function foundCluster(turn: PdTurn, cluster: bigint): Registration | undefined {
   if (cluster === 0n) return undefined;
   const { identity } = turn;
-  if (identity === undefined) return { type: "get_store_id", cluster };
+  if (identity === undefined) return { type: "check_level", cluster };
   if (identity.cluster === cluster) return { type: "check_bootstrap" };
   return { type: "other_cluster", cluster, isLogged: false };
 }
@@ -249,20 +252,6 @@ function identify(turn: PdTurn, cluster: bigint, store: StoreId): Registration {
   const salt = turn.storeConfig.seed;
   stepDisk(turn, { type: "identify", identity: turn.identity, salt, ticket });
   return { type: "identify", ticket };
-}
-
-/** A new cluster reaches the level of API version 2 when all its members are up and support it. */
-function awaitLevel(
-  turn: PdTurn,
-  bootstrapped: boolean,
-  hasWarned: boolean,
-): Registration | undefined {
-  if (bootstrapped)
-    stop(turn, "API version mismatch: the store has storage.api-version = 2, the cluster has 1");
-  if (bootstrapped || hasWarned) return undefined;
-  const message = "storage.api-version = 2 needs feature level 2: waiting for all PD members";
-  turn.effects.push({ type: "log", level: "warn", message, fields: {} });
-  return { type: "check_bootstrap", hasWarned: true };
 }
 
 function afterCheck(turn: PdTurn, bootstrapped: boolean): Registration | undefined {

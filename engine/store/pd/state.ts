@@ -64,10 +64,12 @@ export type Registration =
   | { readonly type: "find_cluster" }
   /** PD has another cluster id. If it is empty, the store waits for `recover-pd`. */
   | { readonly type: "other_cluster"; readonly cluster: bigint; readonly isLogged: boolean }
+  /** An empty store leaves no trace in a cluster whose level is too low. */
+  | { readonly type: "check_level"; readonly cluster: bigint }
   | { readonly type: "get_store_id"; readonly cluster: bigint }
   /** Waits for the identity to be durable. */
   | { readonly type: "identify"; readonly ticket: Ticket }
-  | { readonly type: "check_bootstrap"; readonly hasWarned?: boolean }
+  | { readonly type: "check_bootstrap" }
   /** Collects ids for the first region and its peer. */
   | { readonly type: "get_first_ids" }
   /** Waits for the first region to be durable here. */

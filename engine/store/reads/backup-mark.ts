@@ -1,12 +1,9 @@
 /** A `KvScan` that asks for the mark of a backup (`region/backup-marks.ts`). */
-import { allows } from "../../base/features.ts";
 import type { Ticket } from "../../base/ids.ts";
-import { refuseCall } from "../../mvcc/calls.ts";
 import type { ScanRequest } from "../../protocol/gen/kvrpcpb.ts";
 import { encodeEntry } from "../../region/command.ts";
 import { epochOf } from "../../region/descriptor.ts";
 import { propose } from "../../region/drive.ts";
-import { reply } from "../../region/turn.ts";
 import { admit } from "../admission/checks.ts";
 import type { ReadsTurn } from "./turn.ts";
 
@@ -15,14 +12,10 @@ export function onBackupMark(turn: ReadsTurn, ticket: Ticket, request: ScanReque
   const { context, file, version: ts } = request;
   const replica = admit(turn, ticket, { method: "KvScan", request }, context, true);
   if (replica === undefined) return;
-  if (allows(turn.level, "backup_marks")) {
-    const { version } = epochOf(replica.region);
-    const logFrom = file!.isLog ? file!.baseVersion : undefined;
-    const mark = { version, id: file!.mark, ts, baseId: file!.baseMark, logFrom };
-    const data = encodeEntry({ type: "backup_mark", ...mark }, turn.wire);
-    propose(turn, replica, [{ data, callers: [{ ticket, method: "KvScan", commands: 0 }] }]);
-  } else {
-    const detail = "the mark of a backup needs feature level 7";
-    reply(turn, ticket, refuseCall("KvScan", { type: "invalid_request", detail }));
-  }
+
+  const { version } = epochOf(replica.region);
+  const logFrom = file!.isLog ? file!.baseVersion : undefined;
+  const mark = { version, id: file!.mark, ts, baseId: file!.baseMark, logFrom };
+  const data = encodeEntry({ type: "backup_mark", ...mark }, turn.wire);
+  propose(turn, replica, [{ data, callers: [{ ticket, method: "KvScan", commands: 0 }] }]);
 }

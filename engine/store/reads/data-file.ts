@@ -3,7 +3,6 @@
  * checks of every snapshot read, and takes its turns in the read pool.
  */
 import { EMPTY_KEY, inRange, type Key, keyAfter, keyToBytes } from "../../base/bytes.ts";
-import { allows } from "../../base/features.ts";
 import { type KeyRange, within } from "../../base/range.ts";
 import { MAX_TIMESTAMP, maxTimestamp, Timestamp } from "../../base/timestamp.ts";
 import { refuseCall } from "../../mvcc/calls.ts";
@@ -57,7 +56,7 @@ export function runDataFile(
   const { call, snapshot, fragments } = task;
   if (call.method !== "KvScan" && call.method !== "RawScan") return undefined;
   const { file } = call.request;
-  if (file === undefined || !allows(turn.level, "store_backups")) return undefined;
+  if (file === undefined) return undefined;
   const { sliceWork } = turn.work.config;
   if (call.method === "RawScan") return runRawDataFile(turn, tables, task, call.request, file);
   const { request } = call;

@@ -30,7 +30,7 @@ export function createRegions(turn: RecoveryTurn, regions: readonly Region[]): v
       destroy(turn, replica, epochOf(replica.region), regionId(replica));
       retired.push(replica.region);
     }
-    createRegion(turn, withLostData(turn, region));
+    createRegion(turn, withLostData(region));
   }
   for (const region of retired) clearUnowned(turn, region);
 }

@@ -4,7 +4,6 @@
  * what cannot be read.
  */
 import { assert } from "../../base/assert.ts";
-import { allows } from "../../base/features.ts";
 import { isEncodedKey } from "../../base/memcomparable.ts";
 import { gapsIn, keyRangeOf } from "../../base/range-set.ts";
 import { hullOf, isEmptyRange, type KeyRange, within } from "../../base/range.ts";
@@ -30,11 +29,8 @@ import { withChecksum } from "../../storage/lsm/jobs/checksum.ts";
 import { ReadAhead } from "../../storage/table/stream.ts";
 import { verifyTable } from "../../storage/table/verify.ts";
 
-/** Below that level, an older PD would destroy the replica together with any damaged range. */
-const keepsDamaged = ({ level }: RecoveryTurn): boolean => allows(level, "unreadable_tables");
-
-export const needsInspection = (turn: RecoveryTurn, { damaged }: Replica): boolean =>
-  damaged !== undefined && damaged.unreadable === undefined && keepsDamaged(turn);
+export const needsInspection = ({ damaged }: Replica): boolean =>
+  damaged !== undefined && damaged.unreadable === undefined;
 
 /** Applies as much of a detached replica's log as it can, and reads all its tables. */
 export function inspect(turn: RecoveryTurn, replica: Replica): void {
@@ -52,7 +48,7 @@ const VERIFIED_BYTES_PER_TICK = 32 << 20;
 
 /** The tables that new regions take over, if that may cost another survivor its copy. */
 export function tablesToVerify(turn: RecoveryTurn, plan: RecoveryPlan): readonly TableMeta[] {
-  if (!keepsDamaged(turn) || plan.survivors.length < 2) return [];
+  if (plan.survivors.length < 2) return [];
   const stack = turn.data.current();
   return [...new Set(plan.create.flatMap((region) => tablesMeeting(stack, keyRangeOf(region))))];
 }

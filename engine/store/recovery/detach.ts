@@ -28,7 +28,6 @@ import { wake } from "../../region/wake.ts";
 import type { RecoveryTurn } from "./turn.ts";
 import { applyStateOf } from "../../region/snapshot/restore.ts";
 import type { TreePort, Turn } from "../../region/turn.ts";
-import { allows } from "../../base/features.ts";
 
 /** Does nothing before the replica's last split is flushed: a restart replays no detached log. */
 export function detach(turn: RecoveryTurn, found: Replica): void {
@@ -117,7 +116,6 @@ const treeFor = (turn: RecoveryTurn, replica: Replica): TreePort => ({
 export function absorbedSource(turn: RecoveryTurn, target: Replica): Replica | undefined {
   const source = localSource(turn, target);
   if (source === undefined) return undefined;
-  if (source.damaged !== undefined && !allows(turn.level, "unreadable_tables")) return undefined;
   const { log } = target.raft;
   const hasCommit = slice(log, nextIndex(log.base), log.last).some(({ type, data }) => {
     const entry = type === "normal" ? tupleEntryIn(data, turn.wire) : undefined;

@@ -12,7 +12,6 @@ import { isHibernating, raftWithContact } from "../../region/wake.ts";
 import { absorbedSource } from "./detach.ts";
 import type { RecoveryTurn } from "./turn.ts";
 import { dividedReport } from "./damaged-sources.ts";
-import { allows } from "../../base/features.ts";
 
 export const reportReplicas = (
   turn: RecoveryTurn,
@@ -61,11 +60,10 @@ function statusOf(
     raft.peers.some(
       ({ peer, heardMs }) => peer === id && turn.now.monotonicMs - heardMs < raft.config.electionMs,
     );
-  // A quarantined leader that finds no successor is recovered, unless that would destroy its data.
-  if (replica.damaged !== undefined && allows(turn.level, "unreadable_tables"))
-    return ReplicaStatus.VIABLE;
-  const reached = replica.damaged === undefined ? replica.applied : raft.commit;
-  const leads = raft.role === "leader" && reached >= Math.max(raft.termStart, index);
+  // A quarantined leader that finds no successor is recovered.
+  if (replica.damaged !== undefined) return ReplicaStatus.VIABLE;
+
+  const leads = raft.role === "leader" && replica.applied >= Math.max(raft.termStart, index);
   return leads && replica.merge === undefined && isQuorum(responds)
     ? ReplicaStatus.SERVING
     : ReplicaStatus.VIABLE;

@@ -115,7 +115,7 @@ export function tickRecovery(turn: RecoveryTurn): void {
 function detachAndFlush(turn: RecoveryTurn, regions: ReadonlySet<number>): boolean {
   const hasWork = (replica: Replica): boolean =>
     isDetached(replica)
-      ? needsInspection(turn, replica) ||
+      ? needsInspection(replica) ||
         (replica.damaged === undefined && replica.applied < replica.raft.log.last)
       : regions.has(replica.region.id) && isInitialized(replica.region);
   const replicas = turn.replicas.all();

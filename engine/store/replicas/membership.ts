@@ -7,7 +7,6 @@ import { type Replica, regionId, withReplica } from "../../region/replica.ts";
 import { askMembership } from "../pd/membership.ts";
 import { decideByDescriptor } from "./pending-splits.ts";
 import { checkStaleReplica } from "./stale.ts";
-import { allows } from "../../base/features.ts";
 import { withoutIncoming } from "../../region/snapshot/receive.ts";
 import { isJustDequeued } from "../../region/wake.ts";
 import type { ReplicasTurn } from "./turn.ts";
@@ -34,7 +33,6 @@ export function onMembership(
   const replica = turn.replicas.get(region);
   if (replica === undefined) return;
   if (current === undefined) {
-    if (!allows(turn.level, "region_merge")) return;
     if (isInitialized(replica.region)) checkStaleReplica(turn, replica);
     else if (isEmptyPlaceholder(replica)) turn.replicas.doze(withoutIncoming(turn, replica));
     return;

@@ -3,7 +3,6 @@
  * are on the same stores, so each leader reads the other region's phase from its local replica.
  * Every step is repeated until it is applied, and any leader can continue.
  */
-import { allows } from "../../base/features.ts";
 import type { PeerId, RegionId } from "../../base/ids.ts";
 import type { Region } from "../../protocol/gen/metapb.ts";
 import { firstIndex, isLeader, lastIndex, leader, progress } from "../../raft/query.ts";
@@ -37,7 +36,7 @@ export function splitThresholds({ storeConfig }: ReplicasTurn): Partial<StoreSta
 
 /** PD orders the leader `source` to merge into `wanted`. PD repeats an order that is ignored. */
 export function onMergeOrder(turn: ReplicasTurn, source: Replica, wanted: Region): void {
-  if (!allows(turn.level, "region_merge") || wanted.regionEpoch === undefined) return;
+  if (wanted.regionEpoch === undefined) return;
   const target = turn.replicas.get(idOf(wanted));
   if (target === undefined || !hasEpochOf(target, wanted)) return;
   if (!areMergeable(source.region, target.region)) return;

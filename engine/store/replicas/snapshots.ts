@@ -4,7 +4,7 @@ import { type Sent, withGenerationTicket } from "../../region/snapshot/generatio
 import { type Replica, regionId } from "../../region/replica.ts";
 import { takeTicket } from "../context.ts";
 import { isLeader } from "../../raft/query.ts";
-import { freeSendSlots, olderRunsOf } from "../../region/snapshot/limit.ts";
+import { freeSendSlots, OLDER_RUNS } from "../../region/snapshot/limit.ts";
 import { dropSilentFollowers, advanceSending } from "../../region/snapshot/send.ts";
 import { stepDisk } from "../disk/io.ts";
 import type { ReplicasTurn } from "./turn.ts";
@@ -44,7 +44,7 @@ export function generateSnapshots(turn: ReplicasTurn): void {
     const ticket = takeTicket(turn);
     const { startKey: start, endKey: end } = region;
     const roomBytes = turn.disk.freeBytes - turn.storeConfig.throttle.reserveBytes;
-    const options = { roomBytes, olderRuns: olderRunsOf(turn) };
+    const options = { roomBytes, olderRuns: OLDER_RUNS };
     stepDisk(turn, { type: "extract", ticket, region: regionId(replica), start, end, ...options });
     turn.replicas.put(withGenerationTicket(replica, ticket));
   }

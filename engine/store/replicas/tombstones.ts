@@ -5,7 +5,6 @@
  * The watermark is stored as the tombstone of region 0.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
-import { allows } from "../../base/features.ts";
 import type { PeerId, RegionId } from "../../base/ids.ts";
 import { GetRegionByIDRequest, type GetRegionResponse } from "../../protocol/gen/pdpb.ts";
 import { epochOf, peerById } from "../../region/descriptor.ts";
@@ -29,7 +28,6 @@ const CHECKS_PER_FLUSH = 256;
 
 /** Asks PD about surplus tombstones. Only flushed ones can go: recovery needs the others. */
 export function trimTombstones(turn: ReplicasTurn, flushed: readonly ApplyState[]): void {
-  if (!allows(turn.level, "region_merge")) return;
   const { maxTombstones = MAX_TOMBSTONES } = turn.storeConfig;
   const unused = flushed.filter(({ region, applied }) => applied === 0 && isUnused(turn, region));
   if (unused.length <= maxTombstones) return;
@@ -78,7 +76,6 @@ export function onTombstoneCheck(
  * restart would give the new peer's vote to an old one, and lose it with that.
  */
 export function excludeOlderPeers(turn: ReplicasTurn, envelope: RaftEnvelope): void {
-  if (!allows(turn.level, "region_merge")) return;
   const { region, to, confVer, version } = envelope;
   writeTombstone(turn, { region, peer: to - 1, confVer, version });
   const hardState = turn.replicas.sleeping(region)?.hardState;

@@ -9,7 +9,6 @@
  * 3. A receiver applies an update only if it has applied all earlier ones of the series.
  * 4. A region that is removed keeps the last timestamp that it has shared.
  */
-import { allows } from "../../base/features.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { PeerId, RegionId, StoreId } from "../../base/ids.ts";
 import * as tree from "../../base/tree.ts";
@@ -48,7 +47,6 @@ export function leadsAnyRegion(turn: ResolverTurn): boolean {
 /** Rule 1, for a leader in which a scan has found no lock. */
 export function canShare(turn: ResolverTurn, replica: Replica): boolean {
   const { raft } = replica;
-  if (!allows(turn.level, "shared_resolved_ts")) return false;
   if (!isLeader(raft) || !isQuiescent(raft) || !isHibernating(turn, replica)) return false;
   // Its earlier followers must first be told of its removal.
   if (idMap.has(ownRegions(turn), regionId(replica))) return false;

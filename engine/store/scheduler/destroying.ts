@@ -9,7 +9,6 @@
 import { describeStop } from "../../storage/disk.ts";
 import { assert } from "../../base/assert.ts";
 import { idKey } from "../../base/big-endian.ts";
-import { allows } from "../../base/features.ts";
 import type { StoreId, Ticket } from "../../base/ids.ts";
 import * as tree from "../../base/tree.ts";
 import { deleteRange } from "../../mvcc/command/delete-range.ts";
@@ -91,7 +90,7 @@ function attempt(
     if (canPropose(replica)) led.push(replica);
     else if (store === undefined) {
       problem = `region ${replica.region.id} has no leader, or its leader is quarantined`;
-    } else if (allows(turn.level, "destroy_range_forwarding")) {
+    } else {
       const regions = byLeader.get(store) ?? [];
       regions.push({ region: regionId(replica), version: epochOf(replica.region).version });
       byLeader.set(store, regions);

@@ -18,7 +18,6 @@ import { runningOf } from "./state.ts";
 import type { RegionId } from "../../base/ids.ts";
 import { fail, pack, type RawProposal } from "../../region/propose.ts";
 import { submitStagedReads } from "../reads/requests.ts";
-import { allows } from "../../base/features.ts";
 import { isLeader, term } from "../../raft/query.ts";
 import { leaderTimeUs, MAX_LOST_ATTEMPTS, neededFence, withFence } from "./fences.ts";
 import { type RawWriteMethod, writeReply } from "../../raw/request.ts";
@@ -39,7 +38,7 @@ export function submitBatches(turn: SchedulerTurn): void {
       continue;
     }
     const proposals = entries.map(({ operations, callers: own }) => {
-      const hasGaps = allows(turn.level, "change_feed") && own.some(makesGap);
+      const hasGaps = own.some(makesGap);
       const source = { type: "write", version, operations, hasGaps } as const;
       return { data: encodeEntry(source, turn.wire), callers: own, source };
     });
@@ -117,9 +116,7 @@ function passesFence(
     fail(turn, caller, forgottenWrite());
     return false;
   }
-  const timeUs = allows(turn.level, "applied_writes")
-    ? leaderTimeUs(rawTimeMs(turn), appliedWrites?.forgottenUs)
-    : 0;
+  const timeUs = leaderTimeUs(rawTimeMs(turn), appliedWrites?.forgottenUs);
   const needed = neededFence(turn.scheduler.fences, term(raft), fence, timeUs);
   if (needed !== undefined)
     fail(turn, caller, { ...staleCommand(), staleCommand: { fence: needed } });

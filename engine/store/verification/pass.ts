@@ -4,7 +4,6 @@
  * The manifest records each finished table, so a restart repeats at most one.
  */
 import { assert } from "../../base/assert.ts";
-import { allows } from "../../base/features.ts";
 import type { Now } from "../../base/time.ts";
 import { admitsBulk, chargeBulk } from "../../region/bulk-limit.ts";
 import { isWaiting, releaseWaiter, tryRead } from "../../region/try-read.ts";
@@ -80,8 +79,7 @@ function beginTable(turn: VerifierTurn): void {
     // Compactions have replaced the rest of the pass.
     if (next < end) return advanceTo(turn, end);
     tables = tablesOf(tree);
-    if (tables.length === 0 || !allows(turn.level, "table_verification"))
-      return wait(turn, POLL_FRACTION * verifyMs);
+    if (tables.length === 0) return wait(turn, POLL_FRACTION * verifyMs);
     const change = {
       beganAtMs: wallMsOf(turn),
       bytes: totalBytes(tables),

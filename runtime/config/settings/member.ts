@@ -1,6 +1,6 @@
 /** The settings that a placement member reads only at its start. */
 // oxlint-disable typescript/no-unnecessary-type-assertion -- isolatedDeclarations needs them.
-import { BASE_LEVEL, LATEST_LEVEL } from "../../../engine/base/features.ts";
+import { LATEST_LEVEL, OLDEST_LEVEL } from "../../../engine/base/features.ts";
 import { DEFAULT_NAME } from "../member-id.ts";
 
 /** `/config?member` reports these. */
@@ -42,7 +42,7 @@ export const MEMBER_SETTINGS = {
   },
   "max-feature-level": {
     kind: "count",
-    bounds: [BASE_LEVEL as number, LATEST_LEVEL as number],
+    bounds: [OLDEST_LEVEL as number, LATEST_LEVEL as number],
     field: "placement.maxLevel",
     meaning: [
       "highest [feature level](../operate/upgrading.md) that this member accepts; the level of",

@@ -143,7 +143,7 @@ export const ENGINE_SETTINGS = {
   "rocksdb.defaultcf.bottommost-level-compression": {
     kind: "text",
     meaning: [
-      "from feature level 6, `lz4` compresses the blocks of the last level where that saves a",
+      "`lz4` compresses the blocks of the last level where that saves a",
       "quarter of their size. With `disable`, `compression-per-level` alone decides. If you set",
       "that list, its last value is the default here",
     ],

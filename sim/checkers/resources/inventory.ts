@@ -15,7 +15,6 @@ import type { World, Machine, StoreMachine, PlacementMachine } from "../../kerne
 import { tablesOf } from "../named-tables.ts";
 import { safeTsIn } from "../published/resolved-ts.ts";
 import { processRecord } from "../published/state.ts";
-import { allows } from "../../../engine/base/features.ts";
 import { itemsOf, queueOf } from "../../../engine/base/queue.ts";
 import { view as viewOf } from "../../../engine/store/query.ts";
 import { leftOutOf } from "../../cluster/left-out.ts";
@@ -94,9 +93,9 @@ function* storeItems(world: World, machine: StoreMachine, state: StoreState): It
 function* unsettledRegions({ stores }: World, machine: StoreMachine, state: StoreState): Items {
   const configs = stores.map((store) => store.state?.config ?? store.config);
   const resolves = configs.every(({ resolveMs }) => resolveMs > 0 && resolveMs <= MAX_WAIT_MS);
-  const hibernates =
-    stores.every((store) => allows(store.state?.storage.log.level ?? 0, "hibernation")) &&
-    configs.every(({ hibernation }) => (hibernation?.idleMs ?? Infinity) <= MAX_WAIT_MS);
+  const hibernates = configs.every(
+    ({ hibernation }) => (hibernation?.idleMs ?? Infinity) <= MAX_WAIT_MS,
+  );
   for (const replica of idMap.values(state.replicas.byId)) {
     const { id, startKey: lower, endKey: upper } = replica.region;
     if (

@@ -1,5 +1,4 @@
 /** The verification of tables and its repairs, on copies of a store (design note 008). */
-import { allows } from "../../../engine/base/features.ts";
 import { type PeerId, Ticket } from "../../../engine/base/ids.ts";
 import { Context } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { TIKV_SERVICE } from "../../../engine/protocol/services.ts";
@@ -57,7 +56,7 @@ export function passProblem(machine: StoreMachine, random: Random): Problem {
   turn.verifier = initialVerifier(tree, settings, now);
   // The store's own pass may be waiting for a read, which would never end in this copy.
   releaseWaiter(turn, VERIFICATION, 0);
-  const isPaused = PAUSES.includes(when) || !allows(turn.level, "table_verification");
+  const isPaused = PAUSES.includes(when);
   for (let ticks = isPaused ? 30 : 9000; now.wallMs < 2 * PERIOD_MS && ticks > 0; ticks--) {
     tickVerification(turn);
     now.wallMs = now.monotonicMs += Math.max(1, 0.9 * (turn.verifier.dueAt - now.wallMs));

@@ -1,7 +1,6 @@
 /** Inputs that a store must not act on, and states in which it must not serve or accept data. */
 import { EMPTY_BYTES } from "../../../engine/base/bytes.ts";
 import { crc32 } from "../../../engine/base/checksum.ts";
-import { allows } from "../../../engine/base/features.ts";
 import { Ticket } from "../../../engine/base/ids.ts";
 import type { Now } from "../../../engine/base/time.ts";
 import { MAX_TIMESTAMP, type Timestamp } from "../../../engine/base/timestamp.ts";
@@ -161,7 +160,7 @@ export function tryWrongPieces(trial: Trial, input: Received, replica: store.Rep
       return written(after) > written(copy) ? "write it" : undefined;
     });
   const { sequence, last, bytes } = message;
-  const { config, disk, storage } = copy;
+  const { config, disk } = copy;
   refuses("an empty piece", { bytes: EMPTY_BYTES });
   refuses("a piece for another peer", { to: FAR });
   if (sequence === 0 || last) refuses("a truncated piece", { bytes: bytes.subarray(0, -1) });
@@ -171,7 +170,7 @@ export function tryWrongPieces(trial: Trial, input: Received, replica: store.Rep
   const busy = { ...config, region: { ...config.region, maxSnapshots: 0 } };
   if (sequence === 0) refuses("a snapshot beyond the limit", {}, { config: busy });
   const hasReserve = config.throttle.reserveBytes > 0 && config.space.checkMs > 0;
-  if (sequence === 1 && hasReserve && allows(storage.log.level, "space_reclamation"))
+  if (sequence === 1 && hasReserve)
     refuses("a snapshot for a full disk", {}, { disk: { ...disk, freeBytes: 0 } });
 }
 

@@ -19,7 +19,7 @@ import { isTimed } from "../timing.ts";
 import { finishWrite, refuseToStart, stopped } from "./process.ts";
 import * as placement from "./placement.ts";
 import * as store from "./store.ts";
-import { BASE_LEVELS, type PeerLevels } from "../../../engine/base/features.ts";
+import { OLDEST_LEVELS, type PeerLevels } from "../../../engine/base/features.ts";
 import { EncryptedDisk } from "../../disk/encrypted-disk.ts";
 import { emit } from "../run-state.ts";
 import { ENGINE_THREW } from "../events.ts";
@@ -142,7 +142,7 @@ export function receive(
   from: number,
   machine: Machine,
   payload: Payload,
-  levels: PeerLevels = BASE_LEVELS,
+  levels: PeerLevels = OLDEST_LEVELS,
 ): void {
   if (!isAlive(machine)) return;
   guarded(world, machine, () => {

@@ -63,7 +63,6 @@ function discover(world: World, machine: PlacementMachine): void {
   if (leader === undefined) return;
   machine.inbox.push({
     type: "discovered",
-    level: leader.catalog.level,
     members: engine.membersOf(leader),
   });
 }

@@ -11,7 +11,7 @@ import { crc32 } from "../../../engine/base/checksum.ts";
 import type { SendEffect } from "../../../engine/region/types.ts";
 import { CountingReader, countMessage } from "../../../engine/storage/io-counts.ts";
 import { TableCache } from "../../../engine/storage/table/cache.ts";
-import { allows, type PeerLevels } from "../../../engine/base/features.ts";
+import type { PeerLevels } from "../../../engine/base/features.ts";
 import { createWriter } from "../../../engine/protocol/writer.ts";
 import { encodeAppendBatch, fitsAppendBatch } from "../../../engine/region/append-batch.ts";
 import * as engine from "../../../engine/store/index.ts";
@@ -227,7 +227,7 @@ function send(world: World, machine: StoreMachine, effect: SendEffect): void {
   const levels = machine.state && engine.levelsOf(machine.state);
   // A batch of one, so that each append is lost, delayed or held by itself.
   const encode = (): Uint8Array =>
-    levels !== undefined && allows(levels.active, "append_batches") && fitsAppendBatch(message)
+    fitsAppendBatch(message)
       ? encodeAppendBatch([message], createWriter())
       : engine.encodeStoreMessage(message, world.wire);
   const payload = world.knobs.byReference ? message : encode();

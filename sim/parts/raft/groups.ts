@@ -4,7 +4,7 @@
  * some with the loss of replicas' data.
  */
 import type { Key } from "../../../engine/base/bytes.ts";
-import { type FeatureLevel, LATEST_LEVEL } from "../../../engine/base/features.ts";
+import { type FeatureLevel, LATEST_LEVEL, OLDEST_LEVEL } from "../../../engine/base/features.ts";
 import { ZERO_TIMESTAMP } from "../../../engine/base/timestamp.ts";
 import type { Peer } from "../../../engine/protocol/gen/metapb.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
@@ -20,7 +20,6 @@ import { probeIsolation, probeLeases, probeProgress, probeReads } from "./probes
 import { Register } from "./registers.ts";
 import { type Node, replicasOf, type Rule, Stores, TICK_US } from "./stores.ts";
 import { isReadyForUpload, upload } from "./uploads.ts";
-import { partLevel } from "../../cluster/chosen-level.ts";
 
 const OPERATOR_US = 3_000_000;
 /** A removed follower that hibernates asks PD after 35 election timeouts. */
@@ -29,8 +28,8 @@ const OF_UPLOADS = /^(import|incoming tables|staged|the closed|the orphan)/;
 
 export function raftGroups(world: World): PartRun {
   const registers = Array.from("abcd", (key) => new Register(key as Key));
-  const level = partSetting(world, "level", LATEST_LEVEL, [LATEST_LEVEL, 5, 3, 4]);
-  partLevel(world).level = level;
+  // A saved schedule may name a level that is too old.
+  const level = Math.max(OLDEST_LEVEL, partSetting(world, "level", LATEST_LEVEL, [OLDEST_LEVEL]));
   const starts = registers.slice(0, partSetting(world, "regions", 2, [1, 3, 4]));
   const chunkBytes = partSetting(world, "pieceBytes", world.knobs.chunkBytes, [100, 300]);
   for (const machine of world.stores)

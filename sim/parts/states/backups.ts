@@ -2,7 +2,6 @@
  * Backups of one range. Each adds the changes since the last one, and must then equal the archive.
  */
 import { Key, keyToBytes } from "../../../engine/base/bytes.ts";
-import { allows } from "../../../engine/base/features.ts";
 import { DataFileRequest } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { DataFileCursor } from "../../../engine/storage/backup-file/reader.ts";
 import { joinedFile } from "../../../engine/storage/backup-file/writer.ts";
@@ -25,12 +24,6 @@ export function* backUp(
   base: Backup = lastBackups(client.cluster.world).get(client.range.key) ?? NO_BASE,
 ): Script {
   const { world } = client.cluster;
-  if (
-    !world.stores.every(
-      ({ state }) => state && allows(state.storage.log.level ?? 0, "backup_marks"),
-    )
-  )
-    return;
   const [start, end, ts] = [client.range.key, Key(`${client.range.key}6`), client.timestamp()];
   const scan = { startKey: start, endKey: end, version: ts };
   const request = DataFileRequest.make({

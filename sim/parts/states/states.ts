@@ -3,7 +3,7 @@
  * short runs on them. Each run combines generated states, takes some steps in any order, and ends
  * its faults. The next one begins with whatever it has left.
  */
-import { LATEST_LEVEL } from "../../../engine/base/features.ts";
+import { LATEST_LEVEL, OLDEST_LEVEL } from "../../../engine/base/features.ts";
 import { ZERO_TIMESTAMP } from "../../../engine/base/timestamp.ts";
 import type { StoreConfig } from "../../../engine/store/types.ts";
 import { decide, pickNamed } from "../../base/decisions/choices.ts";
@@ -33,7 +33,6 @@ import { operate, RANGES } from "./placement.ts";
 import { checkRawHistories } from "./raw.ts";
 import { endFaults, recover } from "./recovery.ts";
 import { type Run, startClient } from "./run.ts";
-import { partLevel } from "../../cluster/chosen-level.ts";
 
 /** The steps of one run are its states, its actions and its end. */
 const [RUNS, STATES, STEPS] = [5, 3, 12];
@@ -186,8 +185,8 @@ function startCluster(world: World): Cluster {
     const stoppedUntilUs = machine.node === 0 ? 0 : Infinity;
     return { machine, work: [], responses: [], stalledUntilUs: 0, stoppedUntilUs };
   });
-  const level = partSetting(world, "level", LATEST_LEVEL, [LATEST_LEVEL, LATEST_LEVEL, 6, 4]);
-  partLevel(world).level = level;
+  // A saved schedule may name a level that is too old.
+  const level = Math.max(OLDEST_LEVEL, partSetting(world, "level", LATEST_LEVEL, [OLDEST_LEVEL]));
   const cluster = new Cluster(world, nodes, {
     level,
     lastId: 0,

@@ -2,7 +2,7 @@
  * Runs the storage machine on a simulated disk. Writes, slices of jobs and whatever else waits are
  * a list of work, which advances in random order and may pause between two operations.
  */
-import { LATEST_LEVEL } from "../../../engine/base/features.ts";
+import { LATEST_LEVEL, OLDEST_LEVEL } from "../../../engine/base/features.ts";
 import { StoreId, Ticket } from "../../../engine/base/ids.ts";
 import { createWire } from "../../../engine/base/wire.ts";
 import type { DiskInput, DiskOperation } from "../../../engine/storage/disk.ts";
@@ -64,7 +64,7 @@ export abstract class Host {
     const [damage] = opened.recovered.damage;
     model.check("tables", !damage, () => `${this.name}: ${damage?.file}: ${damage?.detail}`);
     this.tables = new TableCache(disk, model.oneIn(6) ? model.oneOf(0, 4000) : 1 << 20);
-    this.state = withLevel(opened.state, between(model.random, 1, LATEST_LEVEL));
+    this.state = withLevel(opened.state, between(model.random, OLDEST_LEVEL, LATEST_LEVEL));
     this.#take(opened.effects);
     if (opened.recovered.identity !== undefined) return opened.recovered;
     const identity = { cluster: 1n, store: StoreId(1) };

@@ -193,8 +193,8 @@ export function checkLeaks(node: Node): void {
 }
 
 /** However a table has reached the last level, it ends up compressed if the settings say so. */
-function checkCompression({ model, name, state: { tree, config, log } }: Node): void {
-  const isOn = firstCompressedLevel(config.lsm, log.level, LAST) <= LAST;
+function checkCompression({ model, name, state: { tree, config } }: Node): void {
+  const isOn = firstCompressedLevel(config.lsm, LAST) <= LAST;
   if (!isOn || tree.stalled || tree.maxMergeBytes < Infinity) return;
   for (const { level, table } of allTables(tree.version)) {
     if (level < LAST || tree.damaged.has(table.number)) continue;

@@ -1,5 +1,4 @@
 /** A table of a surviving store rots, and the store notices that before unsafe recovery begins. */
-import { allows } from "../../../engine/base/features.ts";
 import { keyRangeOf } from "../../../engine/base/range-set.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
@@ -21,7 +20,7 @@ import type { Script } from "./disaster.ts";
 
 export function* damageSurvivor(world: World, survivors: readonly StoreMachine[]): Script {
   const random = seededDraws(world.decisions, "disaster/damage");
-  if (!allows(world.knobs.featureLevel, "unreadable_tables") || !chance(random, 600_000)) return;
+  if (!chance(random, 600_000)) return;
   const machine = pick(random, survivors);
   // A region that keeps its quorum is not recovered, and might have no other complete copy.
   const isRecovered = ({ region: { peers }, configuration }: Replica): boolean =>

@@ -3,7 +3,6 @@
  * the ranges that PD reports, and only if no survivor had them. The audit demands all others.
  */
 import { type Key, inRange } from "../../../engine/base/bytes.ts";
-import { allows } from "../../../engine/base/features.ts";
 import { all } from "../../../engine/placement/catalog/registry.ts";
 import { StoreState } from "../../../engine/protocol/gen/metapb.ts";
 import { storeById } from "../../../engine/placement/catalog/stores.ts";
@@ -56,9 +55,9 @@ export function* failStores(world: World, random: Random, inserts: Inserts): Scr
   const stores = failed.map(({ id }) => id);
   const returning = failed.filter(() => chance(random, 400_000));
   const affected = yield* runRecovery(world, random, stores, returning);
-  if (allows(world.knobs.featureLevel, "removed_stores")) voteOnRemovedStore(world);
+  voteOnRemovedStore(world);
   yield* waitMs(returning.length * 500);
-  if (allows(world.knobs.featureLevel, "removed_stores")) yield* returnUnlisted(world, failed);
+  yield* returnUnlisted(world, failed);
   for (const machine of failed) {
     if (machine.state?.pd.registration.type === "joined")
       wronglyAdmitted(world, machine, "has joined again after its removal");

@@ -5,7 +5,6 @@
  * clients are cut off from it. Afterwards all checks of timestamps and transactions apply again.
  */
 import { EMPTY_KEY } from "../../../engine/base/bytes.ts";
-import { allows } from "../../../engine/base/features.ts";
 import { Ticket } from "../../../engine/base/ids.ts";
 import { physicalOf, Timestamp, ZERO_TIMESTAMP } from "../../../engine/base/timestamp.ts";
 import { timestampOfVersion } from "../../../engine/mvcc/keys.ts";
@@ -53,8 +52,6 @@ const RESTORES = [
 type Restore = (typeof RESTORES)[number][1];
 
 export function* loseTimestamps(world: World, random: Random): Script {
-  const hasLevel = allows(world.knobs.featureLevel, "logged_oracle_time");
-  if (!precondition(world, "lost timestamps", "stores log the oracle's time", hasLevel)) return;
   yield* waitForCluster(world);
   yield* waitMs(between(random, 1000, 2000));
   const copies = world.members.map(copyOf);

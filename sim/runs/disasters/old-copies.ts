@@ -3,7 +3,6 @@
  * that of one store. No id or timestamp may be issued twice (`published/allocators.ts`), PD's safe
  * point must return to the stores', and the store must be refused until it is replaced.
  */
-import { allows } from "../../../engine/base/features.ts";
 import { storeById } from "../../../engine/placement/catalog/stores.ts";
 import { isJoined } from "../../../engine/store/query.ts";
 import { forgetStates, replicaChecker } from "../../checkers/replicas.ts";
@@ -27,7 +26,7 @@ import { precondition } from "../../checkers/preconditions.ts";
 export function* restoreOldCopies(world: World, random: Random): Script {
   yield* waitForCluster(world);
   yield* restorePlacement(world, random);
-  if (allows(world.knobs.featureLevel, "directory_marks")) yield* restoreStore(world, random);
+  yield* restoreStore(world, random);
 }
 
 function* restorePlacement(world: World, random: Random): Script {

@@ -3,7 +3,6 @@
  * relaxed, so the restore happens only where PD promises to lose nothing that matters: the copies
  * lack only ids, timestamps and region records, and the clocks have passed what was issued.
  */
-import { allows } from "../../../engine/base/features.ts";
 import type { Catalog } from "../../../engine/placement/catalog/catalog.ts";
 import { readClock, stepWall } from "../../clock/clock.ts";
 import { seededDraws, settle } from "../../base/decisions/decisions.ts";
@@ -32,9 +31,8 @@ const EXCLUDED: ReadonlySet<Fault["type"]> = new Set([
   "lose_in_transition",
 ]);
 
-export function drawsRestore({ decisions, knobs }: World, scenario: Scenario): boolean {
+export function drawsRestore({ decisions }: World, scenario: Scenario): boolean {
   if (scenario.restoresPlacement !== true || scenario.length === "short") return false;
-  if (!allows(knobs.featureLevel, "directory_marks")) return false;
   // A test or a user's file may have added clients that depend on what a restore forgets.
   const { workload, driver } = scenario;
   if (driver !== undefined || workload.collectors || workload.recorded || workload.bank)
@@ -64,7 +62,6 @@ function* restoreOnce(world: World, random: Random): Script {
   for (;;) {
     yield* waitMs(between(random, 50, 1500));
     const copied = yield* newestCatalog(world);
-    if (!allows(copied.level, "directory_marks")) continue;
     const copies = world.members.map(copyOf);
     restartMembers(world, random);
     yield* newestCatalog(world);

@@ -4,14 +4,12 @@
  * regions campaign at once, the stores fall behind their timeouts and never finish.
  */
 import type { Key } from "../../../engine/base/bytes.ts";
-import { allows, BASE_LEVEL } from "../../../engine/base/features.ts";
 import { encodeKey } from "../../../engine/mvcc/keys.ts";
 import {
   DEFAULT_BASE,
   DEFAULT_MAX_ELECTIONS,
   defaultStoreSettings,
 } from "../../../engine/store/defaults.ts";
-import { levelsOf } from "../../../engine/store/index.ts";
 import type { StoreConfig } from "../../../engine/store/types.ts";
 import { ledBy, requestSplit } from "../../cluster/splits.ts";
 import type { World } from "../../kernel/world.ts";
@@ -34,12 +32,6 @@ const NO_OPERATORS = {
 } as const;
 
 export async function testLargeRestart(world: World): Promise<void> {
-  const levels = world.stores.map(({ state }) =>
-    state === undefined ? BASE_LEVEL : levelsOf(state).active,
-  );
-  // An upgrade may be unfinished. No store can keep so many regions awake.
-  const hibernates = levels.every((level) => allows(level, "hibernation"));
-  if (!precondition(world, "large restart", "regions may hibernate", hibernates)) return;
   narrateNow(world, "phase", `recovery test: a split into ${REGIONS} regions`);
   // These keys sort after all keys of the workloads.
   const keys = Array.from({ length: REGIONS }, (_, i) => `~${100 + i}` as Key);

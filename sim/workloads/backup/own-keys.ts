@@ -1,6 +1,5 @@
 /** Keys that one client changes by commits, imports and range deletions, one after another. */
 import { Key, keyAfter, keyToBytes } from "../../../engine/base/bytes.ts";
-import { allows } from "../../../engine/base/features.ts";
 import type { Timestamp } from "../../../engine/base/timestamp.ts";
 import { Cluster } from "../../../engine/client/routing/cluster.ts";
 import type { Ports, Signal } from "../../../engine/client/ports.ts";
@@ -27,7 +26,6 @@ export class OwnKeys {
   readonly #deletable: Key[] = [];
   /** Times when no change was in progress. */
   readonly #times: Timestamp[] = [];
-  readonly #mayExpire: boolean;
   #unanswered = 0;
   #written = 0;
   /** False once the outcome of a change is unknown. */
@@ -37,9 +35,6 @@ export class OwnKeys {
     const counting = notingLosses(ports, () => (this.#unanswered += 1));
     this.#prefix = prefix;
     this.#txn = txn;
-    this.#mayExpire = world.members.some(({ state }) =>
-      allows(state?.catalog.level ?? 0, "expiry"),
-    );
     this.#cluster = new Cluster(counting, endpointsOf(world), "transactional");
   }
 
@@ -69,8 +64,7 @@ export class OwnKeys {
     if (kind === "commit") {
       const isLarge = mustBeLarge || this.#written % 3 === 0;
       const keys = [key, ...Array.from({ length: isLarge ? LARGE_COMMIT_KEYS - 1 : 0 }, nextKey)];
-      const options =
-        this.#mayExpire && this.#written % 4 === 1 ? { expireInMs: LONG_LIFE_MS } : {};
+      const options = this.#written % 4 === 1 ? { expireInMs: LONG_LIFE_MS } : {};
       await this.#txn.transaction(
         (t) => Promise.all(keys.map((one) => t.put(one, one, options))),
         PATIENCE,

@@ -4,7 +4,6 @@
  * archive.
  */
 import { concatBytes, Key, prefixEnd } from "../../../engine/base/bytes.ts";
-import { allows } from "../../../engine/base/features.ts";
 import { IV_BYTES } from "../../../engine/br/cipher.ts";
 import { BrError, DEFAULT_BR } from "../../../engine/br/ports.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
@@ -103,10 +102,6 @@ class BrOperator extends Operator {
 
   /** After the faults: repeats its steps, as BR does, until a restore is complete. */
   async finish(random: Random): Promise<void> {
-    const { stores } = this.world;
-    if (stores.some(({ state }) => state && !allows(state.storage.log.level, "table_ingestion")))
-      return;
-
     this.#isFinal = true;
     this.services.random = MEDIAN;
     for (;;) {

@@ -1,5 +1,4 @@
 /** The change feed's workload: its clients, and what must hold once the faults have ended. */
-import { allows } from "../../../engine/base/features.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
 import { feedViolated } from "../../checkers/feed.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
@@ -15,7 +14,6 @@ import { GRANTED_PREFIXES, Watcher } from "./watcher.ts";
 import { feedWriter } from "./writer.ts";
 import { WatchSteps } from "../../checkers/client/watch-steps.ts";
 import { watchedKeyspace } from "../../cluster/keyspaces.ts";
-import { leftOutOf } from "../../cluster/left-out.ts";
 import { unavailableOf } from "../../cluster/unavailable.ts";
 import type { ClientContext, Counts, WorkloadDefinition } from "../definition.ts";
 import { asRelease, oldestRelease } from "../old-releases.ts";
@@ -81,12 +79,7 @@ async function finish({ world, livenessMs: withinMs }: ClientContext): Promise<v
 
 /** A store that is left out can hold the level back. */
 function canAdvance(world: World): boolean {
-  const { stores } = world;
-  const leftOut = leftOutOf(world);
-  const hasFeed = stores.every(
-    (store) => leftOut.has(store) || allows(store.state?.storage.log.level ?? 0, "change_feed"),
-  );
-  return unavailableOf(world).exemptions.size === 0 && hasFeed;
+  return unavailableOf(world).exemptions.size === 0;
 }
 
 /** One more client writes for the watchers. */

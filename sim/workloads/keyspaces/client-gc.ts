@@ -3,18 +3,15 @@
  * the commits of its two keys. `checkers/unresolved-locks.ts` judges the safe points.
  */
 import { type Key, keyToBytes } from "../../../engine/base/bytes.ts";
-import { allows, BASE_LEVEL } from "../../../engine/base/features.ts";
 import type { Cluster } from "../../../engine/client/routing/cluster.ts";
 import { Mutation, Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { pick } from "../../base/random.ts";
-import { leaderOf } from "../../cluster/admin.ts";
 import { asynchronous } from "../async-client.ts";
 import { attempt, backoffOf, send } from "../calls.ts";
 import { collectAsClient } from "../client-gc.ts";
 import type { Counts, WorkloadDefinition } from "../definition.ts";
 import { libraryOf } from "../library.ts";
 import { KEYSPACES } from "./workload.ts";
-import { precondition } from "../../checkers/preconditions.ts";
 
 const LIFE_TIME_MS = 1000;
 
@@ -26,10 +23,6 @@ export const KEYSPACE_GC_CLIENTS: WorkloadDefinition<Counts<"keyspaceGcClients">
     const { cluster: other } = libraryOf(world, ports);
     const programs = KEYSPACES.map((keyspace) => libraryOf(world, ports, keyspace).cluster);
     await operate(500_000, async (random, number) => {
-      // At lower levels, PD relies on the caller to resolve the locks of the whole scope.
-      const level = leaderOf(world)?.state?.catalog.level ?? BASE_LEVEL;
-      const isChecked = allows(level, "checked_safe_points");
-      if (!precondition(world, "client GC", "a leader of PD checks safe points", isChecked)) return;
       const program = pick(random, programs);
       await attempt(
         context,

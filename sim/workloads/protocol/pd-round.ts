@@ -2,7 +2,6 @@
  * A round of requests to the placement driver. Its state is global, so each round begins by reading
  * it.
  */
-import { allows } from "../../../engine/base/features.ts";
 import { methodOfPath } from "../../../engine/placement/methods.ts";
 import type { PlacementCall, PlacementReply } from "../../../engine/placement/types.ts";
 import {
@@ -44,8 +43,6 @@ const ROWS: ReadonlyMap<string, MethodRow<unknown, unknown>> = new Map(
     .map((row) => [methodOfPath(row.path), row]),
 );
 
-const LEVEL_PENDING = /feature level 2: (member .* has not reported|the level is about to rise)/;
-
 export class PdRound extends Round {
   attempts: Attempt<PlacementCall>[] = [];
 
@@ -86,14 +83,8 @@ export class PdRound extends Round {
       };
       this.attempts.push(attempt);
       const leader = this.oneOf(leaders);
-      const isNew = !allows(leader.state!.catalog.level, "etcd");
       const outcome = await connection.call(leader, call);
       if (isUndetermined(outcome)) return false;
-      // A new cluster has the base level until it has heard of all members. None needs an upgrade.
-      if (isNew && "message" in outcome && LEVEL_PENDING.test(outcome.message)) {
-        this.attempts = this.attempts.filter((one) => one !== attempt);
-        return false;
-      }
       response =
         outcome.type === "reply" ? outcome.reply.response : { ...outcome, type: undefined };
       Object.assign(attempt, { response, end: connection.position() });

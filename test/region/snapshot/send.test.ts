@@ -71,7 +71,10 @@ class Sender {
       replicas: { sendingCount: 0, activity: { queued: { size: 0 } } },
       wantsFreeze: false,
       tables: new TableCache(this.disk, 0),
-      tree: { release: (ticket: number) => this.released.push(ticket) },
+      tree: {
+        hasLatentDamage: () => false,
+        release: (ticket: number) => this.released.push(ticket),
+      },
     } as unknown as Sender["turn"];
   }
 

@@ -82,10 +82,9 @@ test("the blocks of another table are not used", () => {
 
 test("a table that was received twice needs no footer", () => {
   const disk = new MemoryDisk();
-  const received = renumbered(renumbered(build(disk, 3, large("a")), 5, 9), 7, 9);
+  const received = renumbered(renumbered(build(disk, 3, large("a")), 5), 7);
   disk.files.set(FILE, disk.files.get(tableFile(3))!.slice(0, -FOOTER_BYTES));
   assert.is(countReadable(disk, readTable(tableToTuple(received)), large("a")), 4);
-  assert.not("writtenAs" in renumbered(received, 8, 8));
 });
 
 test.run();

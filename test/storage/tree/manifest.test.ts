@@ -253,8 +253,11 @@ test("a store whose manifest or log is missing is refused by name", () => {
   };
   const files = [...image.keys()];
   const manifest = files.find((file) => file.startsWith("manifest-"))!;
-  // Without the manifest, the log begins after the last known apply state.
-  assert.match(refusal(withFile(image, manifest, undefined)), /log is truncated at index/);
+  const withoutManifest = withFile(image, manifest, undefined);
+  assert.match(refusal(withoutManifest), /manifest/);
+  // Releases before 0.9.0 have no marker. Their log begins after the last known apply state.
+  const marker = files.find((file) => file.startsWith("current-"))!;
+  assert.match(refusal(withFile(withoutManifest, marker, undefined)), /log is truncated at index/);
   const withoutLog = files
     .filter((file) => file.startsWith("log-"))
     .reduce((left, file) => withFile(left, file, undefined), image);

@@ -4,7 +4,6 @@
  */
 import { assert } from "../../../base/assert.ts";
 import { EMPTY_KEY, type Key } from "../../../base/bytes.ts";
-import { allows } from "../../../base/features.ts";
 import * as idMap from "../../../base/id-map.ts";
 import { isDecodable } from "../../../region/borders.ts";
 import { overlaps } from "../../../region/descriptor.ts";
@@ -13,7 +12,7 @@ import { beforeKey, byId, byKey, type RegionInfo, versionOf } from "../../catalo
 import { checkBoundaries } from "./split-checker.ts";
 import type { CheckerContext } from "./state.ts";
 import { minBy } from "../choice.ts";
-import { viewOf, NEEDS_UPGRADE } from "../cluster/view.ts";
+import { viewOf } from "../cluster/view.ts";
 import { isDenied, isFull, isHealthy } from "../filters/filters.ts";
 import { isSchedulable, movableFit, planMove } from "../filters/moves.ts";
 import { statsOf } from "../filters/scores.ts";
@@ -33,7 +32,7 @@ export function checkMerge(context: CheckerContext, source: RegionInfo): boolean
   const { settings } = viewOf(context);
   if (source.approximateSize > settings["max-merge-region-size"]) return false;
   if (source.approximateKeys > settings["max-merge-region-keys"]) return false;
-  if (!allows(context.catalog.level, "region_merge") || !hasRoom(context, "merge")) return false;
+  if (!hasRoom(context, "merge")) return false;
   if (!isCandidate(context, source)) return false;
   const { registry } = context.leadership;
   const { startKey, endKey } = source.region;
@@ -55,7 +54,6 @@ export function requestMerge(
   sourceId: number,
   targetId: number,
 ): string | undefined {
-  if (!allows(context.catalog.level, "region_merge")) return `merging is ${NEEDS_UPGRADE}`;
   const { leadership } = context;
   const source = byId(leadership.registry, sourceId);
   const target = byId(leadership.registry, targetId);

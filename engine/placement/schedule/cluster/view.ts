@@ -4,7 +4,6 @@
  */
 import { idKey } from "../../../base/big-endian.ts";
 import type { Key } from "../../../base/bytes.ts";
-import { allows } from "../../../base/features.ts";
 import * as idMap from "../../../base/id-map.ts";
 import * as tree from "../../../base/tree.ts";
 import type { Store } from "../../../protocol/gen/metapb.ts";
@@ -79,8 +78,6 @@ export interface ClusterContext extends BaseContext {
   readonly leadership: Reports;
   readonly scheduling: Draft<ViewState>;
 }
-
-export const NEEDS_UPGRADE = "not available until every node of the cluster is upgraded";
 
 export type StateName = "Up" | "Disconnected" | "Down" | "Offline" | "Tombstone";
 export const STATE_NAMES: Readonly<Record<StoreHealth, StateName>> = {
@@ -218,10 +215,6 @@ export function rulesAt({ settings, source, defaultRule }: ClusterView, key: Key
     isDefaultRule(rule) ? defaultRule : rule,
   );
 }
-
-/** False until every node is upgraded: older stores report no load and take no split orders. */
-export const canSchedule = ({ catalog }: ClusterContext): boolean =>
-  allows(catalog.level, "scheduling");
 
 export function isSchedulerEnabled(
   { catalog, config }: ClusterContext,

@@ -7,13 +7,7 @@ import { labelsOf } from "../../policy/region-labels.ts";
 import type { Rule } from "../../policy/rules.ts";
 import { indexMismatches, sharesNodeWith } from "../cluster/nodes.ts";
 import { candidatesOf, isolationOf, meetsIsolationLevel, poolOf } from "../cluster/store-pool.ts";
-import {
-  canSchedule,
-  type StoreInfo,
-  type StorePool,
-  viewOf,
-  type ViewState,
-} from "../cluster/view.ts";
+import { type StoreInfo, type StorePool, viewOf, type ViewState } from "../cluster/view.ts";
 import type { Draft } from "../context.ts";
 import { statsOf, spaceLevel, LOW_SPACE, checkerScore } from "./scores.ts";
 import { peerOn } from "../operators/order.ts";
@@ -178,7 +172,7 @@ export function selectStore(
       checkerScore(context, store) + INDEX_PENALTY * indexMismatches(pool.nodes, store.id, others);
     if (score >= toBeat) continue;
     if (!canAddPeer(context, store.id)) score += LIMITED_PENALTY;
-    if (canSchedule(context) && !acceptsPeers(context, store)) score += UNFIT_PENALTY;
+    if (!acceptsPeers(context, store)) score += UNFIT_PENALTY;
     if (score < toBeat) best = { store, isolation, score };
   }
   return best?.store;

@@ -2,7 +2,7 @@
 import * as idMap from "../../../base/id-map.ts";
 import type { StoreStats } from "../../../protocol/gen/pdpb.ts";
 import { loadOf } from "../../catalog/registry.ts";
-import { canSchedule, type StoreInfo, viewOf } from "../cluster/view.ts";
+import { type StoreInfo, viewOf } from "../cluster/view.ts";
 import { activityOf, type OperatorContext } from "../operators/state.ts";
 
 /** A weight of 0 empties a store. */
@@ -53,8 +53,6 @@ export function spaceLevel(context: OperatorContext, store: StoreInfo): number {
   return used > settings["high-space-ratio"] ? REDUCED_SPACE : AMPLE_SPACE;
 }
 
-/** How full a store is for a checker. Before the upgrade to scheduling, that is its peer count. */
+/** How full a store is for a checker.  */
 export const checkerScore = (context: OperatorContext, store: StoreInfo): number =>
-  canSchedule(context)
-    ? regionScore(context, store, 1)
-    : loadOf(context.leadership.registry, store.id).peers;
+  regionScore(context, store, 1);

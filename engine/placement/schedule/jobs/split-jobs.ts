@@ -12,7 +12,7 @@ import { byKey } from "../../catalog/registry.ts";
 import { compareText } from "../../policy/range-index.ts";
 import type { PlacementEffect } from "../../types.ts";
 import { MAX_SPLIT_KEYS } from "../checkers/split-checker.ts";
-import { canSchedule, viewOf, NEEDS_UPGRADE } from "../cluster/view.ts";
+import { viewOf } from "../cluster/view.ts";
 import { requestScatter } from "./scatter.ts";
 import type { JobContext, SplitRequest, SplitJob } from "./state.ts";
 import { addOperator } from "../operators/controller.ts";
@@ -42,7 +42,6 @@ export function splitKeysProblem(keys: readonly Key[]): string | undefined {
 }
 
 export function splitJobProblem(context: JobContext, keys: readonly Key[]): string | undefined {
-  if (!canSchedule(context)) return `splitting is ${NEEDS_UPGRADE}`;
   if (keys.length > MAX_JOB_KEYS) return `at most ${MAX_JOB_KEYS} split keys are allowed`;
   const problem = splitKeysProblem(keys);
   if (problem !== undefined) return problem;

@@ -1,6 +1,5 @@
 /** Ends a round, and then may delete, flash back, overwrite or collect what it has written. */
 import { inRange, type Key, keyAfter } from "../../../../engine/base/bytes.ts";
-import { allows } from "../../../../engine/base/features.ts";
 import { EVERYWHERE, within } from "../../../../engine/base/range.ts";
 import { Timestamp } from "../../../../engine/base/timestamp.ts";
 import { ClientError } from "../../../../engine/client/errors.ts";
@@ -114,7 +113,7 @@ export async function destroyedRangeRound(round: TxnRound): Promise<void> {
   round.restart(round.rows!);
   const { stores, knobs } = round.world;
   // A single replica could move to a store that has already been called.
-  const movesLeader = knobs.replicas > 1 && allows(knobs.featureLevel, "destroy_range_forwarding");
+  const movesLeader = knobs.replicas > 1;
   const range = { startKey: key, endKey: round.keys.at(-1)! };
   await destroyRange(round, range, shuffled(round.random, stores), async (store) => {
     if (movesLeader && peersOf(round, key)[0].machine === store) await moveLeader(round, key);

@@ -1,0 +1,157 @@
+/**
+ * A node on a directory below `OLDEST_LEVEL` waits while older nodes run. Its first write would
+ * lock its own release out of the directory, and it could not work with those nodes. So it waits
+ * before it writes or listens, and the operator can still go back.
+ *
+ * A member asks the other members and all stores. A store asks only PD, whose level reaches
+ * `OLDEST_LEVEL` after a quorum of members has found no older node. Safety does not depend on these
+ * questions: an older node that was out of reach is refused when it returns.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import {
+  BASE_LEVEL,
+  type FeatureLevel,
+  OLDEST_LEVEL,
+  tooOld,
+  UPGRADE_WAYS,
+} from "../../engine/base/features.ts";
+import * as placement from "../../engine/placement/index.ts";
+import { StoreState } from "../../engine/protocol/gen/metapb.ts";
+import {
+  GetMembersRequest,
+  IsBootstrappedRequest,
+  RequestHeader,
+} from "../../engine/protocol/gen/pdpb.ts";
+import type { DiskReader } from "../../engine/storage/disk.ts";
+import { storedLevel } from "../../engine/storage/log/stored-level.ts";
+import type { TikvSettings } from "../config/tikv.ts";
+import type { Logger } from "../log.ts";
+import { parseAddress } from "../network/address.ts";
+import { lookup } from "../network/lookup.ts";
+import { connectTo, type NodeTls } from "../network/tls.ts";
+import { createPlacementClient, type PlacementClient } from "../peers/placement-client.ts";
+import { encodePreamble, type Self } from "../peers/preamble.ts";
+
+interface OtherNode extends Self {
+  readonly name: string;
+  readonly address: string;
+}
+
+/** What keeps a node from starting. Without a `remedy` it passes once the other nodes are up. */
+interface Obstacle {
+  readonly reason: string;
+  readonly remedy?: string;
+}
+
+const RETRY_MS = 500;
+const REMIND_MS = 60_000;
+const ANSWER_WITHIN_MS = 3000;
+const REMEDY = `${UPGRADE_WAYS}. This node has changed nothing, so its former release can start again`;
+
+export async function awaitUpgradedPd(
+  disk: DiskReader,
+  { pdEndpoints, tls }: TikvSettings,
+  logger: Logger,
+): Promise<void> {
+  // An empty store asks when it registers.
+  if ((storedLevel(disk) ?? OLDEST_LEVEL) >= OLDEST_LEVEL) return;
+  const client = createPlacementClient(pdEndpoints, logger, tls);
+  await waitWhile(logger, async () => {
+    const level = await clusterLevel(client);
+    if (level === undefined)
+      return { reason: "its directory is of an older release, and PD has no leader yet" };
+    return level < OLDEST_LEVEL
+      ? { reason: tooOld("the cluster", level), remedy: REMEDY }
+      : undefined;
+  });
+  client.close();
+}
+
+export async function awaitNoOlderNodes(
+  disk: DiskReader,
+  state: placement.PlacementState,
+  tls: NodeTls | undefined,
+  logger: Logger,
+): Promise<void> {
+  if ((storedLevel(disk) ?? BASE_LEVEL) >= OLDEST_LEVEL) return;
+  const nodes = otherNodes(state);
+  await waitWhile(logger, async () => {
+    const answers = await Promise.all(nodes.map((node) => supportedBy(node, state.config.id, tls)));
+    const reasons = nodes.flatMap(({ name, address }, i) => {
+      const [subject, answer] = [`${name} at ${address}`, answers[i]!];
+      if (answer === "silent") return `${subject} runs, but does not tell its feature level`;
+      return answer !== "absent" && answer < OLDEST_LEVEL ? tooOld(subject, answer) : [];
+    });
+    if (reasons.length === 0) return undefined;
+    const more = reasons.length > 1 ? ` (${reasons.length} nodes are in the way)` : "";
+    return { reason: reasons[0] + more, remedy: REMEDY };
+  });
+}
+
+async function waitWhile(logger: Logger, find: () => Promise<Obstacle | undefined>): Promise<void> {
+  let logged = { reason: "", atMs: 0 };
+  for (let obstacle = await find(); obstacle !== undefined; obstacle = await find()) {
+    const { reason, remedy } = obstacle;
+    if (reason !== logged.reason || performance.now() - logged.atMs >= REMIND_MS) {
+      logged = { reason, atMs: performance.now() };
+      logger.log(remedy === undefined ? "info" : "error", "this node waits", { ...obstacle });
+    }
+    await sleep(RETRY_MS);
+  }
+}
+
+/** Undefined if no leader of PD answers. */
+async function clusterLevel(client: PlacementClient): Promise<FeatureLevel | undefined> {
+  const members = await client.ask({ method: "GetMembers", request: GetMembersRequest.make() });
+  if (!members.ok || members.reply.method !== "GetMembers") return undefined;
+  const header = RequestHeader.make({ clusterId: members.reply.response.header?.clusterId ?? 0n });
+  const request = IsBootstrappedRequest.make({ header });
+  const answer = await client.ask({ method: "IsBootstrapped", request });
+  if (!answer.ok || answer.reply.method !== "IsBootstrapped") return undefined;
+  const { response } = answer.reply;
+  return response.header?.error === undefined ? response.featureLevel : undefined;
+}
+
+function otherNodes(state: placement.PlacementState): readonly OtherNode[] {
+  const { clusterId = 0n, stores } = placement.loggedCatalog(state);
+  const members = placement
+    .otherMembers(state)
+    .flatMap((id) => placement.findMember(state, id) ?? []);
+  return [
+    ...members.map(({ id, name, peerUrls: [address = ""] }): OtherNode => {
+      return { kind: "placement", cluster: 0n, id, name: `member ${name}`, address };
+    }),
+    ...stores
+      .filter(({ state: phase }) => phase !== StoreState.Tombstone)
+      .map(({ id, address }): OtherNode => {
+        return { kind: "store", cluster: clusterId, id, name: `store ${id}`, address };
+      }),
+  ];
+}
+
+/**
+ * Opens a peer connection that every release accepts, and reads the first keepalive. Another node
+ * that has taken over the address closes the connection instead.
+ */
+function supportedBy(
+  { kind, cluster, id, address: text }: OtherNode,
+  from: number,
+  tls: NodeTls | undefined,
+): Promise<FeatureLevel | "absent" | "silent"> {
+  const address = parseAddress(text);
+  if (address === undefined) return Promise.resolve("absent");
+  const target = { ...address, lookup };
+  const { socket, ready } = connectTo(target, tls);
+  const levels = { active: BASE_LEVEL, supported: BASE_LEVEL };
+  return new Promise((resolve) => {
+    const end = (answer: FeatureLevel | "absent" | "silent"): void => {
+      clearTimeout(timer);
+      socket.destroy();
+      resolve(answer);
+    };
+    const timer = setTimeout(() => end(socket.connecting ? "absent" : "silent"), ANSWER_WITHIN_MS);
+    socket.once(ready, () => socket.write(encodePreamble({ kind, cluster, id: from, levels }, id)));
+    socket.once("data", (keepalives: Buffer) => end(keepalives[0]!));
+    socket.on("error", () => end("absent")).once("close", () => end("absent"));
+  });
+}
