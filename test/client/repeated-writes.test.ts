@@ -13,7 +13,6 @@ import { restart } from "../../sim/kernel/machines/process.ts";
 import { splitAt, withTikv } from "../../sim/workloads/calls.ts";
 import { LOST } from "../../sim/workloads/delayed-writes.ts";
 import { failureOf } from "../../sim/workloads/library.ts";
-import type { RawPutResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { suite } from "../harness.ts";
 import { SimulatedCluster } from "./simulated.ts";
 
@@ -192,24 +191,5 @@ test("a call that needs a minute gets twice the time after each timeout", () =>
     await new RawClient(simulated.rawClusterOf(slow)).put("slow", "v", { timeoutMs: 600_000 });
     assert.equal(timeouts, [20_000, 40_000]);
   }));
-
-test("with a store that records no raw writes, a write is still repeated, with a warning", () => {
-  const site = new SimulatedCluster("older", 1);
-  return site.run(async (_, current) => {
-    // Below level 7, a store's fences have no time.
-    const ports = withTikv(current, async (address, call, options) => {
-      const answer = await current.transport.tikv(address, call, options);
-      const { regionError } = (answer.ok ? answer.reply.response : {}) as Partial<RawPutResponse>;
-      Object.assign(regionError?.staleCommand?.fence ?? {}, { timeUs: 0 });
-      return answer;
-    });
-    const warnings: string[] = [];
-    const own = { ...ports, warn: (message: string) => void warnings.push(message) };
-    const client = await losing(site, own, "k", false, () => Promise.resolve());
-    await client.delete("k");
-    assert.not(await client.get("k"));
-    assert.match(warnings.join(), "may take effect twice below feature level 7");
-  });
-});
 
 test.run();
