@@ -89,6 +89,11 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
       find: "stored.map(({ name }) => layout.indexes.get(name)!)",
       replace: "stored.flatMap(({ name }) => layout.indexes.get(name) ?? [])",
     },
+    {
+      file: "writer.ts",
+      find: "if (isComplete(stored) && !hasPassed(",
+      replace: "if (index && isComplete(stored) && !hasPassed(",
+    },
   ),
   bug(
     "IX10",
