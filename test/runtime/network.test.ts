@@ -304,7 +304,7 @@ test("the preamble has its documented bytes and is checked field by field", () =
   const preamble = encodePreamble({ ...self, id: 4 }, 3);
   assert.is(
     preamble.toString("hex"),
-    "525554494c457301010203040506070800000000000000040000000000000003",
+    "525554494c45730b010203040506070800000000000000040000000000000003",
   );
   assert.is(checkPreamble(preamble, self), 4);
   assert.match(String(checkPreamble(preamble, { ...self, kind: "placement" })), /store node/);

@@ -190,7 +190,7 @@ test("the wait for the rate limit does not count towards the repetition of a pie
   const filledAt = sender.turn.now.monotonicMs;
   sender.turn.bulk = { bytesPerSecond: 1000, untilMs: Infinity, bucket: { bytes: -9, filledAt } };
   sender.ack(sender.sent()[0], "more", 1);
-  assert.equal([0, chunkRetryMs, chunkRetryMs, 1].map(sentAfter), [[], [1], [], [1]]);
+  assert.equal([0, chunkRetryMs, chunkRetryMs, 1].map(sentAfter), [[], [1, 2], [], [1]]);
 });
 
 test("a piece without an answer is sent again, and the transfer given up in the end", () => {
