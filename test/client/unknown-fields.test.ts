@@ -127,6 +127,54 @@ for (const [kind, declare] of Object.entries(KINDS)) {
     }));
 }
 
+test("a put that must first read the old value keeps its place among a transaction's writes", () =>
+  withClient(async (client) => {
+    const [older, newer] = releases(person, KINDS["subspace"]);
+    const eve = { name: "Eve" };
+    const put = (t: object): Promise<void> => older.put(t, [1], eve);
+    const remove = (t: object): Promise<void> => older.delete(t, [1]);
+    const cases: [((t: object) => Promise<unknown>)[], unknown][] = [
+      [[put, remove], undefined],
+      [[put, (t) => older.clear(t)], undefined],
+      [[remove, put], eve],
+      [[put, remove, (t) => older.insert(t, [1], { name: "Joy" })], { name: "Joy" }],
+    ];
+    for (const pessimistic of [false, true])
+      for (const [writes, expected] of cases) {
+        await newer.put(client, [1], ada);
+        await older.get(client, [1]);
+        await client.transaction((t) => Promise.all(writes.map((one) => one(t))), { pessimistic });
+        deepStrictEqual(await newer.get(client, [1]), expected);
+      }
+    const t = await client.begin();
+    const running = put(t);
+    await rejects(t.commit(), /still running: await it/);
+    await running;
+    await t.commit();
+  }));
+
+test("a put keeps the fields that its transaction has just written as plain bytes", () =>
+  withClient(async (client) => {
+    const [older, newer] = releases(person, KINDS["subspace"]);
+    await newer.put(client, [1], ada);
+    await client.transaction(async (t) => {
+      await older.get(t, [1]);
+      await t.put(older.pack([1]), JSON.stringify(bob));
+      await older.put(t, [1], { name: "Eve" });
+    });
+    deepStrictEqual(await newer.get(client, [1]), { ...bob, name: "Eve" });
+  }));
+
+test("a subspace without a schema replaces a value unread, whatever the process has read", () =>
+  withClient(async (client) => {
+    const plain = subspace("unread", { key, value: codecs.json() });
+    await plain.put(client, [1], ada);
+    await subspace("unread", { key, value: person }).get(client, [1]);
+    await client.put(plain.pack([1]), "no JSON");
+    await plain.put(client, [1], bob);
+    deepStrictEqual(await plain.get(client, [1]), bob);
+  }));
+
 test("an item keeps its fields unless it is changed, and then the write is refused", () =>
   withClient(async (client) => {
     const eve = { name: "Eve" };

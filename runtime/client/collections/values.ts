@@ -9,7 +9,6 @@ import type { Codec } from "../typed/codecs.ts";
 import { copyOf, differences, pathText } from "../typed/fields.ts";
 import { formatCodecOf } from "../typed/format-codec.ts";
 import { migrationsOf, runStep } from "../typed/migrations.ts";
-import { hadPartialRead } from "../typed/partial-reads.ts";
 import { MOVE_TRANSFORMS, UPGRADE } from "../typed/remedies.ts";
 import type { StandardSchema } from "../typed/schema.ts";
 import { codecOf, SubspaceValues } from "../typed/subspace-values.ts";
@@ -58,7 +57,7 @@ export function encodersOf(
       return bytes;
     },
     ...(encodeOlder && { encodeOlder }),
-    mayErase: hadPartialRead,
+    mayErase: (record) => values.mayErase(record),
     carryOver(record, old, bytes) {
       if (encodeOlder === undefined)
         return new Uint8Array(values.carryOver(keyToBytes(record), old, bytes, undefined));

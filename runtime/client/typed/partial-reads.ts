@@ -9,17 +9,12 @@ import { type Key, keyFromBytes } from "../../../engine/base/bytes.ts";
 import { simulatedHost } from "../override.ts";
 
 const BITS = 1 << 23;
-/** The values that a transaction remembers, so that its writes need not read them again. */
-const MAX_REMEMBERED = 1024;
 
 const REAL_PROCESS = {};
 /** By process, because a simulation must not depend on the reads of an earlier run. */
 const tables = new WeakMap<object, Uint8Array>();
 /** Lets the writes of most programs skip the tables. */
 let isAnyKeyNoted = false;
-
-/** By transaction. Undefined stands for a key that it has deleted. */
-const remembered = new WeakMap<object, Map<Key, Uint8Array | undefined>>();
 
 const thisProcess = (): object => simulatedHost()?.ports ?? REAL_PROCESS;
 
@@ -44,22 +39,3 @@ export function hadPartialRead(key: Key | Uint8Array): boolean {
   const bit = bitOf(typeof key === "string" ? key : keyFromBytes(key));
   return (table[bit >>> 3]! & (1 << (bit & 7))) !== 0;
 }
-
-/** Notes what a key now holds in `target`, if that is a transaction. */
-export function remember(target: object, key: Key, bytes: Uint8Array | undefined): void {
-  if (!("commit" in target)) return;
-  const values = remembered.get(target) ?? new Map<Key, Uint8Array | undefined>();
-  if (values.size === MAX_REMEMBERED) values.clear();
-  remembered.set(target, values.set(key, bytes));
-}
-
-/** Undefined if the transaction must read the key. */
-export function recall(
-  target: object,
-  key: Key,
-): { readonly bytes: Uint8Array | undefined } | undefined {
-  const values = remembered.get(target);
-  return values?.has(key) === true ? { bytes: values.get(key) } : undefined;
-}
-
-export const forgetAll = (target: object): void => void remembered.delete(target);

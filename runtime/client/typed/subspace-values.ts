@@ -7,8 +7,9 @@ import { type CodecCall, during, type PartialRead, type Side } from "./codec-cal
 import { type Codec, codecs } from "./codecs.ts";
 import { formatCodecOf } from "./format-codec.ts";
 import type { Migrations } from "./migrations.ts";
-import { hadPartialRead, notePartialRead, remember } from "./partial-reads.ts";
+import { hadPartialRead, notePartialRead } from "./partial-reads.ts";
 import { NEEDS_OUTPUT } from "./remedies.ts";
+import { remember } from "./replacing.ts";
 import { isBytesCodec, isSchema, reproduces, type StandardSchema, validated } from "./schema.ts";
 
 /** Where the result of a read comes from, if it lacks stored fields. */
@@ -36,6 +37,7 @@ export const codecOf = <Value, Input>(
 export class SubspaceValues<Value, Input> {
   readonly #codec: Codec<Value, Input>;
   readonly #isWrapped: boolean;
+  readonly #mayHaveSchema: boolean;
   /** The same for all subspaces that a program makes of one schema or codec. */
   readonly #reader: object;
   readonly #output: StandardSchema | undefined;
@@ -58,6 +60,9 @@ export class SubspaceValues<Value, Input> {
     const format = formatCodecOf(codec);
     this.#codec = codec;
     this.#isWrapped = format === undefined;
+    this.#mayHaveSchema = format
+      ? !isAbsent(output ?? format.schema)
+      : !WITHOUT_FORMAT.includes(codec);
     this.#reader = given;
     this.#output = output ?? undefined;
     this.#migrations = migrations;
@@ -88,7 +93,7 @@ export class SubspaceValues<Value, Input> {
       const bytesOfKey = typeof key === "string" ? keyToBytes(key) : key;
       throw this.failure(bytesOfKey, "has a value that the codec cannot decode", error);
     }
-    if (call.partial === undefined && !hadPartialRead(key)) return value;
+    if (call.partial === undefined && !this.mayErase(key)) return value;
     const packed = typeof key === "string" ? key : keyFromBytes(key);
     if (from !== undefined) remember(from, packed, bytes);
     if (call.partial === undefined) return value;
@@ -96,6 +101,11 @@ export class SubspaceValues<Value, Input> {
     const version = this.#migrations?.version;
     if (isObject(value)) sources.set(value, { key: packed, bytes, reader: this.#reader, version });
     return value;
+  }
+
+  /** Whether the stored value may have fields that the schema does not know. */
+  mayErase(key: Uint8Array | Key): boolean {
+    return this.#mayHaveSchema && hadPartialRead(key);
   }
 
   /** Adds the fields of `old` that the schema does not know to `bytes`, which `encode` has made. */

@@ -2,13 +2,10 @@
  * Typed keys and values under one prefix. A subspace only encodes and decodes: it is given the
  * transaction, snapshot or client with each call, so it works with every kind of connection.
  */
-import { keyFromBytes } from "../../../engine/base/bytes.ts";
 import { listOf, misuse } from "../../../engine/client/arguments.ts";
 import { stepOptions } from "../../../engine/client/collections/batches.ts";
 import { refuseIgnored } from "../../../engine/client/delete-options.ts";
 import { DELETE_RANGE_RULES, isRecord } from "../../../engine/client/options.ts";
-import { INTERNALS } from "../../../engine/client/reads/internals.ts";
-import type { TransactionInternals } from "../../../engine/client/txn/internals.ts";
 import type { Transaction } from "../../../engine/client/txn/transaction.ts";
 import type { PutOptions } from "../../../engine/client/writes/transaction-options.ts";
 import {
@@ -20,7 +17,7 @@ import type { Side } from "./codec-call.ts";
 import { outsideIndexes, refuseCollectionsAmong } from "./collection-guard.ts";
 import type { Codec } from "./codecs.ts";
 import { migrationsOf } from "./migrations.ts";
-import { forgetAll, hadPartialRead, recall, remember } from "./partial-reads.ts";
+import { inOrder, replace, runningWrites } from "./replacing.ts";
 import type { StandardSchema } from "./schema.ts";
 import { checked, refuseUnknownFields } from "./subspace-mistakes.ts";
 import { rangeOptionsOf } from "./subspace-range.ts";
@@ -152,7 +149,7 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
   async delete(to: Transaction | TxnClient, key: Key, options: RetryOptions = {}): Promise<void> {
     const packed = this.pack(key);
     await outsideIndexes(checked(to, "delete"), packed, options, () =>
-      noted(to, packed, undefined, to.delete(packed, options)),
+      inOrder(to, packed, () => to.delete(packed, options)),
     );
   }
 
@@ -174,11 +171,12 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
         await refuseCollectionsAmong(to, own, scan, options);
         return await to.deleteRange(range);
       }
+      const earlier = runningWrites(to);
+      if (earlier.length > 0) await Promise.allSettled(earlier);
       const pairs = [];
       for await (const pair of to.scan({ ...range, keysOnly: true })) pairs.push(pair);
       await refuseCollectionsAmong(to, own, pairs, options);
       const { prefix: _prefix, start: _start, end: _end, ...call } = options;
-      forgetAll(to);
       for (const { key } of pairs) await to.delete(key, call);
       return pairs.length;
     });
@@ -195,7 +193,7 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
     const packed = this.pack(key);
     const bytes = this.#values.encode(packed, value, side);
     return outsideIndexes(to, packed, options, () =>
-      noted(to, packed, bytes, to.insert(packed, bytes, options)),
+      inOrder(to, packed, () => to.insert(packed, bytes, options)),
     );
   }
 
@@ -209,48 +207,14 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
     checked(to, "put");
     const packed = this.pack(key);
     const bytes = this.#values.encode(packed, value, side);
-    if (!hadPartialRead(packed))
+    if (!this.#values.mayErase(packed))
       return outsideIndexes(to, packed, options, () => to.put(packed, bytes, options));
-    // The stored value may have fields that the schema does not know.
-    const replace = async (t: Transaction | TxnClient): Promise<void> => {
-      const { bytes: old } = recall(t, keyFromBytes(packed)) ?? {
-        bytes: await readForWrite(t, packed, options),
-      };
-      const whole = old === undefined ? bytes : this.#values.carryOver(packed, old, bytes, side);
-      await noted(t, packed, whole, t.put(packed, whole, options));
-    };
+    const carryOver = (t: Transaction | TxnClient): Promise<void> =>
+      replace(t, packed, options, (old) =>
+        old === undefined ? bytes : this.#values.carryOver(packed, old, bytes, side),
+      );
     return outsideIndexes(to, packed, options, () =>
-      "transaction" in to ? to.transaction(replace, withoutExpiry(options)) : replace(to),
+      "transaction" in to ? to.transaction(carryOver, withoutExpiry(options)) : carryOver(to),
     );
   }
-}
-
-/** Lets a later put of the transaction know what `write` leaves in the key. */
-async function noted(
-  to: object,
-  key: Uint8Array,
-  bytes: Uint8Array | undefined,
-  write: Promise<void>,
-): Promise<void> {
-  if (hadPartialRead(key)) remember(to, keyFromBytes(key), bytes);
-  try {
-    await write;
-  } catch (error) {
-    forgetAll(to);
-    throw error;
-  }
-}
-
-/** A pessimistic transaction replaces the newest value, and any other that of its snapshot. */
-function readForWrite(
-  from: Transaction | TxnClient,
-  key: Uint8Array,
-  options: PutOptions,
-): Promise<Uint8Array | undefined> {
-  const internals = (from as { [INTERNALS]?: () => TransactionInternals })[INTERNALS]?.();
-  const { timeoutMs, signal } = options;
-  const call = { timeoutMs, signal };
-  return internals?.options.pessimistic === true
-    ? (from as Transaction).getForUpdate(key, call)
-    : from.get(key, call);
 }

@@ -1,0 +1,110 @@
+/**
+ * A subspace's put that carries unknown fields over needs the value that it replaces. If it must
+ * read that first, the transaction's later writes of the key wait for it, and so keep their order.
+ */
+import { type Key, keyFromBytes } from "../../../engine/base/bytes.ts";
+import { stepOptions } from "../../../engine/client/collections/batches.ts";
+import { internalsOf } from "../../../engine/client/collections/targets.ts";
+import { ClientError } from "../../../engine/client/errors.ts";
+import type { TransactionInternals } from "../../../engine/client/txn/internals.ts";
+import type { Transaction } from "../../../engine/client/txn/transaction.ts";
+import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
+import { valueOf } from "../../../engine/client/writes/buffer.ts";
+import type { PutOptions } from "../../../engine/client/writes/transaction-options.ts";
+import { hadPartialRead } from "./partial-reads.ts";
+
+type Target = Transaction | TxnClient;
+
+/** Bound the reads that a transaction remembers, so that its writes need not repeat them. */
+const MAX_REMEMBERED = 1024;
+const MAX_REMEMBERED_BYTES = 4 << 20;
+
+/** Mutable. */
+interface State {
+  /** Undefined for a program's wrapper, whose values may differ from the buffered ones. */
+  readonly internals: TransactionInternals | undefined;
+  /** A value holds until the transaction writes its key. */
+  readonly remembered: Map<Key, Uint8Array>;
+  rememberedBytes: number;
+  /** The last write of each key that has not yet ended. */
+  readonly running: Map<Key, Promise<void>>;
+}
+
+const states = new WeakMap<object, State>();
+
+/** Notes the result of a read of `from`, if that is a transaction. */
+export function remember(from: object, key: Key, bytes: Uint8Array): void {
+  if (!("commit" in from)) return;
+  const state = stateOf(from);
+  if (state.remembered.size === MAX_REMEMBERED || state.rememberedBytes > MAX_REMEMBERED_BYTES) {
+    state.remembered.clear();
+    state.rememberedBytes = 0;
+  }
+  state.remembered.set(key, bytes);
+  state.rememberedBytes += bytes.length;
+}
+
+/** Puts what `valueFor` makes of the value that it replaces. */
+export function replace(
+  t: Target,
+  key: Uint8Array,
+  options: PutOptions,
+  valueFor: (old: Uint8Array | undefined) => Uint8Array,
+): Promise<void> {
+  const [state, packed] = [stateOf(t), keyFromBytes(key)];
+  const put = (old: Uint8Array | undefined): Promise<void> => t.put(key, valueFor(old), options);
+  if (writesAtOnce(state, packed)) {
+    const { buffer } = state.internals!;
+    if (buffer.overrides(packed)) return put(valueOf(buffer.get(packed)!));
+    if (state.remembered.has(packed)) return put(state.remembered.get(packed));
+  }
+  // A pessimistic transaction replaces the newest value, and any other that of its snapshot.
+  const read = state.internals?.options.pessimistic === true ? "getForUpdate" : "get";
+  return queued(state, packed, async () => {
+    await put(await (t as Transaction)[read](key, stepOptions(options)));
+  });
+}
+
+/** For the other writes of a key. */
+export function inOrder(to: Target, key: Uint8Array, write: () => Promise<void>): Promise<void> {
+  if (!hadPartialRead(key) || !("commit" in to)) return write();
+  const [state, packed] = [stateOf(to), keyFromBytes(key)];
+  return writesAtOnce(state, packed) ? write() : queued(state, packed, write);
+}
+
+/** For a `clear`, which must see their keys. */
+export const runningWrites = (t: Transaction): readonly Promise<void>[] => [
+  ...(states.get(t)?.running.values() ?? []),
+];
+
+const writesAtOnce = ({ internals, running }: State, key: Key): boolean =>
+  internals !== undefined && internals.options.pessimistic !== true && !running.has(key);
+
+function queued({ running }: State, key: Key, write: () => Promise<void>): Promise<void> {
+  const last = (running.get(key)?.then(write, write) ?? write()).finally(() => {
+    if (running.get(key) === last) running.delete(key);
+  });
+  running.set(key, last);
+  return last;
+}
+
+function stateOf(t: object): State {
+  const known = states.get(t);
+  if (known !== undefined) return known;
+  const internals = "commit" in t ? unlessWrapped(t) : undefined;
+  const state: State = { internals, remembered: new Map(), rememberedBytes: 0, running: new Map() };
+  internals?.beforeCommit.push(() => {
+    if (state.running.size > 0)
+      throw new ClientError("misuse", "a write to a subspace is still running: await it");
+  });
+  states.set(t, state);
+  return state;
+}
+
+function unlessWrapped(t: object): TransactionInternals | undefined {
+  try {
+    return internalsOf(t) as TransactionInternals;
+  } catch {
+    return undefined;
+  }
+}
