@@ -107,6 +107,28 @@ test("a schema may normalize a stored field, and replace an invalid one if it sa
       }
 });
 
+test("no fallback or default replaces a result that 0.13.0 has stored", async () => {
+  const text = z.string().optional();
+  const cases: [any, object, object][] = [
+    [z.object({ a: z.stringbool().catch(false) }), { a: true }, { transformed: [["a"]] }],
+    [
+      v.object({ a: v.fallback(v.pipe(v.string(), v.transform(Number)), 0) }),
+      { a: 4 },
+      { transformed: [["a"]] },
+    ],
+    [z.object({ a: text.default("x").transform((a) => a || undefined) }), {}, { derived: [["a"]] }],
+    [z.object({ b: text }).transform(({ b }) => ({ a: b })), { a: "Ada" }, { derived: [["a"]] }],
+  ];
+  for (const [schema, stored, notes] of cases) {
+    const bytes = Buffer.from(`[ ${JSON.stringify(["rutile/output", stored, notes]).slice(1)}`);
+    const read = (options?: SubspaceOptions) =>
+      spaceOf(schema, options).get(clientOf({ bytes }), [1]);
+    await rejects(read(), STEPS);
+    await rejects(read({ output: schema, version: 1 }), /would change a/);
+    deepStrictEqual(await read({ output: z.unknown(), version: 1 }), stored);
+  }
+});
+
 test("a read fails if the input schema would convert a field that `output` leaves out", async () => {
   const [client, before] = [clientOf({}), z.object({ tag: z.string() })];
   await spaceOf(before, { output: before }).putInput(client, [1], { tag: "a" });

@@ -30,9 +30,11 @@ export interface Stored {
   readonly notes?: Notes;
 }
 
-export const hasFinalFields = ({ notes }: Stored): boolean =>
-  notes !== undefined &&
-  (notes.transformed?.length ?? 0) + (notes.derived?.length ?? 0) + (notes.times?.length ?? 0) > 0;
+/** The fields that a release up to 0.13.0 has marked as the results of transforms. */
+export const finalFieldsOf = ({ notes }: Stored): readonly Path[] =>
+  notes === undefined
+    ? []
+    : [notes.transformed, notes.derived, notes.times].flatMap((all) => all ?? []);
 
 export interface Format {
   /** `header` is ASCII text to store before the value. */

@@ -7,8 +7,8 @@ import { pack } from "./built-ins.ts";
 import type { CodecCall, PartialRead } from "./codec-call.ts";
 import {
   decodeStored,
+  finalFieldsOf,
   type Format,
-  hasFinalFields,
   recordedValue,
   type Stored,
   withUndefinedFields,
@@ -58,11 +58,13 @@ export function readUnversioned(
   const reader = (decoded.notes?.output && output) ?? schema;
   const read = readOf(reader, recordedValue(decoded), decoded);
   if (read.issues !== undefined) {
-    const isTransformed = reader !== schema || hasFinalFields(decoded);
+    const isTransformed = reader !== schema || finalFieldsOf(decoded).length > 0;
     if (!isTransformed) throw errorOf(read.issues);
     throw rejected(read.issues, 0, DECLARE_VERSION);
   }
-  const changed = changedField(reader, read, true);
+  const changed =
+    changedField(reader, read, true) ??
+    (reader === schema ? changedResult(schema, read, decoded) : undefined);
   if (changed !== undefined)
     throw new Error(`the schema would change ${pathText(changed)}: ${DECLARE_VERSION}`);
   if (!isPartial(read, call)) return read.value;
@@ -109,6 +111,7 @@ export function readOlder(
   if (read.issues !== undefined) throw rejected(read.issues, version, "convert it in `migrations`");
   refuseChange(changedField(output, read, true));
   if (steps.length > 0) return read.value;
+  if (schema === output) refuseChange(changedResult(output, read, decoded));
   if (mayBeInput && schema !== undefined && schema !== output) refuseInput(schema, read.stored);
   // A program that declares a version removes fields on purpose.
   if (migrations!.isImplicit) isPartial(read, call);
@@ -178,6 +181,25 @@ function changedField(
   const isStable =
     reproducesChanged(schema, stored, value, changed) || gives(schema, copyOf(after), value);
   return isStable ? undefined : inForm[0];
+}
+
+/**
+ * The first field that an earlier release has marked as a transform's result, and that the read has
+ * changed. The schema takes that result for an invalid or missing input, so neither a fallback nor
+ * a default may replace it. Only a schema that computes no field from others may leave it out.
+ */
+function changedResult(schema: StandardSchema, read: Read, decoded: Stored): Path | undefined {
+  const results = read.mayReplace ? finalFieldsOf(decoded) : [];
+  if (results.length === 0) return undefined;
+  const mayRemove = !traitsOf(schema).spansFields;
+  const [before, after] = [pack(read.stored).value, pack(read.value).value];
+  for (const result of results)
+    for (const inner of differences(fieldAt(before, result), fieldAt(after, result))) {
+      const path = [...result, ...inner];
+      const isNewDefault = inner.length > 0 && fieldAt(before, path) === undefined;
+      if (!isNewDefault && !(mayRemove && fieldAt(after, path) === undefined)) return path;
+    }
+  return undefined;
 }
 
 /** `before` and `after` are stored forms of a field, and `result` is the field itself. */
