@@ -107,6 +107,24 @@ test("a schema may normalize a stored field, and replace an invalid one if it sa
       }
 });
 
+test("a field that is computed from others is not taken for the clock's time", async () => {
+  const order = z.object({ at: z.date(), price: z.number() });
+  const computed = order.transform((one) => ({
+    ...one,
+    due: new Date(Number(one.at) + 86_400_000),
+    total: 3 * one.price,
+  }));
+  const stamped = order.transform((one) => ({ ...one, seconds: Math.floor(Date.now() / 1000) }));
+  const input = { at: new Date(), price: 5e8 };
+  for (const version of [undefined, 1]) {
+    const client = clientOf({});
+    const of = (schema: any) => spaceOf(schema, { version, output: version && schema });
+    await of(computed).put(client, [1], input);
+    deepStrictEqual(await of(computed).get(client, [1]), computed.parse(input));
+    await rejects(of(stamped).put(client, [1], input), /compute the time seconds again/);
+  }
+});
+
 test("no fallback or default replaces a result that 0.13.0 has stored", async () => {
   const text = z.string().optional();
   const cases: [any, object, object][] = [
