@@ -114,6 +114,15 @@ for (const [kind, declare] of Object.entries(KINDS)) {
       deepStrictEqual(await newer.batchGet(client, [[1], [2]]), [ada, bob]);
     }));
 
+  test(`${kind}: a result keeps its fields under another prefix with the same schema`, () =>
+    withClient(async (client) => {
+      const [active, newerActive] = releases(person, declare);
+      const [archived, newerArchived] = releases(person, declare, codecs.msgpack);
+      await newerActive.put(client, [1], ada);
+      await archived.put(client, [1], await active.get(client, [1]));
+      deepStrictEqual(await newerArchived.get(client, [1]), ada);
+    }));
+
   test(`${kind}: a long scan forgets no key`, () =>
     withClient(async (client) => {
       const [older, newer] = releases(person, declare);

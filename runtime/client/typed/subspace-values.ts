@@ -16,9 +16,7 @@ import { isBytesCodec, isSchema, reproduces, type StandardSchema, validated } fr
 interface Source {
   readonly key: Key;
   readonly bytes: Uint8Array;
-  /** The schema or codec of the subspace, and its version. */
-  readonly reader: object;
-  readonly version: number | undefined;
+  readonly values: SubspaceValues<any, any>;
 }
 
 const REFUSED = "cannot be given this value";
@@ -38,7 +36,7 @@ export class SubspaceValues<Value, Input> {
   readonly #codec: Codec<Value, Input>;
   readonly #isWrapped: boolean;
   readonly #mayHaveSchema: boolean;
-  /** The same for all subspaces that a program makes of one schema or codec. */
+  /** The schema of its reads, or the codec that hides it. Several subspaces may have the same. */
   readonly #reader: object;
   readonly #output: StandardSchema | undefined;
   readonly #migrations: Migrations | undefined;
@@ -63,7 +61,7 @@ export class SubspaceValues<Value, Input> {
     this.#mayHaveSchema = format
       ? !isAbsent(output ?? format.schema)
       : !WITHOUT_FORMAT.includes(codec);
-    this.#reader = given;
+    this.#reader = output ?? format?.schema ?? given;
     this.#output = output ?? undefined;
     this.#migrations = migrations;
     if (migrations === undefined) return;
@@ -77,7 +75,8 @@ export class SubspaceValues<Value, Input> {
     try {
       const source = this.#sourceOf(value);
       const hasMoved = source !== undefined && source.key !== keyFromBytes(key);
-      return this.#encode(value, side, hasMoved ? this.#read(source.bytes).partial : undefined);
+      const moved = hasMoved ? source.values.#read(source.bytes).partial : undefined;
+      return this.#encode(value, side, moved);
     } catch (error) {
       throw this.failure(key, REFUSED, error);
     }
@@ -98,8 +97,7 @@ export class SubspaceValues<Value, Input> {
     if (from !== undefined) remember(from, packed, bytes);
     if (call.partial === undefined) return value;
     notePartialRead(packed);
-    const version = this.#migrations?.version;
-    if (isObject(value)) sources.set(value, { key: packed, bytes, reader: this.#reader, version });
+    if (isObject(value)) sources.set(value, { key: packed, bytes, values: this });
     return value;
   }
 
@@ -142,7 +140,8 @@ export class SubspaceValues<Value, Input> {
 
   #sourceOf(value: unknown): Source | undefined {
     const source = isObject(value) ? sources.get(value) : undefined;
-    const isOwn = source?.reader === this.#reader && source.version === this.#migrations?.version;
+    if (source === undefined || source.values.#reader !== this.#reader) return undefined;
+    const isOwn = source.values.#migrations?.version === this.#migrations?.version;
     return isOwn ? source : undefined;
   }
 
