@@ -279,4 +279,18 @@ test("`writeAs` refuses a write that would lose a value", () =>
     deepStrictEqual(await users.get(client, [1]), { ...ada, rank: 1 });
   }));
 
+test("`writeAs` refuses a new field whose default is the time, although the clock stands still", () =>
+  withClient(async (client) => {
+    const now = new Date();
+    const value = person.extend({ at: z.date().default(() => new Date(now)) });
+    const version2 = { key, value, version: 2, migrations: { 2: (old: unknown) => old } };
+    const put = (convert: (user: any) => unknown) =>
+      collection("timed", { ...version2, writeAs: { version: 1, convert } }).put(client, [1], ada);
+    await rejects(
+      put(({ name }) => ({ name })),
+      /would not return at/,
+    );
+    await put((user) => user);
+  }));
+
 test.run();

@@ -5,6 +5,7 @@ import { keyMisuse } from "../../../engine/client/collections/errors.ts";
 import type { RecordCodec } from "../../../engine/client/collections/schema.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import { isRecord } from "../../../engine/client/options.ts";
+import { unstoredTime } from "../typed/clock-fields.ts";
 import type { Codec } from "../typed/codecs.ts";
 import { copyOf, differences, pathText } from "../typed/fields.ts";
 import { formatCodecOf } from "../typed/format-codec.ts";
@@ -93,8 +94,7 @@ function olderEncoderOf(
   const codec = codecOf<unknown, unknown>(declared.value);
   const output = formatCodecOf(codec)?.schema && ANY_VALUE;
   const older = new SubspaceValues(codec, output, migrationsOf({ version }));
-  return (record, value) => {
-    const key = keyToBytes(record);
+  function writeAndRead(key: Uint8Array, value: unknown): readonly [Uint8Array, unknown] {
     const failing = <T>(problem: string, step: () => T): T => {
       try {
         return step();
@@ -111,15 +111,17 @@ function olderEncoderOf(
     const converted = failing("`writeAs.convert` fails", () =>
       runStep("it", convert, copyOf(value)),
     );
-    const [bytes, read] = failing(
-      "the result of `writeAs.convert` cannot be stored and read back",
-      () => {
-        const stored = new Uint8Array(older.encode(key, converted, output && "output"));
-        if (versionOf(stored) !== version) throw new Error("the codec stores no version");
-        return [stored, values.decode(key, stored)] as const;
-      },
-    );
-    const [lost] = differences(value, read);
+    return failing("the result of `writeAs.convert` cannot be stored and read back", () => {
+      const stored = new Uint8Array(older.encode(key, converted, output && "output"));
+      if (versionOf(stored) !== version) throw new Error("the codec stores no version");
+      return [stored, values.decode(key, stored)] as const;
+    });
+  }
+  return (record, value) => {
+    const key = keyToBytes(record);
+    const [bytes, read] = writeAndRead(key, value);
+    const lost =
+      differences(value, read)[0] ?? unstoredTime((one) => writeAndRead(key, one)[1], value);
     if (lost === undefined) return bytes;
     throw keyMisuse(
       key,
