@@ -1,5 +1,6 @@
 /** A process that writes a record back keeps the fields that its schema does not know. */
-import { deepStrictEqual, rejects } from "node:assert/strict";
+import { deepStrictEqual, ok, rejects } from "node:assert/strict";
+import { mock } from "node:test";
 import { type } from "arktype";
 import * as v from "valibot";
 import { z } from "zod";
@@ -182,6 +183,24 @@ test("a subspace without a schema replaces a value unread, whatever the process 
     await client.put(plain.pack([1]), "no JSON");
     await plain.put(client, [1], bob);
     deepStrictEqual(await plain.get(client, [1]), bob);
+  }));
+
+test("the puts of a collection without an index share their reads of the old records", () =>
+  withClient(async (client) => {
+    const [older, newer] = releases(person);
+    const ids = Array.from({ length: 50 }, (_, id) => [id]);
+    await client.transaction((t) => Promise.all(ids.map((id) => newer.put(t, id, ada))));
+    await older.batchGet(client, ids);
+    const t = await client.begin();
+    const get = mock.method(Object.getPrototypeOf(t), "getWithCommitTs");
+    const puts = ids.map((id) => older.put(t, id, { name: "Eve" }));
+    await Promise.all(puts).finally(() => get.mock.restore());
+    ok(get.mock.callCount() <= 2, `${get.mock.callCount()} single reads`);
+    deepStrictEqual(
+      await newer.batchGet(t, ids),
+      ids.map(() => ({ ...ada, name: "Eve" })),
+    );
+    await t.rollback();
   }));
 
 test("an item keeps its fields unless it is changed, and then the write is refused", () =>

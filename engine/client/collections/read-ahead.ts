@@ -135,7 +135,8 @@ export class ReadAhead {
       // An insert that follows has entries only if the record is gone.
       if (write.type === "delete") old.set(write.key, undefined);
       locked.push(write.key, ...changes.map(({ entry }) => entry));
-      if (stored.length > 0) read.push(write.key, ...uniqueEntriesOf(changes));
+      if (stored.length > 0 || needsOldRecord(this.#parts, write, stored))
+        read.push(write.key, ...uniqueEntriesOf(changes));
     }
     if (await replaced.lockIfFree(locked, options)) await replaced.fetch(read, options);
   }

@@ -36,13 +36,15 @@ export function problemOfWrite(
 /** An optimistic insert need not read the old record: its commit fails if there is one. */
 export const needsOldRecord = (
   { options, buffer }: TransactionInternals,
-  { type, key }: RecordWrite,
+  write: RecordWrite,
   stored: readonly StoredIndex[],
 ): boolean =>
-  stored.length > 0 && (type !== "insert" || options.pessimistic === true || buffer.overrides(key));
+  stored.length === 0
+    ? mayErase(write)
+    : write.type !== "insert" || options.pessimistic === true || buffer.overrides(write.key);
 
 /** Whether the old record may have fields that the program does not know, and must keep. */
-export const mayErase = ({ type, layout, key }: RecordWrite): boolean =>
+const mayErase = ({ type, layout, key }: RecordWrite): boolean =>
   type === "put" && layout.codec.mayErase?.(key) === true;
 
 /** `next` with those fields. */

@@ -41,7 +41,6 @@ import { ReadAhead, uniqueEntriesOf } from "./read-ahead.ts";
 import type { RecordRead } from "./read-observer.ts";
 import {
   changesOfWrite,
-  mayErase,
   needsOldRecord,
   problemOfWrite,
   withUnknownFields,
@@ -172,11 +171,11 @@ export class Writer {
     const fetched = (this.replaced.fetched = this.#readAhead?.take(write));
     const stored = await this.#indexesFor(write, options);
     const others = fetched === undefined ? following() : undefined;
-    if (others !== undefined && (stored.length > 0 || this.#isPessimistic)) {
+    const needsOld = needsOldRecord(this.parts, write, stored);
+    if (others !== undefined && (needsOld || stored.length > 0 || this.#isPessimistic)) {
       this.#readAhead ??= new ReadAhead(this.parts, this.replaced);
       await this.#readAhead.fetch(write, others, stored, options);
     }
-    const needsOld = needsOldRecord(this.parts, write, stored) || mayErase(write);
     const old = needsOld ? await this.replaced.read(key, options) : undefined;
     const ms = write.options.expireInMs;
     const { cluster, backoff } = this.parts;
