@@ -7,7 +7,8 @@
  * 2. A site points its own name at this machine (DNS rebinding), and is then of the same origin.
  *    `Host` shows that. With TLS, the browser refuses the node's certificate for that name.
  *
- * Other programs are never refused, whichever name they use.
+ * A link from a wiki or an alert may open a page for people, because that changes nothing, and the
+ * linking site cannot read it. Other programs are never refused, whichever name they use.
  */
 import type { IncomingHttpHeaders } from "node:http";
 import { isIP, type Socket } from "node:net";
@@ -15,16 +16,22 @@ import { hostname } from "node:os";
 import { isLoopback } from "../network/address.ts";
 
 export interface Arrival {
+  readonly method?: string | undefined;
+  readonly url?: string | undefined;
   readonly headers: IncomingHttpHeaders;
   readonly socket: Pick<Socket, "localAddress">;
 }
 
+/** The dashboard, the simulator's page, and the metrics, to which Prometheus's targets link. */
+const LINKED_PAGES = /^\/(dashboard\/?|index\.html|metrics)?(\?|$)/;
+
 /** Why the request is refused, if it is. `ownNames` are the advertised host names. */
 export function foreignSiteProblem(
-  { headers, socket }: Arrival,
+  request: Arrival,
   ownNames: readonly string[] = [],
 ): string | undefined {
-  if (isFromAnotherSite(headers))
+  const { headers, socket } = request;
+  if (isFromAnotherSite(headers) && !followsLink(request))
     return "a request from another site is refused: enter this address in the browser's address bar";
   if ("encrypted" in socket || !isBrowser(headers)) return undefined;
   if (!isLoopback(socket.localAddress ?? "")) return undefined;
@@ -43,6 +50,10 @@ function isFromAnotherSite(headers: IncomingHttpHeaders): boolean {
   if (site !== undefined) return site !== "same-origin" && site !== "none";
   return origin !== undefined && urlOf(origin)?.host !== host?.toLowerCase();
 }
+
+/** A frame has another destination. */
+const followsLink = ({ method, url = "", headers }: Arrival): boolean =>
+  method === "GET" && headers["sec-fetch-dest"] === "document" && LINKED_PAGES.test(url);
 
 /**
  * A page can change `User-Agent` in some browsers, but cannot remove `Accept-Language`. Node's

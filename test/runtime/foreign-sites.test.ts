@@ -29,6 +29,22 @@ test("a browser's request from another site is refused, on any address and with 
   }
 });
 
+test("a link from another site opens a page, but no API, form or frame does", () => {
+  const opens = (method: string, url: string, more: IncomingHttpHeaders = {}): boolean => {
+    const link = { "sec-fetch-site": "cross-site", "sec-fetch-dest": "document" };
+    const [headers, socket] = [{ ...BROWSER, ...link, ...more }, { localAddress: "127.0.0.1" }];
+    return foreignSiteProblem({ method, url, headers, socket }) === undefined;
+  };
+  for (const url of ["/dashboard", "/dashboard/?from=wiki", "/", "/metrics"]) {
+    assert.ok(opens("GET", url), url);
+    assert.not(opens("POST", url) || opens("GET", url, { host: "site.invalid" }), url);
+    for (const kind of ["iframe", "empty", "script"])
+      assert.not(opens("GET", url, { "sec-fetch-dest": kind }), `${url} ${kind}`);
+  }
+  for (const url of ["/dashboard/api/regions", "/pd/api/v1/config", "/dashboard/../config"])
+    assert.not(opens("GET", url), url);
+});
+
 test("on loopback, a browser's request for a foreign host name is refused", () => {
   for (const localAddress of ["127.0.0.1", "::1", "::ffff:127.0.0.1"]) {
     for (const host of ["site.invalid:2379", "localhost.site.invalid", "127.0.0.1.invalid"]) {
