@@ -1,19 +1,14 @@
 /** Keeps a directory usable for its owner and its group after another user has written to it. */
-import { lchownSync, statSync } from "node:fs";
+import { lchownSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { needsGroupOf } from "./file-modes.ts";
+import { accessOf, heirIn } from "./file-modes.ts";
 
-/**
- * If root has created `path`, gives it to the owner of its directory, as SQLite does. In a shared
- * directory, gives it to the group.
- */
+/** Gives the new entry `path` to its heir, if it has one. */
 export function inheritOwner(path: string): void {
   try {
-    const directory = statSync(dirname(path));
-    const { uid, gid } = directory;
+    const heir = heirIn(accessOf(dirname(path)));
     // Not through a link, which that user could have placed there.
-    if (process.geteuid?.() === 0 && uid !== 0) lchownSync(path, uid, gid);
-    else if (needsGroupOf(directory)) lchownSync(path, -1, gid);
+    if (heir !== undefined) lchownSync(path, ...heir);
   } catch {
     // Some file systems and containers have no owners to set.
   }

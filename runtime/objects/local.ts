@@ -17,7 +17,8 @@ import {
   WRITTEN_BY_ANOTHER,
 } from "./storage.ts";
 import { SYNCS_DIRECTORIES } from "../system.ts";
-import { type DirectoryAccess, directoryModeIn, fileModeIn, needsGroupOf } from "../file-modes.ts";
+import { accessOf, directoryModeIn, fileModeIn, heirIn } from "../file-modes.ts";
+import type { DirectoryAccess, DirectoryStats } from "../file-modes.ts";
 
 /** The calls of `node:fs/promises` that are used here. `file-threads.ts` has them too. */
 export interface FileCalls {
@@ -27,7 +28,7 @@ export interface FileCalls {
   open(path: string, flags: string | number, mode?: number): Promise<OpenFile>;
   readdir(path: string): Promise<string[]>;
   rename(from: string, to: string): Promise<void>;
-  stat(path: string): Promise<DirectoryAccess & { readonly dev: number; readonly size: number }>;
+  stat(path: string): Promise<DirectoryStats & { readonly dev: number; readonly size: number }>;
   unlink(path: string): Promise<void>;
 }
 
@@ -106,10 +107,10 @@ export class LocalStorage implements ObjectStorage {
       this.#durableFolder = folder;
       // A killed process may have left one.
       await unlessAbsent(files.unlink(temporary));
-      const access = await files.stat(folder);
+      const access = accessOf(folder, await files.stat(folder));
       const file = await files.open(temporary, "wx", fileModeIn(access));
       try {
-        await joinGroup(temporary, access, files);
+        await giveToHeir(temporary, access, files);
         let { bytesWritten: at } = await file.writev([...buffersOf(content)]);
         // After a short write, the next one tells the cause.
         const bytes = at < lengthOf(content) ? joined(content) : EMPTY_BYTES;
@@ -157,15 +158,17 @@ async function makeMissing(path: string, files: FileCalls): Promise<string | und
     if (at === dirname(at) || (await permits(files, at, constants.F_OK))) break;
     missing.unshift(at);
   }
-  const access = await files.stat(dirname(missing[0]!));
+  const parent = dirname(missing[0]!);
+  const access = accessOf(parent, await files.stat(parent));
   const first = await files.mkdir(path, { recursive: true, mode: directoryModeIn(access) });
-  if (first !== undefined) for (const made of missing) await joinGroup(made, access, files);
+  if (first !== undefined) for (const made of missing) await giveToHeir(made, access, files);
   return first;
 }
 
 /** It fails for a user outside the group, and where the file system has no owners. */
-async function joinGroup(path: string, parent: DirectoryAccess, files: FileCalls): Promise<void> {
-  if (needsGroupOf(parent)) await files.lchown(path, -1, parent.gid).catch(() => undefined);
+async function giveToHeir(path: string, parent: DirectoryAccess, files: FileCalls): Promise<void> {
+  const heir = heirIn(parent);
+  if (heir !== undefined) await files.lchown(path, ...heir).catch(() => undefined);
 }
 
 const permits = (files: FileCalls, path: string, mode: number): Promise<boolean> =>

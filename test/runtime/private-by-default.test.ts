@@ -14,16 +14,24 @@ import { needsUnix } from "../systems/needs.ts";
 
 const test = suite("runtime: private by default");
 const CLI = fileURLToPath(new URL("../../runtime/cli.js", import.meta.url));
+const [UID, GID] = [process.geteuid?.() ?? 0, process.getegid?.() ?? 0];
+/** Only root can give files away. */
+const [OTHER_UID, OTHER_GID] = UID === 0 ? [4001, 4000] : [UID, GID];
 const root = mkdtempSync(join(tmpdir(), "rutile-private-"));
 afterRun(() => rmSync(root, { recursive: true }));
 
-/** Makes a database, a backup and a log. Returns the distinct modes and groups of all entries. */
-async function accessOfEntries(mode: number, gid: number): Promise<string[]> {
+/** Makes a database, a backup and a log. Returns the distinct modes and owners of all entries. */
+async function accessOfEntries(
+  mode: number,
+  mask: number,
+  uid = UID,
+  gid = GID,
+): Promise<string[]> {
   needsUnix("file modes");
   const parent = mkdtempSync(join(root, "parent-"));
-  chownSync(parent, -1, gid);
+  chownSync(parent, uid, gid);
   chmodSync(parent, mode);
-  const umask = process.umask(0o002);
+  const umask = process.umask(mask);
   try {
     const database = await open(join(parent, "a/database"));
     await database.client.put("key", "secret");
@@ -37,32 +45,40 @@ async function accessOfEntries(mode: number, gid: number): Promise<string[]> {
   const stats = readdirSync(parent, { recursive: true, encoding: "utf8" })
     .filter((name) => !name.endsWith(".gitignore"))
     .map((name) => statSync(join(parent, name)));
-  return [...new Set(stats.map((one) => `${(one.mode & 0o777).toString(8)} ${one.gid}`))].sort(
-    (a, b) => (a < b ? -1 : 1),
-  );
+  return [
+    ...new Set(stats.map((one) => `${(one.mode & 0o777).toString(8)} ${one.uid}:${one.gid}`)),
+  ].sort((a, b) => (a < b ? -1 : 1));
 }
 
-test("a database, a backup and a log belong to their owner alone", async () => {
-  const gid = process.getegid?.() ?? 0;
-  assert.equal(await accessOfEntries(0o755, gid), [`600 ${gid}`, `700 ${gid}`]);
+const owned = (modes: readonly string[], uid = UID, gid = GID): string[] =>
+  modes.map((mode) => `${mode} ${uid}:${gid}`);
+
+test("a database, a backup and a log belong to the owner of their directory alone", async () => {
+  const found = await accessOfEntries(0o755, 0o002, OTHER_UID, OTHER_GID);
+  assert.equal(found, owned(["600", "700"], OTHER_UID, OTHER_GID));
 });
 
 test("in a directory that a group was given, they belong to that group too", async () => {
-  // Only root can give files to a group of which it is no member.
-  const gid = process.getuid?.() === 0 ? 4000 : (process.getegid?.() ?? 0);
-  assert.equal(await accessOfEntries(0o770, gid), [`660 ${gid}`, `770 ${gid}`]);
+  const found = await accessOfEntries(0o770, 0o002, UID, OTHER_GID);
+  assert.equal(found, owned(["660", "770"], UID, OTHER_GID));
+});
+
+test("the process's own group can read them at every depth under the usual umask", async () => {
+  assert.equal(await accessOfEntries(0o770, 0o022), owned(["640", "750"]));
 });
 
 test("only a group that was singled out shares a directory", () => {
-  const own = process.getegid?.() ?? 0;
-  for (const [mode, gid, directory, file] of [
-    [0o1777, own + 1, 0o700, 0o600],
-    [0o755, own + 1, 0o700, 0o600],
-    [0o750, own + 1, 0o750, 0o640],
-    [0o2755, own, 0o750, 0o640],
-    [0o775, own, 0o770, 0o660],
-  ] as const)
-    assert.equal([directoryModeIn({ mode, gid }), fileModeIn({ mode, gid })], [directory, file]);
+  for (const [path, mode, directory, file] of [
+    [root, 0o1777, 0o700, 0o600],
+    [root, 0o755, 0o700, 0o600],
+    [root, 0o750, 0o750, 0o640],
+    [process.env["HOME"] || "/", 0o750, 0o700, 0o600],
+    [root, 0o2755, 0o750, 0o640],
+    [root, 0o775, 0o770, 0o660],
+  ] as const) {
+    const access = { path, mode, uid: UID, gid: GID };
+    assert.equal([directoryModeIn(access), fileModeIn(access)], [directory, file]);
+  }
 });
 
 test("without TLS, only loopback is free, and only --insecure or RUTILE_INSECURE=1 opens more", () => {
