@@ -34,7 +34,8 @@ export function protectionWarnings(file: File): readonly string[] {
 }
 
 function altNameProblem(file: File, tls: NodeTls | undefined): string | undefined {
-  if (file[SAN] === undefined) return undefined;
+  // An empty list is the default, and asks for no protection.
+  if (file[SAN] === undefined || file[SAN].length === 0) return undefined;
   if (tls === undefined) return `${SAN} requires TLS: set certificates, or remove it`;
   return file[SAN].every((name) => name === "")
     ? `${SAN} has only empty names: name the clients, or remove it to admit all`

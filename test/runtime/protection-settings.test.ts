@@ -47,6 +47,7 @@ test("a setting that protects nothing is refused, unless the file turns the prot
   assert.is(warningsOf({}), "");
   assert.is(warningsOf(ENCRYPTED), "");
   assert.is(warningsOf({ "security.permissions.mode": "off" }), "");
+  assert.is(warningsOf({ "security.cert-allowed-san": [] }), "");
   const cases: readonly (readonly [TikvFile & PdFile, RegExp])[] = [
     [MASTER_KEY, /^refused: .*not be encrypted: set/],
     [{ ...ENCRYPTED, "security.encryption.data-encryption-method": "plaintext" }, /^new files/],
@@ -59,6 +60,7 @@ test("a setting that protects nothing is refused, unless the file turns the prot
       /^permissions are off.*admin-cn/,
     ],
     [{ "security.cert-allowed-san": ["a.example"] }, /^refused: .*requires TLS/],
+    [{ "security.cert-allowed-san": [""] }, /^refused: /],
   ];
   for (const [file, expected] of cases) assert.match(warningsOf(file), expected);
 });
