@@ -123,6 +123,9 @@ class StoreSurvey {
       (id) => !absent.includes(id),
     );
     const problems = await Promise.all(voters.map((id) => this.#replica(region, id)));
+    // Whether a voter that leaves still works decides whether the move is a loss.
+    if (this.#change.type === "move_replicas")
+      await Promise.all(region.peers.map(({ storeId }) => this.#store(storeId)));
     const replicas = new Map(voters.map((id, i) => [id, problems[i]]));
     const counted = voters.filter((id) => counts(replicas, id));
     await this.#connect(counted, counted);

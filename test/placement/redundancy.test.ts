@@ -149,6 +149,18 @@ test("a node or replica may go exactly if a connected majority remains", async (
   );
 });
 
+test("a move names its loss if fewer working voters remain than the rules ask for", async () => {
+  const lossOf = async (voters: number, move: object, faults?: Faults): Promise<string> => {
+    const change: Change = { type: "move_replicas", region: 9, removed: [1], added: [], ...move };
+    return (await decide(change, layoutOf(votersOf(voters), 4), faults)).losses.join();
+  };
+  match(await lossOf(3, {}), "keep 2 of its 3");
+  match(await lossOf(3, { removed: "all", added: [4] }), "keep 1 of its 3");
+  is(await lossOf(3, { added: [4] }), "");
+  is(await lossOf(4, {}), "");
+  is(await lossOf(3, {}, { down: [1] }), "");
+});
+
 test("a joint configuration needs one connected majority of the old and the new voters", async () => {
   const roles = fc.array(fc.constantFrom(Voter, Voter, IncomingVoter, DemotingVoter), {
     minLength: 2,

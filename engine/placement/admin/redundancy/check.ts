@@ -7,7 +7,7 @@
 import { StoreState } from "../../../protocol/gen/metapb.ts";
 import { type Move, moveProblems } from "./capacity.ts";
 import { counts, linkProblem, quorumObjection } from "./quorum.ts";
-import { regionObjections, storeName } from "./regions.ts";
+import { moveLosses, regionObjections, storeName } from "./regions.ts";
 import { checkRules, movesVoters } from "./rules.ts";
 import type { Change, Decision, Evidence, Layout, Objection } from "./types.ts";
 import { StoredBytes } from "../../../base/sizes.ts";
@@ -31,6 +31,8 @@ export function checkRedundancy(change: Change, layout: Layout, evidence: Eviden
     const ofRules = checkRules(change, layout, evidence);
     return { ...ofRules, objections: [...ofRules.objections, ...objections] };
   }
+  if (change.type === "move_replicas")
+    return { objections, warnings: [], losses: moveLosses(change, layout, evidence) };
   const losses = change.type === "remove_member" ? memberLosses(change, layout, evidence) : [];
   if (change.type !== "remove_stores") return { objections, warnings: [], losses };
   const running = change.stores.filter((id) => evidence.stores.get(id)?.isServing !== false);

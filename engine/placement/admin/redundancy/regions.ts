@@ -3,6 +3,7 @@ import { EMPTY_KEY } from "../../../base/bytes.ts";
 import { PeerRole, type Region } from "../../../protocol/gen/metapb.ts";
 import { itemsAt } from "../../policy/range-index.ts";
 import { hasMajorities, quorumObjection } from "./quorum.ts";
+import { votersOf } from "./rules.ts";
 import type { Change, Evidence, Layout, Objection, RegionFinding } from "./types.ts";
 
 export const storeName = (id: number): string => `store ${id}`;
@@ -52,6 +53,25 @@ export function voterSetsOf(
   );
   const promoted = storesOf(Learner).filter((id) => absentStores(change).includes(id));
   return [incoming, outgoing, keepsLearners ? incoming : [...incoming, ...promoted]];
+}
+
+/** Dropping a voter that has failed, or one that the rules do not ask for, loses nothing. */
+export function moveLosses(
+  change: Extract<Change, { readonly type: "move_replicas" }>,
+  layout: Layout,
+  { regions, stores }: Evidence,
+): readonly string[] {
+  const finding = regions.get(change.region);
+  if (finding === undefined) return [];
+  const { region, replicas } = finding;
+  const works = (id: number): boolean =>
+    (replicas.get(id) ?? stores.get(id)?.problem) === undefined;
+  const workingAfter = (move: Change): number =>
+    voterSetsOf(move, layout, region)[0]!.filter(works).length;
+  const wanted = votersOf(itemsAt(layout.rules.index, region.startKey));
+  const had = Math.min(wanted, workingAfter({ ...change, removed: [], added: [] }));
+  const has = workingAfter(change);
+  return has < had ? [`region ${region.id} would keep ${has} of its ${had} working voters`] : [];
 }
 
 export function regionObjection(

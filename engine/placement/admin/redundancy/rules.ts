@@ -98,5 +98,5 @@ function rangesOf(change: RuleChange, { rules }: Layout): readonly Range[] {
 const keptOf = (stores: readonly Store[]): readonly Store[] =>
   stores.filter(({ state }) => state === StoreState.Up);
 const isVoting = ({ role }: Rule): boolean => role !== "learner";
-const votersOf = (rules: readonly Rule[]): number =>
+export const votersOf = (rules: readonly Rule[]): number =>
   rules.filter(isVoting).reduce((sum, { count }) => sum + count, 0);
