@@ -52,6 +52,9 @@ interface Node {
   inputs: PlacementInput[];
   /** What its wall clock is off by. */
   wallOffsetMs: number;
+  /** The time that its monotonic clock has not counted, and when it last noticed that. */
+  suspendedMs: number;
+  resumedAtMs: number;
   /** Its disk or its whole process stands still until then. */
   pausedUntilMs: number;
   /** While set, its disk starts no write. */
@@ -99,6 +102,8 @@ export class Cluster {
       state: undefined,
       inputs: [],
       wallOffsetMs: 0,
+      suspendedMs: 0,
+      resumedAtMs: -Infinity,
       pausedUntilMs: 0,
       isDiskStalled: false,
       life: 0,
@@ -144,7 +149,18 @@ export class Cluster {
   clock(node: Node): Now {
     const wallMs = START_WALL_MS + this.nowMs + node.wallOffsetMs;
     // No two machines have the same origin of their monotonic clock.
-    return { monotonicMs: this.nowMs + node.id * 7_777, wallMs };
+    const monotonicMs = this.nowMs + node.id * 7_777 - node.suspendedMs;
+    return { monotonicMs, wallMs, resumedAtMs: node.resumedAtMs };
+  }
+
+  /** Lets `ms` pass while the member's machine sleeps. */
+  suspend(id: number, ms: number): void {
+    const node = this.node(id);
+    node.pausedUntilMs = Infinity;
+    this.run(ms);
+    node.pausedUntilMs = 0;
+    node.suspendedMs += ms;
+    node.resumedAtMs = this.clock(node).monotonicMs;
   }
 
   start(id: number): void {
