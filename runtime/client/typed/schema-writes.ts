@@ -45,9 +45,9 @@ export function encodeVersioned(
   if (replaced === undefined) {
     const packed = pack(value, { keepsUndefined: true, nativeTypes: format.nativeTypes });
     if (isKnownToReadBack(write, packed)) {
-      // An envelope has text also for the native types.
-      const isComplete = packed.types.length === 0 || format.nativeTypes.length === 0;
-      const { value: content, types } = isComplete ? packed : pack(value, { keepsUndefined: true });
+      const { value: content, types } = isComplete(format, packed)
+        ? packed
+        : pack(value, { keepsUndefined: true });
       return format.encodeExact(content, types, header);
     }
     if (changed?.length === 0 && isPlainData(value)) return format.encode(value, header);
@@ -78,19 +78,15 @@ export function encodeUnversioned(
   const { value, changed } = write;
   if (side === "output" && (changed ?? differences(given, value)).length > 0)
     refuseTransform(schema, given);
-  if (replaced === undefined) {
-    const packed = pack(value, { nativeTypes: format.nativeTypes });
-    if (isKnownToReadBack(write, packed)) {
-      if (packed.types.length === 0 || format.nativeTypes.length === 0)
-        return format.encodeExact(packed.value, restoresTypes(write, packed) ? [] : packed.types);
-    }
-  }
   const content = withUnknownFields(schema, replaced, value);
+  const packed = pack(content, { nativeTypes: format.nativeTypes });
+  if (replaced === undefined && isComplete(format, packed) && isKnownToReadBack(write, packed))
+    return format.encodeExact(packed.value, restoresTypes(write, packed) ? [] : packed.types);
   // The trial would not show that an unknown field loses its type.
   const bytes = firstToReadBack(
     format,
     write,
-    plainestFirst(format, schema, content, replaced === undefined),
+    plainestFirst(format, schema, content, packed, replaced === undefined),
   );
   // The trial has run the schema on the stored form, and a caller passes the value itself.
   if (changed?.length !== 0 && !isPlainData(value)) refuseTransform(schema, value);
@@ -143,6 +139,10 @@ function encodeMarked(format: Format, write: Write, replaced: PartialRead | unde
   return firstToReadBack(format, write, [packed, ...complete].map(encode));
 }
 
+/** False if the value must be packed again: an envelope has text also for the native types. */
+const isComplete = (format: Format, { types }: Packed): boolean =>
+  types.length === 0 || format.nativeTypes.length === 0;
+
 /** Whether the stored form equals the value, and the schema is known to return that again. */
 function isKnownToReadBack({ schema, given, value, changed }: Write, packed: Packed): boolean {
   if (!packed.isExact || packed.omitsFields || changed === undefined) return false;
@@ -163,14 +163,17 @@ function* plainestFirst(
   format: Format,
   schema: StandardSchema,
   content: unknown,
+  packed: Packed,
   mayOmitTypes: boolean,
 ): Generator<Uint8Array> {
-  const { value, types, omitsFields } = pack(content, { nativeTypes: format.nativeTypes });
+  const { value, types, omitsFields } = packed;
   const onlyNumbers = types.every(([, type]) => type === "BigInt" || type === "Number");
   if (types.length > 0 && format.nativeTypes.length > 0 && (onlyNumbers || mayOmitTypes))
     yield* unlessRefused(format, content);
   if (types.length > 0 && mayOmitTypes && traitsOf(schema).createsTypes) yield format.encode(value);
-  yield withTypes(format, content, false);
+  yield packed.isExact && isComplete(format, packed)
+    ? format.encodeExact(value, types)
+    : withTypes(format, content, false);
   if (omitsFields) yield withTypes(format, content, true);
 }
 
