@@ -7,7 +7,7 @@ import { anyRow } from "./schemas.ts";
 
 const SCHEMAS = 400;
 const VALUES = 300;
-const ENVELOPE = /^.{2,4}rutile\/output.*/s;
+const ENVELOPE = /^.{2,4}rutile\/output/s;
 
 const anyCodec = fc.constantFrom("json", "json", "msgpack");
 const anyHeader = fc
@@ -68,8 +68,12 @@ export const values: Program = async (build, begin, size) => {
     });
     if (!isDeclared) continue;
     const cell = cellOf();
-    // Releases may differ in the notes of an envelope without a version. The next read checks it.
-    const stored = (): unknown => latin1(cell.bytes)!.replace(ENVELOPE, "an envelope");
+    // Releases may differ in the notes of an envelope without a version, but not in its value. In
+    // MessagePack, its dates may also be native or text. The next read checks both.
+    const stored = (): unknown =>
+      ENVELOPE.test(latin1(cell.bytes)!)
+        ? { inEnvelope: codec === "json" && codecs.json().decode(cell.bytes) }
+        : latin1(cell.bytes);
     const write = (method: string, value: unknown): Promise<boolean> =>
       observe(observed, `${method} ${shown(value)}`, async () => {
         await space[method](cell, [], value);
