@@ -208,10 +208,11 @@ function keepsContent(before: unknown, after: unknown, result: unknown): boolean
   if (typeof before === "object" || typeof after === "object") return false;
   if (tagOf(result) === "Date") return Number(new Date(before as string)) === Number(result);
   if (typeof before !== typeof after)
-    return String(before as string) === String(after as string) || Number(before) === Number(after);
+    return textOf(before) === textOf(after) || Number(before) === Number(after);
   return typeof before === "string" && folded(before) === folded(after as string);
 }
 
+const textOf = (primitive: unknown): string => String(primitive);
 const folded = (text: string): string => text.trim().normalize("NFKC").toUpperCase();
 
 /**
