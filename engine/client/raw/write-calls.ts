@@ -75,8 +75,7 @@ export const isRefusal = (error: unknown): boolean =>
 
 /** Whether `write` has lost an attempt besides those that it inherited from `parent`. */
 export const hasLostOwnAttempt = (write: FencedWrite, parent: FencedWrite | undefined): boolean =>
-  write.lost.length > (parent?.lost.length ?? 0) ||
-  write.hasUnrecordedLoss !== (parent?.hasUnrecordedLoss ?? false);
+  write.lost.length > (parent?.lost.length ?? 0);
 
 export const fencedOptions = (write: FencedWrite): SendOptions => ({
   timeoutMs: REPEATABLE.timeoutMs,

@@ -31,8 +31,6 @@ const MAX_RANGE_WAIT_MS = 10_000;
 const WAITED = waitedBehind(MAX_WRITES_PER_REGION, "requests with raw writes to the region");
 const FORGOTTEN =
   "the answer to a raw write was lost, and its region no longer knows whether it was applied: read the keys to find out";
-const UNRECORDED =
-  "has repeated a raw write, which may take effect twice below feature level 7: upgrade all nodes";
 
 type Send = (call: TikvCall) => Promise<Answer<TikvReply>>;
 
@@ -40,8 +38,6 @@ type Send = (call: TikvCall) => Promise<Answer<TikvReply>>;
 export interface FencedWrite {
   /** The first lost attempt of this write, and of each write that it is a part of. */
   lost: readonly WriteAttempt[];
-  /** Whether an attempt without a slot was lost. Only an older store applies such a one. */
-  hasUnrecordedLoss: boolean;
   slot: { readonly id: number; readonly freeSlots: number[] } | undefined;
   /**
    * False for range deletions, and for a part of a divided write, whose whole has the permit.
@@ -60,7 +56,6 @@ interface Leader {
 
 export class Fencing {
   readonly #ports: Pick<Ports, "random" | "clock">;
-  readonly #warn: (message: string) => void;
   #writer: number | undefined;
   #generation = 0;
   #lastSlot: number | undefined;
@@ -72,9 +67,8 @@ export class Fencing {
   readonly #permits = new Limiter(MAX_WRITES_PER_REGION);
   readonly #rangePermits = new Limiter(MAX_RANGES_PER_REGION);
 
-  constructor(ports: Pick<Ports, "random" | "clock">, warn: (message: string) => void) {
+  constructor(ports: Pick<Ports, "random" | "clock">) {
     this.#ports = ports;
-    this.#warn = warn;
   }
 
   /**
@@ -86,10 +80,8 @@ export class Fencing {
     whole?: FencedWrite,
     needsPermit: boolean = whole === undefined,
   ): Promise<T> {
-    const { lost = [], hasUnrecordedLoss = false } = whole ?? {};
     const write: FencedWrite = {
-      lost,
-      hasUnrecordedLoss,
+      lost: whole?.lost ?? [],
       slot: undefined,
       needsPermit,
       admittedTo: undefined,
@@ -193,8 +185,8 @@ export class Fencing {
   }
 
   #nextAttempt(write: FencedWrite, writer: number, leader: Leader | undefined): WriteAttempt {
-    // A leader that records writes refuses this, and tells its time.
-    if (leader === undefined || leader.fence.timeUs === 0) return { slot: 0, timeUs: 0 };
+    // The leader refuses this, and tells its time.
+    if (leader === undefined) return { slot: 0, timeUs: 0 };
     const { freeSlots } = leader;
     this.#lastTimeUs = Math.max(this.#lastTimeUs + 1, this.#clockUs() + this.#offsetUs);
     write.slot ??= { id: freeSlots.pop() ?? this.#newSlot(writer), freeSlots };
@@ -209,15 +201,11 @@ export class Fencing {
   }
 
   #noteAnswer(write: FencedWrite, attempt: WriteAttempt, answer: Answer<TikvReply>): void {
-    if (!answer.ok && answer.isUnsent) return;
+    // No leader applies an attempt without a time.
+    if (attempt.timeUs === 0 || (!answer.ok && answer.isUnsent)) return;
     const error = errorOf(answer);
     const isLost = answer.ok ? error?.undeterminedResult !== undefined : answer.reason === "lost";
-    if (attempt.timeUs === 0) {
-      write.hasUnrecordedLoss ||= isLost;
-      if (write.hasUnrecordedLoss && answer.ok && error === undefined) this.#warn(UNRECORDED);
-    } else if (isLost && write.lost.at(-1)?.slot !== attempt.slot) {
-      write.lost = [...write.lost, attempt];
-    }
+    if (isLost && write.lost.at(-1)?.slot !== attempt.slot) write.lost = [...write.lost, attempt];
   }
 
   #clockUs(): number {

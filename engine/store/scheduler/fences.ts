@@ -35,17 +35,10 @@ export function withFence(fences: Fences, { writer, generation }: WriteFence): F
 export const leaderTimeUs = (wallMs: number, forgottenUs: number = 0): number =>
   Math.min(MAX_TIME_US, Math.max(Math.floor(wallMs * 1000), forgottenUs + 1));
 
-function isTimely({ attempt, lost }: WriteFence, timeUs: number): boolean {
-  if (attempt === undefined) return true;
-  // An earlier leader knew a feature level that this one has yet to learn.
-  if (timeUs === 0) return attempt.timeUs === 0 && lost.length === 0;
-  return attempt.timeUs > Math.max(0, timeUs - MAX_LAG_US);
-}
+const isTimely = ({ attempt }: WriteFence, timeUs: number): boolean =>
+  attempt === undefined || attempt.timeUs > Math.max(0, timeUs - MAX_LAG_US);
 
-/**
- * The fence that a write needs at a leader of `term`; undefined if `given` will do. `timeUs` is 0
- * at a leader that may not record writes.
- */
+/** The fence that a write needs at a leader of `term`; undefined if `given` will do. */
 export function neededFence(
   { epoch, generations }: Fences,
   term: number,
