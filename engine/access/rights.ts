@@ -1,8 +1,8 @@
 /** What a name may do, from the node's configuration and the access policy. */
 import { EMPTY_KEY, type Key, prefixEnd } from "../base/bytes.ts";
 import { type KeyMode, keyspaceRange } from "../base/keyspace.ts";
-import { gapsIn, intersecting } from "../base/range-set.ts";
-import { EVERYWHERE, type KeyRange } from "../base/range.ts";
+import { intersecting, unionOf } from "../base/range-set.ts";
+import type { KeyRange } from "../base/range.ts";
 import { type AccessPolicy, type Grant, GrantMode } from "../protocol/gen/accesspb.ts";
 import { ADMIN_ROLE, GC_ROLE } from "./policy.ts";
 
@@ -101,10 +101,8 @@ function rightsFrom(
 }
 
 function rangesOf(mode: KeyMode, grants: readonly Grant[]): Ranges {
-  const union = (some: readonly Grant[]): readonly KeyRange[] => {
-    const ranges = some.map((grant) => rangeOf(mode, grant));
-    return gapsIn(EVERYWHERE, gapsIn(EVERYWHERE, ranges));
-  };
+  const union = (some: readonly Grant[]): readonly KeyRange[] =>
+    unionOf(some.map((grant) => rangeOf(mode, grant)));
   return { read: union(grants), write: union(grants.filter(({ write }) => write)) };
 }
 

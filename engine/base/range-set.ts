@@ -1,6 +1,6 @@
 /** Sets of keys as ascending, disjoint ranges. */
 import { EMPTY_KEY, type Key } from "./bytes.ts";
-import { type KeyRange, isEmptyRange } from "./range.ts";
+import { EVERYWHERE, type KeyRange, isEmptyRange } from "./range.ts";
 
 export const compareStarts = (a: KeyRange, b: KeyRange): number =>
   a.start < b.start ? -1 : a.start > b.start ? 1 : 0;
@@ -18,6 +18,10 @@ export function gapsIn(bounds: KeyRange, ranges: readonly KeyRange[]): readonly 
   const rest = { start: from, end: bounds.end };
   return isEmptyRange(rest) ? gaps : [...gaps, rest];
 }
+
+/** The keys of `ranges`, which may overlap, in any order. */
+export const unionOf = (ranges: readonly KeyRange[]): readonly KeyRange[] =>
+  gapsIn(EVERYWHERE, gapsIn(EVERYWHERE, ranges));
 
 /** The members of `set` that share a key with `range`. */
 export function intersecting<T extends KeyRange>(set: readonly T[], range: KeyRange): readonly T[] {

@@ -1,10 +1,12 @@
 /** What the default isolation, serializable, costs and how it fails. */
+import fc from "fast-check";
 import * as assert from "uvu/assert";
 import { Key, keyAfter } from "../../engine/base/bytes.ts";
 import { ReadSet } from "../../engine/client/commit/read-set.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import type { RetryOptions } from "../../engine/client/txn/retries.ts";
 import type { Transaction } from "../../engine/client/txn/transaction.ts";
+import { open } from "../../runtime/embedded/index.ts";
 import { suite } from "../harness.ts";
 import { SimulatedCluster } from "./simulated.ts";
 import { fails } from "./table.ts";
@@ -106,6 +108,43 @@ test("a full record of reads joins neighbours, and leaves the keys between two p
   }
   assert.ok(read.bytes <= 10_000 && keys.every((key) => read.has(key)));
   assert.not(read.has(Key("b/1")));
+});
+
+test("a record of reads that is asked between its additions loses no key", () => {
+  const step = fc.record({ at: fc.nat(199), width: fc.nat(3), asks: fc.nat(3) });
+  const keyAt = (i: number): Key => Key(String(1000 + i));
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 80, size: "max" }), (steps) => {
+      const [exact, small, read] = [new ReadSet(), new ReadSet(1500), new Set<number>()];
+      for (const { at, width, asks } of steps) {
+        for (let i = 0; i < Math.max(1, width); i++) read.add(at + i);
+        for (const set of [exact, small]) {
+          if (width === 0) set.addKey(keyAt(at));
+          else set.add({ start: keyAt(at), end: keyAt(at + width) });
+          if (asks > 0) assert.ok(set.has(keyAt(at)));
+        }
+      }
+      assert.ok(small.bytes <= 1500);
+      for (let i = 0; i < 203; i++) assert.is(exact.has(keyAt(i)), read.has(i));
+      for (const i of read) assert.ok(small.has(keyAt(i)));
+    }),
+  );
+});
+
+test("an update of more keys than the record holds conflicts only on the keys that it has read", async () => {
+  const { client, close } = await open(":memory:");
+  // The record counts each key twice, so these exceed its 4 MiB.
+  const keys = Array.from({ length: 320 }, (_, i) => `${1000 + i}`.padEnd(7000, "x"));
+  const updateBeside = async (changed: string): Promise<unknown> => {
+    const t = await client.begin();
+    await t.get("guard");
+    for (const key of keys) await t.get(key).then(() => t.put(key, "new"));
+    await client.put(changed, "other");
+    return t.commit();
+  };
+  await updateBeside("1101")
+    .then(() => fails(updateBeside("guard"), "conflict"))
+    .finally(close);
 });
 
 test.run();

@@ -50,17 +50,14 @@ export function planOf(
   lockedPrimary: Key | undefined,
   held: RetryLocks | undefined,
 ): CommitPlan {
-  const { options, buffer, reads, serializable } = dependencies;
+  const { options, buffer, serializable } = dependencies;
   const { startTs, locks, heartbeat } = held ?? dependencies;
   for (const key of held?.keys ?? []) buffer.set(key, { type: "lock" });
   const writes = [...buffer.entries()];
   const primary = held?.keys[0] ?? lockedPrimary ?? writes[0]?.[0];
   assert(primary !== undefined && buffer.get(primary) !== undefined, "the primary is written");
   // Undefined if the prewrite itself fails on any change of what was read.
-  const validate = serializable?.validation(
-    startTs,
-    (key) => reads?.isCurrent(key) ?? buffer.get(key) !== undefined,
-  );
+  const validate = serializable?.validation(startTs);
   const expiry = serializable?.expiryCondition();
   return {
     startTs,

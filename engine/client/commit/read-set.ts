@@ -1,19 +1,23 @@
 /** The keys and ranges that a transaction has read, in bounded memory. */
 import { EMPTY_KEY, type Key, keyAfter } from "../../base/bytes.ts";
 import { hullOf, type KeyRange } from "../../base/range.ts";
+import { unionOf } from "../../base/range-set.ts";
 import * as tree from "../../base/tree.ts";
 
 const MAX_BYTES = 4 << 20;
 /** Counted for each range besides its two keys. */
 const RANGE_BYTES = 64;
+/** Inserting one range costs as much as rebuilding the tree costs for so many. */
+const INSERTION_COST = 8;
 
 /**
  * Beyond `maxBytes`, neighbouring ranges are joined. The set then also holds the keys between them,
- * but it never loses a key. Most transactions never ask for their reads in order, so new ones wait
- * in a list until somebody does.
+ * but it loses no key that is still needed. Most transactions never ask for their reads in order,
+ * so new ones wait in lists until somebody does, or until the lists have `maxBytes` too.
  */
 export class ReadSet {
   readonly #maxBytes: number;
+  readonly #mayForget: (key: Key) => boolean;
   /** Disjoint, by start key. */
   #ranges: tree.Tree<KeyRange> = tree.empty();
   #bytes = 0;
@@ -24,8 +28,10 @@ export class ReadSet {
   /** The size of `#keys`, and of `#added` without its last range. */
   #waitingBytes = 0;
 
-  constructor(maxBytes: number = MAX_BYTES) {
+  /** When its lists are full, it first drops the single keys that it `mayForget`. */
+  constructor(maxBytes: number = MAX_BYTES, mayForget: (key: Key) => boolean = () => false) {
     this.#maxBytes = maxBytes;
+    this.#mayForget = mayForget;
   }
 
   get bytes(): number {
@@ -56,7 +62,7 @@ export class ReadSet {
 
   addKey(key: Key): void {
     this.#keys.push(key);
-    this.#wait(RANGE_BYTES + 2 * key.length + 1);
+    this.#wait(sizeOfKey(key));
   }
 
   add(range: KeyRange): void {
@@ -70,15 +76,25 @@ export class ReadSet {
 
   #wait(bytes: number): void {
     this.#waitingBytes += bytes;
-    if (this.#bytes + this.#waitingBytes > this.#maxBytes) this.#flush();
+    if (this.#waitingBytes <= this.#maxBytes) return;
+    this.#keys = this.#keys.filter((key) => {
+      if (!this.#mayForget(key)) return true;
+      this.#waitingBytes -= sizeOfKey(key);
+      return false;
+    });
+    // If that has freed little, the next few reads would fill the lists again.
+    if (this.#waitingBytes > this.#maxBytes / 2) this.#flush();
   }
 
   #flush(): void {
     if (this.#keys.length + this.#added.length === 0) return;
-    for (const key of this.#keys) this.#insert({ start: key, end: keyAfter(key) });
-    for (const range of this.#added) this.#insert(range);
+    // Strings sort faster than ranges, whose sort then has only a few runs to merge.
+    const keys = this.#keys.sort().map((key) => ({ start: key, end: keyAfter(key) }));
+    const waiting = [...keys, ...this.#added];
     [this.#keys, this.#added, this.#waitingBytes] = [[], [], 0];
-    while (this.#bytes > this.#maxBytes && this.#ranges.size > 1) this.#joinNearest();
+    const isFew = INSERTION_COST * waiting.length < this.#ranges.size;
+    if (isFew) for (const range of waiting) this.#insert(range);
+    if (!isFew || this.#bytes > this.#maxBytes) this.#rebuild([...this.ranges(), ...waiting]);
   }
 
   #insert(range: KeyRange): void {
@@ -86,39 +102,37 @@ export class ReadSet {
     const touches = before !== undefined && (before.end === EMPTY_KEY || range.start <= before.end);
     const covered = tree.entries(this.#ranges, touches ? before.start : range.start, range.end);
     const old = Array.from(covered, ([, one]) => one);
-    this.#replace(old, hullOf([range, ...old]));
-  }
-
-  /**
-   * Closes the half of the gaps whose two sides share the longest prefix. The other gaps are more
-   * likely to hold unrelated data, which may be busy, or outside the user's grants.
-   */
-  #joinNearest(): void {
-    const all = this.ranges();
-    const gaps = all
-      .slice(1)
-      .map(({ start }, i) => ({ i, shared: sharedLength(all[i]!.end, start) }));
-    gaps.sort((a, b) => b.shared - a.shared);
-    const closed = new Set(gaps.slice(0, Math.ceil(gaps.length / 2)).map(({ i }) => i));
-    for (let first = 0, last = 0; last < all.length; last++) {
-      if (closed.has(last)) continue;
-      const joined = all.slice(first, last + 1);
-      if (joined.length > 1)
-        this.#replace(joined, { start: all[first]!.start, end: all[last]!.end });
-      first = last + 1;
-    }
-  }
-
-  #replace(old: readonly KeyRange[], range: KeyRange): void {
+    const hull = hullOf([range, ...old]);
     const edit = tree.edit(this.#ranges);
-    for (const one of old) {
-      edit.remove(one.start);
-      this.#bytes -= sizeOf(one);
-    }
-    edit.set(range.start, range);
-    this.#bytes += sizeOf(range);
+    for (const one of old) edit.remove(one.start);
+    edit.set(hull.start, hull);
+    this.#ranges = edit.done();
+    this.#bytes += sizeOf(hull) - sizeOfAll(old);
+  }
+
+  #rebuild(ranges: readonly KeyRange[]): void {
+    let all = unionOf(ranges);
+    while ((this.#bytes = sizeOfAll(all)) > this.#maxBytes && all.length > 1)
+      all = joinNearest(all);
+    const edit = tree.edit(tree.empty<KeyRange>());
+    for (const range of all) edit.set(range.start, range);
     this.#ranges = edit.done();
   }
+}
+
+/**
+ * Closes the half of the gaps whose two sides share the longest prefix. The other gaps are more
+ * likely to hold unrelated data, which may be busy, or outside the user's grants.
+ */
+function joinNearest(all: readonly KeyRange[]): readonly KeyRange[] {
+  const shared = Int32Array.from(all.slice(1), ({ start }, i) => sharedLength(all[i]!.end, start));
+  const median = shared.toSorted()[shared.length >> 1]!;
+  const joined = [all[0]!];
+  for (const [i, length] of shared.entries()) {
+    const next = all[i + 1]!;
+    joined.push(length < median ? next : { start: joined.pop()!.start, end: next.end });
+  }
+  return joined;
 }
 
 const covers = (outer: KeyRange, inner: KeyRange): boolean =>
@@ -132,3 +146,6 @@ function sharedLength(a: Key, b: Key): number {
 }
 
 const sizeOf = ({ start, end }: KeyRange): number => RANGE_BYTES + start.length + end.length;
+const sizeOfKey = (key: Key): number => RANGE_BYTES + 2 * key.length + 1;
+const sizeOfAll = (ranges: readonly KeyRange[]): number =>
+  ranges.reduce((bytes, range) => bytes + sizeOf(range), 0);

@@ -46,13 +46,22 @@ export class SerializableReads {
   readonly #cluster: Cluster;
   readonly #resolver: LockResolver;
   readonly #startTs: Timestamp;
-  readonly #read = new ReadSet();
+  readonly #read: ReadSet;
+  /** Whether the prewrite fails if the key has changed. Once true, it stays so. */
+  readonly #isGuarded: (key: Key) => boolean;
   /** Ranges of one key. A scan reports no expiry, so these are checked even if they are locked. */
   readonly #scanned = new Set<Key>();
   /** The earliest expiry among the values read by key. No lock keeps a value from expiring. */
   #firstExpiry: { readonly key: Key; readonly expiresAtMs: number } | undefined;
 
-  constructor(cluster: Cluster, resolver: LockResolver, startTs: Timestamp) {
+  constructor(
+    cluster: Cluster,
+    resolver: LockResolver,
+    startTs: Timestamp,
+    isGuarded: (key: Key) => boolean,
+  ) {
+    this.#isGuarded = isGuarded;
+    this.#read = new ReadSet(undefined, isGuarded);
     this.#cluster = cluster;
     this.#resolver = resolver;
     this.#startTs = startTs;
@@ -83,11 +92,11 @@ export class SerializableReads {
   }
 
   /**
-   * Undefined if nothing but keys that are `protectedByLock` was read. `lockTs` is the start ts in
-   * the transaction's own locks.
+   * Undefined if nothing but guarded keys was read. `lockTs` is the start ts in the transaction's
+   * own locks.
    */
-  validation(lockTs: Timestamp, protectedByLock: (key: Key) => boolean): Validate | undefined {
-    const needsCheck = (key: Key): boolean => this.#scanned.has(key) || !protectedByLock(key);
+  validation(lockTs: Timestamp): Validate | undefined {
+    const needsCheck = (key: Key): boolean => this.#scanned.has(key) || !this.#isGuarded(key);
     if (this.#read.hasOnlyKeys((key) => !needsCheck(key))) return undefined;
     const all = this.#read.ranges();
     const keys = all

@@ -102,7 +102,9 @@ export class Transaction {
     cluster.ports.instrument?.(this, { options, lockTs: retryLocks?.startTs });
     this.#locks = new PessimisticLocks(cluster, resolver, priorityOf(options));
     if (isolationOf(options) === "serializable") {
-      this.#serializable = new SerializableReads(cluster, resolver, this.startTs);
+      const isGuarded = (key: Key): boolean =>
+        this.#reads?.isCurrent(key) ?? this.#buffer.get(key) !== undefined;
+      this.#serializable = new SerializableReads(cluster, resolver, this.startTs, isGuarded);
       Snapshot.reportExpiries(snapshot, this.#serializable.addExpiry);
     }
     if (options.pessimistic === true && this.#isFixed)
