@@ -1,6 +1,6 @@
 /** Routes client requests to subsystems. */
 import { unreachable } from "../base/assert.ts";
-import type { Ticket } from "../base/ids.ts";
+import type { RegionId, Ticket } from "../base/ids.ts";
 import {
   BroadcastTxnStatusResponse,
   GetHealthFeedbackResponse,
@@ -33,6 +33,9 @@ import { noteMutations } from "./pd/expiry-report.ts";
 import { onRawWrite } from "./scheduler/raw.ts";
 import type { RawRead } from "../raw/request.ts";
 import { readIndexNotReady } from "../region/errors.ts";
+import { isLeader } from "../raft/query.ts";
+import { isSynced } from "./timestamps/max-ts.ts";
+import { awaitsOracle } from "./timestamps/raw-clock.ts";
 
 const NO_TIME = "the store waits for the time of PD, by which raw values expire";
 
@@ -51,14 +54,7 @@ export function onRequest(turn: StoreTurn, ticket: Ticket, given: TikvCall): voi
     reply(turn, ticket, refuseCall(method, { type: "invalid_request", detail }));
     return;
   }
-  const lacksTime = turn.regionConfig.raw.ttlEnabled && turn.timestamps.rawClock === undefined;
-  if (lacksTime && method.startsWith("Raw")) {
-    const { context } = call.request as RawRead["request"];
-    const replica = admit(turn, ticket, call, context, false);
-    if (replica !== undefined)
-      answerError(turn, ticket, call, readIndexNotReady(replica.region.id, NO_TIME));
-    return;
-  }
+  if (turn.regionConfig.raw.ttlEnabled && refusesWithoutTime(turn, ticket, call)) return;
   switch (call.method) {
     case "RawGet":
     case "RawBatchGet":
@@ -157,4 +153,17 @@ export function onRequest(turn: StoreTurn, ticket: Ticket, given: TikvCall): voi
     default:
       unreachable(call);
   }
+}
+
+/** Answers a raw call with a retryable error while its region's time may lag the oracle's. */
+function refusesWithoutTime(turn: StoreTurn, ticket: Ticket, call: TikvCall): boolean {
+  if (!awaitsOracle(turn) || !call.method.startsWith("Raw")) return false;
+  const { context } = call.request as RawRead["request"];
+  const known = context && turn.replicas.get(context.regionId as RegionId);
+  const isNewLeader = known !== undefined && isLeader(known.raft) && !isSynced(turn, known);
+  if (!isNewLeader && turn.timestamps.rawClock !== undefined) return false;
+  const replica = admit(turn, ticket, call, context, false);
+  if (replica !== undefined)
+    answerError(turn, ticket, call, readIndexNotReady(replica.region.id, NO_TIME));
+  return true;
 }

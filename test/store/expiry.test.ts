@@ -9,8 +9,10 @@ import {
   RawPutRequest,
   ScanLockRequest,
 } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { isLeader } from "../../engine/raft/query.ts";
 import { stackView } from "../../engine/storage/lsm/reading/view.ts";
 import { stackOf } from "../../engine/storage/state.ts";
+import { replicas } from "../../engine/store/query.ts";
 import { HEALTHY_DISK } from "../../sim/disk/model.ts";
 import { suite } from "../harness.ts";
 import { Cluster, testConfig } from "./harness.ts";
@@ -113,6 +115,86 @@ test("a value expires by the oracle's time, and stays expired if that goes back"
   };
   assert.ok(Math.abs(secondsLeft(0)! - 280) <= 20);
   assert.equal([secondsLeft(600_000), secondsLeft(-600_000)], [undefined, undefined]);
+});
+
+/** From now on, the TSO requests of `nodes` wait. The result answers them. */
+function holdOracle(cluster: Cluster, nodes: readonly Node[]): () => void {
+  const perform = cluster.perform.bind(cluster);
+  const held: (() => void)[] = [];
+  cluster.perform = (node, effects) => {
+    for (const effect of effects) {
+      const isTso = effect.type === "ask_placement" && effect.call.method === "Tso";
+      if (isTso && nodes.includes(node)) held.push(() => perform(node, [effect]));
+      else perform(node, [effect]);
+    }
+  };
+  return () => {
+    cluster.perform = perform;
+    for (const answer of held) answer();
+    cluster.settle();
+  };
+}
+
+function withValue(stores: number): Cluster {
+  const cluster = new Cluster(stores, { region });
+  cluster.run(8000);
+  const { node, context } = contextOf(cluster.leaderAt(""));
+  const request = RawPutRequest.make({ context, key: Key("k"), value: Uint8Array.of(1), ttl: 60n });
+  cluster.call(node, { method: "RawPut", request });
+  return cluster;
+}
+
+/** Asks as soon as the region has a leader. */
+function stateOfValue(cluster: Cluster): "live" | "expired" | "retry" {
+  const leads = ({ state }: Node): boolean =>
+    state !== undefined && replicas(state).some(({ raft }) => isLeader(raft));
+  while (!cluster.nodes.some(leads)) cluster.run(50);
+  const { node, context } = contextOf(cluster.leaderAt(""));
+  const request = RawGetKeyTTLRequest.make({ context, key: Key("k") });
+  const reply = cluster.call(node, { method: "RawGetKeyTTL", request });
+  assert.ok(reply.method === "RawGetKeyTTL");
+  const { regionError, notFound } = reply.response;
+  return regionError !== undefined ? "retry" : notFound ? "expired" : "live";
+}
+
+test("a value stays expired under a new leader that has not seen the oracle jump ahead", () => {
+  const cluster = withValue(3);
+  const { node } = cluster.leaderAt("");
+  const release = holdOracle(
+    cluster,
+    cluster.nodes.filter((other) => other !== node),
+  );
+  cluster.placement.oracleMs! += 600_000;
+  passTime(cluster, 16_000);
+  assert.is(stateOfValue(cluster), "expired");
+  cluster.crash(node);
+  assert.is(stateOfValue(cluster), "retry");
+  release();
+  assert.is(stateOfValue(cluster), "expired");
+});
+
+test("while PD is down, a new leader serves after a second, and values still expire", () => {
+  const cluster = withValue(3);
+  holdOracle(cluster, cluster.nodes);
+  cluster.crash(cluster.leaderAt("").node);
+  stateOfValue(cluster);
+  cluster.run(1000);
+  assert.is(stateOfValue(cluster), "live");
+  cluster.run(60_000);
+  assert.is(stateOfValue(cluster), "expired");
+});
+
+test("a store that restarts returns no expired value before it has the oracle's time", () => {
+  const cluster = withValue(1);
+  const [node] = cluster.nodes as [Node];
+  cluster.placement.oracleMs! += 600_000;
+  const release = holdOracle(cluster, [node]);
+  cluster.crash(node);
+  cluster.start(node);
+  cluster.run(5000);
+  assert.is(stateOfValue(cluster), "retry");
+  release();
+  assert.is(stateOfValue(cluster), "expired");
 });
 
 test.run();

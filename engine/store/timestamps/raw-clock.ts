@@ -10,6 +10,8 @@ type Clocked = Pick<TimestampsTurn, "timestamps" | "now">;
 
 /** A new leader's time may lag its predecessor's by the delay of a TSO response, and by drift. */
 export const HAND_OVER_MS = 100;
+/** After this long without a response, a new leader takes PD to be down, and keeps its own time. */
+const MAX_WAIT_MS = 1000;
 
 const timeOf = ({ offsetMs, floorMs }: RawClock, monotonicMs: number): number =>
   Math.max(floorMs, monotonicMs + offsetMs);
@@ -34,6 +36,7 @@ export function setRawClock({ timestamps, now }: Clocked, oracleMs: number, aske
   timestamps.rawClock = {
     offsetMs: Math.min(most, Math.max(least, before?.offsetMs ?? least)),
     floorMs: before === undefined ? 0 : timeOf(before, now.monotonicMs),
+    electedAt: undefined,
   };
 }
 
@@ -42,5 +45,14 @@ export function passEarlierLeaders({ timestamps, now }: Clocked): void {
   const { rawClock } = timestamps;
   if (rawClock === undefined) return;
   const floorMs = Math.max(rawClock.floorMs, now.monotonicMs + rawClock.offsetMs + HAND_OVER_MS);
-  timestamps.rawClock = { ...rawClock, floorMs };
+  timestamps.rawClock = { ...rawClock, floorMs, electedAt: rawClock.electedAt ?? now.monotonicMs };
+}
+
+/**
+ * Whether a new leader should wait for a TSO response before it serves raw calls. Its predecessor
+ * may have seen the oracle jump ahead, as it does when PD's leader changes.
+ */
+export function awaitsOracle({ timestamps: { rawClock }, now }: Clocked): boolean {
+  if (rawClock === undefined) return true;
+  return rawClock.electedAt !== undefined && now.monotonicMs - rawClock.electedAt < MAX_WAIT_MS;
 }

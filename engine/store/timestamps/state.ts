@@ -25,6 +25,8 @@ export interface RawClock {
   readonly offsetMs: number;
   /** The least time that the clock shows. */
   readonly floorMs: number;
+  /** When the store first became a leader after its last TSO response, if it has. */
+  readonly electedAt: number | undefined;
 }
 
 export interface OracleWaiter {
