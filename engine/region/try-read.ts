@@ -24,6 +24,8 @@ export type WaiterKind =
   | "feed_values"
   | "reread"
   | "verification"
+  /** Goes on when its client repeats the call. */
+  | "other_kind"
   /** Gives up if it has to wait. */
   | "optional";
 
@@ -42,6 +44,7 @@ const CAUSE_OF: Readonly<Record<WaiterKind | "blocking", Cause>> = {
   feed_values: "request",
   reread: "control",
   verification: "control",
+  other_kind: "request",
   optional: "request",
   blocking: "request",
 };

@@ -60,6 +60,8 @@ export function resumeWaiters(turn: StoreTurn): void {
       case "optional":
         releaseWaiter(turn, kind, id);
         break;
+      case "other_kind":
+        break;
       case "write":
       case "import":
         // Their queues run whatever no longer waits.

@@ -24,8 +24,9 @@ export const PROTOCOL_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/store/scheduler/other-kind.ts",
-        find: 'return mayBeWriting(turn, replica, "write", meets) ? UNDECIDED : undefined;',
-        replace: 'return mayBeWriting(turn, replica, "raw", meets) ? UNDECIDED : undefined;',
+        find: 'return mayBeWriting(turn, replica, "write", meets) ? undecided(replica) : undefined;',
+        replace:
+          'return mayBeWriting(turn, replica, "raw", meets) ? undecided(replica) : undefined;',
       },
     ],
     scenarios: ["protocol-transactions"],

@@ -58,4 +58,31 @@ test("a raw key that looks like a version stays raw, also under UnsafeDestroyRan
   assert.equal([rawKeysOf(store), destroy()], [[], ""]);
 });
 
+test("on a slow disk with a cold cache, each kind can delete its own range", () => {
+  const store = new RunningCluster(1);
+  for (let i = 0n; i < 60n; i++) {
+    const key = `${i % 2n === 0n ? "a" : "order"}/${i}`;
+    store.send(prewriteCall(store.context(), key, LONG, 10n + 2n * i));
+    store.send(commitCall(store.context(), key, 10n + 2n * i, 11n + 2n * i));
+    store.put([`cache/${i}`], LONG);
+  }
+  const range = (prefix: string) => ({
+    context: store.context(),
+    startKey: Key(`${prefix}/`),
+    endKey: Key(`${prefix}0`),
+  });
+  const calls: TikvCall[] = [
+    { method: "UnsafeDestroyRange", request: kv.UnsafeDestroyRangeRequest.make(range("order")) },
+    { method: "RawDeleteRange", request: kv.RawDeleteRangeRequest.make(range("cache")) },
+    { method: "KvDeleteRange", request: kv.DeleteRangeRequest.make(range("a")) },
+  ];
+  for (const call of calls) {
+    store.slowDown(store.nodes[0]!, 4096);
+    const send = () => store.send(call).response as kv.DeleteRangeResponse;
+    let { error, regionError } = send();
+    for (let i = 0; i < 20 && regionError !== undefined; i++) ({ error, regionError } = send());
+    assert.equal([call.method, error, regionError], [call.method, "", undefined]);
+  }
+});
+
 test.run();

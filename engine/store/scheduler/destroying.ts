@@ -37,12 +37,14 @@ import { noteDeletion } from "./deleting.ts";
 import { endDeletion } from "./running.ts";
 import type { SchedulerTurn } from "./turn.ts";
 import type { Destruction } from "./state.ts";
-import { objectionToDeletion } from "./other-kind.ts";
+import { CHECKING, objectionToDeletion } from "./other-kind.ts";
 
 /** How long a call waits for leaders, and for the stores to which it was forwarded. */
 const TIMEOUT_MS = 10_000;
 /** The pause before the next attempt is as long as the call has lasted, up to this. */
 const MAX_PAUSE_MS = 2000;
+/** The same while a region is searched for raw keys, which each attempt takes a step further. */
+const CHECK_PAUSE_MS = 100;
 /** The store's own tickets lie above those of any driver, and below those of import batches. */
 const FIRST_OWN_TICKET = 2 ** 51;
 
@@ -213,7 +215,8 @@ function update(turn: SchedulerTurn, under: Destruction): void {
   if (under.left + under.awaited.length > 0) {
     scheduler.destroying = tree.set(scheduler.destroying, idKey(ticket), under);
   } else if (problem !== "" && nowMs < deadlineAt) {
-    const retryAt = nowMs + Math.min(nowMs - (deadlineAt - TIMEOUT_MS), MAX_PAUSE_MS);
+    const longestMs = problem.includes(CHECKING) ? CHECK_PAUSE_MS : MAX_PAUSE_MS;
+    const retryAt = nowMs + Math.min(nowMs - (deadlineAt - TIMEOUT_MS), longestMs);
     scheduler.destroying = tree.set(scheduler.destroying, idKey(ticket), { ...under, retryAt });
   } else {
     answer(turn, under);

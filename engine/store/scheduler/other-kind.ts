@@ -9,15 +9,17 @@ import { inRange, type Key, keyAfter } from "../../base/bytes.ts";
 import { nextIndex } from "../../base/ids.ts";
 import { decodeMemcomparable } from "../../base/memcomparable.ts";
 import { isRecordKey } from "../../mvcc/keys.ts";
+import { SHORT_VALUE_BYTES } from "../../mvcc/record/fields.ts";
 import { slice } from "../../raft/log.ts";
 import type { RawCommand } from "../../raw/command.ts";
 import { isRawOnly, sharesFamilies } from "../../raw/keys.ts";
 import { holdsTransactional, isReserved, isTransactional } from "../../raw/ownership.ts";
 import { readEntry } from "../../region/command.ts";
-import { type RegionError, regionErrorReply, serverIsBusy } from "../../region/errors.ts";
+import { type RegionError, readIndexNotReady, regionErrorReply } from "../../region/errors.ts";
 import { regionId, type Replica } from "../../region/replica.ts";
 import { tryRead } from "../../region/try-read.ts";
 import { stackView } from "../../storage/lsm/reading/view.ts";
+import type { ReadResult, ReadView } from "../../storage/table/cache.ts";
 import { COLUMN_FAMILIES, type ColumnFamily, type KvOperation } from "../../storage/types.ts";
 import type { KvView } from "../../storage/view.ts";
 import { withRawTables } from "../reads/raw-key-search.ts";
@@ -34,7 +36,9 @@ const HAS_TRANSACTIONAL_DATA =
   "the range holds transactional data, which raw calls cannot delete: narrow the range, or scan its raw keys and delete those";
 const HAS_RAW_DATA =
   "the range holds raw keys, which this call cannot delete: narrow the range, or delete the raw keys first";
-const UNDECIDED = serverIsBusy("checking the range for keys of the other kind", 20);
+export const CHECKING = "checking the range for keys of the other kind";
+/** After this many long values of transactions, a search judges further ones by their form. */
+const MAX_LOOKUPS = 1024;
 
 export function objectionToRaw(
   turn: SchedulerTurn,
@@ -43,16 +47,16 @@ export function objectionToRaw(
 ): Objection | undefined {
   if (!commands.some(mayMeetRecords) || !sharesFamilies(turn.regionConfig.raw)) return undefined;
   const doubtful = commands.filter(mayMeetRecords);
-  const read = tryRead(turn, "optional", 0, (tables) => {
+  const read = readFor(turn, replica, (tables) => {
     const view = stackView(turn.data.current(), tables);
     return doubtful.find((command) => meetsRecords(view, command));
   });
-  if (read.type !== "value") return UNDECIDED;
+  if (read.type !== "value") return undecided(replica);
   if (read.value !== undefined)
     return read.value.type === "delete_range" ? HAS_TRANSACTIONAL_DATA : RESERVED_KEY;
   const meets = (cf: ColumnFamily, key: Key): boolean =>
     doubtful.some((one) => one.cf === cf && covers(one, key));
-  return mayBeWriting(turn, replica, "write", meets) ? UNDECIDED : undefined;
+  return mayBeWriting(turn, replica, "write", meets) ? undecided(replica) : undefined;
 }
 
 /** For the operations of a transactional write. Those of a range deletion share one range. */
@@ -65,26 +69,31 @@ export function objectionToDeletion(
   if (range?.type !== "delete_range" || raw.apiV2 === true) return undefined;
   const stack = turn.data.current();
   const bounds = { lower: range.start, upper: range.end };
-  const read = tryRead(turn, "optional", 0, (tables) => {
+  const read = readFor(turn, replica, (tables) => {
     const view = stackView(stack, tables);
+    let lookups = 0;
+    const isLongValue = (key: Key, value: Uint8Array): boolean =>
+      value.length > SHORT_VALUE_BYTES &&
+      (++lookups > MAX_LOOKUPS || isTransactional(view, "default", key, value));
     return COLUMN_FAMILIES.some((cf) => {
       const cursor = stackView(withRawTables(stack, cf, range), tables).cursor(cf, bounds);
       for (cursor.seek(range.start); cursor.valid; cursor.next()) {
         // A damaged record is no raw pair, and a deletion is the way to remove it.
         const { key, value } = cursor;
         const isOwn = isRecordKey(cf, key) && !isRawOnly(raw);
-        if (isOwn && (cf !== "default" || isTransactional(view, cf, key, value))) continue;
-        if (view.get(cf, key) !== undefined) return true;
+        if (isOwn && (cf !== "default" || isLongValue(key, value))) continue;
+        // An attempt that lacks a block goes on, to request the others too.
+        if (view.get(cf, key) !== undefined && !tables.reads.hasMissed) return true;
       }
       return false;
     });
   });
-  if (read.type !== "value") return UNDECIDED;
+  if (read.type !== "value") return undecided(replica);
   if (read.value) return HAS_RAW_DATA;
   const meets = (_: ColumnFamily, key: Key): boolean => inRange(key, range.start, range.end);
   const staged = turn.staged.writes?.get(regionId(replica)) ?? [];
   const isStaged = staged.some(({ commands }) => putsAny(commands, meets));
-  return isStaged || mayBeWriting(turn, replica, "raw", meets) ? UNDECIDED : undefined;
+  return isStaged || mayBeWriting(turn, replica, "raw", meets) ? undecided(replica) : undefined;
 }
 
 /** `objectionToDeletion` as the reply to a `KvDeleteRange`. */
@@ -100,6 +109,16 @@ export function refusalOfDeletion(
   if (typeof error === "string") return { method, response: DeleteRangeResponse.make({ error }) };
   return error && regionErrorReply(method, error);
 }
+
+/** All of TiKV's clients repeat a call after this error, and soon. */
+const undecided = ({ region }: Replica): RegionError => readIndexNotReady(region.id, CHECKING);
+
+/** The waiter is the region's, so it keeps the blocks that it has requested for the next call. */
+const readFor = <T>(
+  turn: SchedulerTurn,
+  replica: Replica,
+  read: (tables: ReadView) => T,
+): ReadResult<T> => tryRead(turn, "other_kind", regionId(replica), read, false, "request", false);
 
 const mayMeetRecords = (command: RawCommand): boolean =>
   command.type === "delete_range" ||
