@@ -4,6 +4,7 @@ import { followBackup, type LogStatus } from "../../engine/client/backup/follow.
 import type { BackupRequest } from "../../engine/client/backup/plan.ts";
 import type { CheckedLog } from "../../engine/client/backup/point-in-time.ts";
 import type { Run } from "../../engine/client/backup/ports.ts";
+import { watchScopes } from "../../runtime/backup/log-scope.ts";
 import { describeGap } from "../../runtime/backup/point.ts";
 import { describeTimestamp, timeOf } from "../../runtime/backup/times.ts";
 import { clockWarnings } from "../../runtime/backup/warnings.ts";
@@ -62,6 +63,7 @@ export async function follow(
   );
   const stopMetrics =
     flags.statusAddr && (await serveLogMetrics(flags.statusAddr, flushIntervalMs, current));
+  const scopes = watchScopes(run, request.directory, warn);
   const timer = setInterval(() => report(false), everyMs);
   try {
     await followBackup(run, {
@@ -71,6 +73,7 @@ export async function follow(
         const isFirst = latest === undefined;
         latest = { status, atMs: performance.now() };
         if (isFirst) report(false);
+        scopes.poll();
         const warnings = clockWarnings(status.timestamp);
         if (!wasAhead) warnings.forEach(warn);
         wasAhead ||= warnings.length > 0;
@@ -85,6 +88,9 @@ export async function follow(
   } finally {
     clearInterval(timer);
     stopMetrics?.();
+    // It may write to the directory, whose lock ends with this call.
+    run.stop.abort();
+    await scopes.settled();
   }
   report(true);
 }

@@ -9,6 +9,8 @@ import type { RestoreResult } from "../../engine/client/backup/restore.ts";
 import { type ClusterFile, readClusterFile } from "./cluster-file.ts";
 import { type Loaded, loadBackup, type LoadRequest } from "./load.ts";
 import { openParts } from "./parts.ts";
+import { isTimeOf } from "./point.ts";
+import { describeTimestamp } from "./times.ts";
 
 export interface PartsRequest extends Omit<LoadRequest, "afterCheck"> {
   /** Where the bases have moved. */
@@ -30,6 +32,10 @@ export async function loadParts(run: Run, request: PartsRequest): Promise<Loaded
     selected.map(([scope]) => scope),
   );
   const needed = request.replace === true ? selected : await withoutEmpty(selected);
+  // A raw part is read a moment after the snapshot, and has a timestamp of its own.
+  const [{ timestamp }] = chain;
+  const isSnapshot =
+    typeof request.at === "bigint" && (request.at === timestamp || isTimeOf(request.at, timestamp));
   const done: Loaded[] = [];
   let checked = 0;
   const loadFrom = async (index: number): Promise<void> => {
@@ -37,7 +43,8 @@ export async function loadParts(run: Run, request: PartsRequest): Promise<Loaded
     const part = needed[index];
     if (part === undefined) return;
     const afterCheck = (): Promise<void> => loadFrom(index + 1);
-    done.unshift(await loadBackup(run, { ...request, chain: part, afterCheck }));
+    const at = isSnapshot && part !== chain ? "snapshot" : request.at;
+    done.unshift(await loadBackup(run, { ...request, chain: part, at, afterCheck }));
   };
   await loadFrom(0).catch((error: unknown) => {
     const [part] = needed[checked] ?? [];
@@ -53,7 +60,14 @@ export async function loadParts(run: Run, request: PartsRequest): Promise<Loaded
     unchecked: done.find((one) => one.indexes.unchecked !== undefined)?.indexes.unchecked,
   };
   const [first] = done as [Loaded];
-  const leftOut = needed[0] === chain ? first.leftOut : (file?.leftOut ?? []);
+  const hasLog =
+    request.at !== "snapshot" && !isSnapshot && (await lastSegmentNumber(chain[0])) > 0;
+  const leftOut = [
+    ...(needed[0] === chain ? first.leftOut : (file?.leftOut ?? [])),
+    ...(hasLog ? needed.filter((part) => part !== chain) : []).map(
+      ([part]) => `the changes of the ${describeScope(part)} after ${describeTimestamp(timestamp)}`,
+    ),
+  ];
   return { ...first, file, leftOut, result: sumOf(done.map(({ result }) => result)), indexes };
 }
 

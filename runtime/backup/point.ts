@@ -68,7 +68,7 @@ export async function withPoint<T>(
 }
 
 /** True if `at` is the time that is printed for `timestamp`: the end of its millisecond. */
-const isTimeOf = (at: Timestamp, timestamp: Timestamp): boolean =>
+export const isTimeOf = (at: Timestamp, timestamp: Timestamp): boolean =>
   at === composeTimestamp(physicalOf(timestamp) + 1, 0) - 1n;
 
 function checkCovered(backup: Stored, { segments, to }: LogExtent, timestamp: Timestamp): void {

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { openBackup } from "../../engine/client/backup/chain.ts";
 import { ClusterData } from "../../engine/client/backup/cluster-data.ts";
+import { lastSegmentNumber } from "../../engine/client/backup/log-segment.ts";
 import { backoffOf } from "../../engine/client/backup/ports.ts";
 import {
   backup,
@@ -14,8 +15,10 @@ import {
 } from "../../admin/backup/commands.ts";
 import { BackupDirectory, sha256 } from "../../runtime/backup/directory.ts";
 import { withRun } from "../../admin/backup/host.ts";
+import { follow } from "../../admin/backup/log.ts";
 import { connectRaw, connectTxn } from "../../runtime/client/index.ts";
 import { afterRun, suite } from "../harness.ts";
+import { eventually } from "../runtime/eventually.ts";
 import { type SmallPlan, startSmallCluster } from "../runtime/small-cluster.ts";
 import { entry, GOLDEN, messageOf } from "./fixtures.ts";
 import { addPlacement, api, etcdValueOf, placementOf } from "./placement.ts";
@@ -54,11 +57,16 @@ const restoreInto = (
   flags: Partial<RestoreFlags> = {},
 ): Promise<string> => outputOf(() => restore(join(root, name), { ...FLAGS, pd, ...flags }));
 
-async function write(pd: string, kind: "raw" | "txn", key: string, options = {}): Promise<void> {
+async function write(
+  pd: string,
+  kind: "raw" | "txn",
+  key: string,
+  { columnFamily, ...options }: { keyspace?: string; columnFamily?: "write" } = {},
+): Promise<void> {
   const value = "long enough for the column family default ".repeat(10);
   if (kind === "raw") {
     const { client, close } = connectRaw(pd, options);
-    await client.put(key, value).finally(close);
+    await client.put(key, value, { columnFamily }).finally(close);
   } else {
     const { client, close } = connectTxn(pd, options);
     await client.transaction((t) => t.put(key, value)).finally(close);
@@ -112,6 +120,40 @@ test("an increment and --replace cover the raw keys, and one refused part stops 
   const all = { replace: true, start: "", end: "", verify: true, placement: false } as const;
   assert.match(await restoreInto(target, "next", all), /restored 3 keys.*; deleted 1 key/);
   assert.match(await restoreInto(source, "full", all), /restored 0 keys.*; deleted 1 key/);
+});
+
+test("--at may name the snapshot of a backup with raw keys", async () => {
+  const { timestamp: at } = await openBackup(new BackupDirectory(join(root, "full")), sha256);
+  const flags = { at, replace: true, prefix: "s" } as const;
+  assert.match(await restoreInto(source, "full", flags), "restored 0 keys");
+});
+
+test("a log goes on when raw keys appear, and its restore names what it lacks", async () => {
+  await write(source, "raw", "log/old");
+  await backUp(source, "log", { prefix: "log/" });
+  await write(source, "txn", "log/row");
+  await write(source, "raw", "log/new", { columnFamily: "write" });
+  const directory = new BackupDirectory(join(root, "log"));
+  const options = { concurrency: 1, gcTtlSeconds: 600, quiet: true };
+  const output = await outputOf(() =>
+    withRun({ endpoints: [source], options: {}, timeoutMs: 60_000 }, options, async (run) => {
+      const request = { directory, bases: [], resume: true, verify: false, mark: 1n };
+      const following = follow(run, request, { flushInterval: 10, quiet: true });
+      const isNoted = (): boolean =>
+        readFileSync(join(root, "log", "cluster.json"), "utf8").includes("log/new");
+      const found = await openBackup(directory, sha256);
+      await eventually(
+        "a segment and the note",
+        async () => isNoted() && (await lastSegmentNumber(found)) > 0,
+      ).finally(() => run.stop.abort());
+      await following;
+    }),
+  );
+  const lacking = 'not in the backup: raw keys of the column family write, such as "log/new"';
+  assert.is(output.split(lacking).length, 2);
+  const restored = await restoreInto(await start(), "log");
+  assert.match(restored, lacking);
+  assert.match(restored, "not in the backup: the changes of the raw keys after");
 });
 
 test("a restore of a part or to another place leaves the placement state out, and says so", async () => {
