@@ -27,10 +27,10 @@ const TIMESTAMP_FIELDS: Partial<Record<StoreMethod, readonly string[]>> = {
   KvResolveLock: ["startVersion", "commitVersion"],
   KvImport: ["commitVersion"],
 };
-const METHODS = Object.keys(TIMESTAMP_FIELDS) as StoreMethod[];
+export const METHODS: readonly StoreMethod[] = Object.keys(TIMESTAMP_FIELDS) as StoreMethod[];
 
 /** A valid request of any of these methods takes its fields from here. */
-function validFields(method: StoreMethod, key: Key, ts: bigint): Expected {
+export function validFields(method: StoreMethod, key: Key, ts: bigint): Expected {
   const mutations = [
     Mutation.make({ key, op: method === "KvPessimisticLock" ? Op.PessimisticLock : Op.Put }),
   ];
