@@ -64,6 +64,8 @@ const FEATURES = {
   // Nodes write and send these only once the cluster has their level.
   /** Raw calls neither return nor change the entries of transactions, and the reverse. */
   separate_kinds: 12,
+  /** A raw scan may name the stand-in's region, which stands for a route that covers all keys. */
+  whole_routes: 12,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -70,6 +70,7 @@ export interface PdSettings extends LogSettings {
   /** Client URLs of the cluster to join; empty for a founding member. */
   readonly join: readonly string[];
   readonly placement: PlacementConfig;
+  readonly reachesStores: boolean;
   /** How this member collects garbage while it leads; undefined: only as clients ask. */
   readonly collection: CollectionPlan | undefined;
   /** The same also while `gc.enable` is false. */
@@ -176,6 +177,7 @@ export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<P
       },
       collection: (file["gc.enable"] ?? DEFAULTS["gc.enable"]) ? configuredCollection : undefined,
       configuredCollection,
+      reachesStores: file["pd-server.reaches-stores"] ?? DEFAULTS["pd-server.reaches-stores"],
     },
   };
 }

@@ -48,6 +48,7 @@ const numberOf = (id: number): number => id >>> 1;
 
 export class ServerSession implements Connection {
   readonly client: Client | undefined;
+  readonly remoteHost: string | undefined;
   readonly outbox: Outbox;
   backlog: Backlog | undefined = undefined;
   readonly #socket: Socket;
@@ -79,6 +80,7 @@ export class ServerSession implements Connection {
 
   constructor(socket: Socket, options: SessionOptions) {
     this.client = clientOf(socket);
+    this.remoteHost = socket.remoteAddress;
     this.#socket = socket;
     this.#options = options;
     this.outbox = new Outbox(socket, options.budget, () => this.resume());
@@ -94,6 +96,10 @@ export class ServerSession implements Connection {
     ]);
     this.#send(frames.SETTINGS, 0, 0, settings);
     this.#grant(0, options.sessionWindowBytes - frames.DEFAULT_WINDOW);
+  }
+
+  get isOpen(): boolean {
+    return !this.#gone;
   }
 
   get sendable(): number {

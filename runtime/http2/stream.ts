@@ -28,6 +28,8 @@ export interface Backlog {
 export interface Connection {
   /** Undefined without TLS. */
   readonly client: Client | undefined;
+  readonly remoteHost: string | undefined;
+  readonly isOpen: boolean;
   readonly outbox: Outbox;
   /** While it is not empty, the client gets no more window. */
   backlog: Backlog | undefined;

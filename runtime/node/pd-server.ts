@@ -50,7 +50,7 @@ import { awaitNoOlderNodes } from "./older-nodes.ts";
 import { transferLeader } from "../pd-api/member-changes.ts";
 import { withCurrentUrls } from "./member-urls.ts";
 import { SELF } from "../../engine/service/leader-route.ts";
-import { createLookups, type Lookups, withLookups } from "./pd-lookups.ts";
+import { Lookups } from "./pd-lookups.ts";
 import { placementServices } from "./pd-services.ts";
 import type { Scattered } from "../../engine/placement/admin-types.ts";
 import { auditLogProblem } from "../access/audit.ts";
@@ -106,7 +106,7 @@ async function startOnDisk(
   const stop = async (): Promise<void> => {
     stopWatching();
     await member.resign();
-    await sleep(member.lingerMs);
+    await sleep(member.stopping());
     for (const listener of listening.listeners) listener.stop();
     await member.stop();
     await disk.close();
@@ -180,7 +180,7 @@ class Member {
       cluster: () => engine.catalogOf(this.#driver.state).clusterId,
     });
     this.#guard = createGuard(settings, () => engine.accessPolicyOf(this.#driver.state), logger);
-    this.#lookups = createLookups(settings, this.#host, this.#guard, logger);
+    this.#lookups = new Lookups(settings, this.#host, this.#guard, logger);
     const calls = new LatencyTable();
     this.#grpc = this.#serve(calls);
     this.#transport = this.#connectMembers();
@@ -231,7 +231,7 @@ class Member {
   }
 
   start(): void {
-    if (lastIndex(this.#driver.state.raft) > 0) this.#lookups.restarted();
+    if (lastIndex(this.#driver.state.raft) > 0) this.#lookups.safe.restarted();
     this.#host.start();
     this.#health.set(true);
     this.#heat.start(this.#logger);
@@ -262,8 +262,9 @@ class Member {
     await Promise.race([transfer, sleep(RESIGN_MS, undefined, { ref: false })]);
   }
 
-  get lingerMs(): number {
-    return this.#lookups.lingerMs();
+  /** Returns how long the member should still serve. */
+  stopping(): number {
+    return this.#lookups.safe.stopping();
   }
 
   get lostFiles(): string | undefined {
@@ -277,6 +278,7 @@ class Member {
     await this.#collector?.stop();
     await this.#grpc.close(DRAIN_MS);
     this.#forwarder.close();
+    this.#lookups.close();
     await this.#host.stop();
     this.#members.stop();
     this.#heat.stop();
@@ -297,7 +299,7 @@ class Member {
       { service: HEALTH_SERVICE, handler: this.#health.handler },
     ]);
     return createGrpcServer({
-      services: withLookups(this.#lookups, services),
+      services: this.#lookups.before(services),
       maxMessageBytes: MAX_MESSAGE_BYTES,
       rejected: rejectionLog(this.#logger),
       observe: ({ path, clientStreaming }, code, milliseconds) => {

@@ -33,6 +33,7 @@ function computedValues(settings: PdSettings): Readonly<Record<string, unknown>>
       .flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`))
       .join(),
     join: settings.join.join(),
+    "pd-server.reaches-stores": settings.reachesStores,
     "gc.enable": settings.collection !== undefined,
     "keyspace.pre-alloc": placement.keyspaces ?? [],
   };

@@ -9,8 +9,11 @@ import * as pd from "../../engine/protocol/gen/pdpb.ts";
 import { PD_SERVICE } from "../../engine/protocol/services.ts";
 import * as status from "../../engine/protocol/status.ts";
 import type { RpcCall } from "../../engine/service/rpc.ts";
+import type { LookupPorts } from "../../engine/service/safe-lookups/ports.ts";
 import { SafeLookups } from "../../engine/service/safe-lookups/safe-lookups.ts";
+import { answerAsStandIn } from "../../engine/service/safe-lookups/stand-in-calls.ts";
 import { STAND_IN_ID } from "../../engine/service/safe-lookups/stand-in.ts";
+import { StoreProbes } from "../../runtime/node/store-probes.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("placement/safe-lookups");
@@ -33,11 +36,12 @@ class Member {
   denial: status.Status | undefined;
   isStoreUp = true;
   leads = true;
+  level = 12;
   traits: Traits | undefined = PYTHON;
   #nowMs = 0;
   readonly #timers = new Set<{ readonly atMs: number; readonly run: () => void }>();
   readonly #connection = { outbox: { unsentBytes: 0 } };
-  readonly lookups = new SafeLookups<Call>({
+  readonly #ports: LookupPorts<Call> = {
     timers: {
       nowMs: () => this.#nowMs,
       set: (ms, run) => [...this.#timers.add({ atMs: this.#nowMs + ms, run })].at(-1),
@@ -55,10 +59,15 @@ class Member {
     ownAddress: () => "pd:1",
     leads: () => this.leads,
     storeOf: (id) => (id === 1 ? Store.make({ id, address: "store:1" }) : undefined),
+    level: () => this.level,
+    peersAt: () => [Peer.make({ id: 4, storeId: 2 }), LEADER],
+    forward: (call, { address }, request) =>
+      call.reply(`${address}, peer ${(request as { context: Context }).context.peer?.id}`),
     denial: () => this.denial,
     probe: (_, __, done) => done(this.isStoreUp),
     protected: () => undefined,
-  });
+  };
+  readonly lookups = new SafeLookups(this.#ports);
 
   pass(ms: number): void {
     this.#nowMs += ms;
@@ -75,9 +84,9 @@ class Member {
     return call;
   }
 
-  callStandIn(method: "KvPrewrite" | "RawScan", peer: Peer | undefined): Call {
+  callStandIn(method: "KvPrewrite" | "RawScan", peer: Peer | undefined, regionId = 2): Call {
     const call = this.#open(PD_SERVICE.methods.Tso);
-    this.lookups.answerAsStandIn(call, method, { context: Context.make({ peer }) });
+    answerAsStandIn(this.#ports, call, method, { context: Context.make({ peer, regionId }) });
     return call;
   }
 
@@ -147,8 +156,53 @@ test("only a transactional client is kept from a region with a raw boundary", ()
   assert.match(member.errorAfter(member.send("GetRegion"))!, /raw key/);
 });
 
-test("the stand-in fails Python's raw scan with a status, as it ignores a region error", () => {
-  assert.is(new Member().callStandIn("RawScan", LEADER).code, status.UNAVAILABLE);
+/** Python's raw scan on the route that a lookup gets with `answer`, and what it gets `later`. */
+function scanAfter(answer: object, later: Partial<Member>): unknown {
+  const member = Object.assign(new Member(), { answer, isStoreUp: false });
+  const { leader, region } = member.send("GetRegion").response as pd.GetRegionResponse;
+  const call = Object.assign(member, later).callStandIn("RawScan", leader, region?.id);
+  return call.response ?? call.code;
+}
+
+test("Python's raw scan, which keeps its route, fails only until a store runs", () => {
+  for (const answer of [ROUTE, NOT_LEADER]) {
+    assert.is(scanAfter(answer, {}), status.UNAVAILABLE);
+    assert.is(scanAfter(answer, { isStoreUp: true }), "store:1, peer 3");
+  }
+});
+
+test("a raw scan goes to no store of another cluster, or that would not know its route", () => {
+  const otherCluster = { code: status.FAILED_PRECONDITION };
+  assert.is(scanAfter(otherCluster, { isStoreUp: true }), status.UNAVAILABLE);
+  assert.is(scanAfter(NOT_LEADER, { isStoreUp: true, level: 11 }), status.UNAVAILABLE);
+});
+
+test("a client that has kept the stand-in's address for a store still reaches that store", () => {
+  assert.is(new Member().callStandIn("KvPrewrite", LEADER).response, "store:1, peer 3");
+});
+
+test("a member that stops takes no new client, and stays until the others can reconnect", () => {
+  const member = new Member();
+  member.answer = pd.GetMembersResponse.make();
+  assert.ok(member.send("GetMembers").response);
+  member.pass(400);
+  assert.is(member.lookups.stopping(), 1100);
+  assert.is(member.send("GetMembers").code, status.UNAVAILABLE);
+});
+
+test("a store's own connection counts only where the member cannot connect to it", () => {
+  const runs = (reaches: boolean, address: string, remoteHost: string, isOpen = true): boolean => {
+    const probes = new StoreProbes(reaches ? (_, __, done) => done(false) : undefined);
+    let result = false;
+    probes.heard(1, { remoteHost, isOpen });
+    probes.probe(Store.make({ id: 1, address }), 0, (accepts) => (result = accepts));
+    return result;
+  };
+  assert.not.ok(runs(true, "node1:20160", "172.17.0.3"));
+  assert.not.ok(runs(true, "127.0.0.1:20160", "::ffff:127.0.0.1"));
+  assert.ok(runs(true, "127.0.0.1:20160", "172.17.0.3"));
+  assert.ok(runs(false, "node1:20160", "172.17.0.3"));
+  assert.not.ok(runs(false, "node1:20160", "172.17.0.3", false));
 });
 
 test("the lookup of a client without the trait is passed on", () => {

@@ -2,6 +2,7 @@
 import type { PlantedBug } from "./bug.ts";
 
 const SAFE_LOOKUPS = "engine/service/safe-lookups/safe-lookups.ts";
+const STAND_IN_CALLS = "engine/service/safe-lookups/stand-in-calls.ts";
 
 export const LOOKUP_BUGS: readonly PlantedBug[] = [
   {
@@ -84,6 +85,70 @@ export const LOOKUP_BUGS: readonly PlantedBug[] = [
         file: SAFE_LOOKUPS,
         find: "timers.nowMs() < this.#noTimestampsUntilMs",
         replace: "timers.nowMs() < this.#noTimestampsUntilMs - 9999",
+      },
+    ],
+    scenarios: ["outages"],
+  },
+  {
+    id: "P51",
+    name: "a follower gives the Python client a hint of a leader that is down",
+    source: "Rutile 0.13.0",
+    tier: 3,
+    edits: [
+      {
+        file: "engine/store/admission/checks.ts",
+        find: "withSafeHint(turn, call, error));",
+        replace: "error);",
+      },
+    ],
+    scenarios: ["outages"],
+  },
+  {
+    id: "P52",
+    name: "a follower refuses the timestamps of a Rust client that cannot yet reconnect",
+    source: "TiKV's PD",
+    tier: 3,
+    edits: [
+      {
+        file: SAFE_LOOKUPS,
+        find: "if (waitMs <= 0 || this.#ports.leads()) return false;",
+        replace: "if (waitMs <= 9999) return false;",
+      },
+    ],
+    scenarios: ["outages"],
+  },
+  {
+    id: "P53",
+    name: "a transactional Rust client gets a region whose boundary it cannot decode",
+    source: "Rutile 0.13.0",
+    tier: 3,
+    edits: [{ file: SAFE_LOOKUPS, find: "    session.isTransactional = true;\n", replace: "" }],
+    scenarios: ["outages"],
+  },
+  {
+    id: "P54",
+    name: "a member that stops lets a Rust client connect",
+    source: "TiKV's PD",
+    tier: 3,
+    edits: [
+      {
+        file: SAFE_LOOKUPS,
+        find: "if (this.#isStopping) return call.end(status.UNAVAILABLE, STOPPING);",
+        replace: "",
+      },
+    ],
+    scenarios: ["outages"],
+  },
+  {
+    id: "P55",
+    name: "the Python client never reaches a store for which it has kept the stand-in's address",
+    source: "a protection that outlasts its cause",
+    tier: 3,
+    edits: [
+      {
+        file: STAND_IN_CALLS,
+        find: "if (meant !== undefined) return ports.forward(call, meant, request);",
+        replace: "",
       },
     ],
     scenarios: ["outages"],

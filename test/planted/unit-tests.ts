@@ -140,6 +140,13 @@ export const GROUPS: readonly Group[] = [
     P49: ["placement/safe-lookups", "the address of a store that is down"],
     P50: ["placement/safe-lookups", "a member that has just restarted"],
   }),
+  unreached("The model of that client keeps no route or address, and judges only lookups.", {
+    P51: ["store/leader-transfer", "a follower names a dead leader to all clients but"],
+    P52: ["placement/safe-lookups", "a follower refuses a lookup or a timestamp only once"],
+    P53: ["placement/safe-lookups", "only a transactional client is kept from a region"],
+    P54: ["placement/safe-lookups", "a member that stops takes no new client"],
+    P55: ["placement/safe-lookups", "has kept the stand-in's address"],
+  }),
   unreached("It needs one order of elections, membership changes, restarts and lost data.", {
     R06: ["raft/liveness", "a member of a later term answers an earlier leader"],
     R04: ["raft/bugs", "truncating two configuration entries in two steps"],

@@ -15,6 +15,7 @@ import * as tree from "../../engine/base/tree.ts";
 import type { AdmittedWaiter } from "../../engine/service/admission/entry.ts";
 import { ScanGuard } from "../../engine/service/scans/guard.ts";
 import { borderAbove } from "../../engine/service/scans/top-region.ts";
+import { STAND_IN_ID } from "../../engine/service/safe-lookups/stand-in.ts";
 import type { StoreState } from "../../engine/store/index.ts";
 import { suite } from "../harness.ts";
 import { ManualTimers, RecordingServer } from "./fakes.ts";
@@ -85,6 +86,12 @@ test("on a route that the store has never seen, Python gets only a full or an em
   assert.is(scan(PYTHON, 1, to, { kvs: pairsOf("abc") }), "abc");
   assert.is(scan(PYTHON, 1, to, {}), "");
   assert.match(scan(PYTHON, 1, to, { kvs: pairsOf("ab") }), /route is outdated.*connect again/);
+});
+
+test("the stand-in's route covers all keys, so Python gets the whole range or an error", () => {
+  const context = Context.make({ regionId: STAND_IN_ID });
+  assert.is(scan(PYTHON, 0, { context, endKey: Key("k") }, { kvs: pairsOf("ab") }), "ab");
+  assert.match(scan(PYTHON, 0, { context }, { kvs: pairsOf("ab") }), /no replica/);
 });
 
 test("Rust's scan without an end fails if the store lacks a later region", () => {

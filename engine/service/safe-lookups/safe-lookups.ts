@@ -12,52 +12,25 @@
  * 1. Such a client's lookup is answered before its deadline, and with a route. The one exception
  *    is a refusal that makes it reconnect, and so costs one attempt.
  * 2. A route or an address leads to a store that has just accepted a connection, or else to the
- *    stand-in (`stand-in.ts`).
+ *    stand-in (`stand-in.ts`). No call fails there for a cause that has passed (`stand-in-calls.ts`).
  * 3. Its reconnection succeeds as long as one member runs (`members.ts`).
  * 4. A commit that has skipped keys while all members were down gets no timestamp.
  * 5. The calls of all other clients pass unchanged.
  */
-import { NO_TRAITS, type Traits } from "../../protocol/clients.ts";
-import type { Context } from "../../protocol/gen/kvrpcpb.ts";
 import { Store } from "../../protocol/gen/metapb.ts";
 import * as pd from "../../protocol/gen/pdpb.ts";
-import { PD_SERVICE, type TikvCall } from "../../protocol/services.ts";
+import { PD_SERVICE } from "../../protocol/services.ts";
 import * as status from "../../protocol/status.ts";
-import { regionErrorReply } from "../../region/errors.ts";
-import type { Server, Timers } from "../ports.ts";
-import type { Handler, RpcCall } from "../rpc.ts";
+import { type Handler, STOPPING } from "../rpc.ts";
 import { withFallback } from "./members.ts";
+import { type LookupCall, type LookupPorts, patienceMs, ROUTE_PROBE_AGE_MS } from "./ports.ts";
 import * as standIn from "./stand-in.ts";
 
 /** After so long on a connection, a failure makes the client reconnect: its 1 s, and a margin. */
 export const RECONNECTS_AFTER_MS = 1500;
-/** The client makes eleven attempts, so a program waits for about 12 s before it gets an error. */
-const STAND_IN_WAIT_MS = 1000;
-/** The part of a call's timeout within which it is answered. */
-const TIMEOUT_SHARE = 0.6;
-/** The client's default timeout. A call without one is answered as if it had this. */
-const USUAL_TIMEOUT_MS = 2000;
-/** Bounds the probes of a store. `GetStore`, which precedes a first connection, has its own. */
-const ROUTE_PROBE_AGE_MS = 20;
 
 const { GetMembers, GetRegion, GetRegionByID, GetStore, Tso } = PD_SERVICE.methods;
 const NO_ANSWER: Outcome<never> = { code: status.UNAVAILABLE, message: "not leader: no answer" };
-
-export interface LookupPorts<Call> {
-  readonly timers: Timers;
-  readonly member: Server;
-  readonly ownName: string;
-  /** The address by which the caller has reached this member. */
-  ownAddress(call: Call): string;
-  leads(): boolean;
-  /** According to this member's catalog. */
-  storeOf(id: number): Store | undefined;
-  /** The status with which the caller's lack of permission ends the call, if it does. */
-  denial(call: Call, request: unknown): status.Status | undefined;
-  /** Tells whether the address accepts a connection, or has done so within `maxAgeMs`. */
-  probe(address: string, maxAgeMs: number, done: (accepts: boolean) => void): void;
-  protected(trait: keyof Traits): void;
-}
 
 type Outcome<Response> = { readonly response: Response } | status.Status;
 
@@ -69,13 +42,14 @@ interface Session {
   isTransactional: boolean;
 }
 
-export class SafeLookups<Call extends RpcCall & { readonly timeoutMs: number }> {
+export class SafeLookups<Call extends LookupCall> {
   readonly #ports: LookupPorts<Call>;
   readonly #sessions = new WeakMap<object, Session>();
   /** Streams of timestamps that only wait for their refusal. */
   readonly #stalled = new WeakSet<Call>();
   #noTimestampsUntilMs = Number.NEGATIVE_INFINITY;
   #lastConnectedMs = Number.NEGATIVE_INFINITY;
+  #isStopping = false;
 
   constructor(ports: LookupPorts<Call>) {
     this.#ports = ports;
@@ -89,8 +63,12 @@ export class SafeLookups<Call extends RpcCall & { readonly timeoutMs: number }> 
     this.#noTimestampsUntilMs = this.#ports.timers.nowMs() + RECONNECTS_AFTER_MS;
   }
 
-  /** How long the member should stay before it stops, so that all clients are able to reconnect. */
-  lingerMs(): number {
+  /**
+   * Takes no more connections, and returns how long the member should stay, so that all its clients
+   * are able to reconnect.
+   */
+  stopping(): number {
+    this.#isStopping = true;
     return Math.max(0, this.#lastConnectedMs + RECONNECTS_AFTER_MS - this.#ports.timers.nowMs());
   }
 
@@ -104,22 +82,6 @@ export class SafeLookups<Call extends RpcCall & { readonly timeoutMs: number }> 
       draining: (call) => handler.draining?.(call),
       cancelled: (call) => handler.cancelled?.(call),
     };
-  }
-
-  /** Answers a call that was meant for a store. */
-  answerAsStandIn(call: Call, method: TikvCall["method"], request: { context?: Context }): void {
-    const { skipsKeysWithoutRoute, ignoresScanErrors } = call.traits ?? NO_TRAITS;
-    if (!skipsKeysWithoutRoute)
-      return call.end(status.UNIMPLEMENTED, `unknown method ${call.method.path}`);
-    const { waits, error } = standIn.refusalFor(request.context?.peer);
-    const { response } = regionErrorReply(method, error);
-    // Such a scan keeps its route, whatever the answer.
-    if (method === "RawScan" && ignoresScanErrors)
-      return call.end(status.UNAVAILABLE, `${error.message}. Connect again to repeat the scan`);
-    if (!("regionError" in response)) return call.end(status.UNAVAILABLE, error.message);
-    if (!waits) return call.reply(response);
-    const waitMs = Math.min(STAND_IN_WAIT_MS, patienceMs(call));
-    return void this.#ports.timers.set(waitMs, () => call.reply(response));
   }
 
   #takes(call: Call, request: unknown): boolean {
@@ -137,6 +99,7 @@ export class SafeLookups<Call extends RpcCall & { readonly timeoutMs: number }> 
 
   #getMembers(call: Call, request: unknown): void {
     this.#ask<pd.GetMembersResponse>(call, "GetMembers", request, (outcome) => {
+      if (this.#isStopping) return call.end(status.UNAVAILABLE, STOPPING);
       if (!("response" in outcome)) return call.end(outcome.code, outcome.message);
       this.#lastConnectedMs = this.#sessionOf(call).connectedMs = this.#ports.timers.nowMs();
       return call.reply(withFallback(outcome.response, this.#ports.ownName));
@@ -164,11 +127,11 @@ export class SafeLookups<Call extends RpcCall & { readonly timeoutMs: number }> 
     this.#ask<pd.GetRegionResponse>(call, method, request, (given) => {
       outcome = given;
       const route = "response" in given ? given.response : undefined;
-      const address = route?.leader && this.#ports.storeOf(route.leader.storeId)?.address;
-      if (route?.region === undefined || address === undefined) return settle(fail);
+      const store = route?.leader && this.#ports.storeOf(route.leader.storeId);
+      if (route?.region === undefined || store === undefined) return settle(fail);
       if (this.#sessionOf(call).isTransactional && standIn.hasRawBorder(route.region))
         return settle(() => giveUp("rawBorder"));
-      return this.#ports.probe(address, ROUTE_PROBE_AGE_MS, (accepts) =>
+      return this.#ports.probe(store, ROUTE_PROBE_AGE_MS, (accepts) =>
         settle(accepts ? () => call.reply(route) : fail),
       );
     });
@@ -189,7 +152,7 @@ export class SafeLookups<Call extends RpcCall & { readonly timeoutMs: number }> 
     // Every member knows the address, so a leader that is slow or gone is not waited for.
     const [store, denial] = [ports.storeOf(storeId), ports.denial(call, request)];
     if (store === undefined || denial !== undefined) return settle(fail);
-    return ports.probe(store.address, 0, (accepts) =>
+    return ports.probe(store, 0, (accepts) =>
       settle(accepts ? () => call.reply(standIn.storeReply(store)) : fail),
     );
   }
@@ -251,9 +214,6 @@ export class SafeLookups<Call extends RpcCall & { readonly timeoutMs: number }> 
     });
   }
 }
-
-const patienceMs = ({ timeoutMs }: { readonly timeoutMs: number }): number =>
-  TIMEOUT_SHARE * (timeoutMs === Number.POSITIVE_INFINITY ? USUAL_TIMEOUT_MS : timeoutMs);
 
 function causeOf({ header, region }: pd.GetRegionResponse): standIn.Cause {
   if (header?.error?.type === pd.ErrorType.NOT_BOOTSTRAPPED) return "notBootstrapped";

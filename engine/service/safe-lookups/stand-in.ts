@@ -1,5 +1,5 @@
 /**
- * The stand-in: a store that is only a port of PD, and that refuses every call. A route to it turns
+ * The stand-in: a store that is only a port of PD, and that refuses calls. A route to it turns
  * a failed lookup, which some clients ignore, into a failed call, which they repeat with a new
  * lookup and finally report.
  */
@@ -16,7 +16,10 @@ const CAUSES = {
   noLeader: { waits: true, text: "PD has no leader that answers" },
   noRegion: { waits: true, text: "no store has reported a region for this key" },
   notBootstrapped: { waits: true, text: "the cluster is not bootstrapped: start a store" },
-  storeDown: { waits: true, text: "PD cannot connect to the store of the region's leader" },
+  storeDown: {
+    waits: true,
+    text: "PD cannot connect to the store of the region's leader. If that store runs, check its advertise-addr. If only clients can reach that address, set pd-server.reaches-stores = false",
+  },
   otherCluster: { waits: false, text: "PD now belongs to another cluster: connect again" },
   denied: {
     waits: false,
@@ -26,10 +29,7 @@ const CAUSES = {
     waits: false,
     text: "the region has a raw key as its boundary, which a transactional client cannot decode",
   },
-  staleAddress: {
-    waits: false,
-    text: "this store was out of reach when the client asked for its address: connect again",
-  },
+  unknownStore: { waits: false, text: "PD does not know the store that this call is for" },
 } as const;
 
 export type Cause = keyof typeof CAUSES;
@@ -57,12 +57,13 @@ export function standInRoute(cause: Cause, region?: Region): GetRegionResponse {
 export const storeReply = (store: Store): GetStoreResponse =>
   GetStoreResponse.make({ header: ResponseHeader.make(), store });
 
-/**
- * What the stand-in answers to a call for `peer`. The error has only a message, so that the client
- * drops the route and the store's address, pauses, and tries again.
- */
-export function refusalFor(peer: Peer | undefined): { waits: boolean; error: RegionError } {
+export function causeIn(peer: Peer | undefined): Cause {
   const named = peer?.storeId === STAND_IN_ID ? CAUSE_NAMES[peer.id - 1] : undefined;
-  const { waits, text } = CAUSES[named ?? "staleAddress"];
-  return { waits, error: RegionError.make({ message: text }) };
+  return named ?? "unknownStore";
 }
+
+export const waitsFor = (cause: Cause): boolean => CAUSES[cause].waits;
+
+/** The error has only a message, so that the client drops the route, pauses, and tries again. */
+export const errorOf = (cause: Cause): RegionError =>
+  RegionError.make({ message: CAUSES[cause].text });

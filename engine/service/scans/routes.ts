@@ -2,7 +2,7 @@
  * Where the region ended that a request names. A client that keeps an old route continues its scan
  * at that key, which its request does not contain.
  */
-import type { Key } from "../../base/bytes.ts";
+import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { RegionId } from "../../base/ids.ts";
 import type { Context } from "../../protocol/gen/kvrpcpb.ts";
@@ -10,6 +10,7 @@ import { isLeader } from "../../raft/query.ts";
 import { wireKey } from "../../raw/keys.ts";
 import { epochOf, isInitialized } from "../../region/descriptor.ts";
 import type { Replica, StoreState } from "../../store/index.ts";
+import { STAND_IN_ID } from "../safe-lookups/stand-in.ts";
 
 /** Beyond this the oldest route is forgotten. It returns if it is used while it is current. */
 const MAX_ROUTES = 16_384;
@@ -20,6 +21,7 @@ export class Routes {
 
   /** Remembers the route if it is current. Undefined if it is neither current nor remembered. */
   endOf(state: StoreState | undefined, context: Context | undefined): Key | undefined {
+    if (context?.regionId === STAND_IN_ID) return EMPTY_KEY;
     const name = `${context?.regionId}/${context?.regionEpoch?.version}`;
     const known = this.#ends.get(name);
     if (known !== undefined || state === undefined) return known;

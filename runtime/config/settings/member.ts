@@ -49,6 +49,15 @@ export const MEMBER_SETTINGS = {
       "the previous release keeps a rollback possible",
     ],
   },
+  "pd-server.reaches-stores": {
+    kind: "flag",
+    default: true,
+    meaning: [
+      "whether this member can connect to the stores' advertised addresses, which it does before it",
+      "names a store to a Rust or Python client. With `false` it names each store that reports to",
+      "it. Set that only if you know the addresses to be right, or Python can lose commits",
+    ],
+  },
   "gc.enable": {
     kind: "flag",
     default: true,

@@ -1,9 +1,13 @@
 /** Puts `engine/service/safe-lookups/` in front of the members, as `runtime/node/` does. */
+import { BASE_LEVEL } from "../../../engine/base/features.ts";
 import { storeById } from "../../../engine/placement/catalog/stores.ts";
 import { catalogOf, isLeader } from "../../../engine/placement/index.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
+import { UNAVAILABLE } from "../../../engine/protocol/status.ts";
 import { choosing, type Handler } from "../../../engine/service/rpc.ts";
+import type { LookupPorts } from "../../../engine/service/safe-lookups/ports.ts";
 import { SafeLookups } from "../../../engine/service/safe-lookups/safe-lookups.ts";
+import { answerAsStandIn } from "../../../engine/service/safe-lookups/stand-in-calls.ts";
 import { SERVER_OPENED } from "../../kernel/events.ts";
 import { isAlive } from "../../kernel/inbox.ts";
 import { on, type PerRun, perRun } from "../../kernel/run-state.ts";
@@ -43,7 +47,7 @@ function createHandler(
   isRestart: boolean,
 ): Handler<SimulatedCall> {
   const { timers, requests } = serverOf(world, member);
-  const lookups = new SafeLookups<SimulatedCall>({
+  const ports: LookupPorts<SimulatedCall> = {
     timers,
     member: requests,
     ownName: member.config.members.find(({ id }) => id === member.id)?.name ?? member.name,
@@ -51,17 +55,22 @@ function createHandler(
     leads: () => member.state !== undefined && isLeader(member.state),
     storeOf: (id) => member.state && storeById(catalogOf(member.state).stores, id),
     denial: () => undefined,
-    probe(address, _, done) {
+    // The simulated client only looks for a store: it neither scans nor sends it data.
+    level: () => BASE_LEVEL,
+    peersAt: () => [],
+    forward: (call) => call.end(UNAVAILABLE, "not forwarded"),
+    probe({ address }, _, done) {
       const store = serverAt(world, address);
       timers.set(PROBE_MS, () => done(store !== undefined && acceptsConnections(store)));
     },
     protected: () => reached(world, "lookup was protected"),
-  });
+  };
+  const lookups = new SafeLookups(ports);
   if (isRestart) lookups.restarted();
   const pd = lookups.before(unaryHandler((call) => requests.cancelAll(call)));
   const standIn: Handler<SimulatedCall> = {
     message: (call, request) =>
-      lookups.answerAsStandIn(call, call.header.name as TikvCall["method"], request as object),
+      answerAsStandIn(ports, call, call.header.name as TikvCall["method"], request as object),
   };
   return choosing(({ method }) => (method.path.startsWith("/pdpb.") ? pd : standIn));
 }
