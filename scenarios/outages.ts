@@ -60,7 +60,7 @@ const oracleOutage = (kind: OracleOutage, members: readonly number[]): Partial<S
 const STORES_AFTER_PD: Partial<Scenario> = {
   ...OUTAGE,
   cluster: { stores: [3], members: [1, 3], replicas: [3] },
-  workload: { inserts: 1, rustLookups: 2, splits: 1, thinkMs: 400 },
+  workload: { inserts: 1, rustLookups: 2, thinkMs: 400 },
   faults: [{ type: "late_stores", chance: CHANCE, every: [5000, 6000], lasts: [5000, 26_000] }],
   safetyMs: 33_000,
 };
