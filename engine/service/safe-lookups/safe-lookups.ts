@@ -12,7 +12,7 @@
  * 1. Such a client's lookup is answered before its deadline, and with a route. The one exception
  *    is a refusal that makes it reconnect, and so costs one attempt.
  * 2. A route or an address leads to a store that has just accepted a connection, or else to the
- *    stand-in (`stand-in.ts`). No call fails there for a cause that has passed (`stand-in-calls.ts`).
+ *    stand-in (`stand-in.ts`). A cause that has passed fails no call (`stand-in-calls.ts`).
  * 3. Its reconnection succeeds as long as one member runs (`members.ts`).
  * 4. A commit that has skipped keys while all members were down gets no timestamp.
  * 5. The calls of all other clients pass unchanged.
