@@ -39,12 +39,14 @@ test("a machine's package is replaced only while its nodes are stopped", () => {
     const filter = (path: string): boolean => !/\.(ts|map|tsbuildinfo)$/.test(path);
     for (const path of ["package.json", ...paths])
       cpSync(join(root, path), join(copy, path), { recursive: true, filter });
+    // A rebuilt release starts its workers from files that its list of `files` omits.
+    npm("pkg", "delete", "files", "--prefix", copy);
     const file = join(cwd, npm("pack", "--ignore-scripts", copy).trim());
     npm("install", "--global", "--prefer-offline", "--prefix", join(cwd, prefix), file);
     return file;
   };
   try {
-    install(join(released, "../../.."), ["dist/engine", "dist/runtime", "dist/admin"], "global");
+    install(join(released, "../../.."), ["dist/runtime"], "global");
     // The script has no network, so this puts the new package's dependencies into npm's cache.
     const bundled = ["dist/runtime/cli.js", "dist/runtime/bundle"];
     const newPackage = install(join(DEPLOY, ".."), bundled, "unused");
