@@ -11,6 +11,7 @@ import { BATCH_BYTES, BATCH_KEYS, rangeAfter, readBatch, withFewEntries } from "
 import { readDefinition } from "./definition.ts";
 import { FetchSize } from "./fetch-size.ts";
 import type { IndexLayout } from "./layout.ts";
+import { unlessDenied } from "./nesting.ts";
 import { isComplete, type StoredIndex, storedOf } from "./stored-index.ts";
 
 /** The comparison of a program's `index` with the `stored` one. */
@@ -52,7 +53,13 @@ const MAX_WAIT_MS = 1000;
 const MAX_WITNESSES = 8;
 const MAX_WITNESS_BYTES = 4096;
 
+/** A user whose grants cover only some records has no sample. Its calls still compare those. */
 export async function compareSample(check: Check): Promise<Sample> {
+  const sample = await takeSample(check).catch(unlessDenied);
+  return sample ?? { offender: undefined, isEmpty: false, witnesses: [] };
+}
+
+async function takeSample(check: Check): Promise<Sample> {
   const { cluster, snapshot, options } = check;
   const timeoutMs = Math.min(MAX_WAIT_MS, (options.timeoutMs ?? Infinity) / 4);
   const { suspects, ...sample } = await suspectsIn({
