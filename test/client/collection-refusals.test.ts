@@ -2,6 +2,7 @@
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
 import { MARK_MS, whileMarked } from "../../engine/client/collections/marks.ts";
+import { DENIED, PERMISSION_DENIED } from "../../engine/protocol/status.ts";
 import { codecs, collection, subspace, type TxnClient } from "../../runtime/client/index.ts";
 import { suite } from "../harness.ts";
 import {
@@ -180,6 +181,40 @@ test("a build clears no mark from after its start, and outwaits a writer that ha
     await byCode.build(client);
     assert.ok(ports.clock.nowMs() - startMs > MARK_MS / 2);
     assert.is(await byCode.count(client), 1);
+  }));
+
+test("an index that is built during plain writes gets their mark", () =>
+  cluster.run(async (client) => {
+    const { plain, older, bypass, prefix } = releases();
+    const { byCode } = older.indexes;
+    await plain.put(client, [1], { code: "a" });
+    const withoutIndexes = [{ ...spoiling(prefix)[0]!, during: [], after: [], known: [] }];
+    await whileMarked(client, withoutIndexes, {}, async () => {
+      await byCode.build(client);
+      await bypass.put(client, [2], { code: "b" });
+    });
+    await failure(byCode.count(client), "refused", MARKED);
+    await byCode.build(client);
+    assert.is(await byCode.count(client), 2);
+  }));
+
+test("a user who may not scan all records can use the index", () =>
+  cluster.run(async (writer, ports) => {
+    const { older, prefix } = releases();
+    await fill(writer, prefix, 2, String);
+    const tikv: typeof ports.transport.tikv = (address, call, options) =>
+      call.method === "KvScan"
+        ? Promise.resolve({
+            ok: false,
+            reason: "refused",
+            code: PERMISSION_DENIED,
+            message: `${DENIED}: lacks read`,
+          })
+        : ports.transport.tikv(address, call, options);
+    const client = cluster.clientOf({ ...ports, transport: { ...ports.transport, tikv } });
+    await older.put(client, [5], { code: "a" });
+    await failure(older.put(client, [6], { code: "a" }), "exists", /the same value/);
+    assert.is(await older.indexes.byCode.get(client, ["none"]), undefined);
   }));
 
 test("a repair names its duplicates, and all other values keep working", () =>

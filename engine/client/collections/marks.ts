@@ -11,6 +11,7 @@
  */
 import { type Key, keyToBytes } from "../../base/bytes.ts";
 import { LOGICAL_COUNT } from "../../base/timestamp.ts";
+import { readUtf8 } from "../../protocol/utf8.ts";
 import { keyText } from "../bytes.ts";
 import { Ending } from "../calls/signals.ts";
 import { ClientError } from "../errors.ts";
@@ -32,6 +33,8 @@ export interface Spoiling {
   readonly during: readonly string[];
   /** The indexes that are still wrong then. */
   readonly after: readonly string[];
+  /** The stored indexes that the caller has seen. Any other is being built during the writes. */
+  readonly known?: readonly string[] | undefined;
   /** A definition to store then. As a plain key, it would overwrite the marks. */
   readonly definition?: Uint8Array | undefined;
 }
@@ -65,11 +68,13 @@ export async function whileMarked<T>(
 ): Promise<T> {
   if (all.length === 0) return await write();
   const writer = String(await client.timestamp(options));
-  const marked = all.filter(({ during }) => during.length > 0);
+  const marked = all.filter(({ during, known }) => during.length > 0 || known !== undefined);
   const markFor = (timestamps: bigint, given: ReadOptions): Promise<number> =>
-    editDefinitions(client, marked, given, ({ prefix, during }, stored, now) =>
-      withIndexes(prefix, stored, (index) =>
-        during.includes(index.name) ? withMark(index, writer, now + timestamps) : index,
+    editDefinitions(client, marked, given, (one, stored, now) =>
+      withIndexes(one.prefix, stored, (index) =>
+        one.during.includes(index.name) || isUnknown(one, index)
+          ? withMark(index, writer, now + timestamps)
+          : index,
       ),
     );
   const cluster = await clusterOf(client, options);
@@ -83,7 +88,7 @@ export async function whileMarked<T>(
   };
   const finish = (isChanged: boolean, given: ReadOptions): Promise<number> =>
     editDefinitions(client, isChanged ? all : marked, given, (one, stored, now) => {
-      const left = isChanged ? one : { ...one, after: [], definition: undefined };
+      const left = isChanged ? one : { ...one, after: [], known: undefined, definition: undefined };
       return finalDefinition(left, stored, writer, now);
     });
   const renewing = renew();
@@ -148,18 +153,23 @@ const endOf = (mark: Mark, now: bigint): bigint =>
     .map(BigInt)
     .reduce((end, until) => (until > end && until <= now + MARK_TIMESTAMPS ? until : end), 0n);
 
+const isUnknown = ({ known }: Spoiling, { name }: StoredIndex): boolean =>
+  known?.includes(name) === false;
+
 function finalDefinition(
-  { prefix, during, after, definition }: Spoiling,
+  one: Spoiling,
   stored: Uint8Array | undefined,
   writer: string,
   now: bigint,
 ): Uint8Array | string | undefined {
+  const { prefix, after, known, definition } = one;
   // A program has created the collection meanwhile, so its records may lack any entry.
-  const isNew = definition !== undefined && stored !== undefined && during.length === 0;
+  const isNew = definition !== undefined && stored !== undefined && known === undefined;
   if (definition !== undefined && after.length === 0 && !isNew) return definition;
   return withIndexes(prefix, definition ?? stored, (index) => {
-    const others = Object.entries(index.spoiled ?? {}).filter(([one]) => one !== writer);
-    if (!isNew && !after.includes(index.name))
+    const others = Object.entries(index.spoiled ?? {}).filter(([name]) => name !== writer);
+    const isLate = definition === undefined && isUnknown(one, index);
+    if (!isNew && !isLate && !after.includes(index.name))
       return { ...index, spoiled: others.length === 0 ? undefined : Object.fromEntries(others) };
     // This writer's time stands for all that have ended.
     const running = Object.fromEntries(others.filter(([, until]) => BigInt(until) > now));
@@ -189,8 +199,9 @@ async function editDefinitions(
     const found = await getPairs(t, keys, options);
     let written = 0;
     for (const [i, key] of keys.entries()) {
-      const next = edit(batch[i]!, found.get(key)?.value, t.startTs);
-      if (next === undefined) continue;
+      const stored = found.get(key)?.value;
+      const next = edit(batch[i]!, stored, t.startTs);
+      if (next === undefined || (stored && next === readUtf8(stored, 0, stored.length))) continue;
       await t.put(keyToBytes(key), next);
       written += 1;
     }
