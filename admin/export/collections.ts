@@ -17,12 +17,12 @@ import {
   collectionText,
   type DefinedIndex,
   type Definition,
-  DefinitionReader,
   entriesOf,
   type IndexesToBuild,
   namesOf,
   parseDefinition,
   progressKeyOf,
+  readDefinitions,
   type Target,
   toBuild,
 } from "../../runtime/backup/collection-definitions.ts";
@@ -61,11 +61,14 @@ interface Collection {
 const MAX_COLLECTIONS = 100_000;
 /** The prefixes whose definitions are remembered as read. In a sorted file, few of them recur. */
 const MAX_READ_PREFIXES = 10_000;
+/** A user who may read nothing would otherwise be refused once for each key. */
+const MAX_HIDDEN_PREFIXES = 64;
 
 export class ImportedCollections {
   readonly #overwrite: boolean;
   readonly #collections = new Map<Key, Collection>();
-  readonly #reader = new DefinitionReader();
+  /** The prefixes whose definitions the user may not read. */
+  readonly #hidden = new Set<Key>();
   readonly #readPrefixes = new Set<Key>();
   /** The definitions and positions of builds that stay as the target has them. */
   readonly #keptKeys = new Set<Key>();
@@ -80,8 +83,8 @@ export class ImportedCollections {
       const prefix = key.endsWith("\xfe") ? possiblePrefixes(key).at(-1) : undefined;
       if (prefix === undefined || definitionKeyOf(prefix) !== key) continue;
       const definition = parseDefinition(value);
-      const collection = definition && this.#collectionOf(prefix);
-      if (definition === undefined || collection === undefined) continue;
+      if (definition === undefined) continue;
+      const collection = this.#collectionOf(prefix);
       collection.inFile = definition.map((index) => ({ index, entries: entriesOf(prefix, index) }));
       collection.definition = new Uint8Array(value);
     }
@@ -93,6 +96,11 @@ export class ImportedCollections {
     await this.#readDefinitions(target, new Set(prefixes.flat()));
     const replaced: Collection[] = [];
     for (const [i, pair] of batch.entries()) {
+      // Collections do not nest, so a key that lies in one belongs to none with a shorter prefix.
+      const last = prefixes[i]!.findLast(
+        (one) => this.#hidden.has(one) || this.#collections.has(one),
+      );
+      if (last !== undefined && this.#hidden.has(last)) throw hiddenError(last);
       for (const prefix of prefixes[i]!) {
         const collection = this.#collections.get(prefix);
         if (collection === undefined) continue;
@@ -123,9 +131,10 @@ export class ImportedCollections {
         prefix: collection.prefix,
         during: namesOf(collection.inTarget ?? []),
         after: namesOf(this.#indexesOf(collection)).filter((name) => !staysRight(collection, name)),
+        known: collection.inTarget && namesOf(collection.inTarget),
         definition: collection.definition,
       }))
-      .filter(({ during, definition }) => during.length > 0 || definition !== undefined);
+      .filter(({ known, definition }) => known !== undefined || definition !== undefined);
   }
 
   /** Follows `compare` of the batch that has these pairs. */
@@ -145,7 +154,7 @@ export class ImportedCollections {
         ({ name }) => after === "stopped" || !staysRight(collection, name),
       ),
     }));
-    return toBuild(affected, this.#reader.unchecked);
+    return toBuild(affected);
   }
 
   /** The indexes of both definitions, each in the state that it has after the import. */
@@ -159,10 +168,19 @@ export class ImportedCollections {
     if (this.#readPrefixes.size > MAX_READ_PREFIXES) this.#readPrefixes.clear();
     const unread = [...prefixes].filter((prefix) => !this.#readPrefixes.has(prefix));
     for (const prefix of unread) this.#readPrefixes.add(prefix);
-    for (const [prefix, definition] of await this.#reader.read(target, unread)) {
-      const collection = this.#collectionOf(prefix);
-      if (collection !== undefined) collection.inTarget = definition;
-    }
+    await this.#readGranted(target, unread);
+  }
+
+  /** A store refuses a whole batch because of one key, so a refused batch is halved. */
+  async #readGranted(target: Target, prefixes: readonly Key[]): Promise<void> {
+    const found = await readDefinitions(target, prefixes).catch(unlessDenied);
+    if (found !== undefined) {
+      for (const [prefix, definition] of found) this.#collectionOf(prefix).inTarget = definition;
+    } else if (prefixes.length > 1) {
+      await this.#readGranted(target, prefixes.slice(0, prefixes.length >> 1));
+      await this.#readGranted(target, prefixes.slice(prefixes.length >> 1));
+    } else if (this.#hidden.add(prefixes[0]!).size > MAX_HIDDEN_PREFIXES)
+      throw hiddenError(prefixes[0]!);
   }
 
   /** One scan passes all collections before the next key of the target, which is often empty. */
@@ -179,9 +197,7 @@ export class ImportedCollections {
         next = await firstKey(target, prefix, lastEnd).catch(unlessDenied);
       // A grant may cover the collections, and not the keys between them.
       maySpan &&= next !== undefined;
-      const first = maySpan
-        ? next
-        : await this.#reader.ifGranted(firstKey(target, prefix, ends[i]!));
+      const first = maySpan ? next : await firstKey(target, prefix, ends[i]!).catch(unlessDenied);
       collection.hasOtherRecords = first === undefined || (first !== null && first < ends[i]!);
     }
   }
@@ -200,13 +216,22 @@ export class ImportedCollections {
     for (const index of saved) this.#keptKeys.add(progressKeyOf(prefix, index));
   }
 
-  #collectionOf(prefix: Key): Collection | undefined {
-    if (!this.#collections.has(prefix)) {
-      if (this.#collections.size < MAX_COLLECTIONS) this.#collections.set(prefix, { prefix });
-      else this.#reader.unchecked ??= `the file has keys of over ${MAX_COLLECTIONS} collections`;
-    }
-    return this.#collections.get(prefix);
+  #collectionOf(prefix: Key): Collection {
+    const collection = this.#collections.get(prefix) ?? { prefix };
+    if (this.#collections.set(prefix, collection).size <= MAX_COLLECTIONS) return collection;
+    throw new CommandError(
+      EXIT.refused,
+      `the file has keys of over ${MAX_COLLECTIONS} collections, whose indexes one import cannot check: divide it before the first key of a collection`,
+    );
   }
+}
+
+function hiddenError(prefix: Key): CommandError {
+  const key = Buffer.from(keyToBytes(definitionKeyOf(prefix))).toString("hex");
+  return new CommandError(
+    EXIT.refused,
+    `permission denied: the import must read whether ${collectionText(prefix)} is a collection, whose indexes it would spoil (import as a user who may write that prefix, or grant write on the definition alone, with --encoding hex --prefix ${key})`,
+  );
 }
 
 function notePair(collection: Collection, { key, value }: NumberedPair): void {

@@ -7,10 +7,8 @@
 import { type Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
 import { tupleText } from "../../engine/base/tuple-text.ts";
-import { isPermissionDenied } from "../../engine/client/calls/error-texts.ts";
 import { buildCallOf } from "../../engine/client/collections/errors.ts";
 import { definitionKeyOf } from "../../engine/client/collections/layout.ts";
-import { ClientError } from "../../engine/client/errors.ts";
 import { isRecord } from "../../engine/client/options.ts";
 import type { ReadOptions } from "../../engine/client/reads/snapshot.ts";
 import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
@@ -40,14 +38,10 @@ export interface AffectedCollection {
 
 export interface IndexesToBuild {
   readonly collections: readonly AffectedCollection[];
-  /** Why more indexes may need a build, if not all definitions were read. */
-  readonly unchecked?: string | undefined;
 }
 
 export const NO_INDEXES: IndexesToBuild = { collections: [] };
 
-/** A user who may read nothing would otherwise be refused once for each key. */
-const MAX_REFUSALS = 64;
 /** The warnings name so many collections. The JSON output has all. */
 const MAX_NAMED_COLLECTIONS = 20;
 
@@ -77,62 +71,33 @@ export function parseDefinition(value: Uint8Array | undefined): Definition | und
   return Array.isArray(indexes) && indexes.every(isIndex) ? indexes : undefined;
 }
 
-/** Reads definitions. Grants may cover the written keys and not these, which is no failure. */
-export class DefinitionReader {
-  /** Set once a grant has hidden a key. */
-  unchecked: string | undefined;
-  #refusals = 0;
-
-  /** The definitions that exist, by their collections' prefixes. */
-  async read(target: Target, prefixes: readonly Key[]): Promise<Map<Key, Definition>> {
-    if (prefixes.length === 0 || this.#refusals >= MAX_REFUSALS) return new Map();
-    const keys = prefixes.map((prefix) => keyToBytes(definitionKeyOf(prefix)));
-    const pairs = await this.ifGranted(target.client.batchGet(keys, target.options));
-    if (pairs === undefined) return await this.#readHalves(target, prefixes);
-    const found = new Map<Key, Definition>();
-    for (const { key, value } of pairs) {
-      const definition = parseDefinition(value);
-      if (definition !== undefined) found.set(keyFromBytes(key.subarray(0, -1)), definition);
-    }
-    return found;
+/** The definitions that exist, by their collections' prefixes. */
+export async function readDefinitions(
+  { client, options }: Target,
+  prefixes: readonly Key[],
+): Promise<Map<Key, Definition>> {
+  const found = new Map<Key, Definition>();
+  if (prefixes.length === 0) return found;
+  const keys = prefixes.map((prefix) => keyToBytes(definitionKeyOf(prefix)));
+  for (const { key, value } of await client.batchGet(keys, options)) {
+    const definition = parseDefinition(value);
+    if (definition !== undefined) found.set(keyFromBytes(key.subarray(0, -1)), definition);
   }
-
-  async ifGranted<T>(reading: Promise<T>): Promise<T | undefined> {
-    try {
-      return await reading;
-    } catch (error) {
-      if (!(error instanceof ClientError) || !isPermissionDenied(error.message)) throw error;
-      this.#refusals += 1;
-      this.unchecked ??= `a definition cannot be read (${error.message})`;
-      return undefined;
-    }
-  }
-
-  /** A store refuses a whole batch because of one key. */
-  async #readHalves(target: Target, prefixes: readonly Key[]): Promise<Map<Key, Definition>> {
-    if (prefixes.length === 1) return new Map();
-    const middle = prefixes.length >> 1;
-    const first = await this.read(target, prefixes.slice(0, middle));
-    return new Map([...first, ...(await this.read(target, prefixes.slice(middle)))]);
-  }
+  return found;
 }
 
 /** Leaves out the indexes that are being dropped, and collections that then have none. */
-export const toBuild = (
-  collections: readonly AffectedCollection[],
-  unchecked: string | undefined,
-): IndexesToBuild => ({
+export const toBuild = (collections: readonly AffectedCollection[]): IndexesToBuild => ({
   collections: collections
     .map(({ prefix, indexes }) => ({
       prefix,
       indexes: indexes.filter(({ state }) => state !== "dropping"),
     }))
     .filter(({ indexes }) => indexes.length > 0),
-  unchecked,
 });
 
 export function indexWarnings(
-  { collections, unchecked }: IndexesToBuild,
+  { collections }: IndexesToBuild,
   command: "restore" | "import",
 ): string[] {
   const warnings = collections.slice(0, MAX_NAMED_COLLECTIONS).map(({ prefix, indexes }) => {
@@ -142,10 +107,6 @@ export function indexWarnings(
   const more = collections.length - warnings.length;
   if (more > 0)
     warnings.push(`indexes of ${plural(more, "more collection")} need a build: --json lists all`);
-  if (unchecked !== undefined)
-    warnings.push(
-      `if this ${command} wrote a part of a collection, build its indexes. They were not checked, because ${unchecked}`,
-    );
   return warnings;
 }
 
@@ -156,8 +117,8 @@ export function indexClauses({ collections }: IndexesToBuild): string[] {
   return [count === 1 ? "1 index needs a build" : `${count} indexes need a build`];
 }
 
-/** For the JSON output, which has each field only if there is something to report. */
-export const indexFields = ({ collections, unchecked }: IndexesToBuild): object => ({
+/** For the JSON output, which has the field only if there is something to report. */
+export const indexFields = ({ collections }: IndexesToBuild): object => ({
   ...(collections.length > 0 && {
     indexesToBuild: collections.flatMap(({ prefix, indexes }) =>
       indexes.map(({ name, state }) => ({
@@ -167,7 +128,6 @@ export const indexFields = ({ collections, unchecked }: IndexesToBuild): object 
       })),
     ),
   }),
-  ...(unchecked !== undefined && { indexesUnchecked: unchecked }),
 });
 
 const isIndex = (index: unknown): index is DefinedIndex =>

@@ -1,6 +1,8 @@
 /**
  * Finds the collections of which a restore covers only a part. All keys of a collection begin with
  * its prefix, so the range cuts a collection only if one of its two bounds begins with that prefix.
+ * A whole collection that a bound names is marked too while it is replaced, because the restore may
+ * be interrupted.
  */
 import { hasPrefix, inRange, type Key, keyAfter } from "../../engine/base/bytes.ts";
 import { EVERYWHERE, isEmptyRange, type KeyRange, within } from "../../engine/base/range.ts";
@@ -20,7 +22,6 @@ import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import {
   type AffectedCollection,
   type DefinedIndex,
-  DefinitionReader,
   entriesOf,
   type IndexesToBuild,
   indexWarnings,
@@ -28,6 +29,7 @@ import {
   namesOf,
   NO_INDEXES,
   parseDefinition,
+  readDefinitions,
   toBuild,
 } from "./collection-definitions.ts";
 
@@ -70,7 +72,7 @@ export async function restoreWithMarks(
     },
   });
   if (hasChanged(result)) return { result, indexes: cut.indexes };
-  if (cut.spoiling.length > 0) warn("no key has changed, so no index needs a build");
+  if (cut.indexes.collections.length > 0) warn("no key has changed, so no index needs a build");
   return { result, indexes: NO_INDEXES };
 }
 
@@ -80,46 +82,52 @@ async function cutBy(run: Run, request: RestoreRequest, restored: Chain): Promis
   const { addPrefix, keyspace = backup.keyspace } = request;
   const range = withPrefix(addPrefix, within(request.range ?? EVERYWHERE, backup));
   const prefixes = [...new Set([range.start, range.end].flatMap(possiblePrefixes))].filter(
-    (prefix) => isCut(range, [{ start: prefix, end: `${prefix}\xff` as Key }]),
+    (prefix) => !isEmptyRange(within(keysOf(prefix), range)),
   );
   if (backup.mode === "raw" || prefixes.length === 0) return NO_CUT;
-  const reader = new DefinitionReader();
   const client = new TxnClient(run.connect(backup.mode, keyspace));
   const options = { timeoutMs: run.timeoutMs, signal: run.stop };
-  const present = await reader.read({ client, options }, prefixes);
+  const present = await readDefinitions({ client, options }, prefixes);
   const collections: AffectedCollection[] = [];
   const spoiling: Spoiling[] = [];
   for (const prefix of prefixes) {
+    const own = present.get(prefix);
+    const isReplaced = own !== undefined && request.replace === true;
+    if (!isReplaced && !isCut(range, [keysOf(prefix)])) continue;
     const key = definitionKeyOf(prefix);
+    const isInRange = inRange(key, range.start, range.end);
     const saved = (chain: Chain): Promise<Uint8Array | undefined> =>
       savedDefinition(run, chain, addPrefix, key).catch((error: unknown) => {
-        // A damaged file outside the range does not stop a restore.
-        if (!(error instanceof BackupError)) throw error;
-        reader.unchecked ??= error.message;
+        // A damaged file outside the range does not stop a restore. It is read only if the target
+        // has no definition, and so no index to spoil.
+        if (isInRange || !(error instanceof BackupError)) throw error;
         return undefined;
       });
     // The definition that the target will have, or else the one that its programs expect.
-    const isInRange = inRange(key, range.start, range.end);
     const bytes = isInRange ? await saved(restored) : undefined;
     const definition =
       parseDefinition(bytes) ??
-      present.get(prefix) ??
+      own ??
       (isInRange ? undefined : parseDefinition(await saved(request.chain)));
     const records = { start: prefix, end: keyAfter(key) };
     const isAffected = (index: DefinedIndex): boolean =>
       isCut(range, [records, entriesOf(prefix, index)]);
     const indexes = definition?.filter(isAffected) ?? [];
-    if (indexes.length === 0) continue;
+    if (indexes.length === 0 && !isReplaced && (own === undefined || isInRange)) continue;
     collections.push({ prefix, indexes });
-    const after = namesOf(indexes);
-    const during = namesOf(
-      (present.get(prefix) ?? []).filter((one) => isInRange || isAffected(one)),
-    );
-    spoiling.push({ prefix, during, after, definition: parseDefinition(bytes) && bytes });
+    spoiling.push({
+      prefix,
+      during: namesOf(own?.filter((one) => isInRange || isAffected(one)) ?? []),
+      after: namesOf(indexes),
+      known: own && namesOf(own),
+      definition: parseDefinition(bytes) && bytes,
+    });
   }
-  const indexes = toBuild(collections, reader.unchecked);
+  const indexes = toBuild(collections);
   return { indexes, spoiling, target: { client, options } };
 }
+
+const keysOf = (prefix: Key): KeyRange => ({ start: prefix, end: `${prefix}\xff` as Key });
 
 /** Whether `range` has some keys of `parts`, and not all. */
 function isCut(range: KeyRange, parts: readonly KeyRange[]): boolean {

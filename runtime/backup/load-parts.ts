@@ -55,10 +55,7 @@ export async function loadParts(run: Run, request: PartsRequest): Promise<Loaded
       `cannot restore the ${describeScope(part)}: ${error.message}. To restore less, add --transactional${others}`,
     );
   });
-  const indexes = {
-    collections: done.flatMap((one) => one.indexes.collections),
-    unchecked: done.find((one) => one.indexes.unchecked !== undefined)?.indexes.unchecked,
-  };
+  const indexes = { collections: done.flatMap((one) => one.indexes.collections) };
   const [first] = done as [Loaded];
   const hasLog =
     request.at !== "snapshot" && !isSnapshot && (await lastSegmentNumber(chain[0])) > 0;

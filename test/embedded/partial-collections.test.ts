@@ -88,6 +88,17 @@ for (const [what, [range, names]] of Object.entries(RANGES)) {
   });
 }
 
+test("the indexes of a whole collection are marked while a restore replaces it", async () => {
+  const { path, backup } = await changedSinceBackup();
+  await restore(backup, path, { prefix: bytes(ORDERS), replace: true });
+  await using(path, async ({ client }) => {
+    const { commitTs } = (await client.getWithCommitTs(orders.pack(["acme", 1])))!;
+    const halfway = await client.snapshot(commitTs);
+    assert.match(await failureOf(orders.indexes.byCode.count(halfway)), /marked for a repair/);
+    assert.equal(await markedIn(client), []);
+  });
+});
+
 test("a restore that changes no key leaves no mark", async () => {
   const { path, backup } = await changedSinceBackup();
   const prefix = bytes(`${ORDERS}\x02nobody\0`);
@@ -233,16 +244,21 @@ test("an import names the indexes whose records or entries the file lacks", asyn
   });
 });
 
-test("an import goes on if a grant hides a definition, and says so", () =>
+test("an import refuses keys whose definition a grant hides, unless they lie in a collection", () =>
   using(":memory:", async (database) => {
     await fill(database);
     const batchGet = (keys: Uint8Array[]) =>
       keys.some((key) => !Buffer.from(key).toString("latin1").startsWith(ACME))
         ? Promise.reject(new ClientError("refused", `${DENIED}: user "acme" lacks read`))
         : database.client.batchGet(keys);
-    const warnings = await warningsOf((await exportedLines()).slice(0, 2), { batchGet });
-    assert.equal(warnings.length, 1);
-    assert.match(warnings[0]!, /build its indexes\. They were not checked.*"acme" lacks read/);
+    const lines = (await exportedLines()).slice(0, 2);
+    const refusal = await warningsOf(lines, { batchGet }).catch((error: Error) => error.message);
+    assert.match(
+      String(refusal),
+      /whether \["orders"\] is a collection.*prefix 026f726465727300fe/,
+    );
+    await database.client.put(bytes(`${ACME}\xfe`), '{"format":1,"indexes":[]}');
+    assert.equal(await warningsOf(lines, { batchGet }), []);
   }));
 
 test.run();
