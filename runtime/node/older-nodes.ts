@@ -5,7 +5,7 @@
  *
  * A member asks the other members and all stores. A store asks only PD, whose level reaches
  * `OLDEST_LEVEL` after a quorum of members has found no older node. Safety does not depend on these
- * questions: an older node that was out of reach is refused when it returns.
+ * questions: an older node that stays out of reach is refused when it returns.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import {
@@ -32,10 +32,13 @@ import { connectTo, type NodeTls } from "../network/tls.ts";
 import { createPlacementClient, type PlacementClient } from "../peers/placement-client.ts";
 import { encodePreamble, type Self } from "../peers/preamble.ts";
 
-interface OtherNode extends Self {
+export interface OtherNode extends Self {
   readonly name: string;
   readonly address: string;
 }
+
+/** The highest level that a node supports, or why it has not told it. */
+export type Answer = FeatureLevel | "stopped" | "unreachable" | "silent";
 
 /** What keeps a node from starting. Without a `remedy` it passes once the other nodes are up. */
 interface Obstacle {
@@ -46,6 +49,7 @@ interface Obstacle {
 const RETRY_MS = 500;
 const REMIND_MS = 60_000;
 const ANSWER_WITHIN_MS = 3000;
+const DOUBT_MS = 30_000;
 const REMEDY = `${UPGRADE_WAYS}. This node has changed nothing, so its former release can start again`;
 
 export async function awaitUpgradedPd(
@@ -73,20 +77,49 @@ export async function awaitNoOlderNodes(
   tls: NodeTls | undefined,
   logger: Logger,
 ): Promise<void> {
-  if ((storedLevel(disk) ?? BASE_LEVEL) >= OLDEST_LEVEL) return;
-  const nodes = otherNodes(state);
-  await waitWhile(logger, async () => {
-    const answers = await Promise.all(nodes.map((node) => supportedBy(node, state.config.id, tls)));
-    const reasons = nodes.flatMap(({ name, address }, i) => {
-      const [subject, answer] = [`${name} at ${address}`, answers[i]!];
-      if (answer === "silent") return `${subject} runs, but does not tell its feature level`;
-      return answer !== "absent" && answer < OLDEST_LEVEL ? tooOld(subject, answer) : [];
-    });
-    if (reasons.length === 0) return undefined;
-    const more = reasons.length > 1 ? ` (${reasons.length} nodes are in the way)` : "";
-    return { reason: reasons[0] + more, remedy: REMEDY };
-  });
+  const level = storedLevel(disk);
+  if ((level ?? BASE_LEVEL) >= OLDEST_LEVEL) return;
+  const ask = (node: OtherNode): Promise<Answer> => supportedBy(node, state.config.id, tls);
+  await waitWhile(logger, olderNodeFinder(otherNodes(state), ask, level === undefined));
 }
+
+/**
+ * Only a refused connection shows that a node is stopped. One that is out of reach may run, and an
+ * older one that has just stopped may be restarting. Neither may ever return, so that doubt ends
+ * after `DOUBT_MS`. An empty directory has no way back to lose, and waits only for a sure answer.
+ */
+export function olderNodeFinder(
+  nodes: readonly OtherNode[],
+  ask: (node: OtherNode) => Promise<Answer>,
+  isEmpty: boolean,
+  nowMs: () => number = () => performance.now(),
+): () => Promise<Obstacle | undefined> {
+  let doubt: { readonly untilMs: number; readonly hasSeenOlder: boolean } | undefined;
+  return async () => {
+    const answers = await Promise.all(nodes.map(ask));
+    const reasons = nodes.flatMap((node, i) => {
+      const answer = answers[i]!;
+      if (answer === "silent" && !isEmpty)
+        return `${subjectOf(node)} runs, but does not tell its feature level`;
+      return typeof answer === "number" && answer < OLDEST_LEVEL
+        ? tooOld(subjectOf(node), answer)
+        : [];
+    });
+    if (reasons.length > 0) {
+      doubt = { untilMs: nowMs() + DOUBT_MS, hasSeenOlder: true };
+      const more = reasons.length > 1 ? ` (${reasons.length} nodes are in the way)` : "";
+      return { reason: reasons[0] + more, remedy: REMEDY };
+    }
+    doubt ??= { untilMs: nowMs() + DOUBT_MS, hasSeenOlder: false };
+    if (isEmpty || nowMs() >= doubt.untilMs) return undefined;
+    const limit = `The upgrade begins within ${DOUBT_MS / 1000} s, unless an older node answers`;
+    if (doubt.hasSeenOlder) return { reason: `the older nodes have just stopped. ${limit}` };
+    const node = nodes[answers.indexOf("unreachable")];
+    return node && { reason: `${subjectOf(node)} is out of reach. ${limit}` };
+  };
+}
+
+const subjectOf = ({ name, address }: OtherNode): string => `${name} at ${address}`;
 
 async function waitWhile(logger: Logger, find: () => Promise<Obstacle | undefined>): Promise<void> {
   let logged = { reason: "", atMs: 0 };
@@ -137,21 +170,27 @@ function supportedBy(
   { kind, cluster, id, address: text }: OtherNode,
   from: number,
   tls: NodeTls | undefined,
-): Promise<FeatureLevel | "absent" | "silent"> {
+): Promise<Answer> {
   const address = parseAddress(text);
-  if (address === undefined) return Promise.resolve("absent");
+  if (address === undefined) return Promise.resolve("stopped");
   const target = { ...address, lookup };
   const { socket, ready } = connectTo(target, tls);
   const levels = { active: BASE_LEVEL, supported: BASE_LEVEL };
   return new Promise((resolve) => {
-    const end = (answer: FeatureLevel | "absent" | "silent"): void => {
+    const end = (answer: Answer): void => {
       clearTimeout(timer);
       socket.destroy();
       resolve(answer);
     };
-    const timer = setTimeout(() => end(socket.connecting ? "absent" : "silent"), ANSWER_WITHIN_MS);
+    const timer = setTimeout(
+      () => end(socket.connecting ? "unreachable" : "silent"),
+      ANSWER_WITHIN_MS,
+    );
     socket.once(ready, () => socket.write(encodePreamble({ kind, cluster, id: from, levels }, id)));
     socket.once("data", (keepalives: Buffer) => end(keepalives[0]!));
-    socket.on("error", () => end("absent")).once("close", () => end("absent"));
+    socket.on("error", ({ code }: NodeJS.ErrnoException) =>
+      end(code === "ECONNREFUSED" ? "stopped" : "unreachable"),
+    );
+    socket.once("close", () => end("unreachable"));
   });
 }
