@@ -48,18 +48,12 @@ const FEATURES = {
   change_scans: 3,
   /** PD stores the access policy, and stores fetch and enforce it. */
   permissions: 3,
-  /** An import reaches the followers as tables, and the log has only an entry that ingests them. */
-  table_ingestion: 3,
   /** A transactional put may have an expiry time, which its lock and write records store. */
   expiry: 4,
   /** Stores build a backup's data files, and replicas record the newest delete that GC removed. */
   store_backups: 6,
-  /** An import may upload a backup's data file, which the store turns into tables. */
-  file_restores: 6,
   /** A backup leaves a mark in each region through the log, which the next increment checks. */
   backup_marks: 7,
-  /** A `RawBatchPut` may upload a data file of a raw backup, which becomes tables. */
-  raw_file_restores: 7,
 
   // Nodes write and send these only once the cluster has their level.
   /** Raw calls neither return nor change the entries of transactions, and the reverse. */

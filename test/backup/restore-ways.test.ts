@@ -1,7 +1,7 @@
-/** Uploads of files and batches restore the same keys, whatever the stores support. */
+/** Uploads of files and batches restore the same keys. */
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
-import { buildTag, LATEST_LEVEL } from "../../engine/base/features.ts";
+import { buildTag, LATEST_LEVEL, OLDEST_LEVEL } from "../../engine/base/features.ts";
 import type { Run } from "../../engine/client/backup/ports.ts";
 import { restoreBackup, type RestoreRequest } from "../../engine/client/backup/restore.ts";
 import { randomOf } from "../../sim/base/random.ts";
@@ -41,13 +41,11 @@ function observe(run: Run, level: number, spoilsFiles: boolean): ReadonlySet<str
 
 for (const [site, mode, level, expected] of [
   [v1, "transactional", LATEST_LEVEL, "files"],
-  [v1, "transactional", 6, "files,batches"],
-  [v1, "transactional", 5, "batches"],
+  [v1, "transactional", OLDEST_LEVEL, "files,batches"],
   [v1, "raw", LATEST_LEVEL, "files"],
-  [v1, "raw", 2, "batches"],
+  [v1, "raw", OLDEST_LEVEL, "files,batches"],
   [v2, "raw", LATEST_LEVEL, "files"],
   [v2, "raw", LATEST_LEVEL, "files,batches"],
-  [v2, "raw", 6, "batches"],
 ] as const) {
   const [apiVersion, keyspace] = site === v2 ? [2, "shop"] : [1, undefined];
   const name = `${mode} keys of API V${apiVersion} at level ${level}: ${expected}`;
@@ -76,6 +74,22 @@ for (const [site, mode, level, expected] of [
     assert.match(await messageOf(restore({ chain: [other] })), '/e" of the target is not from');
   });
 }
+
+test("a restore refuses a cluster below the oldest level before it writes", async () => {
+  const backup = await writeBackup(v1.volume.directory("older"), [entry("a", "a")], {});
+  await v1.run(async (run) => {
+    const ways = observe(run, OLDEST_LEVEL - 1, false);
+    const request = {
+      chain: [backup],
+      addPrefix: Key("older/"),
+      resume: false,
+      verify: true,
+    } as const;
+    const message = await messageOf(restoreBackup(run, request));
+    assert.match(message, /store \d+ is at feature level 10.*upgrade or remove it/);
+    assert.is(ways.size, 0);
+  });
+});
 
 test("simulated runs combine every delay of writes with every set of stores that read", () => {
   const [random, host] = [randomOf("operation"), randomOf("host")];

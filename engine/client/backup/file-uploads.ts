@@ -4,7 +4,6 @@
  * passes through the command, which does not decode it. So does one that the command has built.
  */
 import { hex, type Key } from "../../base/bytes.ts";
-import { allows, levelOfTag } from "../../base/features.ts";
 import { type KeyRange, within } from "../../base/range.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import * as kvrpcpb from "../../protocol/gen/kvrpcpb.ts";
@@ -91,9 +90,7 @@ export class FileUploads {
     const { stores } = await callPd(data.cluster, data.backoff(), "GetAllStores", (header) =>
       GetAllStoresRequest.make({ header, excludeTombstoneStores: true }),
     );
-    const feature = data.isRaw ? "raw_file_restores" : "file_restores";
-    const areNew = stores.every(({ gitHash }) => allows(levelOfTag(gitHash), feature));
-    return areNew ? new FileUploads(data, chain, prefix, stores) : undefined;
+    return new FileUploads(data, chain, prefix, stores);
   }
 
   private constructor(data: ClusterData, chain: Chain, prefix: Key, stores: readonly Store[]) {

@@ -1,6 +1,6 @@
 /** What backup and restore ask of the placement driver: versions, a GC barrier and the oracle. */
 import { EMPTY_KEY, type Key, prefixEnd } from "../../base/bytes.ts";
-import { allows, levelOfTag } from "../../base/features.ts";
+import { allows, levelOfTag, OLDEST_LEVEL, tooOld } from "../../base/features.ts";
 import { physicalOf, type Timestamp } from "../../base/timestamp.ts";
 import * as pdpb from "../../protocol/gen/pdpb.ts";
 import type { PdCall } from "../../protocol/services.ts";
@@ -29,10 +29,11 @@ export interface ClusterInfo {
   readonly isRawOnly: boolean;
   /** False if a store returns the entries of transactions to raw scans. */
   readonly separatesKinds: boolean;
-  /** False if a store runs release 0.1.0, which ignores expiry times and cannot ingest. */
+  /** Names a store below `OLDEST_LEVEL`, if there is one. Such a cluster can only be backed up. */
+  readonly tooOld: string | undefined;
+  /** False if a store runs release 0.1.0, whose raw scans omit expiry times. */
   readonly isUpgraded: boolean;
   readonly hasChangeFeed: boolean;
-  readonly ingestsTables: boolean;
   readonly hasExpiry: boolean;
   readonly hasStoreBackups: boolean;
   readonly hasBackupMarks: boolean;
@@ -49,7 +50,9 @@ export async function clusterInfo(run: Calling, cluster: Cluster): Promise<Clust
   const { stores } = await callPd(cluster, backoff, "GetAllStores", (header) =>
     pdpb.GetAllStoresRequest.make({ header, excludeTombstoneStores: true }),
   );
+  const older = stores.find(({ gitHash }) => levelOfTag(gitHash) < OLDEST_LEVEL);
   return {
+    tooOld: older && tooOld(`store ${older.id}`, levelOfTag(older.gitHash)),
     clusterId: await cluster.placement.clusterId(backoff),
     apiVersion: stores.some(({ apiVersion }) => apiVersion === 2) ? 2 : 1,
     stores: stores.length,
@@ -57,7 +60,6 @@ export async function clusterInfo(run: Calling, cluster: Cluster): Promise<Clust
     separatesKinds: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "separate_kinds")),
     isUpgraded: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "ingestion")),
     hasChangeFeed: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "change_feed")),
-    ingestsTables: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "table_ingestion")),
     hasStoreBackups: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "store_backups")),
     hasBackupMarks: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "backup_marks")),
     hasExpiry: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "expiry")),

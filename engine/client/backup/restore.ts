@@ -7,7 +7,6 @@
 import { inRange, type Key, keyAfter, keyToBytes } from "../../base/bytes.ts";
 import { EVERYWHERE, hullOf, isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import { physicalOf, type Timestamp } from "../../base/timestamp.ts";
-import { NEEDS_LEVEL } from "../../mvcc/expiry.ts";
 import { TxnClient } from "../txn/txn-client.ts";
 import { type ChainFiles, chainFiles, entriesIn } from "./chain-files.ts";
 import { type Chain, checkFiles, filesIn } from "./chain.ts";
@@ -106,7 +105,6 @@ class Restore {
   #regions: readonly TargetRegion[];
   #uploads: FileUploads | undefined;
   #expired = 0;
-  #hasNewStores = false;
 
   constructor(run: Run, request: RestoreRequest) {
     const [backup] = request.chain;
@@ -126,8 +124,9 @@ class Restore {
   async check(): Promise<Totals> {
     const [run, data, { chain }] = [this.#run, this.#data, this.#request];
     const info = await clusterInfo(run, data.cluster);
-    const { apiVersion, isUpgraded } = info;
-    this.#hasNewStores = info.hasStoreBackups;
+    const { apiVersion, tooOld } = info;
+    if (tooOld !== undefined)
+      refuse(`${tooOld}: upgrade or remove it, or restore with the command of its release`);
     const keyspace = data.cluster.placement.keyspaceName;
     // A keyspace's prefix is added to transactional keys as for any client.
     const fitsKeyspace = apiVersion === 2 && !data.isRaw;
@@ -137,11 +136,9 @@ class Restore {
       );
     }
     checkKeyspace(info, { ...chain[0], ...hullOf(this.#regions), keyspace });
-    if (!isUpgraded) refuse("a restore needs feature level 2: upgrade all nodes");
-    if (chain.some((backup) => filesIn(backup, this.#range).some(({ expiring }) => expiring > 0))) {
-      if (data.isRaw) await requireTtl(data, this.#regions[0]!.start);
-      else if (!info.hasExpiry) refuse(`cannot restore this backup: ${NEEDS_LEVEL}`);
-    }
+    const files = chain.flatMap((backup) => filesIn(backup, this.#range));
+    if (data.isRaw && files.some(({ expiring }) => expiring > 0))
+      await requireTtl(data, this.#regions[0]!.start);
     const { replace = false, addPrefix } = this.#request;
     if (!replace) this.#uploads = await FileUploads.open(data, chain, addPrefix);
     for (const key of (await this.#request.keysToSkip?.()) ?? [])
@@ -297,7 +294,7 @@ class Restore {
 
   #comparedAt(timestamp: Timestamp): Compared {
     const { chain, addPrefix: prefix } = this.#request;
-    return { data: this.#data, chain, prefix, timestamp, hasNewStores: this.#hasNewStores };
+    return { data: this.#data, chain, prefix, timestamp, hasNewStores: true };
   }
 }
 
