@@ -76,16 +76,29 @@ for (const size of [1, 3]) {
   });
 
   test(`no time passes when the clocks of ${size} members are put right`, () => {
-    const cluster = bootstrapped(size, 2);
+    const cluster = bootstrapped(size);
     for (const ms of [8000, 50 * 365 * DAY]) {
       keepsTime(cluster, () => step(cluster, -ms));
       keepsTime(cluster, () => step(cluster, ms));
       assert.is(problemsOf(cluster), "");
     }
-    restart(cluster, -DAY);
-    timeOf(cluster);
-    keepsTime(cluster, () => restart(cluster, DAY));
-    assert.ok(Math.abs(leadMs(cluster)) < 100);
+  });
+
+  test(`${size} members that stop while their clocks are set back lose at most that outage`, () => {
+    for (let seed = 1; seed <= 6; seed++) {
+      const cluster = bootstrapped(size, seed);
+      cluster.run(1500);
+      const stoppedAtMs = cluster.nowMs;
+      restart(cluster, -DAY);
+      timeOf(cluster);
+      const outageMs = cluster.nowMs - stoppedAtMs;
+      cluster.run(1500);
+      // No clock has measured the outage, so timestamps catch up only when the clocks are right.
+      const lostMs = DAY - leadMs(cluster);
+      assert.ok(lostMs >= -1000 && lostMs <= outageMs, `${lostMs} ms of ${outageMs} are lost`);
+      keepsTime(cluster, () => (restart(cluster, DAY), lostMs));
+      assert.ok(Math.abs(leadMs(cluster)) < 100);
+    }
   });
 }
 

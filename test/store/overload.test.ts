@@ -16,7 +16,7 @@ const REGIONS = 200;
 const SLOTS = 4;
 const COST_MS = 1;
 /** A store can keep about so many regions awake at that cost. */
-const MOST_AWAKE = 30;
+const CAPACITY = 30;
 const KEYS = numberedKeys(REGIONS - 1);
 
 function idleCluster(change: Partial<StoreConfig> = {}, keys = KEYS): TimedCluster {
@@ -36,11 +36,11 @@ const isAtRest = ({ nodes }: TimedCluster): boolean =>
     return activity === undefined || activity.awake.size + activity.queued.size === 0;
   });
 
-function recover(cluster: TimedCluster, ms: number = 60_000): void {
+function recover(cluster: TimedCluster, ms: number = 60_000, most: number = 6 * SLOTS): void {
   cluster.runTimed(ms, COST_MS, () => isAtRest(cluster) && cluster.leaders === REGIONS);
   assert.is(cluster.leaders, REGIONS);
   assert.ok(isAtRest(cluster));
-  assert.ok(cluster.mostAwake <= MOST_AWAKE, `${cluster.mostAwake} replicas were awake`);
+  assert.ok(cluster.mostAwake <= most, `${cluster.mostAwake} replicas were awake`);
 }
 
 test("after a restart of all stores, every region elects a leader, a few at a time", () => {
@@ -82,8 +82,9 @@ test("the death of the store with all leaders, and its return, wake a few region
   const { node } = cluster.leaderAt("a");
   cluster.crash(node);
   recover(cluster);
+  // Leaders bring the returned store's replicas up to date, which needs no election and no slot.
   cluster.start(node);
-  recover(cluster);
+  recover(cluster, 60_000, CAPACITY);
   const other = cluster.nodes.find((one) => one !== node)!;
   assert.equal(terms(node), terms(other));
 });

@@ -57,9 +57,13 @@ test("all replicas, or the only one, serve again once their tables are readable"
     const rotten = cluster.nodes.map((node) => rot(node, keyOf(10)));
     meetDamage(cluster, leader);
     rewriteFrom(cluster, 45);
+    // A successor that finds its damage only for a repair stays in service, until a read meets it.
+    for (let i = 1; i < stores; i++) {
+      cluster.run(15_000);
+      meetDamage(cluster, cluster.leaderAt("").node);
+    }
     cluster.run(15_000);
-    // A replica that finds its damage only for a repair stays in service.
-    assert.is(damage(leader.state!).length, 1);
+    for (const node of cluster.nodes) assert.is(damage(node.state!).length, 1);
     for (const [i, node] of cluster.nodes.entries()) heal(node, rotten[i]!);
     cluster.run(8000);
     for (const node of cluster.nodes) assertServes(cluster, node);
