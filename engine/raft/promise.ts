@@ -44,7 +44,6 @@ export const promisesAtStart = (
 export function updatePromises(
   old: Promises,
   electionMs: number,
-
   nowMs: number,
   storedMs: number = old.storedMs,
 ): Promises {

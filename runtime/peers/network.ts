@@ -48,7 +48,7 @@ export interface PieceBody {
   readonly bytes: Uint8Array;
   /** Called once the socket has taken the bytes; perhaps never, if they are dropped. */
   readonly release: () => void;
-  /** Called once it has arrived or is lost.  */
+  /** Called once it has arrived or is lost. */
   readonly settled?: () => void;
 }
 

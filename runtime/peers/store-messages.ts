@@ -49,12 +49,7 @@ export class StoreMessages {
   }
 
   /** Sends at the end of the current turn. Messages keep their order. */
-  send(
-    to: number,
-    message: StoreMessage,
-
-    io: IoCount = this.#uncounted,
-  ): void {
+  send(to: number, message: StoreMessage, io: IoCount = this.#uncounted): void {
     if (!fitsAppendBatch(message)) {
       this.#flush(to);
       const bytes = lendStoreMessage(message, this.#wire);

@@ -73,7 +73,6 @@ const SETTINGS = {
 /** A cluster whose data lies in tables, and the nodes of its leader and of a follower. */
 export function filled(
   stores: number,
-
   settings: Partial<StoreConfig> = {},
 ): { cluster: Cluster; leader: Node; follower: Node } {
   const cluster = new Cluster(stores, { ...SETTINGS, ...settings });

@@ -14,7 +14,6 @@ export interface CompressionConfig {
 
 export const firstCompressedLevel = (
   { compressFrom, compressesLast }: CompressionConfig,
-
   lastLevel: number,
 ): number => (compressesLast ? Math.min(compressFrom, lastLevel) : compressFrom);
 

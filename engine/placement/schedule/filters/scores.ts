@@ -53,6 +53,6 @@ export function spaceLevel(context: OperatorContext, store: StoreInfo): number {
   return used > settings["high-space-ratio"] ? REDUCED_SPACE : AMPLE_SPACE;
 }
 
-/** How full a store is for a checker.  */
+/** How full a store is for a checker. */
 export const checkerScore = (context: OperatorContext, store: StoreInfo): number =>
   regionScore(context, store, 1);
