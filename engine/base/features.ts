@@ -54,6 +54,8 @@ const FEATURES = {
   store_backups: 6,
   /** A backup leaves a mark in each region through the log, which the next increment checks. */
   backup_marks: 7,
+  /** A region records the raw writes that it has applied, so a repeated one has no effect. */
+  applied_writes: 7,
 
   // Nodes write and send these only once the cluster has their level.
   /** Raw calls neither return nor change the entries of transactions, and the reverse. */

@@ -1,6 +1,7 @@
 /** A raw write whose answer is lost takes effect once, whatever happens before it is repeated. */
 import * as assert from "uvu/assert";
 import { inRange, type Key, keyFromBytes } from "../../engine/base/bytes.ts";
+import { buildTag } from "../../engine/base/features.ts";
 import { Backoff } from "../../engine/client/calls/backoff.ts";
 import type { Cluster } from "../../engine/client/routing/cluster.ts";
 import type { Ports } from "../../engine/client/ports.ts";
@@ -190,6 +191,28 @@ test("a call that needs a minute gets twice the time after each timeout", () =>
     });
     await new RawClient(simulated.rawClusterOf(slow)).put("slow", "v", { timeoutMs: 600_000 });
     assert.equal(timeouts, [20_000, 40_000]);
+  }));
+
+test("a lost write is not repeated at a store that is too old to record it", () =>
+  simulated.run(async (_, ports) => {
+    const pd: Ports["transport"]["pd"] = async (address, call, options) => {
+      const answer = await ports.transport.pd(address, call, options);
+      if (answer.ok && answer.reply.method === "GetStore")
+        Object.assign(answer.reply.response.store!, { gitHash: buildTag(6) });
+      return answer;
+    };
+    let attempts = 0;
+    const old = withTikv(
+      { ...ports, transport: { ...ports.transport, pd } },
+      (address, call, options) => {
+        if (call.method !== "RawPut") return ports.transport.tikv(address, call, options);
+        attempts += 1;
+        return Promise.resolve(LOST);
+      },
+    );
+    const failure = await failureOf(new RawClient(simulated.rawClusterOf(old)).put("old", "v"));
+    assert.equal([failure?.reason, attempts], ["undetermined", 1]);
+    assert.match(failure!.message, "below feature level 7");
   }));
 
 test.run();

@@ -96,7 +96,7 @@ export class Cluster {
     this.trace = tracerOf(ports, keyspace);
     this.stores = new StoreCache(ports, this.placement);
     this.keys = new KeyFormat(space, this.placement, ports.keys);
-    this.fencing = new Fencing(ports);
+    this.fencing = new Fencing(ports, this.stores);
     const probes = new Probes(this, space === "raw");
     this.health = new StoreHealth(this, probes);
     this.peerRefresh = new PeerRefresh(ports, this.placement, this.regions);

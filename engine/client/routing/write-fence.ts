@@ -16,6 +16,7 @@ import { eitherOf } from "../calls/signals.ts";
 import { ClientError } from "../errors.ts";
 import type { Answer, Ports } from "../ports.ts";
 import { Limiter, waitedBehind } from "../calls/limiter.ts";
+import type { StoreCache } from "./stores.ts";
 
 /** A region that was forgotten costs one more round trip. */
 const MAX_REGIONS = 65_536;
@@ -31,6 +32,8 @@ const MAX_RANGE_WAIT_MS = 10_000;
 const WAITED = waitedBehind(MAX_WRITES_PER_REGION, "requests with raw writes to the region");
 const FORGOTTEN =
   "the answer to a raw write was lost, and its region no longer knows whether it was applied: read the keys to find out";
+const UNRECORDED =
+  "the answer to a raw write was lost, and a store below feature level 7 could apply it twice: read the keys to find out, and upgrade all nodes";
 
 type Send = (call: TikvCall) => Promise<Answer<TikvReply>>;
 
@@ -56,6 +59,7 @@ interface Leader {
 
 export class Fencing {
   readonly #ports: Pick<Ports, "random" | "clock">;
+  readonly #stores: StoreCache;
   #writer: number | undefined;
   #generation = 0;
   #lastSlot: number | undefined;
@@ -67,8 +71,9 @@ export class Fencing {
   readonly #permits = new Limiter(MAX_WRITES_PER_REGION);
   readonly #rangePermits = new Limiter(MAX_RANGES_PER_REGION);
 
-  constructor(ports: Pick<Ports, "random" | "clock">) {
+  constructor(ports: Pick<Ports, "random" | "clock">, stores: StoreCache) {
     this.#ports = ports;
+    this.#stores = stores;
   }
 
   /**
@@ -177,7 +182,15 @@ export class Fencing {
     const answer = await send({ method, request: fenced } as TikvCall);
     // A store that answers will do no more with the attempt than is in its log already.
     if (!answer.ok && generation === this.#generation) this.advance();
-    if (write !== undefined) this.#noteAnswer(write, attempt!, answer);
+    if (write !== undefined && isLost(answer)) {
+      // A store that records writes applies no attempt without a time. Any other may have done so.
+      if (attempt!.timeUs !== 0) noteLoss(write, attempt!);
+      else if (
+        leader !== undefined ||
+        !this.#stores.supports(context.peer!.storeId, "applied_writes")
+      )
+        throw new ClientError("undetermined", UNRECORDED);
+    }
     const current = fenceOf(answer);
     if (current?.isForgotten === true) throw new ClientError("undetermined", FORGOTTEN);
     if (current !== undefined) this.#learn(context.regionId, current);
@@ -185,8 +198,8 @@ export class Fencing {
   }
 
   #nextAttempt(write: FencedWrite, writer: number, leader: Leader | undefined): WriteAttempt {
-    // The leader refuses this, and tells its time.
-    if (leader === undefined) return { slot: 0, timeUs: 0 };
+    // A leader that records writes refuses this, and tells its time.
+    if (leader === undefined || leader.fence.timeUs === 0) return { slot: 0, timeUs: 0 };
     const { freeSlots } = leader;
     this.#lastTimeUs = Math.max(this.#lastTimeUs + 1, this.#clockUs() + this.#offsetUs);
     write.slot ??= { id: freeSlots.pop() ?? this.#newSlot(writer), freeSlots };
@@ -198,14 +211,6 @@ export class Fencing {
     this.#lastSlot ??= Math.abs(writer - this.#lastTimeUs);
     this.#lastSlot = (this.#lastSlot + 1) % Number.MAX_SAFE_INTEGER;
     return this.#lastSlot;
-  }
-
-  #noteAnswer(write: FencedWrite, attempt: WriteAttempt, answer: Answer<TikvReply>): void {
-    // No leader applies an attempt without a time.
-    if (attempt.timeUs === 0 || (!answer.ok && answer.isUnsent)) return;
-    const error = errorOf(answer);
-    const isLost = answer.ok ? error?.undeterminedResult !== undefined : answer.reason === "lost";
-    if (isLost && write.lost.at(-1)?.slot !== attempt.slot) write.lost = [...write.lost, attempt];
   }
 
   #clockUs(): number {
@@ -225,6 +230,15 @@ const errorOf = (answer: Answer<TikvReply>): RegionError | undefined =>
   answer.ok
     ? (answer.reply.response as { readonly regionError?: RegionError }).regionError
     : undefined;
+
+const isLost = (answer: Answer<TikvReply>): boolean =>
+  answer.ok
+    ? errorOf(answer)?.undeterminedResult !== undefined
+    : answer.reason === "lost" && answer.isUnsent !== true;
+
+function noteLoss(write: FencedWrite, attempt: WriteAttempt): void {
+  if (write.lost.at(-1)?.slot !== attempt.slot) write.lost = [...write.lost, attempt];
+}
 
 const fenceOf = (answer: Answer<TikvReply>): WriteFence | undefined =>
   errorOf(answer)?.staleCommand?.fence;
