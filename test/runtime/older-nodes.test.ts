@@ -6,7 +6,7 @@ import { suite } from "../harness.ts";
 const test = suite("runtime: a member beside older nodes");
 const STORE: OtherNode = { kind: "store", cluster: 1n, id: 1, name: "store 1", address: "s1:1" };
 
-/** The store gives one answer a second, and repeats the last. Infinity if the member never starts. */
+/** The store gives one answer a second, and repeats the last. Infinity if the wait never ends. */
 async function secondsWaited(answers: readonly Answer[], isEmpty = false): Promise<number> {
   let seconds = 0;
   const ask = (): Promise<Answer> => Promise.resolve(answers[seconds] ?? answers.at(-1)!);
