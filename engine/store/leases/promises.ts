@@ -25,7 +25,8 @@ export function tickPromises(turn: LeasesTurn): void {
   const { storedMs, earlierUntil } = turn.promises;
   const promiseMs = lengthToStore(turn);
   if (promiseMs === storedMs || turn.now.monotonicMs < earlierUntil) return;
-  if (turn.leases.promiseWrite !== undefined) return;
+  // An empty store has no log until PD has given it an id.
+  if (turn.leases.promiseWrite !== undefined || turn.storage.identity === undefined) return;
   amendWatermark(turn, { promiseMs });
   setLeases(turn, { promiseWrite: logRecords(turn)! });
 }
