@@ -10,12 +10,14 @@ import {
   BatchRollbackResponse,
   type CleanupRequest,
   CleanupResponse,
+  type LockInfo,
 } from "../../protocol/gen/kvrpcpb.ts";
 import type { KvView } from "../../storage/view.ts";
 import { type Evaluation, type Work, evaluate } from "../evaluation.ts";
 import { rollbackKey } from "../key/rollback.ts";
 import { encodeKey } from "../keys.ts";
 import { done, refused } from "../outcome.ts";
+import { lockInfoOf } from "../refusal.ts";
 import { checkTimestamps } from "./request.ts";
 import { REFUSE } from "./refuse.ts";
 
@@ -42,8 +44,12 @@ export const batchRollback = (
     const startTs = Timestamp(startVersion);
     const named = traits.rollsBackUnchecked ? new Set(keys) : undefined;
     for (const key of keys) {
-      if (named !== undefined && expireSecondary(work, key, startTs, named)) continue;
-      // The locks that `expireSecondary` leaves depend on the record of their primary key.
+      const info = named && undecidedLock(work, key, startTs, named);
+      if (info !== undefined) {
+        work.draft.protection = "rollsBackUnchecked";
+        return refused({ type: "locked", info });
+      }
+      // The locks in other regions are resolved by the record of their primary key.
       const outcome = rollbackKey(work, key, startTs, ZERO_TIMESTAMP, named !== undefined);
       if (!outcome.ok) return outcome;
     }
@@ -51,22 +57,19 @@ export const batchRollback = (
   });
 
 /**
- * If the primary key is not among `named`, the transaction may have committed. The lock then only
- * expires, so that the next client resolves it at once by its primary key. Returns whether it did.
+ * If the primary key is not among `named`, the transaction may have committed. The client is then
+ * shown its own lock with a TTL of 0: it resolves that at once by the primary key, and asks again.
  */
-function expireSecondary(
-  { reader, draft }: Work,
+function undecidedLock(
+  { reader }: Work,
   user: Key,
   startTs: Timestamp,
   named: ReadonlySet<Key>,
-): boolean {
-  const key = encodeKey(user);
-  const lock = reader.lockFor(key, startTs);
+): LockInfo | undefined {
+  const lock = reader.lockFor(encodeKey(user), startTs);
   if (lock?.startTs !== startTs || lock.type === "pessimistic" || named.has(lock.primary))
-    return false;
-  draft.putLock(key, { ...lock, ttlMs: 0 });
-  draft.protection = "rollsBackUnchecked";
-  return true;
+    return undefined;
+  return lockInfoOf({ ...lock, ttlMs: 0 }, user);
 }
 
 export const keysOfCleanup = (request: CleanupRequest): readonly Key[] => [encodeKey(request.key)];

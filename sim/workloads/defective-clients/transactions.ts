@@ -185,8 +185,17 @@ async function lateRollback(story: Story, random: Random): Promise<void> {
   const isCommitted = chance(random, HALF);
   for (const key of [first, last]) await story.prewrite(key);
   if (isCommitted) await story.commit(first);
-  for (const key of [last, first])
-    await send(stage.clusterOf(PYTHON), key, "KvBatchRollback", { keys: [key], startVersion });
+  const python = stage.clusterOf(PYTHON);
+  for (const key of [last, first]) {
+    const { error } = await send(python, key, "KvBatchRollback", { keys: [key], startVersion });
+    if (error?.locked === undefined) continue;
+    const status = await send(python, first, "KvCleanup", { key: first, startVersion });
+    if (status.error !== undefined) return;
+    await story.resolve(key, status.commitVersion);
+  }
+  // A lock that stays would hold back the resolved ts of its region.
+  const { error } = await send(python, last, "KvGet", { key: last, version: await story.now() });
+  expect(stage, CHECK, error?.locked === undefined, `has rolled back, but ${last} is locked`);
   await story.expectStored([first, last], isCommitted);
 }
 
