@@ -184,6 +184,7 @@ export class StoreHost {
     this.requests.scans = new ScanGuard({
       state: () => this.driver.state,
       server: this.requests,
+      askPlacement: (call, done) => void options.askPlacement(call).then(done),
       timers: TIMERS,
       log: (effect) => logEffect(logger, effect),
     });

@@ -1,5 +1,6 @@
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
+import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
 import { recognizeClient, type Traits } from "../../engine/protocol/clients.ts";
 import {
   Context,
@@ -7,15 +8,17 @@ import {
   KvPair,
   RawScanRequest,
   RawScanResponse,
+  SplitRegionResponse,
 } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { RegionEpoch } from "../../engine/protocol/gen/metapb.ts";
-import { serverIsBusy } from "../../engine/region/errors.ts";
+import type { SplitRegionsRequest } from "../../engine/protocol/gen/pdpb.ts";
+import { notLeader, serverIsBusy } from "../../engine/region/errors.ts";
 import * as idMap from "../../engine/base/id-map.ts";
 import * as tree from "../../engine/base/tree.ts";
 import type { AdmittedWaiter } from "../../engine/service/admission/entry.ts";
 import { ScanGuard } from "../../engine/service/scans/guard.ts";
-import { borderAbove } from "../../engine/service/scans/top-region.ts";
 import { STAND_IN_ID } from "../../engine/service/safe-lookups/stand-in.ts";
+import { borderAbove, TopRegion } from "../../engine/service/scans/top-region.ts";
 import type { StoreState } from "../../engine/store/index.ts";
 import { suite } from "../harness.ts";
 import { ManualTimers, RecordingServer } from "./fakes.ts";
@@ -29,6 +32,7 @@ const RUST = recognizeClient({
 }).traits;
 
 const epoch = (version: number): RegionEpoch => RegionEpoch.make({ version });
+const top = (bytes: number): Key => Key("\xff".repeat(bytes));
 const pairsOf = (keys: string): KvPair[] => [...keys].map((key) => KvPair.make({ key: Key(key) }));
 
 /** A store whose only replica is of region 1, at version 2, and ends at "m". */
@@ -54,6 +58,7 @@ function scan(
   const timers = new ManualTimers();
   const guard = new ScanGuard({
     server: new RecordingServer(),
+    askPlacement: () => undefined,
     timers,
     state: () => STATE,
     log: () => undefined,
@@ -105,10 +110,25 @@ test("a pair with an error fails the scan", () => {
 });
 
 test("the last region's border lies above the scan's keys, and its length has a bound", () => {
-  const top = (bytes: number): Key => Key("\xff".repeat(bytes));
   assert.is(borderAbove([Key("z"), top(32)]), top(40));
   assert.is(borderAbove([top(40)]), top(80));
   assert.is(borderAbove([top(1000)]), undefined);
+});
+
+test("a follower asks PD to split the last region, one request at a time", () => {
+  const server = new RecordingServer();
+  const asked: unknown[] = [];
+  const region = new TopRegion({
+    server,
+    state: () => STATE,
+    askPlacement: ({ request }) => asked.push((request as SplitRegionsRequest).splitKeys),
+  });
+  let repeats = 0;
+  region.split(Context.make({ replicaRead: true }), top(40), () => repeats++);
+  server.waiters[0]!.answered(SplitRegionResponse.make({ regionError: notLeader(1, undefined) }));
+  region.split(Context.make({ replicaRead: true }), top(40), () => repeats++);
+  assert.equal(asked, [[encodeMemcomparable(top(40))]]);
+  assert.equal([repeats, server.requests.length], [2, 1]);
 });
 
 test.run();

@@ -30,18 +30,15 @@ import { protectionLog } from "../../protocol/protections.ts";
 import type { TikvCall } from "../../protocol/services.ts";
 import { INVALID_ARGUMENT, UNAVAILABLE } from "../../protocol/status.ts";
 import { regionErrorReply, staleCommand } from "../../region/errors.ts";
-import type { StoreState } from "../../store/index.ts";
 import type { AdmittedWaiter } from "../admission/entry.ts";
 import type { AdmissionQueue } from "../admission/queue.ts";
-import type { Server, Timers } from "../ports.ts";
+import type { Timers } from "../ports.ts";
 import { scanAcrossRegions } from "./across-regions.ts";
 import { isCurrent, Routes } from "./routes.ts";
-import { borderAbove, TopRegion } from "./top-region.ts";
+import { borderAbove, type SplitPorts, TopRegion } from "./top-region.ts";
 
-export interface ScanPorts {
-  readonly server: Server;
+export interface ScanPorts extends SplitPorts {
   readonly timers: Timers;
-  state(): StoreState | undefined;
   log(effect: LogEffect): void;
 }
 
@@ -68,7 +65,7 @@ export class ScanGuard {
 
   constructor(ports: ScanPorts) {
     this.#ports = ports;
-    this.#top = new TopRegion(ports.server);
+    this.#top = new TopRegion(ports);
   }
 
   /** Takes the place of `queue.admit` for every unary call of a client that has traits. */

@@ -4,17 +4,28 @@
  * empty one: PD may merge it away, and the next such scan then splits it off again.
  */
 import type { Key } from "../../base/bytes.ts";
+import { encodeMemcomparable } from "../../base/memcomparable.ts";
 import {
   type Context,
   SplitRegionRequest,
   type SplitRegionResponse,
 } from "../../protocol/gen/kvrpcpb.ts";
+import { RequestHeader, SplitRegionsRequest } from "../../protocol/gen/pdpb.ts";
+import type { PdCall } from "../../protocol/services.ts";
 import { epochNotMatch, type RegionError, staleCommand } from "../../region/errors.ts";
+import type { StoreState } from "../../store/index.ts";
 import type { Server } from "../ports.ts";
 
 /** A border is a multiple of this many bytes 0xff. Programs end their ranges with up to 32. */
 const BORDER_BYTES = 40;
 const MAX_BORDER_BYTES = 1000;
+
+export interface SplitPorts {
+  readonly server: Server;
+  state(): StoreState | undefined;
+  /** Calls `done` after any outcome. */
+  askPlacement(call: PdCall, done: () => void): void;
+}
 
 /** A key above all of `keys`, unless it would be too long. */
 export function borderAbove(keys: readonly Key[]): Key | undefined {
@@ -27,28 +38,38 @@ export function borderAbove(keys: readonly Key[]): Key | undefined {
 }
 
 export class TopRegion {
-  readonly #server: Server;
+  readonly #ports: SplitPorts;
   #isSplitting = false;
 
-  constructor(server: Server) {
-    this.#server = server;
+  constructor(ports: SplitPorts) {
+    this.#ports = ports;
   }
 
   /** Calls `done` with an error that makes the client repeat its request. */
   split(context: Context | undefined, border: Key, done: (error: RegionError) => void): void {
     if (this.#isSplitting) return done(staleCommand());
     this.#isSplitting = true;
-    const end = (error: RegionError): void => {
-      this.#isSplitting = false;
-      done(error);
+    const end = (error: RegionError | undefined): void => {
+      // A follower read never comes to the leader.
+      if (error?.notLeader !== undefined) this.#askPlacement(border);
+      else this.#isSplitting = false;
+      done(error === undefined ? epochNotMatch([]) : staleCommand());
     };
     // As the key of a transaction it is encoded, so that every client can decode the border.
-    this.#server.ask("SplitRegion", SplitRegionRequest.make({ context, splitKeys: [border] }), {
-      answered(response) {
-        const { regionError } = response as SplitRegionResponse;
-        end(regionError === undefined ? epochNotMatch([]) : staleCommand());
-      },
+    const request = SplitRegionRequest.make({ context, splitKeys: [border] });
+    this.#ports.server.ask("SplitRegion", request, {
+      answered: (response) => end((response as SplitRegionResponse).regionError),
       refused: () => end(staleCommand()),
+    });
+  }
+
+  #askPlacement(border: Key): void {
+    const request = SplitRegionsRequest.make({
+      header: RequestHeader.make({ clusterId: this.#ports.state()?.identity?.cluster ?? 0n }),
+      splitKeys: [encodeMemcomparable(border)],
+    });
+    this.#ports.askPlacement({ method: "SplitRegions", request }, () => {
+      this.#isSplitting = false;
     });
   }
 }

@@ -167,6 +167,7 @@ export class GrpcServer {
     const scans = new ScanGuard({
       state: () => machine.state,
       server: this.requests,
+      askPlacement: (call, done) => machine.pdClient?.call(call, done),
       timers: this.timers,
       log: () => reached(this.#world, "scan protected"),
     });
