@@ -103,10 +103,31 @@ export const PROTECTION_BUGS: readonly PlantedBug[] = [
     "if (kvs.length >= 0) return answer(scan, first);",
   ),
   bug(
+    "J23",
+    "a corrected client gets the keys of later regions twice",
+    "service/scans/guard",
+    "traits.stopsAtFirstRegion || kvs.length >= rest.limit",
+    "traits.misreadsOpenEnds || kvs.length >= rest.limit",
+  ),
+  bug(
     "J24",
     "Rust's reverse raw scan from the top is empty",
     "service/scans/guard",
     "isOpen ? { ...request, startKey: ABOVE_ALL_KEYS } : request",
     "isOpen ? { ...request, startKey: request.endKey } : request",
+  ),
+  bug(
+    "J25",
+    "Rust's reverse scan of a snapshot omits the last region",
+    "service/scans/guard",
+    "traits.scansDownFromEmptyKey &&",
+    "traits.dropsLastRegion &&",
+  ),
+  bug(
+    "J26",
+    "Java's scan omits the last region",
+    "service/scans/guard",
+    'method === "KvScan" && traits.dropsLastRegion',
+    'method === "KvScan" && traits.ignoresScanErrors',
   ),
 ];

@@ -47,18 +47,23 @@ function stageOf({ world, name }: Caller, ports: Ports): Stage {
 
 function scanning(stage: Stage): Operations {
   const scans = new Scans(stage);
+  const rust: Operations = (random) => ["Rust's scan", scans.rust(random)];
+  const snapshot: Operations = (random) => ["Rust's snapshot", scans.rustSnapshot(random)];
+  const java: Operations = (random) => ["Java's scan", scans.java(random)];
   const kinds: readonly (readonly [number, Operations])[] = [
     [5, (random) => ["Python's scan", scans.python(random)]],
-    [5, (random) => ["Rust's scan", scans.rust(random)]],
-    [1, (random) => ["Rust's scan of a snapshot", scans.rustSnapshot(random)]],
-    [1, (random) => ["Java's scan", scans.java(random)]],
+    [5, rust],
+    [1, snapshot],
+    [1, java],
     [1, (random) => ["split", splitAt(stage.cluster, pick(random, KEYS))]],
   ];
-  let isWritten = false;
-  return (random) =>
-    isWritten
-      ? pickWeighted(random, kinds)(random)
-      : ["write", scans.write().then(() => (isWritten = true))];
+  /** These come first: they need keys in the last region, which the first split there ends. */
+  let opening: Operations[] | undefined;
+  return (random) => {
+    if (opening !== undefined) return (opening.shift() ?? pickWeighted(random, kinds))(random);
+    const splitting = pick(random, [rust, java]);
+    return ["write", scans.write().then(() => (opening = [snapshot, splitting, splitting]))];
+  };
 }
 
 function transacting(stage: Stage): Operations {
