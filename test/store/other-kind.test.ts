@@ -1,6 +1,5 @@
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
-import { Ticket } from "../../engine/base/ids.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";
 import { encodeKey, versionKey } from "../../engine/mvcc/keys.ts";
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
@@ -27,15 +26,12 @@ function rawKeysOf(store: RunningCluster): string[] {
 test("a raw range deletion spares a prewrite that is only in the log", () => {
   const store = new RunningCluster(1);
   const node = store.nodes[0]!;
-  const call = prewriteCall(store.context(), "k", LONG, 10n);
-  node.inbox.push({ type: "request", ticket: Ticket(1e6), call });
-  // The deletion arrives in the step after the one that has proposed the prewrite.
-  const perform = store.perform.bind(store);
-  store.perform = (_, effects) => {
-    store.perform = perform;
-    node.inbox.push({ type: "request", ticket: Ticket(1e6 + 1), call: deleteAll(store) });
-    perform(node, effects);
-  };
+  // The entry is not applied before the disk has confirmed it.
+  node.stalled = true;
+  store.ask(node, prewriteCall(store.context(), "k", LONG, 10n));
+  store.run(100);
+  store.ask(node, deleteAll(store));
+  store.unstall(node);
   store.run(500);
   assert.is(said(store.send(commitCall(store.context(), "k", 10n, 20n))), "done");
   assert.match(said(store.send(getCall(store.context(), "k", 30n))), LONG);
