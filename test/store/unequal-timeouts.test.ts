@@ -3,7 +3,7 @@ import { leaseValid } from "../../engine/raft/lease.ts";
 import { creditedRaft } from "../../engine/region/support.ts";
 import { suite } from "../harness.ts";
 import { RunningCluster } from "./clients.ts";
-import type { Node } from "./harness.ts";
+import { Cluster, type Node, testConfig } from "./harness.ts";
 
 const test = suite("store: unequal election timeouts");
 
@@ -113,6 +113,25 @@ test("a store states a longer promise only when that length is durable", () => {
   cluster.unstall(node);
   cluster.run(100);
   assert.is(node.state!.promises.statedMs, 5000);
+});
+
+test("an empty store writes nothing while it waits for PD, and joins afterwards", () => {
+  const { region } = testConfig(1);
+  const raft = { ...region.raft, electionMs: 3000 };
+  const cluster = new Cluster(1, { region: { ...region, raft } });
+  const [{ placement }, node] = [cluster, cluster.nodes[0]!];
+  const answer = placement.answer.bind(placement);
+  placement.answer = (call) => {
+    const reply = answer(call);
+    if (reply.method === "IsBootstrapped") Object.assign(reply.response, { featureLevel: 10 });
+    return reply;
+  };
+  cluster.beforeOperation = () => assert.unreachable("the store writes");
+  cluster.run(120_000);
+  assert.is(node.state!.identity, undefined);
+  [placement.answer, cluster.beforeOperation] = [answer, () => {}];
+  cluster.run(10_000);
+  assert.is(node.state!.promises.storedMs, 3000);
 });
 
 test.run();
