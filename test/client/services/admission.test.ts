@@ -40,10 +40,13 @@ async function burstMs(service: Service, count: number): Promise<number> {
   return clock.nowMs() - startMs;
 }
 
-/** The first burst also shortens the stores' turns, so that the next one has to wait. */
+/**
+ * Bursts shorten the stores' turns, so that the next one has to wait. One is not always enough,
+ * because a few turns of the old length can serve all of it.
+ */
 async function slowDownFor(service: Service, world: World): Promise<void> {
   slowDown(world.stores, SLOWDOWN);
-  await burstMs(service, 600);
+  for (const count of [600, 200]) await burstMs(service, count);
 }
 
 /** A service with its own connection. It runs on the host of a PD member, and does not batch. */
