@@ -100,7 +100,7 @@ test("a new store is ready once it has registered and leads, with either API ver
     const answer = cluster.placement.answer.bind(cluster.placement);
     cluster.placement.answer = (call) => {
       const reply = answer(call);
-      const response = { ...reply.response, featureLevel: 2, gcStates: [] };
+      const response = { ...reply.response, gcStates: [] };
       return { ...reply, response } as typeof reply;
     };
     const probe = new Probe(cluster, cluster.nodes[0]!);
