@@ -24,7 +24,7 @@ const LEAST_YIELDS: Readonly<Record<string, number>> = {
  * least proven. Each has at least this yield, which gives it several runs in the first minutes.
  */
 export const NEW_SCENARIOS: Readonly<Record<string, number>> = {
-  "arrival-order": 26,
+  "arrival-order": 30,
   overload: 26,
   collections: 24,
   "extreme-arguments": 20,

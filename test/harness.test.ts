@@ -50,9 +50,9 @@ test("a filter that selects nothing is an error, even beside one that matches", 
 });
 
 test("a regression schedule with an unknown fault type does not load", () => {
-  const file = new URL("../../test/upgrade/schedules/0.1.0.schedule", import.meta.url);
-  const renamed = readFileSync(file, "latin1").replace(/(strike.\xa4type.)./, "$1X");
-  assert.throws(() => scheduleIn(Buffer.from(renamed, "latin1")), /drops 1 unknown fault/);
+  const file = new URL("../../test/upgrade/schedules/0.13.0.schedule", import.meta.url);
+  const renamed = readFileSync(file, "utf8").replace("fault crash", "fault flood");
+  assert.throws(() => scheduleIn(Buffer.from(renamed)), /:\d+: .*flood/);
 });
 
 test.run();

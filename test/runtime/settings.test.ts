@@ -120,6 +120,8 @@ const lineOf = (key: string, kind: string, said: string): string => {
   return `${key} = ${/^(count|flag|ratio|redaction)$/.test(kind) ? text : JSON.stringify(text)}`;
 };
 
+const PERMISSIONS_MODE = "security.permissions.mode";
+
 test("docs/reference/settings.md lists all keys there are, with their defaults", () => {
   const file = fileURLToPath(new URL("../../../docs/reference/settings.md", import.meta.url));
   const tables = readFileSync(file, "utf8").split("\n\n");
@@ -140,7 +142,9 @@ test("docs/reference/settings.md lists all keys there are, with their defaults",
       const kind = (schema as Schema)[key] ?? "text";
       const loaded = parseConfig(lineOf(key, kind, said), "defaults", schema as Schema);
       if (!loaded.ok) throw new Error(loaded.detail);
-      assert.equal(shown(settingsOf(loaded.values)), usual, `${key}: ${said}`);
+      // A key of permissions is refused without a mode, even if it has its default.
+      const mode = key.startsWith("security.permissions.") && { [PERMISSIONS_MODE]: "off" };
+      assert.equal(shown(settingsOf({ ...mode, ...loaded.values })), usual, `${key}: ${said}`);
       checked += 1;
     }
     assert.ok(checked > rows.length / 2);

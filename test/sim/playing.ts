@@ -8,7 +8,7 @@ import { runSeed } from "../../sim/run.ts";
 import { byName } from "../../sim/runs/scenario.ts";
 import type { Violation } from "../../sim/kernel/violation.ts";
 
-/** Decodes a schedule file. Throws if it is invalid or if loading would drop a fault. */
+/** Decodes a schedule file. Throws if it is invalid. */
 export function scheduleIn(bytes: Uint8Array, path: string = "schedule"): ScheduleFile {
   const decoded = decodeSchedule(bytes);
   if (!decoded.ok) throw new Error(`${path}:${decoded.line ?? 1}: ${decoded.reason}`);
