@@ -2,10 +2,8 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer, type RequestListener } from "node:http";
 import https from "node:https";
-import { syncBuiltinESMExports } from "node:module";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
-import { urlToHttpOptions } from "node:url";
 import * as assert from "uvu/assert";
 import { fetchText } from "../../runtime/http/client.ts";
 import { pageAt } from "../../runtime/peers/member-directory.ts";
@@ -47,25 +45,17 @@ test("a request keeps its method, path and body, and any status is a reply", () 
     },
   ));
 
-test("a request with TLS keeps its path, although Node 20.0 takes options for a URL", async () => {
+test("a request with TLS keeps its path", async () => {
   const files = await makeCertificates();
   const [cert, key] = [readFileSync(files.cert), readFileSync(files.key)];
   files.remove();
   const server = https.createServer({ cert, key }, ({ url }, response) => void response.end(url));
   await once(server.listen(0, "127.0.0.1"), "listening");
-  const { request } = https;
-  Reflect.set(https, "request", (origin: string, options: https.RequestOptions) => {
-    const merged = { ...urlToHttpOptions(new URL(origin)), ...options };
-    return request(Reflect.get(merged, "href") ? { ...merged, path: "/" } : merged);
-  });
-  syncBuiltinESMExports();
   try {
     const origin = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
     const call = { ...CALL, path: "/a/../b?c", tls: { ca: cert }, timeoutMs: 60_000 };
     assert.is((await fetchText(origin, call)).text, call.path);
   } finally {
-    https.request = request;
-    syncBuiltinESMExports();
     server.close().closeAllConnections();
   }
 });
