@@ -48,6 +48,7 @@ export class Lookups {
       peersAt: (key) => byKey(catalog().regions, key)?.region.peers ?? [],
       denial: (call, request) => guard.denial(call, request),
       probe: (store, maxAgeMs, done) => this.#probes.probe(store, maxAgeMs, done),
+      mayForward: () => tls === undefined,
       forward: (call, { address }, request) => {
         const handler = this.#forwarder.to(address);
         this.#forwarded.set(call, handler);
@@ -58,7 +59,7 @@ export class Lookups {
     this.safe = new SafeLookups(this.#ports);
   }
 
-  /** `services` check permissions. A store checks those of a call that the stand-in forwards. */
+  /** `services` check permissions. The stand-in forwards only without TLS, so it needs none. */
   before(services: readonly ServedService[]): readonly ServedService[] {
     const unary = Object.entries(TIKV_SERVICE.methods).filter(
       ([, { clientStreaming, serverStreaming }]) => !clientStreaming && !serverStreaming,

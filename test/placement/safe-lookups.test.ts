@@ -37,6 +37,7 @@ class Member {
   isStoreUp = true;
   leads = true;
   level = 12;
+  hasTls = false;
   traits: Traits | undefined = PYTHON;
   #nowMs = 0;
   readonly #timers = new Set<{ readonly atMs: number; readonly run: () => void }>();
@@ -61,6 +62,7 @@ class Member {
     storeOf: (id) => (id === 1 ? Store.make({ id, address: "store:1" }) : undefined),
     level: () => this.level,
     peersAt: () => [Peer.make({ id: 4, storeId: 2 }), LEADER],
+    mayForward: () => !this.hasTls,
     forward: (call, { address }, request) =>
       call.reply(`${address}, peer ${(request as { context: Context }).context.peer?.id}`),
     denial: () => this.denial,
@@ -179,6 +181,12 @@ test("a raw scan goes to no store of another cluster, or that would not know its
 
 test("a client that has kept the stand-in's address for a store still reaches that store", () => {
   assert.is(new Member().callStandIn("KvPrewrite", LEADER).response, "store:1, peer 3");
+});
+
+test("with TLS no call reaches a store through a member", () => {
+  const member = Object.assign(new Member(), { hasTls: true });
+  assert.is(member.callStandIn("KvPrewrite", LEADER).code, status.UNAVAILABLE);
+  assert.is(scanAfter(ROUTE, { isStoreUp: true, hasTls: true }), status.UNAVAILABLE);
 });
 
 test("a member that stops takes no new client, and stays until the others can reconnect", () => {

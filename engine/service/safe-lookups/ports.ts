@@ -35,6 +35,8 @@ export interface LookupPorts<Call> {
   denial(call: Call, request: unknown): Status | undefined;
   /** Tells whether the store accepts a connection, or has done so within `maxAgeMs`. */
   probe(store: Store, maxAgeMs: number, done: (accepts: boolean) => void): void;
+  /** False with TLS, because a store may admit fewer certificates than the member does. */
+  mayForward(): boolean;
   /** Passes the call on with the caller's rights and traits, and its answer back. */
   forward(call: Call, store: Store, request: unknown): void;
   protected(trait: keyof Traits): void;

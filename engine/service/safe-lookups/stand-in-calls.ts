@@ -15,6 +15,7 @@ import { causeIn, errorOf, STAND_IN_ID, waitsFor } from "./stand-in.ts";
 
 /** The client makes eleven attempts, so a program waits for about 12 s before it gets an error. */
 const WAIT_MS = 1000;
+const STALE_ADDRESS = "this store was out of reach when the client asked for it: connect again";
 
 export function answerAsStandIn<Call extends LookupCall>(
   ports: LookupPorts<Call>,
@@ -27,6 +28,8 @@ export function answerAsStandIn<Call extends LookupCall>(
     return call.end(status.UNIMPLEMENTED, `unknown method ${call.method.path}`);
   const peer = request.context?.peer;
   const meant = peer && ports.storeOf(peer.storeId);
+  if (meant !== undefined && !ports.mayForward())
+    return call.end(status.UNAVAILABLE, STALE_ADDRESS);
   if (meant !== undefined) return ports.forward(call, meant, request);
   const cause = causeIn(peer);
   const error = errorOf(cause);
@@ -34,7 +37,7 @@ export function answerAsStandIn<Call extends LookupCall>(
   if (method === "RawScan" && ignoresScanErrors) {
     const scan = request as RawScanRequest;
     const isKnown = scan.context?.regionId !== STAND_IN_ID || allows(ports.level(), "whole_routes");
-    if (cause === "otherCluster" || !isKnown)
+    if (cause === "otherCluster" || !isKnown || !ports.mayForward())
       return call.end(status.UNAVAILABLE, `${error.message}. Connect again to repeat the scan`);
     return forwardScan(ports, call, scan, ports.peersAt(scan.startKey), fail);
   }

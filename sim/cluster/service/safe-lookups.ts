@@ -58,6 +58,7 @@ function createHandler(
     // The simulated client only looks for a store: it neither scans nor sends it data.
     level: () => BASE_LEVEL,
     peersAt: () => [],
+    mayForward: () => true,
     forward: (call) => call.end(UNAVAILABLE, "not forwarded"),
     probe({ address }, _, done) {
       const store = serverAt(world, address);
