@@ -129,7 +129,8 @@ test("an empty store writes nothing while it waits for PD, and joins afterwards"
   cluster.beforeOperation = () => assert.unreachable("the store writes");
   cluster.run(120_000);
   assert.is(node.state!.identity, undefined);
-  [placement.answer, cluster.beforeOperation] = [answer, () => {}];
+  placement.answer = answer;
+  cluster.beforeOperation = () => {};
   cluster.run(10_000);
   assert.is(node.state!.promises.storedMs, 3000);
 });
