@@ -14,7 +14,7 @@ export const EARLY_RUNS = 3;
  * that most branches of the repairs need, and each of its seeds has few of them.
  */
 const LEAST_YIELDS: Readonly<Record<string, number>> = {
-  "rare-states": 115,
+  "rare-states": 130,
   scheduler: 50,
   swarm: 26,
 };

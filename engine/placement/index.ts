@@ -20,7 +20,6 @@ export { DEFAULT_CONFIG, TICK_MS } from "./config.ts";
 export { collectorScopes, runsCollector } from "./collector-scopes.ts";
 export { checkedPointOf } from "./safe-point.ts";
 export { findMember, needsDiscovery, otherMembers } from "./discovery.ts";
-export { loggedCatalog } from "./logged-catalog.ts";
 export { levelsOf, supportedLevels } from "./feature-level.ts";
 export { NOT_LEADER } from "./leader.ts";
 export type { PlacementConfig } from "./config.ts";

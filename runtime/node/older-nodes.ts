@@ -23,7 +23,6 @@ import {
   RequestHeader,
 } from "../../engine/protocol/gen/pdpb.ts";
 import type { DiskReader } from "../../engine/storage/disk.ts";
-import { storedLevel } from "../../engine/storage/log/stored-level.ts";
 import type { TikvSettings } from "../config/tikv.ts";
 import type { Logger } from "../log.ts";
 import { parseAddress } from "../network/address.ts";
@@ -31,6 +30,8 @@ import { lookup } from "../network/lookup.ts";
 import { connectTo, type NodeTls } from "../network/tls.ts";
 import { createPlacementClient, type PlacementClient } from "../peers/placement-client.ts";
 import { encodePreamble, type Self } from "../peers/preamble.ts";
+import { loggedCatalog } from "./logged-catalog.ts";
+import { storedLevel } from "./stored-level.ts";
 
 export interface OtherNode extends Self {
   readonly name: string;
@@ -146,7 +147,7 @@ async function clusterLevel(client: PlacementClient): Promise<FeatureLevel | und
 }
 
 function otherNodes(state: placement.PlacementState): readonly OtherNode[] {
-  const { clusterId = 0n, stores } = placement.loggedCatalog(state);
+  const { clusterId = 0n, stores } = loggedCatalog(state);
   const members = placement
     .otherMembers(state)
     .flatMap((id) => placement.findMember(state, id) ?? []);

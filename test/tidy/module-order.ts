@@ -154,7 +154,6 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "snapshot-file.ts",
       "watch-state.ts",
       "state.ts",
-      "logged-catalog.ts",
       "needed-keys.ts",
       "open.ts",
       "turn.ts",

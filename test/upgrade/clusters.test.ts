@@ -34,6 +34,7 @@ import {
   UPLOADED,
 } from "./clusters.ts";
 import { KEYSPACE } from "./fixture.ts";
+import { loggedCatalog } from "../../runtime/node/logged-catalog.ts";
 
 const test = suite("upgrade/clusters");
 
@@ -154,7 +155,7 @@ for (const release of CLUSTER_RELEASES) {
       await Promise.all(nodes.all.map((node) => node.kill()));
       const states = memberStates(nodes.directory);
       const last = states.map(({ raft }) => raft.commit).reduce(minIndex);
-      const catalogs = states.map((state) => placement.loggedCatalog(state, last));
+      const catalogs = states.map((state) => loggedCatalog(state, last));
       const [first, ...others] = catalogs.map((one) => encodeCatalog(one, states[0]!.wire).slice());
       assert.equal(others, [first, first]);
       assert.is(Number(catalogs[2]!.clusterId), facts.clusterId);

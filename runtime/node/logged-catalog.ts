@@ -1,8 +1,8 @@
-import { entryAt } from "../raft/log.ts";
-import { type LogIndex, nextIndex } from "../base/ids.ts";
-import { apply, type Catalog } from "./catalog/catalog.ts";
-import { decodeCommand } from "./catalog/command-codec.ts";
-import type { PlacementState } from "./state.ts";
+import { entryAt } from "../../engine/raft/log.ts";
+import { type LogIndex, nextIndex } from "../../engine/base/ids.ts";
+import { apply, type Catalog } from "../../engine/placement/catalog/catalog.ts";
+import { decodeCommand } from "../../engine/placement/catalog/command-codec.ts";
+import type { PlacementState } from "../../engine/placement/state.ts";
 
 /**
  * The catalog after the log's commands up to `last`, committed or not. A member that has only been

@@ -1,7 +1,7 @@
-import { BASE_LEVEL, type FeatureLevel } from "../../base/features.ts";
-import type { DiskReader } from "../disk.ts";
-import { fileNumber } from "../files.ts";
-import { decodeHeader, HEADER_BYTES } from "../frame.ts";
+import { BASE_LEVEL, type FeatureLevel } from "../../engine/base/features.ts";
+import type { DiskReader } from "../../engine/storage/disk.ts";
+import { fileNumber } from "../../engine/storage/files.ts";
+import { decodeHeader, HEADER_BYTES } from "../../engine/storage/frame.ts";
 
 /**
  * The feature level that a directory has recorded, without a replay of its log. Undefined if it is
