@@ -103,11 +103,16 @@ test("the TTL scan reads a table only once a value in it has expired", () => {
   const [node] = cluster.nodes as [Node];
   cluster.put(keys(200, "a"), 500);
   cluster.put(keys(1, "b"), 500, BigInt(FULL_SCAN_MS / 1000 + 100));
-  cluster.run(40_000);
+  // Values expire by the oracle's time.
+  const pass = (ms: number): void => {
+    cluster.placement.oracleMs! += ms;
+    cluster.run(ms);
+  };
+  pass(40_000);
   const read = meter(node);
-  cluster.run(FULL_SCAN_MS);
+  pass(FULL_SCAN_MS);
   assert.is(read.bytes, 0);
-  cluster.run(FULL_SCAN_MS);
+  pass(FULL_SCAN_MS);
   assert.is(entriesOf(node, "default").length, 200);
 });
 
