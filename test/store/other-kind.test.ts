@@ -76,7 +76,9 @@ test("on a slow disk with a cold cache, each kind can delete its own range", () 
     store.slowDown(store.nodes[0]!, 4096);
     const send = () => store.send(call).response as kv.DeleteRangeResponse;
     let { error, regionError } = send();
-    for (let i = 0; i < 20 && regionError !== undefined; i++) ({ error, regionError } = send());
+    const repetitions = call.method === "RawDeleteRange" ? 20 : 0;
+    for (let i = 0; i < repetitions && regionError !== undefined; i++)
+      ({ error, regionError } = send());
     assert.equal([call.method, error, regionError], [call.method, "", undefined]);
   }
 });

@@ -9,7 +9,7 @@ import type { Ticket } from "../../base/ids.ts";
 import { safePointOf } from "../../base/keyspace.ts";
 import { isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
-import { chunkOfDeleteRange } from "../../mvcc/command/delete-range.ts";
+import { chunkOfDeleteRange, deleteRange } from "../../mvcc/command/delete-range.ts";
 import type { Chunk } from "../../mvcc/command/chunk.ts";
 import { rangeOf } from "../../mvcc/keys.ts";
 import type { DeleteRangeRequest } from "../../protocol/gen/kvrpcpb.ts";
@@ -22,12 +22,15 @@ import { changedSources } from "../backup/changed-sources.ts";
 import { suspendWrite } from "../reads/work.ts";
 import { readForWrite } from "./budget.ts";
 import { type LedRegion, restToDelete, withDeleted } from "./deleted-ranges.ts";
+import { refusalOfDeletion } from "./other-kind.ts";
+import { end } from "./running.ts";
 import type { Running } from "./state.ts";
 import { type SchedulerTurn, setRunning } from "./turn.ts";
 
 /**
- * The next chunk of a `KvDeleteRange`; undefined while it waits or scans. It closes its range to
- * new writes and waits for those in the log, so that its scan sees every record that it deletes.
+ * The next chunk of a `KvDeleteRange`; undefined while it waits or scans, and if it is refused. It
+ * closes its range to new writes and waits for those in the log, so that its scan sees every record
+ * that it deletes. Raw writes go on, so the chunk must be proposed in this step.
  */
 export function findDeletedChunk(
   turn: SchedulerTurn,
@@ -49,15 +52,29 @@ export function findDeletedChunk(
   const resumed = { ...running, chunk: earlier };
   const safePoint = safePointOf(range.start, gc.safePoint, gc.keyspaces);
   const rest = restToDelete(scheduler.deleted, ledRegionOf(replica), range);
-  const chunk = readForWrite(
-    turn,
-    resumed,
-    replica,
-    "write",
-    (view) => chunkOfDeleteRange(view, request, rest, safePoint, earlier),
-    (stack) => unsettledSources(stack, range, safePoint),
-  );
-  if (chunk?.deletion?.stoppedAt === undefined) return chunk;
+  // Another read of this write would release the blocks that the search for raw keys waited for.
+  const chunk =
+    earlier !== undefined && isScanned(earlier)
+      ? earlier
+      : readForWrite(
+          turn,
+          resumed,
+          replica,
+          "write",
+          (view) => chunkOfDeleteRange(view, request, rest, safePoint, earlier),
+          (stack) => unsettledSources(stack, range, safePoint),
+        );
+  if (chunk === undefined) return undefined;
+  if (isScanned(chunk)) {
+    const bounds = { start: region.startKey, end: region.endKey };
+    const { operations } = deleteRange(request, bounds, chunk);
+    const refusal = refusalOfDeletion(turn, replica, ticket, operations);
+    if (refusal === undefined) return chunk;
+    if (refusal !== "pending") {
+      end(turn, running, refusal);
+      return undefined;
+    }
+  }
   setRunning(turn, {
     ...running,
     chunk,
@@ -66,6 +83,8 @@ export function findDeletedChunk(
   suspendWrite(turn, ticket);
   return undefined;
 }
+
+const isScanned = ({ deletion }: Chunk): boolean => deletion?.stoppedAt === undefined;
 
 /** Leaves out the tables that have only records below `safePoint`, as none of theirs is kept. */
 function unsettledSources(stack: Stack, range: KeyRange, safePoint: Timestamp): Stack {

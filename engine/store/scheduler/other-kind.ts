@@ -6,7 +6,7 @@
  * that it has not applied yet. Whatever it proposes later is applied later, and so is safe.
  */
 import { inRange, type Key, keyAfter } from "../../base/bytes.ts";
-import { nextIndex } from "../../base/ids.ts";
+import { nextIndex, type Ticket } from "../../base/ids.ts";
 import { decodeMemcomparable } from "../../base/memcomparable.ts";
 import { isRecordKey } from "../../mvcc/keys.ts";
 import { SHORT_VALUE_BYTES } from "../../mvcc/record/fields.ts";
@@ -17,7 +17,7 @@ import { holdsTransactional, isReserved, isTransactional } from "../../raw/owner
 import { readEntry } from "../../region/command.ts";
 import { type RegionError, readIndexNotReady, regionErrorReply } from "../../region/errors.ts";
 import { regionId, type Replica } from "../../region/replica.ts";
-import { tryRead } from "../../region/try-read.ts";
+import { isWaiting, tryRead } from "../../region/try-read.ts";
 import { stackView } from "../../storage/lsm/reading/view.ts";
 import type { ReadResult, ReadView } from "../../storage/table/cache.ts";
 import { COLUMN_FAMILIES, type ColumnFamily, type KvOperation } from "../../storage/types.ts";
@@ -59,17 +59,21 @@ export function objectionToRaw(
   return mayBeWriting(turn, replica, "write", meets) ? undecided(replica) : undefined;
 }
 
-/** For the operations of a transactional write. Those of a range deletion share one range. */
+/**
+ * For the operations of a range deletion, which share one range. If a running `write` is named, it
+ * becomes the waiter for missing blocks.
+ */
 export function objectionToDeletion(
   turn: SchedulerTurn,
   replica: Replica,
   [range]: readonly KvOperation[],
+  write?: Ticket,
 ): Objection | undefined {
   const { raw } = turn.regionConfig;
   if (range?.type !== "delete_range" || raw.apiV2 === true) return undefined;
   const stack = turn.data.current();
   const bounds = { lower: range.start, upper: range.end };
-  const read = readFor(turn, replica, (tables) => {
+  const holdsRaw = (tables: ReadView): boolean => {
     const view = stackView(stack, tables);
     let lookups = 0;
     const isLongValue = (key: Key, value: Uint8Array): boolean =>
@@ -87,7 +91,11 @@ export function objectionToDeletion(
       }
       return false;
     });
-  });
+  };
+  const read =
+    write === undefined
+      ? readFor(turn, replica, holdsRaw)
+      : tryRead(turn, "write", write, holdsRaw, false, "request", false);
   if (read.type !== "value") return undecided(replica);
   if (read.value) return HAS_RAW_DATA;
   const meets = (_: ColumnFamily, key: Key): boolean => inRange(key, range.start, range.end);
@@ -96,16 +104,19 @@ export function objectionToDeletion(
   return isStaged || mayBeWriting(turn, replica, "raw", meets) ? undecided(replica) : undefined;
 }
 
-/** `objectionToDeletion` as the reply to a `KvDeleteRange`. */
+/**
+ * `objectionToDeletion` as the reply to a `KvDeleteRange`. It is `pending` while the write `ticket`
+ * waits for the disk.
+ */
 export function refusalOfDeletion(
   turn: SchedulerTurn,
   replica: Replica,
+  ticket: Ticket,
   operations: readonly KvOperation[],
-): TikvReply | undefined {
-  const [method, error] = [
-    "KvDeleteRange" as const,
-    objectionToDeletion(turn, replica, operations),
-  ];
+): TikvReply | "pending" | undefined {
+  const method = "KvDeleteRange";
+  const error = objectionToDeletion(turn, replica, operations, ticket);
+  if (isWaiting(turn, "write", ticket)) return "pending";
   if (typeof error === "string") return { method, response: DeleteRangeResponse.make({ error }) };
   return error && regionErrorReply(method, error);
 }

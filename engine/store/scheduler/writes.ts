@@ -68,7 +68,6 @@ import { confirm, end, endDeletion, endWith, free } from "./running.ts";
 import { submitBatches, submitStaged } from "./proposals.ts";
 import { acquireLatches, hasLatches } from "../locks/latches.ts";
 import { takeSuspendedWrites, suspendWrite } from "../reads/work.ts";
-import { refusalOfDeletion } from "./other-kind.ts";
 
 export function onMvccWrite(
   turn: SchedulerTurn,
@@ -288,9 +287,7 @@ function evaluateChunk(
     // A retry of a completed command succeeds even below the safe point.
     onChunkDone(turn, running, evaluation.response, replica);
   } else {
-    const refusal =
-      tooOld(turn, running.region, running.call) ??
-      refusalOfDeletion(turn, replica, evaluation.operations);
+    const refusal = tooOld(turn, running.region, running.call);
     if (refusal !== undefined) end(turn, running, refusal);
     else if (takeInMemory(turn, replica, running.call, evaluation.operations)) {
       onChunkDone(turn, running, evaluation.response, replica);
