@@ -111,8 +111,11 @@ export class RutileLevel extends AbstractLevel<Uint8Array> {
 
   async *#scan(
     snapshot: Promise<Snapshot>,
-    range: RangeOptions,
+    range: RangeOptions & { start: Buffer | undefined; end: Buffer | undefined },
   ): AsyncGenerator<[Uint8Array, Uint8Array]> {
+    // Level takes an inverted range for an empty one, and Rutile for a mistake.
+    const { start, end } = range;
+    if (start && end && start.compare(end) > 0) return;
     const options = { ...range, prefix: this.#prefix, pageSize: PAGE_SIZE };
     for await (const { key, value } of (await snapshot).scan(options))
       yield [key.subarray(this.#prefix.length), value];

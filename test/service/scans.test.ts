@@ -33,7 +33,8 @@ const RUST = recognizeClient({
 
 const epoch = (version: number): RegionEpoch => RegionEpoch.make({ version });
 const top = (bytes: number): Key => Key("\xff".repeat(bytes));
-const pairsOf = (keys: string): KvPair[] => [...keys].map((key) => KvPair.make({ key: Key(key) }));
+const pairsOf = (keys: string): KvPair[] =>
+  keys.split("").map((key) => KvPair.make({ key: Key(key) }));
 
 /** A store whose only replica is of region 1, at version 2, and ends at "m". */
 const STATE = {

@@ -67,16 +67,19 @@ for (const release of releasesSince("0.8.0")) {
     const decisionLog = createDecisionLog();
     const options = { ...DEFAULT_OPTIONS, schedule, decisionLog };
     const lacking = new Set<unknown>();
-    const { violation, knobs } = await noteLacking(lacking, () =>
+    const { violation, knobs, withheld } = await noteLacking(lacking, () =>
       runSeed(byName(SCENARIOS, scenario.split(" --")[0]!), seed, drain, options),
     );
     assert.is(violation?.text, undefined);
     assert.is(knobs.featureLevel, LATEST_LEVEL);
     assert.not(knobs.productionTimers);
+    // The simulator takes no machine from a new region, and a split may now end at another time.
+    const isLossWithheld = [...withheld.keys()].some((one) => one.startsWith("lose_machine: "));
     // Shrinking has removed members from a cluster, and left faults that name them.
     const strikes = schedule.strikes.filter(
       ({ strike }) =>
         !lacking.has(strike) &&
+        !(isLossWithheld && strike.type === "lose_machine") &&
         Number(/"pd (\d)"/.exec(JSON.stringify(strike))?.[1] ?? 0) <= knobs.members,
     );
     const [planned, made] = [

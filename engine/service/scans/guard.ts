@@ -156,7 +156,8 @@ export class ScanGuard {
   /** The request does not say whether the scan has an end. A full reply is never the last. */
   #belowLastRegion(scan: Scan<ScanRequest>): void {
     const { request, waiter } = scan;
-    ask<ScanResponse>(scan, request, (response) => {
+    ask(scan, request, (given) => {
+      const response = given as ScanResponse;
       const { pairs } = response;
       const isDroppable = pairs.length > 0 && pairs.length < request.limit;
       // The client asks again after it has resolved a lock.
@@ -215,10 +216,10 @@ export class ScanGuard {
 const isFromEmptyKey = ({ reverse, startKey }: RawScanRequest | ScanRequest): boolean =>
   reverse && startKey === EMPTY_KEY;
 
-function ask<Response>(
+function ask(
   { method, queue, waiter }: Scan<unknown>,
   request: unknown,
-  answered: (response: Response) => void,
+  answered: (response: unknown) => void,
 ): void {
   if (waiter.ended) return;
   queue.admit(method, request, {
@@ -234,7 +235,7 @@ function ask<Response>(
     set ticket(ticket) {
       waiter.ticket = ticket;
     },
-    answered: (response) => answered(response as Response),
+    answered,
     refused: (code, message) => waiter.refused(code, message),
   });
 }
@@ -245,7 +246,8 @@ const askRaw = (
   request: RawScanRequest,
   answered: (response: RawScanResponse) => void,
 ): void =>
-  ask<RawScanResponse>(scan, request, (response) => {
+  ask(scan, request, (given) => {
+    const response = given as RawScanResponse;
     const error = response.kvs[0]?.error;
     if (error === undefined) answered(response);
     else scan.waiter.refused(INVALID_ARGUMENT, error.abort);

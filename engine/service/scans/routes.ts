@@ -4,7 +4,6 @@
  */
 import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import * as idMap from "../../base/id-map.ts";
-import type { RegionId } from "../../base/ids.ts";
 import type { Context } from "../../protocol/gen/kvrpcpb.ts";
 import { isLeader } from "../../raft/query.ts";
 import { wireKey } from "../../raw/keys.ts";
@@ -41,7 +40,7 @@ export function isCurrent(state: StoreState | undefined, context: Context | unde
 }
 
 function replicaNamedBy(state: StoreState, context: Context | undefined): Replica | undefined {
-  const replica = idMap.get(state.replicas.byId, (context?.regionId ?? 0) as RegionId);
+  const replica = idMap.get(state.replicas.byId, context?.regionId ?? 0);
   if (replica === undefined || !isInitialized(replica.region)) return undefined;
   return epochOf(replica.region).version === context?.regionEpoch?.version ? replica : undefined;
 }

@@ -16,7 +16,7 @@ import { TIMEOUT } from "../library.ts";
 import { CHECK, JAVA, LATER_RUST, PYTHON, RUST, type Stage } from "./clients.ts";
 
 /** Each is a raw key. With `/t` appended it is the key of a transaction. */
-export const KEYS: readonly Key[] = [..."0123456789"].map((digit) => `z${digit}` as Key);
+export const KEYS: readonly Key[] = Array.from({ length: 10 }, (_, digit) => `z${digit}` as Key);
 const TRANSACTIONAL = KEYS.map((key) => `${key}/t` as Key);
 /** The client's timeout. */
 const OPTIONS = { timeoutMs: 2000, signal: undefined };
