@@ -69,7 +69,7 @@ test("the call restores what the command does, with the same warnings", async ()
     const leftOut = state === "left out" ? ["1 etcd key"] : [];
     if (state !== "missing")
       await writeClusterFile(backup, { resourceGroups: [], ruleGroups: [], labelRules, leftOut });
-    const count = Math.min(at === "latest" ? Infinity : (at ?? 0), commits.length);
+    const count = Math.min(typeof at === "number" ? at : Infinity, commits.length);
     for (const [i, [key, value]] of commits.entries()) {
       const writer = new DataFileWriter();
       writer.add({ ...entry(key, value), key: Key(timestampKey(after(i + 1)) + key) });
@@ -85,7 +85,6 @@ test("the call restores what the command does, with the same warnings", async ()
       restoreCommand(path, { ...flags, ...keys, ...time, pd: "127.0.0.1:1", dataDir });
     assert.equal(warnings, await warningsOf(command));
     const causes = [
-      at === undefined && commits.length > 0,
       leadMs > 0,
       state !== "none",
       state === "missing",

@@ -111,7 +111,7 @@ export class RutileLevel extends AbstractLevel<Uint8Array> {
 
   async *#scan(
     snapshot: Promise<Snapshot>,
-    range: RangeOptions & { start: Buffer | undefined; end: Buffer | undefined },
+    range: RangeOptions & { start: Buffer | undefined; end: Uint8Array | undefined },
   ): AsyncGenerator<[Uint8Array, Uint8Array]> {
     // Level takes an inverted range for an empty one, and Rutile for a mistake.
     const { start, end } = range;
