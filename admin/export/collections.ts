@@ -168,7 +168,11 @@ export class ImportedCollections {
     if (this.#readPrefixes.size > MAX_READ_PREFIXES) this.#readPrefixes.clear();
     const unread = [...prefixes].filter((prefix) => !this.#readPrefixes.has(prefix));
     for (const prefix of unread) this.#readPrefixes.add(prefix);
-    await this.#readGranted(target, unread);
+    // Inner collections come first, because each excuses a hidden prefix around it.
+    await this.#readGranted(
+      target,
+      unread.sort((a, b) => b.length - a.length),
+    );
   }
 
   /** A store refuses a whole batch because of one key, so a refused batch is halved. */
@@ -179,7 +183,7 @@ export class ImportedCollections {
     } else if (prefixes.length > 1) {
       await this.#readGranted(target, prefixes.slice(0, prefixes.length >> 1));
       await this.#readGranted(target, prefixes.slice(prefixes.length >> 1));
-    } else if (this.#hidden.add(prefixes[0]!).size > MAX_HIDDEN_PREFIXES)
+    } else if (this.#hidden.add(prefixes[0]!).size > MAX_HIDDEN_PREFIXES + this.#collections.size)
       throw hiddenError(prefixes[0]!);
   }
 

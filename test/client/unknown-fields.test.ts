@@ -312,4 +312,18 @@ test("`writeAs` refuses a new field whose default is the time, although the cloc
     await put((user) => user);
   }));
 
+test("a wrapped pessimistic transaction locks the value whose fields it carries over", () =>
+  withClient(async (client) => {
+    const [older, newer] = releases(z.object({ name: z.string() }), KINDS["subspace"]);
+    await newer.put(client, [1], { name: "a", phone: "1" });
+    const t = await client.begin({ pessimistic: true, isolation: "snapshot" });
+    const put = t.put.bind(t);
+    t.put = (...args) => put(...args);
+    await older.get(client, [1]);
+    await newer.put(client, [1], { name: "a", phone: "2" });
+    await older.put(t, [1], { name: "b" });
+    await t.commit();
+    deepStrictEqual(await newer.get(client, [1]), { name: "b", phone: "2" });
+  }));
+
 test.run();

@@ -261,4 +261,19 @@ test("an import refuses keys whose definition a grant hides, unless they lie in 
     assert.equal(await warningsOf(lines, { batchGet }), []);
   }));
 
+test("an import accepts the collections of many tenants, whose own prefixes a grant hides", () =>
+  using(":memory:", async (database) => {
+    const tenants = Array.from({ length: 100 }, (_, i) => `tenant ${i}`);
+    for (const tenant of tenants) {
+      const definition = bytes(`\x02${tenant}\x00\x02users\x00\xfe`);
+      await database.client.put(definition, '{"format":1,"indexes":[]}');
+    }
+    const batchGet = (keys: Uint8Array[]) =>
+      keys.every((key) => Buffer.from(key).includes("users"))
+        ? database.client.batchGet(keys)
+        : Promise.reject(new ClientError("refused", `${DENIED}: user "acme" lacks read`));
+    const lines = tenants.map((one) => JSON.stringify({ key: [one, "users", 1], value: "1" }));
+    assert.equal(await warningsOf(lines, { batchGet }), []);
+  }));
+
 test.run();

@@ -12,6 +12,7 @@ import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import { valueOf } from "../../../engine/client/writes/buffer.ts";
 import type { PutOptions } from "../../../engine/client/writes/transaction-options.ts";
 import { hadPartialRead } from "./partial-reads.ts";
+import { INTERNALS } from "../../../engine/client/reads/internals.ts";
 
 type Target = Transaction | TxnClient;
 
@@ -59,7 +60,7 @@ export function replace(
     if (state.remembered.has(packed)) return put(state.remembered.get(packed));
   }
   // A pessimistic transaction replaces the newest value, and any other that of its snapshot.
-  const read = state.internals?.options.pessimistic === true ? "getForUpdate" : "get";
+  const read = isPessimistic(t) ? "getForUpdate" : "get";
   return queued(state, packed, async () => {
     await put(await (t as Transaction)[read](key, stepOptions(options)));
   });
@@ -106,5 +107,14 @@ function unlessWrapped(t: object): TransactionInternals | undefined {
     return internalsOf(t) as TransactionInternals;
   } catch {
     return undefined;
+  }
+}
+
+/** A wrapper may still pass this call on to its transaction. */
+function isPessimistic(t: object): boolean {
+  try {
+    return (t as { [INTERNALS](): TransactionInternals })[INTERNALS]().options.pessimistic === true;
+  } catch {
+    return false;
   }
 }
