@@ -21,7 +21,10 @@ const OPERATORS = ["merge", "move", "new-leader"];
 const countedKinds = (kinds: readonly string[]): string[] =>
   kinds.filter((kind, i) => !OPERATORS.includes(kind) || kinds.indexOf(kind) === i).sort();
 
-for (const { name, path } of chaosSchedules()) {
+/** `store-error` acts only on the calls of client-go. */
+const SCHEDULES = chaosSchedules().filter(({ name }) => !name.endsWith("/store-error.json"));
+
+for (const { name, path } of SCHEDULES) {
   test(`the faults of ${name} act, and lose nothing that was acknowledged`, () =>
     withNodes(async ({ directory: cwd }) => {
       const { faults } = JSON.parse(readFileSync(path, "utf8")) as { faults: { kind: string }[] };
@@ -30,8 +33,9 @@ for (const { name, path } of chaosSchedules()) {
       const args = [CURRENT_CLI, "chaos", ...flags, "--", ...program];
       const child = spawn(process.execPath, args, { cwd });
       // The runner ends this process if the file takes too long.
-      process.once("exit", () => child.kill());
-      const ended = once(child, "close");
+      const kill = () => child.kill();
+      process.once("exit", kill);
+      const ended = once(child, "close").finally(() => process.off("exit", kill));
       let said = "";
       for (const stream of [child.stdout, child.stderr])
         stream.on("data", (data) => (said += data));

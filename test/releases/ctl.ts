@@ -106,8 +106,8 @@ const consents = new WeakMap<Build, readonly string[]>();
 /** Releases up to 0.13.0 lack `--yes`, and act as if a script had passed it. */
 async function consentFor(build: Build): Promise<readonly string[]> {
   if (!consents.has(build)) {
-    const { stdout } = await build.command(["ctl", "config", "set", "--help"]);
-    consents.set(build, stdout.includes("--yes") ? ["--yes"] : []);
+    const { status } = await build.command("ctl config set halt-scheduling true --yes".split(" "));
+    consents.set(build, status === 0 ? ["--yes"] : []);
   }
   return consents.get(build)!;
 }
