@@ -4,6 +4,7 @@ import { Cluster } from "../../engine/client/routing/cluster.ts";
 import { RawClient } from "../../engine/client/raw/raw-client.ts";
 import { suite } from "../harness.ts";
 import { reasonOf, regionOf, ScriptedCluster } from "./scripted.ts";
+import { LATEST_LEVEL } from "../../engine/base/features.ts";
 
 const test = suite("client: raw");
 
@@ -82,6 +83,7 @@ test("a batch whose region was split is divided again and arrives whole", async 
 
 test("a put whose answer is lost is made again; a swap is not, and says so", async () => {
   const cluster = new ScriptedCluster();
+  cluster.level = LATEST_LEVEL;
   const client = clientOf(cluster);
   cluster.troubles.push({ type: "lost" });
   await client.put("a", "1");

@@ -36,6 +36,7 @@ import {
   TsoResponse,
 } from "../../engine/protocol/gen/pdpb.ts";
 import type { PdCall, PdReply, TikvCall, TikvReply } from "../../engine/protocol/services.ts";
+import { BASE_LEVEL, buildTag, type FeatureLevel } from "../../engine/base/features.ts";
 
 export const CLUSTER = 7n;
 const HEARTBEAT_MS = 10_000;
@@ -48,6 +49,8 @@ export type Trouble =
   | { readonly type: "refused"; readonly message: string; readonly code?: number };
 
 export class ScriptedCluster {
+  /** The level that the stores announce. By default none, as TiKV's. */
+  level: FeatureLevel = BASE_LEVEL;
   regions: Region[];
   readonly leaders: Map<number, number> = new Map();
   readonly data: Map<Key, Uint8Array> = new Map();
@@ -136,7 +139,7 @@ export class ScriptedCluster {
       }
       case "GetStore": {
         const id = call.request.storeId;
-        const store = Store.make({ id, address: `s${id}:1` });
+        const store = Store.make({ id, address: `s${id}:1`, gitHash: buildTag(this.level) });
         const response = GetStoreResponse.make({ header, store });
         return { ok: true, reply: { method: call.method, response } };
       }

@@ -7,6 +7,7 @@ import type { Transport } from "../../engine/client/ports.ts";
 import { RawClient } from "../../engine/client/raw/raw-client.ts";
 import { suite } from "../harness.ts";
 import { ScriptedCluster } from "./scripted.ts";
+import { LATEST_LEVEL } from "../../engine/base/features.ts";
 
 const test = suite("client: slow calls");
 
@@ -48,6 +49,7 @@ test("a swap at a replaced leader is undetermined, and the next goes to the new 
 
 test("PD names the new leader if the cached region lacks its peer", async () => {
   const cluster = new ScriptedCluster();
+  cluster.level = LATEST_LEVEL;
   const [region] = cluster.regions;
   cluster.regions = [{ ...region!, peers: region!.peers.slice(0, 1) }];
   const client = withSlowLeader(cluster, () => {
