@@ -68,12 +68,14 @@ export function configRoutes(api: ApiContext): Resource {
       return changePolicy(api, [change], "The config is updated.");
     };
   return {
-    "GET /config": (_, query) =>
-      json({
-        // Only on request, because clients post this reply back, maybe to another member.
-        ...(query.has("member") && memberSettings(api.settings)),
-        ...configJson(driver.state),
-      }),
+    "GET /config": (_, query) => {
+      const config = configJson(driver.state);
+      // Only on request, because clients post this reply back, maybe to another member.
+      if (!query.has("member")) return json(config);
+      const own = memberSettings(api.settings);
+      const server = { ...(own["pd-server"] as object), ...(config["pd-server"] as object) };
+      return json({ ...own, ...config, "pd-server": server });
+    },
     "GET /config/default": () => json(sectionsJson(DEFAULT_SETTINGS)),
     "GET /config/schedule": show("schedule"),
     "GET /config/replicate": show("replication"),
@@ -87,7 +89,7 @@ export function configRoutes(api: ApiContext): Resource {
 
 const endOf = (seconds: number): number => (seconds === 0 ? 0 : Date.now() + 1000 * seconds);
 
-function configJson(state: PlacementState): object {
+function configJson(state: PlacementState): Fields {
   return { ...fixedJson(state), ...sectionsJson(settingsOf(state)) };
 }
 
