@@ -38,6 +38,8 @@ function undocumented(file: string): readonly string[] {
   return lines.flatMap((line, i) => {
     const name = /^export (?:class|interface|type|function) (\w+)/.exec(line)?.[1];
     if (/^[\w]/.test(line)) isExported = name !== undefined && exported.has(name);
+    // A statement in a function's body is no method.
+    if (/^ {2}\w+\([^:]*\);$/.test(line)) return [];
     if (!isExported || !(DECLARED.test(line) || METHOD.test(line))) return [];
     return lines[i - 1]?.trimEnd().endsWith("*/") === true ? [] : [`${file}:${i + 1}:${line}`];
   });

@@ -44,7 +44,7 @@ test("a value expires for new reads, stays in an older snapshot, and frees its k
 
 test("the time counts from the call, and reads tell it, also typed and before the commit", () =>
   cluster.run(async (client, ports) => {
-    const notes = subspace("notes", { key: ["integer"], value: codecs.text });
+    const notes = subspace("expiring notes", { key: ["integer"], value: codecs.text });
     const t = await client.begin();
     await outlive(ports);
     await notes.insert(t, [1], "first");

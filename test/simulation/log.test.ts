@@ -16,20 +16,20 @@ import { CALM, failureOf } from "./programs.ts";
 
 const test = suite("simulation/log");
 
-const orders = subspace("orders", { key: ["integer"], value: codecs.text });
+const sales = subspace("sales", { key: ["integer"], value: codecs.text });
 
 test("a message has the commits next to each other line, and the story has all", async () => {
   const { message: whole, story } = await failureOf(async ({ txn, note }) => {
     for (let id = 1; id <= 60; id++) {
-      await orders.put(txn, [id], "new");
+      await sales.put(txn, [id], "new");
       if (id === 10) note("crash");
     }
     throw new Error("wrong");
   });
   const message = whole.replaceAll(/^ {23}.*\n/gm, "");
   assert.is(story.filter((line) => line.endsWith("has succeeded")).length, 60);
-  assert.match(message, /\["orders",10\] has succeeded\n.*crash\n.*\["orders",11\] has succeeded/);
-  assert.match(message, /\["orders",60\].*\n.* has \d+ more events/);
+  assert.match(message, /\["sales",10\] has succeeded\n.*crash\n.*\["sales",11\] has succeeded/);
+  assert.match(message, /\["sales",60\].*\n.* has \d+ more events/);
 });
 
 test("a message has the delete of another process's value, although many writes follow", async () => {
@@ -99,7 +99,7 @@ test("changes of leader do not displace the lines of the processes", () => {
 
 test("a message has undetermined commits from before its last lines, and few calls to PD", async () => {
   const { message } = await failureOf(async ({ txn, note }) => {
-    for (let id = 1; id <= 10; id++) await orders.put(txn, [id], "new");
+    for (let id = 1; id <= 10; id++) await sales.put(txn, [id], "new");
     note("commit of k is undetermined: no answer");
     for (let i = 1; i <= 50; i++) note(`line ${i}`);
     for (let i = 1; i <= 50; i++) note(`no answer from pd ${i} to Tso`);
@@ -145,16 +145,16 @@ test("the log and the client's errors call a store by the same name", async () =
 });
 
 test("tuples are shown in keyspaces, scan bounds, region boundaries and stored keys", () => {
-  const key = keyFromBytes(orders.pack([7]));
-  assert.is(clientKeyText(key), '["orders",7]');
-  assert.is(clientKeyText(`${key}\xff` as Key), '["orders",7]+\\xff');
-  assert.is(clientKeyText(`x\0\0\x02${key}` as Key), 'keyspace 2 ["orders",7]');
-  assert.is(clientKeyText(databaseKeys(1).add(key)), 'database 1 ["orders",7]');
+  const key = keyFromBytes(sales.pack([7]));
+  assert.is(clientKeyText(key), '["sales",7]');
+  assert.is(clientKeyText(`${key}\xff` as Key), '["sales",7]+\\xff');
+  assert.is(clientKeyText(`x\0\0\x02${key}` as Key), 'keyspace 2 ["sales",7]');
+  assert.is(clientKeyText(databaseKeys(1).add(key)), 'database 1 ["sales",7]');
   assert.is(clientKeyText("plain" as Key), "plain");
   const stored = encodeMemcomparable(key);
-  assert.is(rangeText(Region.make({ startKey: stored })), '[["orders",7], "")');
-  assert.is(textOf({ key, other: "\x01" }), '{key: ["orders",7], other: "\\x01"}');
-  assert.is(textOf(stored + descendingSuffix(5n)), '["orders",7]@5');
+  assert.is(rangeText(Region.make({ startKey: stored })), '[["sales",7], "")');
+  assert.is(textOf({ key, other: "\x01" }), '{key: ["sales",7], other: "\\x01"}');
+  assert.is(textOf(stored + descendingSuffix(5n)), '["sales",7]@5');
 });
 
 test.run();
