@@ -160,14 +160,28 @@ test("reads of many keys go out in portions, and again where the region or a loc
 });
 
 test("one phase is not tried with more than an entry of the log may hold", async () => {
-  for (const [bytes, calls] of [
-    [10_000, 1],
-    [20_000, 100],
+  for (const [keys, bytes, calls] of [
+    [100, 10_000, 1],
+    [100, 20_000, 100],
+    [16_384, 1, 1],
+    [16_385, 1, 33],
   ] as const) {
     const story = new Story();
-    await story.write(100, bytes, true);
+    await story.write(keys, bytes, true);
     assert.is(story.count("KvPrewrite"), calls);
   }
+});
+
+test("a commit that a store finds too large for one phase takes two", async () => {
+  const story = new Story();
+  const regionError = RegionError.make({ raftEntryTooLarge: { regionId: 1, entrySize: 2 } });
+  story.cluster.script.set("KvPrewrite", (call) =>
+    PrewriteResponse.make(
+      call.method === "KvPrewrite" && call.request.tryOnePc ? { regionError } : {},
+    ),
+  );
+  await story.write(1000, 1, true);
+  assert.equal([story.count("KvPrewrite"), story.count("KvCommit")], [3, 3]);
 });
 
 test("readers may push a commit in two phases above their own timestamp", async () => {

@@ -1,8 +1,9 @@
 /**
  * Two-phase commit: every key is prewritten, then the primary's commit decides. Asynchronous commit
  * spares the wait for the second phase: the transaction is committed as soon as all keys are
- * locked. One phase suffices where all keys lie in one region. A transaction that validates its
- * reads always takes two phases, because it needs its commit timestamp before the commit point.
+ * locked. One phase suffices where all writes fit in one request to one region. A transaction that
+ * validates its reads always takes two phases, because it needs its commit timestamp before the
+ * commit point.
  */
 import type { Key } from "../../base/bytes.ts";
 import {
@@ -24,6 +25,7 @@ import {
   PrewriteRequest_PessimisticAction as PessimisticAction,
 } from "../../protocol/gen/kvrpcpb.ts";
 import type { Backoff } from "../calls/backoff.ts";
+import { MessageTooLarge } from "../calls/call-errors.ts";
 import { expiryOf, type Write } from "../writes/buffer.ts";
 import { type Cluster, type Located, REPEATABLE } from "../routing/cluster.ts";
 import { ClientError } from "../errors.ts";
@@ -32,6 +34,7 @@ import { describeLock, lockConflict, prewriteFailure } from "../locks/key-errors
 import {
   type Batch,
   splitBatches,
+  splitBySize,
   forEachBatch,
   mapBatches,
   itself,
@@ -70,6 +73,8 @@ interface Prewritten {
   fellBack: boolean;
   /** One phase was tried and given up: a lost answer may have been that it is committed. */
   triedOnePhase: boolean;
+  /** The store's limit on a request or on an entry of the log does not allow one phase. */
+  isTooLarge: boolean;
 }
 
 const DONE: Committed["rest"] = () => Promise.resolve();
@@ -103,11 +108,11 @@ export class Committer {
   async commit(backoff: Backoff): Promise<Committed> {
     const { writes, validate } = this.#plan;
     const keys = writes.map(([key]) => key);
-    const mayCalculate = validate === undefined && !this.#isPartlyLocked && isSmall(keys);
+    const mayCalculate = validate === undefined && !this.#isPartlyLocked;
     const groups = await this.#cluster.group(backoff, writes, ([key]) => key);
     const onePhase =
       this.#plan.onePhase && groups.length === 1 && mayCalculate && isOneRequest(writes);
-    const asyncCommit = this.#plan.asyncCommit && mayCalculate;
+    const asyncCommit = this.#plan.asyncCommit && mayCalculate && isSmall(keys);
     const prewritten = await this.#prewrite(backoff, { onePhase, asyncCommit });
     if (prewritten.onePhaseTs > 0n) {
       return { commitTs: prewritten.onePhaseTs, how: "one phase", rest: DONE };
@@ -150,6 +155,7 @@ export class Committer {
       onePhaseTs: ZERO_TIMESTAMP,
       fellBack: false,
       triedOnePhase: false,
+      isTooLarge: false,
     };
     // A timestamp drawn now keeps the calculated one above everything that was committed before.
     const calculated = kind.onePhase || kind.asyncCommit;
@@ -162,7 +168,7 @@ export class Committer {
       let { onePhase } = kind;
       while (rest.length > 0) {
         const groups = await this.#cluster.group(backoff, rest, ([key]) => key);
-        if (onePhase && groups.length > 1) {
+        if (onePhase && (groups.length > 1 || state.isTooLarge)) {
           state.triedOnePhase = backoff.sent.uncertain;
           onePhase = false;
         }
@@ -207,7 +213,7 @@ export class Committer {
     return first;
   }
 
-  /** Whether the batch is done; not where its region has changed. */
+  /** Whether the batch is done; not where it must be divided again. */
   async #prewriteBatch(
     backoff: Backoff,
     located: Located,
@@ -223,10 +229,18 @@ export class Committer {
         throw new ClientError("refused", `${NEEDS_LEVEL} (store ${storeId} is older)`);
     }
     for (;;) {
-      const sent = await this.#cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
-        method: "KvPrewrite",
-        request: PrewriteRequest.make(this.#prewriteOf(context, items, kind)),
-      }));
+      let sent;
+      try {
+        sent = await this.#cluster.sendTo(backoff, located, REPEATABLE, (context) => ({
+          method: "KvPrewrite",
+          request: PrewriteRequest.make(this.#prewriteOf(context, items, kind)),
+        }));
+      } catch (error) {
+        const mayDivide = kind.onePhase && splitBySize(items, sizeOf).length > 1;
+        if (!(error instanceof MessageTooLarge) || !mayDivide) throw error;
+        state.isTooLarge = true;
+        return false;
+      }
       if (sent.type === "moved") return false;
       const { errors, minCommitTs, onePcCommitTs } = sent.response;
       if (errors.length === 0) {

@@ -10,6 +10,8 @@ const ASYNC_KEYS = 256;
 const ASYNC_BYTES = 4096;
 /** One phase is one entry of a region's log, which must not be too large. */
 const ONE_PHASE_BYTES = 1 << 20;
+/** The store serves nobody else while it checks the keys, and small ones would be too many. */
+const ONE_PHASE_KEYS = 16_384;
 
 export function isSmall(keys: readonly Key[]): boolean {
   if (keys.length > ASYNC_KEYS) return false;
@@ -19,7 +21,8 @@ export function isSmall(keys: readonly Key[]): boolean {
 export const bytesOfWrites = (writes: Writes): number =>
   writes.reduce((bytes, write) => bytes + sizeOf(write), 0);
 
-export const isOneRequest = (writes: Writes): boolean => bytesOfWrites(writes) <= ONE_PHASE_BYTES;
+export const isOneRequest = (writes: Writes): boolean =>
+  writes.length <= ONE_PHASE_KEYS && bytesOfWrites(writes) <= ONE_PHASE_BYTES;
 
 export const sizeOf = ([key, write]: readonly [Key, Write]): number =>
   key.length + ("value" in write ? write.value.length : 0);
