@@ -42,13 +42,13 @@ const REPLACED = [
 const STARTED = [
   "admin/playground/tidb-supervisor",
   "chaos/processes/reaper",
+  "runtime/cli/own-package",
   "runtime/coprocessor/offload-worker",
   "runtime/embedded/job-worker",
   "runtime/files/reader-child",
   "runtime/plugins/worker",
   "simhost/cli/sim",
   "simhost/coverage/probe",
-  "simhost/scenarios/own-package",
 ];
 /** Entry points that load a part of rutile/embedded's modules, and should not load the rest. */
 const TOOLS = ["runtime/cli", "runtime/files/reader-child", "admin/cli/backup", "admin/cli/cert"];

@@ -80,10 +80,18 @@ export function endOnSignalAsProcessOne(): void {
   }
 }
 
+let mustEnd = false;
+
+/** For a command that runs a user's file, whose timers and connections must not outlive it. */
+export function endAfterCommand(): void {
+  mustEnd = true;
+}
+
 /** The exit status after `parsing`: 2 where the command line was wrong, else 0. */
 export async function statusOf(parsing: Promise<unknown>): Promise<number> {
   try {
     await parsing;
+    if (mustEnd) process.stdout.write("", () => process.stderr.write("", () => process.exit()));
     return 0;
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;

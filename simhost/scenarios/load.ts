@@ -1,15 +1,13 @@
 /** Resolves a scenario reference: loads the file or finds the built-in, then applies overrides. */
-import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
-import { pathToFileURL } from "node:url";
+import { importUserModule } from "../../runtime/cli/user-module.ts";
 import { problemOf } from "../../runtime/problem.ts";
 import type { Host } from "../../sim/frontends/cli.ts";
 import { readDuration } from "../../sim/frontends/custom/fields.ts";
 import type { Scenario } from "../../sim/runs/scenario.ts";
 import { supportedOptions } from "../../sim/runs/supported-options.ts";
 import { compileScenario } from "./compile.ts";
-import { providePackage } from "./own-package.ts";
 import { isScenarioFile, type Overrides, parseReference } from "./reference.ts";
 import { decodeText } from "../../runtime/text-file.ts";
 
@@ -93,36 +91,9 @@ function parseJson(bytes: Uint8Array): unknown {
 }
 
 async function importDefault(path: string): Promise<unknown> {
-  const url = pathToFileURL(path).href;
-  providePackage(url);
-  const module = (await import(url).catch((error: unknown) => {
-    // Node.js 20 reports the error of an imported CommonJS module a second time, with status 1.
-    process.on("unhandledRejection", (reason) => {
-      if (reason !== error) throw reason;
-    });
-    throw error instanceof Error
-      ? new Error(describeImportError(error, path, url), { cause: error })
-      : error;
-  })) as { readonly default?: unknown };
-  if (module.default !== undefined) return module.default;
+  const module = await importUserModule(path);
+  if (module["default"] !== undefined) return module["default"];
   throw new Error("no default export; write `export default defineScenario({ ... })`");
-}
-
-function describeImportError(error: NodeJS.ErrnoException, path: string, url: string): string {
-  if (error.code === "ERR_UNKNOWN_FILE_EXTENSION") {
-    return `Node.js ${process.version} cannot import TypeScript; install tsx and set NODE_OPTIONS="--import tsx", compile the file, or use .mjs`;
-  }
-  if (error.message.startsWith("Cannot find package 'rutile'")) {
-    return "cannot find the package rutile: install it in the scenario's project";
-  }
-  // The error of a dynamic import has no position for a syntax error, but `node --check` prints it.
-  const line =
-    error instanceof SyntaxError
-      ? /:(\d+)\n/.exec(
-          spawnSync(process.execPath, ["--check", "--", path], { encoding: "utf8" }).stderr,
-        )?.[1]
-      : error.stack?.split("\n")[1]?.split(`${url}:`)[1]?.split(":")[0];
-  return line === undefined ? error.message : `line ${line}: ${error.message}`;
 }
 
 /** Adds a scenario file's digest to the build id, so a campaign does not resume after an edit. */

@@ -75,6 +75,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "cli/keys.ts",
       "cli/connection.ts",
       "cli/pd-http.ts",
+      "collections/",
       "cert/",
       "playground/",
       "backup/",

@@ -17,7 +17,7 @@ import type { SubspaceClearOptions, SubspaceScanOptions } from "../typed/subspac
 import { SubspaceReads } from "../typed/subspace-reads.ts";
 import type { KeyOf, KeyPart } from "../typed/tuple.ts";
 import { checkMaintenance, Index, scanOf } from "./collection-index.ts";
-import { Declaration } from "./declaration.ts";
+import { DECLARATION, Declaration } from "./declaration.ts";
 import type {
   CollectionOptions,
   EachIndexOptions,
@@ -68,6 +68,7 @@ export class Collection<Key, Value, Input = Value, Indexes = {}> extends Subspac
       records.observerOf(reader, layout, remembers),
     );
     this.#declaration = declaration;
+    Object.defineProperty(this, DECLARATION, { value: declaration });
     this.indexes = Object.fromEntries(
       [...layout.indexes].map(([name, index]) => [name, new Index(declaration, index)]),
     ) as never;

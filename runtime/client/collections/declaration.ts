@@ -5,15 +5,18 @@ import { keyMisuse } from "../../../engine/client/collections/errors.ts";
 import { Layout } from "../../../engine/client/collections/layout.ts";
 import type { IndexSchema } from "../../../engine/client/collections/schema.ts";
 import { isRecord, OptionChecker, TXN_CLIENT_RULES } from "../../../engine/client/options.ts";
+import { INTERNALS } from "../../../engine/client/reads/internals.ts";
 import { noteIndexedCollection } from "../typed/collection-guard.ts";
-import type { SubspaceValues } from "../typed/subspace-values.ts";
+import { formatCodecOf } from "../typed/format-codec.ts";
+import type { StandardSchema } from "../typed/schema.ts";
+import { codecOf, type SubspaceValues } from "../typed/subspace-values.ts";
 import { type KeyPart, TupleFormat } from "../typed/tuple.ts";
 import { versionOf } from "../typed/version-header.ts";
 import { IndexElements } from "./index-elements.ts";
 import type { EachIndexOptions, KeyedIndexOptions, KeyTypes } from "./types.ts";
 import { checkFields, type DeclaredValues, encodersOf, valuesOf } from "./values.ts";
 
-interface Declared extends DeclaredValues {
+export interface Declared extends DeclaredValues {
   readonly key: KeyTypes;
   readonly indexes?: Readonly<Record<string, DeclaredIndex>> | undefined;
 }
@@ -26,7 +29,17 @@ type DeclaredIndex = Omit<KeyedIndexOptions<KeyTypes, any>, "of"> & {
 const warn = (message: string): void => process.emitWarning(message, "RutileWarning");
 export const OPTIONS: OptionChecker = new OptionChecker(TXN_CLIENT_RULES, warn);
 
+/** The hidden property of a collection that holds its declaration, in each copy of this release. */
+export const DECLARATION: unique symbol = Symbol.for(`${INTERNALS.description}/declaration`);
+
+/** Undefined unless `value` is a collection of this release. */
+export const declarationOf = (value: unknown): Declaration | undefined =>
+  (value as { readonly [DECLARATION]?: Declaration } | null | undefined)?.[DECLARATION];
+
 export class Declaration {
+  readonly declared: Declared;
+  /** Undefined if the values have no schema, or a codec of the program hides it. */
+  readonly schema: StandardSchema | undefined;
   /** The format of the keys of records. */
   readonly format: TupleFormat;
   readonly values: SubspaceValues<unknown, unknown>;
@@ -49,6 +62,8 @@ export class Declaration {
     this.format = new TupleFormat(elements, declared.key);
     const version = declared.version ?? 1;
     const values = (this.values = valuesOf(declared, version));
+    this.declared = declared;
+    this.schema = formatCodecOf(codecOf(declared.value))?.schema;
     const indexes = declared.indexes ?? {};
     if (!isRecord(indexes)) misuse("indexes", "an object such as { byName: { key, of } }", indexes);
     this.layout = new Layout({

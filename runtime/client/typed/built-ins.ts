@@ -14,11 +14,12 @@ import {
 export type Types = readonly (readonly [Path, string])[];
 
 type Fields = Record<string, unknown>;
+type Conversions = readonly [(value: never) => unknown, (packed: never) => unknown];
 
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
 
 /** By the name that is stored: how to pack a value, and how to unpack it. */
-const TYPES = new Map<string, readonly [(value: never) => unknown, (packed: never) => unknown]>([
+export const TYPES: ReadonlyMap<string, Conversions> = new Map<string, Conversions>([
   ["Undefined", [() => null, () => undefined]],
   ["Number", [String, Number]],
   ["BigInt", [String, BigInt]],
@@ -31,7 +32,8 @@ const TYPES = new Map<string, readonly [(value: never) => unknown, (packed: neve
   ["Map", [(map: Map<unknown, unknown>) => [...map], (entries: []) => new Map(entries)]],
 ]);
 
-function typeOf(value: unknown): string | undefined {
+/** The name in `TYPES`, or undefined. */
+export function typeOf(value: unknown): string | undefined {
   if (typeof value === "number" && Number.isFinite(value)) return undefined;
   if (typeof value === "string" || typeof value === "boolean" || isPlain(value)) return undefined;
   const name = Buffer.isBuffer(value) ? "Buffer" : tagOf(value);

@@ -1,6 +1,6 @@
 /**
- * Lets a scenario file import `rutile/sim` in a project that has not installed it, as with a global
- * `rutile`. This file is also the module of the resolve hook.
+ * Lets a user's file import `rutile` in a project that has not installed it, as with a global
+ * command. This file is also the module of the resolve hook.
  */
 import * as loader from "node:module";
 import { fileURLToPath } from "node:url";
@@ -11,8 +11,8 @@ const MANIFEST = new URL("../../../package.json", import.meta.url);
 let isRegistered = false;
 
 /** A project's own installation wins. Node.js has no hooks before 20.6. */
-export function providePackage(scenarioUrl: string): void {
-  if (isRegistered || hasPackage(scenarioUrl)) return;
+export function providePackage(userUrl: string): void {
+  if (isRegistered || hasPackage(userUrl)) return;
   isRegistered = true;
   const hooks = loader as {
     readonly registerHooks?: (hooks: { readonly resolve: typeof resolve }) => unknown;
