@@ -52,6 +52,13 @@ export type {
   TransactionOptions,
 } from "../../engine/client/writes/transaction-options.ts";
 export { collection } from "./collections/collection.ts";
+export { migrate } from "./collections/migrate.ts";
+export type {
+  IndexPlan,
+  MigrateOptions,
+  MigrationPlan,
+  MigrationProgress,
+} from "../../engine/client/collections/migration-types.ts";
 export type { Collection } from "./collections/collection.ts";
 export type { Index } from "./collections/collection-index.ts";
 export type {

@@ -6,6 +6,8 @@ import {
   ClientError,
   codecs,
   collection,
+  migrate,
+  type MigrationProgress,
   subspace,
   type TxnClient,
 } from "../../runtime/client/index.ts";
@@ -167,11 +169,11 @@ test("three processes run all recipes at once", async () => {
   );
 });
 
-test("an interrupted backfill resumes beside writers, keeps expiries, and builds an exact index", async () => {
-  const ROWS = 250;
+test("an interrupted migration resumes beside writers, keeps expiries, and builds an exact index", async () => {
+  const ROWS = 400;
   await simulate(
     async ({ txn: client, sleep }) => {
-      const { users, backfillPage } = load("schema")(client);
+      const { users } = load("schema")(client);
       const { bySurname } = users.indexes;
       const old = subspace("users", { key: ["integer"], value: codecs.json() });
       await client.transaction(async (t) => {
@@ -183,11 +185,14 @@ test("an interrupted backfill resumes beside writers, keeps expiries, and builds
       for (const id of [0, ROWS]) await users.put(client, [id], { names: ["Ada", "Byron"] });
       await old.put(client, [0], { name: "Ada King" });
       await old.delete(client, [ROWS]);
-      let cursor = await backfillPage();
-      let pages = 1;
+      const ending = new AbortController();
+      const onProgress = ({ step, done }: MigrationProgress): void => {
+        if (step === "rewrite" && done > 0) ending.abort();
+      };
+      await migrate(client, [users], { signal: ending.signal, onProgress }).catch(() => undefined);
       let isDone = false;
       const written = new Map<number, string>();
-      const writers = [120, 150, 220].map(async (id) => {
+      const writers = [120, 300, 390].map(async (id) => {
         for (let n = 0; ; n++) {
           await users.put(client, [id], { names: [`${n}`] });
           written.set(id, `${n}`);
@@ -195,12 +200,13 @@ test("an interrupted backfill resumes beside writers, keeps expiries, and builds
           await sleep(50);
         }
       });
-      const restarted = load("schema")(client);
-      await bySurname.build(client);
-      while ((cursor = await restarted["backfillPage"](cursor))) pages += 1;
+      const [plan] = await migrate(client, [load("schema")(client)["users"]]);
       isDone = true;
       await Promise.all(writers);
-      assert.is(pages, 2);
+      assert.ok(
+        plan!.oldRecords > 0 && plan!.oldRecords < ROWS / 2,
+        `${plan!.oldRecords} were left`,
+      );
 
       const rows = await all<any>(old.scan(client));
       const index = (await all<any>(bySurname.scan(client))).sort((a, b) => a.key[0] - b.key[0]);
@@ -216,7 +222,7 @@ test("an interrupted backfill resumes beside writers, keeps expiries, and builds
       assert.equal(await bySurname.check(client), { missing: 0, stale: 0, duplicates: 0 });
       for (const [id, { expiresAtMs = 0 }] of before.entries())
         for (const entry of [rows[id], index[id]])
-          assert.ok(Math.abs((entry.expiresAtMs ?? 0) - expiresAtMs) < 100, `expiry of ${id}`);
+          assert.is(entry.expiresAtMs ?? 0, expiresAtMs, `expiry of ${id}`);
     },
     { seed: 1, faults: [], ambient: "simulate" },
   );

@@ -33,6 +33,7 @@ import { type Duplicate, duplicatesError, MAX_NAMED_DUPLICATES } from "./errors.
 import type { IndexLayout, Layout } from "./layout.ts";
 import { clusterOf, pause, waitForLeases } from "./leases.ts";
 import { endedMark, isSameMark, isWritten, stillWritten, withMark } from "./marks.ts";
+import { countRecords } from "./records.ts";
 import { compareSample } from "./samples.ts";
 import { isComplete, type Mark, mismatchOf, newIndex, parseJson } from "./stored-index.ts";
 import { type StoredIndex, storedOf } from "./stored-index.ts";
@@ -72,6 +73,7 @@ class Maintenance {
   readonly #step: MaintenanceOptions;
   readonly #onProgress: BuildOptions["onProgress"];
   readonly #counts = { records: 0, added: 0, removed: 0 };
+  #total = 0;
 
   constructor(client: TxnClient, layout: Layout, name: string, options: BuildOptions) {
     internalsOf(client);
@@ -216,13 +218,15 @@ class Maintenance {
         await t.put(this.#progressKey, JSON.stringify({ id, next: `${last}\0`, records }));
       return { records, added: missing.size, duplicates };
     };
+    if (this.#onProgress !== undefined)
+      this.#total = await countRecords(this.#client, this.#layout, range, this.#step);
     await this.#follow(stored, range);
     for await (const batch of inBatches(this.#client, range, this.#options, fill, [index])) {
       counts.records = batch.records;
       counts.added += batch.added;
       found.named.push(...batch.duplicates.slice(0, MAX_NAMED_DUPLICATES - found.named.length));
       found.count += batch.duplicates.length;
-      this.#onProgress?.({ ...counts });
+      this.#report();
       if (found.count === 0) await this.#follow(stored, range);
     }
     return found;
@@ -235,7 +239,7 @@ class Maintenance {
       if (next <= range.start) return;
       range.start = next;
       this.#counts.records = progress.records;
-      this.#onProgress?.({ ...this.#counts });
+      this.#report();
       await this.#pause();
     }
   }
@@ -270,6 +274,10 @@ class Maintenance {
     await writerOf(t).definitions.forWrite(this.#layout, this.#step, ({ indexes }) =>
       storedOf(indexes, this.#name)?.id === id ? undefined : this.#overtaken().message,
     );
+  }
+
+  #report(): void {
+    this.#onProgress?.({ ...this.#counts, total: Math.max(this.#total, this.#counts.records) });
   }
 
   #waitForLeases(): Promise<void> {

@@ -23,6 +23,8 @@ export interface RecordCodec<Value = unknown> {
   decode(record: Key, bytes: Uint8Array): Value;
   /** 0 if the value was stored without a version. */
   versionOf(bytes: Uint8Array): number;
+  /** Whether `decode` needs a migration for this value. It may throw as `decode` does. */
+  isOld?(record: Key, bytes: Uint8Array): boolean;
   /** For `writeAs`: converts a result of `decode` to an earlier version, and encodes that. */
   encodeOlder?(this: void, record: Key, value: Value): Uint8Array;
   /** Whether `decode` may have left out stored fields of this record. */

@@ -12,8 +12,9 @@ export interface MaintenanceOptions extends ReadOptions {
 
 /** The options of `build`. */
 export interface BuildOptions extends MaintenanceOptions {
-  /** Called after each batch of records. */
-  readonly onProgress?: ((progress: BuildProgress) => void) | undefined;
+  /** Called after each batch. `total` is the number of records when the build began. */
+  readonly onProgress?:
+    ((progress: BuildProgress & { readonly total: number }) => void) | undefined;
 }
 
 /** What a build has done. */

@@ -27,7 +27,7 @@ import { ClientError } from "../errors.ts";
 import { CALL_RULES, isRecord, PUT_RULES } from "../options.ts";
 import type { ReadOptions } from "../reads/snapshot.ts";
 import { commonExpiry } from "../txn/expiry.ts";
-import { expiringAt } from "../txn/internal-options.ts";
+import { exactExpiryIn, expiringAt } from "../txn/internal-options.ts";
 import type { TransactionInternals } from "../txn/internals.ts";
 import type { Transaction } from "../txn/transaction.ts";
 import { stepOptions } from "./batches.ts";
@@ -180,7 +180,9 @@ export class Writer {
     const ms = write.options.expireInMs;
     const { cluster, backoff } = this.parts;
     const expires = bytes !== undefined && !isAbsent(ms);
-    const expiresAtMs = expires ? await commonExpiry(cluster.placement, backoff(options), ms!) : 0;
+    const expiresAtMs =
+      exactExpiryIn(write.options) ??
+      (expires ? await commonExpiry(cluster.placement, backoff(options), ms!) : 0);
     const next = bytes && { key, value: bytes, expiresAtMs };
     const changes = changesOfWrite(this.parts, write, stored, { old, next });
     const whole = withUnknownFields(write, old, next);

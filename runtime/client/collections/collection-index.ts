@@ -17,6 +17,7 @@ import type {
 import { ClientError } from "../../../engine/client/errors.ts";
 import {
   CALL_RULES,
+  type OptionRules,
   PRIORITY_RULE,
   RETRY_RULES,
   rule,
@@ -34,7 +35,7 @@ import { afterTuple, type TupleFormat } from "../typed/tuple.ts";
 import { type Declaration, OPTIONS } from "./declaration.ts";
 
 const onProgress = rule("a function", (value) => typeof value === "function", "progress");
-const MAINTENANCE_RULES = {
+export const MAINTENANCE_RULES: OptionRules = {
   ...CALL_RULES,
   priority: PRIORITY_RULE,
   separate: RETRY_RULES["separate"]!,
@@ -172,9 +173,13 @@ export function scanOf(
   return { range: rangeAfter(range, reverse === true ? last : afterTuple(last), reverse), rest };
 }
 
-/** Checks the arguments of `build` or `drop`. */
-export function checkMaintenance(client: TxnClient, options: BuildOptions): void {
+/** Checks the arguments of `build`, `drop` or `migrate`. */
+export function checkMaintenance(
+  client: TxnClient,
+  options: MaintenanceOptions,
+  rules: OptionRules = MAINTENANCE_RULES,
+): void {
   const text = "an index is built or dropped with a client, not within a transaction";
   if (!isClient(checked(client, "get"))) throw new ClientError("misuse", text);
-  OPTIONS.check(options, MAINTENANCE_RULES);
+  OPTIONS.check(options, rules);
 }

@@ -73,6 +73,7 @@ export class Declaration {
         versionOf,
         checkKey: (record) => void this.keyOf(record),
         decode: (key, bytes) => values.decode(key, bytes),
+        isOld: (key, bytes) => values.isOld(key, bytes),
         ...encodersOf(declared, version, values),
       },
       indexes: Object.entries(indexes).map(([name, index]) => this.#schemaOf(name, index)),

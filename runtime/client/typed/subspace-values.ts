@@ -11,6 +11,7 @@ import { hadPartialRead, notePartialRead } from "./partial-reads.ts";
 import { NEEDS_OUTPUT } from "./remedies.ts";
 import { remember } from "./replacing.ts";
 import { isBytesCodec, isSchema, reproduces, type StandardSchema, validated } from "./schema.ts";
+import { versionOf } from "./version-header.ts";
 
 /** Where the result of a read comes from, if it lacks stored fields. */
 interface Source {
@@ -85,13 +86,7 @@ export class SubspaceValues<Value, Input> {
   /** `from` is the transaction, snapshot or client of the read. */
   decode(key: Uint8Array | Key, bytes: Uint8Array, from?: object): Value {
     const call = this.#callOf(undefined, undefined);
-    let value: Value;
-    try {
-      value = this.#decode(call, bytes);
-    } catch (error) {
-      const bytesOfKey = typeof key === "string" ? keyToBytes(key) : key;
-      throw this.failure(bytesOfKey, "has a value that the codec cannot decode", error);
-    }
+    const value = this.#decodeKey(key, call, bytes);
     if (call.partial === undefined && !this.mayErase(key)) return value;
     const packed = typeof key === "string" ? key : keyFromBytes(key);
     if (from !== undefined) remember(from, packed, bytes);
@@ -99,6 +94,15 @@ export class SubspaceValues<Value, Input> {
     notePartialRead(packed);
     if (isObject(value)) sources.set(value, { key: packed, bytes, values: this });
     return value;
+  }
+
+  /** Whether a read migrates the value. A program's own codec may hide the stored version. */
+  isOld(key: Key, bytes: Uint8Array): boolean {
+    const { version = 1, steps } = this.#migrations ?? {};
+    if (versionOf(bytes) === version) return false;
+    const call = this.#callOf(undefined, undefined);
+    this.#decodeKey(key, call, bytes);
+    return (call.storedVersion ?? version) < version && (steps?.size ?? 0) > 0;
   }
 
   /** Whether the stored value may have fields that the schema does not know. */
@@ -156,6 +160,15 @@ export class SubspaceValues<Value, Input> {
     // No format reads an empty value, so no migration can ever convert it a second time.
     if (bypassesFormat(call) && bytes.length > 0) throw new Error(NEEDS_FORMAT);
     return bytes;
+  }
+
+  #decodeKey(key: Uint8Array | Key, call: CodecCall, bytes: Uint8Array): Value {
+    try {
+      return this.#decode(call, bytes);
+    } catch (error) {
+      const bytesOfKey = typeof key === "string" ? keyToBytes(key) : key;
+      throw this.failure(bytesOfKey, "has a value that the codec cannot decode", error);
+    }
   }
 
   #decode(call: CodecCall, bytes: Uint8Array): Value {

@@ -1,0 +1,208 @@
+/** Compares a stored collection with its declaration. It changes nothing. */
+import { keyToBytes } from "../../base/bytes.ts";
+import type { Pair } from "../bytes.ts";
+import { ClientError } from "../errors.ts";
+import type { RetryOptions, TxnClient } from "../txn/txn-client.ts";
+import { changesEntries } from "./audit.ts";
+import { inBatches, type Reader, stepOptions } from "./batches.ts";
+import type { IndexLayout, Layout } from "./layout.ts";
+import type { IndexPlan, MigrateOptions, MigrationPlan } from "./migration-types.ts";
+import { ownRecords } from "./nesting.ts";
+import { countRecords } from "./records.ts";
+import { decodeDefinition, mismatchOf, type StoredIndex, storedOf } from "./stored-index.ts";
+
+/** What a pass over the records has found. */
+interface Survey {
+  old: number;
+  unreadable: number;
+  /** The error of the first unreadable record. */
+  problem?: string;
+  /** The names of the indexes whose entries a migration changes. */
+  readonly changed: Set<string>;
+}
+
+/** The plan of one index, with its sentences. */
+interface Decision extends IndexPlan {
+  readonly note?: string;
+  readonly refused?: string;
+  readonly obstacle?: string;
+}
+
+export async function planMigration(
+  client: TxnClient,
+  layout: Layout,
+  options: MigrateOptions,
+  retry: RetryOptions,
+): Promise<MigrationPlan> {
+  const { title, version } = layout;
+  const { timeoutMs, signal, priority } = retry;
+  const read = { timeoutMs, signal, priority };
+  const bytes = await client.get(keyToBytes(layout.definitionKey), read);
+  const stored = bytes === undefined ? [] : decodeDefinition(title, bytes).indexes;
+  const records = await countRecords(client, layout, layout.records, read);
+  const survey: Survey = { old: 0, unreadable: 0, changed: new Set() };
+  if (options.repairOnly !== true) {
+    const outdated = [...layout.indexes.values()].filter(
+      ({ name }) => stateOf(layout, name, storedOf(stored, name)) === "outdated",
+    );
+    const report = (done: number): void =>
+      options.onProgress?.({
+        collection: title,
+        step: "plan",
+        done,
+        total: Math.max(done, records),
+      });
+    await surveyRecords(client, layout, { outdated, survey, report }, retry);
+  }
+  const names = new Set([...layout.indexes.keys(), ...stored.map(({ name }) => name)]);
+  const decisions = Array.from(names, (name) =>
+    (options.repairOnly === true ? decideRepair : decide)(
+      { layout, name, stored: storedOf(stored, name), isChanged: survey.changed.has(name) },
+      options,
+    ),
+  );
+  const hasWriteAs = layout.codec.encodeOlder !== undefined;
+  const rewrites = survey.old > 0 && !hasWriteAs;
+  const notes = decisions.flatMap(({ note }) => note ?? []);
+  const refused = decisions.flatMap((decision) => decision.refused ?? []);
+  const obstacles = decisions.flatMap(({ obstacle }) => obstacle ?? []);
+  if (survey.old > 0 && hasWriteAs)
+    notes.push(`The old records of ${title} stay as they are, because it declares \`writeAs\`.`);
+  if (rewrites)
+    refused.push(`A declaration of ${title} before version ${version} cannot read its records.`);
+  if (survey.unreadable > 0)
+    obstacles.push(
+      `The declaration of ${title} cannot read ${survey.unreadable} of its records. ` +
+        `The first is this: ${survey.problem}.`,
+    );
+  const indexes = decisions.map(({ name, state, action }) => ({ name, state, action }));
+  const counts = { records, oldRecords: survey.old };
+  return { collection: title, version, ...counts, rewrites, indexes, notes, refused, obstacles };
+}
+
+async function surveyRecords(
+  client: TxnClient,
+  layout: Layout,
+  {
+    outdated,
+    survey,
+    report,
+  }: {
+    readonly outdated: readonly IndexLayout[];
+    readonly survey: Survey;
+    readonly report: (done: number) => void;
+  },
+  retry: RetryOptions,
+): Promise<void> {
+  const step = stepOptions(retry);
+  const examine = async (reader: Reader, pairs: readonly Pair[]) => {
+    const old: Pair[] = [];
+    const problems: string[] = [];
+    for (const record of await ownRecords(reader, layout, pairs, step)) {
+      try {
+        if (layout.codec.isOld?.(record.key, record.value) === true) old.push(record);
+      } catch (error) {
+        if (!(error instanceof ClientError)) throw error;
+        problems.push(error.message);
+      }
+    }
+    for (const index of outdated)
+      if (!survey.changed.has(index.name) && (await changesEntries(index, reader, old, step)))
+        survey.changed.add(index.name);
+    return { seen: pairs.length, old: old.length, problems };
+  };
+  let done = 0;
+  report(done);
+  for await (const batch of inBatches(client, { ...layout.records }, retry, examine, outdated)) {
+    survey.old += batch.old;
+    survey.unreadable += batch.problems.length;
+    if (batch.problems.length > 0) survey.problem ??= batch.problems[0]!;
+    report((done += batch.seen));
+  }
+}
+
+function stateOf(
+  layout: Layout,
+  name: string,
+  stored: StoredIndex | undefined,
+): IndexPlan["state"] {
+  if (stored === undefined) return "missing";
+  if (!layout.indexes.has(name)) return "undeclared";
+  if (stored.state === "dropping") return "dropping";
+  if (mismatchOf(layout, stored) !== undefined) return "different";
+  if (stored.state === "building") return "building";
+  if (stored.spoiled !== undefined) return "marked";
+  if (stored.hasDuplicates === true) return "duplicates";
+  return stored.version < layout.version ? "outdated" : "ready";
+}
+
+interface Subject {
+  readonly layout: Layout;
+  readonly name: string;
+  readonly stored: StoredIndex | undefined;
+  /** Whether a migration changes the entries. */
+  readonly isChanged: boolean;
+}
+
+function decide({ layout, name, stored, isChanged }: Subject, options: MigrateOptions): Decision {
+  const state = stateOf(layout, name, stored);
+  const index = `index ${name} of ${layout.title}`;
+  const plan = (action: IndexPlan["action"]): IndexPlan => ({ name, state, action });
+  const waits = layout.indexes.get(name)?.isStaged === true && options.staged !== true;
+  const note = `The ${index} is staged, so only the option \`staged\` builds it.`;
+  switch (state) {
+    case "ready":
+      return plan("none");
+    case "marked":
+    case "duplicates":
+      return plan("repair");
+    case "outdated":
+      if (!isChanged) return plan("repair");
+      return {
+        ...plan("rebuild"),
+        refused: `A declaration before version ${layout.version} cannot write records or read the ${index}, because a migration changes its entries.`,
+      };
+    case "missing":
+    case "building":
+    case "dropping":
+      if (waits) return { ...plan("none"), note };
+      return {
+        ...plan("build"),
+        refused: `A declaration without the ${index} cannot write records.`,
+      };
+    case "undeclared":
+      if (options.drop === true)
+        return { ...plan("drop"), refused: `No declaration can read the ${index}.` };
+      return {
+        ...plan("none"),
+        obstacle: `The stored ${index} is not declared, so this declaration cannot write records: declare it, or remove it with the option \`drop\`.`,
+      };
+    case "different":
+      if (layout.version < stored!.minVersion)
+        return {
+          ...plan("none"),
+          obstacle: `The ${index} was built for version ${stored!.minVersion}, but version ${layout.version} is declared: use the latest declaration.`,
+        };
+      if (options.drop !== true)
+        return {
+          ...plan("none"),
+          obstacle: `The stored ${index} has another key or uniqueness than the declared one: give that a new name, or replace the stored one with the option \`drop\`.`,
+        };
+      if (waits) return { ...plan("drop"), note, refused: `No declaration can read the ${index}.` };
+      return {
+        ...plan("rebuild"),
+        refused: `A declaration with the previous ${index}, or without it, cannot write records.`,
+      };
+  }
+}
+
+function decideRepair({ layout, name, stored }: Subject): Decision {
+  const state = stateOf(layout, name, stored);
+  if (state === "marked") return { name, state, action: "repair" };
+  if (stored?.spoiled === undefined || stored.state === "dropping")
+    return { name, state, action: "none" };
+  const why =
+    state === "building" ? "its build has not ended" : "it is not declared as it is stored";
+  const note = `The index ${name} of ${layout.title} stays marked, because ${why}.`;
+  return { name, state, action: "none", note };
+}
