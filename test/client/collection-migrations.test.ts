@@ -1,4 +1,4 @@
-/** `migrate` brings the database to a set of declarations, or refuses before it changes anything. */
+/** `migrate` brings the database to a set of declarations, or refuses before any change. */
 import * as assert from "uvu/assert";
 import { z } from "zod";
 import type { Key } from "../../engine/base/bytes.ts";

@@ -34,7 +34,7 @@ export async function migrate(
   options: MigrateOptions = {},
 ): Promise<readonly MigrationPlan[]> {
   checkMaintenance(client, options, MIGRATE_RULES);
-  // Other calls only warn of an unknown option, but a misspelled `dryRun` would change the database.
+  // Other calls only warn of an unknown option, but a misspelled `dryRun` would change data.
   const unknown = Object.keys(options).find((name) => !Object.hasOwn(MIGRATE_RULES, name));
   if (unknown !== undefined)
     misuse("an option of migrate", `one of ${Object.keys(MIGRATE_RULES).join(", ")}`, unknown);
