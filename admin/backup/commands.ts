@@ -183,7 +183,9 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
   const ways: string[] = [];
   const locate = locator(flags, () => connectionOf(flags).options.tls !== undefined);
   const fields = {
-    onWays: (taken: RestoreWays) => void ways.push(...describeRestoreWays(taken)),
+    onWays(taken: RestoreWays) {
+      if (flags.dataDir === undefined) ways.push(...describeRestoreWays(taken));
+    },
     at,
     mode: modeOf(flags),
     fromKeyspace: flags.fromKeyspace,
@@ -212,7 +214,8 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
         );
     };
     const request = { ...fields, chain, bases, isEmbedded: pd === undefined, prepare, warn };
-    const { file, ...loaded } = await loadParts({ ...run, locate }, request);
+    // An embedded store runs in this process, and reads no storage itself.
+    const { file, ...loaded } = await loadParts(pd ? { ...run, locate } : run, request);
     if (pd === undefined)
       return { ...loaded, restored: NO_PLACEMENT, access: { users: 0, roles: 0, problems: [] } };
     const saved = file ?? NO_PLACEMENT;

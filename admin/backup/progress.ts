@@ -1,4 +1,4 @@
-/** Prints the progress of a backup or restore on standard error. */
+/** Prints the progress of long work, such as a backup, on standard error. */
 import type { Progress } from "../../engine/client/backup/ports.ts";
 import { printable } from "../../runtime/printable.ts";
 import { canRedraw, ProgressLine } from "../../runtime/progress-line.ts";
@@ -6,43 +6,59 @@ import { canRedraw, ProgressLine } from "../../runtime/progress-line.ts";
 const TERMINAL_INTERVAL_MS = 250;
 const LOG_INTERVAL_MS = 5000;
 
+/**
+ * Shows `describe()` from time to time, until the returned function is called. Short work shows
+ * nothing.
+ */
+export function reportProgress(describe: () => string): () => void {
+  const line = new ProgressLine();
+  const timer = canRedraw(process.stderr)
+    ? setInterval(() => line.show(describe()), TERMINAL_INTERVAL_MS)
+    : setInterval(() => process.stderr.write(`${printable(describe())}\n`), LOG_INTERVAL_MS);
+  return () => {
+    clearInterval(timer);
+    line.erase();
+  };
+}
+
 export class ProgressPrinter {
-  #phase: { readonly progress: Readonly<Progress>; readonly startMs: number } | undefined;
-  readonly #line = new ProgressLine();
-  #timer: NodeJS.Timeout | undefined;
+  #end: (() => void) | undefined;
 
   begin(progress: Readonly<Progress>): void {
     this.end();
     // It has no end, and its own reports.
     if (progress.phase === "following") return;
-    this.#phase = { progress, startMs: performance.now() };
-    const intervalMs = canRedraw(process.stderr) ? TERMINAL_INTERVAL_MS : LOG_INTERVAL_MS;
-    this.#timer = setInterval(() => this.#print(false), intervalMs);
+    const startMs = performance.now();
+    const stop = reportProgress(() => lineOf(progress, startMs));
+    this.#end = () => {
+      stop();
+      process.stderr.write(`${lineOf(progress, startMs)}\n`);
+    };
   }
 
   end(): void {
-    clearInterval(this.#timer);
-    this.#print(true);
-    this.#phase = undefined;
+    this.#end?.();
+    this.#end = undefined;
   }
+}
 
-  #print(isLast: boolean): void {
-    if (this.#phase === undefined) return;
-    const { phase, total, done, keys, bytes } = this.#phase.progress;
-    const seconds = Math.max(performance.now() - this.#phase.startMs, 1) / 1000;
-    const unit = phase === "checking files" || phase === "reading the log" ? "file" : "range";
-    const amount = `, ${plural(keys, "key")}, ${formatSize(bytes)}, ${formatSize(bytes / seconds)}/s`;
-    const line = `${phase}: ${done} of ${plural(total, unit)}${keys === 0 ? "" : amount}`;
-    if (canRedraw(process.stderr) && !isLast) return this.#line.show(line);
-    this.#line.erase();
-    process.stderr.write(`${line}\n`);
-  }
+function lineOf({ phase, total, done, keys, bytes }: Readonly<Progress>, startMs: number): string {
+  const seconds = Math.max(performance.now() - startMs, 1) / 1000;
+  const unit = phase === "checking files" || phase === "reading the log" ? "file" : "range";
+  const amount = `, ${plural(keys, "key")}, ${formatSize(bytes)}, ${formatSize(bytes / seconds)}/s`;
+  return `${phase}: ${done} of ${plural(total, unit)}${keys === 0 ? "" : amount}`;
 }
 
 export const warn = (text: string): void => console.error(`warning: ${printable(text)}`);
 
 export const plural = (count: number, noun: string): string =>
   `${count.toLocaleString("en-US")} ${noun}${count === 1 ? "" : "s"}`;
+
+/** Such as "1,200 of 5,000 keys". */
+export const counted = (done: number, total: number | undefined, noun: string): string =>
+  total === undefined
+    ? plural(done, noun)
+    : `${done.toLocaleString("en-US")} of ${plural(total, noun)}`;
 
 export function formatSize(bytes: number): string {
   const units = ["B", "kB", "MB", "GB", "TB"];

@@ -45,6 +45,7 @@ interface FileIndex {
 
 interface Collection {
   readonly prefix: Key;
+  readonly definitionKey: Key;
   inFile?: readonly FileIndex[];
   /** The file's definition, unless the target keeps its own. It is stored after all other keys. */
   definition?: Uint8Array | undefined;
@@ -90,10 +91,14 @@ export class ImportedCollections {
     }
   }
 
-  /** The second pass. Refuses a definition that has other indexes than the target's. */
-  async compare(target: Target, batch: readonly NumberedPair[]): Promise<void> {
+  /**
+   * The second pass. Refuses a definition that has other indexes than the target's. A new database
+   * is no `target`, because it has nothing to compare.
+   */
+  async compare(target: Target | undefined, batch: readonly NumberedPair[]): Promise<void> {
+    if (target === undefined && this.#collections.size === 0) return;
     const prefixes = batch.map(({ key }) => possiblePrefixes(key));
-    await this.#readDefinitions(target, new Set(prefixes.flat()));
+    if (target !== undefined) await this.#readDefinitions(target, new Set(prefixes.flat()));
     const replaced: Collection[] = [];
     for (const [i, pair] of batch.entries()) {
       // Collections do not nest, so a key that lies in one belongs to none with a shorter prefix.
@@ -104,16 +109,18 @@ export class ImportedCollections {
       for (const prefix of prefixes[i]!) {
         const collection = this.#collections.get(prefix);
         if (collection === undefined) continue;
-        if (pair.key !== definitionKeyOf(prefix)) notePair(collection, pair);
+        if (target === undefined) collection.isChanged = true;
+        if (pair.key !== collection.definitionKey) notePair(collection, pair);
         else if (collection.inFile === undefined) continue;
         else if (this.#overwrite || collection.inTarget === undefined) replaced.push(collection);
         else this.#keepDefinition(collection, pair.line);
       }
     }
-    await this.#findOtherRecords(target, replaced);
+    if (target !== undefined) await this.#findOtherRecords(target, replaced);
   }
 
   withoutKept(pairs: readonly NumberedPair[]): readonly NumberedPair[] {
+    if (this.#keptKeys.size === 0) return pairs;
     return pairs.filter(({ key }) => !this.#keptKeys.has(key));
   }
 
@@ -221,7 +228,10 @@ export class ImportedCollections {
   }
 
   #collectionOf(prefix: Key): Collection {
-    const collection = this.#collections.get(prefix) ?? { prefix };
+    const collection = this.#collections.get(prefix) ?? {
+      prefix,
+      definitionKey: definitionKeyOf(prefix),
+    };
     if (this.#collections.set(prefix, collection).size <= MAX_COLLECTIONS) return collection;
     throw new CommandError(
       EXIT.refused,
@@ -240,7 +250,7 @@ function hiddenError(prefix: Key): CommandError {
 
 function notePair(collection: Collection, { key, value }: NumberedPair): void {
   const { prefix, inFile = [] } = collection;
-  if (key < definitionKeyOf(prefix)) collection.records = extended(collection.records, key);
+  if (key < collection.definitionKey) collection.records = extended(collection.records, key);
   const owner = inFile.find(({ entries }) => inRange(key, entries.start, entries.end));
   if (owner !== undefined)
     owner.pointsTo = extended(owner.pointsTo, (prefix + keyFromBytes(value)) as Key);

@@ -7,6 +7,7 @@ import { plural } from "../../runtime/text.ts";
 import { outputProblem } from "../../runtime/cli/command-line.ts";
 import { syncName } from "../../runtime/durable.ts";
 import { problemOf } from "../../runtime/problem.ts";
+import { counted, reportProgress } from "../backup/progress.ts";
 import { formatKey, subspaceHint } from "../cli/keys.ts";
 import { type RangeFlags, readRange, usage } from "../ctl/live/input.ts";
 import { note, print } from "../ctl/live/output.ts";
@@ -35,19 +36,23 @@ export async function exportKeys(path: string, flags: ExportFlags): Promise<void
   if (isFile && existsSync(path)) usage(`${path} exists already`);
   checkEmbedded(flags);
   let keys = 0;
-  async function* texts(pairs: AsyncIterable<Pair>): AsyncGenerator<string> {
+  async function* texts(pages: Pages): AsyncGenerator<string> {
     let text = "";
-    for await (const pair of pairs) {
-      keys += 1;
-      text += `${formatRecord(pair)}\n`;
-      if (text.length < WRITE_CHARACTERS) continue;
-      yield text;
-      text = "";
+    for await (const page of pages) {
+      for (const pair of page) {
+        keys += 1;
+        text += `${formatRecord(pair)}\n`;
+        if (text.length < WRITE_CHARACTERS) continue;
+        yield text;
+        text = "";
+      }
     }
     yield text;
   }
-  const write: Write = (pairs) =>
-    isFile ? writeNewFile(path, texts(pairs)) : writeOutput(texts(pairs));
+  const write: Write = (pages) => {
+    const stop = reportProgress(() => `exporting: ${counted(keys, undefined, "key")}`);
+    return (isFile ? writeNewFile(path, texts(pages)) : writeOutput(texts(pages))).finally(stop);
+  };
   const { readTs, lost } = await (flags.skipDamaged ? readDamaged : readAll)(flags, range, write);
   const when = readTs === undefined ? "" : ` at ${readTs}`;
   const summary = `exported ${plural(keys, "key")}${when}${keys === 0 ? subspaceHint(flags) : ""}`;
@@ -62,7 +67,8 @@ export async function exportKeys(path: string, flags: ExportFlags): Promise<void
   for (const line of losses) warn(line);
 }
 
-type Write = (pairs: AsyncIterable<Pair>) => Promise<void>;
+type Pages = AsyncIterable<readonly Pair[]>;
+type Write = (pages: Pages) => Promise<void>;
 
 interface Outcome {
   readonly readTs?: Timestamp;
@@ -94,7 +100,11 @@ async function readDamaged(flags: ExportFlags, range: KeyRange, write: Write): P
   if (dataDir === undefined) usage("--skip-damaged needs --data-dir");
   const { salvageDatabase } = await import("../../runtime/embedded/salvage.ts");
   let ranges: readonly KeyRange[] = [];
-  await write(salvageDatabase(dataDir, range, { warn, lost: (all) => (ranges = all) }));
+  const pairs = salvageDatabase(dataDir, range, { warn, lost: (all) => (ranges = all) });
+  async function* pages(): Pages {
+    for await (const pair of pairs) yield [pair];
+  }
+  await write(pages());
   const shown = (key: Key): string => (key === "" ? "" : formatKey(key, flags));
   return { lost: ranges.map(({ start, end }) => ({ start: shown(start), end: shown(end) })) };
 }

@@ -1,7 +1,7 @@
 /** What export reads and import writes: transactional or raw keys, or an embedded database. */
 import { randomUUID } from "node:crypto";
 import { equalBytes, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
-import { isEmptyRange, type KeyRange } from "../../engine/base/range.ts";
+import { EVERYWHERE, isEmptyRange, type KeyRange } from "../../engine/base/range.ts";
 import type { Timestamp } from "../../engine/base/timestamp.ts";
 import { ClusterData } from "../../engine/client/backup/cluster-data.ts";
 import { type Entry, quoted } from "../../engine/client/backup/entries.ts";
@@ -36,7 +36,8 @@ export interface DataSet {
   readonly now: () => Promise<Timestamp>;
   /** Holds back GC at `at` while `work` runs. */
   readonly keep: (at: Timestamp, work: () => Promise<void>) => Promise<void>;
-  readonly scan: (at: Timestamp) => AsyncIterable<Pair>;
+  /** The pairs of the range, in pages. */
+  readonly scan: (at: Timestamp) => AsyncIterable<readonly Pair[]>;
   /** Describes keys of another kind in the range, if there are any that the user may read. */
   readonly otherKeys?: () => Promise<string | undefined>;
   /** Undefined for raw data, which has no collections. */
@@ -48,6 +49,8 @@ export interface DataSet {
   /** Returns how many it has written. Without `overwrite`, these are the keys that were absent. */
   readonly write: (pairs: readonly NumberedPair[], overwrite: boolean) => Promise<number>;
   readonly remove: (pairs: readonly NumberedPair[]) => Promise<void>;
+  /** Only a new database that nobody else can open has it. The keys must ascend. */
+  readonly ingest?: (batches: AsyncIterable<readonly Pair[]>) => Promise<void>;
 }
 
 const GC_TTL_SECONDS = 300;
@@ -62,22 +65,47 @@ export async function withDataSet<T>(
   if (flags.cf !== undefined && !flags.raw) usage("--cf needs --raw");
   if (keyspace === "") usage("--keyspace is empty");
   if (dataDir !== undefined)
-    return withEmbedded(
-      dataDir,
-      async (cluster) => {
-        // A takeover can outlast a call's default timeout, so `--timeout` may extend that.
-        const timeoutMs = Number(flags.timeout);
-        const options = timeoutMs > TIMEOUT_MS ? { timeoutMs } : {};
-        const set = transactional(new TxnClient(cluster), range, options, true);
-        const { runOf } = await import("../../runtime/embedded/backup.ts");
-        const run = runOf(() => cluster, { ...options, gcTtlMs: GC_TTL_SECONDS * 1000 });
-        return work({ ...set, keep: keeperOf(run, cluster) });
-      },
-      flags,
-    );
+    return withEmbedded(dataDir, (cluster) => withEmbeddedSet(cluster, flags, range, work), flags);
   const connection = await reachCluster(connectionOf(flags));
   const host = { concurrency: 1, gcTtlSeconds: GC_TTL_SECONDS, quiet: true };
   return withRun(connection, host, (run) => withClusterDataSet(run, flags, range, work));
+}
+
+/**
+ * Makes a new embedded database, which appears only when `work` has ended. No watch or backup can
+ * have seen it, so it may ingest tables.
+ */
+export async function withNewDataSet<T>(
+  flags: DataSetFlags & { readonly dataDir: string },
+  work: (data: DataSet) => Promise<T>,
+): Promise<T> {
+  const { withTargetDatabase } = await import("../../runtime/embedded/restore.ts");
+  const { ingestAscending } = await import("./ingestion.ts");
+  return withTargetDatabase(flags.dataDir, false, (cluster) =>
+    withEmbeddedSet(cluster, flags, EVERYWHERE, (set, data) =>
+      work({ ...set, ingest: (batches) => ingestAscending(data, batches) }),
+    ),
+  );
+}
+
+async function withEmbeddedSet<T>(
+  cluster: Cluster,
+  { timeout }: DataSetFlags,
+  range: KeyRange,
+  work: (set: DataSet, data: ClusterData) => Promise<T>,
+): Promise<T> {
+  // A takeover can outlast a call's default timeout, so `--timeout` may extend that.
+  const timeoutMs = Number(timeout);
+  const options = timeoutMs > TIMEOUT_MS ? { timeoutMs } : {};
+  const { runOf } = await import("../../runtime/embedded/backup.ts");
+  const run = runOf(() => cluster, { ...options, gcTtlMs: GC_TTL_SECONDS * 1000 });
+  const data = new ClusterData(run, {
+    ...range,
+    mode: "transactional",
+    keyspace: undefined,
+    cf: "default",
+  });
+  return work(transactional(data, range, options, true), data);
 }
 
 export async function withClusterDataSet<T>(
@@ -93,10 +121,9 @@ export async function withClusterDataSet<T>(
   const info = await clusterInfo(run, data.cluster);
   checkKeyspace(info, scope);
   const options = { timeoutMs: run.timeoutMs, signal: run.stop };
-  const keep = keeperOf(run, data.cluster);
   const set = data.isRaw
     ? raw(data, range, { ...options, columnFamily: cf })
-    : { ...transactional(new TxnClient(data.cluster), range, options, info.hasExpiry), keep };
+    : transactional(data, range, options, info.hasExpiry);
   const otherKeys = async (): Promise<string | undefined> => {
     if (isEmptyRange(range)) return undefined;
     // A grant covers only the default column family, so that one is searched by itself first.
@@ -115,27 +142,32 @@ export async function withClusterDataSet<T>(
 }
 
 const keeperOf =
-  (run: Run, cluster: Cluster): DataSet["keep"] =>
+  ({ run, cluster }: ClusterData): DataSet["keep"] =>
   (at, read) => {
     const barrier = new GcBarrier(run, cluster, `rutile-export-${at}-${process.pid}`, at);
     return barrier.holdDuring(read).finally(() => barrier.release());
   };
 
+async function* pagesOf(data: ClusterData, range: KeyRange, at: Timestamp): AsyncGenerator<Pair[]> {
+  const unitMs = data.isRaw ? 1000 : 1;
+  for await (const page of data.scan(range, at))
+    yield page.map(({ key, value, expiresAt }) => ({
+      key,
+      value: value!,
+      expiresAtMs: expiresAt * unitMs,
+    }));
+}
+
 const transactional = (
-  client: TxnClient,
+  data: ClusterData,
   range: KeyRange,
   options: ReadOptions,
   hasExpiry: boolean,
+  client: TxnClient = new TxnClient(data.cluster),
 ): DataSet => ({
   now: () => client.timestamp(options),
-  keep: (_, work) => work(),
-  async *scan(at) {
-    if (isEmptyRange(range)) return;
-    const snapshot = await client.snapshot(at, options);
-    const bounds = { start: keyToBytes(range.start), end: keyToBytes(range.end) };
-    for await (const { key, value, expiresAtMs = 0 } of snapshot.scan({ ...bounds, ...options }))
-      yield { key: keyFromBytes(key), value, expiresAtMs };
-  },
+  keep: keeperOf(data),
+  scan: (at) => pagesOf(data, range, at),
   target: { client, options },
   missing: async (pairs) => absent(pairs, await client.batchGet(keysOf(pairs), options)),
   async probe({ key, expiresAtMs }) {
@@ -165,12 +197,7 @@ function raw(data: ClusterData, range: KeyRange, options: RawOptions): DataSet {
   return {
     now: () => data.now(),
     keep: (_, work) => work(),
-    async *scan(at) {
-      for await (const chunk of data.scan(range, at)) {
-        for (const { key, value, expiresAt } of chunk)
-          yield { key, value: value!, expiresAtMs: expiresAt * 1000 };
-      }
-    },
+    scan: (at) => pagesOf(data, range, at),
     target: undefined,
     missing,
     async probe({ key, expiresAtMs }) {

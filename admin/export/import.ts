@@ -1,8 +1,8 @@
 /**
- * `ctl import` (docs/operate/export.md). It reads its input three times: to check the syntax before
- * the target is opened, to check the lines against the target and each other, and to write.
+ * `ctl import` of stored values (docs/operate/export.md). It passes over its input three times: to
+ * parse it before the target is opened, to check the lines against the target and each other, and
+ * to write.
  */
-import { createReadStream, existsSync, statSync } from "node:fs";
 import { EVERYWHERE } from "../../engine/base/range.ts";
 import { physicalOf } from "../../engine/base/timestamp.ts";
 import { whileMarked } from "../../engine/client/collections/marks.ts";
@@ -13,15 +13,14 @@ import {
   indexWarnings,
   NO_INDEXES,
 } from "../../runtime/backup/collection-definitions.ts";
-import { problemOf } from "../../runtime/problem.ts";
 import { plural } from "../../runtime/text.ts";
 import { warn } from "../backup/progress.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
-import { usage } from "../ctl/live/input.ts";
 import { print } from "../ctl/live/output.ts";
 import { ImportedCollections } from "./collections.ts";
-import { type DataSet, type DataSetFlags, withDataSet } from "./data-set.ts";
-import { type NumberedPair, readBatches, STANDARD_STREAM } from "./reader.ts";
+import { type DataSet, type DataSetFlags, withDataSet, withNewDataSet } from "./data-set.ts";
+import { Input } from "./input.ts";
+import { type NumberedPair, readBatches } from "./reader.ts";
 import { RepeatFinder } from "./repeats.ts";
 import { Spool } from "./spool.ts";
 
@@ -29,41 +28,44 @@ export interface ImportFlags extends DataSetFlags {
   readonly overwrite?: true;
 }
 
-type Batches = AsyncIterable<readonly NumberedPair[]>;
-
 interface Job {
   readonly data: DataSet;
   readonly overwrite: boolean;
   readonly collections: ImportedCollections;
-  readonly read: () => Batches;
+  readonly input: Input;
   readonly isLive: (pair: NumberedPair) => boolean;
   readonly counts: { keys: number; present: number; expired: number };
   /** Ends the message of an error. */
   readonly status: { progress: string };
 }
 
+/** A batch, and those of its pairs that are left to write or have expired. */
+type Part = Readonly<Record<"batch" | "live" | "expired", readonly NumberedPair[]>>;
+
 /** Half of the smallest `raftstore.raft-entry-max-size`: every target accepts so much. */
 const SAFE_PAIR_BYTES = 512 << 10;
 const NOTHING_IMPORTED = "nothing was imported";
+/** Less is not worth the tables, and leaves a new directory open to other processes meanwhile. */
+const MIN_INGESTED_BYTES = 1 << 20;
 
 export async function importKeys(path: string, flags: ImportFlags): Promise<void> {
   const counts = { keys: 0, present: 0, expired: 0 };
   const status = { progress: NOTHING_IMPORTED };
-  const [copy, digests] = [isPipe(path) ? new Spool() : undefined, new Spool()];
   const isRaw = flags.raw === true;
+  const input = new Input(path, "key", (chunks) => readBatches(chunks, isRaw));
+  const digests = new Spool();
   const overwrite = flags.overwrite === true;
   const collections = new ImportedCollections(overwrite);
   let indexes = NO_INDEXES;
   try {
-    for await (const batch of readBatches(chunksOf(path, copy), isRaw))
-      if (!isRaw) collections.findDefinitions(batch);
-    await withDataSet(flags, EVERYWHERE, async (data) => {
+    for await (const batch of input.read()) if (!isRaw) collections.findDefinitions(batch);
+    await withTarget(flags, input, async (data) => {
       const nowMs = physicalOf(await data.now());
       const job: Job = {
         data,
         overwrite,
         collections,
-        read: () => readBatches(copy?.chunks() ?? chunksOf(path), isRaw),
+        input,
         isLive: ({ expiresAtMs }) => expiresAtMs === 0 || expiresAtMs > nowMs,
         counts,
         status,
@@ -78,7 +80,7 @@ export async function importKeys(path: string, flags: ImportFlags): Promise<void
       error.message += `; ${status.progress}`;
     throw error;
   } finally {
-    copy?.close();
+    input.close();
     digests.close();
   }
   const phrases = [`imported ${plural(counts.keys, "key")}`];
@@ -86,6 +88,20 @@ export async function importKeys(path: string, flags: ImportFlags): Promise<void
   if (counts.expired > 0) phrases.push(`${plural(counts.expired, "key")} had expired`);
   phrases.push(...indexClauses(indexes));
   print(flags, { ...counts, ...indexFields(indexes) }, () => [phrases.join("; ")]);
+}
+
+/** Only a new embedded database ingests: in live data that would leave a gap in the change feed. */
+async function withTarget(
+  flags: ImportFlags,
+  { isAscending, bytes }: Input,
+  work: (data: DataSet) => Promise<void>,
+): Promise<void> {
+  const { dataDir, cf } = flags;
+  if (dataDir !== undefined && cf === undefined && isAscending && bytes >= MIN_INGESTED_BYTES) {
+    const { isVacant } = await import("../../runtime/embedded/restore.ts");
+    if (isVacant(dataDir)) return withNewDataSet({ ...flags, dataDir }, work);
+  }
+  return withDataSet(flags, EVERYWHERE, work);
 }
 
 /** A transactional write stores its key up to three times. */
@@ -102,21 +118,26 @@ const EXTREMES: readonly ((a: NumberedPair, b: NumberedPair) => boolean)[] = [
 
 /** Throws what would stop the writes. Returns the largest pair that is to be written. */
 async function check(job: Job, repeats: RepeatFinder): Promise<NumberedPair | undefined> {
-  const { data, overwrite, collections } = job;
-  let extremes: readonly NumberedPair[] = [];
+  const { data, overwrite, collections, input } = job;
+  const extremes: NumberedPair[] = [];
   let largest: NumberedPair | undefined;
-  for await (const batch of job.read()) {
+  for await (const batch of input.again("checking")) {
     const live = batch.filter(job.isLive);
-    if (!overwrite) for (const pair of live) repeats.add(pair);
-    if (data.target !== undefined) await collections.compare(data.target, batch);
-    const written = overwrite ? live : await data.missing(collections.withoutKept(live));
-    collections.noteChanges(overwrite ? batch : written);
-    for (const pair of written) {
-      extremes = EXTREMES.map((exceeds, i) =>
-        extremes[i] === undefined || exceeds(pair, extremes[i]) ? pair : extremes[i],
-      );
-      if (largest === undefined || entryBytes(pair) > entryBytes(largest)) largest = pair;
+    if (!overwrite && !input.isAscending) for (const pair of live) repeats.add(pair);
+    let written: readonly NumberedPair[] = live;
+    if (data.ingest !== undefined) await collections.compare(undefined, live);
+    else {
+      if (data.target !== undefined) await collections.compare(data.target, batch);
+      if (!overwrite) written = await data.missing(collections.withoutKept(live));
+      collections.noteChanges(overwrite ? batch : written);
     }
+    if (written.length === 0) continue;
+    for (const [i, exceeds] of EXTREMES.entries())
+      extremes[i] = written.reduce((a, b) => (exceeds(b, a) ? b : a), extremes[i] ?? written[0]!);
+    largest = written.reduce(
+      (a, b) => (entryBytes(b) > entryBytes(a) ? b : a),
+      largest ?? written[0]!,
+    );
   }
   const repeat = repeats.first();
   if (repeat !== undefined) {
@@ -157,14 +178,27 @@ async function write(job: Job, largest: NumberedPair | undefined): Promise<void>
       if (!isRefusal(error)) status.progress = `the import stopped in line ${largest.line}`;
       return namingLine(largest)(error);
     });
-    status.progress = `the import stopped after writing line ${largest.line}`;
+    if (data.ingest === undefined)
+      status.progress = `the import stopped after writing line ${largest.line}`;
     // With `overwrite` it is written again in its place, as an earlier line may have its key.
     if (!overwrite && written > 0) [writtenLine, counts.keys] = [largest.line, 1];
   }
-  for await (const batch of job.read()) {
-    const plain = batch.filter((pair) => !job.collections.isStoredLast(pair));
-    const live = plain.filter((pair) => job.isLive(pair) && pair.line !== writtenLine);
-    const expired = plain.filter((pair) => !job.isLive(pair));
+  async function* parts(): AsyncGenerator<Part> {
+    for await (const batch of job.input.again("importing")) {
+      const plain = batch.filter((pair) => !job.collections.isStoredLast(pair));
+      const live = plain.filter((pair) => job.isLive(pair) && pair.line !== writtenLine);
+      yield { batch, live, expired: plain.filter((pair) => !job.isLive(pair)) };
+    }
+  }
+  async function* allLive(): AsyncGenerator<readonly NumberedPair[]> {
+    for await (const { live, expired } of parts()) {
+      counts.keys += live.length;
+      counts.expired += expired.length;
+      yield live;
+    }
+  }
+  if (data.ingest !== undefined) return await data.ingest(allLive());
+  for await (const { batch, live, expired } of parts()) {
     const [first, last] = [batch[0]!.line, batch.at(-1)!.line];
     const lines = first === last ? `line ${first}` : `lines ${first} to ${last}`;
     status.progress = `the import stopped in ${lines}`;
@@ -186,24 +220,3 @@ const namingLine =
     if (isRefusal(error)) error.message = `line ${line}: ${error.message}`;
     throw error;
   };
-
-/** A pipe or a terminal can be read only once. */
-function isPipe(path: string): boolean {
-  if (path === STANDARD_STREAM) return true;
-  const status = existsSync(path) ? statSync(path) : undefined;
-  return status !== undefined && !status.isFile() && !status.isDirectory();
-}
-
-async function* chunksOf(path: string, copy?: Spool): AsyncGenerator<Buffer> {
-  try {
-    const stream: AsyncIterable<Buffer> =
-      path === STANDARD_STREAM ? process.stdin : createReadStream(path);
-    for await (const chunk of stream) {
-      copy?.append(chunk);
-      yield chunk;
-    }
-  } catch (error) {
-    if (error instanceof CommandError) throw error;
-    usage(`cannot read ${path}: ${problemOf(error)}`);
-  }
-}

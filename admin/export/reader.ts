@@ -1,6 +1,7 @@
 /** Reads the records of a file of JSON lines in bounded memory. */
 import { isUtf8 } from "node:buffer";
 import { TextDecoder } from "node:util";
+import type { Key } from "../../engine/base/bytes.ts";
 import type { Pair } from "../../engine/client/bytes.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
 import { usage } from "../ctl/live/input.ts";
@@ -12,7 +13,14 @@ export interface NumberedPair extends Pair {
   readonly line: number;
 }
 
-type Chunks = AsyncIterable<Buffer> | Iterable<Buffer>;
+export type Chunks = AsyncIterable<Buffer> | Iterable<Buffer>;
+export type Batches = AsyncGenerator<readonly NumberedPair[]>;
+
+/** Whole lines, and the number of the first. */
+interface Block {
+  readonly line: number;
+  readonly content: Buffer;
+}
 
 /** The name of standard input or output. */
 export const STANDARD_STREAM = "-";
@@ -30,26 +38,59 @@ const BATCH_BYTES = 256 << 10;
  * In the file's order. No batch has a key twice, and a large pair has a batch of its own. A bad
  * line is an error with its number.
  */
-export async function* readBatches(
-  chunks: Chunks,
-  isRaw: boolean = false,
-): AsyncGenerator<readonly NumberedPair[]> {
-  const batch = new Map<string, NumberedPair>();
-  let bytes = 0;
-  for await (const [line, content] of linesOf(inUtf8(chunks))) {
-    const pair = pairOf(content, line, isRaw);
-    if (pair === undefined) continue;
-    const size = pair.key.length + pair.value.length;
-    const isFull = batch.size === BATCH_KEYS || (batch.size > 0 && bytes + size > BATCH_BYTES);
-    if (isFull || batch.has(pair.key)) {
-      yield [...batch.values()];
-      batch.clear();
-      bytes = 0;
+export const readBatches = (chunks: Chunks, isRaw: boolean = false): Batches =>
+  batchesOf(
+    parsedLines(chunks, (text, line) => {
+      const { key, value, expiresAtMs } = parseRecord(text, isRaw);
+      return { key, value, expiresAtMs, line };
+    }),
+  );
+
+/** Divides groups of pairs as `readBatches` describes. */
+export async function* batchesOf(groups: AsyncIterable<readonly NumberedPair[]>): Batches {
+  let [batch, bytes] = [[] as NumberedPair[], 0];
+  // Unneeded while the keys of the batch ascend.
+  let keys: Set<Key> | undefined;
+  for await (const group of groups) {
+    for (const pair of group) {
+      const size = pair.key.length + pair.value.length;
+      const last = batch.at(-1);
+      if (last !== undefined && pair.key <= last.key) keys ??= new Set(batch.map(({ key }) => key));
+      const isFull = batch.length === BATCH_KEYS || (last && bytes + size > BATCH_BYTES);
+      if (isFull || keys?.has(pair.key)) {
+        yield batch;
+        [batch, bytes, keys] = [[], 0, undefined];
+      }
+      batch.push(pair);
+      keys?.add(pair.key);
+      bytes += size;
     }
-    batch.set(pair.key, pair);
-    bytes += size;
   }
-  if (batch.size > 0) yield [...batch.values()];
+  if (batch.length > 0) yield batch;
+}
+
+/** Applies `parse` to each line that is not blank, and adds the line's number to its errors. */
+export async function* parsedLines<T>(
+  chunks: Chunks,
+  parse: (text: string, line: number) => T,
+): AsyncGenerator<readonly T[]> {
+  for await (const { line: first, content } of blocksOf(inUtf8(chunks))) {
+    const parsed: T[] = [];
+    let line = first;
+    try {
+      const isHarmless = content.length <= MAX_JSON_VALUES && isUtf8(content);
+      for (const whole of isHarmless ? content.toString().split("\n") : checkedLines(content)) {
+        // This also removes a carriage return and a byte order mark.
+        const text = whole.trim();
+        if (text !== "") parsed.push(parse(text, line));
+        line += 1;
+      }
+    } catch (error) {
+      if (!(error instanceof CommandError)) throw error;
+      throw new CommandError(error.status, `line ${line}: ${error.message}`);
+    }
+    yield parsed;
+  }
 }
 
 /** Converts a file of UTF-16. Invalid UTF-8 passes, so that the error can name its line. */
@@ -68,33 +109,31 @@ async function* inUtf8(chunks: Chunks): AsyncGenerator<Buffer> {
   }
 }
 
-/** `node:readline` has no bound, and replaces invalid bytes without a word. */
-async function* linesOf(chunks: Chunks): AsyncGenerator<readonly [number, Buffer]> {
+/** Whole lines. `node:readline` has no bound, and replaces invalid bytes without a word. */
+async function* blocksOf(chunks: Chunks): AsyncGenerator<Block> {
   let pieces: Buffer[] = [];
   let [line, bytes] = [1, 0];
   for await (let chunk of chunks) {
-    for (let end = chunk.indexOf(NEWLINE); end >= 0; end = chunk.indexOf(NEWLINE)) {
-      yield [line++, Buffer.concat([...pieces, chunk.subarray(0, end)])];
-      [pieces, bytes, chunk] = [[], 0, chunk.subarray(end + 1)];
+    const end = chunk.lastIndexOf(NEWLINE) + 1;
+    if (end > 0) {
+      yield { line, content: Buffer.concat([...pieces, chunk.subarray(0, end)]) };
+      for (let at = chunk.indexOf(NEWLINE); at >= 0; at = chunk.indexOf(NEWLINE, at + 1)) line += 1;
+      [pieces, bytes, chunk] = [[], 0, chunk.subarray(end)];
     }
     pieces.push(chunk);
     bytes += chunk.length;
     if (bytes > MAX_LINE_BYTES) usage(`line ${line}: longer than ${MAX_LINE_BYTES >> 20} MiB`);
   }
-  yield [line, Buffer.concat(pieces)];
+  yield { line, content: Buffer.concat(pieces) };
 }
 
-/** Undefined for a blank line. */
-function pairOf(content: Buffer, line: number, isRaw: boolean): NumberedPair | undefined {
-  try {
+function* checkedLines(block: Buffer): Generator<string> {
+  for (let start = 0, end = 0; start < block.length; start = end) {
+    end = block.indexOf(NEWLINE, start) + 1 || block.length;
+    const content = block.subarray(start, end);
     if (!isUtf8(content)) usage(encodingProblem(content));
     checkSize(content);
-    // This also removes a carriage return and a byte order mark.
-    const text = content.toString().trim();
-    return text === "" ? undefined : { ...parseRecord(text, isRaw), line };
-  } catch (error) {
-    if (!(error instanceof CommandError)) throw error;
-    throw new CommandError(error.status, `line ${line}: ${error.message}`);
+    yield content.toString();
   }
 }
 

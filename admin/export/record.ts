@@ -3,123 +3,184 @@
  * bytes, also through a tool that holds JSON numbers as doubles.
  */
 import { isUtf8 } from "node:buffer";
-import { type Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
+import type { Key } from "../../engine/base/bytes.ts";
 import { PHYSICAL_COUNT } from "../../engine/base/timestamp.ts";
-import { tupleText } from "../../engine/base/tuple-text.ts";
 import { MAX_KEY_BYTES, type Pair } from "../../engine/client/bytes.ts";
 import { printableJson } from "../../runtime/printable.ts";
 import { isText } from "../../runtime/client/typed/codecs.ts";
-import { parseBytes } from "../cli/bytes.ts";
+import {
+  BIGINT_FORMAT,
+  BOOLEAN_FORMAT,
+  BYTES_FORMAT,
+  type Cursor,
+  type ElementFormat,
+  FLOAT_FORMAT,
+  INTEGER_FORMAT,
+  STRING_FORMAT,
+} from "../../runtime/client/typed/tuple-elements.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
-import { packElements, parseElements, type TypedElement } from "../cli/tuple.ts";
 import { usage } from "../ctl/live/input.ts";
 
-type Fields = Readonly<Record<string, unknown>>;
+export type Fields = Readonly<Record<string, unknown>>;
 
 const FIELDS = ["key", "value", "expiresAtMs"];
+/** Only an integer that is not safe becomes a bigint. */
+const ELEMENT_FORMATS = [
+  STRING_FORMAT,
+  INTEGER_FORMAT,
+  BIGINT_FORMAT,
+  BYTES_FORMAT,
+  FLOAT_FORMAT,
+  BOOLEAN_FORMAT,
+];
+/** Ends the message about a line that may be a plain record. */
+const FOR_RECORDS = " (to import CSV or plain records, add --collection FILE#EXPORT)";
 /** In 1973. A smaller number is in seconds, or is a duration. */
 const MIN_EXPIRY_MS = 1e11;
 /** A raw key may expire at any safe number of seconds. */
 const RAW_EXPIRY_END_MS = 2 ** 53 * 1000;
 
-export const formatRecord = ({ key, value, expiresAtMs }: Pair): string =>
-  printableJson({
-    key: keyJson(key),
-    value: bytesJson(value),
-    expiresAtMs: expiresAtMs || undefined,
-  });
+/** A key or value of these characters needs no look at Unicode's classes. */
+const PLAIN_ASCII = /^[ -~]*$/;
+/** No readable text has one of these bytes. */
+// oxlint-disable-next-line no-control-regex
+const CONTROL_BYTE = /[\x00-\x08\x0b\x0c\x0e-\x1f\x7f]/;
+
+export function formatRecord({ key, value, expiresAtMs }: Pair): string {
+  const bytes = Buffer.from(value.buffer, value.byteOffset, value.length).toString("latin1");
+  const expiry = expiresAtMs === 0 ? "" : `,"expiresAtMs":${expiresAtMs}`;
+  const keyJson = textJson(key) ?? tupleJson(key) ?? base64Json(key);
+  return `{"key":${keyJson},"value":${textJson(bytes) ?? base64Json(bytes)}${expiry}}`;
+}
 
 /** Throws a `CommandError`. */
 export function parseRecord(line: string, isRaw: boolean = false): Pair {
-  const record = parseJson(line);
+  const record = parseJson(line, line.startsWith("{") ? "" : FOR_RECORDS);
   if (!isFields(record)) usage('expected one object such as {"key":"a","value":"b"}');
-  const unknown = Object.keys(record).find((name) => !FIELDS.includes(name));
-  if (unknown !== undefined)
-    usage(`unknown field ${brief(unknown)}: the fields are ${FIELDS.join(", ")}`);
+  for (const name in record) {
+    if (!FIELDS.includes(name))
+      usage(`unknown field ${brief(name)}: the fields are ${FIELDS.join(", ")}${FOR_RECORDS}`);
+  }
   const { key: given, value, expiresAtMs } = record;
-  const key = Array.isArray(given) ? tupleOf(given) : bytesOf(given, "key");
-  if (key.length > MAX_KEY_BYTES)
-    throw new CommandError(
-      EXIT.refused,
-      `a key of ${key.length} bytes exceeds storage.max-key-size`,
-    );
+  const key = Array.isArray(given)
+    ? tupleOf(given)
+    : (bytesOf(given, "key").toString("latin1") as Key);
+  checkKeySize(key);
   return {
-    key: keyFromBytes(key),
+    key,
     value: bytesOf(value, "value"),
     expiresAtMs: expiryOf(expiresAtMs, isRaw ? RAW_EXPIRY_END_MS : PHYSICAL_COUNT),
   };
 }
 
-function keyJson(key: Key): unknown {
-  const plain = bytesJson(keyToBytes(key));
-  // Text such as "&" is also the encoding of a tuple.
-  const elements = typeof plain === "string" ? plain : parseElements(tupleText(key) ?? "");
-  if (typeof elements === "string") return plain;
-  const packed = packElements(elements);
-  return typeof packed !== "string" && keyFromBytes(packed) === key
-    ? elements.map(elementJson)
-    : plain;
+export function checkKeySize({ length }: Key): void {
+  if (length > MAX_KEY_BYTES)
+    throw new CommandError(EXIT.refused, `a key of ${length} bytes exceeds storage.max-key-size`);
 }
 
-function elementJson([type, value]: TypedElement): unknown {
-  if (typeof value === "object") return { base64: Buffer.from(value).toString("base64") };
-  if (type === "float") return { float: Number.isFinite(value) ? value : String(value) };
-  if (type !== "bigint") return value;
-  return Number.isSafeInteger(Number(value)) ? Number(value) : { bigint: String(value) };
+/** As `printableJson`, for a value without a bigint. */
+export function jsonText(json: unknown): string {
+  const text = JSON.stringify(json);
+  return PLAIN_ASCII.test(text) ? text : printableJson(json);
 }
 
-function bytesJson(bytes: Uint8Array): string | Fields {
-  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+/** Undefined unless the bytes, of which each is one character, are readable text. */
+function textJson(bytes: string): string | undefined {
+  if (PLAIN_ASCII.test(bytes)) return JSON.stringify(bytes);
+  if (CONTROL_BYTE.test(bytes)) return undefined;
+  const buffer = Buffer.from(bytes, "latin1");
   const text = isUtf8(buffer) ? buffer.toString() : undefined;
-  const isReadable = text !== undefined && !/(?![\t\n\r])\p{Cc}/u.test(text);
-  return isReadable ? text : { base64: buffer.toString("base64") };
+  return text === undefined || /[\x80-\x9f]/.test(text) ? undefined : printableJson(text);
 }
 
-function parseJson(line: string): unknown {
+const base64Json = (bytes: string): string => `{"base64":"${btoa(bytes)}"}`;
+
+/** Undefined unless `key` is exactly the encoding of a tuple. */
+function tupleJson(key: Key): string | undefined {
+  const cursor = { key, at: 0 };
+  const elements: unknown[] = [];
+  while (cursor.at < key.length) {
+    const element = elementJson(cursor);
+    if (element === undefined || cursor.at > key.length) return undefined;
+    elements.push(element);
+  }
+  return jsonText(elements);
+}
+
+/** Unpacks the next element. */
+function elementJson(cursor: Cursor): unknown {
+  const { at } = cursor;
+  for (const format of ELEMENT_FORMATS) {
+    cursor.at = at;
+    const value = format.unpack(cursor);
+    if (value === undefined) continue;
+    if (value instanceof Uint8Array) return { base64: Buffer.from(value).toString("base64") };
+    if (typeof value === "bigint") return { bigint: String(value) };
+    if (format !== FLOAT_FORMAT) return value;
+    return { float: Number.isFinite(value) ? value : String(value as number) };
+  }
+  return undefined;
+}
+
+export function parseJson(line: string, advice: string): unknown {
   try {
     return JSON.parse(line);
   } catch (error) {
-    return usage(`expected one JSON object on each line: ${(error as Error).message}`);
+    return usage(`expected one JSON object on each line: ${(error as Error).message}${advice}`);
   }
 }
 
-function bytesOf(json: unknown, name: "key" | "value"): Uint8Array {
+function bytesOf(json: unknown, name: "key" | "value"): Buffer {
   if (isText(json)) return Buffer.from(json);
   if (json === undefined) usage(`the field "${name}" is missing`);
   if (typeof json === "string") usage(`the ${name} has half of a surrogate pair`);
   const base64 = onlyField(json, "base64");
-  if (typeof base64 === "string") return parseBytes(base64, "base64", `the ${name}`);
+  if (typeof base64 === "string") return fromBase64(base64, `the ${name}`);
   const forms = name === "key" ? "a string, an array" : "a string, also for JSON data,";
-  return usage(`the ${name} must be ${forms} or {"base64":"..."}, not ${brief(json)}`);
+  return usage(
+    `the ${name} must be ${forms} or {"base64":"..."}, not ${brief(json)}${FOR_RECORDS}`,
+  );
 }
 
-function tupleOf(json: readonly unknown[]): Uint8Array {
-  const key = packElements(json.map(elementOf));
-  return typeof key === "string" ? usage(`the key is not a tuple: ${key}`) : key;
+function fromBase64(text: string, what: string): Buffer {
+  const bytes = Buffer.from(text, "base64");
+  // Buffer skips what it cannot decode.
+  return bytes.toString("base64") === text ? bytes : usage(`${what} is not valid base64`);
 }
 
-function elementOf(json: unknown, index: number): TypedElement {
-  if (typeof json === "string") return ["string", json];
-  if (typeof json === "boolean") return ["boolean", json];
-  if (Number.isSafeInteger(json)) return ["integer", json as number];
+function tupleOf(json: readonly unknown[]): Key {
+  if (json.length === 0) usage("the key is not a tuple: it has no elements");
+  let key = "";
+  for (let i = 0; i < json.length; i++) {
+    const [{ pack, expected }, value] = elementOf(json[i], i);
+    key += pack(value) ?? usage(`the key is not a tuple: key[${i}] must be ${expected}`);
+  }
+  return key as Key;
+}
+
+function elementOf(json: unknown, index: number): readonly [ElementFormat, unknown] {
+  if (typeof json === "string") return [STRING_FORMAT, json];
+  if (typeof json === "boolean") return [BOOLEAN_FORMAT, json];
+  if (Number.isSafeInteger(json)) return [INTEGER_FORMAT, json];
   const [float, bigint, base64] = ["float", "bigint", "base64"].map((tag) => onlyField(json, tag));
   if (typeof float === "number" || float === "Infinity" || float === "-Infinity")
-    return ["float", Number(float)];
-  if (typeof bigint === "string" && /^-?\d{1,700}$/.test(bigint)) return ["bigint", BigInt(bigint)];
-  if (typeof base64 === "string") return ["bytes", parseBytes(base64, "base64", `key[${index}]`)];
+    return [FLOAT_FORMAT, Number(float)];
+  if (typeof bigint === "string" && /^-?\d{1,700}$/.test(bigint))
+    return [BIGINT_FORMAT, BigInt(bigint)];
+  if (typeof base64 === "string") return [BYTES_FORMAT, fromBase64(base64, `key[${index}]`)];
   return usage(
     `key[${index}] must be a string, a safe integer, a boolean, {"float":1.5}, {"bigint":"1"} or {"base64":"..."}, not ${brief(json)}`,
   );
 }
 
-function expiryOf(json: unknown, endMs: number): number {
+export function expiryOf(json: unknown, endMs: number = PHYSICAL_COUNT): number {
   if (json === undefined || json === null) return 0;
   const ms = Number.isInteger(json) ? (json as number) : 0;
   if (ms >= MIN_EXPIRY_MS && ms < endMs) return ms;
   return usage(`expiresAtMs must be a time in Unix milliseconds, not ${brief(json)}`);
 }
 
-const isFields = (json: unknown): json is Fields =>
+export const isFields = (json: unknown): json is Fields =>
   typeof json === "object" && json !== null && !Array.isArray(json);
 
 const onlyField = (json: unknown, name: string): unknown =>

@@ -2,7 +2,7 @@
  * Finds a key that a file has twice with different values. Digests of the lines are divided into
  * partitions by key and spooled, so that memory holds one partition at a time.
  */
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import type { NumberedPair } from "./reader.ts";
 import type { Extent, Spool } from "./spool.ts";
 
@@ -32,10 +32,9 @@ export class RepeatFinder {
 
   /** Call in the order of the lines. */
   add({ key, value, line }: NumberedPair): void {
-    const ofKey = createHash("sha256").update(key, "latin1").digest();
-    const ofValue = createHash("sha256").update(value).digest();
-    const { records } = this.#partitions[ofKey.readUInt16BE(30) % PARTITIONS]!;
-    records.push(`${textOf(ofKey)}${textOf(ofValue)}${line}`);
+    const [ofKey, ofValue] = [digestOf(key), digestOf(value)];
+    const { records } = this.#partitions[partitionOf(ofKey)]!;
+    records.push(`${ofKey}${ofValue}${line}`);
     if (++this.#count % this.#bufferedLines !== 0) return;
     for (const { records: full, spooled } of this.#partitions) {
       if (full.length > 0) spooled.push(this.#spool.append(Buffer.from(full.splice(0).join())));
@@ -67,5 +66,8 @@ export class RepeatFinder {
   }
 }
 
-const textOf = (digest: Buffer): string => digest.toString("base64").slice(0, DIGEST_CHARACTERS);
+const digestOf = (data: string | Uint8Array): string =>
+  hash("sha256", data, "base64").slice(0, DIGEST_CHARACTERS);
+const partitionOf = (digest: string): number =>
+  ((digest.charCodeAt(0) * 61 + digest.charCodeAt(1)) * 61 + digest.charCodeAt(2)) % PARTITIONS;
 const lineOf = (record: string): number => Number(record.slice(2 * DIGEST_CHARACTERS));

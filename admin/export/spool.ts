@@ -31,20 +31,16 @@ export class Spool {
     return { offset: this.#size - bytes.length, length: bytes.length };
   }
 
+  /** The result has an `ArrayBuffer` of its own. */
   read({ offset, length }: Extent): Buffer {
-    const bytes = Buffer.allocUnsafe(length);
+    const bytes = Buffer.allocUnsafeSlow(length);
     if (readSync(this.#fd!, bytes, 0, length, offset) < length)
       usage(`cannot read a temporary file in ${tmpdir()}`);
     return bytes;
   }
 
-  /** All that was appended. */
-  *chunks(chunkBytes: number = 64 << 10): Generator<Buffer> {
-    for (let offset = 0; offset < this.#size; offset += chunkBytes)
-      yield this.read({ offset, length: Math.min(chunkBytes, this.#size - offset) });
-  }
-
   close(): void {
     if (this.#fd !== undefined) closeSync(this.#fd);
+    [this.#fd, this.#size] = [undefined, 0];
   }
 }

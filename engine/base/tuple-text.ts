@@ -14,6 +14,8 @@ const FALSE = 0x26;
 const TRUE = 0x27;
 
 const INVISIBLE = /(?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\ufffd]/gu;
+// oxlint-disable-next-line no-control-regex
+const ASCII_STRING = /\x02[\x01-\x7f]*\x00(?!\xff)/y;
 
 type Element = readonly [text: string, end: number];
 
@@ -45,12 +47,21 @@ export function likelyTupleText(key: Key): string | undefined {
 export function tuplePrefixes(key: Key, maxElements: number): Key[] {
   const prefixes: Key[] = [];
   for (let at = 0; at < key.length && prefixes.length < maxElements;) {
-    const end = elementAt(key, at)?.[1];
+    const end = elementEnd(key, at);
     if (end === undefined || end > key.length) break;
     prefixes.push(key.slice(0, end) as Key);
     at = end;
   }
   return prefixes;
+}
+
+/** As the end of `elementAt`, without the cost of a text for ASCII strings and short integers. */
+function elementEnd(key: Key, at: number): number | undefined {
+  const code = key.charCodeAt(at);
+  if (code >= ZERO && code < POSITIVE_LONG && key.charCodeAt(at + 1) !== 0)
+    return at + 1 + code - ZERO;
+  ASCII_STRING.lastIndex = at;
+  return ASCII_STRING.test(key) ? ASCII_STRING.lastIndex : elementAt(key, at)?.[1];
 }
 
 function elementAt(key: Key, at: number): Element | undefined {

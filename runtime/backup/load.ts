@@ -89,7 +89,6 @@ export async function loadBackup(run: Run, given: LoadRequest): Promise<Loaded> 
   };
 }
 
-/** An embedded store ingests no files, so the keys are committed in transactions. */
 function embeddedRequest(request: RestoreRequest): RestoreRequest {
   const [{ mode, apiVersion }] = request.chain;
   if (mode === "raw") refuse("an embedded database holds no raw data");
@@ -97,7 +96,7 @@ function embeddedRequest(request: RestoreRequest): RestoreRequest {
     refuse("an embedded database has no keyspaces: copy one with ctl export and ctl import");
   // A new database has no values that could expire early.
   const allowsEarlyExpiry = request.allowsEarlyExpiry === true || request.replace !== true;
-  return { ...request, replace: true, allowsEarlyExpiry };
+  return { ...request, allowsEarlyExpiry };
 }
 
 function serverState(file: ClusterFile): string[] {

@@ -9,7 +9,7 @@ import { isFileBrowserEntry, withSlashes } from "../system.ts";
 
 export const MEMBER_DIRECTORY = "pd";
 export const STORE_DIRECTORY = "store";
-/** Holds both while a restore fills them. */
+/** Holds both while a restore or a large import fills them. */
 export const RESTORE_DIRECTORY = "restoring";
 
 /** They say nothing about the data: a node makes them before its log, a new file system at once. */
@@ -48,7 +48,7 @@ export function layoutProblem(directory: string, mayCreate: boolean): string | u
   try {
     const names = entriesOf(directory);
     if (names.includes(RESTORE_DIRECTORY) && !names.includes(STORE_DIRECTORY))
-      return `a restore into ${directory} has not finished; if it was interrupted, repeat it`;
+      return `an import or a restore into ${directory} has not finished; if it was interrupted, repeat it`;
     const folders = [MEMBER_DIRECTORY, STORE_DIRECTORY];
     const other = names.find((name) => !folders.includes(name));
     const missing = folders.find((name) => !names.includes(name));

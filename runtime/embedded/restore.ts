@@ -1,5 +1,5 @@
 /** Restores a backup into an embedded database. A new one appears only when it is complete. */
-import { existsSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { openChain } from "../../engine/client/backup/chain.ts";
@@ -49,6 +49,9 @@ export interface RestoreSummary {
   readonly warnings?: readonly string[];
 }
 
+/** What an interrupted restore may leave, in the order in which it is safe to remove. */
+const UNFINISHED = [MEMBER_DIRECTORY, RESTORE_DIRECTORY];
+
 export function restoreDatabase(
   from: string | URL,
   to: string | URL,
@@ -82,7 +85,8 @@ export function restoreDatabase(
       ),
     );
     [...loaded.leftOut.map(notInBackup), ...loaded.problems.map(notRestored)].forEach(warn);
-    const { keys, present, deleted = 0 } = loaded.result;
+    const { present, expired, deleted = 0 } = loaded.result;
+    const keys = loaded.result.keys - (request.replace ? 0 : expired);
     if (keys + present + deleted === 0 && options.prefix !== undefined) warn(NOTHING_WRITTEN);
     return { timestamp: loaded.timestamp, keys, ...(request.replace && { deleted }) };
   });
@@ -102,6 +106,14 @@ export async function withTargetDatabase<T>(
   const { cluster, database } = await openDatabase(path, TOOL_OPTIONS);
   return fill(cluster).finally(database.close);
 }
+
+/** Whether `withTargetDatabase` can make a new database in `path`. */
+export const isVacant = (path: string): boolean =>
+  !existsSync(path) || (statSync(path).isDirectory() && otherEntry(entriesOf(path)) === undefined);
+
+/** The first of a directory's entries that no interrupted restore has left. */
+const otherEntry = (names: readonly string[]): string | undefined =>
+  names.find((name) => !names.includes(RESTORE_DIRECTORY) || !UNFINISHED.includes(name));
 
 /** Lets `fill` write a database in a folder of `path`, and then moves it there. */
 async function withNewDatabase<T>(
@@ -135,8 +147,7 @@ async function withNewDatabase<T>(
 /** Removes what an interrupted restore has left, and refuses anything else. */
 async function clear(path: string, staging: string): Promise<void> {
   const names = existsSync(path) ? entriesOf(path) : [];
-  const own = names.includes(RESTORE_DIRECTORY) ? [RESTORE_DIRECTORY, MEMBER_DIRECTORY] : [];
-  const other = names.find((name) => !own.includes(name));
+  const other = otherEntry(names);
   if (other !== undefined)
     throw new ClientError("refused", `${path} is not empty: it holds ${JSON.stringify(other)}`);
   if (names.length === 0) return;
@@ -145,5 +156,5 @@ async function clear(path: string, staging: string): Promise<void> {
   const locked = existsSync(store) ? lockDirectory(store) : undefined;
   if (locked?.ok === false) throw new ClientError("refused", locked.detail);
   locked?.lock.release();
-  for (const name of own.toReversed()) await rm(join(path, name), { recursive: true, force: true });
+  for (const name of UNFINISHED) await rm(join(path, name), { recursive: true, force: true });
 }

@@ -22,8 +22,8 @@ const pair = (key: string, value: string): NumberedPair => ({
 
 async function exported(data: DataSet): Promise<string[]> {
   const found: string[] = [];
-  for await (const { key, value } of data.scan(await data.now()))
-    found.push(`${key}=${keyFromBytes(value)}`);
+  for await (const page of data.scan(await data.now()))
+    for (const { key, value } of page) found.push(`${key}=${keyFromBytes(value)}`);
   return found;
 }
 

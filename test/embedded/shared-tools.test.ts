@@ -105,7 +105,8 @@ test("an export keeps its snapshot from the GC of an application that starts lat
         const written = await database.client.timestamp();
         await eventually("it has joined", async () => (await data.now()) > written);
         const values: unknown[] = [];
-        for await (const { value } of data.scan(at)) values.push(text(value));
+        for await (const page of data.scan(at))
+          values.push(...page.map(({ value }) => text(value)));
         assert.equal(values, ["first"]);
         const backoff = new Backoff(cluster.ports, 60_000, undefined);
         const now = await database.client.timestamp();

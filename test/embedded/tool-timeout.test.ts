@@ -27,7 +27,7 @@ test("an export outlasts a pause of the owner that is longer than the default ti
       const at = await data.now();
       const keys: unknown[] = [];
       const scan = async () => {
-        for await (const { key } of data.scan(at)) keys.push(key);
+        for await (const page of data.scan(at)) keys.push(...page.map(({ key }) => key));
       };
       owner.kill("SIGSTOP");
       const resumed = sleep(TIMEOUT_MS + 1000).then(() => owner.kill("SIGCONT"));

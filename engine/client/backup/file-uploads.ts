@@ -3,7 +3,7 @@
  * (docs/design/026-ingestion.md). A store reads a file itself if it can. Otherwise the file
  * passes through the command, which does not decode it. So does one that the command has built.
  */
-import { hex, type Key } from "../../base/bytes.ts";
+import { EMPTY_KEY, hex, type Key } from "../../base/bytes.ts";
 import { type KeyRange, within } from "../../base/range.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import * as kvrpcpb from "../../protocol/gen/kvrpcpb.ts";
@@ -68,8 +68,7 @@ export class FileUploads {
     refusal: undefined,
   };
   readonly #data: ClusterData;
-  readonly #full: Stored;
-  readonly #chain: Chain;
+  readonly #chain: readonly Stored[];
   readonly #prefix: Key;
   readonly #location: kvrpcpb.BackupLocation | undefined;
   /** Stores that have not read a file, and are not asked again. */
@@ -93,15 +92,29 @@ export class FileUploads {
     return new FileUploads(data, chain, prefix, stores);
   }
 
-  private constructor(data: ClusterData, chain: Chain, prefix: Key, stores: readonly Store[]) {
+  /** For files that the command builds, and that belong to no backup. */
+  static ofBuiltFiles(data: ClusterData): Pick<FileUploads, "upload"> {
+    return new FileUploads(data, [], EMPTY_KEY, []);
+  }
+
+  private constructor(
+    data: ClusterData,
+    chain: readonly Stored[],
+    prefix: Key,
+    stores: readonly Store[],
+  ) {
     this.#data = data;
-    this.#full = chain.at(-1)!;
     this.#chain = chain;
     this.#prefix = prefix;
     this.#checkers = stores;
-    const location = data.isRaw ? undefined : data.run.locate?.(this.#full.directory);
+    const isLocated = !data.isRaw && chain.length > 0;
+    const location = isLocated ? data.run.locate?.(this.#full.directory) : undefined;
     if (typeof location === "string") this.#problem = location;
     else this.#location = location;
+  }
+
+  get #full(): Stored {
+    return this.#chain.at(-1)!;
   }
 
   /** True if a store has read the file, and found it to match the manifest. */
