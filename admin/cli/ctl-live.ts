@@ -2,7 +2,7 @@
 import { Option } from "commander";
 import type { Command } from "commander";
 import { MAX_KEYSPACE_ID } from "../../engine/base/keyspace.ts";
-import { get, put, remove, scan, ttl } from "../ctl/live/data.ts";
+import { get, scan, ttl } from "../ctl/live/data.ts";
 import { health } from "../ctl/live/health.ts";
 import { createKeyspace, listKeyspaces, setKeyspaceState } from "../ctl/live/keyspaces.ts";
 import type { SessionFlags } from "../ctl/live/session.ts";
@@ -18,8 +18,20 @@ import { addConnectionFlags } from "./connection.ts";
 import { runCommand } from "./failure.ts";
 import { whole } from "../../runtime/cli/numbers.ts";
 import { watch } from "../ctl/live/watch.ts";
+import { put, remove } from "../ctl/live/writes.ts";
+import { collectionOption } from "../collections/option.ts";
+import {
+  examples,
+  INDEX,
+  lazily,
+  MIGRATE_HELP,
+  MIGRATE_OPTIONS,
+  orThrough,
+} from "./ctl-collections.ts";
 
 const GROUP = "On a running cluster:";
+const COLLECTIONS_GROUP =
+  "For collections (see also --collection of get, put, delete, scan, import and export):";
 const KEYSPACE = new Option("--keyspace <name>", "the keyspace, in a cluster with API version 2");
 const KEYS = [encodingOption(), KEYSPACE];
 const RAW = new Option("--raw", "raw data instead of transactional data");
@@ -47,6 +59,7 @@ const EMBEDDED = new Option(
   "--data-dir <directory>",
   "a closed or shared embedded database, instead of a cluster",
 ).conflicts(["raw", "keyspace"]);
+const COLLECTION = collectionOption().conflicts(["binary", "decode"]);
 const STATUSES = `
 Exit status: 0 success, 1 no, not found, degraded or not done in time, 2 wrong usage,
 3 unavailable, 4 refused, 5 a write whose outcome is unknown.`;
@@ -71,25 +84,46 @@ export const adderTo =
 
 export function addLiveCommands(ctl: Command): void {
   const add = adderTo(ctl);
-  add("get <key>", "print the value of a key", get, [
+  add("get <key>", "print the value of a key", orThrough(get, "getRecord"), [
+    COLLECTION,
+    INDEX,
     RAW,
     AT,
     new Option("--binary", "write the value's bytes to a file or pipe").conflicts("json"),
     DECODE,
     ...KEYS,
     EMBEDDED,
-  ]);
-  add("put <key> [value]", "write a key", put, [
+  ]).addHelpText("after", examples(`get '["shop1",7]' --collection db.mjs#items`));
+  add("put <key> [value]", "write a key", orThrough(put, "putRecord"), [
+    COLLECTION,
     RAW,
     new Option("--ttl <duration>", "time after which the key expires").argParser(parseTtl),
     new Option("--value-file <file>", "take the value's bytes from a file; - is standard input"),
     ...KEYS,
     EMBEDDED,
-  ]).hook("preAction", refuseTwoTargets);
-  add("delete <key>", "delete a key", remove, [RAW, ...KEYS, EMBEDDED])
-    .alias("del")
+  ])
+    .addHelpText(
+      "after",
+      examples(`put '["shop1",7]' '{"name":"Chain","cents":350}' --collection db.mjs#items`),
+    )
     .hook("preAction", refuseTwoTargets);
-  add("scan", "list the keys and values of a range", scan, [
+  add("delete [key]", "delete a key or a range", orThrough(remove, "deleteRecords"), [
+    COLLECTION,
+    new Option(
+      "--damaged",
+      "with --collection: delete a record that cannot be read, and repair the indexes",
+    ).conflicts(["prefix", "start", "end"]),
+    RAW,
+    ...RANGE,
+    ...KEYS,
+    EMBEDDED,
+  ])
+    .alias("del")
+    .addHelpText("after", examples(`delete --prefix '["shop1"]' --collection db.mjs#items`))
+    .hook("preAction", refuseTwoTargets);
+  add("scan", "list the keys and values of a range", orThrough(scan, "scanRecords"), [
+    COLLECTION,
+    INDEX,
     RAW,
     AT,
     ...RANGE,
@@ -99,7 +133,10 @@ export function addLiveCommands(ctl: Command): void {
     ...PAGE,
     ...KEYS,
     EMBEDDED,
-  ]);
+  ]).addHelpText(
+    "after",
+    examples(`scan --collection db.mjs#items --index byName --prefix '["Chain"]'`),
+  );
   add("watch", "print the transactions that change a range", watch, [
     ...RANGE,
     new Option("--from <timestamp>", "begin after a timestamp or an ISO 8601 time").argParser(
@@ -157,6 +194,47 @@ export function addLiveCommands(ctl: Command): void {
     ...KEYS,
   ]);
   add("health", "check members, stores and regions", health);
+  addCollectionCommands(ctl);
+}
+
+function addCollectionCommands(ctl: Command): void {
+  const add = adderTo(ctl, COLLECTIONS_GROUP);
+  add(
+    "collections",
+    "list the collections, and the state of each index",
+    lazily("listCollections"),
+    [
+      new Option(
+        "--prefix <tuple>",
+        `only those whose prefix begins with this, such as '["shop"]'`,
+      ),
+      ...PAGE,
+      KEYSPACE,
+      EMBEDDED,
+    ],
+  );
+  add("count", "count the records of a collection", lazily("countRecords"), [
+    collectionOption().makeOptionMandatory(),
+    INDEX,
+    AT,
+    ...RANGE,
+    KEYSPACE,
+    EMBEDDED,
+  ]).addHelpText(
+    "after",
+    examples(
+      `count --collection db.mjs#items --prefix '["shop1"]'`,
+      `count --collection db.mjs#items --index byName --prefix '["Chain"]'`,
+    ),
+  );
+  add(
+    "migrate <file>",
+    "build and repair the indexes of a file's collections, and rewrite old records",
+    lazily("migrateFile"),
+    [...MIGRATE_OPTIONS, KEYSPACE, EMBEDDED],
+  )
+    .addHelpText("after", MIGRATE_HELP)
+    .hook("preAction", refuseTwoTargets);
 }
 
 /** A command that replaces data must not ignore the cluster that it was given. */

@@ -4,36 +4,128 @@
  * the functions of the indexes, so a plain write bypasses them.
  */
 import { type Key, keyToBytes } from "../../engine/base/bytes.ts";
+import { isEmptyRange, type KeyRange, within } from "../../engine/base/range.ts";
 import { definitionKeyOf } from "../../engine/client/collections/layout.ts";
-import { collectionText, type Target } from "../../runtime/backup/collection-definitions.ts";
-import { versionOf } from "../../runtime/client/typed/version-header.ts";
+import { possiblePrefixes, unlessDenied } from "../../engine/client/collections/nesting.ts";
+import {
+  collectionText,
+  type Definition,
+  readDefinitions,
+  type Target,
+} from "../../runtime/backup/collection-definitions.ts";
+import { headerOf, versionOf } from "../../runtime/client/typed/version-header.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
+
+interface Owner {
+  readonly prefix: Key;
+  readonly indexes: Definition;
+}
+
+const USE_OPTION = "pass --collection FILE#EXPORT";
 
 /** Records of a subspace that has become a collection have no version until they are rewritten. */
 const SAMPLED_RECORDS = 16;
 
 export const lacksVersion = (value: Uint8Array): boolean => versionOf(value) === 0;
 
+/** The versions of the first and the last records, in ascending order. 0 stands for none. */
+export async function sampledVersions({ client, options }: Target, prefix: Key): Promise<number[]> {
+  const range = { start: keyToBytes(prefix), end: keyToBytes(definitionKeyOf(prefix)) };
+  const versions = new Set<number>();
+  for (const reverse of [false, true]) {
+    const sample = { ...options, ...range, reverse, limit: SAMPLED_RECORDS };
+    for await (const { value } of client.scan(sample)) versions.add(versionOf(value));
+  }
+  return [...versions].sort((a, b) => a - b);
+}
+
 /**
  * Whether the collection stores a version with its values, as all with JSON or MessagePack do. One
  * without records counts as such.
  */
-export async function hasVersions({ client, options }: Target, prefix: Key): Promise<boolean> {
-  const range = { start: keyToBytes(prefix), end: keyToBytes(definitionKeyOf(prefix)) };
-  let isEmpty = true;
-  for (const reverse of [false, true]) {
-    const sample = { ...options, ...range, reverse, limit: SAMPLED_RECORDS };
-    for await (const { value } of client.scan(sample)) {
-      if (!lacksVersion(value)) return true;
-      isEmpty = false;
-    }
+export const hasVersions = async (target: Target, prefix: Key): Promise<boolean> =>
+  (await sampledVersions(target, prefix)).at(-1) !== 0;
+
+/** Throws if a plain put of `value`, or without one a delete, would spoil a collection. */
+export async function guardWrite(
+  target: Target,
+  key: Key,
+  value: Uint8Array | undefined,
+): Promise<void> {
+  if (possiblePrefixes(key).length === 0) return;
+  const owner = await ownerOf(target, key);
+  if (owner !== undefined) {
+    const { prefix, indexes } = owner;
+    if (key >= definitionKeyOf(prefix))
+      refuse(
+        `the key is a part of the indexes of ${titleOf(prefix)}: ${USE_OPTION} to change a record, or run ctl migrate FILE to repair an index`,
+      );
+    if (indexes.length > 0) refuse(`the write would ${bypass(owner)}: ${USE_OPTION}`);
   }
-  return isEmpty;
+  if (value === undefined || !lacksVersion(value)) return;
+  const old = await target.client.get(keyToBytes(key), target.options);
+  const version = old === undefined ? 0 : versionOf(old);
+  if (owner !== undefined && (version > 0 || (await hasVersions(target, owner.prefix))))
+    throw meaningError(owner.prefix);
+  if (version > 0)
+    refuse(
+      `the stored value has version ${version}, so programs would take one without a version for an old one and migrate it: begin the value with "${headerOf(version)}", or for a collection ${USE_OPTION}`,
+    );
+}
+
+/** Throws if the range has only a part of a collection with an index. Then a bound lies in that. */
+export async function guardRange(target: Target, range: KeyRange): Promise<void> {
+  for (const bound of [range.start, range.end]) {
+    const owner = await ownerOf(target, bound, (prefix) => {
+      const keys = { start: prefix, end: `${prefix}\xff` as Key };
+      const part = within(keys, range);
+      return !isEmptyRange(part) && (part.start !== keys.start || part.end !== keys.end);
+    });
+    if (owner !== undefined && owner.indexes.length > 0)
+      refuse(`the deletion would ${bypass(owner)}: ${USE_OPTION}, or delete its whole prefix`);
+  }
 }
 
 /** `where` begins the message, as "line 7: ". */
 export const meaningError = (prefix: Key, where: string = ""): CommandError =>
   new CommandError(
     EXIT.refused,
-    `${where}the value lacks the version that the records of collection ${collectionText(prefix)} have, so programs would take it for an old one and migrate it: pass --collection FILE#EXPORT`,
+    `${where}the value lacks the version that the records of collection ${collectionText(prefix)} have, so programs would take it for an old one and migrate it: ${USE_OPTION}`,
   );
+
+/** For a user whose grant has only a part of `prefix`. */
+export function hiddenError(prefix: Key, work: "import" | "write"): CommandError {
+  const key = Buffer.from(keyToBytes(definitionKeyOf(prefix))).toString("hex");
+  return new CommandError(
+    EXIT.refused,
+    `permission denied: the ${work} must read whether ${collectionText(prefix)} is a collection, whose indexes it would spoil (${work} as a user who may write that prefix, or grant write on the definition alone, with --encoding hex --prefix ${key})`,
+  );
+}
+
+/** The innermost collection in which `key` lies, among the prefixes that `matters` accepts. */
+async function ownerOf(
+  target: Target,
+  key: Key,
+  matters: (prefix: Key) => boolean = () => true,
+): Promise<Owner | undefined> {
+  for (const prefix of possiblePrefixes(key).filter(matters).reverse()) {
+    const found = await readDefinitions(target, [prefix]).catch(unlessDenied);
+    if (found === undefined) {
+      // A user who may not read the key either needs the store's own refusal.
+      await target.client.get(keyToBytes(key), target.options);
+      throw hiddenError(prefix, "write");
+    }
+    const indexes = found.get(prefix);
+    if (indexes !== undefined) return { prefix, indexes };
+  }
+  return undefined;
+}
+
+const titleOf = (prefix: Key): string => `collection ${collectionText(prefix)}`;
+
+const bypass = ({ prefix, indexes }: Owner): string =>
+  `bypass the index ${indexes[0]!.name} of ${titleOf(prefix)}`;
+
+function refuse(message: string): never {
+  throw new CommandError(EXIT.refused, message);
+}

@@ -3,6 +3,7 @@
  * because a collection accepts the client of any copy of its release.
  */
 import { existsSync, statSync } from "node:fs";
+import { ClientError } from "../../engine/client/errors.ts";
 import { endAfterCommand } from "../../runtime/cli/command-line.ts";
 import { importUserModule } from "../../runtime/cli/user-module.ts";
 import type { Collection } from "../../runtime/client/collections/collection.ts";
@@ -47,9 +48,7 @@ export async function loadCollection(reference: string): Promise<LoadedCollectio
  * object, as in CommonJS.
  */
 export async function loadCollections(reference: string): Promise<readonly LoadedCollection[]> {
-  const at = existsSync(reference) ? -1 : reference.lastIndexOf("#");
-  const path = at < 0 ? reference : reference.slice(0, at);
-  const wanted = at < 0 ? undefined : reference.slice(at + 1);
+  const { path, wanted } = partsOf(reference);
   const exported = withFields(await exportsOf(path));
   const isWanted = (name: string): boolean => name === (wanted ?? name);
   const chosen = exported.filter(([name]) => isWanted(name));
@@ -69,6 +68,23 @@ export async function loadCollections(reference: string): Promise<readonly Loade
   const problem =
     chosen.length === 0 ? "does not exist" : `is ${isSubspace ? "a subspace" : "no collection"}`;
   return refuse(`${reference} ${problem}; the file exports ${has}`);
+}
+
+/** For `catch`. An error that tells a program to build an index gets the command that does so. */
+export const namingMigrate =
+  (reference: string) =>
+  (error: unknown): never => {
+    if (error instanceof ClientError && error.message.includes(".build(client)"))
+      error.message += ` (or run rutile ctl migrate ${partsOf(reference).path})`;
+    throw error;
+  };
+
+/** The name of a file may have a `#` too. */
+function partsOf(reference: string): { readonly path: string; readonly wanted?: string } {
+  const at = existsSync(reference) ? -1 : reference.lastIndexOf("#");
+  return at < 0
+    ? { path: reference }
+    : { path: reference.slice(0, at), wanted: reference.slice(at + 1) };
 }
 
 type Export = readonly [name: string, value: unknown];

@@ -1,15 +1,13 @@
-/** `get`, `put`, `delete`, `ttl` and `scan`, on transactional or raw data. */
+/** `get`, `ttl` and `scan`, on transactional or raw data. */
 import { keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
 import { physicalOf } from "../../../engine/base/timestamp.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import { RawClient } from "../../../engine/client/raw/raw-client.ts";
 import type { Snapshot } from "../../../engine/client/reads/snapshot.ts";
-import type { Transaction } from "../../../engine/client/txn/transaction.ts";
 import { TxnClient } from "../../../engine/client/txn/txn-client.ts";
-import { parseBytes } from "../../cli/bytes.ts";
-import { CommandError, EXIT } from "../../cli/failure.ts";
+import { EXIT } from "../../cli/failure.ts";
 import { formatKey, subspaceHint } from "../../cli/keys.ts";
-import { readKey, readRange, readValueFile, usage } from "./input.ts";
+import { readKey, readRange, usage } from "./input.ts";
 import type { RangeFlags } from "./input.ts";
 import { note, noteTuples, print, table } from "./output.ts";
 import { notePage, takePage } from "./paging.ts";
@@ -22,13 +20,6 @@ export interface ReadFlags extends KeyFlags, ValueFlags {
   readonly binary?: true;
   readonly keysOnly?: true;
 }
-
-export interface WriteFlags extends KeyFlags {
-  readonly ttl?: number;
-  readonly valueFile?: string;
-}
-
-const MAX_ATTEMPTS = 16;
 
 export async function get(text: string, flags: ReadFlags): Promise<void> {
   const key = readKey(text, flags);
@@ -97,10 +88,7 @@ function reportNotFound(flags: KeyFlags): void {
 export async function scan(flags: ReadFlags & RangeFlags): Promise<void> {
   const { start, end } = readRange(flags);
   const { limit, raw = false, reverse = false, keysOnly = false } = flags;
-  const at = flags.cursor?.ts ?? flags.at;
-  if (at !== undefined && (at !== (flags.at ?? at) || raw !== (at === 0n))) {
-    usage("--cursor is from a scan with another --raw or --at");
-  }
+  const at = scanTimestamp(flags);
   await withSession(flags, async (session) => {
     const snapshot = raw ? undefined : await snapshotAt(session, at);
     const range = { start: keyToBytes(start), end: keyToBytes(end), reverse, keysOnly };
@@ -130,96 +118,19 @@ export async function scan(flags: ReadFlags & RangeFlags): Promise<void> {
   });
 }
 
-async function snapshotAt({ cluster, options }: Session, at?: bigint): Promise<Snapshot> {
+/** All pages of a scan read at the timestamp of the first. */
+export function scanTimestamp(flags: ReadFlags & RangeFlags): bigint | undefined {
+  const at = flags.cursor?.ts ?? flags.at;
+  if (at !== undefined && (at !== (flags.at ?? at) || (flags.raw === true) !== (at === 0n))) {
+    usage("--cursor is from a scan with another --raw or --at");
+  }
+  return at;
+}
+
+export async function snapshotAt({ cluster, options }: Session, at?: bigint): Promise<Snapshot> {
   const client = new TxnClient(cluster);
   const now = await client.timestamp(options);
   // Such a read would not be repeatable, and would push the commits of others into the future.
   if (at !== undefined && at > now) usage(`timestamp ${at} is ahead of the cluster's, ${now}`);
   return client.snapshot(at ?? now, options);
-}
-
-export async function put(
-  text: string,
-  value: string | undefined,
-  flags: WriteFlags,
-): Promise<void> {
-  const key = readKey(text, flags);
-  const { valueFile, encoding } = flags;
-  if ((value === undefined) === (valueFile === undefined)) {
-    usage("give either a value or --value-file");
-  }
-  const bytes =
-    value === undefined
-      ? await readValueFile(valueFile!)
-      : parseBytes(value, encoding, "the value");
-  const isMeant = encoding === "literal" || (encoding === "escaped" && flags.isEncodingNamed);
-  if (!isMeant && value?.includes("\\") === true && isJson(value)) {
-    usage(
-      `the value is JSON, but each \\\\ in it would be stored as one backslash: ${encoding === "tuple" ? "--value-file" : "--encoding literal"} stores it as typed, and --encoding escaped with one`,
-    );
-  }
-  await write(key, bytes, flags);
-}
-
-function isJson(text: string): boolean {
-  try {
-    JSON.parse(text);
-    return true;
-  } catch {
-    return false;
-  }
-}
-
-export const remove = (text: string, flags: KeyFlags): Promise<void> =>
-  write(readKey(text, flags), undefined, flags);
-
-/** Without a value, deletes the key. */
-async function write(
-  key: Uint8Array,
-  value: Uint8Array | undefined,
-  flags: WriteFlags,
-): Promise<void> {
-  const commitTs = await withSession({ ...flags, readOnly: false }, async (session) => {
-    const expiry = { expireInMs: flags.ttl && flags.ttl * 1000 };
-    if (!flags.raw)
-      return commit(session, (t) => (value ? t.put(key, value, expiry) : t.delete(key)));
-    const { cluster, options } = session;
-    // A failure up to here has certainly written nothing.
-    await cluster.locate(session.backoff(), keyFromBytes(key));
-    const [raw, ttlSeconds] = [new RawClient(cluster), flags.ttl ?? 0];
-    try {
-      await (value ? raw.put(key, value, { ...options, ttlSeconds }) : raw.delete(key, options));
-      return undefined;
-    } catch (error) {
-      if (!(error instanceof ClientError) || error.reason !== "timeout") throw error;
-      throw new CommandError(EXIT.undetermined, `the write may still be applied: ${error.message}`);
-    }
-  });
-  print(flags, { key: formatKey(key, flags), commitTs }, () => [
-    commitTs === undefined ? "OK" : `OK, committed at ${commitTs}`,
-  ]);
-}
-
-/** `TxnClient.transaction` retries too, but `--timeout` would not bound all of its attempts. */
-async function commit(
-  { cluster, options }: Session,
-  body: (transaction: Transaction) => Promise<void>,
-): Promise<bigint | undefined> {
-  const client = new TxnClient(cluster);
-  const deadline = performance.now() + options.timeoutMs;
-  for (let attempt = 1; ; attempt++) {
-    const transaction = await client.begin(options);
-    try {
-      await body(transaction);
-      const commitTs = await transaction.commit(options);
-      await Promise.race([
-        transaction.settled(),
-        cluster.ports.clock.sleep(options.timeoutMs, undefined),
-      ]);
-      return commitTs;
-    } catch (error) {
-      const isConflict = error instanceof ClientError && error.reason === "conflict";
-      if (!isConflict || attempt === MAX_ATTEMPTS || performance.now() > deadline) throw error;
-    }
-  }
 }

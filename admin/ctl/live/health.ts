@@ -14,19 +14,25 @@ import { CommandError, EXIT } from "../../cli/failure.ts";
 import { pdRequest } from "../../cli/pd-http.ts";
 import { createGrpcClient } from "../../../runtime/grpc/client.ts";
 import { certificateWarnings } from "./certificates.ts";
+import { indexHealth } from "./index-health.ts";
 import { print } from "./output.ts";
 import { withSession } from "./session.ts";
 import type { Session, SessionFlags } from "./session.ts";
 import { fetchStores } from "./topology.ts";
 
 interface Report extends Health {
-  /** Expiring certificates, wrong clocks, and what holds back GC. Absent if there are none. */
+  /**
+   * Expiring certificates, wrong clocks, what holds back GC, and unfinished indexes. Absent if
+   * there are none.
+   */
   readonly warnings?: readonly string[];
   /** Absent without a reply from a leader. */
   readonly cluster?: Pick<Overview, "members" | "regions"> & {
     readonly id: string;
     readonly timestamp: bigint;
     readonly stores: { readonly count: number; readonly serving: number };
+    /** Set if the search for collections has not ended in time. */
+    readonly indexesUnchecked?: boolean;
   };
 }
 
@@ -67,8 +73,16 @@ async function check(session: Session): Promise<Report> {
     ...expected.map((store) => ({ name: `store ${store.id}`, address: store.address })),
   ];
   const expiring = await certificateWarnings(nodes, connection, Date.now());
-  const warnings = [...(overview.warnings ?? []), ...expiring];
-  const summary = { id, timestamp, members, stores, regions };
+  const indexes = status === "unavailable" ? undefined : await indexHealth(session);
+  const warnings = [...(overview.warnings ?? []), ...expiring, ...(indexes?.warnings ?? [])];
+  const summary = {
+    id,
+    timestamp,
+    members,
+    stores,
+    regions,
+    ...(indexes?.isCut === true && { indexesUnchecked: true }),
+  };
   return { status, problems, ...(warnings.length > 0 && { warnings }), cluster: summary };
 }
 
@@ -101,5 +115,6 @@ function linesOf({ status, problems, warnings = [], cluster }: Report): readonly
     `members  ${reachable} of ${members.length} reachable, leader ${leader}`,
     `stores   ${stores.serving} of ${stores.count} serving`,
     `regions  ${regions.count}`,
+    ...(cluster.indexesUnchecked ? ["indexes  not all checked: see rutile ctl collections"] : []),
   ];
 }

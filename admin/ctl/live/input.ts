@@ -27,7 +27,7 @@ export function readKey(text: string, flags: EncodingFlags): Uint8Array {
 }
 
 /** What is left of the range at the cursor. */
-export function readRange(flags: RangeFlags): KeyRange {
+export function readRange(flags: Omit<RangeFlags, "limit">): KeyRange {
   const bounds = parseBounds(flags);
   if (isEmptyRange(bounds)) usage("--start must be less than --end");
   const range = within(bounds, parsePrefix(flags));

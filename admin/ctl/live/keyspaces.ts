@@ -6,7 +6,7 @@ import { pdRequest } from "../../cli/pd-http.ts";
 import { callPd } from "../../../engine/client/backup/pd-calls.ts";
 import { usage } from "./input.ts";
 import { print, table } from "./output.ts";
-import { type SessionFlags, withSession } from "./session.ts";
+import { type Session, type SessionFlags, withSession } from "./session.ts";
 
 interface KeyspaceJson {
   readonly id: number;
@@ -16,11 +16,13 @@ interface KeyspaceJson {
 
 const PATH = "/pd/api/v2/keyspaces";
 
+export const fetchKeyspaces = async ({ connection }: Session): Promise<readonly KeyspaceJson[]> =>
+  (await pdRequest<{ keyspaces: readonly KeyspaceJson[] }>(connection, PATH)).keyspaces;
+
 export async function listKeyspaces(flags: SessionFlags): Promise<void> {
-  const reply = await withSession(flags, ({ connection }) =>
-    pdRequest<{ keyspaces: readonly KeyspaceJson[] }>(connection, PATH),
+  const keyspaces = (await withSession(flags, fetchKeyspaces)).toSorted((a, b) =>
+    a.name < b.name ? -1 : 1,
   );
-  const keyspaces = reply.keyspaces.toSorted((a, b) => (a.name < b.name ? -1 : 1));
   print(flags, { keyspaces }, () => tableOf(keyspaces));
 }
 

@@ -17,7 +17,7 @@ export interface PageFlags extends OutputFlags {
 }
 
 export const MAX_LIMIT = 100_000;
-const MAX_PAGE_BYTES = 8 << 20;
+export const MAX_PAGE_BYTES: number = 8 << 20;
 
 export const keyFromHex = (digits: string): Key =>
   Key(Buffer.from(digits, "hex").toString("latin1"));

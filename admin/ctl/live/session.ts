@@ -6,6 +6,8 @@ import { Backoff } from "../../../engine/client/calls/backoff.ts";
 import { MANIFEST } from "../../../engine/client/backup/manifest.ts";
 import { Cluster } from "../../../engine/client/routing/cluster.ts";
 import { withKeyspaceName } from "../../../engine/client/keyspaces/keyspace-errors.ts";
+import { TxnClient } from "../../../engine/client/txn/txn-client.ts";
+import type { Target } from "../../../runtime/backup/collection-definitions.ts";
 import type { EncodingFlags } from "../../cli/bytes.ts";
 import { connectionOf } from "../../cli/connection.ts";
 import type { Connection, ConnectionFlags } from "../../cli/connection.ts";
@@ -31,6 +33,11 @@ export interface Session {
   readonly options: { readonly timeoutMs: number };
   readonly backoff: () => Backoff;
 }
+
+export const targetOf = ({ cluster, options }: Session): Target => ({
+  client: new TxnClient(cluster),
+  options,
+});
 
 export function checkEmbedded({ dataDir }: SessionFlags): void {
   if (dataDir === undefined || existsSync(join(dataDir, STORE_DIRECTORY))) return;

@@ -9,6 +9,7 @@ import {
 import { bodyOf, versionOf } from "../../../runtime/client/typed/version-header.ts";
 import { printableJson } from "../../../runtime/printable.ts";
 import { type EncodingFlags, formatBytes } from "../../cli/bytes.ts";
+import { parseWithIntegers } from "../../collections/exact-json.ts";
 
 export interface ValueFlags extends EncodingFlags {
   readonly decode?: "json" | "msgpack";
@@ -23,17 +24,8 @@ export interface ShownValue {
   readonly version?: number;
 }
 
-const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
-
-/** Programs in other languages store integers that `JSON.parse` would round. */
-function decodeJson(bytes: Uint8Array): unknown {
-  const text = codecs.text.decode(bytes);
-  const value: unknown = JSON.parse(text);
-  if (!/\d{16}/.test(text)) return value;
-  const quoted = (token: string): string =>
-    /^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token)) ? `"${token}"` : token;
-  return JSON.parse(text.replace(STRING_OR_NUMBER, quoted));
-}
+const decodeJson = (bytes: Uint8Array): unknown =>
+  parseWithIntegers(codecs.text.decode(bytes), (digits) => `"${digits}"`);
 
 const FORMATS: Readonly<Record<"json" | "msgpack", Format>> = {
   json: { ...JSON_FORMAT, decode: decodeJson },

@@ -1,0 +1,183 @@
+/** `ctl` with the collections of a user's file, on an embedded database. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import * as assert from "uvu/assert";
+import { findCollections } from "../../admin/collections/search.ts";
+import { EVERYWHERE } from "../../engine/base/range.ts";
+import { collectionText } from "../../runtime/backup/collection-definitions.ts";
+import { codecs, type Collection, collection, subspace } from "../../runtime/client/index.ts";
+import { suite } from "../harness.ts";
+import { type Ctl, ctlWith } from "../runtime/ctl-command.ts";
+import { scratch, using } from "./databases.ts";
+
+const test = suite("embedded: ctl with collections");
+
+type Items = Collection<readonly [string, number], any, any, Record<string, readonly unknown[]>>;
+
+/** The bundle is another copy of the package than the commands of this process have. */
+const CLIENT = new URL("../../runtime/bundle/client.js", import.meta.url).href;
+const folder = scratch();
+
+function moduleOf(name: string, text: string): string {
+  const imports = `import { codecs, collection, subspace } from "${CLIENT}"; import { z } from "${import.meta.resolve("zod")}";`;
+  writeFileSync(join(folder, name), `${imports}\n${text}`);
+  return join(folder, name);
+}
+
+const itemsIn = (name: string, rest: string): string =>
+  moduleOf(
+    name,
+    `const byCode = { key: ["string"], of: (i) => [i.code], unique: true };
+    const byName = { key: ["string"], of: (i) => [i.name] };
+    const fields = { code: z.string(), name: z.string(), at: z.date().optional() };
+    export const items = collection("items", { key: ["string", "integer"], ${rest} });`,
+  );
+
+const ONE = itemsIn(
+  "one.mjs",
+  "value: z.object({ ...fields, euros: z.number() }), indexes: { byCode }",
+);
+const CENTS = `value: z.object({ ...fields, cents: z.int() }), version: 2,
+  migrations: { 2: ({ euros, ...i }) => ({ ...i, cents: euros * 100 }) }`;
+const TWO = itemsIn("two.mjs", `${CENTS}, indexes: { byCode, byName }`);
+const STAGED = itemsIn("staged.mjs", `${CENTS}, indexes: { byName: { ...byName, staged: true } }`);
+const [one, two] = [`--collection ${ONE}#items`, `--collection ${TWO}`];
+const itemsOf = async (file: string): Promise<Items> =>
+  ((await import(pathToFileURL(file).href)) as { items: Items }).items;
+
+async function shop(): Promise<Ctl & { readonly path: string }> {
+  const [path, items] = [scratch(), await itemsOf(ONE)];
+  await using(path, ({ client }) =>
+    client.transaction(async (t) => {
+      for (let id = 0; id < 6; id++)
+        await items.put(t, [id < 4 ? "a" : "b", id], {
+          code: `c${id}`,
+          name: `n${id % 2}`,
+          euros: id,
+        });
+    }),
+  );
+  return Object.assign(ctlWith("--data-dir", path), { path });
+}
+
+test("records are read and written as JSON, by their keys and by an index", async () => {
+  const ctl = await shop();
+  const value = '{"code":"x","name":"\\u001b[2J","at":"2027-01-02T03:04:05.000Z","euros":1.5}';
+  await ctl.says(`put ["a",1] ${value} --ttl 1h ${one}`, /^0 OK/);
+  assert.is(await ctl(`get ["a",1] ${one}`), `0 ${value}\n`);
+  await ctl.says(`get ["x"] --index byCode --json ${one}`, /^0 {"key":\["a",1\].*"expiresAtMs":\d/);
+  await ctl.says(`get ["c1"] --index byCode ${one}`, /^1 not found/);
+  await ctl.says(`put ["a",2] ${value} ${one}`, /^4 .*same value .* unique index byCode/);
+  const page = `scan --index byCode --start ["c2"] --reverse --limit 3 --keys-only ${one}`;
+  const first = await ctl(page);
+  assert.match(first, /^0 \["a",1\]\n\["b",5\]\n\["b",4\]\nmore records/);
+  assert.is(
+    await ctl(`${page} --cursor ${first.trim().split(" ").at(-1)}`),
+    '0 ["a",3]\n["a",2]\n',
+  );
+  await ctl.says(`delete --prefix ["b"] ${one}`, /^0 deleted 2 records/);
+  await ctl.says(`delete ["a",0] ${one}`, /^0 OK/);
+  assert.is(await ctl(`count --index byCode ${one}`), "0 3\n");
+});
+
+test("a mistake in the file, a key or a value is named", async () => {
+  const ctl = ctlWith("--data-dir", scratch());
+  const several = moduleOf(
+    "several.mjs",
+    `console.log("hello"); const types = { key: ["string"], value: codecs.text };
+    export const a = collection("a", types), db = { b: collection("b", types) };
+    export const s = subspace("s", types);
+    export const old = Object.assign(subspace("o", types), { dropIndex() {} });`,
+  );
+  await ctl.says(`count --collection ${several}#c`, /^2 hello\n.*does not exist.*: a, db\.b\n/);
+  await ctl.says(`count --collection ${several}#s`, /^2 .*is a subspace/);
+  await ctl.says(`count --collection ${several}#old`, /^2 .*another release.*npx rutile/);
+  await ctl.says(
+    `count --collection ${moduleOf("fails.mjs", "missing();")}`,
+    /^2 .*line 2: missing/,
+  );
+  await ctl.says(`count --index byNmae ${two}`, /^2 .*no index byNmae; it has byCode, byName/);
+  await ctl.says(`get ["n1"] --index byName ${two}`, /^2 .*not unique/);
+  await ctl.says(
+    `get ["items","a",1] ${one}`,
+    /^2 .*\[string, integer\].*without the collection's/,
+  );
+  await ctl.says(`put ["a",1] {"code":"","name":"","euros":1,"ta":1} ${one}`, /^2 .*no field ta/);
+  await ctl.says("scan --index byCode", /^2 .*--index needs --collection/);
+});
+
+test("a plain write that would bypass an index or change a meaning is refused", async () => {
+  const ctl = await shop();
+  const types = { key: ["integer"], value: codecs.json() } as const;
+  await using(ctl.path, async ({ client }) => {
+    await collection("plain", types).put(client, [1], 1);
+    await collection("texts", { ...types, value: codecs.text }).put(client, [1], "a");
+    await subspace("space", { ...types, version: 1 }).put(client, [1], 1);
+  });
+  const refused = [
+    'put ["items","a",1] {}',
+    'delete ["items","a",1]',
+    "delete \\x02items\\x00\\xfe",
+    'delete --prefix ["items","a"]',
+    'delete --start ["items","b"]',
+    'put ["plain",2] 1',
+    'put ["space",1] 1',
+  ];
+  for (const line of refused) await ctl.says(`${line} --encoding tuple`, /^4 .*--collection/);
+  const accepted = ['put ["plain",2] rutile/v1\\x201', 'delete ["plain",1]', 'put ["texts",2] b'];
+  for (const line of accepted) await ctl.says(`${line} --encoding tuple`, /^0 OK/);
+  await ctl.says("delete --prefix=", /^2 .*--prefix is empty/);
+  await ctl.says('delete --prefix ["items"] --encoding tuple', /^0 deleted 13 keys/);
+});
+
+test("migrate prints its plan, and drops or builds a staged index only with its flag", async () => {
+  const ctl = await shop();
+  await ctl.says(`count --index byName ${two}`, /^4 .*not ready.*rutile ctl migrate/);
+  await ctl.says(`migrate ${STAGED}`, /^4 [^]*only --staged builds[^]*nothing was changed.*--drop/);
+  await ctl.says(
+    `migrate ${TWO} --dry-run`,
+    /^0 [^]*byName is missing: build\n {2}6 records of earl/,
+  );
+  await ctl.says("collections", /\n\["items"\] +1 +byCode +\[string\] unique +ready\n$/);
+  await ctl.says(`migrate ${TWO} --json`, /^0 {"plans":.*"oldRecords":6.*"applied":true}\n$/);
+  await ctl.says("collections", /\["items"\] +2 +byName +\[string\] +ready\n$/);
+  assert.is(await ctl(`count --index byName --prefix ["n1"] ${two}`), "0 3\n");
+  await ctl.says(`put ["a",1] {"code":"","name":"","euros":1} ${one}`, /^2 .*has version 2/);
+  await ctl.says(`migrate ${TWO}`, /nothing to do\n$/);
+});
+
+test("a damaged record is deleted only with --damaged, which repairs the indexes", async () => {
+  const [ctl, items] = [await shop(), await itemsOf(ONE)];
+  await using(ctl.path, ({ client }) => client.put(items.pack(["a", 1]), "rutile/v1 {"));
+  await ctl.says(`delete ["a",1] ${one}`, /^2 .*delete --damaged/);
+  await ctl.says(`delete ["a",2] --damaged ${one}`, /^2 .*no damaged record/);
+  await ctl.says(`delete ["a",1] --damaged ${one}`, /^0 OK/);
+  assert.is(await ctl(`count --index byCode ${one}`), "0 5\n");
+});
+
+test("the search skips the keys of collections, and finds those among a subspace's keys", () =>
+  using(":memory:", async ({ client }) => {
+    const types = { key: ["integer"], value: codecs.text } as const;
+    const spaces = [
+      collection("big", types),
+      subspace(["shop", "log"], types),
+      collection(["shop", "users"], types),
+    ];
+    for (const space of spaces)
+      await client.transaction(async (t) => {
+        for (let id = 0; id < 1000; id++) await space.put(t, [id], "");
+      });
+    await collection("z", types).put(client, [1], "");
+    for (const isQuick of [false, true]) {
+      let keys = 0;
+      const found: string[] = [];
+      const search = { range: EVERYWHERE, isQuick, onPage: (count: number) => (keys += count) };
+      for await (const { prefix } of findCollections({ client, options: {} }, search))
+        found.push(collectionText(prefix));
+      assert.equal(found, ['["big"]', '["shop","users"]', '["z"]']);
+      assert.ok(keys < (isQuick ? 1000 : 2100), `${keys} keys`);
+    }
+  }));
+
+test.run();
