@@ -31,34 +31,43 @@ function npm(...args) {
 }
 
 // The nested install inherits --global, and so replaces the package's new directory by a link to
-// the temporary clone. npm would then unpack into that clone and delete it.
+// the temporary clone. npm would then unpack into that clone and delete it. The link goes before the
+// build, because no later installation could replace it after an interruption.
 function restoreGlobalDirectory() {
   const lib = process.platform === "win32" ? "" : "lib";
   const target = join(env.npm_config_global_prefix, lib, "node_modules", env.npm_package_name);
-  if (!existsSync(target) || !lstatSync(target).isSymbolicLink()) return;
-  if (realpathSync(target) !== root) return;
+  if (!existsSync(target) || !lstatSync(target).isSymbolicLink()) return undefined;
+  if (realpathSync(target) !== root) return undefined;
   unlinkSync(target);
   mkdirSync(target);
-  // The runtime dependencies were in the replaced directory.
+  return target;
+}
+
+/** They were in the directory that the link has replaced. */
+function copyRuntimeDependencies(target) {
   const { packages } = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8"));
   for (const [path, { dev, devOptional, link }] of Object.entries(packages)) {
-    if (
-      dev ||
-      devOptional ||
-      link ||
-      !path.startsWith("node_modules/") ||
-      !existsSync(join(root, path))
-    )
-      continue;
-    cpSync(join(root, path), join(target, path), { recursive: true, verbatimSymlinks: true });
+    if (dev || devOptional || link || !path.startsWith("node_modules/")) continue;
+    if (existsSync(join(root, path)))
+      cpSync(join(root, path), join(target, path), { recursive: true, verbatimSymlinks: true });
   }
 }
 
+/** npm writes its own lock file last, so an interrupted `npm ci` leaves none. */
+const hasBuildTools = () =>
+  ["typescript", ".package-lock.json"].every((name) =>
+    existsSync(join(root, "node_modules", name)),
+  );
+
 // After the nested install, npm runs this script again.
 if (!(isGlobal && isNestedInstall)) {
-  if (!existsSync(join(root, "node_modules", "typescript"))) {
+  const isTemporaryClone = /[\\/]tmp[\\/]git-clone\w+$/.test(root);
+  const target = isGlobal && isTemporaryClone ? restoreGlobalDirectory() : undefined;
+  if (!hasBuildTools()) {
+    console.error("installing the tools that build Rutile");
     npm("ci", "--include=dev", "--include=optional", "--ignore-scripts", "--no-audit", "--no-fund");
   }
-  npm("run", "build");
-  if (isGlobal && /[\\/]tmp[\\/]git-clone\w+$/.test(root)) restoreGlobalDirectory();
+  console.error("building Rutile");
+  npm("run", "--silent", "build");
+  if (target !== undefined) copyRuntimeDependencies(target);
 }

@@ -22,6 +22,7 @@ import { promisify } from "node:util";
 import { createTally } from "../clients/tally.ts";
 import { withNodes } from "../../bench/cluster/nodes.ts";
 import { checkLocalServer, checkReloads } from "./dev-server.ts";
+import { checkInstall, NPM_VERSIONS } from "./install.ts";
 import { checkNext, checkNextOnCluster } from "./next.ts";
 
 const exec = promisify(execFile);
@@ -193,6 +194,11 @@ const tally = createTally();
 const wanted = process.argv.slice(2);
 const project = mkdtempSync(join(tmpdir(), "rutile-runners-"));
 try {
+  for (const version of NPM_VERSIONS) {
+    await check(`npm ${version} installs the command, also after an interruption`, () =>
+      checkInstall(root, join(project, `npm-${version}`), version),
+    );
+  }
   const tarball = await install();
   await check("the package is small, and has its examples and each module once", checkFiles);
   await check("the package passes publint and attw", () => checkManifest(tarball));
